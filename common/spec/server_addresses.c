@@ -13,6 +13,7 @@
 struct search {
   server_address_fn *found;
   void *arg;
+  bool is_secret;
 };
 
 static bool ends_with(const char *text, const char *suffix) {
@@ -27,6 +28,54 @@ static bool is_host_key(const char *key) {
     if (ends_with(key, suffixes[i]))
       return true;
   return false;
+}
+
+static bool is_password_key(const char *key, size_t len) {
+  static const char *const suffixes[] = {"password", "passwd", "passphrase", "pwd"};
+
+  for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+    size_t suffix_len = strlen(suffixes[i]);
+    if (len >= suffix_len && strncasecmp(key + len - suffix_len, suffixes[i], suffix_len) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* separator precedes the password's key, and identifies the syntax of the connection string. */
+static size_t password_length(const char *text, char separator) {
+  if (*text && strchr("'\"{", *text)) {
+    int closing = *text == '{' ? '}' : *text;
+    size_t len = 1;
+    while (text[len] && text[len] != closing)
+      len += text[len] == '\\' && text[len + 1] ? 2 : 1;
+    return len;
+  }
+
+  if (separator == ';')
+    return strcspn(text, ";\"\n");
+  if (separator == ',')
+    return strcspn(text, ", \"\n");
+  if (separator == '&' || separator == '?')
+    return strcspn(text, "& \"\n");
+  return strcspn(text, separator == ' ' ? " \t\n" : "; \t\n");
+}
+
+/* Overwrites the value in password=VALUE, password: VALUE and "password":"VALUE". */
+static void mask_passwords(char *text) {
+  char separator = 0;
+
+  for (char *c = text; *c; c++) {
+    if (is_password_key(text, (size_t)(c - text))) {
+      char *sign = c + strspn(c, "\"' ");
+      if (*sign == '=' || (*sign == ':' && (sign > c || sign[1] == ' '))) {
+        char *value = sign + 1 + strspn(sign + 1, " ");
+        memset(value, '*', password_length(value, separator));
+      }
+    }
+
+    if (strchr(";,&?\n\"", *c) || (*c == ' ' && separator != ';'))
+      separator = *c;
+  }
 }
 
 static void report(const struct search *search, const char *text, bool is_host, uint32_t default_port) {
@@ -47,70 +96,102 @@ static void report(const struct search *search, const char *text, bool is_host, 
   search->found(search->arg, port ? address : host);
 }
 
-static size_t authority_length(const char *text) {
-  size_t len = strcspn(text, "/?#");
-  const char *colon = memchr(text, ':', len), *at = strchr(text, '@');
-  if (!colon || !at || at < text + len || isdigit((unsigned char)colon[1]) || colon[1] == '/')
-    return len;
+/* Distinguishes a host that is followed by an @ in the path or parameters from credentials with unescaped delimiters. */
+static bool starts_with_host(const char *text, const char *at, bool is_first, bool is_http) {
+  size_t len = strcspn(text, is_first ? "/?#;" : "/?#");
+  if (text + len > at)
+    return false;
+  if (is_first && !memchr(text, ':', len))
+    return true;
 
-  /* The password has an unescaped delimiter. */
-  return (size_t)(at - text) + strcspn(at, "/?#");
+  AUTO_FREE char *first = xstrndup(text, strcspn(text, "/?#;,"));
+  char host[SPEC_EGRESS_HOST];
+  uint32_t port;
+  struct cidr range;
+  if (!spec_egress_parse(first, host, &port, &range) || !strchr(host, '.'))
+    return false;
+
+  const char *parameters = text + strcspn(text, "?;");
+  return is_http || parameters + strcspn(parameters, "=") < at;
 }
 
-static void scan_url(const struct search *search, const char *scheme, const char *rest) {
+/* Returns the text after the URL's hosts. */
+static char *scan_url(const struct search *search, const char *scheme, char *rest) {
   uint32_t port = 0;
   if (ends_with(scheme, "https"))
     port = 443;
   else if (ends_with(scheme, "http"))
     port = 80;
 
-  AUTO_FREE char *authority = xstrndup(rest, authority_length(rest));
-  char *at = strrchr(authority, '@');
-  char *hosts = at ? at + 1 : authority;
-  hosts[strcspn(hosts, ";')")] = 0;
+  const char *next_url = strstr(rest, "://");
+  char *start = rest;
+  for (char *at; (at = strchr(start, '@')); start = at + 1)
+    if ((next_url && at > next_url) || starts_with_host(start, at, start == rest, port != 0))
+      break;
 
-  for (const char *host; (host = strsep(&hosts, ","));)
+  size_t len = strcspn(start, "/?#;')");
+  AUTO_FREE char *list = xstrndup(start, len);
+  for (char *hosts = list, *host; (host = strsep(&hosts, ","));)
     report(search, host, true, port);
+  return start + len;
+}
+
+/* following is the rest of the comma-separated list, or NULL. SQL Server writes tcp:HOST\INSTANCE,PORT. */
+static void scan_item(const struct search *search, char *item, const char *following, bool is_host) {
+  char *at = strrchr(item, '@');
+  if (at)
+    item = at + 1;
+  if (strncasecmp(item, "tcp:", 4) == 0)
+    item += 4;
+
+  /* HOST:PORT/DATABASE, as opposed to an address range. */
+  item[strcspn(item, strchr(item, ':') ? "/\\" : "\\")] = 0;
+
+  bool port_follows = following && *following && !following[strspn(following, "0123456789")] && !strchr(item, ':');
+  AUTO_FREE char *address = port_follows ? xasprintf("%s:%s", item, following) : xstrdup(item);
+  bool may_be_token = search->is_secret && !strpbrk(address, ".:");
+  report(search, address, is_host && !at && !may_be_token, 0);
 }
 
 /* Scans lists and connection strings. Returns whether the word ends with a key whose value, the next word, is a host. */
 static bool scan_fields(const struct search *search, char *word, bool is_host) {
   bool host_follows = false;
 
+  /* USER:PASSWORD@tcp(HOST:PORT)/DATABASE */
+  char *after_credentials = strstr(word, "@tcp(");
+  if (after_credentials)
+    word = after_credentials;
+
   for (char *field; (field = strsep(&word, ";&?()'"));) {
     if (!*field)
       continue;
 
-    char *value = strchr(field, '=');
-    if (!value && ends_with(field, ":"))
-      value = strrchr(field, ':');
-
     bool expects_host = is_host || host_follows;
-    if (value) {
-      *value++ = 0;
-      expects_host = is_host_key(field);
-    } else {
-      value = field;
-    }
-    host_follows = expects_host && !*value;
+    for (char *item; (item = strsep(&field, ","));) {
+      char *sign = strchr(item, '=');
+      if (!sign && ends_with(item, ":"))
+        sign = strrchr(item, ':');
 
-    for (char *item; (item = strsep(&value, ","));) {
-      char *at = strrchr(item, '@');
-      if (at)
-        item = at + 1;
-
-      /* HOST:PORT/DATABASE, as opposed to an address range. */
-      if (strchr(item, ':'))
-        item[strcspn(item, "/")] = 0;
-      report(search, item, expects_host && !at, 0);
+      if (sign) {
+        *sign = 0;
+        expects_host = is_host_key(item);
+        item = sign + 1;
+      }
+      host_follows = sign && expects_host && !*item;
+      scan_item(search, item, field, expects_host);
     }
   }
   return host_follows;
 }
 
-void server_addresses_find(const char *name, const char *value, server_address_fn *found, void *arg) {
-  const struct search search = {found, arg};
+void server_addresses_find(const char *name, const char *value, bool is_secret, server_address_fn *found, void *arg) {
+  const struct search search = {found, arg, is_secret};
+  if (is_password_key(name, strlen(name)))
+    return;
+
   AUTO_FREE char *copy = xstrdup(value);
+  mask_passwords(copy);
+
   bool host_follows = false, after_host_key = false;
 
   for (char *rest = copy, *word; (word = strsep(&rest, " \t\r\n\""));) {
@@ -127,8 +208,7 @@ void server_addresses_find(const char *name, const char *value, server_address_f
     char *fields = word;
     for (char *mark; (mark = strstr(word, "://")); word = mark + 3) {
       *mark = 0;
-      scan_url(&search, word, mark + 3);
-      fields = mark + 3 + authority_length(mark + 3);
+      fields = scan_url(&search, word, mark + 3);
       is_host = false;
     }
     host_follows = scan_fields(&search, fields, is_host);

@@ -19,31 +19,17 @@
 #include "common/subprocess.h"
 #include "orca-agent/network/change_watch.h"
 #include "orca-agent/network/device_of.h"
+#include "orca-agent/network/egress_names.h"
 #include "orca-agent/network/egress_rules.h"
 #include "orca-agent/network/nftables.h"
 
 #define RULES_MAX ((size_t)8 << 20)
 #define COMPARE_EVERY (10 * NS_PER_SEC)
 #define COMPARE_SOON (100 * NS_PER_MS)
-#define LOOKUP_EVERY (30 * NS_PER_SEC)
 #define LOOKUP_LIMIT (10 * NS_PER_SEC)
-#define ADDRESS_VALID (3600 * NS_PER_SEC)
-#define NAMES_MAX 256
-#define ADDRESSES_MAX 64 /* of a name */
+#define WARN_EVERY (60 * NS_PER_SEC)
 #define TARGETS_MAX 1024 /* of a container */
 #define RESOLVERS_MAX 3
-
-struct name {
-  char text[SPEC_EGRESS_HOST];
-  struct {
-    uint32_t address;
-    int64_t found;
-  } list[ADDRESSES_MAX];
-  size_t count;
-  int64_t looked_up; /* 0: not yet */
-  int64_t used;      /* when a rule last needed it */
-  bool answered;     /* a lookup has finished, with or without addresses */
-};
 
 struct limited { /* a container, with the memory that its rules borrow */
   struct egress_target targets[TARGETS_MAX];
@@ -58,85 +44,59 @@ struct egress {
   struct loop_timer compare;
   struct change_watch watch;
   bool watching;
-  struct name *names;
-  size_t name_count;
-  struct child lookup; /* getent */
-  struct name *asked;  /* while it runs */
+  struct egress_names *names;
+  int64_t next_quota_warning[2]; /* for allow and deny */
+  struct loop_timer next_lookup;
+  struct child lookup;       /* getent */
+  struct egress_name *asked; /* while it runs */
 };
 
 /* ---- names ---- */
 
-static void look_up_next(struct egress *e);
+static void look_up_next(void *arg);
 
 static void on_found(void *arg, const struct child_result *result) {
   struct egress *e = arg;
-  struct name *n = e->asked;
-  int64_t now = loop_now(e->a->loop);
-  char *lines = xstrdup(result->output);
-  for (char *rest = lines, *line; (line = strsep(&rest, "\n"));) { /* "192.0.2.7 STREAM name" */
-    struct in_addr in;
-    size_t i = 0;
-    line[strcspn(line, " \t")] = 0;
-    if (inet_pton(AF_INET, line, &in) != 1)
-      continue;
-    while (i < n->count && n->list[i].address != ntohl(in.s_addr))
-      i++;
-    if (i == ADDRESSES_MAX)
-      continue;
-    n->count = i == n->count ? i + 1 : n->count;
-    n->list[i].address = ntohl(in.s_addr);
-    n->list[i].found = now;
-  }
-  free(lines);
-  n->answered |= !result->late && !result->not_started;
+  e->asked->resolving = false;
+  if (!result->late && !result->not_started)
+    egress_name_resolved(e->asked, result->output, loop_now(e->a->loop));
+
   egress_follow(e);
   look_up_next(e);
 }
 
-static void look_up_next(struct egress *e) {
+static void look_up_next(void *arg) {
+  struct egress *e = arg;
+  struct egress_name *n = egress_names_next(e->names);
+  if (!n || !e->armed || e->lookup.running)
+    return;
+
   int64_t now = loop_now(e->a->loop);
-  struct err err;
-
-  /* New names go first, because containers wait for them. */
-  bool has_new = false;
-  for (size_t i = 0; i < e->name_count; i++)
-    has_new |= !e->names[i].looked_up;
-
-  for (size_t i = 0; i < e->name_count && !e->lookup.running; i++) {
-    struct name *n = &e->names[i];
-    const char *const argv[] = {"getent", "ahostsv4", n->text, NULL};
-    if (n->looked_up && (has_new || now < n->looked_up + LOOKUP_EVERY))
-      continue;
-    n->looked_up = now;
-    if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
-      log_warn("names of [service.egress] can't be looked up", "error", err.msg);
-      return;
-    }
-    e->asked = n;
+  if (n->due > now) {
+    loop_timer_in(e->a->loop, &e->next_lookup, n->due - now);
+    return;
   }
+
+  struct err err;
+  const char *const argv[] = {"getent", "ahostsv4", n->text, NULL};
+  n->due = now + EGRESS_LOOKUP_EVERY;
+  if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
+    log_warn("names of [service.egress] can't be looked up", "error", err.msg);
+    return;
+  }
+
+  n->resolving = true;
+  e->asked = n;
 }
 
-static struct name *free_slot(struct egress *e) {
-  for (size_t i = 0; i < e->name_count; i++)
-    if (&e->names[i] != e->asked && e->names[i].used + ADDRESS_VALID < loop_now(e->a->loop))
-      return &e->names[i];
+static void warn_quota_full(struct egress *e, const char *host, bool denied) {
+  int64_t now = loop_now(e->a->loop);
+  if (now < e->next_quota_warning[denied])
+    return;
 
-  return e->name_count < NAMES_MAX ? &e->names[e->name_count++] : NULL;
-}
-
-/* NULL: there are too many. The list doesn't move while a name is looked up. */
-static struct name *name_of(struct egress *e, const char *text) {
-  for (size_t i = 0; i < e->name_count; i++)
-    if (strcmp(e->names[i].text, text) == 0)
-      return &e->names[i];
-
-  struct name *n = free_slot(e);
-  if (!n)
-    return NULL;
-
-  *n = (struct name){0};
-  snprintf(n->text, sizeof n->text, "%s", text);
-  return n;
+  e->next_quota_warning[denied] = now + WARN_EVERY;
+  log_warn("the node's [service.egress] hostname quota is full, so traffic is blocked; remove hostnames or use IP ranges", "list",
+           denied ? "deny" : "allow", "hostname", host);
 }
 
 /* ---- what a container may reach ---- */
@@ -148,7 +108,7 @@ static void add_target(struct limited *l, struct egress_container *c, uint32_t a
 }
 
 /* Returns false if the addresses of a hostname are not known yet. */
-static bool add_entry(struct egress *e, const char *text, struct limited *l, struct egress_container *c) {
+static bool add_entry(struct egress *e, const char *text, bool denied, struct limited *l, struct egress_container *c) {
   char host[SPEC_EGRESS_HOST];
   uint32_t port, address;
   struct cidr range;
@@ -160,13 +120,14 @@ static bool add_entry(struct egress *e, const char *text, struct limited *l, str
     return true;
   }
 
-  struct name *n = name_of(e, host);
-  if (!n)
+  struct egress_name *n = egress_names_use(e->names, host, denied, loop_now(e->a->loop));
+  if (!n) {
+    warn_quota_full(e, host, denied);
     return false;
+  }
 
-  n->used = loop_now(e->a->loop);
   for (size_t i = 0; i < n->count; i++)
-    if (n->list[i].found + ADDRESS_VALID > loop_now(e->a->loop))
+    if (n->list[i].found + EGRESS_ADDRESS_VALID > loop_now(e->a->loop))
       add_target(l, c, n->list[i].address, 32, port);
   return n->answered;
 }
@@ -209,7 +170,7 @@ static void describe(struct egress *e, const Model__Egress *egress, bool has_way
 
   /* Denied targets come first, so that a full list can only lose allowed ones. */
   for (size_t i = 0; i < egress->n_deny; i++)
-    if (!add_entry(e, egress->deny[i], l, c))
+    if (!add_entry(e, egress->deny[i], true, l, c))
       c->incomplete = true;
   c->denied_count = c->target_count;
 
@@ -219,7 +180,7 @@ static void describe(struct egress *e, const Model__Egress *egress, bool has_way
     add_resolvers(l, c);
   }
   for (size_t i = 0; i < egress->n_allow; i++)
-    add_entry(e, egress->allow[i], l, c);
+    add_entry(e, egress->allow[i], false, l, c);
 }
 
 /* Writes the table for the containers that run. *ret_needed: whether any instance is limited. */
@@ -376,9 +337,10 @@ struct egress *egress_open(struct agent *a) {
   struct egress *e = xcalloc(1, sizeof *e);
   struct buf listed = BUF_INIT(RULES_MAX), rules = BUF_INIT(RULES_MAX);
   struct err err;
-  e->names = xcalloc(NAMES_MAX, sizeof *e->names);
+  e->names = xcalloc(1, sizeof *e->names);
   e->a = a;
   e->rules = e->listed = BUF_INIT(RULES_MAX);
+  e->next_lookup = (struct loop_timer){.cb = look_up_next, .arg = e};
   e->compare = (struct loop_timer){.cb = on_compare, .arg = e};
   if (remembered(e)) { /* until the specs are known, limited containers reach nothing new, and what the last process allowed */
     int there = list_table(e, &listed, &err);
@@ -395,6 +357,7 @@ struct egress *egress_open(struct agent *a) {
 void egress_close(struct egress *e) {
   if (!e)
     return;
+  loop_timer_cancel(e->a->loop, &e->next_lookup);
   child_cancel(&e->lookup);
   loop_timer_cancel(e->a->loop, &e->compare);
   if (e->watching)

@@ -124,8 +124,18 @@ static Model__Project *edited(struct project_edit *edit, const char *name) {
 
 void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *spec) {
   Model__Project *record = edited(edit, spec->project);
+  if (!record)
+    return;
+
+  spec_walk(spec, give_value, &(struct giving){.cache = edit->cache, .record = record, .all = edit->for_all_projects});
+  if (spec->preview && !PB_GET(spec->preview, copy_secrets, true))
+    PB_SET(record, no_production_secrets, true);
+}
+
+void project_edit_copy_secrets(struct project_edit *edit, const char *project) {
+  Model__Project *record = edited(edit, project);
   if (record)
-    spec_walk(spec, give_value, &(struct giving){.cache = edit->cache, .record = record, .all = edit->for_all_projects});
+    PB_SET(record, no_production_secrets, false);
 }
 
 void project_edit_add_name(struct project_edit *edit, const char *project) {

@@ -26,6 +26,8 @@ struct project_edit {
 };
 /* The spec becomes a revision: its project gets a record, with what the spec is given. */
 void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *spec);
+/* Clears the stored copy_secrets = false. */
+void project_edit_copy_secrets(struct project_edit *edit, const char *project);
 /* Notes what an earlier version's project uses, before a change of its secrets can alter that. */
 void project_edit_add_name(struct project_edit *edit, const char *project);
 /* Adds the records that differ to txn, and frees the edit. false: they were too many, and the rest needs another transaction. */

@@ -13,6 +13,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/network_warnings.h"
+#include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -159,6 +160,18 @@ static void item_warnings(const struct api_plan_item *item, struct api_json *jso
   }
 }
 
+static void preview_warnings(const struct api_cache *cache, const struct api_plan *plan, struct api_json *json) {
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (!preview_policy_is_cleared(cache, plan, item))
+      continue;
+
+    AUTO_FREE char *text =
+        xasprintf("%s/%s: copy_secrets = true gives production's secrets to all new previews of the project", item->project, item->name);
+    api_json_str(json, NULL, text);
+  }
+}
+
 /* The services that run with older values of secrets, and go on so. */
 static void outdated_json(const struct api_plan *plan, bool as_warnings, struct api_json *json) {
   char id[SERVICE_ID_MAX], text[2 * SERVICE_ID_MAX + 100];
@@ -206,6 +219,7 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   range_warning(cache, set, json);
   for (size_t i = 0; i < plan->count; i++)
     item_warnings(&plan->items[i], json);
+  preview_warnings(cache, plan, json);
   standby_warnings(set, json);
   image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});

@@ -18,7 +18,7 @@ static void check(void *arg, const char *address) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   AUTO_FREE char *text = xstrndup((const char *)data, size);
-  server_addresses_find("URL", text, check, NULL);
-  server_addresses_find("DB_HOST", text, check, NULL);
+  server_addresses_find("URL", text, true, check, NULL);
+  server_addresses_find("DB_HOST", text, false, check, NULL);
   return 0;
 }

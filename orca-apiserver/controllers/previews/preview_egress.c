@@ -92,7 +92,9 @@ static void scan_value(void *arg, const struct spec_value *value) {
     return;
 
   if (value->reaches == REACH_SECRET)
-    server_addresses_find(value->text, open_secret(search, value->text), add_server, search);
+    server_addresses_find(value->text, open_secret(search, value->text), true, add_server, search);
+  if (value->reaches == REACH_SECRETS_IN_TEXT || value->table->descriptor == &model__release_step__descriptor)
+    server_addresses_find(value->label, value->text, false, add_server, search);
   if (value->reaches != REACH_SECRETS_IN_TEXT)
     return;
 
@@ -100,7 +102,7 @@ static void scan_value(void *arg, const struct spec_value *value) {
   if (spec_fill_template(value->text, look_up, search, &text, search->err) < 0)
     search->failed = true;
   else
-    server_addresses_find(value->label, buf_str(&text), add_server, search);
+    server_addresses_find(value->label, buf_str(&text), true, add_server, search);
 }
 
 int preview_find_servers(const struct controller_context *ctx, const char *project, struct api_smap *servers, struct err *err) {

@@ -6,6 +6,7 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/preview_database.h"
 #include "orca-apiserver/deploy/preview_spec.h"
@@ -16,6 +17,7 @@
 struct adding {
   const struct controller_context *ctx;
   const Model__Preview *preview;
+  const Model__ServiceSpec **specs;
   struct storec_txn *txn;
   struct api_smap names; /* those that are added */
   struct api_smap archive_secrets;
@@ -58,6 +60,21 @@ static int add_random(struct adding *a, const char *name) {
   return add(a, name, &value);
 }
 
+static const Model__Secret *find_preview_value(const struct adding *a, const char *name) {
+  AUTO_FREE char *preview_name = xasprintf("%s%s", name, is_preview_value(name) ? "" : PREVIEW_SUFFIX);
+  return secrets_find(a->ctx->cache, a->preview->from, preview_name);
+}
+
+/* A literal password in a Compose file is the secret SERVICE.NAME. */
+static const char *without_service(const struct adding *a, const char *name) {
+  for (size_t i = 0; a->specs[i]; i++) {
+    size_t len = strlen(a->specs[i]->name);
+    if (strncmp(name, a->specs[i]->name, len) == 0 && name[len] == '.')
+      return name + len + 1;
+  }
+  return name;
+}
+
 /* A secret of the preview hides the global secret of the same name. */
 static int provide(void *arg, const char *name, bool file) {
   struct adding *a = arg;
@@ -69,8 +86,9 @@ static int provide(void *arg, const char *name, bool file) {
   if (a->preview->fork)
     return add_random(a, name);
 
-  AUTO_FREE char *preview_name = xasprintf("%s%s", name, is_preview_value(name) ? "" : PREVIEW_SUFFIX);
-  const Model__Secret *source = secrets_find(a->ctx->cache, a->preview->from, preview_name);
+  const Model__Secret *source = find_preview_value(a, name);
+  if (!source)
+    source = find_preview_value(a, without_service(a, name));
   if (source)
     return add_copy(a, name, source);
 
@@ -108,6 +126,10 @@ static void note_archive_secrets(void *names, const struct spec_value *value) {
 }
 
 bool preview_copies_secrets(const struct api_cache *cache, const char *project) {
+  const Model__Project *record = project_get(cache, project, NULL);
+  if (record && record->no_production_secrets)
+    return false;
+
   AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(cache, project);
 
   for (size_t i = 0; specs[i]; i++)
@@ -119,6 +141,7 @@ bool preview_copies_secrets(const struct api_cache *cache, const char *project) 
 int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err) {
   struct adding a = {.ctx = ctx, .preview = preview, .txn = txn, .room = secrets_room_used(ctx->cache), .err = err};
   AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, preview->from);
+  a.specs = specs;
 
   for (size_t i = 0; specs[i]; i++)
     spec_walk(specs[i], note_archive_secrets, &a.archive_secrets);

@@ -4,7 +4,7 @@
 
 #include "orca-apiserver/controllers/controller.h"
 
-/* Returns false if any service or job of the project has copy_secrets = false. */
+/* Returns false if the project's record, or any of its services or jobs, has copy_secrets = false. */
 bool preview_copies_secrets(const struct api_cache *cache, const char *project);
 
 /* Adds them to txn. Commit it with controller_commit_secrets(). */

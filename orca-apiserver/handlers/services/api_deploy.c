@@ -23,6 +23,7 @@
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/only_new.h"
 #include "orca-apiserver/deploy/plan_steps.h"
+#include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
@@ -389,6 +390,10 @@ static bool put_projects(struct api_write *w, const struct api_plan *plan, struc
   for (size_t i = 0; i < plan->count; i++)
     if (plan->items[i].revision)
       project_edit_add_spec(&edit, plan->items[i].revision->spec);
+
+  for (size_t i = 0; i < plan->count; i++)
+    if (preview_policy_is_cleared(cache, plan, &plan->items[i]))
+      project_edit_copy_secrets(&edit, plan->items[i].project);
   return project_edit_end(&edit, txn);
 }
 

@@ -56,6 +56,51 @@ def test_preview_values_and_withheld_secrets(cluster):
     assert [len(variable(c, name)) for name in ("OWN", "GLOBAL")] == [32, 32]
 
 
+def test_only_an_explicit_true_copies_secrets_again(cluster):
+    c = cluster
+    c.ctl("secrets", "set", "KEY", "live", "-p", "shop")
+    text = WEB + 'env.KEY = "${secrets.KEY}"\n'
+
+    def key_in_preview(name):
+        c.ctl("env", "create", name, "--from", "shop")
+        return variable(c, "KEY", f"{name}.shop.test")
+
+    c.deploy("shop", text + "preview.copy_secrets = true\n")
+    c.deploy("shop", text + 'env.VERSION = "2"\npreview.copy_secrets = false\n')
+    c.ctl("rollback", "shop/web")
+    assert len(key_in_preview("reverted")) == 32
+
+    c.deploy("shop", text)
+    assert len(key_in_preview("omitted")) == 32
+
+    done = c.deploy("shop", text + "preview.copy_secrets = true\n")
+    assert "gives production's secrets" in done.stdout + done.stderr
+    assert key_in_preview("explicit") == "live"
+
+
+def test_a_secret_of_one_service_falls_back_to_the_shared_preview_value(cluster):
+    c = cluster
+    for name in ("web.A", "web.B", "other.A", "A.preview", "B.preview", "web.B.preview"):
+        c.ctl("secrets", "set", name, name, "-p", "shop")
+    c.deploy("shop", WEB + 'env = { A = "${secrets.web.A}", B = "${secrets.web.B}", C = "${secrets.other.A}" }\n')
+
+    c.ctl("env", "create", "try", "--from", "shop")
+    assert [variable(c, name) for name in "ABC"] == ["A.preview", "web.B.preview", "other.A"]
+
+
+def test_release_commands_are_scanned_and_tokens_are_not_hosts(cluster):
+    c = cluster
+    c.ctl("secrets", "set", "TOKEN", "9f86d081884c7d65", "-p", "shop")
+    web = {"project": "shop", "name": "web", "image": APP, "placement": {"labels": {"absent": "true"}}}
+    web |= {"env": {"API_TOKEN_SERVER": "${secrets.TOKEN}"}, "release": {"command": ["migrate", "--url=postgres://db.invalid:5432/shop"]}}
+    deployed = c.api("POST", "/api/v1/deploy", {"services": [web]})
+    assert deployed.status == 200, deployed.text
+
+    c.api("POST", "/api/v1/environments", {"name": "try", "from": "shop"})
+    spec = wait_for(lambda: c.api("GET", "/api/v1/services/web?project=try").json().get("spec"))
+    assert spec["egress"]["deny"] == ["db.invalid:5432"]
+
+
 class Recorder(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.paths.append(self.path)

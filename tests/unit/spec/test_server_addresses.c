@@ -17,7 +17,7 @@ static void note(void *arg, const char *address) {
 
 static void expect(const char *name, const char *value, const char *addresses) {
   AUTO_BUF struct buf found = BUF_INIT(4096);
-  server_addresses_find(name, value, note, &found);
+  server_addresses_find(name, value, true, note, &found);
   assert_string_equal(buf_str(&found), addresses);
 }
 
@@ -35,21 +35,42 @@ static void connection_strings_are_recognized(void **state) {
   expect("DSN", "u:p@tcp(db.test:3306)/shop", "db.test:3306");
   expect("FILE", "{\"host\": \"db.test\", \"password\": \"a.b\"}", "db.test");
   expect("FILE", "host: db.test\npassword: a.b", "db.test");
-  expect("PGHOST", "db", "db");
+  expect("PGHOST", "db:5432", "db:5432");
+  expect("DSN", "Server=tcp:x.database.test,1433;User ID=u", "x.database.test:1433");
+  expect("DSN", "cache.test:6380,password=x,ssl=true", "cache.test:6380");
+  expect("URL", "postgres://u:9a/b@db.test/x", "db.test");
+  expect("URL", "postgres://u:9/b@db.test/x", "db.test");
+  expect("URL", "postgres://u:a@b.c/d@db.test/x", "db.test");
+  expect("URL", "postgres://u:password@db.test/x?user=a@b.c", "db.test");
+  expect("URL", "https://api.test:8443/users/a@b.c", "api.test:8443");
+  expect("URL", "jdbc:sqlserver://db.test:1433;user=u@x;password=p@a.b", "db.test:1433");
+  expect("DSN", "Password=a,b.c:12;Server=db.test", "db.test");
+  expect("DSN", "password='a b.c:12' host=db.test", "db.test");
+  expect("DSN", "u:a;b.c:12;d@tcp(db.test:3306)/shop", "db.test:3306");
   expect("PEERS", "192.0.2.1,b.test:9092", "192.0.2.1 b.test:9092");
 }
 
 static void other_values_are_not_servers(void **state) {
   (void)state;
   expect("TOKEN", "header.claims.signature", "");
+  expect("DB_PASSWORD", "a.b:12", "");
   expect("LOGIN", "admin:1234", "");
   expect("FROM_ADDRESS", "shop@example.test", "");
   expect("TRUSTED", "10.0.0.0/8", "");
   expect("URL", "sqlite:///data/shop.db", "");
 }
 
+static void a_bare_word_is_a_host_only_outside_secrets(void **state) {
+  (void)state;
+  expect("API_TOKEN_SERVER", "9f86d081884c7d65", "");
+
+  AUTO_BUF struct buf found = BUF_INIT(4096);
+  server_addresses_find("PGHOST", "db", false, note, &found);
+  assert_string_equal(buf_str(&found), "db");
+}
+
 static void a_password_never_hides_the_host_or_is_reported(void **state) {
-  static const char letters[] = "abcXYZ019.-_:@,;=&%+!()";
+  static const char letters[] = "abcXYZ019.-_:@,;=&%+!()/#";
   unsigned seed = 1;
   (void)state;
 
@@ -65,6 +86,7 @@ static void a_password_never_hides_the_host_or_is_reported(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(connection_strings_are_recognized), cmocka_unit_test(other_values_are_not_servers),
+                                     cmocka_unit_test(a_bare_word_is_a_host_only_outside_secrets),
                                      cmocka_unit_test(a_password_never_hides_the_host_or_is_reported)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
