@@ -108,11 +108,11 @@ static bool starts_with_host(const char *text, const char *at, bool is_first, bo
   char host[SPEC_EGRESS_HOST];
   uint32_t port;
   struct cidr range;
-  if (!spec_egress_parse(first, host, &port, &range) || !strchr(host, '.'))
+  if (!spec_egress_parse(first, host, &port, &range))
     return false;
 
   const char *parameters = text + strcspn(text, "?;");
-  return is_http || parameters + strcspn(parameters, "=") < at;
+  return (is_http && strchr(host, '.')) || parameters + strcspn(parameters, "=") < at;
 }
 
 /* Returns the text after the URL's hosts. */

@@ -39,6 +39,8 @@ static void connection_strings_are_recognized(void **state) {
   expect("DSN", "Server=tcp:x.database.test,1433;User ID=u", "x.database.test:1433");
   expect("DSN", "cache.test:6380,password=x,ssl=true", "cache.test:6380");
   expect("URL", "postgres://u:9a/b@db.test/x", "db.test");
+  expect("URL", "postgres://dbhost:5432/app?user=me@corp", "dbhost:5432");
+  expect("URL", "postgres://u:p@dbhost/app?token=ab@cd", "dbhost");
   expect("URL", "postgres://u:9/b@db.test/x", "db.test");
   expect("URL", "postgres://u:a@b.c/d@db.test/x", "db.test");
   expect("URL", "postgres://u:password@db.test/x?user=a@b.c", "db.test");

@@ -9,6 +9,9 @@ export async function readEnvFile(text: string, secretNames: readonly string[]):
 
   /* A Set also iterates over what is added meanwhile, so this follows chains of references. */
   for (const name of secret) {
+    const own = variables.find((one) => one.name === name);
+    for (const source of variables.filter((one) => one.value === own?.value && own.uses.includes(one.name))) secret.add(source.name);
+
     for (const user of variables.filter(({ uses }) => uses.includes(name))) {
       if (namesSecret(user.value)) throw new Error(`${user.name} combines \${secrets.…} with the value of ${name}, which would be stored as plain text. Use \${secrets.…} for both.`);
       secret.add(user.name);
