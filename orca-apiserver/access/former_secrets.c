@@ -19,6 +19,16 @@ bool former_secret_owner(const Model__Secret *former, struct former_owner *ret) 
   return true;
 }
 
+static void record_name(char name[KEY_MAX], const Model__Secret *secret, uint64_t mod) {
+  snprintf(name, KEY_MAX, "%.63s@%.128s@%" PRIu64, PB_STR(secret->project), secret->name, mod);
+}
+
+const Model__Secret *former_secret_get(const struct api_cache *cache, const Model__Secret *secret, uint64_t mod) {
+  char name[KEY_MAX];
+  record_name(name, secret, mod);
+  return secrets_get(cache, SECRETS_FORMER, name, NULL);
+}
+
 size_t former_secret_cost(const Model__Secret *secret) {
   return secrets_cost(PB_STR(secret->project), secret->name, secret->sealed.len) + 3 * (strlen(SECRETS_FORMER) + NUMBER_LEN);
 }
@@ -59,10 +69,12 @@ int former_secret_keep(const struct keyring *ring, const struct keyring_key *key
     buf_wipe(&value);
     return 0;
   }
-  snprintf(name, sizeof name, "%.63s@%.128s@%" PRIu64, PB_STR(secret->project), secret->name, mod);
+  record_name(name, secret, mod);
   Model__Secret *former = secrets_new(SECRETS_FORMER, name, PB_STR(secret->updated_by));
   PB_SET(former, version, secret->version);
   PB_SET(former, updated_ms, now_ms);
+  if (secret->link)
+    former->link = api_copy_or_new(secret->link, &model__secret_link__descriptor);
   int rc = secrets_seal(key, former, value.data, value.len, err);
   if (rc == 0) {
     key_secret(at, SECRETS_FORMER, name);
@@ -86,7 +98,7 @@ void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct s
       continue;
     storec_delete(txn, all.key);
     room->count--;
-    room->bytes -= secrets_cost(SECRETS_FORMER, former->name, former->sealed.len);
+    room->bytes -= secrets_record_cost(former);
     trimmed++;
   }
 }

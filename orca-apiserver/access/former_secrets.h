@@ -1,5 +1,5 @@
-/* Values that secrets had before they were replaced or deleted. They are kept, sealed, only to be redacted: instances still run with them, and logs
- * show them. Threads: the loop's; pure functions of cache and keyring. */
+/* Values that secrets had before they were replaced or deleted. They are kept, sealed, to be restored (secret_history.h) and redacted:
+ * instances still run with them, and logs show them. Threads: the loop's; pure functions of cache and keyring. */
 #ifndef ORCA_APISERVER_FORMER_SECRETS_H
 #define ORCA_APISERVER_FORMER_SECRETS_H
 
@@ -13,6 +13,9 @@ struct former_owner {
 };
 /* Whose value a record of SECRETS_FORMER was. false: it is no such record. */
 bool former_secret_owner(const Model__Secret *former, struct former_owner *ret);
+
+/* The value that `secret` had when its record was at revision `mod`; NULL: it is not stored. */
+const Model__Secret *former_secret_get(const struct api_cache *cache, const Model__Secret *secret, uint64_t mod);
 
 size_t former_secret_cost(const Model__Secret *secret);
 /* Whether an instance was created with this version. */

@@ -56,6 +56,11 @@ size_t secrets_cost(const char *project, const char *name, size_t value_len) {
   return value_len + 3 * (strlen(project) + strlen(name)) + 320;
 }
 
+size_t secrets_record_cost(const Model__Secret *secret) {
+  size_t link = secret->link ? model__secret_link__get_packed_size(secret->link) : 0;
+  return secrets_cost(PB_STR(secret->project), PB_STR(secret->name), secret->sealed.len) + link;
+}
+
 struct secrets_room secrets_room_used(const struct api_cache *cache) {
   struct secrets_room room = {0};
   struct api_records all = api_records(cache, API_SECRETS);
@@ -63,7 +68,7 @@ struct secrets_room secrets_room_used(const struct api_cache *cache) {
     if (!*PB_STR(secret->name))
       continue;
     room.count++;
-    room.bytes += secrets_cost(PB_STR(secret->project), secret->name, secret->sealed.len);
+    room.bytes += secrets_record_cost(secret);
   }
   return room;
 }

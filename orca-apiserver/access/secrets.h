@@ -28,6 +28,7 @@ const Model__Secret *secrets_find_for_cluster(const struct api_cache *cache, con
 
 /* The bytes that a secret needs in that transaction. */
 size_t secrets_cost(const char *project, const char *name, size_t value_len);
+size_t secrets_record_cost(const Model__Secret *secret); /* including its history link */
 struct secrets_room {
   size_t count, bytes;
 };

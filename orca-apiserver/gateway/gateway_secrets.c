@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/registries.h"
+#include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rest/api.h"
 
@@ -18,6 +19,7 @@
 struct answer {
   const struct api *api;
   const char *project;
+  const Model__Instance *instance;
   Node__Secrets reply;
   size_t size, bytes;
   struct err *err;
@@ -32,6 +34,7 @@ static int open_one(void *arg, const char *name, bool file) {
   const Model__Secret *secret = secrets_find(&a->api->cache, a->project, name);
   if (!secret)
     return err_set(a->err, ERR_NOT_FOUND, "secret %s is missing", name);
+  secret = secret_history_for_instance(&a->api->cache, secret, a->instance);
   if (a->reply.n_secrets == a->size) {
     size_t size = a->size ? a->size * 2 : 4;
     Node__SecretValue **list = xreallocarray(a->reply.secrets, size, sizeof *list);
@@ -65,7 +68,8 @@ static void wipe(Node__Secrets *reply) {
 }
 
 /* The spec whose secrets the agent may read: that of an instance which is assigned to its node, in the assigned revision. */
-static const Model__ServiceSpec *consumer(const struct api_cache *cache, const char *node, const Node__GetSecrets *get) {
+static const Model__ServiceSpec *consumer(const struct api_cache *cache, const char *node, const Node__GetSecrets *get,
+                                          const Model__Instance **ret_instance) {
   char project[64], service[64];
   uint64_t number;
   if (!instance_id_parse(PB_STR(get->instance), project, service, &number))
@@ -75,13 +79,14 @@ static const Model__ServiceSpec *consumer(const struct api_cache *cache, const c
       instance->desired == MODEL__DESIRED__DESIRED_STOP)
     return NULL;
   const Model__Revision *revision = api_cache_revision(cache, project, service, instance->revision);
+  *ret_instance = instance;
   return revision ? revision->spec : NULL;
 }
 
 void gw_secrets_get(struct api *api, const char *node, struct bus_call *call, const Node__GetSecrets *get) {
   struct err err;
   struct answer a = {.api = api, .reply = NODE__SECRETS__INIT, .err = &err};
-  const Model__ServiceSpec *spec = consumer(&api->cache, node, get);
+  const Model__ServiceSpec *spec = consumer(&api->cache, node, get, &a.instance);
   if (!spec) {
     err_set(&err, ERR_DENIED, "this node does not run that revision of %.100s", PB_STR(get->instance));
     log_warn("refused a request for secrets", "node", node, "instance", PB_STR(get->instance));

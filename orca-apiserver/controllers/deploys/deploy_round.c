@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/deploys/deploy_return.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/views/deploy_result.h"
 
@@ -30,6 +31,7 @@ struct counter {
 
 struct round {
   struct record_writer *writer;
+  const struct keyring *ring;
   const struct api_cache *cache;
   const struct api_stats *stats;
   struct storec_txn *txn;
@@ -194,14 +196,23 @@ static void keep_removed(struct round *r, const Model__Deploy *deploy) {
       api_smap_slot(&r->kept, service_id(id, deploy->services[i]->project, deploy->services[i]->name));
 }
 
-/* Returns whether it has been returned. That changes services and handovers, so it ends the round. */
+/* Returns whether it has been returned or its secrets were restored. That changes what other deploys see, so it ends the round. */
 static bool advance(struct round *r, const Model__Deploy *stored, uint64_t mod, struct followed *f) {
   Model__Deploy *deploy = api_copy_or_new(stored, &model__deploy__descriptor);
   enum deploy_step step = has_room(r) ? deploy_advance(r->cache, r->stats, deploy, &f->watch, r->clock_ms) : DEPLOY_WAITS;
-  if (step == DEPLOY_RETURNS && storec_txn_ops(r->txn))
+  bool reverts = step == DEPLOY_RETURNS || (step == DEPLOY_ENDS && !deploy->returning && secret_changes_need_revert(r->cache, deploy));
+  if (reverts && (storec_txn_ops(r->txn) || r->ring->rotating)) {
     step = DEPLOY_WAITS;
+    reverts = false;
+  }
+
   if (step == DEPLOY_RETURNS)
     deploy_return(r->writer, deploy, r->txn);
+  else if (reverts)
+    writer_serialize_spec_change(r->writer, r->txn);
+  if (reverts)
+    secret_changes_revert(&(struct secret_edit){r->writer, r->ring, PB_STR(deploy->by), r->txn}, deploy);
+
   if (step == DEPLOY_ENDS)
     end(r, deploy);
   if (step != DEPLOY_WAITS) {
@@ -210,7 +221,7 @@ static bool advance(struct round *r, const Model__Deploy *stored, uint64_t mod, 
   }
   keep_removed(r, deploy);
   pb_free(deploy);
-  return step == DEPLOY_RETURNS;
+  return reverts;
 }
 
 /* ---- leaving services ---- */
@@ -260,10 +271,15 @@ static void forget_unseen(struct deploy_memory *memory) {
   }
 }
 
-void deploy_round(struct record_writer *writer, const struct api_stats *stats, struct deploy_memory *memory, int64_t clock_ms,
-                  struct storec_txn *txn) {
-  struct round r = {
-      .writer = writer, .cache = writer->cache, .stats = stats, .txn = txn, .clock_ms = clock_ms, .handovers = handovers_advanced(writer->cache)};
+void deploy_round(struct record_writer *writer, const struct keyring *ring, const struct api_stats *stats, struct deploy_memory *memory,
+                  int64_t clock_ms, struct storec_txn *txn) {
+  struct round r = {.writer = writer,
+                    .ring = ring,
+                    .cache = writer->cache,
+                    .stats = stats,
+                    .txn = txn,
+                    .clock_ms = clock_ms,
+                    .handovers = handovers_advanced(writer->cache)};
   struct api_records all = api_records(r.cache, API_DEPLOYS);
   bool has_returned = false, is_partial = false;
   memory->followed = r.handovers->n_list;

@@ -4,6 +4,7 @@
 #ifndef ORCA_APISERVER_DEPLOY_ROUND_H
 #define ORCA_APISERVER_DEPLOY_ROUND_H
 
+#include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/state/record_writer.h"
 #include "orca-apiserver/state/stats.h"
 
@@ -15,7 +16,7 @@ struct deploy_memory {
 void deploy_memory_fini(struct deploy_memory *memory);
 
 /* txn stays empty when there is nothing to store. clock_ms: of a clock that is never set. */
-void deploy_round(struct record_writer *writer, const struct api_stats *stats, struct deploy_memory *memory, int64_t clock_ms,
-                  struct storec_txn *txn);
+void deploy_round(struct record_writer *writer, const struct keyring *ring, const struct api_stats *stats, struct deploy_memory *memory,
+                  int64_t clock_ms, struct storec_txn *txn);
 
 #endif

@@ -9,6 +9,7 @@
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/gateway/master_keys.h"
@@ -163,7 +164,7 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
   uint64_t mod;
   const Model__Secret *old = secrets_get(&w->api->cache, c->project, v->name, &mod);
   Model__Secret *secret = secrets_new(c->project, v->name, w->request->who.name);
-  PB_SET(secret, version, old ? old->version + 1 : secrets_highest_seen(&w->api->cache, v->name) + 1);
+  PB_SET(secret, version, old ? secret_history_next_version(old) : secrets_highest_seen(&w->api->cache, v->name) + 1);
   PB_SET(secret, updated_ms, api_now_ms(w->api));
   uint64_t version = secret->version;
   int rc = secrets_seal(key, secret, v->data, v->len, err);
@@ -231,6 +232,13 @@ static int build_set(struct api_write *w, struct storec_txn *txn, struct err *er
     if (c->values[i].changed && put_one(w, c, &c->values[i], key, txn, err) < 0)
       return -1;
     changed = changed || c->values[i].changed;
+
+    /* Setting the value that a deploy has set also protects it from rollbacks. */
+    const Model__Secret *old = secrets_get(&w->api->cache, c->project, c->values[i].name, NULL);
+    if (!c->values[i].changed && old && old->link) {
+      secret_history_relink(&w->api->cache, old, NULL, txn);
+      changed = true;
+    }
   }
   return changed ? 0 : 1;
 }

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
@@ -14,6 +15,7 @@
 #include "orca-apiserver/deploy/member_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
@@ -34,6 +36,7 @@ struct change {
   char project[64], name[64];
   uint64_t revision;
   uint32_t now_replicas;
+  char note[1024];            /* rollback: what happened to secrets */
   char deploy[DEPLOY_ID_MAX]; /* "": the verb has no record */
 };
 
@@ -51,6 +54,16 @@ static uint64_t running_revision(const struct api_cache *cache, const Model__Ser
   Model__RolloutState state = r ? PB_GET(r, state, MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE) : MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
   bool back = state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
   return back && PB_GET(r, revision, 0) == s->revision && PB_GET(r, stable_revision, 0) ? PB_GET(r, stable_revision, 0) : s->revision;
+}
+
+static int roll_back_secrets(struct api_write *w, const Model__Service *service, struct storec_txn *txn, struct err *err) {
+  struct change *c = w->ctx;
+  AUTO_BUF struct buf note = BUF_INIT(SECRETS_BYTES_MAX);
+  if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, &note, err) < 0)
+    return -1;
+
+  api_text_copy(c->note, sizeof c->note, buf_str(&note));
+  return 0;
 }
 
 /* Applies the verb. 0: s was changed and the event is in txn; 1: no change needed. */
@@ -153,7 +166,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
     api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, old->revision, to);
-    return 0;
+    return roll_back_secrets(w, s, txn, err);
   }
   }
   return 0;
@@ -214,6 +227,8 @@ static void answer(struct api_write *w) {
   api_json_u64(&json, "replicas", c->now_replicas);
   if (*c->deploy)
     api_json_str(&json, "deploy", c->deploy);
+  if (*c->note)
+    api_json_str(&json, "note", c->note);
   if (c->verb == VERB_SCALE && c->stopped)
     api_json_str(&json, "note", "it is stopped: `orcactl start` starts its instances");
   api_reply_end(w->request);

@@ -25,12 +25,14 @@
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/streams/deploy_progress.h"
 #include "orca-apiserver/views/deploy_result.h"
 
@@ -397,10 +399,18 @@ static bool put_projects(struct api_write *w, const struct api_plan *plan, struc
   return project_edit_end(&edit, txn);
 }
 
+/* New secrets exist by now. The values of existing secrets are replaced in the deploy's first transaction with services. */
+static void find_replaced_secrets(struct api *api, struct deploy *d) {
+  json_decref(d->new_secrets);
+  d->new_secrets = deploy_secrets_changes(&api->cache, &api->keyring, &d->set);
+  secret_changes_drop(&api->cache, d->new_secrets, false);
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
   d->only_new &= !(w->more && *d->id);
+  find_replaced_secrets(w->api, d);
   if (make_plan(w->request, d, false, &plan, &w->faults, err) < 0)
     return -1;
   if (plan.cluster_changes && !may_change_cluster(w->request)) {
@@ -424,6 +434,10 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn))) {
     api_plan_free(&plan);
     return 2;
+  }
+  if (secret_changes_put(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, d->new_secrets, &plan, err) < 0) {
+    api_plan_free(&plan);
+    return -1;
   }
   if (changes) {
     api_serialize_spec_change(w->api, txn);
@@ -454,7 +468,9 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   api_plan_free(&plan);
   if (buf_failed(&d->plan))
     return err_set(err, ERR_MEMORY, "no memory for a plan");
-  return !changes ? 1 : all ? 0 : 2;
+  if (!changes && !json_object_size(d->new_secrets))
+    return 1;
+  return all ? 0 : 2;
 }
 
 /* ---- the request ---- */
@@ -537,7 +553,7 @@ static void on_secrets_set(void *arg, int status, const json_t *answer) {
   end_unwritten(d);
 }
 
-/* The secrets first, one project after the other. */
+/* New secrets first, one project after the other. */
 static void write_deploy(struct deploy *d) {
   struct api_request *r = d->request;
   void *first = json_object_iter(d->new_secrets);
@@ -581,6 +597,8 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   if (plan.cluster_changes && !may_change_cluster(r))
     json_object_clear(d->new_secrets); /* build() refuses it */
   api_plan_free(&plan);
+  if (masters_have_feature_level(&r->api->cache, FEATURE_LEVEL_SAFE_DEPLOYS))
+    secret_changes_drop(&r->api->cache, d->new_secrets, true);
   if (accepted && !dry_run)
     write_deploy(d);
   else

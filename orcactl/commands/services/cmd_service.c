@@ -31,6 +31,8 @@ static int change(struct ctl *ctl, int names, const char *method, const char *ta
     }
     if (ctl->output != CTL_JSON && !ctl_flag(ctl, "wait"))
       print_result(reply, said);
+    else if (ctl->output != CTL_JSON && *json_text(reply, "note"))
+      fprintf(stderr, "note: %s\n", CLEAN(json_text(reply, "note")));
     json_array_append_new(all, reply);
   }
   for (size_t i = 0; ctl_flag(ctl, "wait") && i < json_array_size(all); i++) {

@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from orca import APP, Cluster
+from orca import APP, Cluster, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -14,18 +14,22 @@ def c():
 class Project:
     def __init__(self, cluster, directory):
         self.cluster, self.directory, self.name = cluster, directory, directory.name
+        self.keys = {}  # further Compose keys, by service
         directory.mkdir()
 
     def write(self, **environments):
         common = {"image": APP, "expose": [8080], "x-orca": {"deploy": {"min_ready": "0s"}}}
-        services = {name: {**common, "environment": environment} for name, environment in environments.items()}
-        (self.directory / "compose.yaml").write_text(json.dumps({"services": services}))
+        services = {name: {**common, "environment": environment, **self.keys.get(name, {})} for name, environment in environments.items()}
+        (self.directory / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"data": {}}}))
 
     def variables(self, **values):
         (self.directory / ".env").write_text("".join(f"{name}={value}\n" for name, value in values.items()))
 
     def ctl(self, *args, **options):
         return self.cluster.ctl(*args, cwd=self.directory, **options)
+
+    def version(self, secret):
+        return self.cluster.api("GET", f"/api/v1/secrets/{secret}?project={self.name}").json()["version"]
 
     def container(self, service):
         return max(self.cluster.containers(f"{self.name}/{service}", everything=False), key=lambda container: container["Created"])
@@ -90,3 +94,54 @@ def test_names_from_earlier_releases_are_kept(c, tmp_path):
     plan = json.loads(project.ctl("plan", "-o", "json").stdout)
     assert plan["deployed"] == ["earlier/orders"]
     assert any("secret earlier/orders.DB_PASSWORD: its value changes" in warning for warning in plan["warnings"])
+
+
+@pytest.mark.parametrize("mode", ["atomic", "plain", pytest.param("revision", marks=pytest.mark.long)])
+def test_a_failed_deploy_restores_the_previous_value(c, tmp_path, mode):
+    atomic = mode == "atomic"
+    project = Project(c, tmp_path / mode)
+    project.keys["api"] = {"volumes": ["data:/data"], "x-orca": {"deploy": {"min_ready": "1s", "timeout": "6s"}}}  # the old instance stops first
+    project.write(api={"EXIT_AFTER_MS": "${API_TOKEN}"}, other={"TEXT": "${API_TOKEN}"})
+    project.variables(API_TOKEN="900000")
+    project.ctl("deploy")
+    version = project.version("API_TOKEN")
+
+    if mode == "revision":
+        project.write(api={"EXIT_AFTER_MS": "${API_TOKEN}", "TEXT": "new"}, other={"TEXT": "${API_TOKEN}"})
+    project.variables(API_TOKEN="2")
+    failed = project.ctl("deploy", *["--atomic"] * atomic, check=False)
+    output = failed.stdout + failed.stderr
+    assert failed.returncode == 1 and "has not succeeded" not in output
+    if mode == "plain":
+        wait_for(lambda: any("EXIT_AFTER_MS=900000" in one["Config"]["Env"] for one in c.containers("plain/api", everything=False)), message="the previous value")
+    assert project.environment("api")["EXIT_AFTER_MS"] == "900000"
+    assert ("secret API_TOKEN is restored" in output) != atomic
+    assert project.environment("other")["TEXT"] == ("900000" if atomic else "2")
+    assert (f"`orcactl restart {mode}/other`" in output) != atomic
+
+    project.variables(API_TOKEN="900000")
+    plan = project.ctl("plan")
+    assert "its value changes" not in plan.stderr
+    assert ("Nothing to do" in plan.stdout) == atomic
+
+    project.ctl("secrets", "set", "API_TOKEN", "800000", "-p", project.name)
+    assert project.version("API_TOKEN") == version + 2  # the reverted version is not reused
+
+
+def test_a_rollback_restores_only_values_that_deploys_set(c, tmp_path):
+    project = Project(c, tmp_path / "back")
+    names = ["OWN_TOKEN", "ROTATED_TOKEN", "CONFIRMED_TOKEN", "SHARED_TOKEN"]
+    for value in ("first", "second"):
+        project.write(api={"TEXT": value, **dict.fromkeys(names)}, other=["SHARED_TOKEN"])
+        project.variables(**dict.fromkeys(names, value))
+        project.ctl("deploy")
+    project.ctl("secrets", "set", "ROTATED_TOKEN", "rotated", "-p", "back")
+    project.ctl("secrets", "set", "CONFIRMED_TOKEN", "second", "-p", "back")
+    project.ctl("secrets", "rotate-key")
+
+    done = project.ctl("rollback", "back/api", "--wait")
+    assert [project.environment("api")[name] for name in names] == ["first", "rotated", "second", "second"]
+    assert "secret SHARED_TOKEN is not restored: service other also uses it" in done.stdout + done.stderr
+
+    project.ctl("rollback", "back/api", "--to", "2", "--wait")
+    assert [project.environment("api")[name] for name in names] == ["second", "rotated", "second", "second"]

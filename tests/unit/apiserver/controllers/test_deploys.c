@@ -32,7 +32,7 @@ static void run_controller(struct world *w) {
   for (int rounds = 0;; rounds++) {
     struct storec_txn *txn = storec_txn_new();
     assert_true(rounds < 10);
-    deploy_round(&w->api.writer, &w->api.stats, &memory, clock_ms, txn);
+    deploy_round(&w->api.writer, &w->api.keyring, &w->api.stats, &memory, clock_ms, txn);
     if (!storec_txn_ops(txn))
       deploys_forget_old(&w->api.cache, api_now_ms(&w->api), txn);
     if (!storec_txn_ops(txn)) {

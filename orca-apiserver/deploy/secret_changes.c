@@ -1,0 +1,256 @@
+#include "orca-apiserver/deploy/secret_changes.h"
+
+#include <assert.h>
+
+#include "common/cleanup.h"
+#include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/state/deploy_records.h"
+
+#define CHANGES_MAX 1000 /* each takes up to four of a transaction's 10,000 operations */
+
+static bool uses(const Model__ServiceSpec *spec, const Model__Secret *secret) {
+  return spec && secrets_uses(spec, secret->name);
+}
+
+/* ---- a deploy ---- */
+
+void secret_changes_drop(const struct api_cache *cache, json_t *changes, bool existing) {
+  const char *project, *name;
+  json_t *values, *value;
+  void *next_project, *next_name;
+  json_object_foreach_safe(changes, next_project, project, values) {
+    json_object_foreach_safe(values, next_name, name, value) {
+      if ((secrets_get(cache, project, name, NULL) != NULL) == existing)
+        json_object_del(values, name);
+    }
+    if (!json_object_size(values))
+      json_object_del(changes, project);
+  }
+}
+
+static Model__SecretLink *link_from_plan(const struct api_cache *cache, const struct api_plan *plan, const Model__Secret *secret) {
+  Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (!item->service || strcmp(item->project, secret->project) != 0)
+      continue;
+
+    const Model__ServiceSpec *before = api_service_spec(cache, api_cache_service(cache, item->project, item->name, NULL));
+    if (uses(before, secret) || (item->revision && uses(item->revision->spec, secret)))
+      secret_history_add_user(link, cache, item->service);
+  }
+  return link;
+}
+
+int secret_changes_put(const struct secret_edit *edit, json_t *changes, const struct api_plan *plan, struct err *err) {
+  if (!json_object_size(changes))
+    return 0;
+
+  const struct api_cache *cache = edit->writer->cache;
+  struct secrets_room room = secrets_room_used(cache);
+  size_t count = 0;
+  const char *project, *name;
+  json_t *values, *value;
+  json_object_foreach(changes, project, values) {
+    json_object_foreach(values, name, value) {
+      const Model__Secret *secret = secrets_get(cache, project, name, NULL);
+      assert(secret);
+      if (++count > CHANGES_MAX)
+        return err_set(err, ERR_UNPROCESSABLE, "a deploy changes at most %d secrets: deploy some services first", CHANGES_MAX);
+
+      AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, secret);
+      if (secret_history_replace(edit, secret, value, link, err) < 0)
+        return -1;
+
+      room.count++;
+      room.bytes += former_secret_cost(secret) - secret->sealed.len + json_string_length(value) + model__secret_link__get_packed_size(link);
+    }
+  }
+
+  former_secrets_trim(cache, writer_now_ms(edit->writer), &room, edit->txn);
+  return secrets_room_check(&room, err);
+}
+
+/* ---- a failed deploy ---- */
+
+/* A deploy that changes only secrets starts a new generation of the same revision, which the scheduler does not roll back. */
+static bool needs_stable_generation(const struct api_cache *cache, const Model__Service *service, const Model__Rollout *rollout) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, service);
+  if (!spec || (spec->deploy && !PB_GET(spec->deploy, auto_rollback, true)))
+    return false;
+  return rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED && rollout->stable_revision == service->revision;
+}
+
+static void roll_back_generation(const struct secret_edit *edit, Model__DeployedService *entry) {
+  const struct api_cache *cache = edit->writer->cache;
+  uint64_t mod;
+  const Model__Service *service = api_cache_service(cache, entry->project, entry->name, &mod);
+  const Model__Rollout *rollout = api_cache_rollout(cache, entry->project, entry->name);
+  assert(service && rollout);
+  if (!needs_stable_generation(cache, service, rollout))
+    return;
+
+  Model__Service changed = *service; /* shares its parts */
+  PB_SET(&changed, generation, rollout->stable_generation);
+  PB_SET(&changed, updated_ms, writer_now_ms(edit->writer));
+  api_put_service(edit->txn, mod, &changed);
+
+  deploy_add_note(entry, "its failed instances are being replaced: see `orcactl status`");
+  writer_service_event(edit->writer, edit->txn, edit->actor, "service.rollback", entry->project, entry->name,
+                       "to the previous values of its secrets");
+}
+
+/* Returns the value that the entry's service has gone back to: `secret` itself if it has not, NULL if that value is no longer stored. */
+static const Model__Secret *value_after_failure(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Secret *secret) {
+  const Model__Service *service = secret->link ? api_cache_service(cache, entry->project, entry->name, NULL) : NULL;
+  if (!service || service->created_ms != entry->created_ms)
+    return secret;
+
+  if (entry->returned && !entry->before)
+    return secret_history_at_stable(cache, secret, service, 0, 0);
+  if (entry->returned)
+    return secret_history_at_stable(cache, secret, service, entry->before->revision, entry->before->generation);
+
+  const Model__Rollout *rollout = api_cache_rollout(cache, entry->project, entry->name);
+  if (!rollout || service->revision != entry->revision || service->generation != entry->generation)
+    return secret;
+
+  bool rolls_back = rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
+  if (!rolls_back && !needs_stable_generation(cache, service, rollout))
+    return secret;
+  return secret_history_at_stable(cache, secret, service, rollout->stable_revision, rollout->stable_generation);
+}
+
+static bool has_failed(const Model__DeployedService *entry) {
+  return !entry->job && entry->rolls && (entry->returned || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
+}
+
+bool secret_changes_need_revert(const struct api_cache *cache, const Model__Deploy *deploy) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    if (!has_failed(entry))
+      continue;
+
+    struct api_records all = api_records_of_project(cache, API_SECRETS, entry->project);
+    for (const Model__Secret *secret; (secret = api_next(&all));)
+      if (value_after_failure(cache, entry, secret) != secret)
+        return true;
+  }
+  return false;
+}
+
+static int restore(const struct secret_edit *edit, const Model__Secret *secret, const Model__Secret *former, const Model__SecretLink *link,
+                   struct err *err) {
+  if (!former)
+    return err_set(err, ERR_NOT_FOUND, "its previous value is no longer stored");
+  return secret_history_restore(edit, secret, former, link, err);
+}
+
+static void note_other_users(const struct api_cache *cache, Model__Deploy *deploy, const Model__Secret *secret) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    if (entry->job || has_failed(entry) || strcmp(entry->project, secret->project) != 0)
+      continue;
+
+    if (entry->rolls && uses(api_spec(cache, entry->project, entry->name, entry->revision), secret))
+      deploy_add_note(entry, "it still runs with the reverted value of secret %s: `orcactl restart %s/%s` applies the previous value", secret->name,
+                      entry->project, entry->name);
+  }
+}
+
+void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy) {
+  const struct api_cache *cache = edit->writer->cache;
+  struct api_smap done = {0};
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    Model__DeployedService *entry = deploy->services[i];
+    if (!has_failed(entry))
+      continue;
+
+    bool has_former = false;
+    struct api_records all = api_records_of_project(cache, API_SECRETS, entry->project);
+    for (const Model__Secret *secret; (secret = api_next(&all));) {
+      const Model__Secret *former = value_after_failure(cache, entry, secret);
+      has_former |= former && former != secret;
+      if (former == secret || api_smap_has(&done, all.key))
+        continue;
+
+      struct err err;
+      api_smap_slot(&done, all.key);
+      if (restore(edit, secret, former, NULL, &err) < 0) {
+        deploy_add_note(entry, "secret %s is not restored: %s", secret->name, err.msg);
+        continue;
+      }
+
+      if (!entry->returned) /* an atomic deploy lists only what it cannot revert */
+        deploy_add_note(entry, "secret %s is restored to its previous value", secret->name);
+      note_other_users(cache, deploy, secret);
+    }
+
+    if (has_former && !entry->returned)
+      roll_back_generation(edit, entry);
+  }
+  api_smap_clear(&done, NULL);
+}
+
+/* ---- a rollback ---- */
+
+static int check_not_shared(const struct api_cache *cache, const Model__Secret *secret, const Model__Service *service, struct err *err) {
+  struct api_records services = api_records_of_project(cache, API_SERVICES, service->project);
+  for (const Model__Service *other; (other = api_next(&services));)
+    if (strcmp(other->name, service->name) != 0 && uses(api_service_spec(cache, other), secret))
+      return err_set(err, ERR_CONFLICT, "service %s also uses it", other->name);
+
+  struct api_records jobs = api_records_of_project(cache, API_JOBS, service->project);
+  for (const Model__Job *job; (job = api_next(&jobs));)
+    if (uses(api_spec(cache, job->project, job->name, job->revision), secret))
+      return err_set(err, ERR_CONFLICT, "job %s also uses it", job->name);
+  return 0;
+}
+
+static int roll_back_value(const struct secret_edit *edit, const Model__Secret *secret, const Model__Secret *former, const Model__Service *service,
+                           struct err *err) {
+  if (check_not_shared(edit->writer->cache, secret, service, err) < 0)
+    return -1;
+
+  AUTO_PB Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
+  secret_history_add_user(link, edit->writer->cache, service);
+  return restore(edit, secret, former, link, err);
+}
+
+/* The service returns to a formerly stable revision with the current value, which must not look like a failed deploy. */
+static void keep_current_value(const struct secret_edit *edit, const Model__Secret *secret, const Model__Service *service) {
+  AUTO_PB Model__SecretLink *link = api_copy_or_new(secret->link, &model__secret_link__descriptor);
+  for (size_t i = 0; i < link->n_users; i++)
+    if (strcmp(PB_STR(link->users[i]->service), service->name) == 0)
+      link->users[i]->has_stable_generation = false;
+
+  secret_history_relink(edit->writer->cache, secret, link, edit->txn);
+}
+
+int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, struct buf *note, struct err *err) {
+  const struct api_cache *cache = edit->writer->cache;
+  struct api_records all = api_records_of_project(cache, API_SECRETS, service->project);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
+    const Model__Secret *former = secret_history_at_revision(cache, secret, service, service->revision);
+    if (former == secret)
+      continue;
+    if (!uses(api_service_spec(cache, service), secret) || (former && former->version == secret->version)) {
+      keep_current_value(edit, secret, service);
+      continue;
+    }
+
+    struct err cause;
+    buf_printf(note, "%ssecret %s ", note->len ? "; " : "", secret->name);
+    if (roll_back_value(edit, secret, former, service, &cause) == 0) {
+      buf_add_str(note, "is restored to its previous value");
+      continue;
+    }
+    if (cause.code == ERR_BUSY)
+      return err_set(err, ERR_BUSY, "%s", cause.msg);
+
+    buf_printf(note, "is not restored: %s", cause.msg);
+    keep_current_value(edit, secret, service);
+  }
+  return 0;
+}

@@ -1,0 +1,23 @@
+/* Replaces secret values in a deploy's transaction, and restores them after a failed deploy or in a rollback. Threads: the loop's. */
+#ifndef ORCA_APISERVER_SECRET_CHANGES_H
+#define ORCA_APISERVER_SECRET_CHANGES_H
+
+#include "orca-apiserver/access/secret_history.h"
+
+struct api_plan;
+
+/* Removes the secrets that exist (existing: true) or those that do not from a result of deploy_secrets_changes(). */
+void secret_changes_drop(const struct api_cache *cache, json_t *changes, bool existing);
+/* Adds new values of existing secrets to the transaction. */
+int secret_changes_put(const struct secret_edit *edit, json_t *changes, const struct api_plan *plan, struct err *err);
+
+/* Whether secret_changes_revert() has anything to do for a deploy that ends. */
+bool secret_changes_need_revert(const struct api_cache *cache, const Model__Deploy *deploy);
+/* Restores the values of the services that the deploy has rolled back. The outcome, including any error, is added to the deploy's notes. */
+void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy);
+
+/* Restores the values of the revision that `service`, a changed record, is rolled back to. Appends the outcome to `note`. A value that cannot be
+ * restored does not prevent the rollback, unless the cause is temporary. */
+int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, struct buf *note, struct err *err);
+
+#endif
