@@ -76,12 +76,17 @@ static void add_note(struct spec_set *set, const char *project, const char *name
   json_array_append_new(set->notes, json_pack("{s:s, s:s, s:s, s:s}", "project", project, "key", key, "meaning", meaning, "advice", advice));
 }
 
-void deploy_secrets_note_changed(struct spec_set *set, const char *project, const char *name) {
+static void note_changed(struct spec_set *set, const char *project, const char *name) {
   add_note(set, project, name, "its value changes", "the services in this deploy that use it are restarted");
 }
 
+void deploy_secrets_note_renamed(struct spec_set *set, const char *project, const char *name, const char *deployed_name) {
+  AUTO_FREE char *meaning = xasprintf("its value changes, and it replaces the secret %s", deployed_name);
+  add_note(set, project, name, meaning, "use the new name with `orcactl secrets set`");
+}
+
 void deploy_secrets_note_kept(struct spec_set *set, const char *project, const char *name) {
-  add_note(set, project, name, "the cluster's value is kept because the variable is not set",
+  add_note(set, project, name, "the cluster's value is kept as a whole, including any URL around the password, because a variable is not set",
            "to change it, set the variable or run `orcactl secrets set`");
 }
 
@@ -102,7 +107,7 @@ static int review_secret(void *arg, const char *name, bool file) {
   const json_t *value = json_object_get(json_object_get(r->set->secrets, r->project), name);
   if (value) {
     if (!deploy_secrets_has_value(r->ring, stored, value))
-      deploy_secrets_note_changed(r->set, r->project, name);
+      note_changed(r->set, r->project, name);
     return 0;
   }
 

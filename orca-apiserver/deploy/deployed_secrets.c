@@ -82,8 +82,8 @@ static bool can_keep_name(const struct project *p, const char *name, const char 
 static void note_if_changed(const struct project *p, const char *name, const char *deployed_name) {
   const Model__Secret *stored = find_alias(p, name, deployed_name);
   const json_t *value = json_object_get(p->values, name);
-  if (stored && value && !deploy_secrets_has_value(p->ring, stored, value))
-    deploy_secrets_note_changed(p->set, p->name, name);
+  if (stored && value && strcmp(name, deployed_name) != 0 && !deploy_secrets_has_value(p->ring, stored, value))
+    deploy_secrets_note_renamed(p->set, p->name, name, deployed_name);
 }
 
 static void keep_names_in_text(struct project *p, char **text, const char *deployed) {
@@ -105,6 +105,32 @@ static void keep_names_in_text(struct project *p, char **text, const char *deplo
     replace_range(text, ref.start, ref.end, old.name);
     ref.end = ref.start + strlen(old.name);
   }
+}
+
+static bool stays_empty(const struct project *p, const char *name) {
+  const json_t *initial = json_object_get(json_object_get(p->set->initial_secrets, p->name), name);
+  if (!initial || json_string_length(initial) || json_object_get(p->values, name))
+    return false;
+
+  const Model__Secret *stored = secrets_get(p->cache, p->name, name, NULL);
+  return !stored || deploy_secrets_has_value(p->ring, stored, initial);
+}
+
+/* Earlier releases wrote no reference for an empty default in a command. Adding one would restart the service. */
+static void keep_empty_defaults(const struct project *p, char **text, const char *deployed) {
+  AUTO_FREE char *stripped = xstrdup(*text);
+  struct reference ref = {0};
+  while (next_reference(stripped, &ref)) {
+    if (!stays_empty(p, ref.name))
+      continue;
+
+    size_t start = ref.start - strlen(REFERENCE);
+    replace_range(&stripped, start, ref.end + 1, "");
+    ref.end = start;
+  }
+
+  if (strcmp(stripped, deployed) == 0 && strcmp(stripped, *text) != 0)
+    replace_range(text, 0, strlen(*text), stripped);
 }
 
 struct items {
@@ -156,6 +182,9 @@ static void keep_names(struct project *p, ProtobufCMessage *message, const Proto
         keep_names(p, items.list[i], old);
       else
         keep_names_in_text(p, (char **)&items.list[i], old ? old : "");
+
+      if (field->type == PROTOBUF_C_TYPE_STRING && old && p->rewrites)
+        keep_empty_defaults(p, (char **)&items.list[i], old);
     }
   }
 }

@@ -93,7 +93,7 @@ def test_names_from_earlier_releases_are_kept(c, tmp_path):
     project.variables()
     plan = json.loads(project.ctl("plan", "-o", "json").stdout)
     assert plan["deployed"] == ["earlier/orders"]
-    assert any("secret earlier/orders.DB_PASSWORD: its value changes" in warning for warning in plan["warnings"])
+    assert any("secret earlier/orders.DB_PASSWORD: its value changes, and it replaces the secret DB_PASSWORD" in warning for warning in plan["warnings"])
 
 
 @pytest.mark.parametrize("mode", ["atomic", "plain", pytest.param("revision", marks=pytest.mark.long)])
@@ -145,3 +145,14 @@ def test_a_rollback_restores_only_values_that_deploys_set(c, tmp_path):
 
     project.ctl("rollback", "back/api", "--to", "2", "--wait")
     assert [project.environment("api")[name] for name in names] == ["second", "rotated", "second", "second"]
+
+
+def test_an_empty_default_in_a_command_restarts_nothing(c, tmp_path):
+    project = Project(c, tmp_path / "empty")
+    project.keys["cache"] = {"scale": 0, "command": ["run", "--requirepass", ""]}  # as earlier releases deploy it
+    project.write(cache={})
+    project.ctl("deploy")
+
+    project.keys["cache"]["command"][2] = "${REDIS_PASSWORD:-}"
+    project.write(cache={})
+    assert "Nothing to do" in project.ctl("plan").stdout
