@@ -160,9 +160,36 @@ static void item_warnings(const struct api_plan_item *item, struct api_json *jso
   }
 }
 
+struct preview_values {
+  const struct api_cache *cache;
+  const Model__ServiceSpec *wanted;
+  struct api_json *json;
+};
+
+/* A variable that moves to another secret would give previews its production value. */
+static int check_preview_value(void *arg, const char *name, bool file) {
+  const struct preview_values *values = arg;
+  const Model__ServiceSpec *wanted = values->wanted;
+  (void)file;
+
+  AUTO_FREE char *preview_name = xasprintf("%s.preview", name);
+  if (!secrets_find(values->cache, wanted->project, preview_name) || secrets_uses(wanted, name))
+    return 0;
+
+  AUTO_FREE char *text = xasprintf("%s/%s no longer uses secret %s, which has a preview value: set NAME.preview for the secret that replaces it",
+                                   wanted->project, wanted->name, name);
+  api_json_str(values->json, NULL, text);
+  return 0;
+}
+
 static void preview_warnings(const struct api_cache *cache, const struct api_plan *plan, struct api_json *json) {
   for (size_t i = 0; i < plan->count; i++) {
     const struct api_plan_item *item = &plan->items[i];
+    const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
+    const Model__ServiceSpec *current = service ? api_service_spec(cache, service) : NULL;
+    if (current && item->revision)
+      spec_secret_names(current, check_preview_value, &(struct preview_values){cache, item->revision->spec, json});
+
     if (!preview_policy_is_cleared(cache, plan, item))
       continue;
 

@@ -154,9 +154,20 @@ static void note_other_users(const struct api_cache *cache, Model__Deploy *deplo
       continue;
 
     if (entry->rolls && uses(api_spec(cache, entry->project, entry->name, entry->revision), secret))
-      deploy_add_note(entry, "it still runs with the reverted value of secret %s: `orcactl restart %s/%s` applies the previous value", secret->name,
-                      entry->project, entry->name);
+      deploy_add_note(entry, "it still runs with the failed deploy's value of secret %s: `orcactl restart %s/%s` applies the previous value",
+                      secret->name, entry->project, entry->name);
   }
+}
+
+/* An earlier deploy may have set the value, and rolled it out to a service that this deploy does not touch. */
+static int check_not_rolled_out_elsewhere(const Model__Deploy *deploy, const Model__Secret *secret, struct err *err) {
+  for (size_t i = 0; secret->link && i < secret->link->n_users; i++) {
+    const Model__SecretUser *user = secret->link->users[i];
+    const Model__DeployedService *entry = deploy_find_service(deploy, secret->project, PB_STR(user->service));
+    if (user->has_stable_generation && (!entry || !entry->rolls))
+      return err_set(err, ERR_CONFLICT, "an earlier deploy gave its value to service %s", PB_STR(user->service));
+  }
+  return 0;
 }
 
 void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy) {
@@ -177,7 +188,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
 
       struct err err;
       api_smap_slot(&done, all.key);
-      if (restore(edit, secret, former, NULL, &err) < 0) {
+      if (check_not_rolled_out_elsewhere(deploy, secret, &err) < 0 || restore(edit, secret, former, NULL, &err) < 0) {
         deploy_add_note(entry, "secret %s is not restored: %s", secret->name, err.msg);
         continue;
       }

@@ -55,6 +55,9 @@ def test_preview_values_and_withheld_secrets(cluster):
     assert [variable(c, name) for name in ("MODE", "PAY", "EXTRA")] == ["test", "value-of-PAY.preview", "value-of-PAY.preview"]
     assert [len(variable(c, name)) for name in ("OWN", "GLOBAL")] == [32, 32]
 
+    c.write("shop", text.replace("secrets.PAY", "secrets.OWN"))
+    assert "no longer uses secret PAY, which has a preview value" in c.ctl("-C", str(c.infra), "plan", check=False).stderr
+
 
 def test_only_an_explicit_true_copies_secrets_again(cluster):
     c = cluster
