@@ -5,7 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/projects.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 
 static bool sets_copy_secrets(const Model__ServiceSpec *spec, bool value) {
   return spec->preview && spec->preview->has_copy_secrets && (bool)spec->preview->copy_secrets == value;

@@ -10,7 +10,7 @@
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/build_request.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define PREVIEWS_MAX 100u

@@ -10,7 +10,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/preview_request.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/state/build_records.h"

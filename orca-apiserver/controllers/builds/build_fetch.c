@@ -6,7 +6,7 @@
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/state/build_records.h"

@@ -21,7 +21,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"

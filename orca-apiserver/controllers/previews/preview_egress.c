@@ -8,7 +8,7 @@
 #include "common/spec/server_addresses.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 
 #define RESOLVED_MAX ((size_t)4 << 20)
 

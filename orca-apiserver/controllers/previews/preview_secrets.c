@@ -8,8 +8,8 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/deploy/preview_database.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_database.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 
 #define RANDOM_LEN 32 /* characters */
 #define PREVIEW_SUFFIX ".preview"

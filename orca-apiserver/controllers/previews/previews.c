@@ -15,7 +15,7 @@
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/preview_request.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"

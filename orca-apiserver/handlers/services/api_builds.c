@@ -9,7 +9,7 @@
 #include "common/json.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"

@@ -6,7 +6,7 @@
 #include "common/alloc.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/preview_view.h"

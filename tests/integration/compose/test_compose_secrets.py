@@ -156,3 +156,19 @@ def test_an_empty_default_in_a_command_restarts_nothing(c, tmp_path):
     project.keys["cache"]["command"][2] = "${REDIS_PASSWORD:-}"
     project.write(cache={})
     assert "Nothing to do" in project.ctl("plan").stdout
+
+
+@pytest.mark.long
+def test_a_failed_deploy_keeps_the_value_that_an_earlier_one_rolled_out(c, tmp_path):
+    project = Project(c, tmp_path / "shared")
+    project.keys["api"] = {"x-orca": {"deploy": {"min_ready": "1s", "timeout": "10s", "auto_rollback": False}}}
+    project.write(api={"EXIT_AFTER_MS": "${API_TOKEN}"}, other={"TEXT": "${API_TOKEN}"})
+    project.variables(API_TOKEN="900000")
+    project.ctl("deploy")
+    project.variables(API_TOKEN="2")
+    assert project.ctl("deploy", check=False).returncode == 1
+    version = project.version("API_TOKEN")
+
+    failed = project.ctl("deploy", "api", "--atomic", check=False, timeout=120)
+    assert failed.returncode == 1 and project.version("API_TOKEN") == version
+    assert "an earlier deploy gave its value to service other" in failed.stdout + failed.stderr

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/preview_database.h"
+#include "orca-apiserver/deploy/previews/preview_database.h"
 
 #include <fnmatch.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/preview_spec.h"
+#include "orca-apiserver/deploy/previews/preview_spec.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_reach.h"
-#include "orca-apiserver/deploy/preview_database.h"
+#include "orca-apiserver/deploy/previews/preview_database.h"
 #include "orca-apiserver/state/records.h"
 
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
