@@ -111,6 +111,10 @@ static bool starts_with_host(const char *text, const char *at, bool is_first, bo
   if (!spec_egress_parse(first, host, &port, &range))
     return false;
 
+  /* A bare word may be part of a password, unless nothing like a host follows. */
+  if (!strchr(host, '.') && strpbrk(at, ".:/"))
+    return false;
+
   const char *parameters = text + strcspn(text, "?;");
   return (is_http && strchr(host, '.')) || parameters + strcspn(parameters, "=") < at;
 }
