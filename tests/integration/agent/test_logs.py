@@ -110,7 +110,8 @@ def test_history_tail_since_and_instances_in_order(cluster):
     assert answer.status == 200 and answer.headers["Content-Type"].startswith("text/plain") and answer.text.startswith("20") and answer.text.count("\n") == 1
     middle = [line for line in lines if line["instance"] == "shop/web.1"][100]["time"]
     since = cluster.ctl("logs", "web", "--instance", "1", "--since", middle, "--timestamps").stdout.splitlines()
-    assert 90 < len(since) < 120 and min(since)[:23] >= middle[:23]
+    expected = [line for line in lines if line["instance"] == "shop/web.1" and line["time"][:23] >= middle[:23]]
+    assert 90 < len(since) == len(expected) < 202 and min(since)[:23] >= middle[:23]
     assert cluster.ctl("logs", "web", "--since", "1h").stdout.count("\n") == 606
     for query, status in (("tail=x", 400), ("since=never", 400), ("instance=9", 404), ("instance=x", 400), ("resume=1:2", 400)):
         assert cluster.api("GET", f"/api/v1/services/web/logs?{query}").status == status
