@@ -161,7 +161,7 @@ static void scan_item(const struct search *search, char *item, const char *follo
 static bool scan_fields(const struct search *search, char *word, bool is_host) {
   bool host_follows = false;
 
-  /* USER:PASSWORD@tcp(HOST:PORT)/DATABASE */
+  /* Skips the credentials of a Go MySQL DSN: USER:PASSWORD@tcp(HOST:PORT)/DATABASE. */
   char *after_credentials = strstr(word, "@tcp(");
   if (after_credentials)
     word = after_credentials;

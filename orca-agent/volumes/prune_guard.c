@@ -201,7 +201,7 @@ static bool is_running(const json_t *container) {
   return strcmp(json_text(container, "State"), "running") == 0;
 }
 
-/* Earlier agents created one container for each image volume, and named it after that. */
+/* Earlier agents created one container for each image volume, and named it after the volume. */
 static bool is_own(const struct prune_guard *guard, const char *name) {
   return strncmp(name, guard->prefix, strlen(guard->prefix)) == 0 || image_volumes_find(guard->a->image_volumes, name + strlen(PREFIX));
 }
