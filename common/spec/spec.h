@@ -58,6 +58,7 @@ struct spec_set {
   /* Of Compose files; each may be NULL. */
   json_t *secrets;         /* {PROJECT: {NAME: VALUE}}, which the deploy sets */
   json_t *initial_secrets; /* likewise, but only where the project has no secret of that name */
+  json_t *inactive;        /* {PROJECT: [SERVICE]}: the set has the whole project, except these services, whose profiles are off */
   json_t *notes;           /* what differs from Compose: import/import.h. They are not part of the JSON form */
 };
 void spec_set_free(struct spec_set *set);
