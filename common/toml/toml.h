@@ -53,6 +53,8 @@ struct toml_value {
   enum toml_type type;
   enum toml_origin origin;
   uint32_t line, column; /* 1-based, column in characters; 0 when built by hand */
+  /* Byte offsets of an inline value, or of a table's [header]. All 0 for anything else. key_begin: of its whole key, if it has one. */
+  uint32_t key_begin, begin, end;
   union {
     struct {
       char *data; /* NUL-terminated; may hold NULs, then strlen(data) < len */

@@ -16,7 +16,7 @@ struct mark {
 
 struct parser {
   struct toml_doc *doc;
-  const char *at, *end;
+  const char *text, *at, *end;
   uint32_t line;
   const char *col_at; /* the column of col_at is col; both advance together, so that a long line is counted once */
   uint32_t col;
@@ -49,6 +49,10 @@ static struct mark mark_at(struct parser *p, const char *at) {
   for (; p->col_at < at; p->col_at++)
     p->col += ((uint8_t)*p->col_at & 0xc0) != 0x80;
   return (struct mark){p->line, p->col};
+}
+
+static uint32_t byte_offset(const struct parser *p) {
+  return (uint32_t)(p->at - p->text);
 }
 
 static struct mark here(struct parser *p) {
@@ -646,11 +650,14 @@ static struct toml_value *value(struct parser *p, unsigned depth) {
     fault_at(p, mark, "nested deeper than %d levels", TOML_DEPTH);
     return NULL;
   }
+  uint32_t begin = byte_offset(p);
   int c = peek(p);
   struct toml_value *v = c == '"' || c == '\'' ? string(p) : c == '[' ? array(p, depth) : c == '{' ? inline_table(p, depth) : scalar(p);
   if (v) {
     v->line = mark.line;
     v->column = mark.column;
+    v->key_begin = v->begin = begin;
+    v->end = byte_offset(p);
   }
   return v;
 }
@@ -748,6 +755,7 @@ static struct toml_value *descend_dotted(struct parser *p, struct toml_value *ta
 /* -1 only when the rest of the line cannot be read; a key that is defined twice is a fault, and the line goes on. */
 static int key_value(struct parser *p, struct toml_value *table, unsigned depth) {
   struct key k;
+  uint32_t key_begin = byte_offset(p);
   if (key(p, &k) < 0)
     return -1;
   if (peek(p) != '=')
@@ -758,6 +766,7 @@ static int key_value(struct parser *p, struct toml_value *table, unsigned depth)
   struct toml_value *v = value(p, depth + k.count);
   if (!v)
     return -1;
+  v->key_begin = key_begin;
   if (!into)
     return 0;
   const struct key_part *last = &k.part[k.count - 1];
@@ -825,6 +834,7 @@ static struct toml_value *open_element(struct parser *p, struct toml_value *pare
  * table, one outside of the tree, so that its keys are not blamed on the table before it. */
 static struct toml_value *header(struct parser *p, unsigned *ret_depth) {
   struct mark mark = here(p);
+  uint32_t begin = byte_offset(p);
   bool element = at_text(p, "[[", 2);
   p->at += element ? 2 : 1;
   blanks(p);
@@ -836,6 +846,7 @@ static struct toml_value *header(struct parser *p, unsigned *ret_depth) {
     return NULL;
   }
   p->at += element ? 2 : 1;
+  uint32_t end = byte_offset(p);
   if (end_of_line(p, "a table's name") < 0)
     return NULL;
   struct toml_value *table = &p->doc->root;
@@ -844,7 +855,12 @@ static struct toml_value *header(struct parser *p, unsigned *ret_depth) {
     table = step_into(p, table, &k.part[i], ret_depth);
   if (table)
     table = element ? open_element(p, table, &k.part[k.count - 1], mark) : open_table(p, table, &k.part[k.count - 1], mark);
-  return table ? table : new_table(p, TOML_HEADER, mark);
+  if (!table)
+    return new_table(p, TOML_HEADER, mark);
+
+  table->key_begin = table->begin = begin;
+  table->end = end;
+  return table;
 }
 
 /* ---- the document ---- */
@@ -919,7 +935,7 @@ static const char *utf8_fault(const char *s, const char *end) {
 }
 
 struct toml_doc *toml_parse(const char *text, size_t len, toml_fault_fn *fault, void *arg) {
-  struct parser p = {.doc = toml_doc_new(), .at = text, .end = text + len, .line = 1, .col = 1, .fault = fault, .arg = arg};
+  struct parser p = {.doc = toml_doc_new(), .text = text, .at = text, .end = text + len, .line = 1, .col = 1, .fault = fault, .arg = arg};
   p.scratch = BUF_INIT(len + 16);
   if (at_text(&p, "\xef\xbb\xbf", 3))
     p.at += 3;

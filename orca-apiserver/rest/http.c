@@ -317,6 +317,8 @@ static struct exchange *exchange_new(struct api_http *h, struct MHD_Connection *
   set_from(x->request, c);
   MHD_get_connection_values(c, MHD_GET_ARGUMENT_KIND, add_query, x->request);
   MHD_get_connection_values(c, MHD_HEADER_KIND, add_if_match, x->request);
+  const char *source = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Orca-Source");
+  x->request->source = source ? xstrdup(source) : NULL;
   const char *last = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Last-Event-ID");
   if (last && strlen(last) < 64)
     x->request->last_event_id = xstrdup(last);

@@ -48,6 +48,7 @@ void api_request_unref(struct api_request *r) {
   buf_free(&r->out);
   free(r->last_event_id);
   free(r->if_match);
+  free(r->source);
   free(r->etag);
   free(r->location);
   free(r->method);

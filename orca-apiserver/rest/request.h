@@ -54,6 +54,7 @@ struct api_request {
   bool query_cut;            /* there were too many parameters: the request is refused */
   char param[API_PARAM_MAX]; /* the value of {name} in the path */
   char *last_event_id;       /* header, NULL when absent */
+  char *source;              /* the Orca-Source header, NULL when absent */
   char *if_match;            /* all If-Match headers as one list, NULL when absent */
   struct buf body;
   int archive;  /* on disk, of a route that takes one; the handler may take it, and leaves -1. -1: none */

@@ -147,6 +147,7 @@ void api_get_git(struct api_request *request); /* api_git.c */
 void api_post_git_deploy(struct api_request *request);
 void api_post_git_key(struct api_request *request);
 void api_get_drift(struct api_request *request);
+void api_get_export(struct api_request *request);
 void api_get_page(struct api_request *request); /* api_page.c */
 void api_get_page_file(struct api_request *request);
 void api_post_git_service(struct api_request *request); /* api_git_change.c */

@@ -54,6 +54,7 @@ struct ctl {
   const char *context_name, *dir;
   enum ctl_output output;
   bool yes;
+  char source[200];      /* HOST:DIRECTORY of the files that are deployed; "": none */
   bool without_infra;    /* Compose files are deployed, whatever infra directory is around them */
   bool applies_secrets;  /* deploys replace the instances that run with older values */
   bool tty, live, color; /* properties of stdout; live: the cursor can be moved */
@@ -230,6 +231,7 @@ int cmd_git_deploy(struct ctl *ctl);
 int cmd_git_key(struct ctl *ctl);
 int cmd_deploy_confirm(struct ctl *ctl); /* deploy --confirm */
 int cmd_drift(struct ctl *ctl);
+int cmd_export(struct ctl *ctl);
 int cmd_webhooks_add(struct ctl *ctl);
 int cmd_webhooks_edit(struct ctl *ctl);
 int cmd_webhooks_list(struct ctl *ctl);
