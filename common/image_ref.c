@@ -110,3 +110,11 @@ bool image_ref_registry_host(const char *text, char out[IMAGE_REF_HOST_MAX]) {
   memcpy(out, host, sizeof host);
   return true;
 }
+
+bool image_ref_same(const char *a, const char *b) {
+  struct image_ref x, y;
+  if (image_ref_parse(a, &x) < 0 || image_ref_parse(b, &y) < 0)
+    return false;
+
+  return strcmp(x.registry, y.registry) == 0 && strcmp(x.path, y.path) == 0 && strcmp(x.tag, y.tag) == 0 && strcmp(x.digest, y.digest) == 0;
+}

@@ -24,6 +24,8 @@ bool image_ref_is_id(const char *text);
 bool image_ref_floats(const char *text);
 /* The same repository? "busybox" and "docker.io/library/busybox@sha256:…" are. */
 bool image_ref_same_repository(const char *a, const char *b);
+/* Also compares tag and digest: "busybox" is "docker.io/library/busybox:latest". */
+bool image_ref_same(const char *a, const char *b);
 /* A registry as people name it for a login: "https://index.docker.io/v1/" becomes "docker.io"; others lose their scheme and path. false: it is none.
  */
 #define IMAGE_REF_HOST_MAX 128

@@ -13,9 +13,11 @@
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/json.h"
+#include "orca-agent/builds/build_scope.h"
 #include "proto/buildkit.pb-c.h"
 
 #define TRACE "moby.buildkit.trace"
+#define IMAGE_LOOKUP "internal] load metadata for "
 #define TRACE_MAX ((size_t)1 << 20)
 #define API_WITH_HEREDOCS 42u /* Docker 23 */
 
@@ -32,7 +34,22 @@ static bool is_new(struct build_output *o, const char *digest) {
   return true;
 }
 
+/* Catches the images that the Dockerfile's text does not show, such as those of ONBUILD. */
+static void check_scope(struct build_output *o, const char *step) {
+  const char *lookup = strstr(step, IMAGE_LOOKUP);
+  if (!o->built || !lookup || !build_scope_excludes(o->built, lookup + strlen(IMAGE_LOOKUP)))
+    return;
+
+  o->out_of_scope = true;
+  snprintf(o->error, sizeof o->error, BUILD_SCOPE_REFUSAL, lookup + strlen(IMAGE_LOOKUP));
+}
+
 static void read_progress(struct build_output *o, const Buildkit__Progress *p, struct buf *text) {
+  for (size_t i = 0; i < p->n_steps; i++)
+    check_scope(o, PB_STR(p->steps[i]->name));
+  if (o->out_of_scope)
+    return;
+
   for (size_t i = 0; i < p->n_steps; i++)
     if ((p->steps[i]->started || p->steps[i]->cached) && is_new(o, PB_STR(p->steps[i]->digest)))
       buf_printf(text, "%s%s\n", PB_STR(p->steps[i]->name), PB_GET(p->steps[i], cached, false) ? " (cached)" : "");

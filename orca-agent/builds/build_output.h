@@ -13,6 +13,8 @@
 #define BUILD_STEPS_MAX 1024u
 
 struct build_output {
+  const char *built;               /* the name of the image; NULL: the scope is not checked */
+  bool out_of_scope;               /* the build must be aborted */
   char image[80];                  /* "sha256:…", once it is there */
   char error[512];                 /* "": none so far */
   char failed_step[200];           /* its name; "": none so far */

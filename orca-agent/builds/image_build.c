@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/json.h"
@@ -14,7 +15,9 @@
 #include "orca-agent/builds/build_limiter.h"
 #include "orca-agent/builds/build_output.h"
 #include "orca-agent/builds/build_planner.h"
+#include "orca-agent/builds/build_scope.h"
 #include "orca-agent/builds/build_session.h"
+#include "orca-agent/builds/build_tags.h"
 #include "orca-agent/builds/context_spool.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/exec/exec_request.h"
@@ -38,6 +41,10 @@ struct image_build {
   struct context_spool *spool;
   const struct context_index *context; /* NULL until all files are here */
   struct build_planner *planner;
+  struct build_tags *tags;
+  json_t *names;               /* from build_tags.h */
+  struct buf dockerfile;       /* with these names replaced */
+  struct context_index served; /* `context` with that Dockerfile */
   struct build_session *grpc;
   struct docker_lines lines;
   struct loop_timer deadline;
@@ -59,6 +66,8 @@ static void stop(struct image_build *b) {
   b->grpc = NULL;
   build_planner_stop(b->planner);
   b->planner = NULL;
+  build_tags_cancel(b->tags);
+  b->tags = NULL;
   loop_timer_cancel(b->a->loop, &b->deadline);
   build_limiter_stop(b->limiter);
   b->limiter = NULL;
@@ -82,6 +91,8 @@ static void build_free(struct image_build *b) {
   docker_lines_fini(&b->lines);
   buf_free(&b->text);
   buf_free(&b->query);
+  buf_free(&b->dockerfile);
+  json_decref(b->names);
   a->build = NULL;
   free(b);
 }
@@ -153,7 +164,7 @@ static bool on_line(void *arg, const char *text, size_t len) {
   b->left_out = !room;
   buf_free(&none);
   json_decref(json);
-  return true;
+  return !b->output.out_of_scope;
 }
 
 static bool on_data(void *arg, const uint8_t *data, size_t len) {
@@ -205,14 +216,19 @@ static void add_project(struct buf *url, json_t *args, const char *image) {
   free(host);
 }
 
-static void add_options(struct buf *url, const Node__BuildImage *m) {
+static json_t *build_arguments(const Node__BuildImage *m) {
   json_t *args = json_object();
-  add(url, "t", m->name);
+  for (size_t i = 0; i < m->n_args; i++)
+    json_object_set_new(args, PB_STR(m->args[i]->key), json_string(PB_STR(m->args[i]->value)));
+  return args;
+}
+
+static void add_options(struct buf *url, const Node__BuildImage *m, const char *tag) {
+  json_t *args = build_arguments(m);
+  add(url, "t", tag);
   add(url, "target", PB_STR(m->target));
   if (PB_GET(m, fork, false)) /* without logins it gets what is public; the node may have other projects' images */
     add(url, "pull", "1");
-  for (size_t i = 0; i < m->n_args; i++)
-    json_object_set_new(args, PB_STR(m->args[i]->key), json_string(PB_STR(m->args[i]->value)));
   add_project(url, args, m->name);
   char *text = allocated(json_dumps(args, JSON_COMPACT));
   add(url, "buildargs", text);
@@ -239,8 +255,18 @@ static void open_session(struct image_build *b) {
   struct err err;
   if (!b->context || !b->limited)
     return;
+
+  AUTO_JSON json_t *args = build_arguments(b->order);
+  if (build_scope_apply(b->order->name, &b->context->dockerfile, args, b->names, &b->dockerfile, &err) < 0) {
+    fail(b, err.msg);
+    return;
+  }
+  b->served = *b->context;
+  b->served.dockerfile.data = b->dockerfile.data;
+  b->served.dockerfile.size = b->dockerfile.len;
+
   docker_api_prefix(b->a->docker, api);
-  b->grpc = build_session_open(b->a->loop, b->a->daemon->config.docker, api, b->order, b->context, on_session, b, &err);
+  b->grpc = build_session_open(b->a->loop, b->a->daemon->config.docker, api, b->order, &b->served, on_session, b, &err);
   if (!b->grpc)
     fail(b, err.msg);
 }
@@ -327,19 +353,37 @@ static void on_network(void *arg, const struct docker_reply *reply) {
   bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)); /* the first item: there is credit */
 }
 
+static void on_tags(void *arg, json_t *names, const char *error) {
+  struct image_build *b = arg;
+  b->tags = NULL;
+  if (error) {
+    fail(b, error);
+    return;
+  }
+
+  b->names = json_incref(names);
+  b->docker = docker_ask(b->a->docker, on_network, b, QUICK, NULL, "GET", "/networks/bridge");
+}
+
 static int start(struct image_build *b, const Node__BuildImage *m, struct err *err) {
   uint64_t half = b->a->node.memory / 2, memory = PB_GET(m, memory, MEMORY);
   b->cpu_milli = PB_GET(m, cpu_milli, b->a->node.cpu_milli / 2);
   b->memory = half && memory > half ? half : memory;
   b->timeout_ms = PB_GET(m, timeout_ms, TIMEOUT_MS);
-  add_options(&b->query, m);
+
+  AUTO_FREE char *tag = build_tag_randomize(m->name, err);
+  if (!tag)
+    return -1;
+
+  add_options(&b->query, m, tag);
   if (buf_failed(&b->query))
     return err_set(err, ERR_INVALID, "the build arguments are too long");
   if (!(b->spool = context_spool_new(files_dir(b->a->files), err)))
     return -1;
   loop_timer_in(b->a->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS);
   b->order = (Node__BuildImage *)(void *)pb_clone(&m->base);
-  b->docker = docker_ask(b->a->docker, on_network, b, QUICK, NULL, "GET", "/networks/bridge");
+  b->output.built = b->order->name;
+  b->tags = build_tags_prepare(b->a, b->conn, b->order, on_tags, b);
   return 0;
 }
 
@@ -359,6 +403,7 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
                             .session = PB_GET(m, session, 0),
                             .lines = DOCKER_LINES_INIT,
                             .text = BUF_INIT(2 * TEXT_HIGH),
+                            .dockerfile = BUF_INIT(TEXT_HIGH),
                             .query = BUF_INIT(URL_MAX)};
   b->deadline = (struct loop_timer){.cb = on_deadline, .arg = b};
   a->build = b;

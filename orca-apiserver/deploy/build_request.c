@@ -3,15 +3,19 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
 
-/* sources: NULL unless it is for a deploy to come. */
-static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec, const char *by, const char *master, const char *sources,
+/* inputs: NULL unless it is for a deploy to come. */
+static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec, const char *by, const char *master, const Model__Build *inputs,
                     struct storec_txn *txn) {
   char key[KEY_MAX];
   Model__Build *record = build_record_new(writer->cache, spec, by, writer_now_ms(writer));
   uint64_t number = record->number;
   Model__Build led = *record; /* shares its texts */
   led.master = PB_BORROW(master);
-  led.sources = PB_BORROW(sources);
+  if (inputs) {
+    led.sources = inputs->sources;
+    led.bases = inputs->bases;
+    led.n_bases = inputs->n_bases;
+  }
   key_numbered(key, KEY_BUILDS, spec->project, spec->name, number);
   storec_if_mod_revision(txn, key, 0);
   storec_put_message(txn, key, &led.base, 0);
@@ -40,7 +44,7 @@ uint64_t build_request_of_files(struct record_writer *writer, const char *projec
   return spec ? add(writer, spec, by, master, NULL, txn) : 0;
 }
 
-uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const char *sources, const char *by,
+uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const Model__Build *inputs, const char *by,
                                   const char *master, struct storec_txn *txn) {
-  return add(writer, spec, by, master, sources, txn);
+  return add(writer, spec, by, master, inputs, txn);
 }

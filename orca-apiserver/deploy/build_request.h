@@ -10,8 +10,8 @@ uint64_t build_request(struct record_writer *writer, const char *project, const 
 uint64_t build_request_of_files(struct record_writer *writer, const char *project, const char *name, const char *by, const char *master,
                                 struct storec_txn *txn, struct err *err);
 
-/* Likewise for a spec that is not deployed yet. Its image is not rolled out: the deploy names it. sources: their digest. */
-uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const char *sources, const char *by,
+/* Likewise for a spec that is not deployed yet. Its image is not rolled out: the deploy names it. inputs: has `sources` and `bases`. */
+uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const Model__Build *inputs, const char *by,
                                   const char *master, struct storec_txn *txn);
 
 #endif

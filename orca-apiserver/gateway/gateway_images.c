@@ -51,6 +51,19 @@ static bool runs_image(const struct api_cache *cache, const Model__Instance *one
   return found;
 }
 
+static bool builds_on_image(const struct api_cache *cache, const char *node, const char *id) {
+  struct api_records builds = api_records(cache, API_BUILDS);
+  for (const Model__Build *build; (build = api_next(&builds));) {
+    if (build->state != MODEL__BUILD_STATE__BUILD_RUNNING || strcmp(PB_STR(build->node), node) != 0)
+      continue;
+
+    for (size_t i = 0; i < build->n_bases; i++)
+      if (strcmp(PB_STR(build->bases[i]->value), id) == 0)
+        return true;
+  }
+  return false;
+}
+
 static bool is_needed(const struct api_cache *cache, const char *node, const char *id) {
   const Model__ImageCopies *copies = image_copies_get(cache, id);
   if (api_record(cache, API_MASTERS, node, NULL) || (copies && strcmp(PB_STR(copies->copying_to), node) == 0))
@@ -61,7 +74,7 @@ static bool is_needed(const struct api_cache *cache, const char *node, const cha
   for (size_t i = 0; i < count; i++)
     if (strcmp(PB_STR(API_MSG(&all[i], Model__Instance)->node), node) == 0 && runs_image(cache, API_MSG(&all[i], Model__Instance), id))
       return true;
-  return false;
+  return builds_on_image(cache, node, id);
 }
 
 /* ---- from one node to the other ---- */

@@ -84,15 +84,29 @@ bool pushed_image_is_displaced(const struct api_cache *cache, const Model__Pushe
 
 /* ---- revisions ---- */
 
+/* Resolves "orca.internal/PROJECT/NAME:NUMBER", which is not a tag on any node. */
+static const char *id_of_build(const struct api_cache *cache, const char *name) {
+  if (strncmp(name, IMAGE_REF_BUILT, strlen(IMAGE_REF_BUILT)) != 0)
+    return NULL;
+
+  size_t len = strlen(name);
+  struct api_records builds = api_records(cache, API_BUILDS);
+  for (const Model__Build *build; (build = api_next(&builds));)
+    if (build->image && strncmp(build->image, name, len) == 0 && build->image[len] == '@')
+      return build->image + len + 1;
+  return NULL;
+}
+
 void pushed_images_pin(const struct api_cache *cache, Model__Revision *revision) {
   size_t size = 0;
   for (size_t n = 0; n <= revision->spec->n_containers; n++) {
     const Model__PushedImage *image = image_of(cache, revision->spec, n);
-    if (!image)
+    const char *id = image ? PB_STR(image->id) : id_of_build(cache, container_image(revision->spec, n));
+    if (!id)
       continue;
     Model__Pair *pin = pb_new(&model__pair__descriptor);
     pin->key = xstrdup(container_name(revision->spec, n));
-    pin->value = xstrdup(PB_STR(image->id));
+    pin->value = xstrdup(id);
     ARRAY_PUSH(revision->pushed, revision->n_pushed, size) = pin;
   }
 }

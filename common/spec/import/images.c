@@ -47,7 +47,8 @@ static void map_build(struct mapping *m, const struct tree_node *build) {
     put_in(m, "build", "dockerfile", json_string(dockerfile));
   const char *context = take_text(m, build, "context");
   context = context ? context : ".";
-  if (strstr(context, "://") || strncmp(context, "git@", 4) == 0 || strncmp(context, "github.com/", 11) == 0)
+  bool is_remote = strstr(context, "://") || strncmp(context, "git@", 4) == 0 || strncmp(context, "github.com/", 11) == 0;
+  if (is_remote)
     put_repository(m, context);
   else
     put_folder(m, context, dockerfile ? dockerfile : "Dockerfile");
@@ -68,6 +69,7 @@ static void map_build(struct mapping *m, const struct tree_node *build) {
   put_in(m, "build", "secrets", json_array_size(secrets) ? json_incref(secrets) : NULL);
   json_decref(args);
   json_decref(secrets);
+  map_base_images(m, build, is_remote ? NULL : tree_take(&m->im->tree, path_join(context, dockerfile ? dockerfile : "Dockerfile")));
   take_all(m, build, "cache_from cache_to provenance sbom"); /* the image is the same without them */
 }
 
@@ -96,16 +98,19 @@ static void map_pull(struct mapping *m, bool is_built) {
   }
 }
 
+bool build_has_sources(const struct mapping *m, const struct tree_node *build) {
+  const char *context = tree_get_text(build, "context"), *dockerfile = tree_get_text(build, "dockerfile");
+  return !context || strchr(context, ':') || tree_get(build, "dockerfile_inline") ||
+         file_source_kind(m->im->compose.input->source, tree_take(&m->im->tree, path_join(context, dockerfile ? dockerfile : "Dockerfile")));
+}
+
 void map_image(struct mapping *m) {
   const struct tree_node *build = take(m, m->service, "build"), *image = take(m, m->service, "image");
   bool named = tree_text(image) && (*image->text || image->uses);
   if (named && !build)
     build = tree_get(builder_of(m, image->text), "build");
   /* With both keys, Compose builds only what it cannot pull. Files that come without their sources rely on that. */
-  const char *context = tree_get_text(build, "context"), *dockerfile = tree_get_text(build, "dockerfile");
-  bool has_sources =
-      !context || strchr(context, ':') || tree_get(build, "dockerfile_inline") ||
-      file_source_kind(m->im->compose.input->source, tree_take(&m->im->tree, path_join(context, dockerfile ? dockerfile : "Dockerfile")));
+  bool has_sources = build_has_sources(m, build);
   if (build && named && (!has_sources || sidecar_host(m->im, m->there))) {
     note_changed(m, build, "build",
                  has_sources ? "a sidecar is not built, so its image is pulled" : "its Dockerfile is not there, so the image is pulled",

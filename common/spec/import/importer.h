@@ -113,6 +113,9 @@ int map_services(struct importer *im, const struct tree_node *root);
 int map_foreign_services(struct importer *im, const struct tree_node *root);
 
 void map_image(struct mapping *m);
+/* base_images.c: sets build.images. dockerfile: its path, or NULL if it is in a repository. */
+void map_base_images(struct mapping *m, const struct tree_node *build, const char *dockerfile);
+bool build_has_sources(const struct mapping *m, const struct tree_node *build);
 void map_options(struct mapping *m);
 void map_networks(struct mapping *m);
 void map_links(struct mapping *all, size_t count);

@@ -76,6 +76,8 @@ static const struct spec_key build_keys[] = {
     {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .otherwise = "(the last one)",
      .help = "The stage of the Dockerfile to build."},
     {KEY("args", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_env_name, .help = "Build arguments, the Dockerfile's `ARG`."},
+    {KEY("images", REACH_NOTHING), .kind = SPEC_MAP, .flags = SPEC_NO_REFS, .check_name = spec_check_image, .check = spec_check_name,
+     .level = FEATURE_LEVEL_SAFE_DEPLOYS, .help = "Maps image names in the Dockerfile to the services or jobs of the project that build them."},
     {KEY("secrets", REACH_BUILD_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,
      .help = "Secrets of the project that a step can read with `RUN --mount=type=secret,id=NAME`."},
     {KEY("node", REACH_SERVICE_BY_LABEL), .kind = SPEC_MAP, .check_name = spec_check_node_label, .otherwise = "(any)",

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
 #include "common/spec/volume_record.h"
+#include "orca-apiserver/controllers/builds/build_bases.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/records.h"
@@ -14,11 +15,28 @@
 
 #define REBUILD_INTERVAL_MS (INT64_C(15) * 60 * 1000)
 
+static bool needs_newer_bases(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  const Model__Build *last = api_build_get(cache, spec->project, spec->name, 0, NULL);
+  if (!last || !api_build_is_over(last) || last->sources)
+    return false;
+
+  /* After a rollback, the branch's code must not return without a push. */
+  const Model__Build *good = api_build_last_good(cache, spec->project, spec->name);
+  if (good && strcmp(PB_STR(good->image), PB_STR(spec->image)) != 0)
+    return false;
+
+  return build_bases_changed(cache, spec, last);
+}
+
 bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   uint8_t settings[32];
   struct api_records list = api_records_of(cache, API_BUILDS, spec->project, spec->name);
   if (!*PB_STR(spec->build->repo))
     return false;
+
+  if (needs_newer_bases(cache, spec))
+    return true;
+
   build_settings(spec->build, settings);
   for (const Model__Build *build; (build = api_next(&list));)
     if (build->settings.len == sizeof settings && memcmp(build->settings.data, settings, sizeof settings) == 0)

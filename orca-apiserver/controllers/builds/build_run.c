@@ -15,18 +15,19 @@
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/spec/git_address.h"
 #include "common/spec/spec.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/builds/build_bases.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
+#include "orca-apiserver/controllers/builds/build_order.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_records.h"
-#include "orca-apiserver/state/job_runs.h"
 
 #define OUTPUT_MAX ((size_t)64 << 10)
 #define PIECE ((size_t)64 << 10) /* EXEC_INPUT_MAX of agents */
@@ -58,8 +59,9 @@ struct build_run {
   bool changed, storing, closing;
   bool new;           /* the record is not stored yet */
   bool skipped;       /* it has the image of the build before, and rolls nothing out */
-  bool jobs_fetched;  /* the branches of the jobs that it waits for were looked at */
-  bool behind_job;    /* one of them is not built yet */
+  bool awaits_record; /* its node may fetch the base images only once the stored record names them */
+  bool prerequisites_fetched;
+  bool blocked;       /* one of them is not built yet */
   bool sent;          /* all of the context is on the node */
   int64_t wait_until; /* a node was busy: not before that */
 };
@@ -100,6 +102,7 @@ static void end_run(struct build_run *run) {
 }
 
 static void on_timer(void *arg);
+static void start_on_node(struct build_run *run);
 
 static struct build_run *run_new(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record) {
   struct build_run *run = xcalloc(1, sizeof *run);
@@ -160,6 +163,8 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
     store_soon(run, run->stage == BUILDING ? STORE_EVERY : 0);
   } else if (run->stage == OVER) {
     end_run(run);
+  } else if (run->awaits_record) {
+    start_on_node(run);
   }
 }
 
@@ -283,6 +288,8 @@ static void skip(struct build_run *run, const Model__ServiceSpec *spec) {
     return;
   }
   run->skipped = true;
+  for (size_t i = 0; i < before->n_bases; i++)
+    spec_pairs_add(&run->record->base, "bases", before->bases[i]->key, before->bases[i]->value);
   buf_add_str(&run->output, SKIPPED "\n");
   run->written = run->output.len;
   finish(run, PB_STR(before->image), "");
@@ -341,61 +348,58 @@ void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, cons
   wait_for_node(run);
 }
 
-/* ---- the jobs that it waits for ---- */
-
-/* The n-th of depends_on, if that is a job of the project that is built from the same branch. */
-static const Model__ServiceSpec *job_of_same_branch(const struct api_cache *cache, const Model__ServiceSpec *spec, size_t n) {
-  const Model__Job *job = api_job_referenced(cache, spec->project, spec->depends_on[n]);
-  const Model__ServiceSpec *other = job && strcmp(job->project, spec->project) == 0 ? build_spec(cache, job->project, job->name) : NULL;
-  if (!other || !other->build->repo || !git_address_same(other->build->repo, PB_STR(spec->build->repo)))
-    return NULL;
-  return strcmp(other->build->branch ? other->build->branch : "main", spec->build->branch ? spec->build->branch : "main") == 0 ? other : NULL;
-}
+/* ---- the builds that it waits for ---- */
 
 /* failed: gets the cause if the build of one of them has failed. */
-static bool jobs_are_being_built(const struct build_run *run, const Model__ServiceSpec *spec, char failed[300]) {
+static bool prerequisites_are_pending(const struct build_run *run, const Model__ServiceSpec *spec, char failed[300]) {
   const struct api_cache *cache = run->ctx->cache;
-  for (size_t n = 0; n < spec->n_depends_on; n++) {
-    const Model__ServiceSpec *job = job_of_same_branch(cache, spec, n);
-    const Model__Build *last = job ? api_build_get(cache, job->project, job->name, 0, NULL) : NULL;
-    if (job && (build_runs_has(run->all, job->project, job->name, 0) || (last && !api_build_is_over(last)) || build_is_due(cache, job)))
+  size_t cursor = 0;
+  for (const Model__ServiceSpec *other; (other = build_next_prerequisite(cache, spec, &cursor));) {
+    const Model__Build *last = api_build_get(cache, other->project, other->name, 0, NULL);
+    if (build_runs_has(run->all, other->project, other->name, 0) || (last && !api_build_is_over(last)) || build_is_due(cache, other))
       return true;
     if (last && last->state == MODEL__BUILD_STATE__BUILD_FAILED)
-      snprintf(failed, 300, "build %" PRIu64 " of job %.63s, which it waits for, has failed", last->number, job->name);
+      snprintf(failed, 300, "build %" PRIu64 " of %s %.63s, which it waits for, has failed", last->number, other->job ? "job" : "service",
+               other->name);
   }
   return false;
 }
 
-/* A webhook names only the service, and a job's last build may be of an older commit. */
-static void fetch_jobs(struct build_run *run, const Model__ServiceSpec *spec) {
+/* A webhook names only the service, and a prerequisite's last build may be of an older commit. */
+static void fetch_prerequisites(struct build_run *run, const Model__ServiceSpec *spec) {
   struct err err;
-  for (size_t n = 0; n < spec->n_depends_on; n++) {
-    const Model__ServiceSpec *job = job_of_same_branch(run->ctx->cache, spec, n);
-    run->behind_job |= job != NULL;
-    if (!job || build_runs_has(run->all, job->project, job->name, 0) || build_run_fetch(run->all, job, NULL, &err) == 0)
+  size_t cursor = 0;
+  for (const Model__ServiceSpec *other; (other = build_next_prerequisite(run->ctx->cache, spec, &cursor));) {
+    run->blocked = true;
+    if (build_runs_has(run->all, other->project, other->name, 0) || build_run_fetch(run->all, other, NULL, &err) == 0)
       continue;
     if (err.code != ERR_BUSY)
       finish(run, "", err.msg);
     return;
   }
-  run->jobs_fetched = true;
+  run->prerequisites_fetched = true;
 }
 
-static void follow_jobs(struct build_run *run, const Model__ServiceSpec *spec) {
+static void follow_prerequisites(struct build_run *run, const Model__ServiceSpec *spec) {
+  if (build_waits_for_itself(run->ctx->cache, spec)) {
+    finish(run, "", "[service.build] images and depends_on form a cycle: build the shared image in a separate service");
+    return;
+  }
+
   char failed[300] = "";
-  run->behind_job = jobs_are_being_built(run, spec, failed);
-  if (!run->behind_job && !run->jobs_fetched)
-    fetch_jobs(run, spec);
-  else if (!run->behind_job && *failed)
+  run->blocked = prerequisites_are_pending(run, spec, failed);
+  if (!run->blocked && !run->prerequisites_fetched)
+    fetch_prerequisites(run, spec);
+  else if (!run->blocked && *failed)
     finish(run, "", failed);
 }
 
-void build_runs_follow_jobs(struct build_runs *all) {
+void build_runs_follow_prerequisites(struct build_runs *all) {
   for (struct build_run *run = all->list; run; run = run->next) /* new runs come before this one, and none ends in here */
     if (run->stage == WAITING && !run->upload.bytes && spec_of(run))
-      follow_jobs(run, spec_of(run));
+      follow_prerequisites(run, spec_of(run));
     else
-      run->behind_job = false;
+      run->blocked = false;
 }
 
 /* ---- the node's work ---- */
@@ -503,7 +507,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec) {
   struct build_run *found = NULL;
   for (struct build_run *run = all->list; run; run = run->next)
-    if (run->stage == WAITING && !run->behind_job && run->wait_until <= loop_now(all->ctx->loop))
+    if (run->stage == WAITING && !run->blocked && run->wait_until <= loop_now(all->ctx->loop))
       found = run;
   *ret_spec = found ? spec_of(found) : NULL;
   return found;
@@ -593,6 +597,8 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   build.target = spec->build->target;
   build.args = plain->build->args;
   build.n_args = plain->build->n_args;
+  build.bases = run->record->bases;
+  build.n_bases = run->record->n_bases;
   PB_SET(&build, buildkit, true);
   if (limits && limits->has_memory)
     PB_SET(&build, memory, limits->memory);
@@ -613,6 +619,15 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   return rc;
 }
 
+static void start_on_node(struct build_run *run) {
+  const Model__ServiceSpec *spec = spec_of(run);
+  struct err err;
+  run->awaits_record = false;
+
+  if (!spec || call_agent(run, spec, &err) < 0)
+    finish(run, "", spec ? err.msg : "the service has gone");
+}
+
 void build_run_begin(struct build_run *run, const char *node) {
   const Model__ServiceSpec *spec = spec_of(run);
   struct err err;
@@ -627,13 +642,17 @@ void build_run_begin(struct build_run *run, const char *node) {
   PB_SET(run->record, state, MODEL__BUILD_STATE__BUILD_RUNNING);
   PB_SET(run->record, started_ms, controller_now_ms(run->ctx));
   api_set_text(&run->record->node, node);
-  if (call_agent(run, spec, &err) < 0) {
+  if (!run->record->n_bases && build_bases_resolve(run->ctx->cache, spec, NULL, run->record, &err) < 0) {
     finish(run, "", err.msg);
     return;
   }
   snprintf(text, sizeof text, "is being built on %s", node);
   report_status(run, "running", text);
   change(run);
+
+  run->awaits_record = run->record->n_bases > 0;
+  if (!run->awaits_record)
+    start_on_node(run);
 }
 
 /* ---- all of them ---- */
@@ -652,10 +671,23 @@ bool build_runs_has(const struct build_runs *all, const char *project, const cha
   return false;
 }
 
-size_t build_runs_count(const struct build_runs *all, bool for_job) {
+static bool waits_for(const struct build_run *run, const Model__ServiceSpec *spec) {
+  const Model__ServiceSpec *own = run->blocked ? spec_of(run) : NULL;
+  size_t cursor = 0;
+  for (const Model__ServiceSpec *other; own && (other = build_next_prerequisite(run->ctx->cache, own, &cursor));)
+    if (other == spec)
+      return true;
+  return false;
+}
+
+size_t build_runs_count(const struct build_runs *all, const Model__ServiceSpec *next) {
+  bool awaited = false;
+  for (const struct build_run *run = all->list; run; run = run->next)
+    awaited |= waits_for(run, next);
+
   size_t count = 0;
   for (const struct build_run *run = all->list; run; run = run->next)
-    count += !run->upload.bytes && !(for_job && run->behind_job);
+    count += !run->upload.bytes && !(awaited && run->blocked);
   return count;
 }
 

@@ -19,8 +19,8 @@ struct build_runs { /* of this master */
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err);
 /* The same with files that were sent: it takes the file, whose archive begins at `offset`. The spec is copied if the record has `sources`. */
 void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t offset, uint64_t size);
-/* Holds back the builds of a repository until the jobs that they wait for are built from it, so that none is rolled out before its migration. */
-void build_runs_follow_jobs(struct build_runs *all);
+/* Holds back repository builds until those of build_order.h have finished, so that none is rolled out before its migration. */
+void build_runs_follow_prerequisites(struct build_runs *all);
 /* The oldest run that waits for a node; NULL: none. The service's spec is borrowed from the cache. */
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec);
 void build_run_begin(struct build_run *run, const char *node);
@@ -30,7 +30,7 @@ void build_runs_close(struct build_runs *all);
 bool build_runs_use_node(const struct build_runs *all, const char *node);
 /* number 0: any of the service, also one that may turn out not to be needed. */
 bool build_runs_has(const struct build_runs *all, const char *project, const char *name, uint64_t number);
-/* Of repositories. for_job: without those that are held back, which must not keep their job from being built. */
-size_t build_runs_count(const struct build_runs *all, bool for_job);
+/* Of repositories. Omits those that are held back if one of them waits for `next`, which may be NULL. */
+size_t build_runs_count(const struct build_runs *all, const Model__ServiceSpec *next);
 
 #endif

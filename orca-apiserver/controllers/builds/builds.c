@@ -82,7 +82,7 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   const Model__ServiceSpec *spec = build_spec(b->ctx->cache, build->project, build->service);
   struct err err;
   if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !controller_leads(b->ctx) ||
-      build_runs_count(&b->runs, spec && spec->job) >= RUNS_MAX)
+      build_runs_count(&b->runs, spec) >= RUNS_MAX)
     return false;
   Model__Build record = *build;
   record.master = b->ctx->config->name;
@@ -120,7 +120,7 @@ static bool look_at(struct builds *b, const char *project, const char *name) {
     return true;
   }
   storec_txn_free(txn);
-  if (!txn && look_due(b, spec) && build_runs_count(&b->runs, spec->job) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
+  if (!txn && look_due(b, spec) && build_runs_count(&b->runs, spec) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
     log_warn("a repository was not looked at", "project", project, "service", name, "error", err.msg);
   return false;
 }
@@ -147,7 +147,7 @@ static void on_timer(void *arg) {
   for (size_t i = 0; i < count; i++)
     if (is_lost(b, API_MSG(&all[i], Model__Build)) ? put_record(b, &all[i], true) : take_record(b, &all[i]))
       return; /* the end of the transaction sets the timer */
-  build_runs_follow_jobs(&b->runs);
+  build_runs_follow_prerequisites(&b->runs);
   use_free_nodes(b);
   if (!look_at_all(b))
     controller_run_within(&b->controller, EVERY);

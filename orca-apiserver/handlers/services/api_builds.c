@@ -6,7 +6,9 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
+#include "orca-apiserver/controllers/builds/build_bases.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
@@ -104,6 +106,7 @@ struct asked {
   uint64_t offset;     /* of the archive in that file */
   struct spec_set set; /* the one spec of a deploy to come; empty: the deployed one is built */
   char sources[65];
+  json_t *pending; /* {SERVICE: IMAGE} that the same deploy has built */
 };
 
 static void asked_free(void *ctx) {
@@ -111,6 +114,7 @@ static void asked_free(void *ctx) {
   if (a->archive >= 0)
     close(a->archive);
   spec_set_free(&a->set);
+  json_decref(a->pending);
   free(a);
 }
 
@@ -180,6 +184,7 @@ static int read_head(struct asked *a, struct spec_faults *faults, struct err *er
   int rc = end && end + 1 < text + len;
   a->offset = end ? (uint64_t)(end + 1 - text) : 0;
   snprintf(a->sources, sizeof a->sources, "%.64s", json_text(head, "sources"));
+  a->pending = json_incref(json_object_get(head, "built"));
   if (strspn(json_text(head, "sources"), "0123456789abcdef") != 64 || spec_set_from_json(json_object_get(head, "deploy"), &a->set, faults) < 0 ||
       a->set.service_count != 1 || !a->set.services[0]->build)
     rc = err_set(err, ERR_INVALID,
@@ -208,11 +213,27 @@ static int check_rights(struct api_request *r, const struct spec_set *set, struc
   return faults->count ? err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count) : 0;
 }
 
+/* Returns a record with `sources` and `bases`, or NULL. */
+static Model__Build *resolve_inputs(struct api_request *r, const struct asked *a, struct spec_faults *faults, struct err *err) {
+  if (check_rights(r, &a->set, faults, err) < 0)
+    return NULL;
+
+  AUTO_PB Model__Build *inputs = pb_new(&model__build__descriptor);
+  if (build_bases_resolve(&r->api->cache, a->set.services[0], a->pending, inputs, err) < 0)
+    return NULL;
+
+  inputs->sources = xstrdup(a->sources);
+  build_bases_digest(inputs, inputs->sources);
+  return TAKE(inputs);
+}
+
 static int build_for_deploy(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct asked *a = w->ctx;
-  if (check_rights(w->request, &a->set, &w->faults, err) < 0)
+  AUTO_PB Model__Build *inputs = resolve_inputs(w->request, a, &w->faults, err);
+  if (!inputs)
     return -1;
-  a->number = build_request_for_deploy(&w->api->writer, a->set.services[0], a->sources, w->request->who.name, w->api->config->name, txn);
+
+  a->number = build_request_for_deploy(&w->api->writer, a->set.services[0], inputs, w->request->who.name, w->api->config->name, txn);
   return 0;
 }
 
@@ -227,10 +248,11 @@ void api_post_builds(struct api_request *r) {
     api_write_start(r, build_for_deploy, answer, a, asked_free);
     return;
   }
-  if (rc == 0 && check_rights(r, &a->set, &faults, &err) == 0) {
+  AUTO_PB Model__Build *inputs = rc == 0 ? resolve_inputs(r, a, &faults, &err) : NULL;
+  if (inputs) {
     api_audit_skip(r);
     struct api_json json = api_reply_json(r, 200);
-    api_json_str(&json, "image", builds_find_image(&r->api->cache, a->set.services[0], a->sources, api_now_ms(r->api)));
+    api_json_str(&json, "image", builds_find_image(&r->api->cache, a->set.services[0], inputs->sources, api_now_ms(r->api)));
     api_reply_end(r);
   } else if (faults.count) {
     api_fail_faults(r, err.code, &faults);

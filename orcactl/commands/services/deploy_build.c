@@ -10,6 +10,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/context/context.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
@@ -26,7 +27,8 @@ struct built {
   char *folder;
   struct context_source source;
   char files[65]; /* their digest */
-  char *head;     /* the line that the request begins with */
+  json_t *head;   /* the line that the request begins with */
+  bool started, done;
 };
 
 struct builder {
@@ -90,9 +92,7 @@ static int make_head(const struct builder *b, struct built *one, struct err *err
   uint8_t digest[32];
   crypto_sha256(text, strlen(text), digest);
   crypto_hex(digest, sizeof digest, sources);
-  json_t *head = json_pack("{s:s, s:{s:[o]}}", "sources", sources, "deploy", one->spec->job ? "jobs" : "services", spec);
-  one->head = allocated(json_dumps(head, JSON_COMPACT));
-  json_decref(head);
+  one->head = json_pack("{s:s, s:{s:[o]}}", "sources", sources, "deploy", one->spec->job ? "jobs" : "services", spec);
   json_decref(how);
   free(text);
   return 0;
@@ -175,7 +175,8 @@ static int build_one(struct builder *b, const struct built *one) {
   struct err err;
   json_t *known = NULL;
   int rc = CTL_OK;
-  if (upload(b->ctl, BUILDS_PATH, one->head, NULL, &known, &err) < 0) {
+  AUTO_FREE char *head = allocated(json_dumps(one->head, JSON_COMPACT));
+  if (upload(b->ctl, BUILDS_PATH, head, NULL, &known, &err) < 0) {
     if (err.code == ERR_NOT_FOUND)
       return build_deployed(b, one);
     rc = b->ctl->unreachable ? CTL_OK : prepare(b); /* the deploy's refusal has the places in the files */
@@ -184,9 +185,43 @@ static int build_one(struct builder *b, const struct built *one) {
   if (*json_text(known, "image"))
     set_image(b, one, json_text(known, "image"));
   else if ((rc = prepare(b)) == CTL_OK)
-    rc = build_files(b, one, BUILDS_PATH, one->head);
+    rc = build_files(b, one, BUILDS_PATH, head);
   json_decref(known);
   return rc;
+}
+
+static struct built *find_built(const struct builder *b, const char *project, const char *name) {
+  for (size_t i = 0; i < b->count; i++)
+    if (strcmp(b->list[i].spec->project, project) == 0 && strcmp(b->list[i].spec->name, name) == 0)
+      return &b->list[i];
+  return NULL;
+}
+
+static int build_after_bases(struct builder *b, struct built *one) {
+  if (one->done)
+    return CTL_OK;
+  if (one->started) {
+    struct err err;
+    err_set(&err, ERR_UNPROCESSABLE, "%s: its base images form a cycle: build the shared image in a separate service", one->id);
+    return ctl_fail(b->ctl, &err);
+  }
+  one->started = true;
+
+  AUTO_JSON json_t *images = json_object();
+  for (size_t i = 0; i < one->spec->build->n_images; i++) {
+    struct built *base = find_built(b, one->spec->project, one->spec->build->images[i]->value);
+    if (!base)
+      continue;
+
+    int rc = build_after_bases(b, base);
+    if (rc != CTL_OK)
+      return rc;
+    json_object_set_new(images, base->spec->name, json_string(base->spec->image));
+  }
+
+  json_object_set(one->head, "built", images);
+  one->done = true;
+  return build_one(b, one);
 }
 
 int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body) {
@@ -203,10 +238,10 @@ int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body) {
       rc = ctl_fail(ctl, &err);
     }
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
-    rc = build_one(&b, &b.list[i]);
+    rc = build_after_bases(&b, &b.list[i]);
   for (size_t i = 0; i < b.count; i++) {
     free(b.list[i].folder);
-    free(b.list[i].head);
+    json_decref(b.list[i].head);
   }
   free(b.list);
   return rc;
