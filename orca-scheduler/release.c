@@ -3,6 +3,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/job_core.h"
+#include "orca-scheduler/reroute.h"
 
 /* Runs of a deleted service of this name don't count. */
 static bool has_own_runs(const struct sched_service *service) {
@@ -40,7 +41,7 @@ struct release_status release_status(const struct sched_service *service) {
   uint64_t number = record ? PB_GET(record, revision, 0) : 0;
   const struct sched_revision *revision = sched_service_revision(service, number);
   bool was_complete = service->rollout && !service->rollout_is_old && PB_GET(service->rollout, stable_revision, 0) == number;
-  if (!record || !revision || revision->gone || !revision->release || spec_awaits_build(revision->spec) || was_complete ||
+  if (!record || !revision || revision->gone || !revision->release || spec_awaits_build(revision->spec) || was_complete || reroute_applies(service) ||
       PB_GET(record, stopped, false))
     return ret;
   bool given_up = release_is_given_up(service), found = false;
@@ -48,7 +49,8 @@ struct release_status release_status(const struct sched_service *service) {
   for (size_t i = has_own_runs(service) ? service->job->run_count : 0; i-- > 0;) {
     const Model__JobRun *run = service->job->runs[i];
     Model__RunState state = PB_GET(run, state, MODEL__RUN_STATE__RUN_PENDING);
-    if (PB_GET(run, revision, 0) != number || PB_GET(run, number, 0) < PB_GET(service->job->state, first_number, 0))
+    bool ran_before_reroute = run->revision == revision->record->containers_of && state == MODEL__RUN_STATE__RUN_SUCCEEDED;
+    if ((PB_GET(run, revision, 0) != number && !ran_before_reroute) || PB_GET(run, number, 0) < PB_GET(service->job->state, first_number, 0))
       continue;
     if (state == MODEL__RUN_STATE__RUN_SUCCEEDED)
       return (struct release_status){.state = ROLLOUT_RELEASE_DONE};

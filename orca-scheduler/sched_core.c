@@ -16,6 +16,7 @@
 #include "orca-scheduler/move.h"
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/release.h"
+#include "orca-scheduler/reroute.h"
 #include "orca-scheduler/rollout.h"
 #include "orca-scheduler/sched_copy.h"
 #include "orca-scheduler/sched_jobs.h"
@@ -417,7 +418,7 @@ static void fill_input(const struct sched_core *core, const struct sched_service
     ret->promoted = true;
     return; /* a simulation runs no release commands, and promotes canaries at once */
   }
-  ret->promoted = PB_GET(service->record, promoted_revision, 0) == ret->revision;
+  ret->promoted = PB_GET(service->record, promoted_revision, 0) == ret->revision || reroute_applies(service);
   if (ret->revision_known && !ret->promoted)
     ret->canary_weight = canary_weight(service->record, target);
   if (PB_GET(service->record, withdrawn_revision, 0) == ret->revision)
@@ -464,6 +465,13 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
   struct rollout_input input;
   struct dependency_wait wait;
   fill_input(core, service, &rollout, &wait, &input);
+
+  if (reroute_applies(service) && input.revision == service->record->revision && !reroute_instances(run, service)) {
+    run->actions->more = true;
+    sched_state_touch(&core->state, service);
+    return;
+  }
+
   service->pending += input.waits_for_job; /* its new instances may not exist yet */
   size_t count = describe_all(core, service, run->now);
   struct rollout_output out;

@@ -34,6 +34,16 @@ static bool is_new(struct build_output *o, const char *digest) {
   return true;
 }
 
+/* Build logs may be public, so they omit the random suffixes of tags. */
+static void add_without_suffixes(struct buf *text, const char *line) {
+  for (const char *name; (name = strstr(line, IMAGE_REF_BUILT));) {
+    const char *tag = name + strcspn(name, ": \n"), *suffix = tag + strcspn(tag, "-@ \n");
+    buf_add(text, line, (size_t)(suffix - line));
+    line = suffix + strcspn(suffix, "@, \n");
+  }
+  buf_add_str(text, line);
+}
+
 /* Catches the images that the Dockerfile's text does not show, such as those of ONBUILD. */
 static void check_scope(struct build_output *o, const char *step) {
   const char *lookup = strstr(step, IMAGE_LOOKUP);
@@ -51,8 +61,10 @@ static void read_progress(struct build_output *o, const Buildkit__Progress *p, s
     return;
 
   for (size_t i = 0; i < p->n_steps; i++)
-    if ((p->steps[i]->started || p->steps[i]->cached) && is_new(o, PB_STR(p->steps[i]->digest)))
-      buf_printf(text, "%s%s\n", PB_STR(p->steps[i]->name), PB_GET(p->steps[i], cached, false) ? " (cached)" : "");
+    if ((p->steps[i]->started || p->steps[i]->cached) && is_new(o, PB_STR(p->steps[i]->digest))) {
+      add_without_suffixes(text, PB_STR(p->steps[i]->name));
+      buf_add_str(text, PB_GET(p->steps[i], cached, false) ? " (cached)\n" : "\n");
+    }
   for (size_t i = 0; i < p->n_steps && !o->failed_step[0]; i++)
     if (*PB_STR(p->steps[i]->error) && !strstr(p->steps[i]->error, "context canceled")) /* as the others are, once one has failed */
       snprintf(o->failed_step, sizeof o->failed_step, "%.199s", PB_STR(p->steps[i]->name));
@@ -88,7 +100,7 @@ void build_output_read(struct build_output *o, const json_t *line, struct buf *t
   const char *image = json_text(json_object_get(line, "aux"), "ID");
   if (strcmp(json_text(line, "id"), TRACE) == 0)
     read_trace(o, json_text(line, "aux"), text);
-  buf_add_str(text, json_text(line, "stream")); /* warnings of the engine */
+  add_without_suffixes(text, json_text(line, "stream")); /* warnings of the engine */
   if (image_ref_is_id(image))
     snprintf(o->image, sizeof o->image, "%s", image);
   if (*error && !o->error[0]) {

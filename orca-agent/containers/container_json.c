@@ -78,7 +78,7 @@ static json_t *labels(const struct agent_core *core, const struct agent_instance
   put(object, AGENT_LABEL_INSTANCE, number_text(i->number), ok);
   if (*i->sidecar)
     put(object, AGENT_LABEL_CONTAINER, json_string(i->sidecar), ok);
-  put(object, AGENT_LABEL_REVISION, number_text(inst->revision), ok);
+  put(object, AGENT_LABEL_REVISION, number_text(agent_container_revision(i->assigned)), ok);
   put(object, AGENT_LABEL_EPOCH, number_text(inst->epoch), ok);
   put(object, AGENT_LABEL_SPEC, json_string(PB_STR(i->assigned->revision->spec_hash)), ok);
   put(object, AGENT_LABEL_RESTART, json_string(restart_text(agent_instance_restart(i))), ok);

@@ -340,6 +340,8 @@ bool agent_image_may_be_local(const char *id, const char *digest);
 
 /* Returns the assigned spec, borrowed; NULL when there is none. */
 const Model__ServiceSpec *agent_instance_spec(const struct agent_instance *i);
+/* The revision in the containers' label. A routing change does not alter it. */
+uint64_t agent_container_revision(const Node__Assignment *assigned);
 /* Returns the restart policy of the assigned spec, or without one that of the container's label. Always "never" for a job. */
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i);
 /* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */

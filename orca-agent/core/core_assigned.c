@@ -3,6 +3,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "orca-agent/core/core_internal.h"
 #include "orca-agent/wasm/wasm_spec.h"
 
@@ -55,16 +56,34 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
     i->exit_handled_ns = past->ended_ms * NS_PER_MS + NS_PER_MS - 1;
 }
 
+uint64_t agent_container_revision(const Node__Assignment *assigned) {
+  return assigned->revision && assigned->revision->containers_of ? assigned->revision->containers_of : assigned->instance->revision;
+}
+
+/* Probes keep the Host header with which the containers were rolled out. */
+static void use_probe_domains(Model__Revision *revision) {
+  if (!revision || !revision->spec || !revision->containers_of)
+    return;
+
+  Model__ServiceSpec *spec = revision->spec;
+  free_strings(spec->domains, spec->n_domains);
+  spec->domains = TAKE(revision->probe_domains);
+  spec->n_domains = revision->n_probe_domains;
+  revision->n_probe_domains = 0;
+}
+
 /* Comparing revision numbers is not enough: they restart at 1 when a service is deleted and created again. */
 static bool same_assignment(const Node__Assignment *a, const Node__Assignment *b) {
   const Model__Revision *ra = a->revision, *rb = b->revision;
-  return a->instance->epoch == b->instance->epoch && a->instance->revision == b->instance->revision &&
-         (!ra || !rb || (ra->created_ms == rb->created_ms && strcmp(PB_STR(ra->spec_hash), PB_STR(rb->spec_hash)) == 0));
+  bool rerouted = a->instance->revision != b->instance->revision;
+  return a->instance->epoch == b->instance->epoch && agent_container_revision(a) == agent_container_revision(b) &&
+         (!ra || !rb || ((rerouted || ra->created_ms == rb->created_ms) && strcmp(PB_STR(ra->spec_hash), PB_STR(rb->spec_hash)) == 0));
 }
 
 void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const Node__Assignment *assigned) {
   Node__Assignment *copy = (Node__Assignment *)pb_clone(&assigned->base);
   wasm_spec_expand(copy, s->core->wasm_image);
+  use_probe_domains(copy->revision);
   const Model__Instance *inst = copy->instance;
   enum agent_want want = inst->desired == MODEL__DESIRED__DESIRED_STOP ? AGENT_WANT_STOP : AGENT_WANT_RUN;
   bool other = !i->assigned || !same_assignment(i->assigned, copy);

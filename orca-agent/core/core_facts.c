@@ -203,7 +203,7 @@ static void on_created(struct agent_step *s, struct agent_instance *i, const str
     agent_copy(i->c.id, sizeof i->c.id, ev->text);
     i->c.state = AGENT_C_CREATED;
     i->c.ours = true;
-    i->c.revision = inst->revision;
+    i->c.revision = agent_container_revision(i->assigned);
     i->c.epoch = inst->epoch;
     if (i->assigned->revision)
       agent_copy(i->c.spec_hash, sizeof i->c.spec_hash, i->assigned->revision->spec_hash);

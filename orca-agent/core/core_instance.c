@@ -125,7 +125,7 @@ static bool in_backoff(const struct agent_step *s, const struct agent_instance *
 bool agent_instance_is_of_assigned(const struct agent_instance *i) {
   const Model__Instance *inst = i->assigned->instance;
   const Model__Revision *rev = i->assigned->revision;
-  return i->c.epoch == inst->epoch && i->c.revision == inst->revision &&
+  return i->c.epoch == inst->epoch && i->c.revision == agent_container_revision(i->assigned) &&
          !(rev && rev->spec_hash && i->c.spec_hash[0] && strcmp(rev->spec_hash, i->c.spec_hash) != 0);
 }
 

@@ -1,6 +1,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/routing_change.h"
 #include "orca-apiserver/deploy/network_limits.h"
 
 #include <stdio.h>
@@ -108,6 +109,25 @@ void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *t
   storec_put_message(txn, key, &revision->base, 0);
 }
 
+void api_plan_put_item_revision(const struct api_cache *cache, const struct api_plan_item *item, struct storec_txn *txn) {
+  const Model__RevisionStatus *running = api_cache_revision_status(cache, item->project, item->name, item->keeps_images_of);
+  if (!running) {
+    api_plan_put_revision(item->revision, txn);
+    return;
+  }
+
+  char key[KEY_MAX];
+  key_numbered(key, KEY_REVISIONS, item->project, item->name, item->revision->number);
+  storec_put_message(txn, key, &item->revision->base, 0);
+  if (item->revision->number == item->keeps_images_of)
+    return;
+
+  Model__RevisionStatus status = *running; /* shares its parts */
+  status.has_last_lines = status.has_rollout_requests = status.has_rollout_failed = false;
+  key_numbered(key, KEY_REVISION_STATUS, item->project, item->name, item->revision->number);
+  storec_put_message(txn, key, &status.base, 0);
+}
+
 /* Continues the revision numbers of a purged service with this name while the scheduler hasn't deleted its instances: an old instance must not match
  * a new revision. */
 uint64_t api_plan_last_revision(const struct api_cache *cache, const char *project, const char *name) {
@@ -207,6 +227,17 @@ static bool has_older_secrets(const struct api_cache *cache, const Model__Servic
   return false;
 }
 
+static bool can_reroute(const struct api_cache *cache, const Model__Service *service, const Model__Revision *current,
+                        const Model__ServiceSpec *spec) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, spec->project, spec->name);
+  if (!rollout || !current || !current->spec || rollout->stable_generation != service->generation || had_failed(cache, service))
+    return false;
+
+  const Model__Revision *stable = api_cache_revision(cache, spec->project, spec->name, rollout->stable_revision);
+  return stable && revision_of_containers(stable) == revision_of_containers(current) && spec_same_containers(spec, current->spec) &&
+         !feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS);
+}
+
 static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
                          const struct api_plan_options *o, struct api_plan *plan) {
   uint64_t mod;
@@ -234,7 +265,14 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   bool same = current && current->spec && spec_same_revision(spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->older_secrets = has_older_secrets(cache, spec);
-  if (!same || rebuilt) {
+  bool reroutes = !same && can_reroute(cache, old, current, spec) && !api_rebuilt_of(o->rebuilt, spec, old->revision) &&
+                  !changes_network(cache, spec, cluster) && !needs_new_secrets(item, spec, o);
+  if (reroutes) {
+    item->change = API_CHANGE_UPDATE;
+    item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
+    item->keeps_images_of = old->revision;
+    revision_share_containers(item->revision, current);
+  } else if (!same || rebuilt) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
     pushed_images_pin(cache, item->revision);
@@ -250,6 +288,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   }
   if (same && !rebuilt && !spec_same_rules(spec, current->spec)) {
     item->revision = with_rules(current, spec);
+    item->keeps_images_of = old->revision;
     if (item->change == API_CHANGE_NONE)
       item->change = API_CHANGE_UPDATE;
   }
@@ -260,7 +299,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     item->service = NULL;
     return;
   }
-  bool replaces = old && (s->revision != old->revision || s->generation != old->generation);
+  bool replaces = old && !reroutes && (s->revision != old->revision || s->generation != old->generation);
   item->replaces = replaces;
   item->stop_first = replaces && old->replicas && !old->stopped && spec_binds_node_resource(spec);
   if (rescaled)

@@ -38,6 +38,7 @@ struct api_plan_item {
   uint64_t service_mod;      /* mod_revision of the record it was planned on; 0: none */
   bool stop_first;           /* binds a host port or a volume: old instances stop before new ones start */
   bool replaces;             /* its instances */
+  uint64_t keeps_images_of;  /* `revision` uses the resolved images of this one; 0: it resolves its own */
   bool older_secrets;        /* an instance runs with an older value of one */
   char *diff;                /* unified diff in TOML; NULL: none */
   char *removes;             /* see removed_settings.h */
@@ -80,6 +81,7 @@ Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job
                                  int64_t now_ms, Model__Revision **ret_revision);
 /* Adds a new revision to a transaction. */
 void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *txn);
+void api_plan_put_item_revision(const struct api_cache *cache, const struct api_plan_item *item, struct storec_txn *txn);
 /* The highest revision number in use for this name, including instances of a removed service or job; new numbers follow it. */
 uint64_t api_plan_last_revision(const struct api_cache *cache, const char *project, const char *name);
 

@@ -239,6 +239,14 @@ static void keep_current_value(const struct secret_edit *edit, const Model__Secr
   secret_history_relink(edit->writer->cache, secret, link, edit->txn);
 }
 
+bool secret_changes_since_revision(const struct api_cache *cache, const Model__Service *service) {
+  struct api_records all = api_records_of_project(cache, API_SECRETS, service->project);
+  for (const Model__Secret *secret; (secret = api_next(&all));)
+    if (secret_history_at_revision(cache, secret, service, service->revision) != secret)
+      return true;
+  return false;
+}
+
 int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, struct buf *note, struct err *err) {
   const struct api_cache *cache = edit->writer->cache;
   struct api_records all = api_records_of_project(cache, API_SECRETS, service->project);

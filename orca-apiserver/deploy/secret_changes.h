@@ -19,5 +19,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
 /* Restores the values of the revision that `service`, a changed record, is rolled back to. Appends the outcome to `note`. A value that cannot be
  * restored does not prevent the rollback, unless the cause is temporary. */
 int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, struct buf *note, struct err *err);
+/* Returns whether a deploy has changed a secret since service->revision. */
+bool secret_changes_since_revision(const struct api_cache *cache, const Model__Service *service);
 
 #endif

@@ -19,7 +19,7 @@
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/builds/build_bases.h"
+#include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
 #include "orca-apiserver/controllers/builds/build_order.h"

@@ -8,7 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
-#include "orca-apiserver/controllers/builds/build_bases.h"
+#include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/routing_change.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
@@ -54,6 +55,12 @@ static uint64_t running_revision(const struct api_cache *cache, const Model__Ser
   Model__RolloutState state = r ? PB_GET(r, state, MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE) : MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
   bool back = state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
   return back && PB_GET(r, revision, 0) == s->revision && PB_GET(r, stable_revision, 0) ? PB_GET(r, stable_revision, 0) : s->revision;
+}
+
+static bool shares_containers(const struct api_cache *cache, const Model__Service *a, const Model__Service *b) {
+  const Model__Revision *x = api_cache_revision(cache, a->project, a->name, a->revision);
+  const Model__Revision *y = api_cache_revision(cache, b->project, b->name, b->revision);
+  return x && y && revision_of_containers(x) == revision_of_containers(y);
 }
 
 static int roll_back_secrets(struct api_write *w, const Model__Service *service, struct storec_txn *txn, struct err *err) {
@@ -165,6 +172,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     api_serialize_spec_change(api, txn);
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
+    if (shares_containers(&api->cache, old, s) && secret_changes_since_revision(&api->cache, s))
+      PB_SET(s, generation, old->generation + 1);
     api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, old->revision, to);
     return roll_back_secrets(w, s, txn, err);
   }

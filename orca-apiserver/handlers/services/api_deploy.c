@@ -261,7 +261,7 @@ static void put_item(struct api_write *w, const struct api_plan *plan, const str
   }
   storec_put_message(txn, key, &item->service->base, 0);
   if (item->revision) {
-    api_plan_put_revision(item->revision, txn);
+    api_plan_put_item_revision(&w->api->cache, item, txn);
     api_gc_revisions(&w->api->cache, item->project, item->name, txn);
   }
   switch (item->change) {

@@ -15,6 +15,7 @@ BASE = f'FROM scratch\nLABEL test={os.getpid()}\nCOPY busybox /bin/\nRUN ["busyb
 
 @pytest.fixture(scope="module")
 def c():
+    busybox_image(SHELL, "sh", "cat", "sleep")
     with Cluster() as cluster:
         yield cluster
 
@@ -41,7 +42,7 @@ def version_of(c, service):
 
 def test_a_new_base_image_rebuilds_its_users(c, tmp_path):
     project = tmp_path / "layers"
-    copy = inline(f"FROM {busybox_image(SHELL, 'sh', 'cat', 'sleep')}\nCOPY --from=files /version /", additional_contexts={"files": "service:cron"})
+    copy = inline(f"FROM {SHELL}\nCOPY --from=files /version /", additional_contexts={"files": "service:cron"})
     write_compose(project, copy=copy, cron=inline("ARG B=shop-base\nFROM $B\nENV A=1"), base={"build": "base", "image": "shop-base", "scale": 0})
 
     for version in ("1", "2"):
@@ -61,17 +62,18 @@ def test_a_build_cannot_read_another_projects_image(c, tmp_path):
     repository = f"orca.internal/{owner.name}/web"
     write_base(owner, "private-text")
     write_compose(owner, web={"build": "base"})
-    c.ctl("deploy", cwd=owner, timeout=200)
+    built = c.ctl("deploy", cwd=owner, timeout=200)
     tag = docker("images", "--format", "{{.Repository}}:{{.Tag}}", repository)
     docker("tag", tag, f"{repository}:7")  # as earlier releases tagged it
 
-    start = f"FROM {busybox_image(SHELL, 'sh', 'cat', 'sleep')}\n"
+    start = f"FROM {SHELL}\n"
     for dockerfile in (f"FROM {repository}:1\nRUN cat /version", f"ARG A={tag}\nFROM $A\nRUN cat /version", f"{start}COPY --from={repository}:7 /version /",
                        f"{start}RUN --mount=from={tag},target=/m cat /m/version", f"{start}RUN echo $((1 << bits))\nFROM {tag}\nRUN cat /version"):
         write_compose(tmp_path / "guest", web=inline(dockerfile))
         refused = c.ctl("deploy", cwd=tmp_path / "guest", check=False, timeout=200)
         assert refused.returncode == 1 and "is not an image of the project" in refused.stderr, refused.stderr
         assert "private-text" not in refused.stdout + refused.stderr
+    assert tag not in built.stdout
     assert not docker("images", "-q", f"{repository}:1") and not docker("images", "-q", f"{repository}:7")
 
     write_compose(owner, web={"build": "base"}, old=inline(f"FROM {repository}:7"), named={"image": f"{repository}:1"})

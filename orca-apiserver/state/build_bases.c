@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/builds/build_bases.h"
+#include "orca-apiserver/state/build_bases.h"
 
 #include <assert.h>
 

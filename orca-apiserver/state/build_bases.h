@@ -1,6 +1,6 @@
 /* Resolves [service.build] images: the images of other services that a build uses. Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_CONTROLLERS_BUILDS_BUILD_BASES_H
-#define ORCA_APISERVER_CONTROLLERS_BUILDS_BUILD_BASES_H
+#ifndef ORCA_APISERVER_STATE_BUILD_BASES_H
+#define ORCA_APISERVER_STATE_BUILD_BASES_H
 
 #include <jansson.h>
 
