@@ -27,12 +27,21 @@ def program() -> list[str]:
     for command in ([os.environ.get("ORCA_COMPOSE", str(own))], ["docker", "compose"], ["docker-compose"]):
         if _is_current(command):
             return command
+    return [str(standalone())]
+
+
+def standalone() -> pathlib.Path:
+    """Returns the single executable in build/compose, which can be copied to a test machine."""
+    own = OWN / "bin/docker-compose"
+    if _is_current([str(own)]):
+        return own
+
     if shutil.which("micromamba"):
         subprocess.run(["micromamba", "create", "-q", "-y", "-p", OWN, "-c", "conda-forge", f"docker-compose={VERSION}"], check=True, timeout=600)
     else:
         subprocess.run(["go", "install", f"github.com/docker/compose/v5/cmd@v{VERSION}"], env={**os.environ, "GOBIN": str(own.parent)}, check=True, timeout=1800)
         (own.parent / "cmd").rename(own)
-    return [str(own)]
+    return own
 
 
 def _unescaped(value: Any) -> Any:
