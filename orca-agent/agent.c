@@ -40,6 +40,7 @@
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/snapshots/snapshot.h"
 #include "orca-agent/volumes/prune_guard.h"
+#include "orca-agent/volumes/seed_sync.h"
 #include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/wasm/wasm_image.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -272,6 +273,7 @@ void agent_close(struct agent *a) {
   docker_free(a->docker);
   subpath_holds_release(a, 0);
   seed_uploads_close(a);
+  seed_syncs_close(a);
   volume_pauses_close(a);
   image_volumes_close(a->image_volumes);
   a->image_volumes = NULL;

@@ -66,6 +66,7 @@ struct agent {
   struct volume_hold *volume_holds;
   struct volume_pause *volume_pauses;
   struct seed_upload *seed_uploads;
+  struct seed_sync *seed_syncs;
   struct subpath_hold *subpath_holds;
   struct volume_sizes *volume_sizes; /* NULL until it is needed */
   Model__NodeStatus node;            /* owns its strings */

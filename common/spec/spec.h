@@ -30,10 +30,9 @@ struct spec_file { /* content that mounts refer to by hash */
   uint8_t *content;
   size_t len;
 };
-struct spec_seed { /* a folder of this machine whose files are not in the specs */
+struct spec_seed { /* the directory of a seed on this machine */
   char *seed;      /* Volume.seed */
   char *folder;    /* its absolute path */
-  char *why;       /* it counts as data: "state.bin is not text" */
 };
 struct spec_place { /* where a service was written */
   char *file;       /* "" for JSON */

@@ -46,7 +46,6 @@ void spec_set_free(struct spec_set *set) {
   for (size_t i = 0; i < set->seed_count; i++) {
     free(set->seeds[i].seed);
     free(set->seeds[i].folder);
-    free(set->seeds[i].why);
   }
   free(set->seeds);
   *set = (struct spec_set){0};

@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/containers/operation.h"
+#include "orca-agent/volumes/seed_revert.h"
 
 void agent_docker_do(struct agent *a, const struct agent_action *act) {
   switch (act->kind) {
@@ -66,8 +67,12 @@ static void on_down(void *arg, const char *why) {
 static void on_event(void *arg, const json_t *event) {
   struct agent *a = arg;
   struct agent_event ev;
-  if (docker_parse_event(event, &a->self, &ev))
-    agent_event(a, &ev);
+  if (!docker_parse_event(event, &a->self, &ev))
+    return;
+
+  if (ev.what == AGENT_CE_DIE && ev.exit_code)
+    seed_revert_after_failure(a, ev.container_id);
+  agent_event(a, &ev);
 }
 
 void agent_docker_start(struct agent *a) {

@@ -33,6 +33,7 @@
 #include "orca-agent/network/network.h"
 #include "orca-agent/node/usage.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/volumes/seed_sync.h"
 #include "orca-agent/volumes/seed_upload.h"
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_pause.h"
@@ -481,6 +482,9 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case NODE__CALL__BODY_PUT_SEED:
     seed_upload_put(g->a, call, said->put_seed);
+    break;
+  case NODE__CALL__BODY_SYNC_SEED:
+    seed_sync_put(g->a, call, said->sync_seed);
     break;
   case NODE__CALL__BODY_MEASURE_VOLUMES:
     volume_sizes_answer(g->a, call);

@@ -44,7 +44,7 @@ static Model__FoundCopy *read_copy(const struct agent *a, const json_t *volume) 
   found->volume = xstrdup(id);
   found->made_by = strcmp(node, a->core.node) != 0 ? xstrdup(node) : NULL;
   found->has_in_use = found->in_use = agent_core_uses_copy(&a->core, copy);
-  found->seed_conflict = volume_seed_conflict(a, json_text(volume, "Name"));
+  volume_seed_read_notes(a, json_text(volume, "Name"), found);
   return found;
 }
 

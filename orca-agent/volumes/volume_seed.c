@@ -9,7 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/crypto/crypto.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -35,9 +35,9 @@ struct seeding {
 size_t volume_seed_next(const Model__ServiceSpec *spec, size_t from) {
   for (; from < spec->n_volumes; from++) {
     size_t first = 0;
-    while (first < from && !(spec->volumes[first]->n_seed_files && strcmp(spec->volumes[first]->source, spec->volumes[from]->source) == 0))
+    while (first < from && !(spec->volumes[first]->seed && strcmp(spec->volumes[first]->source, spec->volumes[from]->source) == 0))
       first++;
-    if (spec->volumes[from]->n_seed_files && first == from)
+    if (spec->volumes[from]->seed && first == from)
       break;
   }
   return from;
@@ -52,46 +52,76 @@ static void finish(struct seeding *s, enum err_code code, const char *why) {
   free(s);
 }
 
-/* ---- conflicts ---- */
+/* ---- notes ---- */
 
-static void note_path(const struct agent *a, const char *name, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.3000s/seed-conflicts/%s", files_dir(a->files), name);
-}
+#define CONFLICT_NOTES "seed-conflicts"
+#define KEPT_NOTES "seed-kept"
 
-char *volume_seed_conflict(const struct agent *a, const char *name) {
-  char path[PATH_MAX], text[300];
-  note_path(a, name, path);
+static char *read_note(const struct agent *a, const char *kind, const char *name) {
+  AUTO_FREE char *path = xasprintf("%s/%s/%s", files_dir(a->files), kind, name);
+  char text[300];
   if (file_read_start(path, text, sizeof text) <= 0)
     return NULL;
+
   pb_make_utf8(text);
   return xstrdup(text);
 }
 
-/* conflict NULL: there is none any more. */
-static int set_note(const struct seeding *s, const char *conflict, struct err *err) {
-  char folder[PATH_MAX], path[PATH_MAX];
-  note_path(s->a, "", folder);
-  note_path(s->a, s->name, path);
-  if (!conflict && unlink(path) < 0)
+void volume_seed_read_notes(const struct agent *a, const char *name, Model__FoundCopy *copy) {
+  copy->seed_conflict = read_note(a, CONFLICT_NOTES, name);
+  copy->seed_kept = read_note(a, KEPT_NOTES, name);
+}
+
+/* A NULL text deletes the note. */
+static int set_note(struct agent *a, const char *kind, const char *name, const char *text, struct err *err) {
+  AUTO_FREE char *directory = xasprintf("%s/%s", files_dir(a->files), kind);
+  AUTO_FREE char *path = xasprintf("%s/%s", directory, name);
+
+  if (!text && unlink(path) < 0)
     return errno == ENOENT ? 0 : err_errno(err, errno, "%s", path);
-  if (conflict && (file_mkdir_p(folder, 0700, err) < 0 || file_write(path, conflict, strlen(conflict), 0600, err) < 0))
+  if (text && file_mkdir_p(directory, 0700, err) < 0)
     return -1;
-  if (conflict)
-    log_warn("the changes of a seed were left out", "volume", s->name, "conflict", conflict);
-  volume_list_refresh(s->a);
+  if (text && file_write(path, text, strlen(text), 0600, err) < 0)
+    return -1;
+
+  volume_list_refresh(a);
   return 0;
 }
 
+int volume_seed_note_synced(struct agent *a, const char *name, bool keeps_files, struct err *err) {
+  if (!keeps_files && set_note(a, KEPT_NOTES, name, NULL, err) < 0)
+    return -1;
+  return set_note(a, CONFLICT_NOTES, name, NULL, err);
+}
+
+static const char *after_prefix(const char *line, const char *prefix) {
+  return strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : NULL;
+}
+
+static int handle_answer(const struct seeding *s, const char *line, struct err *err) {
+  const char *conflict = after_prefix(line, VOLUME_TOOL_CONFLICT), *kept = after_prefix(line, VOLUME_TOOL_KEPT);
+  const Node__VolumeBinding *binding = agent_assignment_binding(s->assigned, PB_STR(s->volume->source));
+
+  if (strcmp(line, VOLUME_TOOL_SKIPPED) == 0)
+    return 0;
+  if (!conflict && !kept && strcmp(line, TOOL_OK) != 0)
+    return err_set(err, ERR_IO, "%s", tool_answer_error(line) ? tool_answer_error(line) : line);
+  if (conflict && binding && binding->seed_required)
+    return err_set(err, ERR_UNPROCESSABLE, "%.240s. " SPEC_SEED_REMEDY, conflict);
+
+  if (conflict)
+    log_warn("the changes of a seed were left out", "volume", s->name, "conflict", conflict);
+  if (set_note(s->a, KEPT_NOTES, s->name, kept, err) < 0)
+    return -1;
+  return set_note(s->a, CONFLICT_NOTES, s->name, conflict, err);
+}
+
 static void on_answer(void *arg, const char *line) {
-  struct seeding *s = arg;
   struct err err;
-  const char *conflict = strncmp(line, VOLUME_TOOL_CONFLICT, strlen(VOLUME_TOOL_CONFLICT)) == 0 ? line + strlen(VOLUME_TOOL_CONFLICT) : NULL;
-  if (!conflict && strcmp(line, TOOL_OK) != 0 && strcmp(line, VOLUME_TOOL_SKIPPED) != 0)
-    finish(s, ERR_IO, tool_answer_error(line) ? tool_answer_error(line) : line);
-  else if (strcmp(line, VOLUME_TOOL_SKIPPED) != 0 && set_note(s, conflict, &err) < 0)
-    finish(s, ERR_IO, err.msg);
+  if (handle_answer(arg, line, &err) < 0)
+    finish(arg, err.code, err.msg);
   else
-    finish(s, ERR_NONE, "");
+    finish(arg, ERR_NONE, "");
 }
 
 /* ---- the order ---- */
@@ -125,23 +155,9 @@ static int add_file(const struct seeding *s, size_t n, const char *user, Model__
     return -1;
   free(file->sha256);
   file->sha256 = xstrdup(sha256);
-  return 0;
-}
 
-/* Of the files as the spec has them, so it is the same for services with different users. */
-static char *digest_of(const Model__Volume *volume) {
-  Model__SeedState files = MODEL__SEED_STATE__INIT;
-  struct buf packed = BUF_INIT(PACKED_MAX);
-  uint8_t digest[32];
-  char hex[65];
-  files.files = volume->seed_files;
-  files.n_files = volume->n_seed_files;
-  if (pb_pack(&files.base, &packed) < 0) /* a revision is far smaller than the limit */
-    out_of_memory();
-  crypto_sha256(buf_str(&packed), packed.len, digest);
-  crypto_hex(digest, sizeof digest, hex);
-  buf_free(&packed);
-  return xstrdup(hex);
+  AUTO_FREE char *by_hash = xasprintf("%s/%s", s->folder, sha256);
+  return rename(path, by_hash) < 0 ? err_errno(err, errno, "%s", by_hash) : 0;
 }
 
 static int write_order(struct seeding *s, const char *user, struct err *err) {
@@ -157,9 +173,10 @@ static int write_order(struct seeding *s, const char *user, struct err *err) {
   struct buf packed = BUF_INIT(PACKED_MAX);
   int rc = 0;
   PB_SET(order, folder_absent, spec_seed_is_absent(v));
+  PB_SET(order, streamed, spec_seed_is_streamed(v));
   order->user = pb_new(&model__seed_user__descriptor);
   order->user->name = xstrdup(PB_STR(s->assigned->instance->service));
-  order->user->digest = digest_of(v);
+  order->user->digest = spec_seed_version(v);
   PB_SET(order->user, revision_ms, s->assigned->revision->created_ms);
   order->files = xcalloc(v->n_seed_files, sizeof(Model__MountFile *));
   for (size_t n = 0; rc == 0 && n < v->n_seed_files; n++)
@@ -207,7 +224,7 @@ void volume_seed_start(struct agent *a, const char *instance, const Node__Assign
   }
   agent_container_name(&a->core, i, s->container);
   agent_volume_name(&a->core, assigned, PB_STR(volume->source), s->name);
-  if (*user || volume->seed_files[0]->has_uid)
+  if (*user || !volume->n_seed_files || volume->seed_files[0]->has_uid)
     apply(s, user);
   else
     docker_ask(a->docker, on_image, s, QUICK, NULL, "GET", "/images/%s/json", image->run);

@@ -9,11 +9,14 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/file.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/volumes/copy_tool.h"
 #include "orca-agent/volumes/pause_tool.h"
 #include "orca-agent/volumes/seed_apply.h"
+#include "orca-agent/volumes/seed_stage.h"
 #include "orca-agent/volumes/sqlite_check.h"
 #include "orca-agent/volumes/volume_paths.h"
 
@@ -43,10 +46,31 @@ static enum seed_result apply_order(int top, struct err *err) {
   return result;
 }
 
+static int answer_sync_request(struct err *err) {
+  AUTO_CLOSE int top = open_folder(VOLUME_TOOL_TOP, err);
+  if (top < 0)
+    return -1;
+  AUTO_CLOSE int request = open(VOLUME_TOOL_SEED "/" VOLUME_TOOL_ORDER, O_RDONLY | O_CLOEXEC);
+  if (request < 0)
+    return err_errno(err, errno, "opening the sync request");
+
+  AUTO_JSON json_t *report = seed_stage(top, request, err);
+  if (!report)
+    return -1;
+  if (json_dump_file(report, VOLUME_TOOL_SEED "/" VOLUME_TOOL_REPORT, JSON_COMPACT) < 0)
+    return err_errno(err, errno, "writing the sync report");
+  return 0;
+}
+
 static enum seed_result set_top(int top, char **numbers, struct err *err) {
-  if (fchown(top, (uid_t)strtoul(numbers[0], NULL, 10), (gid_t)strtoul(numbers[1], NULL, 10)) < 0 ||
-      fchmod(top, (mode_t)strtoul(numbers[2], NULL, 10) & 07777) < 0)
+  uid_t uid = (uid_t)strtoul(numbers[0], NULL, 10);
+  gid_t gid = (gid_t)strtoul(numbers[1], NULL, 10);
+
+  if (fchown(top, uid, gid) < 0 || fchmod(top, (mode_t)strtoul(numbers[2], NULL, 10) & 07777) < 0)
     return err_errno(err, errno, "its owner");
+  if (fchownat(top, SPEC_SEED_STATE, uid, gid, AT_SYMLINK_NOFOLLOW) < 0 && errno != ENOENT)
+    return err_errno(err, errno, SPEC_SEED_STATE);
+
   return syncfs(top) < 0 ? err_errno(err, errno, "writing it to the disk") : SEED_APPLIED;
 }
 
@@ -74,6 +98,8 @@ static int prepare_subpath(size_t n, const char *subpath, bool make, struct err 
 static void answer(enum seed_result result, const struct err *err) {
   if (result == SEED_APPLIED || result == SEED_SKIPPED)
     puts(result == SEED_APPLIED ? TOOL_OK : VOLUME_TOOL_SKIPPED);
+  else if (result == SEED_KEPT)
+    printf(VOLUME_TOOL_KEPT "%s\n", err->msg);
   else
     printf("%s%s\n", result == SEED_CONFLICT ? VOLUME_TOOL_CONFLICT : TOOL_ERROR, err->msg);
   fflush(stdout);
@@ -89,6 +115,10 @@ int volume_tool_main(int argc, char **argv) {
     return pause_tool_main(argv[1]);
   if (argc == 2 && strcmp(argv[0], "check-sqlite") == 0)
     return sqlite_check_main(argv[1]);
+  if (argc == 1 && strcmp(argv[0], "sync") == 0) {
+    answer(answer_sync_request(&err) < 0 ? SEED_FAILED : SEED_APPLIED, &err);
+    return 0;
+  }
   rc = 0;
   if (make || strcmp(argv[0], "check") == 0) {
     for (int i = 1; rc == 0 && i < argc; i++)

@@ -1,6 +1,7 @@
 /* `orca-agent volume WORK …`: what the agent does inside of volumes, in a tool container. It answers with one line (tools/tool_answer.h).
  *
  *   seed                  applies the SeedOrder in VOLUME_TOOL_SEED to VOLUME_TOOL_TOP; further answers: VOLUME_TOOL_SKIPPED, VOLUME_TOOL_CONFLICT
+ *   sync                  answers the sync request in VOLUME_TOOL_SEED, and writes VOLUME_TOOL_REPORT there
  *   top UID GID MODE      gives VOLUME_TOOL_TOP its owner and mode, and writes its file system to the disk
  *   make SUBPATH…         makes the nth subpath in the volume at VOLUME_TOOL_WHOLE
  *   check SUBPATH…        checks that VOLUME_TOOL_PART is that very folder
@@ -17,6 +18,8 @@
 #define VOLUME_TOOL_TOP "/volume"
 #define VOLUME_TOOL_SEED "/seed" /* a folder with VOLUME_TOOL_ORDER and the contents */
 #define VOLUME_TOOL_ORDER "order"
+#define VOLUME_TOOL_REPORT "report"
+#define VOLUME_TOOL_KEPT "kept: " /* an answer of `seed`, followed by file names */
 #define VOLUME_TOOL_WHOLE "/whole/%zu"
 #define VOLUME_TOOL_PART "/part/%zu"
 #define VOLUME_TOOL_SKIPPED "skipped"

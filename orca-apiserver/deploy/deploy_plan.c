@@ -32,6 +32,7 @@
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
+#include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define DIFF_MAX ((size_t)1 << 20)
@@ -245,7 +246,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   AUTO_PB Model__ServiceSpec *with_volumes = image_volumes_add_to_spec(cache, spec);
-  spec = with_volumes;
+  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(with_volumes, current);
+  spec = with_seeds;
   Model__ServiceSpec updated = *spec;
   if (current && has_newer_image(current->spec, spec) && !had_failed(cache, old)) {
     updated.image = current->spec->image;
@@ -380,6 +382,8 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
+  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(spec, current);
+  spec = with_seeds;
   Model__ServiceSpec updated = *spec; /* shares its parts */
   item->stale_image = built_image_is_stale(cache, spec, current);
   if (spec_awaits_build(spec) || item->stale_image) {

@@ -521,6 +521,7 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
   for (size_t i = 0; said->storage && i < said->storage->n_copies; i++) {
     const Model__FoundCopy *copy = said->storage->copies[i];
     sanitize_text(copy->seed_conflict, 300);
+    sanitize_text(copy->seed_kept, 300);
     if (copy->image) {
       sanitize_text(copy->image->path, 4096);
       sanitize_text(copy->image->sidecar, 63);

@@ -212,11 +212,14 @@ static const struct { const char *name, *json; } schemas[] = {
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
 #define STANDBY F("standby", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("interval_ms", INT) "," F("node", STR) "," F("time", TIME) "," F("age_ms", "{\"type\":[\"integer\",\"null\"]}") "," \
       F("copying", BOOL) "," F("error", STR) "," F("problem", STR) "," F("pause_ms", INT) "," F("bytes", INT) "," F("with", LIST(STR)) "," F("without", LIST(STR)) "}}")
-#define VOLUME_KEYS STANDBY "," F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
+#define VOLUME_KEYS STANDBY "," F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("seed_version", STR) "," F("seed_settled", BOOL) "," F("seed_kept", STR) "," F("created", TIME) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
 #define VOLUME_OPERATION "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("kind", STR) "," F("phase", STR) "," F("node", STR) "," F("by", STR) "," \
       F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
-  {"Volumes", OBJECT(F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},
-  {"Volume", OBJECT(VOLUME_KEYS "," F("id", STR) "," F("reason", STR) "," F("storage", STR) "," F("created", TIME) ","
+#define SEED_PATHS OBJECT(F("count", INT) "," F("files", LIST(OBJECT(F("path", STR) "," F("reason", STR)))))
+  {"SeedReport", OBJECT(F("received", INT) "," F("report", OBJECT(F("version", STR) "," F("needed", STR) "," F("applied", BOOL) "," F("empty", BOOL) "," F("inferred", BOOL) ","
+                        F("updated", SEED_PATHS) "," F("deleted", SEED_PATHS) "," F("kept", SEED_PATHS) "," F("conflicts", SEED_PATHS))))},
+  {"Volumes", OBJECT(F("seed_sync", BOOL) "," F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},
+  {"Volume", OBJECT(VOLUME_KEYS "," F("id", STR) "," F("reason", STR) "," F("storage", STR) ","
       F("copies", LIST(OBJECT(F("number", INT) "," F("node", STR) "," F("role", STR) "," F("docker_name", STR) "," F("origin", STR) "," F("since", TIME) ","
       F("expires", TIME) "," VOLUME_SIZE))) "," F("operation", VOLUME_OPERATION) "," F("last_operation", VOLUME_OPERATION))},
   {"MemberReplacement", OBJECT(F("member", INT) "," F("node", STR) "," F("force", BOOL) "," F("dry_run", BOOL))},

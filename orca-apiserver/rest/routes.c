@@ -166,6 +166,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/volumes/{name}", API_PERM_VIEW, api_get_volume, ONE " size:boolean", NULL, "Volume", "One volume: its state, copies and operations")
   ROUTE("DELETE", "/api/v1/volumes/{name}", API_PERM_ADMIN, api_delete_volume, ONE " copy:integer", NULL, "Removed", "Delete a volume that nothing uses, or one of its old copies")
   ROUTE("POST", "/api/v1/volumes/{name}/seed", API_PERM_DEPLOY, api_post_volume_seed, ONE " upload:integer offset:integer last:boolean uid:integer gid:integer mode:integer", API_ARCHIVE, "ReceivedLayer", "A part of a tar archive with the first content of a volume that waits for its seed; the last one names the owner and mode of its top")
+  ROUTE("POST", "/api/v1/volumes/{name}/sync", API_PERM_DEPLOY, api_post_volume_sync, ONE " upload:integer offset:integer last:boolean", API_ARCHIVE, "SeedReport", "A part of a sync request from orcactl: compares a directory with its volume, and stages the changes for a deploy")
   ROUTE("POST", "/api/v1/volumes/{name}/reset", API_PERM_ADMIN, api_post_volume_reset, ONE, "VolumeMove", "VolumeChange", "Give a volume an empty copy; the replaced one is kept: 202")
   ROUTE("POST", "/api/v1/volumes/{name}/revert", API_PERM_ADMIN, api_post_volume_revert, ONE, "VolumeRevert", "VolumeChange", "Make an old copy of a volume the current one: 202")
   ROUTE("POST", "/api/v1/volumes/{name}/failover", API_PERM_ADMIN, api_post_volume_failover, ONE, "VolumeFailover", "VolumeChange", "Make the standby copy of a volume whose node is lost the current one: 202")

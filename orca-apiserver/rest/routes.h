@@ -199,6 +199,7 @@ void api_get_volumes(struct api_request *request);
 void api_get_volume(struct api_request *request);
 void api_post_volume_move(struct api_request *request); /* api_volume_change.c */
 void api_post_volume_seed(struct api_request *request);
+void api_post_volume_sync(struct api_request *request);
 void api_post_member_replace(struct api_request *r);
 void api_post_volume_reset(struct api_request *request);
 void api_post_volume_revert(struct api_request *request);

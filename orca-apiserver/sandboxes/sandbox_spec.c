@@ -208,7 +208,9 @@ Model__ServiceSpec *sandbox_spec(const Model__ServiceSpec *spec, const char *san
     yield_memory(&copy->containers[i]->options);
 
   for (size_t i = 0; i < copy->n_volumes; i++)
-    if (spec_seed_is_streamed(copy->volumes[i])) /* no client would upload it */
+    if (spec_seed_is_streamed(copy->volumes[i])) { /* no client would upload it */
       api_set_text(&copy->volumes[i]->seed, NULL);
+      api_set_text(&copy->volumes[i]->seed_version, NULL);
+    }
   return copy;
 }

@@ -22,6 +22,10 @@ static const char *first_below(const struct api_cache *cache, enum feature_level
   return NULL;
 }
 
+bool all_nodes_have_feature_level(const struct api_cache *cache, enum feature_level level) {
+  return !first_below(cache, level, false);
+}
+
 const char *feature_level_blocker(const struct api_cache *cache, enum feature_level level) {
   return first_below(cache, level, true);
 }

@@ -7,6 +7,7 @@
 #include "orca-apiserver/state/records.h"
 
 bool node_has_feature_level(const struct api_cache *cache, const char *node, enum feature_level level);
+bool all_nodes_have_feature_level(const struct api_cache *cache, enum feature_level level); /* reachable or not */
 
 /* Returns the name of a reachable node below the level, or NULL. Unreachable nodes do not count, so that they cannot block a recovery. */
 const char *feature_level_blocker(const struct api_cache *cache, enum feature_level level);

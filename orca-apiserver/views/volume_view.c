@@ -5,11 +5,14 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "common/spec/rules/spec_image_volumes.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/members.h"
+#include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/recovery_health.h"
 #include "orca-apiserver/views/standby_view.h"
@@ -97,10 +100,19 @@ static void seed_note(const struct api_cache *cache, const Model__VolumeRecord *
   if (volume_awaits_seed(cache, record))
     volume_why_awaits_seed(record, out);
   else if (conflict)
-    snprintf(out, SEED_NOTE_MAX,
-             "volume %.130s does not have the changes of its seed, because %.300s. Nothing was overwritten. Copy that file into the folder "
-             "(`orcactl cp`) and deploy again, or begin anew with the folder's files: `orcactl volume reset %.130s`",
-             id, conflict, id);
+    snprintf(out, SEED_NOTE_MAX, "volume %.130s does not have the changes of its seed, because %.300s. Nothing was overwritten. " SPEC_SEED_REMEDY,
+             id, conflict);
+}
+
+static void seed_json(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_json *json) {
+  const Model__Volume *volume = volume_with_seed(cache, record->project, record->name);
+  const Model__VolumeCopy *current = volume_current(record);
+  const Model__FoundCopy *found = volume && current ? node_found_copy(cache, PB_STR(current->node), current->name) : NULL;
+  AUTO_FREE char *version = volume ? spec_seed_version(volume) : NULL;
+
+  api_json_str(json, "seed_version", PB_STR(version));
+  api_json_bool(json, "seed_settled", version && seed_version_is_settled(cache, record, version));
+  api_json_str(json, "seed_kept", found ? PB_STR(found->seed_kept) : "");
 }
 
 static void common_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node, int64_t now_ms, struct api_json *json) {
@@ -115,6 +127,8 @@ static void common_json(const struct api_cache *cache, const Model__VolumeRecord
   seed_note(cache, record, note);
   api_json_bool(json, "awaits_seed", volume_awaits_seed(cache, record));
   api_json_str(json, "seed_note", note);
+  seed_json(cache, record, json);
+  api_json_time(json, "created", record->created_ms);
   users_json(cache, record, "services", true, json);
   users_json(cache, record, "jobs", false, json);
   last_backup_json(cache, record, json);
@@ -221,7 +235,6 @@ void volume_detail_json(const struct api_cache *cache, const char *cluster_id, c
   api_json_str(json, "id", PB_STR(record->id));
   api_json_str(json, "reason", PB_STR(record->reason));
   api_json_str(json, "storage", (size_t)record->storage < sizeof storages / sizeof *storages ? storages[record->storage] : "unknown");
-  api_json_time(json, "created", record->created_ms);
   api_json_array(json, "copies");
   for (size_t i = 0; i < record->n_copies; i++)
     if (record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH || record->copies[i]->content_only)

@@ -22,6 +22,9 @@
 #define OF_CLUSTER {"cluster", 0, NULL, "a secret that only cluster.toml can name"}
 #define NODE_ROOT {"root", 0, "DIR", "the node's folder, if it was made with --root"}
 #define ENGINE {"docker", 0, "SOCKET", "Docker's socket; default: /run/docker.sock"}
+#define SYNC_OPTIONS {"use-local", 0, "PATH", "overwrite this file or directory in its volume with the local one; repeatable"}, \
+    {"use-volume", 0, "PATH", "keep the volume's version of this file or directory; repeatable"}, \
+    {"delete-files", 0, NULL, "delete deployed files from volumes if their mounted directories no longer have them"}
 #define IMPORT_OPTIONS {"project", 'p', "PROJECT", "its name here; default: the one that it has there"}, \
     {"force", 'f', NULL, "replace files that are there"}, {"dry-run", 'n', NULL, "print the files, and write nothing"}
 
@@ -36,6 +39,7 @@ const struct ctl_command ctl_commands[] = {
     PROFILE,
     ENV_FILE,
     VOLUMES,
+    SYNC_OPTIONS,
     {"build", 0, "DIR", "first build the services and jobs with [service.build] from this folder, where their files have changed"},
     {"atomic", 0, NULL, "when a service fails, return all services of this deploy to what they were"},
     {"no-wait", 0, NULL, "don't wait until the services are ready"},
@@ -49,7 +53,7 @@ const struct ctl_command ctl_commands[] = {
    {PROJECT, {"service", 0, "NAME", "only the deploys of this service"}, {"limit", 'n', "N", "list so many; default: 20"}, UNTIL_DEPLOYED}},
   {"plan", "[NAME...]", 0, -1, cmd_plan, "show what deploy would change, as a diff",
    NULL, "orcactl plan\norcactl plan --prune",
-   {FROM, ENVIRONMENT, PROFILE, ENV_FILE, VOLUMES, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"}, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
+   {FROM, ENVIRONMENT, PROFILE, ENV_FILE, VOLUMES, SYNC_OPTIONS, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"}, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
   {"status", "[NAME...]", 0, -1, cmd_status, "show the state of services and jobs", "The first line summarizes the cluster's health. With NAMEs, only those services and jobs are listed.",
    "orcactl status\norcactl status --watch -p shop",
    {PROJECT, {"watch", 'w', NULL, "keep the table on the screen and update it"}}},

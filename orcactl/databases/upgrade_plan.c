@@ -98,6 +98,7 @@ static void rename_volume(const struct upgrade_plan *plan, json_t *volumes) {
       json_object_set_new(volume, "target", json_string(plan->new_target));
     json_object_del(volume, "seed");
     json_object_del(volume, "seed_files");
+    json_object_del(volume, "seed_version");
     json_object_del(volume, "copy_from");
   }
 }

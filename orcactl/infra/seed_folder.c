@@ -3,27 +3,27 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
-#include "common/file.h"
 #include "common/file_source.h"
 #include "common/json.h"
+#include "common/spec/seed/seed_document.h"
 #include "common/spec/rules/spec_files.h"
-#include "orcactl/core/api.h"
+#include "common/tar.h"
 #include "orcactl/import/engine.h"
+#include "orcactl/infra/seed_index.h"
+#include "orcactl/infra/seed_stream.h"
 
-#define PART_MAX ((size_t)8 << 20)
 #define STOP_IT "stop what writes to it, with `docker compose stop`, and deploy again"
 
 /* ---- its state ---- */
@@ -96,48 +96,31 @@ int seed_folder_check(const char *folder, struct err *err) {
 
 /* ---- sending ---- */
 
-struct upload {
-  struct ctl *ctl;
-  char path[400]; /* of the requests, with the first parameters */
-  uint64_t sent;
-  int part; /* a file in memory with the bytes that follow */
-  size_t part_len;
-};
-
-/* more: further parameters. */
-static int send_part(struct upload *u, const char *more, struct err *err) {
-  char path[600];
-  snprintf(path, sizeof path, "%s&offset=%" PRIu64 "%.120s", u->path, u->sent, more);
-  if (lseek(u->part, 0, SEEK_SET) < 0)
-    return err_errno(err, errno, "memory for the archive");
-  if (api_upload(u->ctl, path, u->part, NULL, err) < 0)
+/* Starts the archive with the volume's state file, which is the base of later syncs. */
+static int send_state(struct seed_stream *stream, const char *folder, const char *version, struct err *err) {
+  AUTO(seed_document_free) struct seed_document state = {.header = pb_new(&model__seed_state__descriptor)};
+  state.header->digest = xstrdup(version);
+  if (seed_index_scan(folder, &state.files, err) < 0)
     return -1;
-  u->sent += u->part_len;
-  u->part_len = 0;
-  return ftruncate(u->part, 0) < 0 || lseek(u->part, 0, SEEK_SET) < 0 ? err_errno(err, errno, "memory for the archive") : 0;
+
+  AUTO_BUF struct buf encoded = BUF_INIT(SEED_DOCUMENT_MAX);
+  if (seed_document_encode(&state, &encoded, err) < 0)
+    return -1;
+
+  static const char padding[TAR_BLOCK];
+  char header[TAR_BLOCK];
+  tar_write_header(SPEC_SEED_STATE, 0600, encoded.len, header);
+  if (seed_stream_write(stream, header, sizeof header, err) < 0)
+    return -1;
+  if (seed_stream_write(stream, encoded.data, encoded.len, err) < 0)
+    return -1;
+  return seed_stream_write(stream, padding, tar_padding(encoded.len), err);
 }
 
-/* Leaves the last part in u->part. Docker stops reading at the two blocks of zeros that end an archive, so tar must write nothing after them, and
- * the last part must have the second. */
-static int send_all_but_last(struct upload *u, int archive, struct err *err) {
-  uint8_t piece[1 << 16];
-  for (ssize_t n; (n = read(archive, piece, sizeof piece));) {
-    if (n < 0 && errno == EINTR)
-      continue;
-    if (n < 0)
-      return err_errno(err, errno, "tar");
-    if (u->part_len + (size_t)n > PART_MAX && send_part(u, "", err) < 0)
-      return -1;
-    if (file_write_all(u->part, piece, (size_t)n) < 0)
-      return err_errno(err, errno, "memory for the archive");
-    u->part_len += (size_t)n;
-  }
-  return 0;
-}
-
-/* Without the environment, whose TAR_OPTIONS could leave files out. */
+/* Without the environment, whose TAR_OPTIONS could leave files out. Docker stops reading at the two zero blocks that end an archive,
+ * so tar must not pad it. */
 static int start_tar(const char *folder, int out, pid_t *ret, struct err *err) {
-  static const char exclude[] = "--exclude=./" SPEC_SEED_STATE;
+  static const char exclude[] = "--exclude=./" SPEC_SEED_STATE "*";
   const char *const argv[] = {
       "tar",  "--create", "--file=-", "--format=gnu", "--blocking-factor=1", "--numeric-owner", "--warning=no-file-ignored", exclude, "--directory",
       folder, ".",        NULL};
@@ -150,14 +133,14 @@ static int start_tar(const char *folder, int out, pid_t *ret, struct err *err) {
 }
 
 /* 1: tar has not read all of it. */
-static int pack(struct upload *u, const char *folder, struct err *err) {
+static int pack(struct seed_stream *u, const char *folder, struct err *err) {
   int ends[2], status = -1;
   pid_t pid;
   if (pipe2(ends, O_CLOEXEC) < 0)
     return err_errno(err, errno, "pipe");
   int started = start_tar(folder, ends[1], &pid, err);
   close(ends[1]);
-  int rc = started < 0 ? -1 : send_all_but_last(u, ends[0], err);
+  int rc = started < 0 ? -1 : seed_stream_copy(u, ends[0], UINT64_MAX, err);
   if (started == 0 && rc < 0)
     kill(pid, SIGKILL);
   close(ends[0]);
@@ -166,34 +149,35 @@ static int pack(struct upload *u, const char *folder, struct err *err) {
   return rc < 0 ? -1 : status != 0;
 }
 
-static int send_folder(struct upload *u, const char *folder, struct err *err) {
+static int send_folder(struct seed_stream *u, const char *folder, const char *version, struct err *err) {
   uint8_t before[32], after[32];
   char top[120];
   struct stat st;
   if (stat(folder, &st) < 0)
     return err_errno(err, errno, "%s", folder);
-  int rc = fingerprint(folder, before, err) < 0 ? -1 : pack(u, folder, err);
+  if (fingerprint(folder, before, err) < 0)
+    return -1;
+  if (version && send_state(u, folder, version, err) < 0)
+    return -1;
+
+  int rc = pack(u, folder, err);
   if (rc < 0 || fingerprint(folder, after, err) < 0 || check_containers(folder, err) < 0)
     return -1;
   if (memcmp(before, after, sizeof before) != 0)
     return err_set(err, ERR_CONFLICT, "%.250s has changed while it was read: " STOP_IT, folder);
   if (rc)
     return err_set(err, ERR_IO, "tar could not read all of %.250s", folder);
-  snprintf(top, sizeof top, "&last=true&uid=%u&gid=%u&mode=%u", st.st_uid, st.st_gid, st.st_mode & 07777);
-  return send_part(u, top, err);
+  snprintf(top, sizeof top, "&uid=%u&gid=%u&mode=%u", st.st_uid, st.st_gid, st.st_mode & 07777);
+  return seed_stream_finish(u, top, NULL, err);
 }
 
-int seed_folder_send(struct ctl *ctl, const char *folder, const char *project, const char *name, uint64_t *ret_bytes, struct err *err) {
-  struct upload u = {.ctl = ctl};
-  uint32_t id;
-  if (crypto_random(&id, sizeof id, err) < 0)
+int seed_folder_send(struct ctl *ctl, const char *folder, const json_t *row, uint64_t *ret_bytes, struct err *err) {
+  AUTO(seed_stream_close) struct seed_stream stream = SEED_STREAM_INIT;
+  if (seed_stream_open(&stream, ctl, row, "seed", err) < 0)
     return -1;
-  if ((u.part = memfd_create("seed", MFD_CLOEXEC)) < 0)
-    return err_errno(err, errno, "memory for the archive");
-  snprintf(u.path, sizeof u.path, "/api/v1/volumes/%.130s/seed?project=%.63s&upload=%" PRIu32, name, project, id);
-  int rc = send_folder(&u, folder, err);
-  close(u.part);
-  if (rc == 0)
-    *ret_bytes = u.sent;
-  return rc;
+  if (send_folder(&stream, folder, json_text_or_null(row, "seed_version"), err) < 0)
+    return -1;
+
+  *ret_bytes = stream.sent;
+  return 0;
 }

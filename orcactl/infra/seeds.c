@@ -6,24 +6,30 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_files.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/seed_folder.h"
+#include "orcactl/infra/seed_report.h"
+#include "orcactl/infra/seed_sync.h"
 #include "orcactl/terminal/text.h"
 
 #define POLL_NS 100000000L
+#define REPORT_POLLS 30
 #define SAY_AFTER 30 /* polls, until the wait is explained */
 #define GRACE 100    /* polls after the deploy's end, which waits for no job; and while a node does not take the files */
 
-/* The rows of the project's volumes, which the caller owns; NULL: err. */
-static json_t *list_volumes(struct ctl *ctl, const char *project, struct err *err) {
+/* The rows of the project's volumes, which the caller owns; NULL: err. ret_can_sync may be NULL. */
+static json_t *list_volumes(struct ctl *ctl, const char *project, bool *ret_can_sync, struct err *err) {
   char path[128];
   json_t *reply;
   snprintf(path, sizeof path, "/api/v1/volumes?project=%.63s", project);
   if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
     return NULL;
   json_t *rows = json_is_array(json_object_get(reply, "volumes")) ? json_incref(json_object_get(reply, "volumes")) : allocated(json_array());
+  if (ret_can_sync)
+    *ret_can_sync = json_flag(reply, "seed_sync");
   json_decref(reply);
   return rows;
 }
@@ -51,6 +57,7 @@ struct seed_walk {
   const struct spec_set *set;
   size_t service, volume;
   json_t *seen, *rows; /* rows: by project */
+  bool can_sync;       /* no node runs an earlier release */
 };
 
 static const Model__Volume *next_seed(struct seed_walk *w) {
@@ -72,7 +79,7 @@ static const char *project_of(const struct seed_walk *w) {
 /* Borrowed from the walk; NULL: err. */
 static const json_t *rows_of_project(struct ctl *ctl, struct seed_walk *w, struct err *err) {
   if (!json_object_get(w->rows, project_of(w)))
-    json_object_set_new(w->rows, project_of(w), list_volumes(ctl, project_of(w), err));
+    json_object_set_new(w->rows, project_of(w), list_volumes(ctl, project_of(w), &w->can_sync, err));
   return json_object_get(w->rows, project_of(w));
 }
 
@@ -98,46 +105,72 @@ static int check_absent(const struct seed_walk *w, const Model__Volume *volume, 
   return 0;
 }
 
-static int check_data(struct ctl *ctl, const struct seed_walk *w, const Model__Volume *volume, struct volume_rows rows, json_t *pending,
-                      struct err *err) {
-  const struct spec_seed *seed = w->set->seeds, *end = seed + w->set->seed_count;
-  while (seed < end && strcmp(seed->seed, volume->seed) != 0)
-    seed++;
-  if (seed == end)
-    return err_set(err, ERR_NOT_FOUND, "%.200s is not on this machine", volume->seed);
-  if (rows.count && !rows.filling) {
-    if (ctl->output != CTL_JSON)
-      fprintf(stderr, "note: volume %s/%s exists, so changes in %s do not reach it: that is a folder of data (%s)\n", project_of(w), volume->source,
-              CLEAN(volume->seed), CLEAN(seed->why));
-    return 0;
+static const char *local_directory(const struct spec_set *set, const Model__Volume *volume) {
+  for (size_t i = 0; i < set->seed_count; i++)
+    if (strcmp(set->seeds[i].seed, volume->seed) == 0)
+      return set->seeds[i].folder;
+  return NULL;
+}
+
+static json_t *existing_rows(const json_t *rows, const char *name) {
+  json_t *existing = allocated(json_array());
+
+  json_each(row, rows) {
+    const char *state = json_text(row, "state");
+    if (strcmp(json_text(row, "name"), name) == 0 && !json_flag(row, "old") && strcmp(state, "filling") != 0 && strcmp(state, "lost") != 0)
+      json_array_append(existing, row);
   }
-  if (seed_folder_check(seed->folder, err) < 0)
+  return existing;
+}
+
+/* Adds the volume to the directories that are synced, and to `pending` if it needs a first upload. */
+static int check_seed(struct ctl *ctl, struct seed_walk *w, const Model__Volume *volume, struct seed_directories *directories, json_t *pending,
+                      struct err *err) {
+  const json_t *all = rows_of_project(ctl, w, err);
+  if (!all)
     return -1;
-  json_array_append_new(pending, allocated(json_pack("{s:{}, s:s, s:s, s:o}", "uploads", "project", project_of(w), "name", volume->source, "folder",
-                                                     json_string_nocheck(seed->folder))));
+  struct volume_rows rows = rows_of(all, volume->source);
+  if (spec_seed_is_absent(volume))
+    return check_absent(w, volume, rows, err);
+
+  const char *path = local_directory(w->set, volume);
+  bool streamed = spec_seed_is_streamed(volume), is_new = !rows.count || rows.filling;
+  if (!path)
+    return streamed ? err_set(err, ERR_NOT_FOUND, "%.200s is not on this machine", volume->seed) : 0;
+
+  if (streamed && is_new) {
+    if (seed_folder_check(path, err) < 0)
+      return -1;
+    json_array_append_new(pending, allocated(json_pack("{s:{}, s:s, s:s, s:o}", "uploads", "project", project_of(w), "name", volume->source, "folder",
+                                                       json_string_nocheck(path))));
+  }
+
+  AUTO_JSON json_t *existing = existing_rows(all, volume->source);
+  AUTO_FREE char *shown = seed_local_path(path, "");
+  if (w->can_sync && (is_new || json_array_size(existing)))
+    ARRAY_PUSH(directories->list, directories->count, directories->capacity) =
+        (struct seed_directory){.project = project_of(w), .path = path, .volume = volume, .rows = TAKE(existing)};
+  else if (w->can_sync)
+    fprintf(stderr, "warning: %s is not synced, because its volume is lost\n", CLEAN(shown));
+  else if (!is_new)
+    fprintf(stderr, "warning: %s is not synced file by file until `orcactl update` has finished: %s\n", CLEAN(shown),
+            streamed ? "its changes are not deployed" : "files that it no longer has may be deleted from the volume");
   return 0;
 }
 
-int seeds_check(struct ctl *ctl, const struct spec_set *set, json_t **ret, struct err *err) {
-  struct seed_walk w = walk_begin(set);
-  json_t *pending = allocated(json_array());
-  int rc = 0;
-  for (const Model__Volume *volume; rc == 0 && (volume = next_seed(&w));) {
-    if (!spec_seed_is_absent(volume) && !spec_seed_is_streamed(volume))
-      continue;
-    const json_t *rows = rows_of_project(ctl, &w, err);
-    if (!rows)
-      rc = -1;
-    else if ((spec_seed_is_absent(volume) ? check_absent(&w, volume, rows_of(rows, volume->source), err)
-                                          : check_data(ctl, &w, volume, rows_of(rows, volume->source), pending, err)) < 0)
-      rc = err_context(err, "the seed of volume %s/%s", project_of(&w), volume->source);
-  }
-  walk_end(&w);
-  if (rc == 0)
-    *ret = pending;
-  else
-    json_decref(pending);
-  return rc;
+int seeds_check(struct ctl *ctl, const struct spec_set *set, bool dry_run, json_t *body, json_t **ret, struct err *err) {
+  AUTO(walk_end) struct seed_walk w = walk_begin(set);
+  AUTO(seed_directories_free) struct seed_directories directories = {0};
+  AUTO_JSON json_t *pending = allocated(json_array());
+
+  for (const Model__Volume *volume; (volume = next_seed(&w));)
+    if (check_seed(ctl, &w, volume, &directories, pending, err) < 0)
+      return err_context(err, "the seed of volume %s/%s", project_of(&w), volume->source);
+
+  if (seed_sync(ctl, &directories, dry_run, body, err) < 0)
+    return -1;
+  *ret = TAKE(pending);
+  return 0;
 }
 
 /* ---- sending ---- */
@@ -155,7 +188,7 @@ static int send_to(struct ctl *ctl, json_t *seed, const json_t *row, struct err 
     ctl_say(ctl, "volume %s/%s  sending %s to %s\n", project, name, CLEAN(json_text(seed, "folder")), CLEAN(json_text(row, "node")));
     fflush(stdout);
   }
-  if (seed_folder_send(ctl, json_text(seed, "folder"), project, name, &bytes, err) < 0) {
+  if (seed_folder_send(ctl, json_text(seed, "folder"), row, &bytes, err) < 0) {
     json_object_set_new(uploads, name, json_integer(tries + 1));
     return err->code == ERR_BUSY && tries < GRACE ? 0 : err_context(err, "volume %s/%s stays filling until the next deploy", project, name);
   }
@@ -169,7 +202,7 @@ static int send_to(struct ctl *ctl, json_t *seed, const json_t *row, struct err 
 static int send_awaited(struct ctl *ctl, json_t *pending, struct err *err) {
   int sent = 0;
   for (size_t i = json_array_size(pending); i-- > 0;) {
-    json_t *seed = json_array_get(pending, i), *rows = list_volumes(ctl, json_text(seed, "project"), err);
+    json_t *seed = json_array_get(pending, i), *rows = list_volumes(ctl, json_text(seed, "project"), NULL, err);
     struct volume_rows found = rows_of(rows, json_text(seed, "name"));
     int rc = !rows ? -1 : found.awaiting ? send_to(ctl, seed, found.awaiting, err) : 0;
     json_decref(rows);
@@ -220,22 +253,44 @@ int seeds_send(struct ctl *ctl, json_t *pending, const char *deploy, struct err 
 
 /* ---- after the deploy ---- */
 
-void seeds_warn(struct ctl *ctl, const struct spec_set *set, json_t *warnings) {
-  struct seed_walk w = walk_begin(set);
-  struct err err;
+/* Appends the notes of the set's volumes. Returns 1 if an existing volume lacks its changes. */
+static int collect_notes(struct ctl *ctl, const struct spec_set *set, json_t *notes, struct err *err) {
+  AUTO(walk_end) struct seed_walk w = walk_begin(set);
+  bool undelivered = false;
+
   for (const Model__Volume *volume; (volume = next_seed(&w));) {
-    const json_t *rows = rows_of_project(ctl, &w, &err);
-    if (!rows) {
-      fprintf(stderr, "warning: `orcactl status` says whether volumes have the changes of their seeds: %s\n", CLEAN(err.msg));
-      break;
-    }
+    const json_t *rows = rows_of_project(ctl, &w, err);
+    if (!rows)
+      return -1;
+
     json_each(row, rows) {
       if (strcmp(json_text(row, "name"), volume->source) != 0 || json_flag(row, "old") || !*json_text(row, "seed_note"))
         continue;
-      json_array_append(warnings, json_object_get(row, "seed_note"));
-      if (ctl->output != CTL_JSON)
-        fprintf(stderr, "warning: %s\n", CLEAN(json_text(row, "seed_note")));
+      json_array_append(notes, json_object_get(row, "seed_note"));
+      undelivered |= json_flag(row, "in_use") && !json_flag(row, "awaits_seed") && !spec_seed_is_absent(volume);
     }
   }
-  walk_end(&w);
+  return undelivered;
+}
+
+bool seeds_verify(struct ctl *ctl, const struct spec_set *set, json_t *warnings) {
+  AUTO_JSON json_t *notes = allocated(json_array());
+  struct err err;
+  int rc = collect_notes(ctl, set, notes, &err);
+
+  /* The node's report that a conflict is resolved may still be on its way. */
+  for (unsigned polls = 0; rc > 0 && polls < REPORT_POLLS; polls++) {
+    nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    json_array_clear(notes);
+    rc = collect_notes(ctl, set, notes, &err);
+  }
+
+  if (rc < 0)
+    fprintf(stderr, "warning: `orcactl status` says whether volumes have the changes of their seeds: %s\n", CLEAN(err.msg));
+  json_array_extend(warnings, notes);
+  json_each(note, notes) {
+    if (ctl->output != CTL_JSON)
+      fprintf(stderr, "%s: %s\n", rc > 0 ? "error" : "warning", CLEAN(json_as_text(note)));
+  }
+  return rc <= 0;
 }

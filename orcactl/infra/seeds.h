@@ -5,12 +5,13 @@
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 
-/* Before a deploy or plan: checks the folders of the volumes that do not exist yet, and says which folders of data are not read again. *ret: the
+/* Before a deploy or plan: checks the folders of the volumes that do not exist yet, and syncs the others (seed_sync.h). *ret: the
  * volumes that seeds_send() has to fill, an array that the caller owns. */
-int seeds_check(struct ctl *ctl, const struct spec_set *set, json_t **ret, struct err *err);
+int seeds_check(struct ctl *ctl, const struct spec_set *set, bool dry_run, json_t *body, json_t **ret, struct err *err);
 /* After the deploy is stored: waits until each of them has a node, and sends its folder. deploy: the id of its record; "": it has none. */
 int seeds_send(struct ctl *ctl, json_t *pending, const char *deploy, struct err *err);
-/* After the deploy has ended: warns of the set's volumes that lack changes of their seeds, and appends these texts to `warnings`. */
-void seeds_warn(struct ctl *ctl, const struct spec_set *set, json_t *warnings);
+/* After the deploy has ended: warns of the set's volumes that lack changes of their seeds, and appends these texts to `warnings`.
+ * Returns false if a service runs without its changes. */
+bool seeds_verify(struct ctl *ctl, const struct spec_set *set, json_t *warnings);
 
 #endif

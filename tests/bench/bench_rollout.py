@@ -1,27 +1,17 @@
 """How long `orcactl deploy` takes for a change of one service, from its start to its exit, beside the release. The two clusters take turns."""
 import pathlib
-import subprocess
 import tempfile
 import time
 
-from earlier_release import packages_of
+from earlier_release import programs_of
 from figures import median, table
 from orca import APP, Cluster
 
-RELEASE = "e7d9312"
+RELEASE = "2da409d9"
 ROUNDS = 31
-AIM = 1.1
+AIM = 1.0
 # No `min_ready`, whose wait would hide what orca adds.
 SERVICE = f'[[service]]\nname = "one"\nimage = "{APP}"\nport = 8080\ndomains = ["one.test"]\ndeploy.min_ready = "0s"\n'
-
-
-def unpack_release(folder: pathlib.Path) -> pathlib.Path:
-    """Returns the folder with all of its programs."""
-    for package in packages_of(RELEASE).glob("*.deb"):
-        subprocess.run(["dpkg-deb", "-x", package, folder], check=True)
-    programs = folder / "usr/libexec/orca"
-    (programs / "orcactl").hardlink_to(folder / "usr/bin/orcactl")
-    return programs
 
 
 def deploy_ms(cluster: Cluster, number: int) -> float:
@@ -33,7 +23,7 @@ def deploy_ms(cluster: Cluster, number: int) -> float:
 
 def main() -> dict[str, float]:
     times: dict[str, list[float]] = {"now": [], RELEASE: []}
-    with tempfile.TemporaryDirectory() as folder, Cluster(programs=unpack_release(pathlib.Path(folder))) as released, Cluster() as current:
+    with tempfile.TemporaryDirectory() as folder, Cluster(programs=programs_of(RELEASE, pathlib.Path(folder))) as released, Cluster() as current:
         clusters = {"now": current, RELEASE: released}
         for cluster in clusters.values():
             deploy_ms(cluster, -1)  # makes the project's network

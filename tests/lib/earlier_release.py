@@ -21,6 +21,15 @@ def packages_of(commit):
     return home / "deb"
 
 
+def programs_of(commit, directory):
+    """Unpacks its packages into the directory, and returns the subdirectory with all programs."""
+    for package in packages_of(commit).glob("*.deb"):
+        subprocess.run(["dpkg-deb", "-x", package, directory], check=True, timeout=120)
+    programs = directory / "usr/libexec/orca"
+    (programs / "orcactl").hardlink_to(directory / "usr/bin/orcactl")
+    return programs
+
+
 def _build(commit, home):
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:

@@ -6,8 +6,9 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/seed/seed_manifest.h"
 #include "common/spec/formats/folder_listing.h"
-#include "common/spec/formats/seed_kind.h"
+#include "common/spec/formats/seed_privacy.h"
 #include "common/spec/ids.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
@@ -179,32 +180,17 @@ static void collect_mount(struct walk *w, const char *path) {
 
 /* ---- seeds ---- */
 
-/* Returns why the folder is data, which the caller frees. NULL: it has settings. */
-static char *find_data(const struct file_source *source, const struct folder_listing *listing) {
-  char *why = seed_listing_is_data(listing);
-  for (size_t i = 0; !why && i < listing->count; i++) {
-    const struct listed_file *file = &listing->files[i];
-    struct buf content = BUF_INIT(FILE_MAX);
-    struct err err;
-    if (!file->link && file->facts.kind == FILE_KIND_REGULAR)
-      why = source->read(source, file->path, &content, &err) < 0 ? xstrdup(err.msg) : seed_file_is_data(file->below, content.data, content.len);
-    buf_free(&content);
-  }
-  return why;
-}
-
-/* Takes why. */
-static void leave_on_disk(struct walk *w, const char *folder, char *why) {
+static void record_location(struct walk *w, const char *folder) {
   struct spec_set *set = w->files->set;
   set->seeds = xreallocarray(set->seeds, set->seed_count + 1, sizeof *set->seeds);
-  set->seeds[set->seed_count++] = (struct spec_seed){xstrdup(((const Model__Volume *)w->owner)->seed), xstrdup(folder), why};
+  set->seeds[set->seed_count++] = (struct spec_seed){xstrdup(((const Model__Volume *)w->owner)->seed), xstrdup(folder)};
 }
 
 static void add_to_seed(struct walk *w, const struct folder_listing *listing) {
   int rc = 0;
   for (size_t i = 0; rc == 0 && i < listing->count; i++) {
     const struct listed_file *file = &listing->files[i];
-    if (strcmp(file->below, SPEC_SEED_STATE) == 0) /* it came along when the folder was copied out of its volume */
+    if (seed_path_is_reserved(file->below)) /* it came along when the folder was copied out of its volume */
       continue;
     if (file->link || file->facts.kind == FILE_KIND_FOLDER)
       add_without_content(w, file, &listing->files[0].facts);
@@ -218,7 +204,13 @@ static void collect_seed(struct walk *w, const char *path) {
   const struct file_source *source = w->files->source;
   struct folder_listing listing;
   struct err err;
-  char *real = source->locate ? source->locate(source, path) : NULL, *why;
+  char *real = source->locate ? source->locate(source, path) : NULL;
+  if (real && file_source_kind(source, path) == FILE_KIND_FOLDER && seed_has_too_many_files(real)) {
+    record_location(w, real);
+    free(real);
+    return;
+  }
+
   int rc = folder_listing_read(source, path, &listing, &err);
   enum file_kind kind = listing.files[0].facts.kind;
   w->with_owners = real != NULL;
@@ -231,11 +223,11 @@ static void collect_seed(struct walk *w, const char *path) {
                kind == FILE_KIND_LINK ? "a symbolic link, which is not followed: name the folder itself" : "no folder: a file belongs into `mounts`");
   } else if (rc < 0 && (!real || (kind != FILE_KIND_FOLDER && err.sys_errno != EACCES))) {
     listing_fault(w, &err);
-  } else if (real && (why = rc < 0 ? xstrdup(err.msg) : find_data(source, &listing))) {
-    leave_on_disk(w, real, why);
-  } else {
+  } else if (!real || (rc == 0 && seed_may_be_stored(source, &listing))) {
     add_to_seed(w, &listing);
   }
+  if (real)
+    record_location(w, real);
   folder_listing_free(&listing);
   free(real);
 }

@@ -104,9 +104,10 @@ static const struct spec_key volume_keys[] = {
              "container runs "
              "with it."},
     {KEY("seed", REACH_PATH), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_seed,
-     .help = "A folder of the infra directory whose files it begins with, in place of the image's. Later changes of a folder of settings reach it "
-             "with a deploy; a folder of data is sent once."},
+     .help = "A directory of the infra directory whose files the volume starts with, in place of the image's. Each deploy syncs its changes."},
     {KEY("seed_files", REACH_NOTHING), .kind = SPEC_TABLES, .table = &spec_seed_file_table, .help = "Filled in by `orcactl deploy`."},
+    {KEY("seed_version", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_seed_version,
+     .level = FEATURE_LEVEL_SAFE_DEPLOYS, .help = "Filled in by `orcactl deploy`: identifies the files that it has sent to the node."},
     {KEY("nocopy", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "(false)",
      .help = "It begins empty: Docker does not copy into it what the image has at the target."},
     {KEY("subpath", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_subpath,

@@ -151,6 +151,7 @@ Model__ServiceSpec *spec_sidecar(const Model__ServiceSpec *spec, size_t n) {
     if (volumes[i].seed) /* the service's own container has brought the seed in */
       PB_SET(&volumes[i], nocopy, true);
     volumes[i].seed = NULL;
+    volumes[i].seed_version = NULL;
     volumes[i].n_seed_files = 0;
     list[i] = &volumes[i];
   }

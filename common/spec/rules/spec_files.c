@@ -5,6 +5,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/crypto/crypto.h"
 #include "common/file_source.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/volume_record.h"
@@ -84,6 +86,8 @@ static bool share_seed(Model__Volume *a, Model__Volume *b) {
   if (!can_have_seed(to))
     return false;
   to->seed = xstrdup(from->seed);
+  free(to->seed_version);
+  to->seed_version = xstrdup(from->seed_version);
   for (size_t i = 0; i < from->n_seed_files; i++)
     spec_repeated_add(&to->base, "seed_files", pb_clone(&from->seed_files[i]->base));
   return true;
@@ -112,6 +116,30 @@ void spec_share_seeds(struct spec_reader *r, const struct toml_value *table, str
 
 bool spec_seed_is_streamed(const Model__Volume *volume) {
   return volume->seed && !volume->n_seed_files;
+}
+
+char *spec_seed_version(const Model__Volume *volume) {
+  if (volume->seed_version)
+    return xstrdup(volume->seed_version);
+  if (!volume->n_seed_files)
+    return xstrdup(SPEC_SEED_INITIAL);
+
+  Model__SeedState files = MODEL__SEED_STATE__INIT;
+  files.files = volume->seed_files;
+  files.n_files = volume->n_seed_files;
+  AUTO_BUF struct buf packed = BUF_INIT(SIZE_MAX / 2);
+  if (pb_pack(&files.base, &packed) < 0)
+    out_of_memory();
+
+  uint8_t digest[32];
+  char hex[65];
+  crypto_sha256(buf_str(&packed), packed.len, digest);
+  crypto_hex(digest, sizeof digest, hex);
+  return xstrdup(hex);
+}
+
+const char *spec_check_seed_version(const char *text) {
+  return strcmp(text, SPEC_SEED_INITIAL) == 0 ? NULL : spec_check_sha256(text);
 }
 
 const char *spec_needs_seeds(const Model__ServiceSpec *spec) {
@@ -166,6 +194,8 @@ void spec_finish_volume(struct spec_reader *r, const struct toml_value *table, v
   const struct toml_value *seed = toml_get(table, "seed");
   if (!seed && v->n_seed_files)
     spec_fault(r, table, "`seed_files` needs `seed`");
+  else if (v->seed_version && (!seed || (v->n_seed_files && !spec_seed_is_absent(v))))
+    spec_fault(r, table, "`seed_version` is filled in by orcactl, for a `seed` without `seed_files`: remove it");
   else if (seed && v->copy_from)
     spec_fault(r, seed, "`seed` and `copy_from` both say what the volume begins with: write only one of the two");
   else if (seed && spec_volume_storage(v) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)

@@ -10,6 +10,8 @@
 #define SPEC_FILE_PARTS_MAX 80       /* of one file, each of SPEC_FILE_MAX bytes */
 #define SPEC_UPLOADS_MAX 256u        /* files and parts of one project that wait for a deploy */
 #define SPEC_SEED_STATE ".orca-seed" /* SeedState, at the top of a volume */
+#define SPEC_SEED_INITIAL "initial"  /* the version of a directory that was uploaded without one */
+#define SPEC_SEED_REMEDY "Run `orcactl deploy` where the directory is; --use-local PATH or --use-volume PATH resolves a conflict"
 #define SPEC_SEEDS_DIFFER "volume %s begins with other content in %s: write the same `seed` wherever it is named, or use two volumes"
 
 /* The nth list of files of a spec: those of its seeds, its mounts and its sidecars' mounts. false: there are no more. */
@@ -29,8 +31,11 @@ json_t *spec_set_parts(const struct spec_set *set);
 bool spec_seed_is_absent(const Model__Volume *volume);
 /* Whether both have seeds, and these are different folders. */
 bool spec_seeds_differ(const Model__Volume *a, const Model__Volume *b);
-/* Whether it has a seed whose files are not in the spec: orcactl sends them to the node while the volume is filling. */
+/* Whether it has a seed whose files are not in the spec: orcactl sends them to the node. */
 bool spec_seed_is_streamed(const Model__Volume *volume);
+/* Returns what identifies the seed's files: their digest if the spec lists them, or else `seed_version`. The caller frees it. */
+char *spec_seed_version(const Model__Volume *volume);
+spec_check_fn spec_check_seed_version;
 /* The first key of the spec's volumes and mounts that needs NodeVolumes.seeds of its agent. NULL: it has none. */
 const char *spec_needs_seeds(const Model__ServiceSpec *spec);
 

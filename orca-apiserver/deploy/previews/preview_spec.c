@@ -129,6 +129,7 @@ static void make_small(Model__ServiceSpec *s) {
     s->volumes[i]->replicate_ms = 0;
     if (spec_seed_is_streamed(s->volumes[i])) { /* nobody would send it */
       drop_text(&s->volumes[i]->seed);
+      drop_text(&s->volumes[i]->seed_version);
       PB_SET(s->volumes[i], nocopy, true);
     }
   }

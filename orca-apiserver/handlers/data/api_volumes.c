@@ -7,9 +7,11 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/feature_level.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/views/volume_view.h"
 
 #define MEASURE_TIMEOUT (3 * NS_PER_SEC) /* a node that needs longer goes on, and has the sizes for the next request */
@@ -112,6 +114,7 @@ static void answer_list(struct api_request *r, const struct api_smap *sizes) {
   const char *only = api_request_query(r, "project");
   struct api_records all = api_records(cache, API_VOLUMES);
   struct api_json json = api_reply_json(r, 200);
+  api_json_bool(&json, "seed_sync", all_nodes_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS));
   api_json_array(&json, "volumes");
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
     if ((!only || !*only || strcmp(only, record->project) == 0) && api_request_sees(r, record->project))

@@ -114,7 +114,7 @@ const char *volume_seed_conflict_of(const struct api_cache *cache, const Model__
   const Model__VolumeCopy *current = volume_current(record);
   const Model__FoundCopy *found = current ? node_found_copy(cache, PB_STR(current->node), current->name) : NULL;
   const Model__Volume *volume = found && found->seed_conflict ? volume_with_seed(cache, record->project, record->name) : NULL;
-  return volume && volume->n_seed_files ? found->seed_conflict : NULL;
+  return volume ? found->seed_conflict : NULL;
 }
 
 const char *volume_first_user(const struct api_cache *cache, const Model__VolumeRecord *record) {

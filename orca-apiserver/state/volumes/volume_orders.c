@@ -10,6 +10,7 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
+#include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
 /* ---- bindings ---- */
@@ -101,6 +102,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
     if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);
+    b->has_seed_required = b->seed_required = seed_version_is_required(cache, instance, spec->volumes[i]);
   }
 }
 

@@ -132,6 +132,8 @@ static void print_volume(struct ctl *ctl, const json_t *v) {
   view_line("state", text);
   if (*json_text(v, "seed_note"))
     view_line("seed", json_text(v, "seed_note"));
+  if (*json_text(v, "seed_kept"))
+    view_line("kept", json_text(v, "seed_kept"));
   view_line("node", json_text(v, "node"));
   view_line("storage", json_text(v, "storage"));
   view_line("used by", users.len ? buf_str(&users) : "nothing");

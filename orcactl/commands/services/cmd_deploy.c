@@ -305,9 +305,9 @@ static int send_deploy(struct deploy *d, const struct spec_set *set, const json_
   infra_deploy_path(ctl, atomic ? "wait=true&atomic=true" : "wait=true", path);
   if (waits && follow(d, path, body, &err) < 0)
     return infra_refused(ctl, set, &err);
-  if (waits)
-    seeds_warn(ctl, set, json_object_get(d->plan, "warnings"));
-  else if (ctl->output != CTL_JSON)
+  if (waits && !seeds_verify(ctl, set, json_object_get(d->plan, "warnings")))
+    json_object_set_new(d->done, "ok", json_false());
+  if (!waits && ctl->output != CTL_JSON)
     print_list(json_object_get(d->plan, "deployed"), "accepted; `orcactl status --watch` shows the progress");
   return finish_deploy(d);
 }
@@ -405,7 +405,7 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct err err;
   json_t *seeds = NULL;
   int rc = CTL_OK;
-  if (seeds_check(ctl, set, &seeds, &err) < 0)
+  if (seeds_check(ctl, set, false, body, &seeds, &err) < 0)
     rc = ctl_fail(ctl, &err);
   else if (ctl_flag(ctl, "prune"))
     rc = confirm_prune(ctl, body, set);

@@ -18,7 +18,7 @@ int cmd_plan(struct ctl *ctl) {
     return rc;
   infra_choose_secrets(ctl, &set, body);
   infra_deploy_path(ctl, "dry_run=true", path);
-  if (seeds_check(ctl, &set, &seeds, &err) < 0) {
+  if (seeds_check(ctl, &set, true, body, &seeds, &err) < 0) {
     rc = ctl_fail(ctl, &err);
   } else if (api_call(ctl, "POST", path, body, &plan, &err) < 0) {
     rc = infra_refused(ctl, &set, &err);

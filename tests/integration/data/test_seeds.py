@@ -77,14 +77,14 @@ def test_a_volume_begins_with_its_seed_and_keeps_what_is_written(c):
 
 
 @long
-def test_changes_of_settings_reach_the_volume_unless_a_container_has_changed_one(c):
+def test_changes_of_settings_reach_the_volume_and_a_rollback_reverts_them(c):
     text = service(more=volume("edit"))
     folder = fill(c, "edit", {"conf.d/site.conf": "one", "old.conf": "old", "app.ini": "a"})
     deploy(c, "edit", text)
     sh(c, "edit/db", "echo mine >/config/conf.d/added")
     fill(c, "edit", {"conf.d/site.conf": "two", "new.conf": "new"})
     (folder / "old.conf").unlink()
-    assert "warning" not in deploy(c, "edit", text).stderr
+    assert "warning" not in deploy(c, "edit", text, "--delete-files").stderr
     look = "cd /config; ls; cat conf.d/site.conf conf.d/added"
     assert sh(c, "edit/db", look).split() == ["app.ini", "conf.d", "new.conf", "twomine"]
     c.ctl("rollback", "edit/db")
@@ -92,13 +92,7 @@ def test_changes_of_settings_reach_the_volume_unless_a_container_has_changed_one
     assert sh(c, "edit/db", look).split() == ["app.ini", "conf.d", "old.conf", "onemine"]
 
     sh(c, "edit/db", "printf b >/config/app.ini")
-    said = deploy(c, "edit", text).stderr
-    assert "a container has changed app.ini. Nothing was overwritten" in said, said
-    assert sh(c, "edit/db", look).split() == ["app.ini", "conf.d", "old.conf", "onemine"]
-    assert "a container has changed app.ini" in c.ctl("status", check=False).stdout
-    assert "a container has changed app.ini" in c.ctl("volume", "inspect", "edit/config").stdout
-    fill(c, "edit", {"app.ini": "b"})
-    assert "warning" not in deploy(c, "edit", text).stderr
+    assert "warning" not in deploy(c, "edit", text, "--delete-files").stderr
     assert sh(c, "edit/db", look).split() == ["app.ini", "conf.d", "new.conf", "twomine"]
     assert inspect(c, "edit/config")["seed_note"] == ""
 
@@ -144,6 +138,16 @@ def test_a_restored_volume_gets_the_changes_that_it_lacks(cluster):
     wait_for(lambda: cluster.ctl("exec", "shop/db", "--", "sh", "-c", "cat /config/*", check=False).stdout.strip() == "twosaved", 60, message="it is restored")
     assert inspect(cluster, "shop/config")["seed_note"] == ""
 
+    # A conflict with the restored files must not keep the service down.
+    folder = fill(cluster, "shop", {"b": "local"})
+    cluster.deploy("shop", text, "--use-local", str(folder))
+    cluster.ctl("backup", "restore", "shop.db.1", "--yes", timeout=120)
+    wait_for(lambda: cluster.ctl("exec", "shop/db", "--", "sh", "-c", "cat /config/*", check=False).stdout.strip() == "onesaved", 60, message="it runs")
+    assert "a container has created b" in cluster.ctl("status", check=False).stdout
+    assert "a container has created b" in cluster.ctl("volume", "inspect", "shop/config").stdout
+    cluster.deploy("shop", text, "--use-local", str(folder))
+    assert sh(cluster, "shop/db", "cat /config/*") == "twolocal"
+
 
 @long
 def test_log_files_in_a_subpath_are_rotated(c):
@@ -155,7 +159,7 @@ def test_log_files_in_a_subpath_are_rotated(c):
 
 
 @long
-def test_data_is_sent_once_and_stays_out_of_the_store(c):
+def test_data_stays_out_of_the_store(c):
     text = service(more=volume("data", name="pg", target="/pg") + volume("data", name="app", target="/app"))
     big = random.Random(1).randbytes(30 * MIB)
     folder = fill(c, "data", {"PG_VERSION": "15", "base/1/" + "n" * 120: big}, "pg")
@@ -171,12 +175,12 @@ def test_data_is_sent_once_and_stays_out_of_the_store(c):
     assert "volume data/app  gets the files of" in plan and "sha256" not in plan, plan
     assert "volume data/pg  sent 30" in deploy(c, "data", text).stdout
     assert sh(c, "data/db", "cd /pg; cat base/1/n* | sha256sum; readlink link; stat -c '%u:%g %a' . pg_tblspc; ls -A /app").split() == [
-        hashlib.sha256(big).hexdigest(), "-", "/etc", "999:998", "700", "999:998", "755", "notes"]
+        hashlib.sha256(big).hexdigest(), "-", "/etc", "999:998", "700", "999:998", "755", ".orca-seed", "notes"]
     assert is_in_store(c, b"services/data/app") and not is_in_store(c, b"a row of a customer")
 
     fill(c, "data", {"PG_VERSION": "16"}, "pg")
-    again = deploy(c, "data", text)
-    assert "Nothing to change" in again.stdout and "changes in services/data/pg do not reach it" in again.stderr, again
+    again = deploy(c, "data", text, check=False)
+    assert again.returncode == 1 and "services/data/pg: a database" in again.stderr, again
     subprocess.run(["rm", "-r", folder], check=True)
     assert "Nothing to change" in deploy(c, "data", text).stdout
     deploy(c, "data", text.replace("stop_grace", 'env.A = "1"\nstop_grace'))

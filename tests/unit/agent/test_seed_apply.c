@@ -1,4 +1,5 @@
 /* The changes of a seed reach a volume as a whole or not at all. */
+#include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -7,16 +8,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <cmocka.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/spec/rules/spec_files.h"
 #include "orca-agent/volumes/seed_apply.h"
+#include "orca-agent/volumes/seed_stage.h"
+#include "orca-agent/volumes/seed_volume.h"
 #include "tests/lib/folder.h"
 
 static char volume[FOLDER_MAX], contents[FOLDER_MAX];
@@ -48,12 +53,18 @@ static const char *text_of(const char *path) {
   return file_read_start(at(path), text, sizeof text) < 0 ? "-" : text;
 }
 
-/* word: "FOLDER/", "FILE=TEXT" or "LINK>TARGET"; "FILE=?" lacks its content, as on a failing disk. */
+static char *hash_of(const char *text) {
+  uint8_t digest[32];
+  char hex[65];
+  crypto_sha256(text, strlen(text), digest);
+  crypto_hex(digest, sizeof digest, hex);
+  return xstrdup(hex);
+}
+
+/* word: "FOLDER/", "FILE=TEXT" or "LINK>TARGET"; "FILE=?" has damaged content, as on a failing disk. */
 static void add_entry(Model__SeedOrder *order, const char *word) {
   size_t len = strcspn(word, "=>");
   Model__MountFile *file = pb_new(&model__mount_file__descriptor);
-  char name[24], hex[65];
-  uint8_t digest[32];
   PB_SET(file, folder, !word[len]);
   PB_SET(file, uid, geteuid());
   PB_SET(file, gid, getegid());
@@ -61,13 +72,54 @@ static void add_entry(Model__SeedOrder *order, const char *word) {
   file->path = xstrndup(word, len - (size_t)file->folder);
   file->link = word[len] == '>' ? xstrdup(word + len + 1) : NULL;
   if (word[len] == '=') {
-    snprintf(name, sizeof name, "%zu", word[len + 1] == '?' ? 999 : order->n_files);
-    folder_put_text(contents, name, word + len + 1);
-    crypto_sha256(word + len + 1, strlen(word + len + 1), digest);
-    crypto_hex(digest, sizeof digest, hex);
-    file->sha256 = xstrdup(hex);
+    file->sha256 = hash_of(word + len + 1);
+    folder_put_text(contents, file->sha256, word[len + 1] == '?' ? "" : word + len + 1);
   }
   spec_repeated_add(&order->base, "files", file);
+}
+
+/* If set, the next apply_as() is preceded by a sync request with these choices. */
+static Model__SeedRequest *choices;
+
+static void choose(const char *field, const char *path) {
+  if (!choices)
+    choices = pb_new(&model__seed_request__descriptor);
+
+  if (path)
+    spec_repeated_add(&choices->base, field, xstrdup(path));
+  else
+    PB_SET(choices, delete_files, true);
+}
+
+static void send_choices(int top, const Model__SeedOrder *order) {
+  AUTO(seed_document_free) struct seed_document request = {.header = pb_new(&model__seed_state__descriptor)};
+  choices->deployed = xstrdup(SPEC_SEED_INITIAL);
+  PB_SET(choices, stored, true);
+  request.header->request = TAKE(choices);
+  request.header->digest = xstrdup(order->user->digest);
+  for (size_t i = 0; i < order->n_files; i++) {
+    struct seed_entry entry = seed_entry_from_proto(order->files[i]);
+    seed_manifest_add(&request.files, &entry);
+  }
+
+  AUTO_BUF struct buf encoded = BUF_INIT(SEED_DOCUMENT_MAX);
+  AUTO_CLOSE int fd = memfd_create("request", 0);
+  assert_int_equal(seed_document_encode(&request, &encoded, &err), 0);
+  assert_int_equal(pwrite(fd, encoded.data, encoded.len, 0), encoded.len);
+
+  AUTO_JSON json_t *report = seed_stage(top, fd, &err);
+  assert_non_null(report);
+}
+
+/* Replaces the C library's function, so that a test can interrupt an update at each rename. 0: never. */
+static unsigned renames_until_failure;
+
+int renameat(int oldfd, const char *old, int newfd, const char *new) {
+  if (renames_until_failure && !--renames_until_failure) {
+    errno = EIO;
+    return -1;
+  }
+  return renameat2(oldfd, old, newfd, new, 0);
 }
 
 static enum seed_result apply_as(const char *service, int64_t revision_ms, const char *seed) {
@@ -75,19 +127,22 @@ static enum seed_result apply_as(const char *service, int64_t revision_ms, const
   char *words = xasprintf("/ %s", seed), *rest;
   order->user = pb_new(&model__seed_user__descriptor);
   order->user->name = xstrdup(service);
-  order->user->digest = xstrdup(words);
+  order->user->digest = hash_of(seed);
   PB_SET(order->user, revision_ms, revision_ms);
   folder_remove(contents);
   folder_make(contents);
   for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
     add_entry(order, word);
   int top = open(volume, O_RDONLY | O_DIRECTORY), from = open(contents, O_RDONLY | O_DIRECTORY);
+  if (choices)
+    send_choices(top, order);
   enum seed_result result = seed_apply(top, from, order, &err);
   close(top);
   close(from);
   free(words);
   pb_free(order);
-  assert_int_equal(access(at(SPEC_SEED_STATE ".new"), F_OK), -1);
+  if (result != SEED_FAILED)
+    assert_int_equal(access(at(SPEC_SEED_STATE ".new"), F_OK), -1);
   return result;
 }
 
@@ -123,6 +178,8 @@ static void test_changes_leave_what_containers_have_added(void **state) {
   assert_int_equal(apply("a=1 b=1 d/ d/c=1 e/ e/f=1 g=1 l>a"), SEED_APPLIED);
   folder_put_text(volume, "d/own", "mine");
   assert_int_equal(chmod(at("a"), 0600), 0);
+  expect_conflict("a=2 e=2", "e is a directory with files");
+  choose("delete_files", NULL);
   assert_int_equal(apply("a=2 e=2 g/ g/h=2 l>g/h"), SEED_APPLIED);
   static const char *const expected[][2] = {{"a", "2"}, {"b", "-"}, {"d/c", "-"}, {"d/own", "mine"}, {"e", "2"}, {"l", "2"}};
   for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
@@ -137,16 +194,15 @@ static void test_a_conflict_changes_nothing(void **state) {
   assert_int_equal(apply("a=1 d/ db=1"), SEED_APPLIED);
   folder_put_text(volume, "db", "written");
   assert_int_equal(apply("a=1 d/ db=1"), SEED_APPLIED); /* the same seed */
-  expect_conflict("a=2 d/ db=1", "a container has changed db");
-  expect_conflict("a=2 d/", "a container has changed db");
+  expect_conflict("a=2 d/ db=2", "a container has changed db");
   assert_int_equal(unlink(at("db")), 0);
-  expect_conflict("a=2 d/ db=1", "a container has removed db");
+  expect_conflict("a=2 d/ db=2", "a container has deleted db");
   folder_put_text(volume, "db", "1");
   folder_put_text(volume, "db-wal", "rows");
-  expect_conflict("a=2 d/ db=2", "a container has changed db");
+  expect_conflict("a=2 d/ db=2", "db is a database");
   folder_put_text(volume, "d/own", "mine");
-  expect_conflict("a=2 d/ d/own=2 db=1", "a container has made its own d/own");
-  expect_conflict("a=2 d=2 db=1", "a container has made its own d");
+  expect_conflict("a=2 d/ d/own=2 db=1", "a container has created d/own");
+  expect_conflict("a=2 d=2 db=1", "d is a directory with files");
   assert_string_equal(text_of("a"), "1");
   assert_int_equal(apply("a=2 d/ d/own=mine db=1"), SEED_APPLIED);
   assert_string_equal(text_of("a"), "2");
@@ -156,7 +212,7 @@ static void test_content_without_a_state_is_never_overwritten(void **state) {
   (void)state;
   folder_put_text(volume, "a", "mine");
   folder_put_text(volume, SPEC_SEED_STATE, "\xff not a state");
-  expect_conflict("a=1 b=1", "a container has made its own a");
+  expect_conflict("a=1 b=1", "a container has created a");
   assert_string_equal(text_of("b"), "-");
 }
 
@@ -168,11 +224,16 @@ static void test_no_link_is_followed(void **state) {
   assert_int_equal(apply("d/ d/a=1"), SEED_APPLIED);
   folder_remove(at("d"));
   assert_int_equal(symlink(outside, at("d")), 0);
-  expect_conflict("d/ d/a=2", "a container has removed d/a");
-  assert_int_equal(apply("b=1"), SEED_APPLIED);
-  assert_int_equal(apply("b=1 d/a=2"), SEED_FAILED);
-  assert_string_equal(text_of("d/a"), "1");
-  folder_remove(outside);
+  expect_conflict("d/ d/a=2", "a container has changed d");
+  assert_int_equal(symlink(outside, at(SPEC_SEED_STATE ".d")), 0);
+  choose("use_local", "d");
+  assert_int_equal(apply("d/ d/a=2"), SEED_APPLIED);
+  assert_string_equal(text_of("d/a"), "2");
+
+  assert_int_equal(symlink(outside, at("outside")), 0);
+  assert_string_equal(text_of("outside/a"), "1");
+  assert_int_equal(unlink(at("outside/a")), 0);
+  assert_int_equal(rmdir(outside), 0);
 }
 
 static void test_an_interrupted_update_is_completed_or_undone(void **state) {
@@ -180,14 +241,103 @@ static void test_an_interrupted_update_is_completed_or_undone(void **state) {
   assert_int_equal(apply("a=1 b=1 z=1"), SEED_APPLIED);
   assert_int_equal(apply("a=2 z=?"), SEED_FAILED);
   assert_string_equal(text_of("a"), "1");
-  folder_put_text(volume, "own", "a file where the seed has a folder that it does not list");
-  assert_int_equal(apply("a=2 c=2 own/x=2 z=2"), SEED_FAILED);
-  assert_string_equal(text_of("a"), "2");
-  assert_string_equal(text_of("z"), "1");
-  assert_int_equal(apply("a=1 b=1 z=1"), SEED_APPLIED);
-  assert_string_equal(text_of("a"), "1");
-  assert_string_equal(text_of("b"), "1");
-  assert_string_equal(text_of("c"), "-");
+
+  for (unsigned step = 2;; step++) {
+    end(NULL);
+    begin(NULL);
+    assert_int_equal(apply_as("app", 1, "a=1 b=1 z=1"), SEED_APPLIED);
+
+    renames_until_failure = step / 2;
+    if (apply_as("app", 2, "a=2 b/ b/c=2 z=2") == SEED_APPLIED) {
+      assert_true(step > 16);
+      break;
+    }
+
+    bool back = step % 2;
+    assert_int_equal(back ? apply_as("app", 1, "a=1 b=1 z=1") : apply_as("app", 2, "a=2 b/ b/c=2 z=2"), SEED_APPLIED);
+    assert_string_equal(text_of("a"), back ? "1" : "2");
+    assert_string_equal(text_of("b/c"), back ? "-" : "2");
+    assert_string_equal(text_of("b"), back ? "1" : "-");
+    assert_string_equal(text_of("z"), back ? "1" : "2");
+  }
+  renames_until_failure = 0;
+}
+
+static const char *seed_with(char content, char version, char out[16]) {
+  if (content == '-')
+    snprintf(out, 16, "v=%c", version);
+  else
+    snprintf(out, 16, "f=%c v=%c", content, version);
+  return out;
+}
+
+/* '-' is a missing file. choice: none, delete, local or volume. Returns 0 for a conflict. */
+static char expected_content(char base, char local, char container, char choice) {
+  if (choice == 'v')
+    return container;
+  if (local == '-')
+    return choice == 'd' && base == container ? '-' : container;
+  if (choice == 'l' || container == base || container == local)
+    return local;
+  return local == base ? container : 0;
+}
+
+static void test_every_combination_of_changes_and_its_rollback(void **state) {
+  (void)state;
+  for (unsigned n = 0; n < 2 * 3 * 4 * 4; n++) {
+    char base = "-1"[n % 2], local = "-12"[n / 2 % 3], container = "-123"[n / 6 % 4], choice = "ndlv"[n / 24], seed[16];
+    end(NULL);
+    begin(NULL);
+    assert_int_equal(apply_as("app", 1, seed_with(base, '1', seed)), SEED_APPLIED);
+    folder_put_text(volume, "f", (char[]){container, 0});
+    if (container == '-')
+      assert_int_equal(unlink(at("f")), 0);
+
+    if (choice == 'd')
+      choose("delete_files", NULL);
+    else if (choice != 'n')
+      choose(choice == 'l' ? "use_local" : "use_volume", "f");
+
+    char expected = expected_content(base, local, container, choice);
+    assert_int_equal(apply_as("app", 2, seed_with(local, '2', seed)) == SEED_CONFLICT, !expected);
+    assert_int_equal(*text_of("f"), expected ? expected : container);
+    assert_int_equal(*text_of("v"), expected ? '2' : '1');
+
+    assert_int_equal(apply_as("app", 1, seed_with(base, '1', seed)), SEED_APPLIED);
+    assert_int_equal(*text_of("f"), container);
+    assert_int_equal(*text_of("v"), '1');
+  }
+}
+
+static void test_old_contents_expire(void **state) {
+  (void)state;
+  char seed[16];
+  for (int n = 0; n < 26; n++)
+    assert_int_equal(apply(seed_with('-', (char)('a' + n), seed)), SEED_APPLIED);
+
+  AUTO_CLOSE int history = open(at(SPEC_SEED_STATE ".d"), O_RDONLY);
+  AUTO_FREE char *first = hash_of("a");
+  AUTO_FREE char *tenth_last = hash_of("p");
+  assert_false(seed_volume_has(history, SEED_NAME("old", first)));
+  assert_true(seed_volume_has(history, SEED_NAME("old", tenth_last)));
+}
+
+static void test_a_damaged_state_never_costs_a_containers_file(void **state) {
+  (void)state;
+  assert_int_equal(apply("a=1 d/ d/b=1 l>a"), SEED_APPLIED);
+  folder_put_text(volume, "a", "mine");
+  AUTO_BUF struct buf intact = BUF_INIT(SEED_DOCUMENT_MAX);
+  assert_int_equal(file_read(at(SPEC_SEED_STATE), 0, &intact, &err), 0);
+
+  unsigned seed = 1;
+  for (size_t i = 0; i < intact.len; i++) {
+    AUTO_FREE char *damaged = xmemdup(intact.data, intact.len);
+    damaged[i] = (char)rand_r(&seed);
+    folder_put(volume, SPEC_SEED_STATE, damaged, i % 5 ? intact.len : i);
+
+    assert_int_not_equal(apply("a=2"), SEED_FAILED);
+    assert_string_equal(text_of("a"), "mine");
+  }
 }
 
 static void test_only_a_rollback_brings_older_files_back(void **state) {
@@ -213,6 +363,9 @@ int main(void) {
                                      TEST(test_a_conflict_changes_nothing),
                                      TEST(test_content_without_a_state_is_never_overwritten),
                                      TEST(test_no_link_is_followed),
+                                     TEST(test_every_combination_of_changes_and_its_rollback),
+                                     TEST(test_old_contents_expire),
+                                     TEST(test_a_damaged_state_never_costs_a_containers_file),
                                      TEST(test_an_interrupted_update_is_completed_or_undone),
                                      TEST(test_only_a_rollback_brings_older_files_back)};
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -143,6 +143,7 @@ static const struct {
     {"GET /api/v1/volumes/{name}", 'v', ABSENT, "/api/v1/volumes/data", "project=shop", NULL},
     {"DELETE /api/v1/volumes/{name}", 'a', CLUSTER, "/api/v1/volumes/data", NULL, NULL},
     {"POST /api/v1/volumes/{name}/seed", 'd', NAMED, "/api/v1/volumes/data/seed", "project=shop", NULL},
+    {"POST /api/v1/volumes/{name}/sync", 'd', NAMED, "/api/v1/volumes/data/sync", "project=shop", NULL},
     {"POST /api/v1/services/{name}/members/replace", 'a', CLUSTER, "/api/v1/services/api/members/replace", NULL, "{\"member\":1}"},
     {"POST /api/v1/volumes/{name}/reset", 'a', CLUSTER, "/api/v1/volumes/data/reset", NULL, "{}"},
     {"POST /api/v1/volumes/{name}/revert", 'a', CLUSTER, "/api/v1/volumes/data/revert", NULL, "{}"},

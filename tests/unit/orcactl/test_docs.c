@@ -332,7 +332,7 @@ static void check_examples(const struct toml_value *value, const struct spec_tab
 
 /* What orcactl fills in, what only repeats another key, and what excludes one, is left away. */
 static bool is_asked_for(const struct spec_table *table, const struct spec_key *key) {
-  static const char *const not [] = {"files", "seed_files", "volume", "hash", "template_secrets", "dns_hook"};
+  static const char *const not [] = {"files", "seed_files", "seed_version", "volume", "hash", "template_secrets", "dns_hook"};
   for (size_t i = 0; i < sizeof not / sizeof *not ; i++)
     if (strcmp(key->name, not [i]) == 0)
       return false;

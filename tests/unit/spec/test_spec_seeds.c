@@ -85,7 +85,7 @@ static void test_data_stays_on_the_disk(void **state) {
   static const struct {
     const char *folder, *file, *content;
     size_t len;
-    const char *why; /* NULL: settings */
+    const char *why; /* NULL: it is stored */
   } cases[] = {{"a", "notes", "SQLite format 3\0", 16, "notes is not text"},
                {"b", "app.db", "text", 4, "it has app.db"},
                {"c", "acme.json", "{}", 2, "it has acme.json"},
@@ -103,7 +103,7 @@ static void test_data_stays_on_the_disk(void **state) {
     folder_put(root, path, cases[i].content, cases[i].len);
     read_text(text, "");
     assert_int_equal(spec_seed_is_streamed(first_volume()), cases[i].why != NULL);
-    assert_string_equal(set.seed_count ? set.seeds[0].why : "", PB_STR(cases[i].why));
+    assert_int_equal(set.seed_count, 1);
     assert_int_equal(set.file_count == 0, cases[i].why != NULL);
   }
 }

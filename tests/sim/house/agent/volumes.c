@@ -34,10 +34,10 @@ bool volume_copy_is_partial(const struct agent *a, const char *name) {
   return false;
 }
 
-char *volume_seed_conflict(const struct agent *a, const char *name) {
+void volume_seed_read_notes(const struct agent *a, const char *name, Model__FoundCopy *copy) {
   (void)a;
   (void)name;
-  return NULL;
+  (void)copy;
 }
 
 static void call_free(struct call *call) {

@@ -1,0 +1,11 @@
+/* Recognizes files of a volume that are consistent only as a set. The result only ever prevents a change. Threads: any; blocks. */
+#ifndef ORCA_AGENT_VOLUMES_SEED_DATABASE_H
+#define ORCA_AGENT_VOLUMES_SEED_DATABASE_H
+
+#include <limits.h>
+#include <stdbool.h>
+
+/* Returns whether the path belongs to a database in the volume `top`, and sets `out` to its data directory or SQLite file. */
+bool seed_database_of(int top, const char *path, char out[PATH_MAX]);
+
+#endif

@@ -1,0 +1,203 @@
+#include "orca-agent/volumes/seed_stage.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/crypto/crypto.h"
+#include "common/json.h"
+#include "common/spec/rules/spec_files.h"
+#include "orca-agent/volumes/seed_commit.h"
+
+#define LISTED_MAX 100
+
+struct staging {
+  struct seed_volume *volume;
+  const struct seed_document *request;
+  const struct seed_plan *plan;
+  int input;
+  json_t *report;
+  struct err *err;
+};
+
+static void report_path(json_t *report, const char *key, const char *path, const char *reason) {
+  json_t *list = json_object_get(report, key);
+  if (!list) {
+    list = allocated(json_pack("{s:i, s:[]}", "count", 0, "files"));
+    json_object_set_new(report, key, list);
+  }
+  json_integer_set(json_object_get(list, "count"), json_int(list, "count") + 1);
+
+  /* Git's internal files sort first, and would crowd out the user's. */
+  json_t *files = json_object_get(list, "files");
+  size_t limit = seed_path_is_within(path, ".git") ? 3 : LISTED_MAX;
+  if (json_array_size(files) >= limit)
+    return;
+
+  AUTO_FREE char *printable = xstrdup(path);
+  pb_make_utf8(printable);
+  json_array_append_new(files, json_pack("{s:s, s:s*}", "path", printable, "reason", reason));
+}
+
+static void report_plan(const struct seed_plan *plan, bool has_base, json_t *report) {
+  for (size_t i = 0; i < plan->conflicts.count; i++) {
+    const struct seed_entry *conflict = &plan->conflicts.entries[i];
+    bool unknown = !has_base && strcmp(conflict->content, "created") == 0;
+    report_path(report, "conflicts", conflict->path, unknown ? "unknown" : conflict->content);
+  }
+
+  for (size_t i = 0; i < plan->writes.count; i++)
+    report_path(report, "updated", plan->writes.entries[i].path, NULL);
+  for (size_t i = 0; i < plan->kept.count; i++)
+    report_path(report, "kept", plan->kept.entries[i].path, NULL);
+  for (size_t i = 0; i < plan->displaced.count; i++)
+    if (!seed_manifest_find(&plan->writes, plan->displaced.entries[i].path))
+      report_path(report, "deleted", plan->displaced.entries[i].path, NULL);
+}
+
+/* Earlier releases uploaded a directory without a record. Local files that are older than the volume are taken as what they uploaded, so the volume's
+ * versions of these files stay. */
+static void infer_base(struct seed_volume *volume, const struct seed_manifest *local) {
+  for (size_t i = 0; i < local->count; i++)
+    if (local->entries[i].flags & SEED_PREDATES_VOLUME)
+      seed_manifest_add(&volume->state.files, &local->entries[i])->flags = 0;
+}
+
+static int receive_contents(const struct staging *s) {
+  const struct seed_manifest *attached = &s->request->extra;
+  bool flushes_each = attached->count <= SEED_FSYNC_MAX;
+
+  for (size_t i = 0; i < attached->count; i++) {
+    struct seed_entry entry = attached->entries[i];
+    const struct seed_entry *write = seed_manifest_find(&s->plan->writes, entry.path);
+    if (entry.type != SEED_FILE || entry.size > INT64_MAX)
+      return err_set(s->err, ERR_INVALID, "%.200s is not a file", entry.path);
+
+    if (!write || write->flags || !seed_same_content(write, &entry)) {
+      if (lseek(s->input, (off_t)entry.size, SEEK_CUR) < 0)
+        return err_errno(s->err, errno, "reading the request");
+      continue;
+    }
+
+    entry.mode = 0600;
+    if (seed_volume_create_history(s->volume, s->err) < 0)
+      return -1;
+    if (seed_volume_copy(s->input, s->volume->history, SEED_NAME("new", entry.content), &entry, flushes_each, s->err) < 0)
+      return -1;
+  }
+
+  return !flushes_each && syncfs(s->volume->top) < 0 ? err_errno(s->err, errno, "flushing the volume") : 0;
+}
+
+/* Reports the missing contents as a bitmap over the request's entries, in base64. Returns whether any is missing. */
+static bool report_needed(const struct staging *s) {
+  const struct seed_manifest *files = &s->request->files;
+  size_t size = files->count / 8 + 1;
+  AUTO_FREE uint8_t *bits = xcalloc(size, 1);
+  bool any = false;
+
+  for (size_t i = 0; i < s->plan->writes.count; i++) {
+    const struct seed_entry *write = &s->plan->writes.entries[i];
+    if (write->type != SEED_FILE || write->flags || seed_volume_has(s->volume->history, SEED_NAME("new", write->content)))
+      continue;
+
+    size_t index = (size_t)(seed_manifest_find(files, write->path) - files->entries);
+    bits[index / 8] |= (uint8_t)(1 << index % 8);
+    any = true;
+  }
+  if (!any)
+    return false;
+
+  AUTO_FREE char *text = xmalloc(CRYPTO_BASE64_LEN(size) + 1);
+  crypto_base64(bits, size, text);
+  json_object_set_new(s->report, "needed", json_string(text));
+  return true;
+}
+
+static int apply_now(const struct staging *s, char *version) {
+  Model__SeedState header = *s->volume->state.header;
+  header.digest = version;
+
+  json_object_set_new(s->report, "applied", json_true());
+  return seed_commit(s->volume, -1, s->plan, &header, s->err);
+}
+
+static int stage_version(const struct staging *s, char *current) {
+  struct seed_volume *volume = s->volume;
+  Model__SeedState header = *s->request->header;
+  Model__SeedRequest choices = *header.request;
+  if (choices.stored &&
+      (volume->is_empty || (!choices.n_use_local && !choices.n_use_volume && !choices.delete_files && !json_flag(s->report, "inferred"))))
+    return seed_volume_unlink(volume->history, SEED_NAME("next", header.digest), s->err);
+
+  /* A rollback needs a record of the version that is being replaced. */
+  if (!volume->state.header->digest) {
+    volume->state.header->digest = xstrdup(current);
+    if (seed_volume_save(volume, volume->top, SPEC_SEED_STATE, &volume->state, s->err) < 0)
+      return -1;
+  }
+
+  choices.deployed = current;
+  header.request = &choices;
+  if (seed_volume_create_history(volume, s->err) < 0)
+    return -1;
+  return seed_volume_save(volume, volume->history, SEED_NAME("next", header.digest),
+                          &(struct seed_document){.header = &header, .files = s->request->files}, s->err);
+}
+
+static int carry_out(const struct staging *s) {
+  const Model__SeedRequest *choices = s->request->header->request;
+  char *current = s->volume->state.header->digest ? s->volume->state.header->digest : choices->deployed;
+  char *version = s->request->header->digest;
+
+  /* The version stays if no file changes, so that nothing restarts. */
+  if (!choices->stored && !choices->always_stage && !s->plan->writes.count && !s->plan->displaced.count)
+    version = current;
+  json_object_set_new(s->report, "version", json_string(version));
+  if (choices->dry_run || s->plan->conflicts.count)
+    return 0;
+
+  bool immediate = choices->immediate || strcmp(version, current) == 0;
+  if (immediate || !choices->stored) {
+    if (receive_contents(s) < 0)
+      return -1;
+    if (report_needed(s))
+      return 0;
+  }
+  return immediate ? apply_now(s, version) : stage_version(s, current);
+}
+
+json_t *seed_stage(int top, int input, struct err *err) {
+  AUTO(seed_document_free) struct seed_document request = {0};
+  if (seed_document_read(input, &request, err) < 0)
+    return NULL;
+
+  const Model__SeedRequest *choices = request.header->request;
+  if (!choices || spec_check_seed_version(PB_STR(request.header->digest)) || spec_check_seed_version(PB_STR(choices->deployed)) ||
+      !seed_manifest_find(&request.files, "")) {
+    err_set(err, ERR_INVALID, "the sync request is not complete");
+    return NULL;
+  }
+
+  AUTO(seed_volume_close) struct seed_volume volume = SEED_VOLUME_INIT;
+  if (seed_commit_open(&volume, top, err) < 0)
+    return NULL;
+
+  bool has_base = volume.state.files.count > 0;
+  if (!has_base && !volume.is_empty)
+    infer_base(&volume, &request.files);
+
+  AUTO(seed_plan_free) struct seed_plan plan = {0};
+  const struct seed_merge merge = {
+      .top = top, .base = &volume.state.files, .wanted = &request.files, .choices = choices, .volume_is_empty = volume.is_empty};
+  if (seed_merge_plan(&merge, &plan, err) < 0)
+    return NULL;
+
+  AUTO_JSON json_t *report = allocated(json_pack("{s:b, s:b}", "empty", volume.is_empty, "inferred", !has_base && volume.state.files.count));
+  report_plan(&plan, has_base, report);
+  if (carry_out(&(struct staging){&volume, &request, &plan, input, report, err}) < 0)
+    return NULL;
+  return TAKE(report);
+}

@@ -1,0 +1,196 @@
+#include "orca-agent/volumes/seed_sync.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/crypto/crypto.h"
+#include "common/file.h"
+#include "common/json.h"
+#include "common/list.h"
+#include "common/spec/formats/read_file.h"
+#include "orca-agent/replies.h"
+#include "orca-agent/volumes/volume_seed.h"
+#include "orca-agent/tools/tool_answer.h"
+#include "orca-agent/volumes/volume_docker.h"
+#include "orca-agent/volumes/volume_list.h"
+#include "orca-agent/volumes/volume_tool.h"
+
+#define IDLE (120 * NS_PER_SEC)
+#define POLL (5 * NS_PER_MS)
+#define SYNCS_MAX 64
+
+struct seed_sync {
+  struct agent *a;
+  struct seed_sync *next;
+  char copy[VOLUME_COPY_MAX], volume[AGENT_NAME_MAX];
+  char *directory;
+  uint64_t upload, size;
+  int request, report;
+  bool running, reported;
+  struct bus_call *call;
+  struct loop_timer idle, poll;
+};
+
+static void sync_free(void *arg) {
+  struct seed_sync *sync = arg;
+  loop_timer_cancel(sync->a->loop, &sync->idle);
+  loop_timer_cancel(sync->a->loop, &sync->poll);
+  LIST_UNLINK(sync->a->seed_syncs, sync);
+
+  cleanup_fd(&sync->request);
+  cleanup_fd(&sync->report);
+  if (sync->directory)
+    file_remove_tree(sync->directory); /* create_files() retries */
+  free(sync->directory);
+  free(sync);
+}
+
+/* Does nothing until the tool has written its whole report. */
+static int send_report(struct seed_sync *sync, struct err *err) {
+  if (lseek(sync->report, 0, SEEK_SET) < 0)
+    return err_errno(err, errno, "the sync report");
+  AUTO_BUF struct buf text = BUF_INIT(BUS_MAX_MESSAGE / 2);
+  if (spec_read_fd(sync->report, "the sync report", &text, err) < 0)
+    return -1;
+
+  AUTO_JSON json_t *parsed = json_loads(buf_str(&text), 0, NULL);
+  if (!parsed || sync->reported)
+    return 0;
+
+  sync->reported = true;
+  if (json_flag(parsed, "applied") && volume_seed_note_synced(sync->a, sync->volume, json_object_get(parsed, "kept") != NULL, err) < 0)
+    return -1;
+
+  Node__SeedReport report = NODE__SEED_REPORT__INIT;
+  report.json = PB_BORROW(buf_str(&text));
+  if (sync->call)
+    bus_reply(TAKE(sync->call), NODE_REPLY(SEED_REPORT, .seed_report = &report));
+  return 0;
+}
+
+/* The report is ready long before Docker has removed the container. */
+static void poll_report(void *arg) {
+  struct seed_sync *sync = arg;
+  struct err err;
+
+  if (send_report(sync, &err) < 0)
+    reply_error(&sync->call, err.code, "%s", err.msg);
+  else if (!sync->reported)
+    loop_timer_in(sync->a->loop, &sync->poll, POLL);
+}
+
+static void on_answer(void *arg, const char *line) {
+  struct seed_sync *sync = arg;
+  const char *error = tool_answer_error(line);
+
+  if (!error && !sync->a->closing)
+    poll_report(sync);
+  reply_error(&sync->call, ERR_UNPROCESSABLE, "%s", error ? error : "the sync has ended without a report");
+  sync_free(sync);
+}
+
+static void run_tool(struct seed_sync *sync) {
+  AUTO_FREE char *name = xasprintf("seed-sync-%s", basename(sync->directory));
+  json_t *mounts =
+      json_pack("[o, o]", tool_container_volume(sync->volume, VOLUME_TOOL_TOP), tool_container_bind(sync->directory, VOLUME_TOOL_SEED, false));
+
+  sync->running = true;
+  sync->poll = (struct loop_timer){.cb = poll_report, .arg = sync};
+  loop_timer_in(sync->a->loop, &sync->poll, POLL);
+  loop_timer_cancel(sync->a->loop, &sync->idle);
+  tool_answer_ask(sync->a, name, volume_tool_json(&sync->a->core, json_pack("[s]", "sync"), mounts), false, on_answer, sync);
+}
+
+static int create_file(const struct seed_sync *sync, const char *name, mode_t mode, int *ret, struct err *err) {
+  AUTO_FREE char *path = xasprintf("%s/%s", sync->directory, name);
+
+  *ret = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (*ret < 0 || fchmod(*ret, mode) < 0)
+    return err_errno(err, errno, "%s", path);
+  return 0;
+}
+
+static int create_files(struct seed_sync *sync, struct err *err) {
+  AUTO_FREE char *parent = xasprintf("%s/seed-sync", files_dir(sync->a->files));
+  if (!sync->next)
+    file_remove_tree(parent); /* leftovers of a killed agent, which do no harm if they stay */
+  if (file_mkdir_p(parent, 0711, err) < 0)
+    return -1;
+
+  /* With remapped users, the tool is unprivileged here, and only the random name protects the files. */
+  char id[32] = "";
+  if (crypto_random_id(id, sizeof id - 1, err) < 0)
+    return -1;
+  sync->directory = xasprintf("%s/%s", parent, id);
+  if (file_mkdir_p(sync->directory, docker_engine(sync->a->docker)->remaps_users ? 0711 : 0700, err) < 0)
+    return -1;
+
+  if (create_file(sync, VOLUME_TOOL_ORDER, 0644, &sync->request, err) < 0)
+    return -1;
+  return create_file(sync, VOLUME_TOOL_REPORT, 0622, &sync->report, err);
+}
+
+static struct seed_sync *find_or_create(struct agent *a, const Node__SyncSeed *piece) {
+  size_t count = 0;
+  for (struct seed_sync *sync = a->seed_syncs; sync; sync = sync->next, count++)
+    if (sync->upload == piece->upload && strcmp(sync->copy, PB_STR(piece->copy)) == 0)
+      return sync;
+  if (count == SYNCS_MAX)
+    return NULL;
+
+  struct seed_sync *sync = xmalloc(sizeof *sync);
+  *sync =
+      (struct seed_sync){.a = a, .next = a->seed_syncs, .upload = piece->upload, .request = -1, .report = -1, .idle = {.cb = sync_free, .arg = sync}};
+  snprintf(sync->copy, sizeof sync->copy, "%s", PB_STR(piece->copy));
+  volume_docker_name(&a->core, sync->copy, sync->volume);
+  a->seed_syncs = sync;
+  return sync;
+}
+
+static int append(struct seed_sync *sync, const Node__SyncSeed *piece, struct err *err) {
+  /* Docker would create a missing volume. */
+  if (!volume_list_has(sync->a, sync->copy))
+    return err_set(err, ERR_UNAVAILABLE, "the volume is not available: see `orcactl status`");
+  if (piece->offset != sync->size)
+    return err_set(err, ERR_CONFLICT, "the upload was interrupted: deploy again");
+
+  if (!sync->directory && create_files(sync, err) < 0)
+    return -1;
+  if (file_write_all(sync->request, piece->data.data, piece->data.len) < 0)
+    return err_errno(err, errno, "storing the upload");
+
+  sync->size += piece->data.len;
+  return 0;
+}
+
+void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed *piece) {
+  struct seed_sync *sync = find_or_create(a, piece);
+  if (!sync || sync->running) {
+    reply_error(&call, ERR_BUSY, "other uploads are in progress: deploy again later");
+    return;
+  }
+
+  struct err err;
+  if (append(sync, piece, &err) < 0) {
+    bus_fail(call, &err);
+    sync_free(sync);
+  } else if (piece->last) {
+    reply_later(&sync->call, call);
+    run_tool(sync);
+  } else {
+    loop_timer_in(a->loop, &sync->idle, IDLE);
+    reply_done(&call);
+  }
+}
+
+void seed_syncs_close(struct agent *a) {
+  while (a->seed_syncs)
+    sync_free(a->seed_syncs);
+}

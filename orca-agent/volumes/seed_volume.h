@@ -1,0 +1,52 @@
+/* The sync records inside a volume, which backups and moves carry along with the files that they describe.
+ *
+ *   .orca-seed                   the current version: the base of the next merge
+ *   .orca-seed.d/next.VERSION    a staged version with the user's choices
+ *   .orca-seed.d/past.VERSION    a replaced version, for rollbacks
+ *   .orca-seed.d/new.SHA256      uploaded content
+ *   .orca-seed.d/old.SHA256      content that a deploy has overwritten or deleted
+ *
+ * Containers can modify all of these, so documents are validated, contents are verified, and no link is followed. Threads: any; blocks. */
+#ifndef ORCA_AGENT_VOLUMES_SEED_VOLUME_H
+#define ORCA_AGENT_VOLUMES_SEED_VOLUME_H
+
+#include <limits.h>
+
+#include "common/spec/seed/seed_document.h"
+
+#define SEED_NAME_MAX 80
+#define SEED_NAME(prefix, id) seed_volume_name(prefix, id, (char[SEED_NAME_MAX]){0}) /* valid to the end of the block */
+
+struct seed_volume {
+  int top;
+  int history;                /* -1 until the directory exists */
+  struct seed_entry owner;    /* of the top directory, and of the records */
+  struct seed_document state; /* header->digest is NULL if the version is unknown */
+  bool is_empty;
+};
+
+#define SEED_VOLUME_INIT ((struct seed_volume){.top = -1, .history = -1})
+
+/* Locks the volume until it is closed. `top` is borrowed. Close the volume also after an error. */
+int seed_volume_open(struct seed_volume *volume, int top, struct err *err);
+void seed_volume_close(struct seed_volume *volume);
+int seed_volume_read_state(struct seed_volume *volume, struct err *err);
+int seed_volume_create_history(struct seed_volume *volume, struct err *err);
+/* Deletes all but the newest versions, and the contents that only the deleted versions need. */
+int seed_volume_prune(const struct seed_volume *volume, struct err *err);
+
+const char *seed_volume_name(const char *prefix, const char *id, char out[SEED_NAME_MAX]);
+/* Returns 1, or 0 if the document is missing or malformed, or -1. `directory` may be -1. */
+int seed_volume_load(int directory, const char *name, struct seed_document *ret, struct err *err);
+/* Replaces a document atomically and durably. */
+int seed_volume_save(const struct seed_volume *volume, int directory, const char *name, const struct seed_document *document, struct err *err);
+/* Atomically creates a file with the entry's owner and mode from up to entry->size bytes. ERR_CORRUPT: they do not have the entry's hash. */
+int seed_volume_copy(int from, int directory, const char *name, const struct seed_entry *entry, bool durable, struct err *err);
+/* A missing file or directory is no error. */
+int seed_volume_unlink(int directory, const char *name, struct err *err);
+
+/* A path below a file or link is absent. The result borrows `path` and `content`. */
+int seed_volume_describe(int top, const char *path, struct seed_entry *ret, char content[PATH_MAX], struct err *err);
+bool seed_volume_has(int top, const char *path); /* also true if that cannot be determined */
+
+#endif

@@ -1,0 +1,17 @@
+/* The seed versions that deployed specs expect of their volumes. Threads: pure functions of the cache. */
+#ifndef ORCA_APISERVER_STATE_VOLUMES_SEED_VERSIONS_H
+#define ORCA_APISERVER_STATE_VOLUMES_SEED_VERSIONS_H
+
+#include "orca-apiserver/state/records.h"
+
+/* Returns whether all users of the volume have this version in their specs, and no rollout of theirs is unfinished or has failed. */
+bool seed_version_is_settled(const struct api_cache *cache, const Model__VolumeRecord *record, const char *version);
+
+/* Returns whether the instance belongs to a rollout that changes the volume's seed. Other instances must start despite a conflict, for example on a
+ * restored volume. */
+bool seed_version_is_required(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume);
+
+/* Returns a copy of the spec, which the caller frees. Seeds that come without files and version get the version of `current`, which may be NULL. */
+Model__ServiceSpec *seed_versions_inherit(const Model__ServiceSpec *spec, const Model__Revision *current);
+
+#endif

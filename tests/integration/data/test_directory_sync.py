@@ -1,0 +1,290 @@
+"""docs/services/directory-sync.md: mounted directories of a Compose project sync file by file."""
+import hashlib
+import itertools
+import os
+import pty
+import random
+import shutil
+import subprocess
+import time
+
+import pytest
+import volume_users as users
+from earlier_release import programs_of
+from orca import BIN, Cluster, wait_for
+from servers.git_host import Checkout, GitHost
+
+long = pytest.mark.long
+numbers = itertools.count()
+BINARY = {"__pycache__/app.pyc": b"\0"}  # keeps a directory out of the store
+STORED, STREAMED = pytest.param({}, id="stored"), pytest.param(BINARY, id="streamed")
+both_transports = pytest.mark.parametrize("extra", [STORED, STREAMED])
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    users.make_image()
+    yield
+    users.remove_image()
+
+
+@pytest.fixture
+def c(cluster):
+    cluster.env["XDG_CACHE_HOME"] = str(cluster.dir / "cache")
+    return cluster
+
+
+class Project:
+    """Its services mount a directory at /www, and exit at startup if /www/broken exists."""
+
+    def __init__(self, cluster, files, source="./site", services=("web",)):
+        self.cluster, self.name = cluster, f"p{next(numbers)}"
+        self.root = cluster.dir / self.name
+        self.directory = self.root / source
+        self.write(files)
+        (self.root / "compose.yaml").write_text("services:\n" + "".join(f"""  {name}:
+    image: {users.IMAGE}
+    command: [sh, -c, "test ! -e /www/broken && exec sleep 999"]
+    restart: always
+    stop_grace_period: 0s
+    volumes: ["{source}:/www"]
+    x-orca: {{deploy: {{min_ready: 500ms}}}}
+""" for name in services))
+        self.deploy()
+
+    def write(self, files):
+        for name, content in files.items():
+            path = self.directory / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content if isinstance(content, bytes) else content.encode())
+
+    def ctl(self, *args, check=True):
+        return self.cluster.ctl(*args, check=check, cwd=self.root, timeout=180)
+
+    def deploy(self, *args):
+        return self.ctl("deploy", *args)
+
+    def refused(self, *args):
+        result = self.ctl("deploy", *args, check=False)
+        assert result.returncode == 1, result
+        return result.stderr
+
+    def sh(self, script, check=True):
+        return self.ctl("exec", f"{self.name}/web", "--", "sh", "-c", "cd /www; " + script, check=check).stdout.strip()
+
+    def shows(self, script, text):
+        wait_for(lambda: self.sh(script, check=False) == text, 60, every=0.2, message=f"`{script}` prints {text}")
+
+    def container(self):
+        [container] = self.cluster.running(f"{self.name}/web")
+        return container["Id"]
+
+
+@pytest.mark.parametrize("extra", [STORED, pytest.param(BINARY, id="streamed", marks=long)])
+def test_a_fresh_checkout_deletes_nothing_without_confirmation(c, extra):
+    p = Project(c, {".gitkeep": "", "page.md": "page", "photo.png": "photo", **extra}, "./media")
+    shutil.rmtree(p.directory)
+    p.write({".gitkeep": "", **extra})
+    os.chown(p.directory, 1001, 1001)
+
+    output = p.deploy("--yes").stderr
+    assert p.sh("cat page.md photo.png; stat -c %u .") == "pagephoto0"
+    assert "kept: media/page.md" in output and "kept: media/photo.png" in output and "--delete-files" in output
+
+    assert "delete media/page.md" in p.ctl("plan", "--delete-files").stdout
+    assert p.sh("touch upload; cat page.md") == "page"
+    assert "delete media/photo.png" in p.deploy("--delete-files").stdout
+    assert p.sh("ls | grep -v pycache") == "upload"
+
+
+@pytest.mark.parametrize("source, before, added", [
+    ("./app", BINARY, {}),
+    pytest.param("./site", {}, {"manual.pdf": b"%PDF\0"}, marks=long),
+    pytest.param(".", {".env": "A=1", ".git/index": b"\0"}, {}, marks=long)])
+def test_an_edit_arrives_whatever_lies_beside_it(c, source, before, added):
+    p = Project(c, {"index.html": "one", **before}, source)
+    p.write({"index.html": "two", **added})
+    output = p.deploy().stdout
+    assert p.sh("cat index.html") == "two" and f"update {os.path.normpath(source + '/index.html')}" in output
+
+    for name in before | added:
+        p.sh(f"test -e {name}")
+        (p.directory / name).unlink()
+    p.write({"index.html": "three"})
+    p.deploy()
+    assert p.sh("cat index.html") == "three"
+
+
+@both_transports
+def test_only_a_file_that_both_sides_changed_is_a_conflict(c, extra):
+    p = Project(c, {"index.html": "1", "a.ini": "a", "b.ini": "b", "install.php": "x", **extra})
+    p.sh("printf + >>a.ini; printf + >>b.ini; rm install.php")
+    p.write({"index.html": "2"})
+    p.deploy()
+    assert p.sh("cat *.*") == "a+b+2"
+
+    container = p.container()
+    p.write({"index.html": "3", "a.ini": "A", "b.ini": "B"})
+    assert "conflict: site/b.ini" in p.ctl("plan").stderr
+    output = p.refused()
+    assert "--use-local site/a.ini" in output and "--use-volume site/a.ini" in output
+    assert "not in a directory that this deploy syncs" in p.ctl("deploy", "--use-local", "a.ini", check=False).stderr
+    assert p.sh("cat *.*") == "a+b+2" and p.container() == container
+
+    p.deploy("--use-local", "site/a.ini", "--use-volume", "site/b.ini")
+    assert p.sh("cat *.*") == "Ab+3"
+    assert "Nothing to change" in p.deploy().stdout
+
+    p.ctl("rollback", f"{p.name}/web")
+    p.shows("cat *.*", "a+b+2")
+
+
+@long
+@both_transports
+def test_a_failed_rollout_restores_the_previous_files(c, extra):
+    p = Project(c, {"a": "1", "old": "old", **extra}, services=("web", "worker"))
+    (p.directory / "old").unlink()
+    p.write({"a": "2", "broken": ""})
+    p.refused("--delete-files")
+    p.shows("cat a old", "1old")
+
+    (p.directory / "broken").unlink()
+    p.deploy("web")
+    p.ctl("restart", f"{p.name}/worker")
+    assert p.sh("cat a old") == "2old"
+
+
+@long
+def test_a_failed_release_command_restores_the_previous_files(c):
+    p = Project(c, {"a": "1", **BINARY})
+    container = p.container()
+    compose = p.root / "compose.yaml"
+    compose.write_text(compose.read_text().replace("x-orca: {", "x-orca: {release: {command: [sh, -c, 'cat /www/a >/www/seen; test ! -e /www/broken']}, "))
+    p.write({"a": "2", "broken": ""})
+    p.refused()
+    p.shows("cat a seen", "12")
+    assert p.container() == container
+
+    (p.directory / "broken").unlink()
+    p.deploy()
+    assert p.sh("cat a") == "2"
+
+
+@long
+def test_a_database_directory_is_never_mixed(c):
+    p = Project(c, {"PG_VERSION": "15", "base/1": "a", "base/2": "b", "postgresql.conf": "x"}, "./pgdata")
+    container = p.container()
+    p.sh("printf A >base/1")
+    p.write({"base/2": "B", "base/3": "C"})
+    for flags in ((), ("--use-local", "pgdata"), ("--use-volume", "pgdata/base/2")):
+        assert "conflict: pgdata: a database" in p.refused(*flags)
+
+    p.deploy("--use-volume", "pgdata")
+    assert p.container() == container
+    p.write({"postgresql.conf": "y"})
+    (p.directory / "base/2").unlink()
+    p.deploy("--delete-files")
+    assert p.sh("cat base/* *.conf") == "Aby"
+
+    p.ctl("stop", f"{p.name}/web")
+    p.ctl("volume", "reset", f"{p.name}/folder.pgdata", "--yes")
+    p.deploy()
+    assert p.sh("cat base/*") == "aC"
+
+
+@long
+def test_large_files_odd_names_a_new_clone_and_a_move(c):
+    p = Project(c, {"a": "1", **BINARY})
+    large = random.Random(1).randbytes(20 << 20)
+    p.write({"a": "2", "large": large, os.fsdecode(b"odd\xff\n"): "odd", **{f"many/{n}": str(n) for n in range(200)}})
+    (p.directory / "a").chmod(0o755)
+    p.deploy()
+    assert p.sh("sha256sum <large; ls many | wc -l; stat -c %a a; cat odd*").split() == [hashlib.sha256(large).hexdigest(), "-", "200", "755", "odd"]
+
+    shutil.copytree(p.directory.rename(p.root / "previous"), p.directory, copy_function=shutil.copy)
+    assert "Nothing to change" in p.deploy().stdout
+
+    c.join("n2")
+    p.ctl("volume", "move", f"{p.name}/folder.site", "n2")
+    p.ctl("rollback", f"{p.name}/web")
+    p.shows("cat a; ls", "1__pycache__\na")
+
+    p.ctl("volume", "reset", f"{p.name}/folder.site", "--yes")
+    p.deploy()
+    assert p.sh("cat a") == "2"
+
+
+@long
+def test_a_terminal_asks_before_deleting(c):
+    p = Project(c, {"a": "1", "b": "2"})
+    (p.directory / "b").unlink()
+
+    for answer, expected in ((b"n\n", "12"), (b"y\n", "1")):
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, answer)
+        subprocess.run([c.programs / "orcactl", "deploy"], cwd=p.root, env=c.env, stdin=terminal, stderr=terminal, timeout=90, check=True)
+        assert b"missing locally: site/b" in os.read(keyboard, 65536)
+        os.close(keyboard)
+        os.close(terminal)
+        assert p.sh("cat *") == expected
+
+
+@long
+def test_volumes_of_the_previous_release(tmp_path):
+    with Cluster(programs=programs_of("2da409d9", tmp_path)) as cluster:
+        stored, streamed = projects = [Project(cluster, {"a": "1", "b": "1", **extra}) for extra in ({}, BINARY)]
+        filled = time.time()
+        containers = [p.container() for p in projects]
+        cluster.programs = BIN
+        assert "until `orcactl update` has finished" in streamed.deploy().stderr
+
+        cluster.stop()
+        cluster.start()
+        wait_for(lambda: cluster.api("GET", "/api/v1/volumes").json()["seed_sync"] and time.time() > filled + 1, message="the node is updated")
+        for p in projects:
+            p.shows("printf + >b; cat a b", "1+")
+
+        streamed.write({"a": "2"})
+        assert "conflict: site/a: differs" in streamed.refused()
+        streamed.write({"a": "1"})
+
+        for p, container in zip((stored, streamed), containers):
+            assert "Nothing to change" in p.deploy().stdout and p.container() == container
+            p.write({"a": "2"})
+            p.deploy()
+            assert p.sh("cat a b") == "2+"
+            p.ctl("rollback", f"{p.name}/web")
+            p.shows("cat a b", "1+")
+
+
+@long
+def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
+    with Cluster() as cluster, GitHost() as host:
+        def shows(text):
+            wait_for(lambda: cluster.ctl("exec", "shop/db", "--", "sh", "-c", "cat /www/*", check=False).stdout == text, 90, every=0.2, message=text)
+
+        def push(files):
+            repo.push({f"services/shop/site/{name}": text for name, text in files.items()}, "edit")
+            cluster.ctl("git", "deploy", check=False, timeout=120)
+
+        settings = f'[cluster]\nname = "test"\n[git]\nrepo = "{host.create("acme/infra")}"\n'
+        service = users.service(more='volumes = [{ source = "site", target = "/www", seed = "services/shop/site" }]')
+        repo = Checkout(host, "acme/infra", tmp_path / "infra")
+        repo.push({"cluster.toml": settings, "services/shop/service.toml": service, **{f"services/shop/site/{name}": name for name in "abc"}}, "first")
+        (cluster.infra / "cluster.toml").write_text(settings)
+        cluster.ctl("-C", str(cluster.infra), "deploy")
+        shows("abc")
+
+        users.shell(cluster, "printf + >/www/b")
+        (repo.path / "services/shop/site/c").unlink()
+        push({"a": "A"})
+        shows("A+c")
+        wait_for(lambda: users.inspect(cluster, "shop/site")["seed_kept"] == "c", message="the kept file is reported")
+
+        push({"a": "2", "b": "B"})
+        wait_for(lambda: cluster.service("db")["service"]["status"] == "rolled_back", 90, every=0.2, message="the rollout has failed")
+        assert "a container has changed b" in cluster.service("db")["service"]["last_error"]
+        shows("A+c")
+
+        cluster.ctl("deploy", "--use-local", "services/shop/site/b", "--delete-files", cwd=repo.path)
+        shows("2B")
