@@ -87,3 +87,17 @@ def test_a_failed_pull_fails_the_deploy_in_the_containerd_store(cluster):
             assert done.returncode == 1 and "toomanyrequests" in done.stdout + done.stderr, done.stdout + done.stderr
         finally:
             docker("rmi", "-f", image, check=False)
+
+
+def test_a_previews_build_gets_no_login_for_productions_database(cluster, tmp_path):
+    c = cluster
+    c.ctl("secrets", "set", "DB", "postgres://shop:pw@192.0.2.7/shop", "-p", "shop")
+    with GitHost() as host:
+        _, text = deploy_repository(c, host, tmp_path / "shop")
+        c.deploy("shop", text.replace('name = "web"', 'name = "web"\nsecret_files = ["DB"]').replace('target = "base"', 'target = "base"\nsecrets = ["DB"]'))
+
+        refused = c.ctl("env", "create", "one", "--from", "shop", "--branch", "main", check=False)
+        assert refused.returncode == 1 and "build secret DB points to a production server" in refused.stderr, refused.stderr
+
+        c.ctl("secrets", "set", "DB.preview", "postgres://shop:pw@db/shop", "-p", "shop")
+        c.ctl("env", "create", "two", "--from", "shop", "--branch", "main")
