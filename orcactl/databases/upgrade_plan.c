@@ -6,12 +6,13 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/edits/spec_fields.h"
+#include "common/spec/edits/spec_patch.h"
 #include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
-#include "orcactl/import/template.h"
 
-#define TEXT_MAX ((size_t)1 << 20)
 #define HOME "/var/lib/postgresql"
 #define FIRST_WITH_DATA_BY_MAJOR 18 /* from here on, Docker's image refuses a volume at HOME/data */
 
@@ -153,68 +154,50 @@ void upgrade_plan_reduce(const struct upgrade_plan *plan, json_t *service) {
   json_object_del(env, "POSTGRES_RESTORE_STANZA");
 }
 
-static void replace(struct buf *text, char *from, char *to) {
-  template_replace(text, from, to);
-  free(from);
-  free(to);
+/* Returns the service as the text has it, or NULL. The caller decrefs it. */
+static json_t *find(const char *text, const Model__ServiceSpec *spec) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  if (spec_parse_services("service.toml", text, strlen(text), spec->project, &set, &faults) < 0)
+    return NULL;
+
+  for (size_t i = 0; i < set.service_count; i++)
+    if (strcmp(set.services[i]->name, spec->name) == 0)
+      return spec_service_to_json(set.services[i]);
+  return NULL;
 }
 
-static void edit_section(const struct upgrade_plan *p, const Model__ServiceSpec *spec, struct buf *text) {
-  replace(text, xasprintf("\"%s:%s", p->old_volume, p->old_target), xasprintf("\"%s:%s", p->new_volume, p->new_target));
-  replace(text, xasprintf("target = \"%s\"", p->old_target), xasprintf("target = \"%s\"", p->new_target));
-  if (p->new_stanza)
-    replace(text, xasprintf("STANZA = \"%s\"", p->old_stanza), xasprintf("STANZA = \"%s\"", p->new_stanza));
-  replace(text, xasprintf("\"%s\"", p->old_volume), xasprintf("\"%s\"", p->new_volume));
-  replace(text, xasprintf("name = \"%s\"", p->new_volume), xasprintf("name = \"%s\"", p->old_volume)); /* a service may be named like its volume */
-  if (p->new_image)
-    replace(text, xasprintf("\"%s\"", p->old_image), xasprintf("\"%s\"", p->new_image));
-  else
-    replace(text, xasprintf("MAJOR = \"%u\"", postgres_major(spec)), xasprintf("MAJOR = \"%u\"", p->to));
-}
+static bool has_same_version(const json_t *a, const json_t *b) {
+  static const char *const names[] = {"image", "build.args.MAJOR", "env.PGBACKREST_STANZA"};
+  AUTO_JSON json_t *first = spec_fields(a);
+  AUTO_JSON json_t *second = spec_fields(b);
 
-/* The service as the text has it, or NULL; the caller decrefs. Its lines are from *ret_first to before *ret_end, which is 0 for the last one. */
-static json_t *find(const char *text, const Model__ServiceSpec *spec, unsigned *ret_first, unsigned *ret_end) {
-  struct spec_set set = {0};
-  struct spec_faults faults = {0};
-  json_t *found = NULL;
-  *ret_first = *ret_end = 0;
-  if (spec_parse_services("service.toml", text, strlen(text), spec->project, &set, &faults) == 0)
-    for (size_t i = 0; i < set.place_count; i++)
-      if (strcmp(set.services[i]->name, spec->name) == 0) {
-        found = spec_service_to_json(set.services[i]);
-        *ret_first = set.places[i].line;
-      }
-  for (size_t i = 0; found && i < set.place_count; i++)
-    if (set.places[i].line > *ret_first && (!*ret_end || set.places[i].line < *ret_end))
-      *ret_end = set.places[i].line;
-  spec_set_free(&set);
-  spec_faults_free(&faults);
-  return found;
-}
-
-static const char *line_at(const char *text, unsigned line) {
-  for (; *text && line != 1; text++)
-    line -= *text == '\n' && line;
-  return text;
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    if (strcmp(json_text(first, names[i]), json_text(second, names[i])) != 0)
+      return false;
+  return true;
 }
 
 bool upgrade_plan_edit(const struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *text, struct buf *to) {
-  struct buf section = BUF_INIT(TEXT_MAX);
-  unsigned first, end;
-  json_t *wanted = find(text, spec, &first, &end);
-  if (!wanted)
+  AUTO_JSON json_t *before = find(text, spec);
+  if (!before)
     return false;
-  const char *from = line_at(text, first), *until = line_at(text, end);
-  buf_add(&section, from, (size_t)(until - from));
-  edit_section(plan, spec, &section);
-  buf_printf(to, "%.*s%s%s", (int)(from - text), text, buf_str(&section), until);
+
+  /* If an environment's file overrides these keys, this file describes another database. */
+  AUTO_JSON json_t *deployed = allocated(spec_service_to_json(spec));
+  if (!has_same_version(before, deployed))
+    return false;
+
+  AUTO_JSON json_t *wanted = allocated(json_deep_copy(before));
   upgrade_plan_apply(plan, wanted);
-  json_t *edited = find(buf_str(to), spec, &first, &end);
-  bool same = !buf_failed(to) && json_equal(wanted, edited);
-  json_decref(edited);
-  json_decref(wanted);
-  buf_free(&section);
-  return same;
+
+  struct err err;
+  buf_add_str(to, text);
+  if (spec_patch_apply(to, &(struct spec_patch){.before = before, .after = wanted, .protects_variables = true}, &err) < 0)
+    return false;
+
+  AUTO_JSON json_t *edited = find(buf_str(to), spec);
+  return json_equal(wanted, edited);
 }
 
 void upgrade_plan_describe(const struct upgrade_plan *plan, struct buf *to) {

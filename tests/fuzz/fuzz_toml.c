@@ -1,9 +1,9 @@
-/* TOML: no input crashes the parser, and what it accepts prints as text that reads back as the same tree. */
+/* TOML: no input crashes the parser, and what it accepts prints as text that reads back as the same tree. Any key can be removed from the text. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/toml/toml.h"
+#include "common/toml/toml_edit.h"
 #include "tests/fuzz/fuzz.h"
 
 static void note(void *arg, unsigned line, unsigned column, const char *message) {
@@ -11,6 +11,34 @@ static void note(void *arg, unsigned line, unsigned column, const char *message)
   if (!line || !column || !*message)
     abort();
   ++*count;
+}
+
+/* Follows the tree to a value that depends on the input, then replaces and removes it. */
+static void edit(struct toml_doc *doc, const uint8_t *data, size_t size) {
+  const char *path[5] = {0};
+  const struct toml_value *value = toml_root(doc);
+  for (size_t depth = 0; depth <= size % 4; depth++) {
+    if (value->type == TOML_TABLE && value->table.count) {
+      const struct toml_entry *entry = &value->table.entries[size / 4 % value->table.count];
+      path[depth] = entry->key;
+      value = entry->value;
+    } else if (value->type == TOML_ARRAY && value->array.count) {
+      path[depth] = "0";
+      value = value->array.items[0];
+    } else {
+      path[depth] = "new";
+      break;
+    }
+  }
+
+  struct buf text = BUF_INIT(64u << 20);
+  struct err err;
+  buf_add(&text, data, size);
+  if (toml_edit_set(&text, path, toml_new_bool(doc, true), &err) < 0 && (text.len != size || memcmp(buf_str(&text), data, size) != 0))
+    abort();
+  if (toml_edit_set(&text, path, NULL, &err) < 0)
+    abort();
+  buf_free(&text);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -34,6 +62,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buf_free(&text);
     buf_free(&first);
     buf_free(&second);
+    if (size <= 4096) /* removing a table takes quadratic time */
+      edit(doc, data, size);
   } else if (count == 0) {
     abort();
   }

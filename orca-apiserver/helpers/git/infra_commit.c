@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orca-apiserver/helpers/git/branch.h"
 #include "orca-apiserver/helpers/git/git.h"
@@ -44,8 +45,16 @@ static int commit(const json_t *change, const char *parent, const json_t *paths,
 static int push(const json_t *change, infra_edit_fn *edit, json_t *paths, json_t *answer, struct err *err) {
   char parent[GIT_COMMIT_MAX], hash[GIT_COMMIT_MAX], refs[400];
   if (git_open(json_text(change, "home"), SECONDS_MAX, err) < 0 || branch_fetch(change, 1, answer, parent, err) < 0 ||
-      commit_write_files(parent, err) < 0 || edit(change, paths, err) < 0 || commit(change, parent, paths, hash, err) < 0)
+      commit_write_files(parent, err) < 0)
     return -1;
+
+  AUTO_JSON json_t *task = allocated(json_copy(PB_BORROW(change)));
+  json_object_set_new(task, "parent", json_string(parent));
+  if (edit(task, paths, err) < 0)
+    return -1;
+  if (commit(change, parent, paths, hash, err) < 0)
+    return -1;
+
   snprintf(refs, sizeof refs, "%s:refs/heads/%.250s", hash, json_text(change, "branch"));
   const char *const args[] = {"push", "--quiet", "--", json_text(change, "repo"), refs, NULL};
   int rc = home_write("key", json_text(change, "key"), err) < 0 ? -1 : run(args, "the push", err);
@@ -60,6 +69,7 @@ json_t *infra_commit_push(const json_t *task, infra_edit_fn *edit) {
   if (answer && push(task, edit, paths, answer, &err) < 0) {
     pb_make_utf8(err.msg);
     json_object_set_new(answer, "error", json_string(err.msg));
+    json_object_set_new(answer, "conflict", json_boolean(err.code == ERR_CONFLICT));
   }
   json_decref(paths);
   home_remove("files");

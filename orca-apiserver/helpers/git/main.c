@@ -10,6 +10,7 @@
  *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last", "fork", "submodules", "watch", "watched"}}:
  * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched"
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service
+ *              For If-Match also "base", the cluster's spec; "deployed", the commit that the cluster has; "environment" and "env"
  *            {"addition": {"home", "repo", "branch", "key", "known_hosts", "project", "author", "message", "environment", "env", "files", "compose",
  * "services", "secrets"}}: commit the files of new services; services: {"PROJECT/NAME": SPEC}, and secrets: {NAME: VALUE}, as they were planned
  *            {"outline": {"home", "repo", "branch", "key", "context"}}: how a folder would be built; branch "": the default one

@@ -1,95 +1,129 @@
 #include "orca-apiserver/helpers/git/service_change.h"
 
-#include <stdio.h>
+#include <fcntl.h>
 #include <string.h>
 
-#include "common/bus/pb.h"
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/edits/spec_patch.h"
 #include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/helpers/git/git.h"
 #include "orca-apiserver/helpers/git/infra_commit.h"
 
-#include <fcntl.h>
-
 #define TEXT_MAX ((size_t)1 << 20)
 
-/* ---- the text ---- */
+static const json_t *variables; /* spec_resolve_env() passes no argument to its lookup */
 
-static bool begins_table(const char *line) {
-  return strncmp(line, "[[service]]", 11) == 0 || strncmp(line, "[[job]]", 7) == 0;
+static const char *find_variable(const char *name) {
+  return json_text_or_null(variables, name);
 }
 
-int service_change_text(const struct buf *file, unsigned line, const char *table, struct buf *to, struct err *err) {
-  const char *text = (const char *)file->data, *end = text + file->len, *from = NULL, *until = end, *last = end;
-  unsigned number = 1;
-  for (const char *at = text, *next; at < end && until == end; at = next, number++) {
-    const char *newline = memchr(at, '\n', (size_t)(end - at)), *word = at + strspn(at, " \t");
-    next = newline ? newline + 1 : end;
-    if (begins_table(word) && number <= line)
-      from = at;
-    else if (begins_table(word) && from)
-      until = last == end ? at : last;
-    if (number > line && (*word == '#' || *word == '\n'))
-      last = last == end ? at : last; /* these lines are about what follows, if that is another table */
-    else
-      last = end;
+/* Returns the spec as written, with the values of ${env.X} if the change has "env". The caller decrefs it. */
+static json_t *resolve(const json_t *change, Model__ServiceSpec **spec, struct err *err) {
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  variables = json_object_get(change, "env");
+  if (variables && spec_resolve_env(&(struct spec_set){.services = spec, .service_count = 1}, find_variable, &faults) < 0) {
+    spec_faults_err(&faults, err);
+    return NULL;
   }
-  if (!from)
-    return err_set(err, ERR_UNPROCESSABLE, "the service does not begin with a line [[service]]: change it in the repository");
-  size_t len = strlen(table);
-  buf_add(to, text, (size_t)(from - text));
-  buf_add(to, table, len);
-  if (len && table[len - 1] != '\n')
-    buf_add_byte(to, '\n');
-  buf_add(to, until, (size_t)(end - until));
-  return buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory for a change") : 0;
+
+  AUTO_JSON json_t *json = allocated(spec_service_to_json(*spec));
+  return spec_as_written(json);
 }
 
-/* ---- the repository ---- */
+/* Returns the service of the checkout, like resolve(). ret_file (may be NULL): its path below "files", which the caller frees. */
+static json_t *read_service(const json_t *change, char **ret_file, struct err *err) {
+  const char *project = json_text(change, "project"), *name = json_text(change, "name");
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  if (spec_read_environment("files", json_text(change, "environment"), json_object_get(change, "env"), &set, &faults, err) < 0)
+    return NULL;
 
-/* Where the service stands; path: its file, below "files". */
-static int find_place(const json_t *change, char path[300], unsigned *line, struct err *err) {
-  struct spec_set set = {0};
-  struct spec_faults faults = {0};
-  int rc = spec_read_environment("files", "", NULL, &set, &faults, err);
-  size_t i = 0;
-  while (rc == 0 && i < set.service_count &&
-         (strcmp(PB_STR(set.services[i]->name), json_text(change, "name")) != 0 ||
-          strcmp(PB_STR(set.services[i]->project), json_text(change, "project")) != 0))
-    i++;
-  if (rc == 0 && (i == set.service_count || i >= set.place_count))
-    rc = err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml: one of a Compose file is changed in that file",
-                 json_text(change, "project"), json_text(change, "name"));
-  if (rc == 0) {
-    snprintf(path, 300, "%s", set.places[i].file);
-    *line = set.places[i].line;
+  for (size_t i = 0; i < set.place_count; i++) {
+    bool is_toml = strcmp(PB_STR(strrchr(set.places[i].file, '.')), ".toml") == 0;
+    if (!is_toml || strcmp(set.services[i]->name, name) != 0 || strcmp(set.services[i]->project, project) != 0)
+      continue;
+
+    if (ret_file)
+      *ret_file = xstrdup(set.places[i].file);
+    return resolve(change, &set.services[i], err);
   }
-  spec_set_free(&set);
-  spec_faults_free(&faults);
-  return rc;
+
+  err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml: one of a Compose file is changed in that file", project, name);
+  return NULL;
 }
 
-static int write_change(const json_t *change, const char *path, unsigned line, struct err *err) {
-  char full[320];
-  struct buf old = BUF_INIT(TEXT_MAX), new = BUF_INIT(2 * TEXT_MAX);
-  snprintf(full, sizeof full, "files/%s", path);
-  int rc = spec_read_file(AT_FDCWD, full, &old, err);
-  if (rc == 0)
-    rc = service_change_text(&old, line, json_text(change, "toml"), &new, err);
-  if (rc == 0)
-    rc = home_write(full, buf_str(&new), err);
-  buf_free(&old);
-  buf_free(&new);
-  return rc;
+/* The cluster can lag behind the branch, so a matching ETag is not enough. Git rejects the push if the branch moves after this check. */
+static int check_base(const json_t *change, const json_t *current, struct err *err) {
+  AUTO_JSON json_t *base = spec_as_written(json_object_get(change, "base"));
+  if (strcmp(json_text(change, "parent"), json_text(change, "deployed")) == 0 || json_equal(base, current))
+    return 0;
+
+  return err_set(err, ERR_CONFLICT,
+                 "%s/%s has changed in the infra repository: reload it after commit %.10s is deployed, and apply your change again",
+                 json_text(change, "project"), json_text(change, "name"), json_text(change, "parent"));
+}
+
+/* Returns the spec that the changed text should have, like resolve(). */
+static json_t *patch_text(const json_t *change, const json_t *current, struct buf *text, struct err *err) {
+  if (check_base(change, current, err) < 0)
+    return NULL;
+
+  const char *toml = json_text(change, "toml");
+  AUTO(spec_set_free) struct spec_set sent = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  if (spec_parse_services("service.toml", toml, strlen(toml), json_text(change, "project"), &sent, &faults) < 0 || sent.service_count != 1) {
+    err_set(err, ERR_INVALID, "the change is not a single valid service");
+    return NULL;
+  }
+
+  AUTO_JSON json_t *written = allocated(spec_service_to_json(sent.services[0]));
+  AUTO_JSON json_t *wanted = resolve(change, &sent.services[0], err);
+  if (!wanted)
+    return NULL;
+  if (json_equal(wanted, current)) {
+    err_set(err, ERR_UNPROCESSABLE, "the repository already has these settings: `orcactl git deploy` applies them");
+    return NULL;
+  }
+
+  if (spec_patch_apply(text, &(struct spec_patch){.before = current, .after = written}, err) < 0)
+    return NULL;
+  return TAKE(wanted);
 }
 
 static int edit(const json_t *change, json_t *paths, struct err *err) {
-  char path[300];
-  unsigned line = 0;
-  if (find_place(change, path, &line, err) < 0 || write_change(change, path, line, err) < 0 || find_place(change, path, &line, err) < 0)
+  AUTO_FREE char *file = NULL;
+  AUTO_JSON json_t *current = read_service(change, &file, err);
+  if (!current)
     return -1;
-  return json_array_append_new(paths, json_string(path)) < 0 ? err_set(err, ERR_MEMORY, "no memory for a change") : 0;
+
+  AUTO_FREE char *path = xasprintf("files/%s", file);
+  AUTO_BUF struct buf text = BUF_INIT(TEXT_MAX);
+  if (spec_read_file(AT_FDCWD, path, &text, err) < 0)
+    return -1;
+
+  AUTO_JSON json_t *wanted = NULL;
+  if (json_object_get(change, "base")) {
+    wanted = patch_text(change, current, &text, err);
+    if (!wanted)
+      return -1;
+  } else if (spec_patch_replace(&text, current, json_text(change, "toml"), err) < 0) {
+    return -1;
+  }
+
+  if (home_write(path, buf_str(&text), err) < 0)
+    return -1;
+
+  AUTO_JSON json_t *result = read_service(change, NULL, err);
+  if (!result)
+    return -1;
+  if (wanted && !json_equal(wanted, result))
+    return err_set(err, ERR_UNPROCESSABLE, "%s: the environment's file overrides this change: make it in the repository", file);
+
+  json_array_append_new(paths, json_string(file));
+  return 0;
 }
 
 json_t *service_change_push(const json_t *change) {

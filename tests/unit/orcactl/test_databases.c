@@ -104,7 +104,8 @@ static void an_upgrade_edits_only_its_own_service(void **state) {
   check_edit(SERVICE("postgres:16", "[{ source = \"data-16\", target = \"/var/lib/postgresql/data\" }]"), 0, 18,
              SERVICE("postgres:18", "[{ source = \"data-18\", target = \"/var/lib/postgresql\" }]"));
   check_edit(SERVICE("postgres:17", "[\"data:/var/lib/postgresql/data\"]"), 0, 17, SERVICE("postgres:17", "[\"data-17:/var/lib/postgresql/data\"]"));
-  check_edit(SERVICE("postgres:16", "['data:/var/lib/postgresql/data']"), 0, 17, NULL);
+  check_edit(SERVICE("postgres:16", "['data:/var/lib/postgresql/data']"), 0, 17, SERVICE("postgres:17", "['data-17:/var/lib/postgresql/data']"));
+  check_edit(SERVICE("${env.REGISTRY}/postgres:16", "['data:/var/lib/postgresql/data']"), 0, 17, NULL);
 }
 
 int main(void) {

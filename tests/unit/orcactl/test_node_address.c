@@ -44,7 +44,7 @@ static void test_change(void **state) {
   change(before, "fd00::1", 1, after);
 }
 
-#define WORKER "[node]\nname = \"n2\"\naddress = \"%s\"\n%srole = \"worker\"\n" CLUSTER
+#define WORKER "[node]\nname = \"n2\"\naddress = \"%s\"\nrole = \"worker\"\n%s" CLUSTER
 
 static void test_worker(void **state) {
   (void)state;
@@ -73,18 +73,19 @@ static void test_public_address(void **state) {
   change(with, "10.0.0.5", 1, other);
 }
 
-static void test_refused(void **state) {
+static void test_other_spellings(void **state) {
   (void)state;
-  char text[2000];
+  char text[2000], after[2000];
+  snprintf(after, sizeof after, PUBLIC, "10.0.0.1", "", "10.0.0.1");
   snprintf(text, sizeof text, "[node]\nname = \"n1\"\n" CLUSTER, "127.0.0.1");
-  change(text, "10.0.0.1", -1, "write address = \"10.0.0.1\" there");
-  snprintf(text, sizeof text, "[node]\naddress = \"\"\"127.0.0.1\"\"\"\n" CLUSTER, "127.0.0.1");
-  change(text, "10.0.0.1", -1, "not a plain string");
+  change(text, "10.0.0.1", 1, after);
+  snprintf(text, sizeof text, PUBLIC, "\"\"127.0.0.1\"\"", "", "127.0.0.1");
+  change(text, "10.0.0.1", 1, after);
   change("[node", "10.0.0.1", -1, "");
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(test_change), cmocka_unit_test(test_worker), cmocka_unit_test(test_public_address),
-                                     cmocka_unit_test(test_refused)};
+                                     cmocka_unit_test(test_other_spellings)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
