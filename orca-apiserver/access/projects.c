@@ -72,6 +72,7 @@ bool project_gets_repository(const struct api_cache *cache, const char *project,
 struct giving {
   const struct api_cache *cache;
   Model__Project *record;
+  const json_t *new_secrets;
   bool all; /* else only what every deployer can have */
 };
 
@@ -85,7 +86,7 @@ static void add_once(char ***list, size_t *count, const char *text) {
 static int give_secret(void *arg, const char *name, bool file) {
   struct giving *g = arg;
   (void)file;
-  if (secrets_get(g->cache, g->record->name, name, NULL))
+  if (secrets_get(g->cache, g->record->name, name, NULL) || json_object_get(json_object_get(g->new_secrets, g->record->name), name))
     return 0;
   if (g->all || (secrets_get(g->cache, "", name, NULL) && !secrets_cluster_uses(api_settings(g->cache), name)))
     add_once(&g->record->global_secrets, &g->record->n_global_secrets, name);
@@ -127,9 +128,29 @@ void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *
   if (!record)
     return;
 
-  spec_walk(spec, give_value, &(struct giving){.cache = edit->cache, .record = record, .all = edit->for_all_projects});
+  spec_walk(spec, give_value,
+            &(struct giving){.cache = edit->cache, .record = record, .new_secrets = edit->new_secrets, .all = edit->for_all_projects});
   if (spec->preview && !PB_GET(spec->preview, copy_secrets, true))
     PB_SET(record, no_production_secrets, true);
+}
+
+static bool specifies_copy_secrets(const struct spec_set *set, const char *project) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (set->services[i]->preview && set->services[i]->preview->has_copy_secrets && strcmp(set->services[i]->project, project) == 0)
+      return true;
+  return false;
+}
+
+void project_edit_isolate_new(struct project_edit *edit, const struct spec_set *set) {
+  for (size_t i = 0; i < set->service_count; i++) {
+    const char *project = set->services[i]->project;
+    if (api_records_of_project(edit->cache, API_REVISIONS, project).count || specifies_copy_secrets(set, project))
+      continue;
+
+    Model__Project *record = edited(edit, project);
+    if (record)
+      PB_SET(record, no_production_secrets, true);
+  }
 }
 
 void project_edit_copy_secrets(struct project_edit *edit, const char *project) {

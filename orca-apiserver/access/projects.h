@@ -5,6 +5,7 @@
 #ifndef ORCA_APISERVER_PROJECTS_H
 #define ORCA_APISERVER_PROJECTS_H
 
+#include "common/spec/spec.h"
 #include "orca-apiserver/state/records.h"
 
 const Model__Project *project_get(const struct api_cache *cache, const char *name, uint64_t *mod);
@@ -21,11 +22,14 @@ struct project_edit {
   const struct api_cache *cache;
   const char *by;
   int64_t now_ms;
-  bool for_all_projects;   /* the caller's token: it gives what a spec names */
-  struct api_smap records; /* name → Model__Project */
+  bool for_all_projects;     /* the caller's token: it gives what a spec names */
+  const json_t *new_secrets; /* {PROJECT: {NAME: VALUE}} that the same transaction sets; may be NULL */
+  struct api_smap records;   /* name → Model__Project */
 };
 /* The spec becomes a revision: its project gets a record, with what the spec is given. */
 void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *spec);
+/* Stores copy_secrets = false for the projects that the set creates, unless it specifies that key. */
+void project_edit_isolate_new(struct project_edit *edit, const struct spec_set *set);
 /* Clears the stored copy_secrets = false. */
 void project_edit_copy_secrets(struct project_edit *edit, const char *project);
 /* Notes what an earlier version's project uses, before a change of its secrets can alter that. */

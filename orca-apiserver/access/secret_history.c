@@ -105,13 +105,53 @@ static Model__Secret *new_successor(const struct secret_edit *edit, const Model_
   return successor;
 }
 
+static const struct keyring_key *sealing_key(const struct secret_edit *edit, uint64_t *mod, struct err *err) {
+  if (edit->ring->rotating) {
+    err_set(err, ERR_BUSY, "the key is being rotated: try again in a moment");
+    return NULL;
+  }
+  return keyring_current(edit->ring, secrets_current_key(edit->writer->cache, mod), err);
+}
+
+static int check_size(const char *name, const json_t *value, struct err *err) {
+  if (json_string_length(value) > SECRETS_VALUE_MAX)
+    return err_set(err, ERR_UNPROCESSABLE, "secret %s: a value has at most %zu KiB", name, SECRETS_VALUE_MAX >> 10);
+  return 0;
+}
+
+int secret_history_begin(const struct secret_edit *edit, struct err *err) {
+  uint64_t mod;
+  const struct keyring_key *key = sealing_key(edit, &mod, err);
+  if (!key)
+    return -1;
+
+  secrets_require_current_key(edit->txn, edit->ring, key, mod);
+  return 0;
+}
+
+int secret_history_create(const struct secret_edit *edit, const char *project, const char *name, const json_t *value, struct err *err) {
+  if (check_size(name, value, err) < 0)
+    return -1;
+
+  const struct keyring_key *key = sealing_key(edit, NULL, err);
+  if (!key)
+    return -1;
+
+  AUTO_PB Model__Secret *secret = secrets_new(project, name, edit->actor);
+  PB_SET(secret, version, secrets_highest_seen(edit->writer->cache, name) + 1);
+  PB_SET(secret, updated_ms, writer_now_ms(edit->writer));
+  if (secrets_seal(key, secret, (const void *)json_string_value(value), json_string_length(value), err) < 0)
+    return -1;
+
+  put_record(edit->writer->cache, secret, edit->txn);
+  writer_service_event(edit->writer, edit->txn, edit->actor, "secret.set", project, "", "secret %s is at version %" PRIu64, name, secret->version);
+  return 0;
+}
+
 static int put_successor(const struct secret_edit *edit, const Model__Secret *secret, Model__Secret *successor, const void *value, size_t len,
                          struct err *err) {
   const struct api_cache *cache = edit->writer->cache;
-  if (edit->ring->rotating)
-    return err_set(err, ERR_BUSY, "the key is being rotated: try again in a moment");
-
-  const struct keyring_key *key = keyring_current(edit->ring, secrets_current_key(cache, NULL), err);
+  const struct keyring_key *key = sealing_key(edit, NULL, err);
   if (!key)
     return -1;
   if (secrets_seal(key, successor, value, len, err) < 0)
@@ -128,8 +168,8 @@ static int put_successor(const struct secret_edit *edit, const Model__Secret *se
 
 int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, const Model__SecretLink *link,
                            struct err *err) {
-  if (json_string_length(value) > SECRETS_VALUE_MAX)
-    return err_set(err, ERR_UNPROCESSABLE, "secret %s: a value has at most %zu KiB", secret->name, SECRETS_VALUE_MAX >> 10);
+  if (check_size(secret->name, value, err) < 0)
+    return -1;
 
   AUTO_PB Model__Secret *successor = new_successor(edit, secret, link);
   PB_SET(successor, version, secret_history_next_version(secret));

@@ -35,7 +35,10 @@ struct secret_edit {
   struct storec_txn *txn;
 };
 
-/* Replaces the value of `secret`, a record in the cache. link: borrowed. */
+/* Call once for a transaction that creates secrets. The cluster's first secret also records the current key. */
+int secret_history_begin(const struct secret_edit *edit, struct err *err);
+int secret_history_create(const struct secret_edit *edit, const char *project, const char *name, const json_t *value, struct err *err);
+/* Replaces the value of `secret`, a record in the cache. link: borrowed; NULL: the former value is never restored. */
 int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, const Model__SecretLink *link,
                            struct err *err);
 /* Restores a former value with its version. link: borrowed; NULL: the history continues as if the value had never been replaced. */

@@ -246,6 +246,9 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   range_warning(cache, set, json);
   for (size_t i = 0; i < plan->count; i++)
     item_warnings(&plan->items[i], json);
+  json_each(warning, plan->edit_warnings) {
+    api_json_str(json, NULL, json_as_text(warning));
+  }
   preview_warnings(cache, plan, json);
   standby_warnings(set, json);
   image_volumes_deploy_warnings(cache, set, json);

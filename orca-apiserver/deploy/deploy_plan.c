@@ -471,6 +471,8 @@ static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bo
     if (o->prune && !(jobs && job->task)) /* tasks are never in the infra directory */
       u.pruned = o->may_prune ? o->may_prune(o->arg, u.project, u.name)
                               : (all_projects || api_smap_has(sent, u.project)) && api_auth_sees(cache, o->who, u.project);
+    if (u.pruned && o->is_protected)
+      u.pruned = !o->is_protected(o->arg, u.project, u.name);
     ARRAY_PUSH(to->list, to->count, to->size) = u;
   }
 }

@@ -49,6 +49,7 @@ struct api_plan {
   size_t count, size;
   bool cluster_changes;
   uint64_t cluster_mod;
+  const json_t *edit_warnings; /* borrowed: see edits/deploy_edits.h */
 };
 
 struct api_plan_options {
@@ -66,6 +67,8 @@ struct api_plan_options {
   int64_t now_ms;
   /* What prune may remove, in all projects; NULL: no other limit. */
   bool (*may_prune)(void *arg, const char *project, const char *name);
+  /* Asked last: whether prune must leave it alone. May be NULL. */
+  bool (*is_protected)(void *arg, const char *project, const char *name);
   void *arg;
 };
 

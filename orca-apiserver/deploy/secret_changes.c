@@ -6,28 +6,15 @@
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/feature_levels.h"
 
-#define CHANGES_MAX 1000 /* each takes up to four of a transaction's 10,000 operations */
+#define OPS_MAX 7000 /* of a transaction's 10,000 operations; a secret takes up to four */
 
 static bool uses(const Model__ServiceSpec *spec, const Model__Secret *secret) {
   return spec && secrets_uses(spec, secret->name);
 }
 
 /* ---- a deploy ---- */
-
-void secret_changes_drop(const struct api_cache *cache, json_t *changes, bool existing) {
-  const char *project, *name;
-  json_t *values, *value;
-  void *next_project, *next_name;
-  json_object_foreach_safe(changes, next_project, project, values) {
-    json_object_foreach_safe(values, next_name, name, value) {
-      if ((secrets_get(cache, project, name, NULL) != NULL) == existing)
-        json_object_del(values, name);
-    }
-    if (!json_object_size(values))
-      json_object_del(changes, project);
-  }
-}
 
 static Model__SecretLink *link_from_plan(const struct api_cache *cache, const struct api_plan *plan, const Model__Secret *secret) {
   Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
@@ -48,22 +35,31 @@ int secret_changes_put(const struct secret_edit *edit, json_t *changes, const st
     return 0;
 
   const struct api_cache *cache = edit->writer->cache;
+  if (secret_history_begin(edit, err) < 0)
+    return -1;
+
+  bool keeps_history = masters_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS);
   struct secrets_room room = secrets_room_used(cache);
-  size_t count = 0;
   const char *project, *name;
   json_t *values, *value;
   json_object_foreach(changes, project, values) {
     json_object_foreach(values, name, value) {
       const Model__Secret *secret = secrets_get(cache, project, name, NULL);
-      assert(secret);
-      if (++count > CHANGES_MAX)
-        return err_set(err, ERR_UNPROCESSABLE, "a deploy changes at most %d secrets: deploy some services first", CHANGES_MAX);
-
-      AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, secret);
-      if (secret_history_replace(edit, secret, value, link, err) < 0)
-        return -1;
+      if (storec_txn_ops(edit->txn) > OPS_MAX)
+        return err_set(err, ERR_UNPROCESSABLE, "this deploy sets too many secrets for one transaction: deploy some services first");
 
       room.count++;
+      if (!secret) {
+        if (secret_history_create(edit, project, name, value, err) < 0)
+          return -1;
+        room.bytes += secrets_cost(project, name, json_string_length(value));
+        continue;
+      }
+
+      AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, secret);
+      if (secret_history_replace(edit, secret, value, keeps_history ? link : NULL, err) < 0)
+        return -1;
+
       room.bytes += former_secret_cost(secret) - secret->sealed.len + json_string_length(value) + model__secret_link__get_packed_size(link);
     }
   }

@@ -1,4 +1,4 @@
-/* Replaces secret values in a deploy's transaction, and restores them after a failed deploy or in a rollback. Threads: the loop's. */
+/* Sets secret values in a deploy's transaction, and restores them after a failed deploy or in a rollback. Threads: the loop's. */
 #ifndef ORCA_APISERVER_SECRET_CHANGES_H
 #define ORCA_APISERVER_SECRET_CHANGES_H
 
@@ -6,9 +6,7 @@
 
 struct api_plan;
 
-/* Removes the secrets that exist (existing: true) or those that do not from a result of deploy_secrets_changes(). */
-void secret_changes_drop(const struct api_cache *cache, json_t *changes, bool existing);
-/* Adds new values of existing secrets to the transaction. */
+/* Adds a result of deploy_secrets_changes() to the transaction. */
 int secret_changes_put(const struct secret_edit *edit, json_t *changes, const struct api_plan *plan, struct err *err);
 
 /* Whether secret_changes_revert() has anything to do for a deploy that ends. */

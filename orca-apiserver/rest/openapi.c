@@ -67,7 +67,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("wanted_revision", INT) "," F("generation", INT) "," F("stopped", BOOL) "," F("created", TIME) "," F("updated", TIME) ","
       F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proven_depth", STR) "," F("proof_error", STR) "}}"))},
   {"Status", OBJECT(F("services", LIST(REF("Service"))) "," F("jobs", LIST(REF("Job"))) "," F("problems", LIST(STR)) "," F("backup", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("last", TIME) "," F("error", STR) "," F("proven", TIME) "," F("proven_depth", STR) "," F("proof_error", STR) "}}") "," F("well", BOOL) "," F("summary", STR) "," F("reasons", LIST(STR)))},
-  {"Revision", OBJECT(F("number", INT) "," F("created", TIME) "," F("created_by", STR) "," F("image", STR) "," F("resolved", STR) "," F("rollout", OBJECT_NULL(F("requests", INT) "," F("failed", INT))) "," F("current", BOOL) ","
+  {"Revision", OBJECT(F("number", INT) "," F("created", TIME) "," F("created_by", STR) "," F("source", STR) "," F("image", STR) "," F("resolved", STR) "," F("rollout", OBJECT_NULL(F("requests", INT) "," F("failed", INT))) "," F("current", BOOL) ","
       F("stable", BOOL) "," F("state", STR) "," F("changes", STR))},
   {"History", OBJECT(F("revisions", LIST(REF("Revision"))) ","
       F("revision", OBJECT(F("compared_with", INT) "," F("diff", STR) "," F("output", LIST(STR)) "," F("spec", REF("ServiceSpec")))))},
@@ -119,6 +119,9 @@ static const struct { const char *name, *json; } schemas[] = {
       F("suspected", BOOL) "," F("needs_reboot", BOOL) "," F("packages", STR) ","
       F("reboot", OBJECT(F("state", STR) "," F("work", STR) "," F("version", STR) "," F("requested", TIME) "," F("by", STR) "," F("waits_for", STR) "," F("error", STR))) ","
       F("arch", STR))},
+  {"FieldOrigin", OBJECT(F("field", STR) "," F("value", STR) "," F("replaced", LIST(STR)) "," F("by", STR) "," F("source", STR) "," F("edit", BOOL))},
+  {"Export", OBJECT(F("services", LIST(OBJECT(F("service", STR) "," F("job", BOOL) "," F("rolled_back", BOOL) "," F("stopped", BOOL) "," F("scaled", BOOL) ","
+      F("spec", "{\"anyOf\":[" REF("ServiceSpec") "," REF("JobSpec") "]}") "," F("origins", LIST(REF("FieldOrigin")))))))},
   {"RemovedServices", OBJECT(F("removed", LIST(OBJECT(F("project", STR) "," F("name", STR) "," F("removed", TIME) "," F("spec", REF("ServiceSpec"))))))},
   {"Image", OBJECT(F("project", STR) "," F("name", STR) "," F("id", STR) "," F("architecture", STR) "," F("node", STR) "," F("size", INT) "," F("pushed", TIME) ","
       F("pushed_by", STR) "," F("nodes", "{\"type\":[\"array\",\"null\"],\"items\":" STR "}") "," F("in_backup", BOOL) "," F("in_use", BOOL))},
@@ -403,6 +406,8 @@ static json_t *parameters(const struct api_route *route) {
   json_t *list = json_array();
   if (strchr(route->path, '{'))
     json_array_append_new(list, json_pack("{s:s,s:s,s:b,s:{s:s}}", "name", "name", "in", "path", "required", 1, "schema", "type", "string"));
+  if (route->handler == api_post_deploy)
+    json_array_append_new(list, json_pack("{s:s,s:s,s:{s:s}}", "name", "Orca-Source", "in", "header", "schema", "type", "string"));
   if (preconditions_supported(route))
     json_array_append_new(list, json_pack("{s:s,s:s,s:{s:s}}", "name", "If-Match", "in", "header", "schema", "type", "string"));
   for (const char *p = route->query; *p;) {

@@ -30,7 +30,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/metrics/nodes", API_PERM_METRICS, api_get_metrics_nodes, "", NULL, "text", "Prometheus text for nodes and instances, under the names of node_exporter and cAdvisor")
   ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string", NULL, "MetricsHistory", "Figures of nodes and services over the last hour, or with since over up to a day")
   ROUTE("GET", "/api/v1/openapi.json", API_PERM_OPEN, api_get_openapi, "", NULL, "Document", "This document")
-  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean", "Deploy", "Plan",
+  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean edit:boolean overwrite:boolean", "Deploy", "Plan",
         "Deploy an infra directory; with wait, report progress as events; with atomic, return all its services when one fails; with apply_secrets, replace instances that run with older values; with only_new, refuse to change a service that exists, or its secrets")
   ROUTE("GET", "/api/v1/templates", API_PERM_VIEW, api_get_templates, "", NULL, "Templates", "The built-in templates of applications and databases")
   ROUTE("POST", "/api/v1/templates/{name}", API_PERM_DEPLOY, api_post_template, "", "TemplateUse", "TemplateFiles", "The files of a template for a project, with random values for the secrets that it lacks; nothing is stored")
@@ -109,7 +109,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/git/deploy", API_PERM_ADMIN, api_post_git_deploy, "confirm:boolean", NULL, "Git", "Deploy the branch now; with confirm, although the commit that waits removes most services")
   ROUTE("POST", "/api/v1/git/services/{name}", API_PERM_DEPLOY, api_post_git_service, "project:string", "GitChange", "GitCommit", "Commit a changed service to the infra repository, and deploy that")
   ROUTE("GET", "/api/v1/git/projects/{name}", API_PERM_VIEW, api_get_git_project, "", NULL, "GitProject", "What the infra repository has of a project, and whether new services can be committed")
-  ROUTE("POST", "/api/v1/git/projects/{name}", API_PERM_DEPLOY, api_post_git_project, "", "GitAddition", "GitCommit", "Commit new services to the infra repository, set their secrets, and deploy that; nothing that is there is replaced")
+  ROUTE("POST", "/api/v1/git/projects/{name}", API_PERM_DEPLOY, api_post_git_project, "edit:boolean", "GitAddition", "GitCommit", "Commit new services to the infra repository, set their secrets, and deploy that; nothing that is there is replaced")
   ROUTE("POST", "/api/v1/git/outline", API_PERM_DEPLOY, api_post_git_outline, "", "RepositoryQuestion", "RepositoryOutline", "What a build would find in a repository: its default branch, how it is built, and the port of its Dockerfile")
   ROUTE("POST", "/api/v1/git/backup-targets", API_PERM_ADMIN, api_post_git_backup_target, "", "BackupTarget", "GitCommit", "Commit one more target of backups to cluster.toml in the infra repository, and deploy that")
   ROUTE("POST", "/api/v1/git/key", API_PERM_ADMIN, api_post_git_key, ONE " new:boolean forget_host:boolean", NULL, "GitKey", "The public key that reads the infra repository, or a project's repositories; created when there is none, or with new")
@@ -126,6 +126,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/secrets/{name}", API_PERM_ADMIN, api_get_secret, ONE " cluster:boolean", NULL, "Secret", "One secret, without its value")
   ROUTE("PUT", "/api/v1/secrets/{name}", API_PERM_ADMIN, api_put_secret, ONE " cluster:boolean", "SecretValue", "SecretChange", "Set a secret")
   ROUTE("DELETE", "/api/v1/secrets/{name}", API_PERM_ADMIN, api_delete_secret, ONE " cluster:boolean", NULL, "SecretChange", "Delete a secret")
+  ROUTE("GET", "/api/v1/export", API_PERM_VIEW, api_get_export, "", NULL, "Export", "The specs of all services and jobs, and who set their fields")
   ROUTE("GET", "/api/v1/removed", API_PERM_VIEW, api_get_removed, "", NULL, "RemovedServices", "Services that were deleted in the last seven days, with specs that POST /deploy takes")
   ROUTE("GET", "/api/v1/alerts", API_PERM_VIEW, api_get_alerts, "", NULL, "Alerts", "What is wrong now, and whether somebody was told")
   ROUTE("POST", "/api/v1/alerts/test", API_PERM_ADMIN, api_post_alerts_test, "", NULL, "AlertTest", "Send a test message to everyone who gets alerts")

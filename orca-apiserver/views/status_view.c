@@ -445,6 +445,7 @@ void api_view_revisions_json(const struct api_cache *cache, const Model__Service
     api_json_u64(json, "number", r->number);
     api_json_time(json, "created", r->created_ms);
     api_json_str(json, "created_by", PB_STR(r->created_by));
+    api_json_str(json, "source", PB_STR(r->source));
     api_json_str(json, "image", r->spec ? spec_program(r->spec) : "");
     api_json_str(json, "resolved", resolved ? PB_STR(resolved->image) : "");
     api_json_bool(json, "current", r->number == service->revision);

@@ -273,6 +273,10 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
   if (t->upload)
     headers = add(headers, "Transfer-Encoding: chunked");
   headers = add(headers, "Expect:");
+  if (*ctl->source) {
+    snprintf(header, sizeof header, "Orca-Source: %s", ctl->source);
+    headers = add(headers, header);
+  }
   if (last_id && *last_id) {
     snprintf(header, sizeof header, "Last-Event-ID: %s", last_id);
     headers = add(headers, header);

@@ -14,6 +14,7 @@
 #define CONTAINER {"container", 0, "NAME", "this one of [[service.containers]] instead of the service's own"}
 #define ENVIRONMENT {"env", 0, "NAME", "with the changes of services/PROJECT/service.NAME.toml, or of compose.NAME.yaml"}
 #define FROM {"file", 'f', "PATH", "a Compose file, and again for one on top of it; an infra directory, like -C; or one service.toml in it: then only its project"}
+#define OVERWRITE {"overwrite", 0, NULL, "discard edits made in the web UI; with --prune, also remove services that were created there"}
 #define PROFILE {"profile", 0, "NAME", "a profile of Compose that is on; may be given several times"}
 #define ENV_FILE {"env-file", 0, "FILE", "variables for a Compose file, in place of its .env"}
 #define VOLUMES {"volumes", 0, "HOW", "copy: new volumes of a Compose file begin with the data that this machine's Docker has for them; empty: without it"}
@@ -31,7 +32,8 @@
 const struct ctl_command ctl_commands[] = {
   {"deploy", "[NAME...]", 0, -1, cmd_deploy, "apply the infra directory, or a Compose file, to the cluster",
    "Reads cluster.toml and services/PROJECT/service.toml, sends them to the cluster and waits until each service is ready or has failed. Services whose\n"
-   "files haven't changed are not restarted. With NAMEs, only those services are deployed. Exit code 1 when a service fails.",
+   "files haven't changed are not restarted. With NAMEs, only those services are deployed. Exit code 1 when a service fails.\n"
+   "A field that was edited in the web UI is kept until the file changes that field.",
    "orcactl deploy\norcactl deploy -f compose.yaml\norcactl deploy shop/web --no-wait",
    {{"dry-run", 'n', NULL, "show what would change, like `orcactl plan`"},
     FROM,
@@ -41,6 +43,7 @@ const struct ctl_command ctl_commands[] = {
     VOLUMES,
     SYNC_OPTIONS,
     {"build", 0, "DIR", "first build the services and jobs with [service.build] from this folder, where their files have changed"},
+    OVERWRITE,
     {"atomic", 0, NULL, "when a service fails, return all services of this deploy to what they were"},
     {"no-wait", 0, NULL, "don't wait until the services are ready"},
     {"detach", 'd', NULL, "the same as --no-wait"},
@@ -53,7 +56,7 @@ const struct ctl_command ctl_commands[] = {
    {PROJECT, {"service", 0, "NAME", "only the deploys of this service"}, {"limit", 'n', "N", "list so many; default: 20"}, UNTIL_DEPLOYED}},
   {"plan", "[NAME...]", 0, -1, cmd_plan, "show what deploy would change, as a diff",
    NULL, "orcactl plan\norcactl plan --prune",
-   {FROM, ENVIRONMENT, PROFILE, ENV_FILE, VOLUMES, SYNC_OPTIONS, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"}, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
+   {FROM, ENVIRONMENT, PROFILE, ENV_FILE, VOLUMES, SYNC_OPTIONS, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"}, OVERWRITE, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
   {"status", "[NAME...]", 0, -1, cmd_status, "show the state of services and jobs", "The first line summarizes the cluster's health. With NAMEs, only those services and jobs are listed.",
    "orcactl status\norcactl status --watch -p shop",
    {PROJECT, {"watch", 'w', NULL, "keep the table on the screen and update it"}}},
@@ -356,7 +359,13 @@ const struct ctl_command ctl_commands[] = {
    {{"project", 'p', "PROJECT", "the key of this project, for its builds and its secrets.enc.toml"},
     {"new", 0, NULL, "make another key in place of it"},
     {"forget-host", 0, NULL, "accept a new SSH key of the git host at the next connection"}}},
-  {"drift", "", 0, 0, cmd_drift, "show what differs between the infra repository and the cluster, and what was changed by hand", NULL, "orcactl drift", {{0}}},
+  {"drift", "", 0, 0, cmd_drift, "show what differs between the files and the cluster, and who changed it",
+   "Compares the infra repository if the cluster has one. Otherwise, or with any of these options, compares the local files.", "orcactl drift\norcactl drift -f compose.yaml",
+   {FROM, ENVIRONMENT, PROFILE, ENV_FILE, PROJECT}},
+  {"export", "[NAME...]", 0, -1, cmd_export, "write the cluster's services and jobs to the infra directory",
+   "Changes only the keys that differ. Comments and undeployed local edits are kept. Secret values, mounted files, Compose files and cluster.toml are\n"
+   "not written. Exit code 1 when a service cannot be exported.", "orcactl export\norcactl export shop/web --dry-run",
+   {PROJECT, {"dry-run", 'n', NULL, "list the changes without writing them"}, {"overwrite", 0, NULL, "also replace undeployed local edits"}}},
   {"webhooks", "VERB", 0, 0, NULL, "pushes to git hosts that deploy services", NULL, NULL, {{0}}},
   {"webhooks add", "", 0, 0, cmd_webhooks_add, "let pushes to a repository deploy a service: its image is pulled again",
    "Prints the URL and the secret to enter at the git host, or to use in a CI job. The secret is shown only once.",

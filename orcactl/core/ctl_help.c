@@ -90,7 +90,7 @@ static const struct {
      "deploy deploys plan inspect history rollback promote scale restart redeploy stop start pause resume rm undo build env template db generate"},
     {"Commands, files and jobs", "exec run cp port-forward job queue wasm"},
     {"Volumes and backups", "volume member backup restore-cluster operations cleanup drill"},
-    {"Git and registries", "git drift webhooks registry image"},
+    {"Git and registries", "git drift export webhooks registry image"},
     {"Secrets and access", "secrets token keys audit login web context cert"},
     {"Nodes", "nodes node master setup init join install-service update rebalance whatif"},
     {"Moving in from other systems", "import adopt"},

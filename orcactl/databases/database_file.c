@@ -14,6 +14,7 @@ int database_file_load(struct database_file *file, struct ctl *ctl, const char *
   ctl->argv = names;
   ctl->argc = 1;
   int code = infra_load(ctl, &file->set, &file->body);
+  *ctl->source = 0; /* restores and upgrades must run exactly the specs that they send */
   ctl->argv = argv;
   ctl->argc = argc;
   free(names[0]);

@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/download.h"
 #include "common/json.h"
@@ -262,7 +263,7 @@ static int get_module(void *arg, const char *project, const char *module, struct
 void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]) {
   const char *prune = ctl_value(ctl, "prune");
   const char *const parts[] = {more, prune ? "prune=true" : "", prune && *prune ? "allow_empty=true" : "",
-                               ctl->applies_secrets ? "apply_secrets=true" : ""};
+                               ctl->applies_secrets ? "apply_secrets=true" : "", ctl_flag(ctl, "overwrite") ? "overwrite=true" : ""};
   size_t start = (size_t)snprintf(out, 128, "/api/v1/deploy"), used = start;
   for (size_t i = 0; i < sizeof parts / sizeof *parts && used < 128; i++)
     if (*parts[i])
@@ -277,7 +278,9 @@ void infra_choose_secrets(struct ctl *ctl, const struct spec_set *set, const jso
   json_t *plan;
   for (size_t i = 0; ctl->argc && i < set->service_count; i++)
     any |= spec_names_secrets(set->services[i]);
-  if (!any || api_call(ctl, "POST", "/api/v1/deploy?dry_run=true", body, &plan, &err) < 0)
+  char path[128];
+  infra_deploy_path(ctl, "dry_run=true", path);
+  if (!any || api_call(ctl, "POST", path, body, &plan, &err) < 0)
     return;
   ctl->applies_secrets = json_object_get(plan, "outdated") != NULL;
   json_decref(plan);
@@ -341,6 +344,26 @@ static int read_compose(struct ctl *ctl, struct spec_set *set, char **ret_dir) {
   return rc;
 }
 
+void infra_set_source(struct ctl *ctl, const char *path) {
+  char host[65] = "";
+  if (gethostname(host, sizeof host - 1) < 0)
+    *host = 0;
+
+  struct stat status;
+  AUTO_FREE char *dir = realpath(path, NULL);
+  if (dir && stat(dir, &status) == 0 && !S_ISDIR(status.st_mode))
+    *strrchr(dir, '/') = 0;
+
+  /* Checkouts differ at the end of a long path. */
+  const char *shown = dir ? dir : path;
+  size_t room = sizeof ctl->source - sizeof host - 1, length = strlen(shown);
+  snprintf(ctl->source, sizeof ctl->source, "%s:%.*s", host, (int)room, length > room ? shown + length - room : shown);
+
+  for (char *c = ctl->source; *c; c++)
+    if (*c < ' ' || *c > '~') /* it is sent in a header */
+      *c = '?';
+}
+
 int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   struct err err;
   struct spec_set set = {0};
@@ -350,6 +373,7 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   *body = NULL;
   int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, &dir) : read_infra(ctl, &set, &dir, &unread);
   if (rc == CTL_OK) {
+    infra_set_source(ctl, ctl->without_infra && !ctl_flag(ctl, "file") ? "." : dir);
     compose_files_print_notes(&set);
     bool resolved = spec_resolve_env(&set, from_environment, &faults) >= 0 && !faults.count;
     rc = resolved ? check_prune(ctl, &set, unread) : report_conflict(ctl, dir, &faults, &err);

@@ -8,6 +8,8 @@
 /* Reads the infra directory, prints all errors as file:line:column, keeps only the services named in ctl->argv (all if empty) and replaces ${env.X}.
  * Returns an exit code; CTL_OK: the caller frees *ret and *body. */
 int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body);
+/* Marks the following deploys as deploys of the files at `path`, which keep edits made in the web UI. */
+void infra_set_source(struct ctl *ctl, const char *path);
 /* Only reads it and prints its errors. Returns an exit code. */
 int infra_check(struct ctl *ctl, const char *dir);
 /* The request path of a deploy, with the parameters of --prune and with `more` ("wait=true", or ""). */

@@ -262,13 +262,15 @@ static void on_checked(void *arg, int status, const json_t *answer) {
 /* Takes the next step. Secrets are set only when the deploy is accepted and all of their files can be read: a refused push changes nothing. */
 static void start_deploy(struct infra_sync *s) {
   struct err err;
+  const char *overwrite = s->whole ? "overwrite" : "overwrite=false";
   int rc;
   if (!json_object_size(s->encrypted)) {
     json_t *body = s->body;
     s->body = NULL;
-    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", s->atomic ? "atomic" : NULL, NULL}, on_deployed, &err);
+    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", overwrite, s->atomic ? "atomic" : NULL, NULL},
+              on_deployed, &err);
   } else if (!s->checked) {
-    rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", NULL}, on_checked, &err);
+    rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", overwrite, NULL}, on_checked, &err);
   } else if (json_object_size(s->untried)) {
     rc = send_secrets(s, s->untried, "dry_run", &err);
   } else {
@@ -395,7 +397,7 @@ static void on_plan(void *arg, int status, const json_t *plan) {
 }
 
 static void plan_drift(struct infra_sync *s, const json_t *answer, const char *error) {
-  static const char *const query[] = {"dry_run", "prune", "allow_empty", NULL};
+  static const char *const query[] = {"dry_run", "prune", "allow_empty", "overwrite", NULL};
   struct err err;
   if (*error) {
     err_set(&err, ERR_UNAVAILABLE, "the infra repository can't be read: %s", error);

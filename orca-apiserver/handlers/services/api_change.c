@@ -11,6 +11,7 @@
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/deploy/edits/edit_report.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/image_volume_checks.h"
 #include "orca-apiserver/deploy/member_checks.h"
@@ -37,7 +38,7 @@ struct change {
   char project[64], name[64];
   uint64_t revision;
   uint32_t now_replicas;
-  char note[1024];            /* rollback: what happened to secrets */
+  char note[1024];            /* rollback: what happened to secrets and edits */
   char deploy[DEPLOY_ID_MAX]; /* "": the verb has no record */
 };
 
@@ -69,6 +70,7 @@ static int roll_back_secrets(struct api_write *w, const Model__Service *service,
   if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, &note, err) < 0)
     return -1;
 
+  edit_report_rollback(&w->api->cache, service, &note);
   api_text_copy(c->note, sizeof c->note, buf_str(&note));
   return 0;
 }

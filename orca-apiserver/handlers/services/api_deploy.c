@@ -18,6 +18,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/deployed_secrets.h"
+#include "orca-apiserver/deploy/edits/deploy_edits.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/module_uploads.h"
@@ -29,10 +30,8 @@
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
-#include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
-#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/streams/deploy_progress.h"
 #include "orca-apiserver/views/deploy_result.h"
 
@@ -45,8 +44,8 @@ struct deploy {
   bool only_new;          /* until a part is stored */
   char id[DEPLOY_ID_MAX]; /* of its record; "": none */
   struct api_rebuilt rebuilt;
-  json_t *new_secrets;         /* of the set, still to be set: deploy_secrets.h */
-  struct own_request *setting; /* those of one project */
+  json_t *new_secrets; /* of the set, still to be set: deploy_secrets.h */
+  struct deploy_edits edits;
   struct api_request *request; /* referenced while agents are asked */
   struct buf plan;             /* the answer's fields, as JSON */
   bool begun;                  /* a part is stored: `plan` stays */
@@ -55,6 +54,7 @@ struct deploy {
 
 static void deploy_free(void *ctx) {
   struct deploy *d = ctx;
+  deploy_edits_fini(&d->edits);
   spec_set_free(&d->set);
   pb_free(d->sent);
   buf_free(&d->plan);
@@ -64,8 +64,13 @@ static void deploy_free(void *ctx) {
 }
 
 static bool came_from_git(void *arg, const char *project, const char *name) {
-  const struct api_request *r = arg;
-  return git_state_removes(git_state(&r->api->cache, NULL), project, name);
+  const struct deploy *d = arg;
+  return git_state_removes(git_state(d->edits.cache, NULL), project, name);
+}
+
+static bool is_protected(void *arg, const char *project, const char *name) {
+  struct deploy *d = arg;
+  return !deploy_edits_may_prune(&d->edits, project, name);
 }
 
 static bool may_change_cluster(const struct api_request *r) {
@@ -101,6 +106,11 @@ static bool labels_differ(const struct api_cache *cache, const struct deploy *d,
 
 static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
+  if (deploy_edits_merge(&d->edits, err) < 0)
+    return -1;
+
+  json_decref(d->new_secrets);
+  d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
   if (merge_cluster(r, d, err) < 0 || (d->only_new && only_new_check(&r->api->cache, &d->set, d->new_secrets, err) < 0))
     return -1;
   struct api_plan_options options = {.prune = d->prune,
@@ -113,11 +123,16 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
                                      .who = &r->who,
                                      .node = r->api->config,
                                      .rebuilt = &d->rebuilt,
+                                     .is_protected = is_protected,
                                      .now_ms = api_now_ms(r->api),
                                      .may_prune = r->by_git ? came_from_git : NULL,
-                                     .arg = r};
-  if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0)
+                                     .arg = d};
+  if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0) {
+    deploy_edits_explain(&d->edits, faults);
     return -1;
+  }
+
+  deploy_edits_record(&d->edits, plan);
   plan->cluster_changes |= may_change_cluster(r) && labels_differ(&r->api->cache, d, NULL);
   if (!plan->cluster_changes || !may_change_cluster(r)) /* the plan would reveal the names of tokens */
     return 0;
@@ -387,11 +402,27 @@ static bool put_items(struct api_write *w, const struct api_plan *plan, struct p
 /* Adds the records of the changed projects to txn. Returns false when the rest needs another transaction. */
 static bool put_projects(struct api_write *w, const struct api_plan *plan, struct storec_txn *txn) {
   const struct api_cache *cache = &w->api->cache;
-  struct project_edit edit = {
-      .cache = cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api), .for_all_projects = !api_auth_is_limited(cache, &w->request->who)};
-  for (size_t i = 0; i < plan->count; i++)
-    if (plan->items[i].revision)
-      project_edit_add_spec(&edit, plan->items[i].revision->spec);
+  const struct deploy *d = w->ctx;
+  struct project_edit edit = {.cache = cache,
+                              .by = w->request->who.name,
+                              .now_ms = api_now_ms(w->api),
+                              .new_secrets = d->new_secrets,
+                              .for_all_projects = !api_auth_is_limited(cache, &w->request->who)};
+  if (d->edits.author.kind == AUTHOR_EDIT)
+    project_edit_isolate_new(&edit, &d->set);
+
+  for (size_t i = 0; i < plan->count; i++) {
+    if (!plan->items[i].revision)
+      continue;
+
+    /* Somebody else's edit must not get global secrets or repositories on this caller's authority. */
+    const Model__ServiceSpec *sent = deploy_edits_sent(&d->edits, i), *planned = plan->items[i].revision->spec;
+    Model__ServiceSpec granted = sent ? *sent : *planned; /* shares its parts */
+    Model__PreviewRules preview = granted.preview ? *granted.preview : (Model__PreviewRules)MODEL__PREVIEW_RULES__INIT;
+    PB_SET(&preview, copy_secrets, !planned->preview || PB_GET(planned->preview, copy_secrets, true));
+    granted.preview = &preview;
+    project_edit_add_spec(&edit, &granted);
+  }
 
   for (size_t i = 0; i < plan->count; i++)
     if (preview_policy_is_cleared(cache, plan, &plan->items[i]))
@@ -399,18 +430,10 @@ static bool put_projects(struct api_write *w, const struct api_plan *plan, struc
   return project_edit_end(&edit, txn);
 }
 
-/* New secrets exist by now. The values of existing secrets are replaced in the deploy's first transaction with services. */
-static void find_replaced_secrets(struct api *api, struct deploy *d) {
-  json_decref(d->new_secrets);
-  d->new_secrets = deploy_secrets_changes(&api->cache, &api->keyring, &d->set);
-  secret_changes_drop(&api->cache, d->new_secrets, false);
-}
-
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
   d->only_new &= !(w->more && *d->id);
-  find_replaced_secrets(w->api, d);
   if (make_plan(w->request, d, false, &plan, &w->faults, err) < 0)
     return -1;
   if (plan.cluster_changes && !may_change_cluster(w->request)) {
@@ -439,6 +462,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     api_plan_free(&plan);
     return -1;
   }
+  bool has_origins = deploy_edits_put(&d->edits, &plan, &w->api->writer, txn);
   if (changes) {
     api_serialize_spec_change(w->api, txn);
     struct part part;
@@ -468,7 +492,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   api_plan_free(&plan);
   if (buf_failed(&d->plan))
     return err_set(err, ERR_MEMORY, "no memory for a plan");
-  if (!changes && !json_object_size(d->new_secrets))
+  if (!changes && !has_origins && !json_object_size(d->new_secrets))
     return 1;
   return all ? 0 : 2;
 }
@@ -538,71 +562,40 @@ static void end_unwritten(struct deploy *d) {
   deploy_free(d);
 }
 
-static void write_deploy(struct deploy *d);
-
-static void on_secrets_set(void *arg, int status, const json_t *answer) {
+/* Continues when the agents have reported the current images. */
+static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   struct deploy *d = arg;
-  char why[400];
-  own_request_refusal(answer, why);
-  own_request_free(d->setting);
-  if (status < 400) {
-    write_deploy(d);
-    return;
-  }
-  api_fail_with(d->request, status >= 500 ? ERR_UNAVAILABLE : ERR_UNPROCESSABLE, "the deploy's secrets were not set: %s", why);
-  end_unwritten(d);
-}
-
-/* New secrets first, one project after the other. */
-static void write_deploy(struct deploy *d) {
   struct api_request *r = d->request;
-  void *first = json_object_iter(d->new_secrets);
-  char query[80];
-  struct err err;
-  if (!first) {
+  d->rebuilt = *rebuilt;
+  deploy_secrets_add_notes(&r->api->cache, &r->api->keyring, &d->set);
+
+  if (!api_request_flag(r, "dry_run")) {
     api_write_start(r, build, answer, d, deploy_free);
     api_request_unref(r);
     return;
   }
-  const char *project = json_object_iter_key(first);
-  const struct api_principal who = api_principal_of_project(r->who.name, API_ROLE_ADMIN, project); /* as for a secrets.enc.toml */
-  snprintf(query, sizeof query, "project=%.64s", project);
-  d->setting = own_request_new(r->api, &who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", json_object_iter_value(first)),
-                               (const char *const[]){query, NULL}, on_secrets_set, d, &err);
-  json_object_del(d->new_secrets, project);
-  if (!d->setting) {
-    api_fail(r, &err);
-    end_unwritten(d);
-  }
+
+  struct api_plan plan = {0};
+  if (preconditions_check(r, NULL) && try_plan(r, d, true, &plan))
+    answer_plan(r, d, &plan);
+  api_plan_free(&plan);
+  end_unwritten(d);
 }
 
-/* Continues when the agents have reported the current images. Secrets replace what running services use, so they are set only for a deploy that will
- * be accepted. */
-static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
-  struct deploy *d = arg;
-  struct api_request *r = d->request;
-  struct api_plan plan = {0};
-  bool dry_run = api_request_flag(r, "dry_run");
-  d->rebuilt = *rebuilt;
-  if (!preconditions_check(r, NULL)) {
+/* Takes d. */
+static void start_deploy(struct api_request *r, struct deploy *d) {
+  d->request = api_request_ref(r);
+  deployed_secrets_keep(&r->api->cache, &r->api->keyring, &d->set);
+  deploy_edits_init(&d->edits, r, &d->set);
+
+  struct err err;
+  if (deploy_edits_merge(&d->edits, &err) < 0) {
+    api_fail(r, &err);
     end_unwritten(d);
     return;
   }
 
-  d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
-  deploy_secrets_add_notes(&r->api->cache, &r->api->keyring, &d->set);
-  bool accepted = (!dry_run && !json_object_size(d->new_secrets)) || try_plan(r, d, dry_run, &plan);
-  if (accepted && dry_run)
-    answer_plan(r, d, &plan);
-  if (plan.cluster_changes && !may_change_cluster(r))
-    json_object_clear(d->new_secrets); /* build() refuses it */
-  api_plan_free(&plan);
-  if (masters_have_feature_level(&r->api->cache, FEATURE_LEVEL_SAFE_DEPLOYS))
-    secret_changes_drop(&r->api->cache, d->new_secrets, true);
-  if (accepted && !dry_run)
-    write_deploy(d);
-  else
-    end_unwritten(d);
+  api_rebuilt_find(r->api, &d->set, continue_deploy, d);
 }
 
 void api_post_deploy(struct api_request *r) {
@@ -625,9 +618,7 @@ void api_post_deploy(struct api_request *r) {
   } else if (d->prune && !d->set.service_count && !api_request_flag(r, "allow_empty")) {
     api_fail_with(r, ERR_UNPROCESSABLE, "the deploy has no services or jobs, so prune would remove all: to remove all, add allow_empty=true");
   } else {
-    d->request = api_request_ref(r);
-    deployed_secrets_keep(&r->api->cache, &r->api->keyring, &d->set);
-    api_rebuilt_find(r->api, &d->set, continue_deploy, d);
+    start_deploy(r, d);
     d = NULL;
   }
   spec_faults_free(&faults);

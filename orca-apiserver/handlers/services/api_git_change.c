@@ -7,13 +7,16 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
 #include "orca-apiserver/deploy/cluster_settings.h"
 #include "orca-apiserver/deploy/deploy_body.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/only_new.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/git/addition.h"
@@ -88,7 +91,10 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
   const char *error = err ? err->msg : json_string_value(json_object_get(answer, "error"));
   const char *commit = json_string_value(json_object_get(answer, "commit"));
   r->api->changes_git = false;
-  if (error || !commit) {
+  if (error && r->if_match && json_flag(answer, "conflict")) {
+    infra_sync_now(&r->api->controllers);
+    api_fail_precondition(r, error);
+  } else if (error || !commit) {
     api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has no result");
   } else {
     infra_sync_now(&r->api->controllers);
@@ -142,6 +148,39 @@ static bool may_change(struct api_request *r, const Model__GitRepo *repo, const 
   return may;
 }
 
+static json_t *variables_json(const Model__GitRepo *repo) {
+  json_t *env = allocated(json_object());
+  for (size_t i = 0; i < repo->n_env; i++)
+    json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
+  return env;
+}
+
+/* Returns the last fetched commit if its specs were stored, even if a rollout failed. Otherwise returns "". */
+static const char *applied_commit(const struct api_cache *cache) {
+  const Model__GitState *state = git_state(cache, NULL);
+  if (!state)
+    return "";
+
+  bool applied = strcmp(PB_STR(state->result), "deployed") == 0;
+  struct api_records deploys = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; !applied && (deploy = api_next(&deploys));)
+    applied = !deploy->partial && !deploy->returning && strcmp(PB_STR(deploy->commit), PB_STR(state->commit)) == 0;
+  return applied ? PB_STR(state->commit) : "";
+}
+
+static json_t *change_task(struct api_request *r, const Model__GitRepo *repo, const Model__Service *service) {
+  const char *message = json_text(r->json, "message");
+  json_t *task = allocated(json_pack("{s:s, s:s, s:s, s:o}", "project", service->project, "name", service->name, "toml", json_text(r->json, "toml"),
+                                     "message", *message ? json_string(message) : json_sprintf("Change %s/%s", service->project, service->name)));
+
+  const Model__ServiceSpec *spec = api_service_spec(&r->api->cache, service);
+  if (spec && r->if_match && strcmp(r->if_match, "*") != 0)
+    json_object_update_new(
+        task, allocated(json_pack("{s:o, s:s, s:s, s:o}", "base", declared_json(spec, service), "deployed", applied_commit(&r->api->cache),
+                                  "environment", PB_STR(repo->environment), "env", variables_json(repo))));
+  return task;
+}
+
 void api_post_git_service(struct api_request *r) {
   const Model__Service *service = api_find_service(r);
   if (!service)
@@ -152,9 +191,7 @@ void api_post_git_service(struct api_request *r) {
   if (repo && (!toml || strlen(toml) > TEXT_MAX || strlen(message) > 2000))
     api_fail_with(r, ERR_INVALID, "`toml` must be the service's text, at most 256 KiB; `message` may have 2,000 characters");
   else if (repo && may_change(r, repo, project, toml))
-    start_commit(r, "change",
-                 allocated(json_pack("{s:s, s:s, s:s, s:o}", "project", project, "name", r->param, "toml", toml, "message",
-                                     *message ? json_string(message) : json_sprintf("Change %s/%s", project, r->param))));
+    start_commit(r, "change", change_task(r, repo, service));
 }
 
 /* ---- new services ---- */
@@ -215,10 +252,8 @@ static int read_addition(struct api_request *r, const Model__GitRepo *repo, stru
 }
 
 static json_t *addition_task(struct api_request *r, const Model__GitRepo *repo, const struct spec_set *set) {
-  json_t *env = allocated(json_object());
+  json_t *env = variables_json(repo);
   const char *message = json_text(r->json, "message");
-  for (size_t i = 0; i < repo->n_env; i++)
-    json_object_set_new(env, repo->env[i]->key, json_string(PB_STR(repo->env[i]->value)));
   return allocated(json_pack("{s:s, s:s, s:o, s:O, s:b, s:o, s:O*, s:o}", "project", r->param, "environment", PB_STR(repo->environment), "env", env,
                              "files", json_object_get(r->json, "files"), "compose", git_addition_is_compose(r->json), "services",
                              spec_services_by_id(set), "secrets", json_object_get(set->secrets, r->param), "message",
@@ -268,6 +303,45 @@ static void set_secrets_and_commit(struct api_request *r, json_t *secrets, json_
   free(s);
 }
 
+struct addition {
+  struct api_request *request;
+  json_t *secrets, *task;
+};
+
+static void on_project_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+  AUTO_FREE struct addition *addition = arg;
+  (void)revision;
+  if (err)
+    api_fail(addition->request, err);
+  else if (!succeeded)
+    api_fail_with(addition->request, ERR_CONFLICT, "the project was changed at the same time: try again");
+  else
+    set_secrets_and_commit(addition->request, addition->secrets, TAKE(addition->task));
+
+  json_decref(addition->secrets);
+  json_decref(addition->task);
+  api_request_unref(addition->request);
+}
+
+/* The commit's deploy does not know that the web UI has created the project, so its preview policy is stored first. Takes task. */
+static void start_addition(struct api_request *r, const struct spec_set *set, json_t *secrets, json_t *task) {
+  struct storec_txn *txn = storec_txn_new();
+  struct project_edit edit = {.cache = &r->api->cache, .by = r->who.name, .now_ms = api_now_ms(r->api)};
+  if (api_request_flag(r, "edit"))
+    project_edit_isolate_new(&edit, set);
+  project_edit_end(&edit, txn);
+
+  if (!storec_txn_ops(txn)) {
+    storec_txn_free(txn);
+    set_secrets_and_commit(r, secrets, task);
+    return;
+  }
+
+  struct addition *addition = xmalloc(sizeof *addition);
+  *addition = (struct addition){api_request_ref(r), json_incref(secrets), task};
+  api_commit(r->api, txn, on_project_stored, addition);
+}
+
 void api_post_git_project(struct api_request *r) {
   if (!sees_project(r))
     return;
@@ -285,7 +359,7 @@ void api_post_git_project(struct api_request *r) {
   else if (rc < 0 || only_new_check(&r->api->cache, &set, secrets, &err) < 0)
     api_fail(r, &err);
   else if (plan_as_caller(r, &set, json_object_get(r->json, "files")))
-    set_secrets_and_commit(r, json_object_get(secrets, r->param), addition_task(r, repo, &set));
+    start_addition(r, &set, json_object_get(secrets, r->param), addition_task(r, repo, &set));
   json_decref(secrets);
   spec_faults_free(&faults);
   spec_set_free(&set);

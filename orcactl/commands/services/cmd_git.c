@@ -3,9 +3,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/drift.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/plan_view.h"
 #include "orcactl/views/view.h"
@@ -112,5 +114,15 @@ static void print_drift(struct ctl *ctl, const json_t *reply) {
 }
 
 int cmd_drift(struct ctl *ctl) {
+  if (ctl_flag(ctl, "file") || ctl_flag(ctl, "project") || ctl_flag(ctl, "env") || ctl_flag(ctl, "env-file") || ctl_flag(ctl, "profile"))
+    return drift_show(ctl);
+
+  struct err err;
+  AUTO_JSON json_t *git = NULL;
+  if (api_call(ctl, "GET", "/api/v1/git", NULL, &git, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (!*json_text(git, "repo"))
+    return drift_show(ctl);
+
   return api_show(ctl, "GET", "/api/v1/drift", NULL, print_drift);
 }

@@ -164,7 +164,7 @@ VERBS = [
     ("top", "--once"), ("doctor",), ("version",), ("context", "list"), ("login", "127.0.0.1:1"), ("context", "use", "\x1b[2Jx"), ("context", "rm", "\x1b[2Jx"), ("rm", "web"), ("rm", "--purge", "nothing"), ("job", "rm", "nothing"),
     ("webhooks", "add", "--repo", "a/b", "--service", "web"), ("webhooks", "edit", "x", "--branch", "b"), ("webhooks", "list"), ("webhooks", "test", "x"), ("webhooks", "rm", "x"), ("git", "status"), ("git", "key"), ("git", "deploy"), ("drift",),
     ("backup", "create", "web"), ("backup", "list"), ("backup", "restore", "x", "-y"), ("backup", "verify", "x"), ("backup", "key"), ("backup", "scan"), ("backup", "init", "x", "-y"), ("alerts", "list"), ("alerts", "test"), ("alerts", "silence", "x"),
-    ("undo",), ("undo", "web"), ("mcp",), ("drill", "address"), ("drill", "node", "nothing"), ("drill", "backup"), ("ask", "is web well?"), ("generate", "a web server"), ("master", "list"), ("master", "promote", "n1"), ("master", "rm", "n1"),
+    ("undo",), ("undo", "web"), ("export", "--dry-run"), ("drift", "-p", "shop"), ("mcp",), ("drill", "address"), ("drill", "node", "nothing"), ("drill", "backup"), ("ask", "is web well?"), ("generate", "a web server"), ("master", "list"), ("master", "promote", "n1"), ("master", "rm", "n1"),
     ("db", "status", "web"), ("db", "switchover", "web"), ("db", "shell", "nothing"), ("db", "restore", "web", "--to", "latest"), ("db", "upgrade", "nothing", "--to", "18"),
     ("db", "import", "web", "--from", "nothing"),
     ("operations", "list"), ("operations", "follow", "x"), ("operations", "cancel", "x"), ("operations", "retry", "x"),

@@ -136,3 +136,20 @@ def test_a_new_application_reads_the_same_file(b, c):
     b.click("Review")
     b.click("Deploy")
     expect_env_file(c, "created")
+
+
+def test_an_edit_survives_a_deploy_of_the_unchanged_file(b, c):
+    text = f'[[service]]\nname = "kept"\nimage = "{APP}"\nreplicas = 0\nenv.A = "1"\n'
+    c.deploy("files", text, "-p", "files")
+    log_in(b, c.token())
+    go(b, "service/files/kept/variables")
+    b.click("Add a variable")
+    b.fill("[name=name]", "B")
+    b.fill("[name=value]", "2")
+    b.click("Review")
+    b.sees('+B = "2"', "This changes the cluster, not your files")
+    b.click("Deploy")
+    expect_env(c, "kept", {"A": "1", "B": "2"})
+
+    assert "keeps env.B" in c.deploy("files", text, "-p", "files").stderr
+    assert c.service("kept")["spec"]["env"] == {"A": "1", "B": "2"}

@@ -176,6 +176,7 @@ static const struct {
     {"GET /api/v1/cluster/packages/{name}", 'a', ABSENT, "/api/v1/cluster/packages/x.deb", NULL, NULL},
     {"POST /api/v1/cluster/join", 'a', CLUSTER, "/api/v1/cluster/join", NULL, "{\"name\":\"n2\"}"},
     {"GET /api/v1/cluster/join/{name}", 'a', CLUSTER, "/api/v1/cluster/join/n1", NULL, NULL},
+    {"GET /api/v1/export", 'v', LIST, "/api/v1/export", NULL, NULL},
     {"GET /api/v1/removed", 'v', LIST, "/api/v1/removed", NULL, NULL},
     {"GET /api/v1/alerts", 'v', LIST, "/api/v1/alerts", NULL, NULL},
     {"POST /api/v1/alerts/test", 'a', CLUSTER, "/api/v1/alerts/test", NULL, NULL},

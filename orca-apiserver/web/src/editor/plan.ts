@@ -27,7 +27,7 @@ async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<Pick<Planned, 
   const projects = [...new Set(all.map((id) => partsOf(id).project))];
   const answers = await Promise.all(projects.map((name) => get("/git/projects/{name}", { name })));
   const [git] = answers;
-  if (!git?.has_repo) return { way: "deploy", reason: "" };
+  if (!git?.has_repo) return { way: "deploy", reason: "This changes the cluster, not your files. Later deploys keep the change until a file changes the same setting. Run `orcactl export` to update the files." };
   const repo = git.repo || "the infra repository";
   const inGit = new Set(answers.flatMap((one, i) => one.services.map((name) => `${projects[i] ?? ""}/${name}`)));
   const ofGit = plan.changes.find((change) => inGit.has(change.service));
@@ -45,7 +45,7 @@ async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<Pick<Planned, 
 
 export async function makePlan(draft: Draft, onlyNew: boolean): Promise<Planned> {
   const body = deployBody(draft);
-  const plan = await send("POST", "/deploy", { dry_run: true, only_new: onlyNew || undefined }, body, draft.etag);
+  const plan = await send("POST", "/deploy", { dry_run: true, edit: true, only_new: onlyNew || undefined }, body, draft.etag);
   return { draft, onlyNew, body, plan, ...(await wayOf(draft, plan)) };
 }
 

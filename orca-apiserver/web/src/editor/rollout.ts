@@ -124,7 +124,7 @@ async function withBuiltImage(run: Run, spec: ServiceSpec): Promise<ServiceSpec>
 async function deploy(run: Run): Promise<string | undefined> {
   const { body, draft, onlyNew } = run.planned;
   const built: DeployBody = body.services ? { ...body, services: await Promise.all(body.services.map((spec) => withBuiltImage(run, spec))) } : body;
-  const { deploy: id } = await send("POST", "/deploy", { only_new: onlyNew || undefined }, built, draft.etag);
+  const { deploy: id } = await send("POST", "/deploy", { edit: true, only_new: onlyNew || undefined }, built, draft.etag);
   run.update(() => ({ isStored: true }));
   return id;
 }
@@ -151,7 +151,7 @@ async function commit(run: Run, way: Way): Promise<string | undefined> {
   run.update(() => ({ step: "Committing" }));
   const known = new Set((await get("/deploys", { project }, run.signal)).deploys.map(({ id }) => id));
   if (way === "change" && Object.keys(draft.secrets ?? {}).length) await send("POST", "/secrets", { project }, { secrets: draft.secrets });
-  const pushed = way === "add" ? await send("POST", "/git/projects/{name}", { name: project }, additionBody(draft))
+  const pushed = way === "add" ? await send("POST", "/git/projects/{name}", { name: project, edit: true }, additionBody(draft))
     : await send("POST", "/git/services/{name}", { project, name }, { toml: writtenText(draft.text) }, draft.etag);
   run.update(() => ({ step: "Waiting for the deploy of the commit", commit: pushed.commit, isStored: true }));
   return (await deployOfCommit(run, project, pushed.commit, known)) ?? undefined;

@@ -66,7 +66,7 @@ function EditVariable({ id, at, variable, onClose }: DialogProps & { readonly va
   return (
     <SpecChange title={variable ? `Edit ${variable[0]}` : "Add a variable"} at={at} change={change} onClose={onClose}>
       <TextField label="Name" name="name" required value={name} onChange={(text) => { setName(text.trim()); }} />
-      <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "It is written into the service's file. ${secrets.NAME} stands for a secret."} />
+      <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "The value is visible to everyone who can view the service. ${secrets.NAME} stands for a secret."} />
       {may("admin") && <CheckField label="Keep the value secret" name="secret" hint={`It is stored now, encrypted, as a secret of ${at.project}. The file only names it.`} value={isSecret} onChange={setSecret} />}
     </SpecChange>
   );

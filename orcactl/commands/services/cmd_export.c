@@ -1,0 +1,235 @@
+/* orcactl export: writes the cluster's services and jobs to the infra directory. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/file.h"
+#include "common/file_source.h"
+#include "common/json.h"
+#include "common/spec/edits/spec_fields.h"
+#include "common/spec/edits/spec_patch.h"
+#include "common/spec/ids.h"
+#include "orcactl/infra/drift.h"
+#include "orcactl/infra/infra.h"
+#include "orcactl/terminal/text.h"
+
+#define TEXT_MAX ((size_t)1 << 20)
+
+struct exporter {
+  struct ctl *ctl;
+  const char *dir;
+  json_t *local;   /* {PROJECT/NAME: {"spec", "job", "file"}} */
+  json_t *written; /* [{"service", "file", "fields"}] */
+  json_t *warnings, *errors;
+};
+
+static const char *environment_variable(const char *name) {
+  return getenv(name);
+}
+
+static json_t *read_local(const char *dir, struct err *err) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  if (spec_read_infra(dir, &set, &faults, err) < 0)
+    return NULL;
+  if (spec_resolve_env(&set, environment_variable, &faults) < 0) {
+    spec_faults_err(&faults, err);
+    return NULL;
+  }
+
+  json_t *local = allocated(json_object());
+  for (size_t i = 0; i < set.service_count; i++) {
+    const Model__ServiceSpec *spec = set.services[i];
+    AUTO_FREE char *id = xasprintf("%s/%s", spec->project, spec->name);
+    json_object_set_new(local, id,
+                        json_pack("{s:o, s:b, s:s}", "spec", spec_service_to_json(spec), "job", spec->job != NULL, "file", set.places[i].file));
+  }
+  return local;
+}
+
+static json_t *local_spec(const json_t *local, const char *id) {
+  return json_object_get(json_object_get(local, id), "spec");
+}
+
+/* ---- writing ---- */
+
+static int verify(struct exporter *e, const char *id, const json_t *wanted, struct err *err) {
+  AUTO_JSON json_t *local = read_local(e->dir, err);
+  if (!local)
+    return -1;
+
+  const char *other;
+  json_t *entry;
+  json_object_foreach(e->local, other, entry) {
+    if (!json_object_get(local, other))
+      return err_set(err, ERR_CONFLICT, "a service.toml would hide %s: add the line `x-orca: {}` to that file", json_text(entry, "file"));
+  }
+
+  AUTO_JSON json_t *expected = spec_fields(wanted);
+  AUTO_JSON json_t *actual = spec_fields(local_spec(local, id));
+  AUTO_JSON json_t *changed = spec_fields_changed(expected, actual);
+  json_each(field, changed) {
+    if (strcmp(json_as_text(field), SPEC_FIELD_BUILT_IMAGE) != 0)
+      return err_set(err, ERR_CONFLICT, "%s would still differ: mounted files are not exported, so update them first", json_as_text(field));
+  }
+
+  json_decref(e->local);
+  e->local = TAKE(local);
+  return 0;
+}
+
+/* The infra directory is read back, and the file is restored if the result is not what the cluster has. */
+static int write_service(struct exporter *e, const char *id, const char *file, const struct spec_patch *patch, struct err *err) {
+  AUTO_FREE char *joined = path_join(e->dir, file);
+  AUTO_FREE char *existing = realpath(joined, NULL); /* keeps symbolic links */
+  if (!existing && errno != ENOENT)
+    return err_errno(err, errno, "%s", joined);
+
+  const char *path = existing ? existing : joined;
+  struct stat status = {.st_mode = 0644};
+  AUTO_BUF struct buf old = BUF_INIT(TEXT_MAX);
+  if (existing && stat(path, &status) < 0)
+    return err_errno(err, errno, "%s", path);
+  if (existing && file_read(path, 0, &old, err) < 0)
+    return -1;
+
+  AUTO_BUF struct buf text = BUF_INIT(TEXT_MAX);
+  buf_add(&text, buf_str(&old), old.len);
+  if (spec_patch_apply(&text, patch, err) < 0)
+    return -1;
+  if (ctl_flag(e->ctl, "dry-run"))
+    return 0;
+
+  AUTO_FREE char *parent = path_join(path, "..");
+  if (!existing && file_mkdir_p(parent, 0755, err) < 0)
+    return -1;
+  if (file_write(path, buf_str(&text), text.len, status.st_mode & 0777, err) < 0)
+    return -1;
+  if (verify(e, id, patch->after, err) == 0)
+    return 0;
+
+  if (existing && file_write(path, buf_str(&old), old.len, status.st_mode & 0777, err) < 0)
+    return err_context(err, "restoring %s", file);
+  if (!existing && unlink(path) < 0)
+    return err_errno(err, errno, "removing %s", file);
+  return -1;
+}
+
+/* ---- deciding ---- */
+
+static int add_service(struct exporter *e, const json_t *deployed, struct err *err) {
+  const char *id = json_text(deployed, "service");
+  const struct spec_patch patch = {.is_job = json_flag(deployed, "job"), .after = json_object_get(deployed, "spec")};
+  if (!spec_name_valid(json_text(patch.after, "project")))
+    return err_set(err, ERR_INVALID, "the server sent an invalid project name");
+
+  AUTO_FREE char *file = xasprintf("services/%s/service.toml", json_text(patch.after, "project"));
+  if (write_service(e, id, file, &patch, err) < 0)
+    return -1;
+
+  json_array_append_new(e->written, json_pack("{s:s, s:s, s:[]}", "service", id, "file", file, "fields"));
+  return 0;
+}
+
+static int update_service(struct exporter *e, const json_t *deployed, struct err *err) {
+  const char *id = json_text(deployed, "service");
+  AUTO_JSON json_t *local = json_incref(json_object_get(e->local, id));
+  const char *file = json_text(local, "file");
+  if (json_flag(local, "job") != json_flag(deployed, "job"))
+    return err_set(err, ERR_CONFLICT, "%s and the cluster disagree on whether it is a service or a job: deploy or remove the local one", file);
+
+  json_t *before = json_object_get(local, "spec");
+  AUTO_JSON json_t *fields = drift_fields(before, deployed, e->ctl->source);
+  AUTO_JSON json_t *taken = allocated(json_object());
+  AUTO_JSON json_t *names = allocated(json_array());
+  json_each(field, fields) {
+    const char *name = json_text(field, "field");
+    if (strcmp(PB_STR(strrchr(file, '.')), ".toml") != 0) {
+      json_array_append_new(
+          e->warnings, json_sprintf("%s: %s differs (%s), but Compose files are not rewritten: edit %s", id, name, json_text(field, "cause"), file));
+    } else if (json_flag(field, "local") && !ctl_flag(e->ctl, "overwrite")) {
+      json_array_append_new(e->warnings, json_sprintf("%s: %s keeps its undeployed local value: --overwrite replaces it", id, name));
+    } else {
+      json_object_set_new(taken, name, json_true());
+      json_array_append_new(names, json_string(name));
+    }
+  }
+  if (!json_object_size(taken))
+    return 0;
+
+  AUTO_JSON json_t *after = spec_fields_merge(before, json_object_get(deployed, "spec"), taken);
+  const struct spec_patch patch = {.is_job = json_flag(local, "job"), .before = before, .after = after, .protects_variables = true};
+  if (write_service(e, id, file, &patch, err) < 0)
+    return -1;
+
+  json_array_append_new(e->written, json_pack("{s:s, s:s, s:O}", "service", id, "file", file, "fields", names));
+  return 0;
+}
+
+static int export_service(struct exporter *e, const json_t *deployed, struct err *err) {
+  const char *id = json_text(deployed, "service");
+  if (json_flag(deployed, "rolled_back"))
+    return err_set(err, ERR_CONFLICT, "its last rollout failed: deploy a fix, or run `orcactl rollback %s`", id);
+
+  return local_spec(e->local, id) ? update_service(e, deployed, err) : add_service(e, deployed, err);
+}
+
+/* ---- the command ---- */
+
+static void print_result(const struct exporter *e) {
+  json_each(one, e->written) {
+    const json_t *fields = json_object_get(one, "fields");
+    printf("%s  %s %s", CLEAN(json_text(one, "file")), json_array_size(fields) ? "update" : "add", CLEAN(json_text(one, "service")));
+    for (size_t i = 0; i < json_array_size(fields); i++)
+      printf("%s %s", i ? "," : ":", CLEAN(json_as_text(json_array_get(fields, i))));
+    putchar('\n');
+  }
+  if (!json_array_size(e->written) || ctl_flag(e->ctl, "dry-run"))
+    puts("No file was changed");
+
+  json_each(warning, e->warnings) {
+    fprintf(stderr, "warning: %s\n", CLEAN(json_as_text(warning)));
+  }
+  json_each(error, e->errors) {
+    fprintf(stderr, "orcactl: %s\n", CLEAN(json_as_text(error)));
+  }
+}
+
+int cmd_export(struct ctl *ctl) {
+  struct err err;
+  AUTO_FREE char *dir = ctl_infra_dir(ctl, &err);
+  if (!dir)
+    return ctl_fail(ctl, &err);
+
+  AUTO_JSON json_t *cluster = drift_fetch(ctl, ctl_value(ctl, "project"), &err);
+  if (!cluster)
+    return ctl_fail(ctl, &err);
+
+  struct exporter e = {.ctl = ctl, .dir = dir, .local = read_local(dir, &err)};
+  if (!e.local)
+    return ctl_fail(ctl, &err);
+
+  AUTO_JSON json_t *result = allocated(json_pack("{s:[], s:[], s:[]}", "written", "warnings", "errors"));
+  e.written = json_object_get(result, "written");
+  e.warnings = json_object_get(result, "warnings");
+  e.errors = json_object_get(result, "errors");
+  infra_set_source(ctl, dir);
+
+  json_each(deployed, cluster) {
+    if (export_service(&e, deployed, &err) == 0)
+      continue;
+
+    pb_make_utf8(err.msg);
+    json_array_append_new(e.errors, json_sprintf("%s is not exported: %s", json_text(deployed, "service"), err.msg));
+  }
+  json_decref(e.local);
+
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, result);
+  else
+    print_result(&e);
+  return json_array_size(e.errors) ? CTL_FAILED : CTL_OK;
+}

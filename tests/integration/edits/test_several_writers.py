@@ -1,0 +1,218 @@
+"""Deploys of files keep web UI edits and report what they replace. `export` and `drift` lead from the cluster back to the files."""
+import concurrent.futures
+
+import pytest
+from orca import APP, wait_for
+from servers.git_host import GitHost, git
+from writers import CRASHES, Directory, Repository, edit_in_ui, service_text
+
+IDLE = "replicas = 0\n"
+JOB = f'[[job]]\nname = "nightly"\nimage = "{APP}"\nschedule = "@yearly"\n'
+
+
+@pytest.fixture
+def files(cluster, tmp_path):
+    return Directory(cluster, tmp_path / "first")
+
+
+def idle(**env):
+    return service_text(env, IDLE)
+
+
+def env_of(cluster):
+    return cluster.service("web")["spec"].get("env", {})
+
+
+def set_in_ui(cluster, **env):
+    return edit_in_ui(cluster, lambda spec: spec.setdefault("env", {}).update(env))
+
+
+def create_in_ui(cluster, name, **keys):
+    response = cluster.api("POST", "/api/v1/deploy?edit=true", {"services": [{"project": "shop", "name": name, "image": APP, "replicas": 0, **keys}]})
+    assert response.status == 200, response.text
+
+
+def test_edits_survive_until_the_file_changes_the_same_field(cluster, files):
+    text = service_text({"A": "1", "GONE": "1"}, 'domain = "a.test"')
+    files.deploy(text)
+    edit_in_ui(cluster, lambda spec: spec.update(env={"A": "ui", "B": "ui"}, domains=["ui.test", "a.test"]))
+
+    plan = files.run("plan")
+    assert "Nothing to do" in plan.stdout and "omits env.GONE" in plan.stderr
+    assert "keeps env.A, env.B" in plan.stderr.replace("domains[ui.test], ", "") and "domains[ui.test]" in plan.stderr
+
+    warnings = files.deploy(text.replace('A = "1"', 'A = "2"').replace("a.test", "b.test"))
+    assert "overrides env.A, edited in the web UI by admin" in warnings
+    assert env_of(cluster) == {"A": "2", "B": "ui"}
+    assert [cluster.get(host, "/env?B").text.strip() for host in ("ui.test", "b.test")] == ["ui", "ui"]
+
+    assert "discards domains[ui.test], env.B" in files.run("deploy", "--overwrite").stderr
+    assert env_of(cluster) == {"A": "2", "GONE": "1"}
+
+
+def test_a_stale_checkout_reports_what_it_reverts(cluster, files, tmp_path):
+    files.deploy(idle(A="1"))
+    assert not files.deploy(idle(A="2"))
+
+    warnings = Directory(cluster, tmp_path / "second").deploy(idle(A="1"))
+    assert "reverts env.A, deployed by admin from " in warnings and str(files.path) in warnings
+    assert str(tmp_path / "second") in cluster.ctl("history", "shop/web", "-o", "json").stdout
+
+
+def test_plain_requests_replace_the_spec(cluster, files):
+    files.deploy(idle(A="1"))
+    spec = cluster.service("web")["spec"]
+    set_in_ui(cluster, A="ui")
+
+    assert "discards env.A" in cluster.api("POST", "/api/v1/deploy", {"services": [spec]}).text
+    assert env_of(cluster) == {"A": "1"}
+
+
+def test_jobs_and_prune(cluster, files):
+    files.deploy(JOB)
+    edit_in_ui(cluster, lambda spec: spec.update(retries=3), "jobs/nightly")
+    create_in_ui(cluster, "extra")
+
+    warnings = files.deploy(JOB + "history = 5\n", "--prune", "--yes")
+    assert "keeps retries" in warnings and "shop/extra is not pruned" in warnings
+    assert cluster.api("GET", "/api/v1/jobs/nightly").json()["spec"]["retries"] == 3
+    assert "shop/extra  removed" in files.run("deploy", "--prune", "--yes", "--overwrite").stdout
+
+
+def test_an_invalid_merge_is_refused(cluster, files):
+    files.deploy(idle())
+    edit_in_ui(cluster, lambda spec: spec.update(domains=["ui.test"]))
+    files.file.write_text(idle().replace("port = 8080\n", ""))
+
+    refused = files.run("deploy", check=False)
+    assert refused.returncode and "conflicts with edits in the web UI" in refused.stderr
+    assert cluster.service("web")["spec"]["port"] == 8080
+
+
+def test_a_kept_edit_gets_no_global_secret_from_an_admins_deploy(cluster, files):
+    files.deploy(idle())
+    token = cluster.ctl("token", "create", "--name", "dev", "--role", "deployer", "--project", "shop").stdout.strip()
+    edit_in_ui(cluster, lambda spec: spec.update(env={"A": "${secrets.LATER}"}), token=token)
+    assert "keeps env.A" in files.deploy(idle(B="1"))
+
+    settings = {"git": {"repo": f"http://{cluster.address}:{cluster.ports['http']}/absent.git", "host": "gitea", "status_token": "${secrets.LATER}"}}
+    assert cluster.api("POST", "/api/v1/deploy", {"cluster": settings}).status == 200
+    cluster.ctl("secrets", "set", "LATER", "of-the-cluster", "--all-projects")
+    assert "secret shop/LATER is missing" in files.run("plan").stderr
+
+
+@pytest.mark.long
+def test_only_the_edit_that_failed_is_discarded(cluster, files):
+    files.deploy(service_text({}))
+    cluster.ctl("deploys", set_in_ui(cluster, A="good")["deploy"], "--wait")
+    assert cluster.ctl("deploys", set_in_ui(cluster, A="bad", **CRASHES)["deploy"], "--wait", check=False).returncode
+    assert "its last rollout failed" in files.run("export", check=False).stderr
+
+    assert "because that rollout failed" in files.run("deploy").stderr
+    assert env_of(cluster) == {"A": "good"}
+
+
+def test_compose_files_keep_edits_and_are_not_rewritten(cluster, files):
+    compose = files.file.with_name("compose.yaml")
+    text = f"services:\n  web:\n    image: {APP}\n    scale: 0\n    environment: {{A: one}}\n"
+    compose.write_text(text)
+    files.run("deploy")
+    set_in_ui(cluster, B="ui")
+    create_in_ui(cluster, "extra")
+
+    exported = files.run("export", check=False)
+    assert exported.returncode == 1 and "env.B differs" in exported.stderr and "x-orca: {}" in exported.stderr
+    assert compose.read_text() == text and not files.file.exists()
+
+    compose.write_text(text.replace("one", "two") + "x-orca: {}\n")
+    files.run("export")
+    assert "keeps env.B" in files.run("deploy").stderr
+    assert env_of(cluster) == {"A": "two", "B": "ui"} and 'name = "extra"' in files.file.read_text()
+
+
+def test_export_and_drift(cluster, files):
+    cluster.env["TOKEN"] = "confidential"
+    (files.path / "app.ini").write_text("x")
+    text = service_text({"A": "1", "T": "${env.TOKEN}"}, IDLE + 'mounts = ["app.ini:/app.ini"]\n')
+    files.deploy(text + JOB)
+    edit_in_ui(cluster, lambda spec: spec["env"].update(KEY="${secrets.KEY}"), secrets={"shop": {"KEY": "confidential"}})
+    edit_in_ui(cluster, lambda spec: spec.update(retries=3), "jobs/nightly")
+    create_in_ui(cluster, "blog", project="other", volumes=["data:/data"])
+
+    drift = files.run("drift").stdout
+    assert "shop/web  env.KEY: edited in the web UI by admin" in drift and "other/blog  only in the cluster" in drift
+    assert "update shop/web: env.KEY" in files.run("export", "--dry-run").stdout and files.file.read_text() == text + JOB
+
+    files.file.write_text(text.replace('"1"', '"local"') + JOB)
+    assert "env.A keeps its undeployed local value" in files.run("export").stderr and '"local"' in files.file.read_text()
+    files.run("export", "--overwrite")
+    assert files.file.read_text() == text + 'KEY = "${secrets.KEY}"\n' + JOB + "retries = 3\n"
+    assert "Nothing to do: 3 unchanged" in files.run("plan", "--overwrite").stdout
+    assert "match the files" in files.run("drift").stdout
+
+    # Once a file has been deployed with an edit, the file can remove it.
+    files.run("deploy")
+    files.deploy(text + JOB)
+    assert "KEY" not in env_of(cluster) and "retries" not in cluster.api("GET", "/api/v1/jobs/nightly").json()["spec"]
+
+    cluster.env["TOKEN"] = "other"
+    assert files.run("export", "--overwrite", check=False).returncode == 1 and files.file.read_text() == text + JOB
+
+
+def test_pushes_keep_edits_and_commits_are_conditional(cluster, tmp_path):
+    def commit(**env):
+        return cluster.api("POST", "/api/v1/git/services/web", {"toml": idle(**env).replace(" # public", "")}, headers={"If-Match": cluster.service("web")["etag"]})
+
+    with GitHost() as host:
+        repo = Repository(cluster, host, tmp_path / "repo")
+        repo.push(idle(A="1"))
+        set_in_ui(cluster, B="ui")
+        assert "keeps env.B" in repo.push(idle(A="2"))
+        assert env_of(cluster) == {"A": "2", "B": "ui"}
+        cluster.ctl("git", "deploy")
+        assert env_of(cluster) == {"A": "2"}
+
+        unannounced = repo.checkout.push({"services/shop/service.toml": idle(A="${env.STAGE}")})
+        stale = commit(A="2", C="ui")
+        assert stale.status == 412, stale.text
+        repo.wait(unannounced)
+
+        repo.wait(commit(A="blue", C="ui").json()["commit"])
+        git("pull", "--quiet", "origin", "main", cwd=repo.checkout.path)
+        assert (repo.checkout.path / "services/shop/service.toml").read_text() == idle(A="${env.STAGE}", C="ui")
+
+
+def test_only_the_accepted_deploy_creates_secrets(cluster, files):
+    files.deploy(idle())
+    current = cluster.service("web")
+
+    def deploy(name):
+        body = {"services": [current["spec"] | {"env": {"A": f"${{secrets.{name}}}"}}], "secrets": {"shop": {name: "value"}}}
+        return cluster.api("POST", "/api/v1/deploy", body, headers={"If-Match": current["etag"]}).status
+
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        assert sorted(pool.map(deploy, "ABCDEF")) == [200] + [412] * 5
+    assert len(cluster.api("GET", "/api/v1/secrets").json()["secrets"]) == 1
+
+
+def test_a_refused_deploy_creates_no_secrets(cluster):
+    too_many = [{"project": "shop", "name": f"s{i}", "image": APP, "replicas": 0, "env": {"A": "${secrets.NEW}"}} for i in range(251)]
+    assert cluster.api("POST", "/api/v1/deploy?atomic=true", {"services": too_many, "secrets": {"shop": {"NEW": "value"}}}).status == 422
+    assert not cluster.api("GET", "/api/v1/secrets").json()["secrets"]
+
+
+@pytest.mark.parametrize("committed", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_previews_of_a_project_from_the_ui_get_no_production_secrets(cluster, tmp_path, committed):
+    cluster.ctl("secrets", "set", "KEY", "live", "-p", "shop")
+    env = {"KEY": "${secrets.KEY}"}
+    with GitHost() as host:
+        if committed:
+            repo = Repository(cluster, host, tmp_path / "repo")
+            body = {"files": {"service.toml": service_text(env, 'domain = "shop.test"')}}
+            repo.wait(cluster.api("POST", "/api/v1/git/projects/shop?edit=true", body).json()["commit"])
+        else:
+            create_in_ui(cluster, "web", replicas=1, port=8080, domain="shop.test", env=env, deploy={"min_ready": "0s"})
+
+        wait_for(lambda: cluster.get("shop.test", "/env?KEY").text.strip() == "live")
+        cluster.ctl("env", "create", "try", "--from", "shop")
+        assert len(cluster.get("try.shop.test", "/env?KEY").text.strip()) == 32
