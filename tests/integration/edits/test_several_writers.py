@@ -2,7 +2,8 @@
 import concurrent.futures
 
 import pytest
-from orca import APP, wait_for
+from earlier_release import programs_of
+from orca import APP, BIN, Cluster, wait_for
 from servers.git_host import GitHost, git
 from writers import CRASHES, Directory, Repository, edit_in_ui, service_text
 
@@ -110,6 +111,25 @@ def test_only_the_edit_that_failed_is_discarded(cluster, files):
 
     assert "because that rollout failed" in files.run("deploy").stderr
     assert env_of(cluster) == {"A": "good"}
+
+
+@pytest.mark.long
+def test_services_of_the_previous_release(tmp_path):
+    with Cluster(programs=programs_of("2da409d9", tmp_path)) as cluster:
+        files = Directory(cluster, tmp_path / "files")
+        cluster.programs = BIN
+        files.deploy(idle(A="1"))
+        assert cluster.api("POST", "/api/v1/deploy", {"services": [cluster.service("web")["spec"] | {"env": {"A": "old UI"}}]}).status == 200
+
+        cluster.stop()
+        cluster.start()
+        set_in_ui(cluster, B="ui")
+        warnings = files.run("plan").stderr
+        assert "keeps env.B" in warnings and "replaces env.A, deployed by admin from an unknown source" in warnings
+
+        files.run("export", "--overwrite")
+        assert files.file.read_text() == idle(A="old UI", B="ui")
+        assert "Nothing to change" in files.run("deploy").stdout
 
 
 def test_compose_files_keep_edits_and_are_not_rewritten(cluster, files):
