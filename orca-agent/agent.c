@@ -11,6 +11,7 @@
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/images/image_backup.h"
 #include "orca-agent/image_volumes/image_volumes.h"
+#include "orca-agent/network/hairpin.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/exec/exec_marks.h"
@@ -174,6 +175,7 @@ void agent_notify_peers(struct agent *a) {
     log_streams_changed(a->logs);
     forwarder_changed(a->forwarder);
     egress_follow(a->egress);
+    hairpin_follow(a->hairpin);
     volume_list_follow_containers(a);
   }
   volume_tasks_step(a);
@@ -243,6 +245,7 @@ int agent_open(struct agent *a, struct daemon *d, struct err *err) {
   a->network = network_open(a);
   a->balancer = balancer_open(a, gateway_ack_targets);
   a->egress = egress_open(a);
+  a->hairpin = hairpin_open(a->loop, &a->core, node_listen_address(&a->daemon->config));
   a->cleaner = cleaner_open(a, needed_query);
   if (!(a->gateway = gateway_open(a, err)))
     return -1;
@@ -286,6 +289,8 @@ void agent_close(struct agent *a) {
   gateway_close(a->gateway);
   balancer_close(a->balancer);
   network_close(a->network);
+  hairpin_close(a->hairpin);
+  a->hairpin = NULL;
   egress_close(a->egress);
   addresses_close(a->addresses);
   gossip_close(a->gossip);

@@ -34,6 +34,7 @@ struct agent {
   struct keeper_link *keeper;
   struct network *network;
   struct balancer *balancer;
+  struct hairpin *hairpin;
   struct stop_delay *stop_delays;
   struct egress *egress;
   struct addresses *addresses;

@@ -1,5 +1,5 @@
 /* Where a path of the host leads, as far as the agent's user can see. Below a folder that it may not search the path is hidden from it; only Docker
- * can look there (containers/link_check.h). Threads: any. Blocking calls on the file system. */
+ * can look there (tools/link_check.h). Threads: any. Blocking calls on the file system. */
 #ifndef ORCA_AGENT_HOST_PATH_H
 #define ORCA_AGENT_HOST_PATH_H
 

@@ -461,9 +461,10 @@ void leaving_check(struct worker *w, struct upstream *u); /* the timer of a busy
 /* upstream.c */
 /* A kept connection where that is safe for the request, else a new one. */
 struct upstream *upstream_get(struct worker *w, struct endpoint *e, const struct exchange *x, bool repeatable, int *sys_errno);
-struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno); /* a new one, whatever the protocol */
-void upstream_keep(struct worker *w, struct upstream *u);                                            /* the answer has ended well */
-int upstream_connect(const struct worker *w, const struct endpoint *e);                              /* a descriptor; -1: errno */
+/* A new connection, whatever the protocol. client_ip: for client_ip_announce(), or 0. */
+struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, uint32_t client_ip, int *sys_errno);
+void upstream_keep(struct worker *w, struct upstream *u);               /* the answer has ended well */
+int upstream_connect(const struct worker *w, const struct endpoint *e); /* a descriptor; -1: errno */
 void upstream_connected(struct worker *w, struct upstream *u);
 void upstream_attach(struct upstream *u, struct endpoint *e);
 void upstream_close(struct worker *w, struct upstream *u);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "orca-proxy/h2/h2_link.h"
+#include "orca-proxy/l4/client_ip.h"
 
 static void unlink_idle(struct upstream *u) {
   struct endpoint *e = u->endpoint;
@@ -90,13 +91,13 @@ static bool may_reuse(const struct worker *w, struct upstream *u, bool repeatabl
 }
 
 /* Returns a socket that is connected, or will be soon; -1 with errno. */
-static int open_socket(const struct worker *w, const union table_addr *to) {
+static int open_socket(const struct worker *w, const union table_addr *to, uint32_t client_ip) {
   bool is_api = to->sa.sa_family == AF_UNIX;
   const struct sockaddr *sa = is_api ? (const struct sockaddr *)&w->shared->api_socket : &to->sa;
   socklen_t len = is_api ? sizeof w->shared->api_socket : to->sa.sa_family == AF_INET ? sizeof to->in : sizeof to->in6;
   int one = 1, fd = socket(to->sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd >= 0 && (is_api || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) == 0) &&
-      (connect(fd, sa, len) == 0 || (!is_api && errno == EINPROGRESS)))
+      (!client_ip || client_ip_announce(fd, client_ip) == 0) && (connect(fd, sa, len) == 0 || (!is_api && errno == EINPROGRESS)))
     return fd;
   int why = errno;
   if (fd >= 0)
@@ -106,7 +107,7 @@ static int open_socket(const struct worker *w, const union table_addr *to) {
 }
 
 int upstream_connect(const struct worker *w, const struct endpoint *e) {
-  return open_socket(w, &e->addr);
+  return open_socket(w, &e->addr, 0);
 }
 
 static struct upstream *reuse(struct upstream *u) {
@@ -135,7 +136,7 @@ static struct upstream *get_with_tls(struct worker *w, struct endpoint *e, const
     u = u->idle_next;
   if (u && may_reuse(w, u, repeatable))
     return reuse(u);
-  if (!(u = upstream_open(w, e, 0, sys_errno)))
+  if (!(u = upstream_open(w, e, 0, 0, sys_errno)))
     return NULL;
   u->sock.layered = true;
   if ((u->sock.tls = tls_stream_to_instance(u->sock.fd, name)))
@@ -155,10 +156,10 @@ struct upstream *upstream_get(struct worker *w, struct endpoint *e, const struct
   struct upstream *u = e->idle;
   while (u && u->port != port)
     u = u->idle_next;
-  return u && !u->sock.tls && may_reuse(w, u, repeatable) ? reuse(u) : upstream_open(w, e, port, sys_errno);
+  return u && !u->sock.tls && may_reuse(w, u, repeatable) ? reuse(u) : upstream_open(w, e, port, 0, sys_errno);
 }
 
-struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, int *sys_errno) {
+struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t port, uint32_t client_ip, int *sys_errno) {
   union table_addr to = e->addr;
   if (port && to.sa.sa_family == AF_INET)
     to.in.sin_port = htons(port);
@@ -170,7 +171,7 @@ struct upstream *upstream_open(struct worker *w, struct endpoint *e, uint16_t po
     *sys_errno = ENOMEM;
     return NULL;
   }
-  u->sock = (struct sock){.kind = SOCK_UPSTREAM, .writable = true, .fd = open_socket(w, &to)};
+  u->sock = (struct sock){.kind = SOCK_UPSTREAM, .writable = true, .fd = open_socket(w, &to, client_ip)};
   if (u->sock.fd < 0 || sock_register(w, &u->sock) < 0) {
     *sys_errno = errno;
     if (u->sock.fd >= 0)

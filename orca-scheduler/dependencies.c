@@ -114,10 +114,19 @@ static bool is_simulated_job(const struct sched_state *state, const struct sched
   return state->simulated && other && !other->record && other->revision_count && other->revisions[other->revision_count - 1]->spec->job;
 }
 
+/* A deploy that runs an init job again also restarts the Compose services that depend on it, under their present revision. */
+static bool awaits_rerun(const struct sched_service *service, const struct sched_revision *revision, const struct sched_service *other) {
+  if (!revision->spec->compose || !service->record || service->record->revision != revision->number || !job_of(other))
+    return false;
+  return is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
+}
+
 /* n: as for spec_dependency(). */
 static bool is_met(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, size_t n,
                    const struct sched_service *other) {
   bool was_complete = has_been_complete(service, revision), by_start = n >= revision->spec->n_depends_on;
+  if (!by_start && awaits_rerun(service, revision, other))
+    return false;
   if (is_simulated_job(state, other) || (was_complete && (by_start || job_of(other))) || MUTANT(START_OUT_OF_ORDER))
     return true;
   if (!other || (!other->record && !job_of(other)))

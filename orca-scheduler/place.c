@@ -301,6 +301,14 @@ bool place_node_allows(const struct place_node *node, const char *project) {
   return !project || !node->record->n_projects;
 }
 
+bool place_node_matches(const struct place_node *node, const Model__Placement *placement) {
+  if (!placement)
+    return true;
+  if (*PB_STR(placement->node) && strcmp(placement->node, node->name) != 0)
+    return false;
+  return !label_missing(node, placement);
+}
+
 static enum place_reason check_node(const struct place_node *node, const struct place_request *request) {
   const struct place_need *need = request->need;
   const Model__Placement *placement = request->placement;

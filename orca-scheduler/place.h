@@ -151,4 +151,7 @@ struct place_node *place_exact(const struct place_table *table, const struct pla
 /* Returns the share of the node's CPU and memory that would be requested with the instance, in thousandths. */
 uint32_t place_fullness(const struct place_node *node, const struct place_need *need);
 
+/* Returns whether the node has the name and labels that the placement, which may be NULL, asks for. */
+bool place_node_matches(const struct place_node *node, const Model__Placement *placement);
+
 #endif

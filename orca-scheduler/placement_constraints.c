@@ -10,6 +10,7 @@
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/move.h"
+#include "orca-scheduler/path_placement.h"
 #include "orca-scheduler/volume_placement.h"
 
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
@@ -73,7 +74,8 @@ static void gather_volumes(struct placement_constraints *constraints, const stru
   if (spec_has_members(revision->spec)) /* member_constrain() */
     return;
   free(constraints->has_volumes);
-  constraints->request.has_volumes = constraints->has_volumes = volumes_allow_nodes(state, service, revision, constraints->volume);
+  bool *allowed = volumes_allow_nodes(state, service, revision, constraints->volume);
+  constraints->request.has_volumes = constraints->has_volumes = paths_narrow_nodes(state, service, revision->spec, allowed, constraints->volume);
   constraints->request.volume = constraints->volume;
 }
 
@@ -130,7 +132,9 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
                                         const struct sched_service *service, const struct sched_revision *revision, const struct place_node *node) {
   constraints->own[node->index]++;
   constraints->request.previous = node;
-  if (spec_volumes_bind(revision->spec) && !constraints->has_volumes && !constraints->request.one_per_node) /* new volumes have a node now */
+  bool has_new_volumes = spec_volumes_bind(revision->spec) && !constraints->has_volumes;
+  bool has_paths = service->record && service->record->host_paths;
+  if ((has_new_volumes || has_paths) && !constraints->request.one_per_node) /* they have a node now */
     gather_volumes(constraints, state, service, revision);
 }
 

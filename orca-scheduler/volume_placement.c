@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
+#include "orca-scheduler/path_placement.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
 
@@ -192,6 +193,23 @@ static void visit_volumes(struct search *s, const struct sched_state *state, con
   }
 }
 
+/* The node that has the host paths of another user of the volume. NULL: any. */
+static const char *node_with_paths(const struct sched_state *state, const struct sched_service *service, const struct sched_volume *volume,
+                                   char why[PLACE_TEXT]) {
+  for (size_t i = 0; i < volume->user_count; i++) {
+    const Model__ServiceSpec *other = wanted_spec(volume->users[i]);
+    if (volume->users[i] == service || !spec_uses_volume(other, name_of(volume)))
+      continue;
+
+    const char *node = paths_required_node(state, volume->users[i], other);
+    if (node) {
+      snprintf(why, PLACE_TEXT, "%.50s is shared with a service whose host paths are on %.40s", volume->id, node);
+      return node;
+    }
+  }
+  return NULL;
+}
+
 /* The node that the spec's new volumes belong on: that of the nearest volume which services link them with, or the one that such a service is pinned
  * to. NULL: any. */
 static const char *linked_node(const struct sched_state *state, const struct sched_service *service, const Model__ServiceSpec *spec,
@@ -219,6 +237,8 @@ static const char *linked_node(const struct sched_state *state, const struct sch
       if (spec_uses_volume(other, name_of(s.queue[at])) && *pinned_node(other))
         snprintf(why, PLACE_TEXT, "%.60s is also that of a service on %.50s", s.queue[at]->id, node = pinned_node(other));
     }
+  for (size_t at = 0; at < s.count && !node && !*pinned_node(spec); at++)
+    node = node_with_paths(state, service, s.queue[at], why);
   sched_map_fini(&s.seen);
   free(s.queue);
   return node;

@@ -60,6 +60,7 @@ struct compose {
   const char *name;                  /* as Compose calls the project */
   const struct tree_node *variables; /* of .env */
   struct tree_node *unset;           /* {NAME: "required" or "", with the place that names it first} */
+  struct tree_node *inactive;        /* {NAME: SERVICE} that are left out because their profiles are off */
   bool standalone;                   /* see dotenv_read_standalone() */
   bool has_layer;
   size_t files_read, bytes_read;
@@ -67,6 +68,8 @@ struct compose {
 
 /* The project: {services, volumes, networks, configs, secrets}. A service whose profile is off has the key "off". NULL: err names the place. */
 const struct tree_node *compose_load(struct compose *c);
+/* Only finds the project's name. NULL: err. */
+const char *compose_load_name(struct compose *c);
 /* Checks a project that was not read from Compose files, and gives it the same form. */
 const struct tree_node *compose_long_form(struct compose *c, const struct tree_node *project);
 

@@ -260,11 +260,21 @@ static int find_name(struct compose *c, const struct tree_node *paths) {
   return 0;
 }
 
-const struct tree_node *compose_load(struct compose *c) {
-  struct model model = {.folder = "."};
+/* Reads the variables and sets the project's name. Returns the paths of its files, or NULL. */
+static const struct tree_node *find_project(struct compose *c) {
   c->unset = tree_new(c->tree, TREE_MAP, NULL);
   const struct tree_node *paths = read_variables(c, list_of(c, c->input->env_files), ".") < 0 ? NULL : find_files(c);
-  const struct tree_node *project = !paths || find_name(c, paths) < 0 ? NULL : load_model(c, &model, paths);
+  return paths && find_name(c, paths) == 0 ? paths : NULL;
+}
+
+const char *compose_load_name(struct compose *c) {
+  return find_project(c) ? c->name : NULL;
+}
+
+const struct tree_node *compose_load(struct compose *c) {
+  struct model model = {.folder = "."};
+  const struct tree_node *paths = find_project(c);
+  const struct tree_node *project = paths ? load_model(c, &model, paths) : NULL;
   if (project && !tree_count(tree_get(project, "services")))
     return compose_refuse(c, project, "`services` is missing or empty: is this a Compose file?");
   return project ? references_check(c, project) : NULL;

@@ -88,10 +88,13 @@ static int check_declared(struct compose *c, const struct tree_node *project, co
 const struct tree_node *references_check(struct compose *c, const struct tree_node *project) {
   const struct tree_node *services = tree_get(project, "services"), *active = active_profiles(c);
   struct tree_node *kept = tree_new(c->tree, TREE_MAP, services);
+  c->inactive = tree_new(c->tree, TREE_MAP, services);
   tree_each(e, services) {
     bool on = is_on(e->value, active);
-    if (!on && !c->input->lenient)
+    if (!on && !c->input->lenient) {
+      tree_set(c->tree, c->inactive, e->key, e->value);
       continue;
+    }
     const struct tree_node *service = check_declared(c, project, e) < 0 ? NULL : with_dependencies(c, e, services, active);
     if (!service || !(service = environment_read_files(c, e->key, service)))
       return NULL;

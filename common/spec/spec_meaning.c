@@ -154,6 +154,8 @@ static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   copy->build = NULL;
   pb_free(copy->preview);
   copy->preview = NULL;
+  pb_free(copy->compose);
+  copy->compose = NULL;
   copy->has_replicas_mode = 0;
   copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
   pb_free(copy->scale);
@@ -198,6 +200,7 @@ bool spec_same_revision(const Model__ServiceSpec *a, const Model__ServiceSpec *b
 
 bool spec_same_rules(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
   return pb_equal(a->proxy ? &a->proxy->base : NULL, b->proxy ? &b->proxy->base : NULL) &&
+         pb_equal(a->compose ? &a->compose->base : NULL, b->compose ? &b->compose->base : NULL) &&
          pb_equal(a->preview ? &a->preview->base : NULL, b->preview ? &b->preview->base : NULL) &&
          pb_equal(a->build ? &a->build->base : NULL, b->build ? &b->build->base : NULL);
 }
@@ -217,6 +220,9 @@ bool spec_awaits_build(const Model__ServiceSpec *spec) {
 }
 
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
+  if (spec->compose && spec->compose->exclusive)
+    return true;
+
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */
   return own_port || PB_GET(spec, host_port, 0) || spec->n_extra_ports || spec->n_volumes || (spec->options && spec->options->mac_address);
 }

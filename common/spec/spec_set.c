@@ -42,6 +42,7 @@ void spec_set_free(struct spec_set *set) {
   free(set->files);
   json_decref(set->secrets);
   json_decref(set->initial_secrets);
+  json_decref(set->inactive);
   json_decref(set->notes);
   for (size_t i = 0; i < set->seed_count; i++) {
     free(set->seeds[i].seed);

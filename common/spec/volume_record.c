@@ -20,15 +20,26 @@ static bool is_below(const char *path, const char *folder) {
 }
 
 /* Sockets, devices and the time zone are often mounted without `:ro`, and hold no data of the service. */
-static bool keeps_data(const Model__Mount *mount) {
+bool spec_mounts_node_data(const Model__Mount *mount) {
   static const char *const without_data[] = {"/run", "/var/run", "/dev", "/proc", "/sys", "/etc/localtime", "/etc/timezone"};
   const char *path = PB_STR(mount->source);
-  if (*path != '/' || PB_GET(mount, read_only, false) || PB_GET(mount, shared, false))
+  if (*path != '/' || PB_GET(mount, shared, false))
     return false;
   for (size_t i = 0; i < sizeof without_data / sizeof *without_data; i++)
     if (is_below(path, without_data[i]))
       return false;
   return true;
+}
+
+static bool keeps_data(const Model__Mount *mount) {
+  return spec_mounts_node_data(mount) && !PB_GET(mount, read_only, false);
+}
+
+const Model__HostPath *host_paths_find(const Model__HostPaths *paths, const char *path) {
+  for (size_t i = 0; paths && i < paths->n_paths; i++)
+    if (strcmp(PB_STR(paths->paths[i]->path), path) == 0)
+      return paths->paths[i];
+  return NULL;
 }
 
 void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]) {

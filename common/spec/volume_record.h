@@ -21,6 +21,9 @@ struct volume_use {
 };
 /* Iterates over them: *at is 0 at first. A name comes twice if it is mounted twice. The host paths of a spec with placement.node are among them. */
 bool spec_next_volume(const Model__ServiceSpec *spec, size_t *at, struct volume_use *ret);
+/* Returns whether the mount, writable or not, is a host path whose content may differ between nodes. */
+bool spec_mounts_node_data(const Model__Mount *mount);
+const Model__HostPath *host_paths_find(const Model__HostPaths *paths, const char *path); /* accepts NULL; NULL: it is not listed */
 /* ":srv:box" for /srv/box, which no named volume can be called. A path that is too long or has other letters gets a checksum. */
 void volume_name_of_host_path(const char *path, char out[VOLUME_NAME_MAX]);
 /* "db.var.lib.mysql" for the prefix "db" and the relative path var/lib/mysql. Different paths get different names, if necessary by a checksum. */

@@ -14,7 +14,7 @@
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/host_folders.h"
-#include "orca-agent/containers/link_check.h"
+#include "orca-agent/tools/link_check.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/network/egress.h"
 #include "orca-agent/volumes/volume_docker.h"

@@ -21,7 +21,11 @@ struct check {
 
 bool exit_check_needed(const struct agent *a, const struct agent_action *act, const struct agent_container *c) {
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
-  return i && !i->completed && c->ours && c->state == AGENT_C_EXITED && c->exit_code == 0 && c->restart != MODEL__RESTART_POLICY__RESTART_ALWAYS;
+  if (!i || i->completed || !c->ours || c->state != AGENT_C_EXITED || c->restart == MODEL__RESTART_POLICY__RESTART_ALWAYS)
+    return false;
+
+  bool may_run_once = !i->assigned || agent_instance_runs_once(i);
+  return c->exit_code == 0 || may_run_once;
 }
 
 static bool on_line(void *arg, const char *text, size_t len) {

@@ -2,7 +2,7 @@
 #ifndef ORCA_AGENT_CONTAINERS_HOST_FOLDERS_H
 #define ORCA_AGENT_CONTAINERS_HOST_FOLDERS_H
 
-#include "orca-agent/containers/link_check.h"
+#include "orca-agent/tools/link_check.h"
 
 /* For the mounts of the assignment's spec that are among its new_paths. A path that [policy] refuses, or that has a link which leads nowhere, is left
  * to the checks that follow. The assignment is borrowed until `done` is called, which may be before this returns. */

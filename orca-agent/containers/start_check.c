@@ -6,7 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "orca-agent/containers/link_check.h"
+#include "orca-agent/tools/link_check.h"
 #include "orca-agent/volumes/volume_docker.h"
 
 #define QUICK (30 * NS_PER_SEC)

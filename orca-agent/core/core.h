@@ -102,6 +102,7 @@ struct agent_instance {
   bool prepared, recreate, gone;
   bool sidecars_ran;       /* all its sidecars have run at one time since its container started */
   bool rejoins;            /* of a sidecar: restarted since its instance's container was, whose network it had */
+  bool failed_by_itself;   /* its last run has exited with an error, without having been stopped */
   bool completed;          /* its last run has ended by itself with 0, and its restart policy leaves it so */
   bool ran;                /* of a job: its container was started, which happens only once */
   int64_t exit_handled_ns; /* Docker's time of the last exit that was handled */
@@ -343,6 +344,7 @@ const Model__ServiceSpec *agent_instance_spec(const struct agent_instance *i);
 /* The revision in the containers' label. A routing change does not alter it. */
 uint64_t agent_container_revision(const Node__Assignment *assigned);
 /* Returns the restart policy of the assigned spec, or without one that of the container's label. Always "never" for a job. */
+bool agent_instance_runs_once(const struct agent_instance *i); /* see run_once in [service.compose] */
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i);
 /* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */
 bool agent_instance_was_interrupted(const struct agent_instance *i);

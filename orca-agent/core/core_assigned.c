@@ -22,6 +22,7 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
   /* Docker forgets how a container has ended when it restarts. Earlier releases and jobs report no `completed`. */
   if (past->phase == MODEL__PHASE__PHASE_EXITED && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS)
     i->completed |= past->completed || (past->has_exit_code && past->exit_code == 0 && !past->interrupted);
+  i->failed_by_itself |= past->phase == MODEL__PHASE__PHASE_EXITED && past->exit_code != 0;
   bool has_ended = past->phase == MODEL__PHASE__PHASE_EXITED || (past->phase == MODEL__PHASE__PHASE_STOPPING && past->ended_ms);
   if (agent_instance_is_job(i) && (past->phase == MODEL__PHASE__PHASE_RUNNING || has_ended)) {
     i->ran = true;
@@ -103,7 +104,7 @@ void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const
     i->reassigned = true;
     i->failure.failures = 0;
     if (!i->c.id[0] || !agent_instance_is_of_assigned(i)) {
-      i->completed = false;
+      i->completed = i->failed_by_itself = false;
       i->restarts = 0;
       i->crash.failures = 0;
       i->next_try = 0;

@@ -67,6 +67,7 @@ static void on_exited(struct agent_step *s, struct agent_instance *i, int32_t co
   i->exit_handled_ns = at_ns;
   i->completed |= code == 0 && !i->c.interrupted && !i->restart_wanted && !i->forced_restart && !agent_instance_mismatch(i) &&
                   agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
+  i->failed_by_itself |= code != 0 && !i->c.interrupted && !i->restart_wanted && !i->forced_restart && !agent_instance_mismatch(i);
   if (i->restart_wanted)
     agent_copy(i->ended_by, sizeof i->ended_by, i->restart_reason);
   else
@@ -169,7 +170,7 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
       int64_t ran_ms = s->now.wall_ms - c->started_ns / NS_PER_MS;
       i->run_since = s->now.mono_ns - (ran_ms > 0 ? ran_ms : 0) * NS_PER_MS;
       i->verdict = (struct agent_verdict){0};
-      i->restart_wanted = i->recreate = i->sidecars_ran = false;
+      i->restart_wanted = i->recreate = i->sidecars_ran = i->failed_by_itself = false;
       i->completed = i->assigned && i->assigned->instance->completed;
       i->address_tries = i->stop_tries = 0;
       i->next_try = 0;
@@ -362,7 +363,8 @@ static void on_died(struct agent_step *s, struct agent_instance *i, const struct
   bool wanted = i->want == AGENT_WANT_RUN || i->want == AGENT_WANT_KEEP;
   /* Only an inspection tells whether it ran out of memory, since that event may arrive later, and whether it has ended by itself. */
   bool is_unclear = ev->exit_code == KILLED ? !i->c.oom_killed : !ev->exit_code && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
-  if (is_unclear && !i->restart_wanted && wanted) {
+  if ((is_unclear || agent_instance_runs_once(i) || (!i->assigned && i->c.restart == MODEL__RESTART_POLICY__RESTART_NEVER)) && !i->restart_wanted &&
+      wanted) {
     if (agent_instance_is_job(i) && agent_instance_is_of_assigned(i)) { /* also if the container is gone before it is inspected */
       i->ran = true;
       i->recreate = false;

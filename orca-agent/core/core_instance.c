@@ -326,12 +326,25 @@ bool agent_instance_is_job(const struct agent_instance *i) {
          (PB_GET(i->assigned->instance, job, 0) || (i->assigned->revision && i->assigned->revision->spec && i->assigned->revision->spec->job));
 }
 
+bool agent_instance_runs_once(const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  if (!spec || !spec->compose || agent_instance_is_job(i))
+    return false;
+  return spec->compose->run_once && spec_restart(spec) == MODEL__RESTART_POLICY__RESTART_ON_FAILURE;
+}
+
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i) {
+  if (agent_instance_runs_once(i))
+    return MODEL__RESTART_POLICY__RESTART_NEVER;
+
   const Model__ServiceSpec *spec = agent_instance_spec(i);
   return agent_instance_is_job(i) ? MODEL__RESTART_POLICY__RESTART_NEVER : spec ? spec_restart(spec) : (Model__RestartPolicy)i->c.restart;
 }
 
 bool agent_instance_was_interrupted(const struct agent_instance *i) {
+  if (i->last_exit && agent_instance_runs_once(i))
+    return !i->failed_by_itself;
+
   return i->exit_handled_ns && i->last_exit == 0 && !i->completed && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
 }
 

@@ -15,6 +15,7 @@
 #include "orca-agent/builds/image_build.h"
 #include "orca-agent/exec/exec_session.h"
 #include "orca-agent/forward/forwarder.h"
+#include "orca-agent/gateway/path_query.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/images/image_backup.h"
@@ -452,6 +453,9 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     if (said->look_at_images->keep_cached && !backup_relay_is_busy(g->a->backups))
       image_backup_trim(g->a->image_backup, said->look_at_images->keep_cached);
     image_query(g->a, said->look_at_images, call);
+    break;
+  case NODE__CALL__BODY_FIND_PATHS:
+    path_query(g->a, said->find_paths, call);
     break;
   case NODE__CALL__BODY_COPY_IMAGE:
     image_fetch_copy(g->a, conn, call, PB_STR(said->copy_image->image));

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/overlay/client_ip.h"
+
 #define METADATA_SERVICE "169.254.169.254" /* of cloud providers: hands out the machine's credentials */
 #define DNS_QUERIES_PER_SECOND 4000u       /* of one container */
 #define DNS_QUERIES_BURST 300u
@@ -213,6 +215,26 @@ static void write_postrouting(const struct texts *t, struct buf *to) {
              t->slice, t->subnet, t->slice, t->services, t->slice, t->services, t->mask, t->mask, t->bridges);
 }
 
+/* Only nodes may announce a client's address (common/overlay/client_ip.h). A container's address is not used: the instance's replies to it might not
+ * pass this node's connection tracking. Until the translation is inserted, the SYN is dropped and retransmitted. */
+static void write_client_ip(const struct network_plan *plan, const struct texts *t, struct buf *to) {
+  buf_printf(to,
+             "  chain announced_client {\n"
+             "    type nat hook postrouting priority srcnat - 20; policy accept;\n"
+             "    ip hdrlength != 7 accept\n"
+             "    @nh,%u,32 != 0x%x accept\n"
+             "    @nh,%u,32 & 0x%x == 0x%x accept\n"
+             "    ip daddr != %s accept\n"
+             "    fib saddr type local goto " FIREWALL_CLIENT_CHAIN "\n"
+             "    iifname \"%s\" ip saddr %s ip saddr & %s == 0.0.0.0 goto " FIREWALL_CLIENT_CHAIN "\n"
+             "  }\n"
+             "  chain " FIREWALL_CLIENT_CHAIN " {\n"
+             "    drop\n"
+             "  }\n",
+             8 * CLIENT_IP_OPTION_OFFSET, CLIENT_IP_OPTION, 8 * CLIENT_IP_ADDRESS_OFFSET, ~(UINT32_MAX >> plan->subnet.prefix), plan->subnet.address,
+             t->slice, plan->link.name, t->subnet, t->mask);
+}
+
 /* The node's proxy and probes reach containers on the host's network at the node's address, and not every router sends such packets back. */
 static void write_own_address(const struct network_plan *plan, struct buf *to) {
   char address[16];
@@ -355,6 +377,7 @@ void firewall_write(const struct network_plan *plan, const char *cluster_id, con
   write_forward(plan, &t, to);
   write_input(plan, &t, to);
   write_postrouting(&t, to);
+  write_client_ip(plan, &t, to);
   firewall_write_names_only(t.bridges, t.own, to);
   if (config->behind_nat)
     write_own_address(plan, to);

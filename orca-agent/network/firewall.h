@@ -24,7 +24,8 @@
 #include "orca-agent/network/network_plan.h"
 
 #define FIREWALL_NAME_SIZE 16
-#define FIREWALL_CHAIN "forward" /* the one that keeps networks apart */
+#define FIREWALL_CHAIN "forward"          /* the one that keeps networks apart */
+#define FIREWALL_CLIENT_CHAIN "client_ip" /* needs client_ip_rule_insert() */
 
 /* "orca-CLUSTER8": the table, of the family ip, and that of the family ip6. */
 void firewall_name(const char *cluster_id, char out[FIREWALL_NAME_SIZE]);

@@ -3,10 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, FROM_BRIDGES, TO_BRIDGES, BETWEEN_BRIDGES, TO_SLICE, TO_SLICE6, RULES };
+#include "orca-agent/network/hairpin.h"
+
+enum rule { FROM_VXLAN, TO_VXLAN, FROM_TUNNEL, TO_TUNNEL, QUERIES, HAIRPIN, FROM_BRIDGES, TO_BRIDGES, BETWEEN_BRIDGES, TO_SLICE, TO_SLICE6, RULES };
 
 #define BIT(n) (1u << (n))
-#define INPUT (BIT(FROM_VXLAN) | BIT(FROM_TUNNEL) | BIT(QUERIES))
+#define INPUT (BIT(FROM_VXLAN) | BIT(FROM_TUNNEL) | BIT(QUERIES) | BIT(HAIRPIN))
 #define OUTPUT (BIT(TO_VXLAN) | BIT(TO_TUNNEL) | BIT(TO_BRIDGES))
 #define VXLAN (BIT(FROM_VXLAN) | BIT(TO_VXLAN))
 #define FORWARD (VXLAN | BIT(BETWEEN_BRIDGES))
@@ -53,6 +55,8 @@ static struct match match_of(const struct host_chains *chains, enum rule rule) {
     snprintf(match.device, sizeof match.device, "%s \"%.15s\" ", BIT(rule) & OUTPUT ? "oifname" : "iifname", device);
   if (rule == QUERIES) /* orca's table admits no other port of this address than 53 */
     snprintf(match.address, sizeof match.address, "ip daddr %.15s ", chains->own);
+  if (rule == HAIRPIN)
+    snprintf(match.address, sizeof match.address, "meta mark " HAIRPIN_MARK " ");
   if (rule == BETWEEN_BRIDGES)
     snprintf(match.address, sizeof match.address, "oifname \"%.15s\" ", device);
   if (rule == TO_SLICE)

@@ -14,6 +14,7 @@
 #include "orca-agent/network/bridges.h"
 #include "orca-agent/network/change_watch.h"
 #include "orca-agent/network/checks.h"
+#include "orca-agent/network/client_ip_rule.h"
 #include "orca-agent/network/firewall.h"
 #include "orca-agent/network/host_chains.h"
 #include "orca-agent/network/nftables.h"
@@ -98,9 +99,18 @@ static int list_tables(const struct network *network, bool v6, struct buf *liste
   return exists;
 }
 
+static int load_rules(struct network *network, const char *rules, struct err *err) {
+  if (nftables_run(network->a->bus, rules, err) < 0)
+    return -1;
+
+  char table[FIREWALL_NAME_SIZE];
+  firewall_name(network->a->core.cluster_id, table);
+  return client_ip_rule_insert(table, FIREWALL_CLIENT_CHAIN, err);
+}
+
 static int replace_rules(struct network *network, struct buf *rules, bool v6, struct err *err) {
   struct buf listed = BUF_INIT(MAX_RULES);
-  int exists = nftables_run(network->a->bus, buf_str(rules), err) < 0 ? -1 : list_tables(network, v6, &listed, err);
+  int exists = load_rules(network, buf_str(rules), err) < 0 ? -1 : list_tables(network, v6, &listed, err);
   if (exists <= 0) {
     buf_free(&listed);
     return exists < 0 ? -1 : err_set(err, ERR_INTERNAL, "nft does not list the rules that were just made");
@@ -176,7 +186,7 @@ static void restore_table(struct network *network) {
   firewall_name(network->a->core.cluster_id, name);
   if (!network->announced.subnet.prefix || !nftables_lacks_chain(name, FIREWALL_CHAIN))
     return;
-  if (nftables_run(network->a->bus, buf_str(&network->rules), &err) < 0)
+  if (load_rules(network, buf_str(&network->rules), &err) < 0)
     log_warn("the private network's rules were removed, and are not back yet", "error", err.msg);
   else
     log_info("private network repaired", "firewall", "restored");

@@ -15,6 +15,8 @@
 #include "orca-apiserver/deploy/network_warnings.h"
 #include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
+#include "orca-apiserver/deploy/runtime/compose_deploy.h"
+#include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/views/image_volume_view.h"
@@ -250,6 +252,10 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
     api_json_str(json, NULL, json_as_text(warning));
   }
   preview_warnings(cache, plan, json);
+  for (size_t i = 0; i < plan->count; i++)
+    host_paths_warn(cache, &(struct path_user){plan->items[i].project, plan->items[i].name, plan->items[i].host_paths}, json);
+  if (!r->by_git) /* a push omits unchanged services, and removes orphans itself */
+    compose_deploy_warn(cache, set, api_request_flag(r, "prune"), json);
   standby_warnings(set, json);
   image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});

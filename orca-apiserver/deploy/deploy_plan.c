@@ -16,6 +16,8 @@
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/runtime/compose_deploy.h"
+#include "orca-apiserver/deploy/runtime/init_jobs.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
@@ -66,6 +68,7 @@ void api_plan_free(struct api_plan *plan) {
       model__job__free_unpacked(item->job, NULL);
     if (item->revision)
       model__revision__free_unpacked(item->revision, NULL);
+    pb_free(item->host_paths);
     free(item->diff);
     free(item->removes);
   }
@@ -200,6 +203,7 @@ static Model__Revision *with_rules(const Model__Revision *current, const Model__
   changed.proxy = spec->proxy;
   changed.build = spec->build;
   changed.preview = spec->preview;
+  changed.compose = spec->compose;
   shallow.spec = &changed;
   return (Model__Revision *)(void *)pb_clone(&shallow.base);
 }
@@ -239,8 +243,8 @@ static bool can_reroute(const struct api_cache *cache, const Model__Service *ser
          !feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS);
 }
 
-static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster,
-                         const struct api_plan_options *o, struct api_plan *plan) {
+static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct spec_set *set, const struct api_plan_options *o,
+                         struct api_plan *plan) {
   uint64_t mod;
   const Model__Service *old = api_cache_service(cache, spec->project, spec->name, &mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
@@ -264,11 +268,11 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
 
   bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused;
   item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
-  bool same = current && current->spec && spec_same_revision(spec, current->spec);
+  bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->older_secrets = has_older_secrets(cache, spec);
-  bool reroutes = !same && can_reroute(cache, old, current, spec) && !api_rebuilt_of(o->rebuilt, spec, old->revision) &&
-                  !changes_network(cache, spec, cluster) && !needs_new_secrets(item, spec, o);
+  bool restarts = changes_network(cache, spec, set->cluster) || needs_new_secrets(item, spec, o) || init_job_precedes(cache, set, spec);
+  bool reroutes = !same && can_reroute(cache, old, current, spec) && !api_rebuilt_of(o->rebuilt, spec, old->revision) && !restarts;
   if (reroutes) {
     item->change = API_CHANGE_UPDATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
@@ -280,7 +284,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     pushed_images_pin(cache, item->revision);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
-  } else if (had_failed(cache, old) || changes_network(cache, spec, cluster) || needs_new_secrets(item, spec, o)) {
+  } else if (had_failed(cache, old) || restarts) {
     item->change = API_CHANGE_RETRY;
     PB_SET(s, generation, old->generation + 1);
   } else if (started) {
@@ -391,11 +395,11 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
     spec = &updated;
   }
   item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
-  bool same = current && current->spec && spec_same_revision(spec, current->spec);
+  bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->is_job = true;
   item->awaited = !*PB_STR(spec->job->schedule) && api_smap_has(awaited, service_id(id, spec->project, spec->name));
-  if (!same || rebuilt) {
+  if (!same || rebuilt || (item->awaited && init_job_is_due(cache, spec))) { /* a job succeeds once for each revision */
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
     if (rebuilt)
@@ -489,6 +493,8 @@ static struct unsent_list find_unsent(const struct api_cache *cache, const struc
   }
   add_unsent(&unsent, cache, false, &sent, set->cluster != NULL, o);
   add_unsent(&unsent, cache, true, &sent, set->cluster != NULL, o);
+  for (size_t i = 0; !o->may_prune && i < unsent.count; i++)
+    unsent.list[i].pruned &= !compose_deploy_is_inactive(set, unsent.list[i].project, unsent.list[i].name);
   api_smap_clear(&sent, NULL);
   return unsent;
 }
@@ -715,7 +721,7 @@ static void plan_sent(const struct api_cache *cache, const struct spec_set *set,
     if (set->services[i]->job)
       plan_job(cache, set->services[i], &awaited, o, plan);
     else
-      plan_service(cache, set->services[i], set->cluster, o, plan);
+      plan_service(cache, set->services[i], set, o, plan);
   api_smap_clear(&awaited, NULL);
 }
 

@@ -43,6 +43,8 @@ struct api_plan_item {
   char *diff;                /* unified diff in TOML; NULL: none */
   char *removes;             /* see removed_settings.h */
   bool stale_image;          /* its `image` is ignored: see built_image.h */
+
+  Model__HostPaths *host_paths; /* see runtime/host_paths.h */
 };
 struct api_plan {
   struct api_plan_item *items;

@@ -130,19 +130,20 @@ static bool is_unreachable(const struct api_cache *cache, const char *node) {
   return status && (PB_GET(status, suspected, false) || node_machine_is_lost(status));
 }
 
-/* For DNS alone. Where a container has its own names in /etc/hosts, only names_before_ready needs them. */
+/* Where a container has its own names in /etc/hosts, only names_before_ready and Compose services need them. */
 static void add_starting(const struct api_cache *cache, const Model__ServiceSpec *spec, bool local_dns, Node__Route *route) {
   struct api_records all = api_records_of(cache, API_INSTANCES, route->project, route->service);
   size_t size = 0;
   if (PB_GET(spec, names_before_ready, false))
     PB_SET(route, names_before_ready, true);
-  if (!local_dns && route->address && !(route->names_before_ready && !route->n_endpoints))
+  if (!spec->compose && !local_dns && route->address && !(route->names_before_ready && !route->n_endpoints))
     return;
   for (const Model__Instance *instance; (instance = api_next(&all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     if (!instance->job && !instance->loading && instance->desired == MODEL__DESIRED__DESIRED_RUN && status && !status->ready &&
         status->phase == MODEL__PHASE__PHASE_RUNNING && *PB_STR(status->address) && !is_unreachable(cache, PB_STR(instance->node)))
-      ARRAY_PUSH(route->starting, route->n_starting, size) = endpoint(instance, status, spec->port);
+      ARRAY_PUSH(route->starting, route->n_starting, size) =
+          endpoint(instance, status, spec->port || !route->n_node_ports ? spec->port : route->node_ports[0]->container_port);
   }
 }
 
@@ -351,6 +352,16 @@ static void follow_handovers(const struct api_cache *cache, const Model__Service
   api_smap_clear(&routes, NULL);
 }
 
+static void set_compose_rules(const Model__Service *service, const Model__ServiceSpec *spec, bool in_overlay, Node__Route *route) {
+  route->compose = (void *)pb_clone(&spec->compose->base);
+  PB_SET(route, replicas, service->replicas);
+
+  /* A server trusts the PROXY protocol by the proxy's address. A sandboxed runtime has its own IP stack, which may reject the option. */
+  bool needs_plain_connection = (spec->proxy && spec->proxy->proxy_protocol) || spec_options(spec)->oci_runtime;
+  if (in_overlay && !needs_plain_connection && PB_GET(spec->compose, preserve_client_ip, true))
+    PB_SET(route, preserve_client_ip, true);
+}
+
 /* NULL: the service has no route. before: the one that it had, or NULL. */
 static Node__Route *derive(struct route_table *t, const struct api_cache *cache, const char *project, const char *name, const Node__Route *before) {
   const Model__Service *service = api_cache_service(cache, project, name, NULL);
@@ -402,7 +413,9 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     add_endpoints(cache, service, r);
     omit_suspected(cache, r);
   }
-  if (network && !r->by_role)
+  if (spec->compose)
+    set_compose_rules(service, spec, network && !t->local_dns, r);
+  if ((network || spec->compose) && !r->by_role)
     add_starting(cache, spec, t->local_dns, r);
   if (network)
     add_further_names(cache, service, spec->port, t->local_dns, r);

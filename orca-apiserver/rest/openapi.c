@@ -37,7 +37,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"SessionEnd", OBJECT(F("ended", BOOL))},
   {"Document", "{\"type\":\"object\"}"},
   {"Deploy", OBJECT(F("services", LIST(REF("ServiceSpec"))) "," F("jobs", LIST(REF("JobSpec"))) "," F("cluster", REF("ClusterSpec")) ","
-      F("files_ahead", BOOL) "," F("compose", REF("ComposeProject")) "," F("secrets", MAP(MAP(STR))) "," F("initial_secrets", MAP(MAP(STR))) ","
+      F("files_ahead", BOOL) "," F("inactive", MAP(LIST(STR))) "," F("compose", REF("ComposeProject")) "," F("secrets", MAP(MAP(STR))) "," F("initial_secrets", MAP(MAP(STR))) ","
       F("files", "{\"type\":\"object\",\"additionalProperties\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}"))},
   {"ComposeProject", OBJECT(F("project", STR) "," F("files", MAP("{\"oneOf\":[" STR "," OBJECT(F("base64", STR) "," F("executable", BOOL)) "]}")) ","
       F("compose_files", LIST(STR)) "," F("environment", MAP(STR)) "," F("profiles", LIST(STR)))},

@@ -1,6 +1,8 @@
 #include "orca-proxy/dns/dns_message.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
+#include <byteswap.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -176,6 +178,56 @@ size_t dns_write_instances(const uint8_t *message, const struct dns_query *query
   if (written < count)
     out[2] |= FLAG_TRUNCATED;
   return (size_t)(write_edns(query, at) - out);
+}
+
+bool dns_parse_reverse(const char *name, uint32_t *ret_address) {
+  static const char zone[] = ".in-addr.arpa";
+  char reversed[INET_ADDRSTRLEN] = "";
+  struct in_addr in;
+
+  const char *end = strstr(name, zone);
+  if (!end || end[strlen(zone)] || (size_t)(end - name) >= sizeof reversed)
+    return false;
+
+  memcpy(reversed, name, (size_t)(end - name));
+  if (inet_pton(AF_INET, reversed, &in) != 1)
+    return false;
+
+  *ret_address = bswap_32(ntohl(in.s_addr));
+  return true;
+}
+
+/* Returns the end of the name, or NULL if it is not valid. */
+static uint8_t *write_name(uint8_t *at, const char *name) {
+  if (strlen(name) > TEXT_MAX)
+    return NULL;
+
+  do {
+    size_t len = strcspn(name, ".");
+    if (!len || len > DNS_LABEL_MAX)
+      return NULL;
+
+    *at = (uint8_t)len;
+    memcpy(at + 1, name, len);
+    at += 1 + len;
+    name += len;
+  } while (*name++);
+
+  *at = 0;
+  return at + 1;
+}
+
+size_t dns_write_pointer(const uint8_t *message, const struct dns_query *query, const char *name, uint32_t ttl_s, uint8_t *out) {
+  assert(query->end + 2 + RECORD_FIXED + TEXT_MAX + 2 + OPT_RECORD <= DNS_UDP_MIN);
+
+  uint8_t *head = put_u16(write_head(message, query, DNS_OK, 1, out), POINTER << 8 | DNS_HEADER);
+  uint8_t *data = put_u32(put_u16(put_u16(head, DNS_TYPE_PTR), DNS_CLASS_IN), ttl_s) + 2;
+  uint8_t *end = write_name(data, name);
+  if (!end)
+    return dns_write_code(message, query, DNS_NO_SUCH_NAME, out);
+
+  put_u16(data - 2, (size_t)(end - data));
+  return (size_t)(write_edns(query, end) - out);
 }
 
 bool dns_answers(const uint8_t *answer, size_t len, const uint8_t *query, size_t query_len) {

@@ -13,7 +13,7 @@
 #define DNS_UDP_MAX 1232u /* longer ones could be fragmented */
 #define DNS_MESSAGE_MAX 65535u
 
-enum { DNS_TYPE_A = 1, DNS_TYPE_AAAA = 28, DNS_TYPE_SRV = 33, DNS_TYPE_ANY = 255 };
+enum { DNS_TYPE_A = 1, DNS_TYPE_PTR = 12, DNS_TYPE_AAAA = 28, DNS_TYPE_SRV = 33, DNS_TYPE_ANY = 255 };
 enum { DNS_CLASS_IN = 1 };
 enum dns_code { DNS_OK = 0, DNS_FORMAT_ERROR = 1, DNS_SERVER_FAILURE = 2, DNS_NO_SUCH_NAME = 3, DNS_NOT_IMPLEMENTED = 4, DNS_REFUSED = 5 };
 
@@ -45,6 +45,11 @@ struct dns_instance {
  * which is DNS_UDP_MIN at least, the rest is left out and the answer is marked as truncated. Returns its length. */
 size_t dns_write_instances(const uint8_t *message, const struct dns_query *query, uint16_t type, const struct dns_instance *list, size_t count,
                            size_t first, uint32_t ttl_s, uint8_t *out, size_t size);
+
+/* Parses "4.3.2.10.in-addr.arpa". */
+bool dns_parse_reverse(const char *name, uint32_t *ret_address);
+/* Answers such a query with a PTR record, or with DNS_NO_SUCH_NAME if `name` is not a valid name. out has room for DNS_UDP_MIN. */
+size_t dns_write_pointer(const uint8_t *message, const struct dns_query *query, const char *name, uint32_t ttl_s, uint8_t *out);
 
 /* Whether a message that came from a DNS server answers this query: it has the same id and question. */
 bool dns_answers(const uint8_t *answer, size_t len, const uint8_t *query, size_t query_len);

@@ -1,6 +1,7 @@
 #include "orca-proxy/dns/dns_names.h"
 
 #include <arpa/inet.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -8,12 +9,14 @@
 #include "common/bus/pb.h"
 #include "common/overlay/local_network.h"
 #include "common/spec/spec_networks.h"
+#include "orca-proxy/dns/dns_compose.h"
 
 #define TASKS "tasks."
 
 struct name {
   const char *text;
   const Node__Route *route;
+  bool numbered; /* only TEXT-1, TEXT-2 and so on exist */
 };
 
 struct dns_names {
@@ -44,7 +47,7 @@ static void add_networks(struct dns_names *n) {
 struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count, const Node__Overlay *overlay) {
   size_t size = 0;
   for (size_t i = 0; i < count; i++)
-    size += PB_GET(routes[i], network, 0) ? 1 + routes[i]->n_aliases + routes[i]->n_further_names : 0;
+    size += PB_GET(routes[i], network, 0) ? 2 + routes[i]->n_aliases + routes[i]->n_further_names : 0;
   struct dns_names *n = calloc(1, sizeof *n + size * sizeof n->list[0]);
   if (!n)
     return NULL;
@@ -53,11 +56,13 @@ struct dns_names *dns_names_new(const Node__Route *const *routes, size_t count, 
   for (size_t i = 0; i < count; i++) {
     if (!PB_GET(routes[i], network, 0))
       continue;
-    n->list[n->count++] = (struct name){PB_STR(routes[i]->service), routes[i]};
+    n->list[n->count++] = (struct name){PB_STR(routes[i]->service), routes[i], false};
+    if (routes[i]->compose && routes[i]->compose->name && !routes[i]->compose->container_name)
+      n->list[n->count++] = (struct name){routes[i]->compose->name, routes[i], true};
     for (size_t a = 0; a < routes[i]->n_aliases; a++)
-      n->list[n->count++] = (struct name){routes[i]->aliases[a], routes[i]};
+      n->list[n->count++] = (struct name){routes[i]->aliases[a], routes[i], false};
     for (size_t f = 0; f < routes[i]->n_further_names; f++)
-      n->list[n->count++] = (struct name){PB_STR(routes[i]->further_names[f]->name), routes[i]};
+      n->list[n->count++] = (struct name){PB_STR(routes[i]->further_names[f]->name), routes[i], false};
   }
   qsort(n->list, n->count, sizeof n->list[0], by_name_and_route);
   return n;
@@ -112,6 +117,9 @@ struct search {
   size_t number_len;
   struct dns_instance *list;
   size_t count, size;
+  enum network_bond bond;   /* of the closest match */
+  const Node__Route *found; /* the last match of a Compose name */
+  bool ambiguous;           /* Compose names of several projects match */
 };
 
 static bool is_wanted(const struct search *s, const struct dns_instance *i) {
@@ -225,6 +233,8 @@ static bool find(struct search *s, const char *text, const char *project) {
   const Node__Route *last = NULL;
   for (size_t at = first_named(n, text); at < n->count && strcasecmp(n->list[at].text, text) == 0; at++) {
     const Node__Route *route = n->list[at].route;
+    if (n->list[at].numbered)
+      continue;
     if (route == last || (project && strcasecmp(PB_STR(route->project), project) != 0)) /* an alias may repeat the service's name */
       continue;
     enum network_bond found = bond(n, s->wanted->network, route->network);
@@ -232,7 +242,7 @@ static bool find(struct search *s, const char *text, const char *project) {
       continue;
     if (found > closest)
       s->count = 0;
-    closest = found;
+    s->bond = closest = found;
     add_named(s, route, text);
     last = route;
   }
@@ -252,11 +262,93 @@ static bool find_service(struct search *s, const char *name) {
   return find(s, service, dot + 1);
 }
 
+/* ---- Compose's names ---- */
+
+static void add_container(struct search *s, const Node__Route *route, size_t number, bool qualified) {
+  /* Clients cache a name across deploys, so it gets the stable address. A qualified name must match its PTR record instead. */
+  if (number == 1 && route->replicas <= 1 && !qualified) {
+    add_service(s, route);
+    return;
+  }
+
+  Model__Endpoint *instance = PB_BORROW(dns_compose_instance(route, number));
+  add_endpoints(s, route, &instance, instance != NULL);
+}
+
+/* Returns whether the route's addresses belong in the answer. A Compose name hides another name only if it is on a closer network. */
+static bool accept_match(struct search *s, const Node__Route *route, enum network_bond found) {
+  if (found < NETWORKS_SHARED || found < s->bond || route == s->found || (found == s->bond && !s->found))
+    return false;
+
+  if (found > s->bond) {
+    s->count = 0;
+    s->ambiguous = false;
+  } else if (strcmp(PB_STR(route->project), PB_STR(s->found->project)) != 0) {
+    s->ambiguous = true;
+  }
+
+  s->bond = found;
+  s->found = route;
+  return true;
+}
+
+/* number: 0 for a name without one. network: Compose's name, or NULL. */
+static void match_compose(struct search *s, const char *text, size_t number, const char *network) {
+  const struct dns_names *n = s->names;
+
+  for (size_t at = first_named(n, text); at < n->count && strcasecmp(n->list[at].text, text) == 0; at++) {
+    const Node__Route *route = n->list[at].route;
+    if (!route->compose || n->list[at].numbered != (number != 0))
+      continue;
+    if (number > route->replicas && !dns_compose_instance(route, number))
+      continue;
+    if (network && !dns_compose_network(route, network_of(n, s->wanted->network), network))
+      continue;
+
+    enum network_bond found = bond(n, s->wanted->network, route->network);
+    if (number && found != NETWORKS_OF_PROJECT && !dns_compose_names_own_project(route))
+      continue;
+    if (!accept_match(s, route, found))
+      continue;
+
+    if (number)
+      add_container(s, route, number, network != NULL);
+    else if (strcasecmp(text, PB_STR(route->compose->container_name)) == 0)
+      add_instances(s, route, NULL);
+    else
+      add_named(s, route, text);
+  }
+}
+
+/* Names and networks may contain dots, so each dot is tried as the separator. */
+static void find_compose(struct search *s, const char *name) {
+  char text[DNS_NAME_MAX];
+
+  for (size_t len = strlen(name); len; len--) {
+    if (name[len] && name[len] != '.')
+      continue;
+
+    const char *network = name[len] ? name + len + 1 : NULL;
+    snprintf(text, sizeof text, "%.*s", (int)len, name);
+    if (network)
+      match_compose(s, text, 0, network);
+
+    size_t number = dns_compose_cut_number(text);
+    if (number)
+      match_compose(s, text, number, network);
+  }
+
+  if (s->ambiguous)
+    s->count = 0;
+}
+
 int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, struct dns_instance *list, size_t size) {
   struct search s = {.names = n, .wanted = wanted, .instances = wanted->has_port, .list = list, .size = size};
   if (!*wanted->name || !wanted->network)
     return -1;
-  if (find_service(&s, wanted->name))
+  if (!find_service(&s, wanted->name) || s.bond != NETWORKS_OF_PROJECT)
+    find_compose(&s, wanted->name);
+  if (s.bond != NETWORKS_APART)
     return (int)s.count;
   s.instances = true;
   if (strncmp(wanted->name, TASKS, strlen(TASKS)) == 0)
@@ -267,4 +359,54 @@ int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, s
   s.number = wanted->name;
   s.number_len = digits;
   return find_service(&s, wanted->name + digits + 1) ? (int)s.count : -1;
+}
+
+/* ---- reverse lookups ---- */
+
+/* network: Compose's name, or NULL for a name with the project. These functions return the name's length, or 0 if the address is not the route's. */
+static int name_instance(const Node__Route *route, const char *network, const char *address, char ret[DNS_NAME_MAX]) {
+  const Model__Endpoint *instance;
+
+  for (size_t number = 1; (instance = dns_compose_instance(route, number)); number++) {
+    const char *dot = strrchr(PB_STR(instance->instance), '.');
+    if (!dot || strcmp(PB_STR(instance->address), address) != 0)
+      continue;
+
+    if (network && route->compose->container_name)
+      return snprintf(ret, DNS_NAME_MAX, "%s.%s", route->compose->container_name, network);
+    if (network && route->compose->name)
+      return snprintf(ret, DNS_NAME_MAX, "%s-%zu.%s", route->compose->name, number, network);
+    return snprintf(ret, DNS_NAME_MAX, "%s.%s.%s", dot + 1, PB_STR(route->service), PB_STR(route->project));
+  }
+  return 0;
+}
+
+static int name_address(const Node__Route *route, const char *network, const char *address, char ret[DNS_NAME_MAX]) {
+  if (strcmp(PB_STR(route->address), address) == 0)
+    return snprintf(ret, DNS_NAME_MAX, "%s.%s", PB_STR(route->service), PB_STR(route->project));
+
+  for (size_t i = 0; i < route->n_further_names; i++)
+    if (strcmp(PB_STR(route->further_names[i]->address), address) == 0)
+      return snprintf(ret, DNS_NAME_MAX, "%s.%s", PB_STR(route->further_names[i]->name), PB_STR(route->project));
+
+  return name_instance(route, network, address, ret);
+}
+
+bool dns_names_reverse(const struct dns_names *n, uint32_t network, uint32_t address, char ret[DNS_NAME_MAX]) {
+  char text[16];
+  overlay_print_address(address, text);
+
+  for (size_t i = 0; i < n->count; i++) {
+    const Node__Route *route = n->list[i].route;
+    enum network_bond found = n->list[i].text == route->service ? bond(n, network, route->network) : NETWORKS_APART;
+    if (found == NETWORKS_APART)
+      continue;
+
+    /* A project chooses its Compose names freely, so other projects get the name that identifies it. */
+    bool by_compose = route->compose && found == NETWORKS_OF_PROJECT;
+    int len = name_address(route, by_compose ? dns_compose_network(route, network_of(n, network), NULL) : NULL, text, ret);
+    if (len > 0)
+      return len < (int)DNS_NAME_MAX;
+  }
+  return false;
 }

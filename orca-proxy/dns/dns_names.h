@@ -1,5 +1,5 @@
 /* The names of services, as containers of each network find them: "db" and its aliases, "db.shop" with the project, "tasks.db" for all instances,
- * "2.db" for one, and further names like "db-2". Threads: one; no I/O. */
+ * "2.db" for one, and further names like "db-2"; also those of dns_compose.h. Threads: one; no I/O. */
 #ifndef ORCA_PROXY_DNS_NAMES_H
 #define ORCA_PROXY_DNS_NAMES_H
 
@@ -30,6 +30,8 @@ struct dns_wanted {
 /* Lists the addresses of services or of their ready instances that a container finds, at most `size`. They borrow the routes. Returns how many; -1:
  * there is no such name on the network. */
 int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, struct dns_instance *list, size_t size);
+/* Finds the name of a service's or instance's address. Returns false if it has none that containers on the network may know. */
+bool dns_names_reverse(const struct dns_names *n, uint32_t network, uint32_t address, char ret[DNS_NAME_MAX]);
 /* Whether the network has no way out, so that there are no other names. */
 bool dns_names_are_all(const struct dns_names *n, uint32_t network);
 

@@ -30,6 +30,21 @@ static bool find_source(const struct dns_view *view, uint32_t source, uint32_t *
   return overlay_range_has(view->subnet, source);
 }
 
+/* Returns the length of the answer, or 0 if the query is not about an address of the cluster. */
+static size_t answer_reverse(const struct dns_view *view, const struct dns_wanted *wanted, const uint8_t *query, const struct dns_query *q,
+                             uint8_t *out) {
+  char name[DNS_NAME_MAX];
+  uint32_t address;
+  if (q->class != DNS_CLASS_IN || !dns_parse_reverse(q->name, &address))
+    return 0;
+
+  if (!dns_names_reverse(view->names, wanted->network, address, name))
+    return overlay_range_has(view->subnet, address) ? dns_write_code(query, q, DNS_NO_SUCH_NAME, out) : 0;
+  if (q->type != DNS_TYPE_PTR && q->type != DNS_TYPE_ANY)
+    return dns_write_code(query, q, DNS_OK, out);
+  return dns_write_pointer(query, q, name, TTL_S, out);
+}
+
 enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_tcp, uint32_t random, const uint8_t *query, size_t len, uint8_t *out,
                          size_t *ret_len) {
   struct dns_query q;
@@ -48,6 +63,11 @@ enum dns_reply dns_reply(const struct dns_view *view, uint32_t source, bool by_t
     *ret_len = dns_write_code(query, &q, DNS_REFUSED, out);
     return DNS_REPLY_WRITTEN;
   }
+
+  *ret_len = answer_reverse(view, &wanted, query, &q, out);
+  if (*ret_len)
+    return DNS_REPLY_WRITTEN;
+
   read_port(&wanted);
   wanted.v6 = q.type == DNS_TYPE_AAAA && !wanted.has_port;
   int count = q.class == DNS_CLASS_IN ? dns_names_find(view->names, &wanted, list, INSTANCES_MAX) : -1;

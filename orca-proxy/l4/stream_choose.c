@@ -19,7 +19,7 @@ static struct balance_endpoint *streams_of(void *arg, size_t i) {
 
 struct endpoint *stream_choose(struct worker *w, const struct table_service *s, const uint32_t *tried, unsigned tried_count) {
   struct candidates c = {w, w->table->endpoints + s->first, tried, tried_count};
-  uint32_t count = s->count;
+  uint32_t count = s->count + s->unready;
   if (s->canaries && s->canaries < s->count && !tried_count) { /* a further attempt may go to any */
     bool canary = balance_takes_canary(w->canary_turn++, s->canary_weight);
     c.list += canary ? s->count - s->canaries : 0;

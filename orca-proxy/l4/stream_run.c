@@ -12,6 +12,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-proxy/conn.h"
+#include "orca-proxy/l4/client_ip.h"
 #include "orca-proxy/l4/proxy_header.h"
 
 #define LIMIT_QUIET (24 * INT64_C(3600000)) /* without a byte either way; LIMIT_STREAM where data waits, or one way has ended */
@@ -25,7 +26,8 @@ struct stream {
   struct upstream *up;
   struct endpoint *endpoint; /* counted there */
   uint32_t service;
-  uint16_t target; /* port of the instances; 0: that of the route */
+  uint16_t target;    /* port of the instances; 0: that of the route */
+  uint32_t client_ip; /* announced during the handshake; 0: none */
   uint64_t counted_in, counted_out;
   bool counted_open;
   uint32_t tried[BALANCE_ATTEMPTS]; /* slots */
@@ -117,10 +119,16 @@ static bool connect_instance(struct worker *w, struct stream *s) {
     int why;
     if (!e)
       break;
+
+    int64_t client_ip = service->preserve_client_ip ? client_ip_of(s->client->sock.fd) : 0;
+    if (client_ip < 0) /* its buffered data must not arrive from the node's address */
+      break;
+
+    s->client_ip = (uint32_t)client_ip;
     s->tried[s->attempts++] = e->slot;
     s->endpoint = e;
     e->streams.outstanding++;
-    s->up = upstream_open(w, e, s->target, &why);
+    s->up = upstream_open(w, e, s->target, s->client_ip, &why);
     if (s->up && keep_alive(s->up->sock.fd) == 0) {
       s->up->stream = s;
       wheel_clear(&s->client->sock.timer); /* the upstream's limits the attempt */
@@ -171,7 +179,7 @@ static bool is_connected(struct worker *w, struct stream *s) {
     return true;
   if (!u->sock.writable && !u->sock.readable)
     return false;
-  if (getsockopt(u->sock.fd, SOL_SOCKET, SO_ERROR, &why, &len) < 0 || why) {
+  if (getsockopt(u->sock.fd, SOL_SOCKET, SO_ERROR, &why, &len) < 0 || why || (s->client_ip && client_ip_announce(u->sock.fd, 0) < 0)) {
     attempt_failed(w, s);
     return false;
   }

@@ -122,6 +122,19 @@ static const char *keep_string(struct table_index *x, const char *s, size_t len)
   return at;
 }
 
+/* Docker keeps a published port open while the container's health check fails. */
+static bool uses_unready(const Node__Route *route) {
+  return route->compose && route->n_node_ports && !route->n_endpoints && !route->replacing;
+}
+
+static size_t target_count(const Node__Route *route) {
+  return uses_unready(route) ? route->n_starting : route->n_endpoints;
+}
+
+static const Model__Endpoint *target_at(const Node__Route *route, size_t index) {
+  return uses_unready(route) ? route->starting[index] : route->endpoints[index];
+}
+
 static size_t count_strings(const Node__Route *const *routes, size_t count) {
   size_t n = 1;
   for (size_t i = 0; i < count; i++) {
@@ -133,8 +146,8 @@ static size_t count_strings(const Node__Route *const *routes, size_t count) {
       n += (strlen(routes[i]->paths[k]) + 1) * (routes[i]->n_domains + 1);
     for (size_t k = 0; k < routes[i]->n_claims; k++)
       n += strlen(routes[i]->claims[k]) + 2;
-    for (size_t k = 0; k < routes[i]->n_endpoints; k++)
-      n += strlen(PB_STR(routes[i]->endpoints[k]->instance)) + 1;
+    for (size_t k = 0; k < target_count(routes[i]); k++)
+      n += strlen(PB_STR(target_at(routes[i], k)->instance)) + 1;
   }
   return n;
 }
@@ -264,15 +277,17 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
   s->replacing = PB_GET(r, replacing, false) && s->restart_wait_ms;
   s->stop_first = PB_GET(r, stop_first, false);
   s->by_role = PB_GET(r, by_role, false);
+  s->preserve_client_ip = PB_GET(r, preserve_client_ip, false);
   s->wake = PB_GET(r, wake, false);
   s->watched = PB_GET(r, watched, false) || s->wake;
   s->overload_status = (uint16_t)PB_GET(r, overload_status, 0);
   if (s->rules && s->rules->queue_size && !s->overload_status)
     s->overload_status = 503;
-  for (size_t k = 0; k < 2 * r->n_endpoints; k++) { /* canaries in the second round */
-    const Model__Endpoint *e = r->endpoints[k < r->n_endpoints ? k : k - r->n_endpoints];
+  size_t targets = target_count(r);
+  for (size_t k = 0; k < 2 * targets; k++) { /* canaries in the second round */
+    const Model__Endpoint *e = target_at(r, k % targets);
     bool canary = PB_GET(e, canary, false);
-    if (canary != (k >= r->n_endpoints))
+    if (canary != (k >= targets))
       continue;
     struct table_endpoint *te = &endpoints[*count];
     if (!parse_addr(e, !r->project, &te->addr)) {
@@ -295,6 +310,9 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
     s->count++;
     s->canaries += canary;
   }
+
+  s->unready = uses_unready(r) && r->n_domains ? s->count : 0; /* without domains, HTTP requests come from port 80 */
+  s->count -= s->unready;
 }
 
 /* NULL: no service can have this domain. */
@@ -395,7 +413,7 @@ struct table *table_build(const Node__Route *const *routes, size_t count, char *
   for (size_t i = 0; i < count; i++) {
     domains += routes[i]->n_domains + routes[i]->n_claims;
     paths += routes[i]->n_domains * routes[i]->n_paths + routes[i]->n_claims;
-    endpoints += routes[i]->n_endpoints;
+    endpoints += target_count(routes[i]);
   }
   *skipped = 0;
   struct table *t = calloc(1, sizeof *t);
@@ -517,7 +535,7 @@ struct table *table_change(const struct table *old, Node__Route *const *routes, 
   struct table_index *x = old->index;
   size_t added = 0;
   for (size_t i = 0; i < count; i++)
-    added += routes[i]->n_endpoints;
+    added += target_count(routes[i]);
   if (old->asks || ++x->changes > CHANGES_MAX)
     return NULL;
   struct table *t = malloc(sizeof *t);
@@ -542,7 +560,7 @@ struct table *table_change(const struct table *old, Node__Route *const *routes, 
     uint32_t shift = (uint32_t)t->endpoint_count - from; /* modulo 2^32 */
     for (; at < changes[i].service; at++)
       services[at].first += shift;
-    from = copy_endpoints(old, endpoints, &t->endpoint_count, from, was->first) + was->count;
+    from = copy_endpoints(old, endpoints, &t->endpoint_count, from, was->first) + was->count + was->unready;
     add_endpoints(x, &services[at++], changes[i].route, ids, endpoints, &t->endpoint_count, skipped);
   }
   for (uint32_t shift = (uint32_t)t->endpoint_count - from; at < old->service_count; at++)

@@ -53,6 +53,8 @@ struct table_service {
   uint32_t first, count; /* endpoints */
   uint32_t canaries;     /* the last ones of them, which get canary_weight percent of the requests together */
   uint32_t canary_weight;
+  uint32_t unready; /* while count is 0: endpoints from `first` on that only node ports use */
+  bool preserve_client_ip;
   bool watched;             /* its counters are reported every second */
   bool wake;                /* without endpoints, requests wait for the first one */
   bool replacing;           /* likewise, for a while: its last instance has left for a successor */

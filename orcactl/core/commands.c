@@ -13,8 +13,9 @@
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
 #define CONTAINER {"container", 0, "NAME", "this one of [[service.containers]] instead of the service's own"}
 #define ENVIRONMENT {"env", 0, "NAME", "with the changes of services/PROJECT/service.NAME.toml, or of compose.NAME.yaml"}
-#define FROM {"file", 'f', "PATH", "a Compose file, and again for one on top of it; an infra directory, like -C; or one service.toml in it: then only its project"}
 #define OVERWRITE {"overwrite", 0, NULL, "discard edits made in the web UI; with --prune, also remove services that were created there"}
+#define WHOLE_CLUSTER {"all-projects", 0, NULL, "the whole cluster, even in the directory of a Compose project"}
+#define FROM {"file", 'f', "PATH", "a Compose file (-: stdin), and again for one on top of it; an infra directory, like -C; or one service.toml in it: then only its project"}
 #define PROFILE {"profile", 0, "NAME", "a profile of Compose that is on; may be given several times"}
 #define ENV_FILE {"env-file", 0, "FILE", "variables for a Compose file, in place of its .env"}
 #define VOLUMES {"volumes", 0, "HOW", "copy: new volumes of a Compose file begin with the data that this machine's Docker has for them; empty: without it"}
@@ -59,9 +60,9 @@ const struct ctl_command ctl_commands[] = {
    {FROM, ENVIRONMENT, PROFILE, ENV_FILE, VOLUMES, SYNC_OPTIONS, {"project", 'p', "PROJECT", "only the services and jobs of this project, without cluster.toml; the name of a Compose file's project"}, OVERWRITE, {"prune", 0, "[=all]", "include what deploy --prune would remove"}}},
   {"status", "[NAME...]", 0, -1, cmd_status, "show the state of services and jobs", "The first line summarizes the cluster's health. With NAMEs, only those services and jobs are listed.",
    "orcactl status\norcactl status --watch -p shop",
-   {PROJECT, {"watch", 'w', NULL, "keep the table on the screen and update it"}}},
+   {PROJECT, WHOLE_CLUSTER, {"watch", 'w', NULL, "keep the table on the screen and update it"}}},
   {"ps", "[NAME...]", 0, -1, cmd_ps, "list instances with state, restarts, node and address", NULL, "orcactl ps\norcactl ps shop/web",
-   {PROJECT, INSTANCE, {"all", 'a', NULL, "accepted as in `docker ps`; all instances are always listed"}}},
+   {PROJECT, WHOLE_CLUSTER, INSTANCE, {"all", 'a', NULL, "accepted as in `docker ps`; all instances are always listed"}}},
   {"inspect", "NAME", 1, 1, cmd_inspect, "show all details of a service or job", "NAME is the name of a service or job, or PROJECT/NAME.", "orcactl inspect shop/web\norcactl inspect web -o json", {OF_PROJECT, INSTANCE}},
   {"explain", "NAME", 1, 1, cmd_explain, "show why each instance runs where it does, or why it is pending",
    "For a job: its next run, what is running, and how its last runs ended.", "orcactl explain shop/web\norcactl explain web.2", {OF_PROJECT, INSTANCE}},
@@ -83,8 +84,10 @@ const struct ctl_command ctl_commands[] = {
    {OF_PROJECT, {"full", 0, NULL, "leave out the further weights of `steps`"}}},
   {"rollback", "NAME [REVISION]", 1, 2, cmd_rollback, "return to an earlier revision",
    NULL, "orcactl rollback shop/web\norcactl rollback shop/web 7", {OF_PROJECT, UNTIL_DEPLOYED, {"to", 0, "REVISION", "the revision to return to (see `orcactl history`); default: the previous one"}}},
-  {"rm", "NAME...", 1, -1, cmd_rm, "stop services; with --purge, delete them",
-   NULL, "orcactl rm --purge shop/web", {OF_PROJECT, {"purge", 0, NULL, "delete the spec and all revisions too"}, {"force", 'f', NULL, "don't ask for confirmation, like --yes"}}},
+  {"rm", "NAME...", 0, -1, cmd_rm, "stop services; with --purge, delete them",
+   NULL, "orcactl rm --purge shop/web\norcactl rm --all --purge -p shop",
+   {OF_PROJECT, {"all", 0, NULL, "every service and job of --project, or of this directory's Compose project"},
+    {"purge", 0, NULL, "delete the spec and all revisions too"}, {"force", 'f', NULL, "don't ask for confirmation, like --yes"}}},
   {"undo", "[NAME...]", 0, -1, cmd_undo, "bring back deleted services",
    "Deploys services again that `rm --purge` or `deploy --prune` has deleted in the last seven days, as they were. Their volumes have stayed. Without NAMEs: all\n"
    "of the last deletion.", "orcactl undo\norcactl undo shop/web", {{0}}},

@@ -8,6 +8,8 @@
 struct local_input {
   struct compose_input input;
   struct folder_source folder;
+  struct file_source on_disk; /* the functions of `folder`, while it also serves stdin as the file "-" */
+  struct buf piped;
   json_t *environment;
   char *shown;
   char *files[CTL_GIVEN_MAX + 1], *env_files[CTL_GIVEN_MAX + 1];

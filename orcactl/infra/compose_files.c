@@ -3,11 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/import/import.h"
+#include "orcactl/core/api.h"
 #include "orcactl/import/local_input.h"
 #include "orcactl/infra/earlier_volumes.h"
 #include "orcactl/terminal/text.h"
@@ -20,6 +23,27 @@ static bool is_compose_folder(const char *path) {
       compose_default_file(&folder.source) && !file_source_kind(&folder.source, "cluster.toml") && !file_source_kind(&folder.source, "service.toml");
   folder_source_close(&folder);
   return is;
+}
+
+/* Returns the relative path of the nearest directory with a Compose file, from the current one upwards, or NULL. The caller frees it. */
+static char *find_compose_folder(void) {
+  AUTO_FREE char *here = getcwd(NULL, 0);
+  AUTO_FREE char *path = xstrdup(".");
+  if (is_compose_folder(path))
+    return TAKE(path);
+
+  for (const char *slash = here; slash; slash = strchr(slash + 1, '/')) {
+    AUTO_FREE char *child = path;
+    path = path_join(child, "..");
+
+    /* Anybody can plant a file in a directory such as /tmp. */
+    struct stat st;
+    if (stat(path, &st) < 0 || st.st_mode & S_IWOTH)
+      return NULL;
+    if (is_compose_folder(path))
+      return TAKE(path);
+  }
+  return NULL;
 }
 
 /* services/PROJECT of an infra directory, which is read as a whole, as for a service.toml. */
@@ -43,15 +67,17 @@ static bool is_project_of_infra(const char *file) {
 bool compose_files_are_meant(struct ctl *ctl) {
   const char *file = ctl_value_at(ctl, "file", 0), *dot = file ? strrchr(file, '.') : NULL, *given = getenv("ORCA_DIR");
   struct stat st;
+  if (file && strcmp(file, "-") == 0)
+    return true;
   if (file && stat(file, &st) == 0 && S_ISDIR(st.st_mode))
     return is_compose_folder(file);
   if (file)
     return dot && (strcasecmp(dot, ".yaml") == 0 || strcasecmp(dot, ".yml") == 0 || strcasecmp(dot, ".json") == 0) &&
            (ctl_value_at(ctl, "file", 1) || !is_project_of_infra(file));
   char *infra = ctl->dir || (given && *given) ? xstrdup("") : spec_find_infra(".");
-  bool meant = !infra && is_compose_folder(".");
+  AUTO_FREE char *folder = infra ? NULL : find_compose_folder();
   free(infra);
-  return meant;
+  return folder != NULL;
 }
 
 static int read_input(struct ctl *ctl, const struct compose_input *input, struct spec_set *set, struct spec_faults *faults, struct err *err) {
@@ -76,9 +102,45 @@ int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults
   size_t count = 0;
   while (count < CTL_GIVEN_MAX && (files[count] = ctl_value_at(ctl, "file", count)))
     count++;
+
+  AUTO_FREE char *folder = count ? NULL : find_compose_folder();
+  if (folder)
+    files[count++] = folder;
+
   int rc = local_input_open(&local, ctl, files, count, err) < 0 ? -1 : read_input(ctl, &local.input, ret, faults, err);
   local_input_close(&local);
   return rc;
+}
+
+int compose_files_project(struct ctl *ctl, char ret[64], struct err *err) {
+  AUTO_FREE char *folder = compose_files_are_meant(ctl) ? find_compose_folder() : NULL;
+  if (!folder)
+    return 0;
+
+  AUTO(local_input_close) struct local_input local = {.folder.fd = -1};
+  if (local_input_open(&local, ctl, (const char *const[]){folder}, 1, err) < 0)
+    return -1;
+  return import_compose_name(&local.input, ret, err) < 0 ? -1 : 1;
+}
+
+void compose_files_fit_master(struct ctl *ctl, struct spec_set *set) {
+  bool any = set->inactive != NULL;
+  for (size_t i = 0; i < set->service_count; i++)
+    any |= set->services[i]->compose != NULL;
+  if (!any)
+    return;
+
+  /* Any other error is reported by the request that follows. */
+  AUTO_JSON json_t *probe = json_pack("{s:[], s:{}}", "services", "inactive");
+  struct err err;
+  if (api_call(ctl, "POST", "/api/v1/deploy?dry_run=true", probe, NULL, &err) == 0 || err.code != ERR_INVALID)
+    return;
+
+  fputs("warning: the master runs an earlier release: " IMPORT_EARLIER_RELEASE "\n", stderr);
+  json_decref(TAKE(ctl->details));
+  json_decref(TAKE(set->inactive));
+  for (size_t i = 0; i < set->service_count; i++)
+    pb_free(TAKE(set->services[i]->compose));
 }
 
 static bool has_project(const struct spec_set *set, const char *project) {

@@ -89,6 +89,8 @@ int infra_keep(struct spec_set *set, const char *const *names, int count, struct
     }
   }
   keep_wanted(set, "", names, count);
+  json_decref(set->inactive); /* the other services are not orphans */
+  set->inactive = NULL;
   return 0;
 }
 
@@ -378,6 +380,8 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
     bool resolved = spec_resolve_env(&set, from_environment, &faults) >= 0 && !faults.count;
     rc = resolved ? check_prune(ctl, &set, unread) : report_conflict(ctl, dir, &faults, &err);
   }
+  if (rc == CTL_OK)
+    compose_files_fit_master(ctl, &set);
   if (rc != CTL_OK) {
     /* said */
   } else if (spec_get_modules(&set, get_module, ctl, &err) < 0) {

@@ -22,6 +22,7 @@
 #include "common/logs/line_joiner.h"
 #include "common/logs/mark.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/streams/logs.h"
 #include "orcactl/terminal/text.h"
 
@@ -367,6 +368,8 @@ static int follow_all(struct ctl *ctl, const json_t *names) {
 }
 
 int cmd_logs(struct ctl *ctl) {
+  current_project_apply(ctl);
+
   const char *project = ctl_value(ctl, "project");
   struct err err;
   if (!ctl->argc && !project)

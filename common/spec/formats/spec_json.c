@@ -140,6 +140,8 @@ json_t *spec_set_to_json(const struct spec_set *set) {
     rc = json_object_set_new(root, "cluster", spec_cluster_to_json(set->cluster));
   if (rc == 0 && set->secrets)
     rc = json_object_set(root, "secrets", set->secrets);
+  if (rc == 0 && set->inactive)
+    rc = json_object_set(root, "inactive", set->inactive);
   if (rc == 0 && set->initial_secrets)
     rc = json_object_set(root, "initial_secrets", set->initial_secrets);
   if (rc == 0)
@@ -215,6 +217,21 @@ static json_t *read_secrets(struct spec_reader *r, const struct toml_value *proj
   return good ? spec_tree_to_json(projects) : NULL;
 }
 
+static json_t *read_inactive(struct spec_reader *r, const struct toml_value *projects) {
+  bool good = projects->type == TOML_TABLE;
+  for (size_t i = 0; good && i < projects->table.count; i++) {
+    const struct toml_value *names = projects->table.entries[i].value;
+    good = names->type == TOML_ARRAY;
+    for (size_t k = 0; good && k < names->array.count; k++)
+      good = names->array.items[k]->type == TOML_STRING;
+  }
+
+  if (good)
+    return spec_tree_to_json(projects);
+  spec_fault(r, projects, "expected an object of projects, each an array of service names");
+  return NULL;
+}
+
 static void read_root(struct spec_reader *r, const struct toml_value *root, struct spec_set *set) {
   static const struct spec_key services = {.name = "services", .kind = SPEC_TABLES, .table = &spec_service_table};
   static const struct spec_key jobs = {.name = "jobs", .kind = SPEC_TABLES, .table = &spec_job_table};
@@ -242,6 +259,8 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
       set->secrets = read_secrets(r, e->value);
     } else if (strcmp(e->key, "initial_secrets") == 0) {
       set->initial_secrets = read_secrets(r, e->value);
+    } else if (strcmp(e->key, "inactive") == 0) {
+      set->inactive = read_inactive(r, e->value);
     } else if (strcmp(e->key, "files_ahead") == 0 && e->value->type == TOML_BOOL) {
       set->files_ahead = e->value->boolean;
     } else {

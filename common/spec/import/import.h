@@ -7,6 +7,11 @@
 #include "common/compose/compose.h"
 #include "common/spec/spec.h"
 
+/* The consequence of a release that ignores [service.compose]. */
+#define IMPORT_EARLIER_RELEASE                                                                                                                       \
+  "Compose's container names may not resolve, one-off services are restarted, and clients of published ports may appear with a private IP "          \
+  "address. Finish `orcactl update`, then deploy again"
+
 struct import_project {
   char name[64];
   json_t *services, *jobs; /* with the keys of service.toml */
@@ -19,12 +24,16 @@ struct import_project {
   json_t *builds;          /* {SERVICE: the folder of the input's source that its build's context begins at} */
   json_t *places;          /* {SERVICE: {KEY: {file, line}}}; the key "" is the service itself */
   json_t *cluster;         /* what cluster.toml must have for it: [policy] and [[network]] */
+  json_t *inactive;        /* the services that are left out because their profiles are off; NULL: not a Compose project */
   bool has_layer;          /* the file of the input's layer was there */
 };
 void import_project_free(struct import_project *project);
 
 /* -1: err names the place. With a lenient input, what orca would refuse is left out with a note; otherwise import_add_to_set() finds it. */
 int import_compose(const struct compose_input *input, struct import_project *ret, struct err *err);
+
+/* Finds the name that the project has in orca, without reading its services. */
+int import_compose_name(const struct compose_input *input, char ret[64], struct err *err);
 
 /* Whether the file has `x-orca` in it, which no file from before orca has. */
 bool import_compose_is_for_orca(const struct file_source *source, const char *file);

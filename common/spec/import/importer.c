@@ -10,7 +10,7 @@
 
 void import_project_free(struct import_project *p) {
   json_t *const parts[] = {p->services, p->jobs,    p->notes,  p->secrets, p->initial_secrets, p->secret_hints,
-                           p->files,    p->volumes, p->builds, p->places,  p->cluster};
+                           p->files,    p->volumes, p->builds, p->places,  p->cluster,         p->inactive};
   for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
     json_decref(parts[i]);
   *p = (struct import_project){0};

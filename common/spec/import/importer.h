@@ -37,6 +37,7 @@ struct mapping {
   bool is_job;
   json_t *out;
   json_t *places;
+  struct tree_node *networks; /* {NAME in orca: NAME in Docker} */
   const struct tree_node *at; /* what was taken last: the place of what is put next */
 };
 
@@ -130,6 +131,8 @@ void map_deploy(struct mapping *m);
 void map_health(struct mapping *m);
 void map_own_keys(struct mapping *m); /* x-orca */
 json_t *own_volume_keys(struct mapping *m, const struct tree_node *keys);
+void map_runtime(struct mapping *m); /* call it last */
+void note_runtime_differences(const struct mapping *all, size_t count);
 void note_left_over(const struct mapping *m);
 
 /* coolify.c: its variables get values, and those that name addresses become domains. */

@@ -26,6 +26,10 @@ static const char *map_network(struct mapping *m, const char *key, bool *ret_int
   take_all(m, network, "attachable enable_ipv4");
   if (strcmp(name, "host") == 0 && !external)
     name = "host-network";
+
+  const char *unnamed = external ? key : say(m, "%s_%s", m->im->there, key);
+  tree_set_text(&m->im->tree, m->networks, name, written ? written : unnamed);
+
   if (!is_first_time(m->im, say(m, "network %s", name)) || strcmp(name, "host") == 0)
     return name;
   if (external && strcmp(name, "default") != 0) {

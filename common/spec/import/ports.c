@@ -79,7 +79,7 @@ static json_t *port_text(const struct mapping *m, const struct port *p, const ch
   return json_sprintf("%s%s:%s%s", address, range_text(m, p->host, p->count), range_text(m, p->container, p->count), p->udp ? "/udp" : "");
 }
 
-/* Every node's proxy takes it where that changes nothing for the program but the client's address: then rollouts refuse no connection. Several
+/* Every node's proxy takes it where that changes nothing for the program: then rollouts refuse no connection. Several
  * instances on one node can't share a port of it, so for them the proxies always do, as Swarm's routing mesh does. */
 static bool is_balanced(const struct mapping *m, const struct port *p) {
   if (*p->address || p->on_its_node)
@@ -105,9 +105,6 @@ static void publish(struct mapping *m, const struct port *p) {
     put(m, single, json_integer(p->host));
   } else if (balanced) {
     put_item_once(m, "node_ports", port_text(m, p, ""));
-    if (m->im->of_compose && is_first_time(m->im, "node ports"))
-      note_changed(m, p->at, "ports", "ports are open on every node, and programs see its proxy as the client",
-                   "for the client's own address, give the service a domain, or the port `mode: host`");
   } else {
     put_item_once(m, "extra_ports", port_text(m, p, *p->address || !m->im->of_compose ? p->address : "0.0.0.0"));
   }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/importer.h"
 #include "common/spec/spec_table.h"
@@ -152,6 +153,7 @@ static void begin_service(struct importer *im, const struct tree_entry *e, struc
                         .is_job = tree_get(im->jobs, e->key) != NULL,
                         .out = json_object(),
                         .places = json_object(),
+                        .networks = tree_new(&im->tree, TREE_MAP, NULL),
                         .at = e->value};
   put(m, "name", json_string(m->name));
   json_object_set(m->places, "", json_object_get(m->places, "name"));
@@ -200,9 +202,13 @@ static void map_all(struct importer *im, struct mapping *all, size_t count) {
     if (host)
       make_sidecar(&all[i], &all[tree_find(services, host) - services->entries]);
   }
-  for (size_t i = 0; i < count && !im->tree.too_large; i++)
-    if (!sidecar_host(im, all[i].there))
-      add_to_project(&all[i]);
+  for (size_t i = 0; i < count && !im->tree.too_large; i++) {
+    if (sidecar_host(im, all[i].there))
+      continue;
+    map_runtime(&all[i]);
+    add_to_project(&all[i]);
+  }
+  note_runtime_differences(all, count);
   note_left_over(&(struct mapping){.im = im, .there = ""});
 }
 
@@ -274,6 +280,20 @@ bool import_compose_is_for_orca(const struct file_source *source, const char *fi
   return has;
 }
 
+int import_compose_name(const struct compose_input *input, char ret[64], struct err *err) {
+  AUTO(import_project_free) struct import_project project = {0};
+  struct importer im;
+  importer_start(&im, input, &project, err);
+
+  const char *name = compose_load_name(&im.compose);
+  if (!name)
+    return importer_end(&im, -1);
+
+  importer_name(&im, name);
+  memcpy(ret, project.name, sizeof project.name);
+  return importer_end(&im, 0);
+}
+
 int import_compose(const struct compose_input *input, struct import_project *ret, struct err *err) {
   struct importer im;
   importer_start(&im, input, ret, err);
@@ -284,6 +304,8 @@ int import_compose(const struct compose_input *input, struct import_project *ret
     importer_name(&im, im.compose.name);
     note_variables(&im);
     ret->has_layer = im.compose.has_layer;
+    ret->inactive = allocated(json_array());
+    tree_each(e, im.compose.inactive) json_array_append_new(ret->inactive, json_string(import_name(&im.tree, e->key)));
   }
   return importer_end(&im, root ? map_services(&im, root) : -1);
 }

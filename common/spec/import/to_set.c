@@ -137,6 +137,15 @@ static void add_secret_hints(struct spec_set *set, const struct import_project *
   json_object_set_new(json_object_get(set->initial_secrets, SECRET_HINTS), project->name, json_string(text));
 }
 
+static void add_inactive(struct spec_set *set, const struct import_project *project) {
+  if (!project->inactive)
+    return;
+
+  if (!set->inactive)
+    set->inactive = allocated(json_object());
+  json_object_set(set->inactive, project->name, project->inactive);
+}
+
 int import_add_to_set(const struct import_project *project, const struct compose_input *input, bool resolved, struct mount_files *files,
                       struct spec_faults *faults) {
   struct project_source source = {{describe, read_file, list, locate}, input->source, project};
@@ -157,6 +166,7 @@ int import_add_to_set(const struct import_project *project, const struct compose
   add_secrets(&set->secrets, project->name, project->secrets);
   add_secrets(&set->initial_secrets, project->name, project->initial_secrets);
   add_secret_hints(set, project);
+  add_inactive(set, project);
   return faults->count > first_fault ? -1 : 0;
 }
 

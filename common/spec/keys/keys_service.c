@@ -366,6 +366,8 @@ static const struct spec_key service_keys[] = {
     {KEY("egress", REACH_NOTHING), .kind = SPEC_TABLE, .table = &spec_egress_table, .help = "What its containers may reach."},
     {KEY("preview", REACH_NOTHING), .kind = SPEC_TABLE, .table = &spec_preview_table, .level = FEATURE_LEVEL_SAFE_DEPLOYS,
      .help = "Settings for previews."},
+    /* No level: an unchanged Compose file must stay deployable during an upgrade. See compose_deploy_prepare(). */
+    {KEY("compose", REACH_NOTHING), .kind = SPEC_TABLE, .table = &spec_compose_table, .help = "Docker Compose's run-time behavior."},
     {KEY("schedule", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_OF_JOB | SPEC_NO_REFS, .within = "job", .check = spec_check_schedule,
      .otherwise = "(once at each deploy that changes it, and on demand)",
      .help = "When it runs: cron with six fields (seconds first) or five, or @hourly, @daily, @weekly, @monthly, @yearly."},

@@ -33,7 +33,7 @@ extern const struct spec_table spec_build_limits_table;
 extern const struct spec_table spec_build_table;
 extern const struct spec_table spec_containers_table;
 extern const struct spec_table spec_deploy_table;
-extern const struct spec_table spec_egress_table, spec_preview_table;
+extern const struct spec_table spec_egress_table, spec_preview_table, spec_compose_table;
 spec_check_fn spec_check_egress_target;
 extern const struct spec_table spec_forward_table;
 extern const struct spec_table spec_gc_table;

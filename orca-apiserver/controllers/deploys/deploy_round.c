@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/deploys/deploy_return.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/views/deploy_result.h"
@@ -180,6 +181,8 @@ static void end(struct round *r, Model__Deploy *deploy) {
     Model__DeployedService *entry = deploy->services[i];
     if (!entry->job)
       note_routes(r, entry);
+    if (strcmp(PB_STR(deploy->kind), "deploy") == 0 && !deploy->returning)
+      host_paths_note_result(r->cache, entry);
     pb_free(entry->before);
     pb_free(entry->rules_before);
     while (entry->n_taken)

@@ -217,6 +217,10 @@ static void put_origins(const struct api_cache *cache, const struct api_plan_ite
   api_put_at(txn, key, item->service_mod, &job.base);
 }
 
+bool deploy_edits_writes(const struct deploy_edits *edits, size_t index) {
+  return index < edits->count && edits->specs[index].origins;
+}
+
 bool deploy_edits_put(const struct deploy_edits *edits, const struct api_plan *plan, struct record_writer *writer, struct storec_txn *txn) {
   size_t records = 0, events = 0;
   for (size_t i = 0; i < edits->count; i++) {

@@ -35,5 +35,7 @@ const Model__ServiceSpec *deploy_edits_sent(const struct deploy_edits *edits, si
 void deploy_edits_record(struct deploy_edits *edits, struct api_plan *plan);
 /* Adds the events, and the origins of services that are otherwise unchanged. Returns whether it has added any origins. */
 bool deploy_edits_put(const struct deploy_edits *edits, const struct api_plan *plan, struct record_writer *writer, struct storec_txn *txn);
+/* Returns whether deploy_edits_put() writes the record of this plan item. */
+bool deploy_edits_writes(const struct deploy_edits *edits, size_t index);
 
 #endif

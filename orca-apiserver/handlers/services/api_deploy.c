@@ -26,6 +26,9 @@
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/runtime/compose_deploy.h"
+#include "orca-apiserver/deploy/runtime/host_paths.h"
+#include "orca-apiserver/deploy/runtime/path_survey.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
@@ -36,6 +39,7 @@
 #include "orca-apiserver/views/deploy_result.h"
 
 #define PLAN_MAX ((size_t)32 << 20)
+#define REFRESHED_MAX 200u /* unchanged records in one transaction; the next deploy continues */
 
 struct deploy {
   struct spec_set set;      /* its `cluster`: all settings after the deploy, computed again for each plan */
@@ -43,6 +47,7 @@ struct deploy {
   bool prune, wait, atomic;
   bool only_new;          /* until a part is stored */
   char id[DEPLOY_ID_MAX]; /* of its record; "": none */
+  Model__HostPaths *host_paths;
   struct api_rebuilt rebuilt;
   json_t *new_secrets; /* of the set, still to be set: deploy_secrets.h */
   struct deploy_edits edits;
@@ -57,6 +62,7 @@ static void deploy_free(void *ctx) {
   deploy_edits_fini(&d->edits);
   spec_set_free(&d->set);
   pb_free(d->sent);
+  pb_free(d->host_paths);
   buf_free(&d->plan);
   api_rebuilt_fini(&d->rebuilt);
   json_decref(d->new_secrets);
@@ -104,6 +110,31 @@ static bool labels_differ(const struct api_cache *cache, const struct deploy *d,
   return differ;
 }
 
+static void plan_host_paths(const struct api_cache *cache, const struct deploy *d, struct api_plan *plan) {
+  for (size_t i = 0; i < d->set.service_count; i++) { /* the plan starts with one item for each spec */
+    struct api_plan_item *item = &plan->items[i];
+    item->host_paths = host_paths_of_spec(cache, d->set.services[i], d->host_paths);
+
+    const struct path_user user = {item->project, item->name, item->host_paths};
+    if (item->service)
+      host_paths_update(cache, &user, &item->service->host_paths);
+    else if (item->job)
+      host_paths_update(cache, &user, &item->job->host_paths);
+  }
+}
+
+/* Updates the records that the plan leaves unchanged. Returns whether it added anything to the transaction. */
+static bool refresh_host_paths(const struct api_cache *cache, const struct deploy *d, const struct api_plan *plan, struct storec_txn *txn) {
+  size_t count = 0;
+
+  for (size_t i = 0; i < plan->count && count < REFRESHED_MAX; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (item->change == API_CHANGE_NONE && item->host_paths && !deploy_edits_writes(&d->edits, i))
+      count += host_paths_refresh(cache, &(struct path_user){item->project, item->name, item->host_paths}, txn);
+  }
+  return count > 0;
+}
+
 static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
   if (deploy_edits_merge(&d->edits, err) < 0)
@@ -132,6 +163,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
     return -1;
   }
 
+  plan_host_paths(&r->api->cache, d, plan);
   deploy_edits_record(&d->edits, plan);
   plan->cluster_changes |= may_change_cluster(r) && labels_differ(&r->api->cache, d, NULL);
   if (!plan->cluster_changes || !may_change_cluster(r)) /* the plan would reveal the names of tokens */
@@ -489,10 +521,11 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     api_uploads_release(&w->api->cache, all ? &d->set : NULL, api_now_ms(w->api), txn);
     api_files_sweep(&w->api->cache, &d->set, txn);
   }
+  bool refreshed = refresh_host_paths(&w->api->cache, d, &plan, txn);
   api_plan_free(&plan);
   if (buf_failed(&d->plan))
     return err_set(err, ERR_MEMORY, "no memory for a plan");
-  if (!changes && !has_origins && !json_object_size(d->new_secrets))
+  if (!changes && !has_origins && !refreshed && !json_object_size(d->new_secrets))
     return 1;
   return all ? 0 : 2;
 }
@@ -583,8 +616,19 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
 }
 
 /* Takes d. */
+static const Model__Policy *policy_after(const struct api_request *r, const Model__ClusterSpec *sent) {
+  return sent && sent->policy && may_change_cluster(r) ? sent->policy : api_settings(&r->api->cache)->policy;
+}
+
+static void on_paths_found(void *arg, Model__HostPaths *result) {
+  struct deploy *d = arg;
+  d->host_paths = result;
+  api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
+}
+
 static void start_deploy(struct api_request *r, struct deploy *d) {
   d->request = api_request_ref(r);
+  compose_deploy_prepare(&r->api->cache, &d->set);
   deployed_secrets_keep(&r->api->cache, &r->api->keyring, &d->set);
   deploy_edits_init(&d->edits, r, &d->set);
 
@@ -595,7 +639,7 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
     return;
   }
 
-  api_rebuilt_find(r->api, &d->set, continue_deploy, d);
+  path_survey_start(r->api, &d->set, policy_after(r, d->set.cluster), on_paths_found, d);
 }
 
 void api_post_deploy(struct api_request *r) {

@@ -4,6 +4,7 @@
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/service_names.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"
 
@@ -72,6 +73,8 @@ static int add_all(struct ctl *ctl, const char *project, json_t *all, struct err
 }
 
 int cmd_ps(struct ctl *ctl) {
+  current_project_limit_listing(ctl);
+
   struct err err;
   json_t *all = json_array();
   int rc = ctl->argc ? 0 : add_all(ctl, ctl_value(ctl, "project"), all, &err);

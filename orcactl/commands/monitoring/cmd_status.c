@@ -7,6 +7,7 @@
 #include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/backup_summary.h"
 #include "orcactl/views/view.h"
@@ -130,6 +131,8 @@ static int watch(struct ctl *ctl, const char *path) {
 }
 
 int cmd_status(struct ctl *ctl) {
+  current_project_limit_listing(ctl);
+
   const char *project = ctl_value(ctl, "project");
   char path[256] = "/api/v1/status", value[200];
   if (project && http_escape(project, value, sizeof value) < 0)

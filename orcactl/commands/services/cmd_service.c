@@ -3,10 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/compose_files.h"
 #include "orcactl/terminal/text.h"
 
 static void print_result(const json_t *reply, const char *said) {
@@ -118,8 +121,38 @@ int cmd_scale(struct ctl *ctl) {
   return rc;
 }
 
+static void print_removed(struct ctl *ctl, const json_t *reply) {
+  json_each(one, json_object_get(reply, "removed")) ctl_say(ctl, "%s: removed\n", CLEAN(json_as_text(one)));
+}
+
+static int remove_project(struct ctl *ctl) {
+  const char *project = ctl_value(ctl, "project");
+  char current[64] = "";
+  struct err err;
+  if (!project && compose_files_project(ctl, current, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  project = project ? project : current;
+  if (!spec_name_valid(project))
+    return ctl_usage(ctl, "`rm --all` needs the name of a project: add -p PROJECT, or run it in the directory of a Compose project");
+  if (!ctl_flag(ctl, "purge"))
+    return stop_all(ctl, project);
+
+  AUTO_FREE char *question = xasprintf("Delete every service and job of project %s? Its volumes are kept.", project);
+  int rc = ctl_confirm(ctl, question);
+  if (rc != CTL_OK)
+    return rc;
+
+  AUTO_FREE char *path = xasprintf("/api/v1/projects/%s?purge=true", project);
+  return api_show(ctl, "DELETE", path, NULL, print_removed);
+}
+
 int cmd_rm(struct ctl *ctl) {
   ctl->yes = ctl->yes || ctl_flag(ctl, "force");
+  if (ctl_flag(ctl, "all"))
+    return ctl->argc ? ctl_usage(ctl, "--all or names, not both") : remove_project(ctl);
+  if (!ctl->argc)
+    return ctl_usage(ctl, "`rm` needs NAME... or --all");
   if (!ctl_flag(ctl, "purge"))
     return change(ctl, ctl->argc, "DELETE", "", "", NULL, "stopped; its spec is kept (`orcactl rm --purge` deletes it)");
   int rc = ctl_confirm_arguments(ctl, "Forget", ", with spec and revisions?");

@@ -31,6 +31,15 @@ int LLVMFuzzerInitialize(int *argc, char ***argv) {
     endpoints[i] = &endpoint;
   route.endpoints = endpoints;
   route.n_endpoints = ENDPOINTS;
+
+  static Model__Pair network = MODEL__PAIR__INIT, *networks[] = {&network};
+  static Model__ComposeRules compose = MODEL__COMPOSE_RULES__INIT;
+  network.key = network.value = project;
+  compose.name = service;
+  compose.networks = networks;
+  compose.n_networks = 1;
+  route.compose = &compose;
+
   view.names = dns_names_new(routes, 1, NULL);
   return view.names ? 0 : -1;
 }

@@ -376,6 +376,103 @@ static void test_resolv_conf(void **state) {
   resolvers("nameserver 10.65.0.1\n", ""); /* this proxy itself */
 }
 
+/* ---- Compose's names, and reverse lookups ---- */
+
+static void name_like_compose(size_t route, const char *name, uint32_t replicas) {
+  static Model__ComposeRules rules[8];
+  static Model__Pair network = MODEL__PAIR__INIT, *networks[] = {&network};
+  network.key = TEXT("default");
+  network.value = TEXT("shop_default");
+
+  model__compose_rules__init(&rules[route]);
+  rules[route].name = TEXT(name);
+  rules[route].networks = networks;
+  rules[route].n_networks = 1;
+  routes[route].compose = &rules[route];
+  routes[route].replicas = replicas;
+
+  end(NULL);
+  view.names = dns_names_new(route_list, route_count, &overlay);
+}
+
+static const char *ask_pointer(const char *name) {
+  static char text[DNS_NAME_MAX + 1];
+  uint8_t query[512], answer[DNS_UDP_MAX];
+  size_t len = write_query(query, name, DNS_TYPE_PTR), answer_len;
+  if (dns_reply(&view, IN_SHOP, false, 0, query, len, answer, &answer_len) == DNS_REPLY_FORWARD)
+    return "forward";
+  if (dns_code_of(answer) == DNS_NO_SUCH_NAME)
+    return "no such name";
+
+  assert_int_equal(answer_len, len + 12 + answer[len + 11]);
+  text[0] = 0;
+  for (const uint8_t *label = answer + len + 12; *label; label += 1 + *label)
+    snprintf(text + strlen(text), sizeof text - strlen(text), "%.*s.", *label, (const char *)label + 1);
+  return text;
+}
+
+static void test_compose_names(void **state) {
+  (void)state;
+  name_like_compose(0, "blog-db", 1);
+  name_like_compose(1, "shop-db", 3);
+
+  assert_string_equal(ask("shop-db-1"), "10.65.7.2");
+  assert_string_equal(ask("shop-db-2.shop_default"), "10.66.7.2");
+  assert_string_equal(ask("db.internal.shop_default"), "10.65.7.2 10.66.7.2");
+  assert_string_equal(ask("db.shop_default"), "10.65.7.2 10.66.7.2");
+
+  static const char *const unknown[] = {
+      "shop-db", "shop-db-0", "shop-db-4", "shop-db-1x", "shop-db-1.other", "blog-db-1", "shop-db-99999999999999999999"};
+  for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++)
+    assert_string_equal(ask(unknown[i]), "forward");
+}
+
+static void test_compose_names_on_a_shared_network(void **state) {
+  (void)state;
+  static Model__Network shared = MODEL__NETWORK__INIT, *networks[] = {&shared};
+  shared.name = TEXT(".common");
+  shared.index = SHARED;
+  overlay.networks = networks;
+  overlay.n_networks = 1;
+
+  name_like_compose(4, "shop-cache", 1); /* of project blog */
+  name_like_compose(5, "shop-cache", 1);
+  assert_string_equal(ask_from(0x0a410905, "shop-cache-1", DNS_TYPE_A), "10.65.9.2");
+  assert_string_equal(ask_from(0x0a410905, "cache.shop_default", DNS_TYPE_A), "forward");
+
+  routes[4].project = TEXT("shop-old");
+  name_like_compose(4, "shop-old-cache", 1);
+  name_like_compose(5, "shop-old-cache", 1);
+  assert_string_equal(ask_from(0x0a410905, "shop-old-cache-1", DNS_TYPE_A), "");
+}
+
+static void test_reverse_lookups(void **state) {
+  (void)state;
+  routes[1].address = TEXT("10.64.128.1");
+  assert_string_equal(ask_pointer("1.128.64.10.in-addr.arpa"), "db.shop.");
+  assert_string_equal(ask_pointer("2.7.66.10.in-addr.arpa"), "2.db.shop.");
+  assert_string_equal(ask_pointer("2.8.65.10.in-addr.arpa"), "no such name"); /* of another project */
+  assert_string_equal(ask_pointer("9.7.66.10.in-addr.arpa"), "no such name");
+  assert_string_equal(ask_pointer("1.2.0.192.in-addr.arpa"), "forward");
+  assert_string_equal(ask_pointer("2.7.66.10.in-addr.arpa.example.com"), "forward");
+
+  name_like_compose(1, "shop-db", 3);
+  assert_string_equal(ask_pointer("2.7.66.10.in-addr.arpa"), "shop-db-2.shop_default.");
+}
+
+static void test_reverse_names_round_trip(void **state) {
+  (void)state;
+  for (uint32_t n = 0, address = 1, parsed; n < 10000; n++, address = address * 1664525u + 1013904223u) {
+    char name[64];
+    snprintf(name, sizeof name, "%u.%u.%u.%u.in-addr.arpa", address & 255, address >> 8 & 255, address >> 16 & 255, address >> 24);
+    assert_true(dns_parse_reverse(name, &parsed));
+    assert_int_equal(parsed, address);
+
+    name[(address >> 8) % strlen(name)] = 'x';
+    assert_false(dns_parse_reverse(name, &parsed));
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_names_of_the_own_network, begin, end),
@@ -389,6 +486,10 @@ int main(void) {
       cmocka_unit_test_setup_teardown(test_a_service_with_an_address, begin, end),
       cmocka_unit_test_setup_teardown(test_a_container_on_several_networks, begin, end),
       cmocka_unit_test_setup_teardown(test_without_a_way_out_there_are_no_other_names, begin, end),
+      cmocka_unit_test_setup_teardown(test_compose_names, begin, end),
+      cmocka_unit_test_setup_teardown(test_compose_names_on_a_shared_network, begin, end),
+      cmocka_unit_test_setup_teardown(test_reverse_lookups, begin, end),
+      cmocka_unit_test(test_reverse_names_round_trip),
       cmocka_unit_test(test_long_answers),
       cmocka_unit_test(test_answers_of_resolvers),
       cmocka_unit_test(test_resolv_conf),

@@ -209,9 +209,18 @@ static void test_every_other_key_is_named(void **state) {
         "left out: compose.yaml:7: volumes.data.labels: ");
 }
 
+static void test_remaining_differences_name_their_services(void **state) {
+  (void)state;
+  GIVES(WEB("    volumes: [/var/run/docker.sock:/var/run/docker.sock]\n"), NULL, "web.volumes: docker.sock shows only one node's containers");
+  GIVES(WEB("    ports: ['80:80']\n"), NULL, "web.ports: port 80", "admit everybody");
+  GIVES(WEB("    ports: ['81:80']\n  api: {image: api, ports: ['82:80']}\n"), NULL, "admit them (also api)", "!admit everybody", "!run_once");
+  GIVES(WEB("    restart: always\n    container_name: only\n"), NULL, "'exclusive':true", "!note:");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(test_faults_of_yaml),
                                      cmocka_unit_test(test_faults_of_compose),
+                                     cmocka_unit_test(test_remaining_differences_name_their_services),
                                      cmocka_unit_test(test_faults_of_orca_name_the_line),
                                      cmocka_unit_test(test_nothing_outside_is_read),
                                      cmocka_unit_test(test_limits),

@@ -12,7 +12,9 @@
 #include "orca-agent/gateway/alone.h"
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gateway/image_query.h"
+#include "orca-agent/gateway/path_query.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/network/hairpin.h"
 #include "orca-agent/pushes/image_load.h"
 #include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/keeper/keeper_rpc.h"
@@ -23,6 +25,7 @@
 #include "orca-agent/network/egress.h"
 #include "orca-agent/network/network.h"
 #include "orca-agent/node/usage.h"
+#include "orca-agent/replies.h"
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_tasks.h"
 #include "tests/sim/house/agent/volumes.h"
@@ -86,6 +89,16 @@ void balancer_set_alone(struct balancer *b, bool alone) {
 
 void balancer_follow(struct balancer *b) {
   (void)b;
+}
+
+void hairpin_follow(struct hairpin *hairpin) {
+  (void)hairpin;
+}
+
+void path_query(struct agent *a, const Node__FindPaths *request, struct bus_call *call) {
+  (void)a;
+  (void)request;
+  reply_error(&call, ERR_UNSUPPORTED, "host paths are not simulated");
 }
 
 void egress_follow(struct egress *egress) {

@@ -38,7 +38,8 @@ static void test_missing_rules_are_inserted(void **state) {
   lacks("", "");
   lacks(CHAIN("ip filter", "INPUT", "\t\tiifname \"orcavx-1\" counter drop\n"),
         "insert rule ip filter INPUT iifname \"orcavx-1\" counter accept\n"
-        "insert rule ip filter INPUT iifname \"orca-0a42*\" ip daddr 10.66.0.1 counter accept\n");
+        "insert rule ip filter INPUT iifname \"orca-0a42*\" ip daddr 10.66.0.1 counter accept\n"
+        "insert rule ip filter INPUT iifname \"orca-0a42*\" meta mark 0x10000bca counter accept\n");
   /* Docker's rule for one container is not the rule for all, nor is one of another chain. */
   lacks(CHAIN("ip raw", "PREROUTING", "\t\tip daddr 10.66.1.2 iifname \"orcavx-1\" counter accept\n")
             CHAIN("ip raw", "OUTPUT", "\t\tiifname \"orcavx-1\" counter accept\n"),
@@ -56,9 +57,11 @@ static void test_ipv6_is_forwarded_after_all_other_rules(void **state) {
 
 static void test_rules_are_recognised_after_iptables_has_restored_them(void **state) {
   (void)state;
-  static const char listed[] = CHAIN("ip filter", "INPUT", "") CHAIN("ip filter", "INPUT",
-                                                                     "\t\tip daddr 10.66.0.1 iifname \"orca-0a42*\" counter accept\n"
-                                                                     "\t\tiifname \"orcavx-1\" counter packets 0 bytes 0 accept\n");
+  static const char listed[] =
+      CHAIN("ip filter", "INPUT", "") CHAIN("ip filter", "INPUT",
+                                            "\t\tip daddr 10.66.0.1 iifname \"orca-0a42*\" counter accept\n"
+                                            "\t\tiifname \"orca-0a42*\" meta mark 0x10000bca counter packets 0 bytes 0 accept\n"
+                                            "\t\tiifname \"orcavx-1\" counter packets 0 bytes 0 accept\n");
   lacks(listed, "");
   plan.encrypted = true;
   lacks(listed, "insert rule ip filter INPUT iifname \"orcawg-1\" counter accept\n");

@@ -1,4 +1,4 @@
-#include "orca-agent/containers/link_check.h"
+#include "orca-agent/tools/link_check.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Checks that paths of the host have no symbolic link, before Docker mounts them. What is hidden from the agent's user, such as a path below /root, a
  * container examines that has only that folder, read-only. Threads: the loop's. */
-#ifndef ORCA_AGENT_CONTAINERS_LINK_CHECK_H
-#define ORCA_AGENT_CONTAINERS_LINK_CHECK_H
+#ifndef ORCA_AGENT_TOOLS_LINK_CHECK_H
+#define ORCA_AGENT_TOOLS_LINK_CHECK_H
 
 #include "orca-agent/agent.h"
 

@@ -1,0 +1,101 @@
+#include "orca-agent/gateway/path_query.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/crypto/crypto.h"
+#include "orca-agent/tools/link_check.h"
+#include "orca-agent/host_path.h"
+#include "orca-agent/replies.h"
+#include "orca-agent/tools/tool_run.h"
+
+#define STATE(name) NODE__PATH_STATE__PATH_##name
+
+struct query {
+  struct agent *a;
+  struct bus_call *call; /* NULL once it was cancelled */
+  Node__FindPaths *request;
+  Node__FoundPaths *reply;
+  char container[AGENT_NAME_MAX];
+};
+
+static void examine_rest(struct query *q);
+
+static bool is_empty_directory(const char *path) {
+  DIR *directory = opendir(path);
+  if (!directory)
+    return false;
+
+  const struct dirent *entry;
+  while ((entry = readdir(directory)) && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
+    continue;
+
+  bool empty = entry == NULL;
+  closedir(directory);
+  return empty;
+}
+
+static void add_state(struct query *q, Node__PathState state) {
+  q->reply->states[q->reply->n_states++] = state;
+}
+
+static void on_tested(void *arg, int exit_code, const char *error) {
+  (void)error; /* the deploy reports the node as unchecked */
+  if (exit_code == 0)
+    add_state(arg, STATE(PRESENT));
+  else
+    add_state(arg, exit_code == 1 ? STATE(MISSING) : STATE(UNKNOWN));
+  examine_rest(arg);
+}
+
+static void examine_rest(struct query *q) {
+  Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
+  cluster.policy = q->request->policy;
+
+  while (q->call && !q->a->closing && q->reply->n_states < q->request->n_paths) {
+    const char *path = q->request->paths[q->reply->n_states];
+    char resolved[PATH_MAX];
+    struct err err;
+    size_t seen;
+
+    if (host_path_may_be_missing(path, &cluster, resolved, &seen)) {
+      if (host_path_find_link(resolved, &err) > 0) {
+        tool_run(q->a, q->container, link_check_test(&q->a->core, resolved, seen, true), on_tested, q);
+        return;
+      }
+      add_state(q, STATE(MISSING));
+    } else if (host_path_resolve(path, &cluster, resolved, &err) == 0) {
+      add_state(q, is_empty_directory(resolved) ? STATE(EMPTY) : STATE(PRESENT));
+    } else {
+      add_state(q, STATE(UNKNOWN));
+    }
+  }
+
+  if (q->call && !q->a->closing)
+    bus_reply(q->call, NODE_REPLY(FOUND_PATHS, .found_paths = q->reply));
+  pb_free(q->request);
+  pb_free(q->reply);
+  free(q);
+}
+
+void path_query(struct agent *a, const Node__FindPaths *request, struct bus_call *call) {
+  uint64_t unique;
+  struct err err;
+  if (crypto_random(&unique, sizeof unique, &err) < 0) {
+    bus_fail(call, &err);
+    return;
+  }
+
+  struct query *q = xmalloc(sizeof *q);
+  *q = (struct query){.a = a, .request = (void *)pb_clone(&request->base), .reply = pb_new(&node__found_paths__descriptor)};
+  q->reply->states = xcalloc(request->n_paths + 1, sizeof *q->reply->states);
+
+  snprintf(q->container, sizeof q->container, "paths-%016" PRIx64, unique);
+
+  reply_later(&q->call, call);
+  examine_rest(q);
+}

@@ -1,0 +1,129 @@
+#include "orca-agent/network/hairpin.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/child.h"
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/spec/spec.h"
+#include "orca-agent/core/core.h"
+#include "orca-agent/network/device_names.h"
+#include "orca-agent/network/nftables.h"
+
+#define CHAIN "input"
+#define RULES_MAX ((size_t)4 << 20)
+#define NFT_TIMEOUT (10 * NS_PER_SEC)
+#define CHECK_EVERY (5 * NS_PER_SEC)
+
+struct hairpin {
+  struct loop *loop;
+  const struct agent_core *core;
+  const char *address;
+  char table[32];
+  char *rules; /* in the kernel, or being loaded; NULL: unknown */
+  struct child nft;
+  struct loop_timer check;
+};
+
+static void write_ports(const struct hairpin *h, const Model__ServiceSpec *spec, struct buf *to) {
+  char bridges[NETWORK_DEVICE_SIZE];
+  network_bridge_pattern(overlay_node_slice(h->core->overlay.subnet, h->core->overlay.node), bridges);
+
+  Model__PortMap port;
+  for (size_t n = 0; spec_node_port(spec, n, &port); n++) {
+    const char *address = port.address ? port.address : h->address;
+    if (address[strspn(address, "0123456789.")])
+      continue;
+
+    buf_printf(to, "    iifname \"%s\" ", bridges);
+    if (strcmp(address, "0.0.0.0") != 0)
+      buf_printf(to, "ip daddr %s ", address);
+    buf_printf(to, "%s dport %u", port.protocol == MODEL__PROTOCOL__UDP ? "udp" : "tcp", port.host_port);
+    if (port.count > 1)
+      buf_printf(to, "-%u", port.host_port + port.count - 1);
+    buf_add_str(to, " meta mark set " HAIRPIN_MARK "\n");
+  }
+}
+
+static void write_rules(const struct hairpin *h, struct buf *to) {
+  for (size_t n = 0; n < h->core->count; n++) {
+    const struct agent_instance *instance = h->core->instances[n];
+    const Model__ServiceSpec *spec = agent_instance_spec(instance);
+    if (spec && instance->c.state == AGENT_C_RUNNING && strcmp(PB_STR(spec->network), "host") != 0 && !*instance->sidecar)
+      write_ports(h, spec, to);
+  }
+}
+
+static void report_failure(struct hairpin *h, const char *error) {
+  log_warn("containers may not reach the ports that this node publishes", "error", error);
+  free(TAKE(h->rules));
+}
+
+static void on_loaded(void *arg, const struct child_result *result) {
+  if (result->status == 0 && !result->late)
+    hairpin_follow(arg);
+  else
+    report_failure(arg, result->late ? "nft timed out" : result->output);
+}
+
+static void load_table(struct hairpin *h) {
+  static const char *const argv[] = {"nft", "-f", "-", NULL};
+  AUTO_FREE char *table =
+      xasprintf("table ip %s {\n  chain " CHAIN " {\n    type filter hook input priority filter - 5; policy accept;\n%s  }\n}\n", h->table, h->rules);
+  AUTO_FREE char *commands = xasprintf("add table ip %s\ndelete table ip %s\n%s", h->table, h->table, *h->rules ? table : "");
+
+  const struct subprocess_options options = {.argv = argv, .input = commands, .output_max = 4096, .errors_too = true};
+  struct err err;
+  if (child_start(&h->nft, h->loop, &options, NFT_TIMEOUT, on_loaded, h, &err) < 0)
+    report_failure(h, err.msg);
+}
+
+void hairpin_follow(struct hairpin *h) {
+  if (!h || h->nft.running || !h->core->have_desired || !h->core->overlay.subnet.prefix)
+    return;
+
+  AUTO_BUF struct buf rules = BUF_INIT(RULES_MAX);
+  write_rules(h, &rules);
+  if (buf_failed(&rules)) {
+    report_failure(h, "too many ports");
+    return;
+  }
+  if (h->rules && strcmp(h->rules, buf_str(&rules)) == 0)
+    return;
+
+  free(h->rules);
+  h->rules = xstrdup(buf_str(&rules));
+  if (rules.len || !nftables_lacks_chain(h->table, CHAIN))
+    load_table(h);
+}
+
+/* Retries after a failure, and restores the table after `nft flush ruleset`. */
+static void on_check(void *arg) {
+  struct hairpin *h = arg;
+  if (h->rules && *h->rules && !h->nft.running && nftables_lacks_chain(h->table, CHAIN))
+    free(TAKE(h->rules));
+
+  hairpin_follow(h);
+  loop_timer_in(h->loop, &h->check, CHECK_EVERY);
+}
+
+struct hairpin *hairpin_open(struct loop *loop, const struct agent_core *core, const char *address) {
+  struct hairpin *h = xmalloc(sizeof *h);
+  *h = (struct hairpin){.loop = loop, .core = core, .address = address, .check = {.cb = on_check, .arg = h}};
+  snprintf(h->table, sizeof h->table, "orca-%.8s-ports", core->cluster_id);
+
+  loop_timer_in(loop, &h->check, CHECK_EVERY);
+  return h;
+}
+
+void hairpin_close(struct hairpin *h) {
+  if (!h)
+    return;
+
+  loop_timer_cancel(h->loop, &h->check);
+  child_cancel(&h->nft);
+  free(h->rules);
+  free(h);
+}

@@ -1,0 +1,76 @@
+#include "orca-apiserver/deploy/runtime/compose_deploy.h"
+
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/json.h"
+#include "common/spec/import/import.h"
+#include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+void compose_deploy_prepare(const struct api_cache *cache, struct spec_set *set) {
+  if (masters_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS))
+    return;
+
+  for (size_t i = 0; i < set->service_count; i++)
+    pb_free(TAKE(set->services[i]->compose));
+}
+
+bool compose_deploy_is_inactive(const struct spec_set *set, const char *project, const char *name) {
+  json_each(inactive, json_object_get(set->inactive, project)) {
+    if (strcmp(json_as_text(inactive), name) == 0)
+      return true;
+  }
+  return false;
+}
+
+bool compose_deploy_same_revision(const struct api_cache *cache, const Model__ServiceSpec *wanted, const Model__ServiceSpec *deployed) {
+  if (spec_same_revision(wanted, deployed))
+    return true;
+  if (!wanted->compose || !wanted->n_volumes || wanted->n_volumes != deployed->n_volumes)
+    return false;
+
+  AUTO_PB Model__ServiceSpec *completed = (void *)pb_clone(&wanted->base);
+  for (size_t i = 0; i < completed->n_volumes; i++) {
+    Model__Volume *volume = completed->volumes[i];
+    const Model__VolumeRecord *record = volume_get(cache, wanted->project, volume->source, "", NULL);
+    if (!volume->copy_from && record && record->state == MODEL__VOLUME_STATE__VOLUME_READY)
+      api_set_text(&volume->copy_from, deployed->volumes[i]->copy_from);
+  }
+  return spec_same_revision(completed, deployed);
+}
+
+/* name: NULL for any service of the project. */
+static bool is_sent(const struct spec_set *set, const char *project, const char *name) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (strcmp(set->services[i]->project, project) == 0 && (!name || strcmp(set->services[i]->name, name) == 0))
+      return true;
+  return false;
+}
+
+static void warn_of_orphans(const struct api_cache *cache, const struct spec_set *set, const char *project, struct api_json *json) {
+  for (struct spec_walk walk = specs_of_project(cache, project); next_spec(&walk);) {
+    bool temporary = walk.service ? walk.service->leaving : api_cache_job(cache, project, walk.name, NULL)->task;
+    if (temporary || is_sent(set, project, walk.name) || compose_deploy_is_inactive(set, project, walk.name))
+      continue;
+
+    AUTO_FREE char *text = xasprintf("%s/%s is not in the Compose file and stays deployed: `orcactl deploy --prune` removes it", project, walk.name);
+    api_json_str(json, NULL, text);
+  }
+}
+
+void compose_deploy_warn(const struct api_cache *cache, const struct spec_set *set, bool prunes, struct api_json *json) {
+  const char *project;
+  json_t *inactive;
+  json_object_foreach(set->inactive, project, inactive) {
+    if (!prunes && is_sent(set, project, NULL)) /* the caller's access was checked only for these */
+      warn_of_orphans(cache, set, project, json);
+  }
+
+  const char *node = set->inactive ? feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS) : NULL;
+  if (node) {
+    AUTO_FREE char *text = xasprintf("node %s runs an earlier release: " IMPORT_EARLIER_RELEASE, node);
+    api_json_str(json, NULL, text);
+  }
+}

@@ -1,0 +1,54 @@
+#include "orca-apiserver/deploy/runtime/init_jobs.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+/* A moved or restored volume has content that was prepared before. */
+static bool is_new_since(const Model__VolumeRecord *volume, int64_t ms) {
+  if (!volume_exists(volume))
+    return volume != NULL;
+  if (volume->created_ms > ms)
+    return true;
+
+  const Model__VolumeOperation *last = volume->last_operation;
+  return last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && !*PB_STR(last->error) && last->requested_ms > ms;
+}
+
+static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t ms) {
+  for (size_t i = 0; spec && i < spec->n_volumes; i++)
+    if (is_new_since(volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL), ms))
+      return true;
+  return false;
+}
+
+bool init_job_is_due(const struct api_cache *cache, const Model__ServiceSpec *job) {
+  if (!job->compose || !job->job || *PB_STR(job->job->schedule))
+    return false;
+
+  const Model__Job *record = api_cache_job(cache, job->project, job->name, NULL);
+  const Model__JobState *state = api_cache_job_state(cache, job->project, job->name);
+  if (!record || !state || state->created_ms != record->created_ms || state->succeeded_revision != record->revision)
+    return false;
+  if (record->suspended || has_new_volume(cache, job, state->last_success_ms))
+    return true;
+
+  /* A migration prepares the volume of the database that it depends on. */
+  for (size_t i = 0; spec_dependency(job, i); i++) {
+    const Model__Service *dependency = api_cache_service(cache, job->project, spec_dependency(job, i), NULL);
+    if (has_new_volume(cache, api_service_spec(cache, dependency), state->last_success_ms))
+      return true;
+  }
+  return false;
+}
+
+bool init_job_precedes(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *service) {
+  for (size_t i = 0; service->compose && service->n_depends_on && i < set->service_count; i++) {
+    const Model__ServiceSpec *job = set->services[i];
+    if (strcmp(job->project, service->project) == 0 && names_contain(service->depends_on, service->n_depends_on, job->name) &&
+        init_job_is_due(cache, job))
+      return true;
+  }
+  return false;
+}

@@ -1,0 +1,163 @@
+"""What a Compose project's containers see on two machines with ufw: client addresses, names, host paths and published ports."""
+import json
+import re
+import urllib.request
+
+import pytest
+from agent_node import IMAGE, make_image
+from orca import wait_for
+from systemd_node import SystemdNode
+from test_service_networks import DEBS, SERVE, Cluster
+
+pytestmark = pytest.mark.long
+
+SETTINGS = """[cluster]
+name = "test"
+[policy]
+allow_host_paths = ["/srv", "/root/private"]
+[[network]]
+name = "common"
+projects = ["shop", "guest"]
+"""
+
+
+def box(node=None, **keys):
+    own = {"deploy": {"min_ready": "0s"}, **({"placement": {"node": node}} if node else {})}
+    return {"image": IMAGE, "command": ["/bin/sh", "-c", SERVE.replace("$", "$$")], "expose": [8080], "stop_grace_period": "0s", "x-orca": own, **keys}
+
+
+def deploy(c, project, **services):
+    c.n1.write(f"/root/{project}/compose.yaml", json.dumps({"services": services, "networks": {"common": {"external": True}}, "volumes": {"data": {}}}))
+    return c.n1.sh(f"cd /root/{project} && orcactl deploy 2>&1", timeout=180)
+
+
+def nodes_of(c, service):
+    return [one["node"] for one in c.instances(service) if one["ready"]]
+
+
+def client_seen(node, port, timeout=5):
+    with urllib.request.urlopen(f"http://{node.address}:{port}/cgi-bin/client", timeout=timeout) as response:
+        return re.search(r"\d+\.[\d.]+", response.read().decode())[0]
+
+
+def reverse(container, address):
+    output = container.sh(f"busybox nslookup {address} 2>&1")
+    found = re.search(r"name = (\S+)|(NXDOMAIN)", output)
+    assert found, output
+    return found[1] or found[2]
+
+
+def resolve(container, name):
+    return re.findall(r"Address: (10\.[\d.]+)$", container.sh(f"busybox timeout 3 busybox nslookup -type=a {name}."), re.MULTILINE)
+
+
+@pytest.fixture(scope="module", name="c")
+def cluster():
+    make_image()
+    with SystemdNode("n1", system="debian12", firewall="ufw") as n1, SystemdNode("n2", firewall="ufw") as n2:
+        for node in (n1, n2):
+            node.load(IMAGE)
+            node.install(DEBS)
+            node.sh("ufw allow 8081:8083/tcp")
+
+        n1.sh(f"orcactl init --name n1 --address {n1.address} && systemctl start orca-master.target")
+        wait_for(lambda: "ready" in n1.sh("orcactl nodes", check=False), 60, every=0.2, message="n1 is ready")
+        n2.sh(f"orcactl join --name n2 --address {n2.address} {n1.sh('orcactl token create --join --yes').split()[-1]} 2>&1")
+
+        c = Cluster(n1, n2)
+        c.deploy(SETTINGS)
+        deploy(c, "shop", web=box("n1", ports=["8081:8080", "8090:8080"], networks=["default", "common"]),
+               db=box("n2", ports=["8082:8080"], container_name="the_db"), pool=box("n2", scale=2))
+        deploy(c, "guest", app=box("n2", networks={"common": {"aliases": ["shop-pool-1"]}}))
+        yield c
+
+
+def test_published_ports_preserve_the_client_address(c):
+    assert {client_seen(node, port) for node in c.all for port in (8081, 8082)} == {c.n1.gateway()}
+
+    c.n2.sh("nft delete table ip $(nft list tables ip | grep -o 'orca-[^-]*$')")
+    wait_for(lambda: "snat to @nh" in c.n2.sh("nft list ruleset"), message="the table is restored")
+    assert client_seen(c.n1, 8082) == c.n1.gateway()
+
+
+def test_the_host_firewall_still_guards_published_ports(c):
+    with pytest.raises(OSError, match="timed out"):
+        client_seen(c.n1, 8090, timeout=1)
+
+
+def test_local_clients_reach_published_ports(c):
+    for node in c.all:
+        assert node.sh(f"curl -sSm 5 http://localhost:8081/ http://{node.address}:8081/").split() == ["web-1"] * 2
+        for client in ("shop/web", "guest/app"):
+            assert c.container(client).sh(f"busybox timeout 5 busybox wget -qO- http://{node.address}:8081/") == "web-1"
+
+
+def test_scaling_keeps_the_port_and_the_client_address(c):
+    deploy(c, "scaled", web=box(ports=["8083:8080"]))
+    deploy(c, "scaled", web=box(ports=["8083:8080"], scale=2))
+    assert {client_seen(node, 8083) for node in c.all * 4} == {c.n1.gateway()}
+
+
+def test_containers_have_the_names_of_compose(c):
+    web, db = c.container("shop/web"), c.container("shop/db")
+    assert resolve(db, "shop-web-1") == resolve(db, "web.shop_default") == resolve(db, "web") != []
+    assert resolve(web, "the_db.shop_default") == [db.address]
+    assert sorted(resolve(web, "shop-pool-1") + resolve(web, "shop-pool-2")) == sorted(one["address"] for one in c.instances("shop/pool"))
+
+
+def test_reverse_lookups_are_answered(c):
+    web, db = c.container("shop/web"), c.container("shop/db")
+    assert reverse(db, web.address) == "shop-web-1.shop_default"
+    assert resolve(db, "shop-web-1.shop_default") == [web.address]
+    assert reverse(web, db.address) == "the_db.shop_default"
+    assert reverse(web, *resolve(web, "db")) == "db.shop"
+
+
+def test_another_project_sees_only_what_is_shared(c):
+    guest = c.container("guest/app")
+    assert resolve(guest, "shop-web-1") == resolve(guest, "web.common") != []
+    assert resolve(guest, "shop-pool-2") == resolve(guest, "web.shop_default") == []
+    assert reverse(guest, c.container("shop/db").address) == "NXDOMAIN"
+
+
+@pytest.mark.parametrize("index", [0, 1])
+def test_a_service_runs_where_its_paths_exist(c, index):
+    node, project = c.all[index], f"paths{index}"
+    for path in (f"/srv/{project}/index.html", f"/srv/{project}.conf", f"/root/private/{project}.conf"):
+        node.write(path, "content")
+    c.all[1 - index].sh(f"mkdir -p /srv/{project}")
+    services = {"files": box(volumes=[f"/srv/{project}:/files", "data:/data"], ports=[f"127.0.0.1:808{8 + index}:8080"], depends_on=["first"]),
+                "first": box(volumes=["data:/data"]),
+                "config": box(volumes=[f"/srv/{project}.conf:/app.conf:ro"], scale=2),
+                "hidden": box(volumes=[f"/root/private/{project}.conf:/app.conf:ro"])}
+
+    output = deploy(c, project, **services)
+    assert {name for service in services for name in nodes_of(c, f"{project}/{service}")} == {node.name}
+    assert f"is published on 127.0.0.1 of node {node.name}" in output and "host path" not in output
+
+    c.n1.sh(f"orcactl restart {project}/config --wait 2>&1")
+    assert set(nodes_of(c, f"{project}/config")) == {node.name}
+
+
+def test_readers_run_beside_their_writer(c):
+    services = {"reader": box(volumes=["/srv/out:/out:ro"], scale=2), "writer": box(volumes=["/srv/out:/out"], depends_on=["reader"])}
+
+    output = deploy(c, "pipeline", **services)
+    [node] = nodes_of(c, "pipeline/writer")
+    assert nodes_of(c, "pipeline/reader") == [node] * 2
+    assert f"pipeline/writer: host path /srv/out was created as an empty directory on node {node}" in output
+
+    output = deploy(c, "pipeline", **services)
+    assert "Nothing to change" in output and "host path" not in output
+
+
+def test_a_host_port_answers_other_projects_on_every_node(c):
+    deploy(c, "ports", **{node.name: box(node.name, ports=[{"published": 15432 + n, "target": 8080, "mode": "host"}]) for n, node in enumerate(c.all)})
+
+    for client in (c.container("shop/web"), c.container("shop/db")):
+        for n, node in enumerate(c.all):
+            assert client.sh(f"busybox timeout 5 busybox wget -qO- http://{node.address}:{15432 + n}/") == f"{node.name}-1", (client.node.name, node.name)
+        assert client.sh(f"busybox timeout 1 busybox wget -qO- http://{client.node.address}:8090/") == "", "other ports stay closed"
+
+    for node in c.all:
+        assert node.sh("iptables -S INPUT").count("0x10000bca") == 1

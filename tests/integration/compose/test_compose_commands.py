@@ -1,0 +1,220 @@
+"""Everyday commands on a deployed Compose project: init jobs, orphans, one-off services and the project's directory."""
+import json
+import socket
+import subprocess
+import urllib.request
+
+import pytest
+from agent_node import IMAGE, make_image
+from earlier_release import programs_of
+from orca import BIN, Cluster, destroy_volumes, docker, wait_for
+
+IDLE = "exec busybox sleep 9999"
+SERVE = "echo up >/index.html; exec httpd -f -p 8080 -h /"
+
+
+@pytest.fixture(scope="module")
+def image():
+    make_image()
+
+
+@pytest.fixture
+def c(image):
+    """One for each test, because every project takes one of Docker's few address pools."""
+    with Cluster() as cluster:
+        yield cluster
+
+
+def box(script=IDLE, **keys):
+    return {"image": IMAGE, "command": ["/bin/sh", "-c", script], "stop_grace_period": "0s", "x-orca": {"deploy": {"min_ready": "0s"}}, **keys}
+
+
+def free_port():
+    with socket.create_server(("", 0)) as free:
+        return free.getsockname()[1]
+
+
+def fetch(cluster, port):
+    with urllib.request.urlopen(f"http://{cluster.address}:{port}/", timeout=5) as response:
+        return response.read()
+
+
+class Project:
+    def __init__(self, cluster, directory, **services):
+        self.cluster, self.directory, self.name = cluster, directory, directory.name
+        directory.mkdir()
+        self.write(**services)
+
+    def write(self, **services):
+        (self.directory / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"data": {}}}))
+
+    def ctl(self, *args, below=".", check=True):
+        done = self.cluster.ctl(*args, cwd=self.directory / below, check=check)
+        return done.stdout + done.stderr
+
+    def container(self, service):
+        return max(self.cluster.containers(f"{self.name}/{service}"), key=lambda container: container["Created"])
+
+    def sh(self, service, script):
+        return self.ctl("exec", f"{self.name}/{service}", "--", "/bin/sh", "-c", script)
+
+    def phases(self, service):
+        return [(one["state"], one["restarts"]) for one in json.loads(self.ctl("inspect", f"{self.name}/{service}", "-o", "json"))["instances"]]
+
+    def services(self):
+        status = json.loads(self.ctl("status", "-o", "json"))
+        return sorted(one["name"] for one in status["services"] + status["jobs"] if one["project"] == self.name)
+
+
+def test_an_init_job_runs_again_before_its_dependents(c, tmp_path):
+    init = box("busybox sleep 1; echo run >>/data/runs", volumes=["data:/data"]) | {"x-orca": {}}
+    web = box(f"busybox cp /data/runs /at-start; {IDLE}", volumes=["data:/data"], depends_on={"init": {"condition": "service_completed_successfully"}})
+    project = Project(c, tmp_path / "init", init=init, web=web)
+    project.ctl("deploy")
+    assert "Nothing to change" in project.ctl("deploy")
+
+    project.ctl("volume", "reset", "init/data", "--yes")
+    assert "runs now" in project.ctl("deploy")
+    assert project.sh("web", "busybox cat /at-start") == "run\n"
+    assert "Nothing to change" in project.ctl("deploy")
+
+    project.ctl("stop", "--all", "-p", "init", "--yes")
+    project.ctl("deploy")
+    assert project.sh("web", "busybox cat /at-start") == "run\nrun\n"
+
+
+def test_orphans_are_reported(c, tmp_path):
+    project = Project(c, tmp_path / "orphans", web=box(), old=box())
+    project.ctl("deploy")
+    assert "--prune" not in project.ctl("deploy", "web")
+
+    project.write(web=box())
+    for verb in ("plan", "deploy"):
+        assert "orphans/old is not in the Compose file and stays deployed: `orcactl deploy --prune`" in project.ctl(verb)
+    assert "stays deployed" not in project.ctl("deploy", "--prune", "--yes")
+    assert project.services() == ["web"]
+
+
+def test_prune_keeps_services_whose_profile_is_off(c, tmp_path):
+    project = Project(c, tmp_path / "profiles", web=box(), debug_tool=box(profiles=["debug"]))
+    project.ctl("deploy", "--profile", "debug")
+
+    assert "--prune" not in project.ctl("plan")
+    project.ctl("deploy", "--prune", "--yes")
+    assert project.services() == ["debug-tool", "web"]
+
+
+def test_the_deploy_after_a_volume_copy_changes_nothing(c, tmp_path):
+    project = Project(c, tmp_path / "copied", db=box(volumes=["data:/data"]))
+    docker("run", "--rm", "-v", "copied_data:/data", IMAGE, "/bin/sh", "-c", "echo rows >/data/table")
+    try:
+        project.ctl("deploy", "--volumes", "copy")
+        assert "Nothing to change" in project.ctl("deploy")
+        assert project.sh("db", "busybox cat /data/table") == "rows\n"
+    finally:
+        destroy_volumes("copied_data")
+
+
+def test_a_failing_health_check_leaves_the_port_open(c, tmp_path):
+    port = free_port()
+    web = box(SERVE, ports=[f"{port}:8080"], healthcheck={"test": "[ ! -e /sick ]", "interval": "1s", "retries": 1})
+    web["x-orca"]["domain"] = "sick.test"
+    project = Project(c, tmp_path / "sick", web=web)
+    project.ctl("deploy")
+
+    project.sh("web", ": >/sick")
+    wait_for(lambda: c.get("sick.test").status == 503)
+    assert fetch(c, port) == b"up\n"
+
+
+def test_a_failing_one_off_service_runs_once(c, tmp_path):
+    project = Project(c, tmp_path / "once", load=box("echo imported; exit 3") | {"x-orca": {}})
+
+    done = c.ctl("deploy", cwd=project.directory, check=False)
+    assert done.returncode == 1 and "exit code 3" in done.stdout + done.stderr
+    assert project.phases("load") == [("exited", 0)]
+    assert project.ctl("logs", "once/load").count("imported") == 1
+
+
+def test_a_one_off_service_that_was_stopped_starts_again(c, tmp_path):
+    project = Project(c, tmp_path / "interrupted", worker=box("trap 'exit 1' TERM; busybox sleep 9999 & wait"))
+    project.ctl("deploy")
+
+    docker("stop", "-t", "10", project.container("worker")["Id"])
+    wait_for(lambda: project.phases("worker") == [("running", 1)])
+
+
+def test_a_worker_with_a_container_name_never_runs_twice(c, tmp_path):
+    project = Project(c, tmp_path / "single", worker=box(container_name="the-worker"))
+    project.ctl("deploy")
+    old = project.container("worker")
+
+    project.write(worker=box(container_name="the-worker", environment={"VERSION": "2"}))
+    project.ctl("deploy")
+
+    started = project.container("worker")["State"]["StartedAt"]
+    events = ["docker", "events", "--since", old["Created"], "--until", started, "--filter", f"container={old['Id']}", "--format", "{{.Action}}"]
+    assert "die" in subprocess.run(events, capture_output=True, text=True, check=True, timeout=20).stdout.split()
+
+
+@pytest.fixture
+def neighbors(c, tmp_path_factory):
+    projects = [Project(c, tmp_path_factory.mktemp("neighbors") / name, web=box(f"echo from {name}; {IDLE}")) for name in ("left", "right")]
+    for project in projects:
+        (project.directory / "src/deep").mkdir(parents=True)
+        project.ctl("deploy")
+    return projects
+
+
+def test_status_and_logs_default_to_the_project(neighbors):
+    left, right = neighbors
+    assert left.ctl("logs") == left.ctl("logs", "web") == right.ctl("logs", "left/web")
+    assert "from left" in left.ctl("logs", below="src")
+
+    assert "left/web" in left.ctl("status") and "right/web" not in left.ctl("status")
+    assert "right/web" in left.ctl("status", "--all-projects")
+    assert "right" in {one["project"] for one in json.loads(left.ctl("status", "-o", "json"))["services"]}
+
+
+def test_the_file_is_found_in_a_parent_directory(neighbors):
+    assert json.loads(neighbors[0].cluster.ctl("plan", "-o", "json", cwd=neighbors[0].directory / "src/deep").stdout)["unchanged"] == ["left/web"]
+
+
+def test_the_file_is_read_from_stdin(c, neighbors):
+    done = subprocess.run([c.programs / "orcactl", "plan", "-f", "compose.yaml", "-f", "-", "-o", "json"], input=json.dumps({"services": {"piped": box()}}),
+                          capture_output=True, text=True, env=c.env, cwd=neighbors[0].directory, check=True, timeout=20)
+    assert (json.loads(done.stdout)["deployed"], json.loads(done.stdout)["unchanged"]) == (["left/piped"], ["left/web"])
+
+    done = subprocess.run([c.programs / "orcactl", "plan", "-f", "-", "-o", "json"], input=json.dumps({"services": {"piped": box()}}),
+                          capture_output=True, text=True, env=c.env, cwd=neighbors[0].directory, check=True, timeout=20)
+    assert (json.loads(done.stdout)["deployed"], json.loads(done.stdout)["unchanged"]) == (["left/piped"], [])
+
+
+def test_rm_all_removes_one_project(c, neighbors, tmp_path):
+    project = Project(c, tmp_path / "down", web=box(), nightly=box() | {"x-orca": {"schedule": "0 0 3 * * *"}})
+    project.ctl("deploy")
+    assert c.ctl("rm", "--all", "--purge", "--yes", check=False).returncode == 2
+
+    assert "down/web: removed" in project.ctl("rm", "--all", "--purge", "--yes")
+    assert (project.services(), neighbors[0].services()) == ([], ["web"])
+
+
+@pytest.mark.long
+def test_a_project_of_the_previous_release_keeps_its_containers_and_port(image, tmp_path):
+    port = free_port()
+    with Cluster(programs=programs_of("2da409d9", tmp_path)) as cluster:
+        project = Project(cluster, tmp_path / "earlier", web=box(SERVE, ports=[f"{port}:8080"]), worker=box(container_name="only"))
+        project.ctl("deploy")
+        before = [project.container(name)["Id"] for name in ("web", "worker")]
+
+        cluster.programs = BIN
+        output = project.ctl("deploy")
+        assert "Nothing to change" in output and "the master runs an earlier release" in output
+
+        cluster.stop()
+        cluster.start()
+        wait_for(lambda: "earlier release" not in project.ctl("plan"), message="the node is updated")
+        project.ctl("deploy")
+        assert "Nothing to change" in project.ctl("deploy")
+        assert [project.container(name)["Id"] for name in ("web", "worker")] == before
+        assert fetch(cluster, port) == b"up\n"
