@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,7 +23,7 @@
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_tool.h"
 
-#define IDLE (120 * NS_PER_SEC)
+#define IDLE (1800 * NS_PER_SEC) /* the client hashes its files after the first piece */
 #define POLL (5 * NS_PER_MS)
 #define SYNCS_MAX 64
 
@@ -33,13 +34,12 @@ struct seed_sync {
   char *directory;
   uint64_t upload, size;
   int request, report;
-  bool running, reported;
+  bool running, complete, reported, abandoned;
   struct bus_call *call;
   struct loop_timer idle, poll;
 };
 
-static void sync_free(void *arg) {
-  struct seed_sync *sync = arg;
+static void sync_free(struct seed_sync *sync) {
   loop_timer_cancel(sync->a->loop, &sync->idle);
   loop_timer_cancel(sync->a->loop, &sync->poll);
   LIST_UNLINK(sync->a->seed_syncs, sync);
@@ -86,9 +86,27 @@ static void poll_report(void *arg) {
     loop_timer_in(sync->a->loop, &sync->poll, POLL);
 }
 
+static void abandon(void *arg) {
+  struct seed_sync *sync = arg;
+  sync->abandoned = true;
+  if (!sync->running)
+    sync_free(sync);
+}
+
+static void run_tool(struct seed_sync *sync);
+
 static void on_answer(void *arg, const char *line) {
   struct seed_sync *sync = arg;
   const char *error = tool_answer_error(line);
+  bool wanted = !sync->abandoned && !sync->a->closing;
+  sync->running = false;
+
+  if (wanted && !sync->complete)
+    return; /* the last piece starts the tool again */
+  if (wanted && strcmp(line, VOLUME_TOOL_SKIPPED) == 0) {
+    run_tool(sync);
+    return;
+  }
 
   if (!error && !sync->a->closing)
     poll_report(sync);
@@ -102,9 +120,6 @@ static void run_tool(struct seed_sync *sync) {
       json_pack("[o, o]", tool_container_volume(sync->volume, VOLUME_TOOL_TOP), tool_container_bind(sync->directory, VOLUME_TOOL_SEED, false));
 
   sync->running = true;
-  sync->poll = (struct loop_timer){.cb = poll_report, .arg = sync};
-  loop_timer_in(sync->a->loop, &sync->poll, POLL);
-  loop_timer_cancel(sync->a->loop, &sync->idle);
   tool_answer_ask(sync->a, name, volume_tool_json(&sync->a->core, json_pack("[s]", "sync"), mounts), false, on_answer, sync);
 }
 
@@ -146,8 +161,13 @@ static struct seed_sync *find_or_create(struct agent *a, const Node__SyncSeed *p
     return NULL;
 
   struct seed_sync *sync = xmalloc(sizeof *sync);
-  *sync =
-      (struct seed_sync){.a = a, .next = a->seed_syncs, .upload = piece->upload, .request = -1, .report = -1, .idle = {.cb = sync_free, .arg = sync}};
+  *sync = (struct seed_sync){.a = a,
+                             .next = a->seed_syncs,
+                             .upload = piece->upload,
+                             .request = -1,
+                             .report = -1,
+                             .idle = {.cb = abandon, .arg = sync},
+                             .poll = {.cb = poll_report, .arg = sync}};
   snprintf(sync->copy, sizeof sync->copy, "%s", PB_STR(piece->copy));
   volume_docker_name(&a->core, sync->copy, sync->volume);
   a->seed_syncs = sync;
@@ -166,13 +186,17 @@ static int append(struct seed_sync *sync, const Node__SyncSeed *piece, struct er
   if (file_write_all(sync->request, piece->data.data, piece->data.len) < 0)
     return err_errno(err, errno, "storing the upload");
 
+  /* The tool starts with the first piece, in parallel with the client's scan, and waits for this lock. */
+  if (flock(sync->request, piece->last ? LOCK_UN : LOCK_EX | LOCK_NB) < 0)
+    return err_errno(err, errno, "locking the upload");
+
   sync->size += piece->data.len;
   return 0;
 }
 
 void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed *piece) {
   struct seed_sync *sync = find_or_create(a, piece);
-  if (!sync || sync->running) {
+  if (!sync || sync->complete || sync->abandoned) {
     reply_error(&call, ERR_BUSY, "other uploads are in progress: deploy again later");
     return;
   }
@@ -180,14 +204,23 @@ void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed 
   struct err err;
   if (append(sync, piece, &err) < 0) {
     bus_fail(call, &err);
-    sync_free(sync);
-  } else if (piece->last) {
+    abandon(sync);
+    return;
+  }
+
+  sync->complete = piece->last;
+  bool starts_tool = !sync->running && (piece->last || !piece->offset);
+  if (piece->last) {
     reply_later(&sync->call, call);
-    run_tool(sync);
+    loop_timer_cancel(a->loop, &sync->idle);
+    loop_timer_in(a->loop, &sync->poll, POLL);
   } else {
     loop_timer_in(a->loop, &sync->idle, IDLE);
     reply_done(&call);
   }
+
+  if (starts_tool)
+    run_tool(sync);
 }
 
 void seed_syncs_close(struct agent *a) {

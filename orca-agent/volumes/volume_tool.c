@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,6 +22,7 @@
 #include "orca-agent/volumes/volume_paths.h"
 
 #define ORDER_MAX ((size_t)16 << 20)
+#define REQUEST_WAIT_MS 2000
 
 json_t *volume_tool_json(const struct agent_core *core, json_t *words, json_t *mounts) {
   json_array_insert_new(words, 0, json_string("volume"));
@@ -46,7 +48,8 @@ static enum seed_result apply_order(int top, struct err *err) {
   return result;
 }
 
-static int answer_sync_request(struct err *err) {
+/* Returns SEED_SKIPPED if the agent is still receiving the request. */
+static enum seed_result answer_sync_request(struct err *err) {
   AUTO_CLOSE int top = open_folder(VOLUME_TOOL_TOP, err);
   if (top < 0)
     return -1;
@@ -54,12 +57,20 @@ static int answer_sync_request(struct err *err) {
   if (request < 0)
     return err_errno(err, errno, "opening the sync request");
 
+  for (unsigned waited_ms = 0; flock(request, LOCK_SH | LOCK_NB) < 0; waited_ms++) {
+    if (errno != EWOULDBLOCK)
+      return err_errno(err, errno, "locking the sync request");
+    if (waited_ms == REQUEST_WAIT_MS)
+      return SEED_SKIPPED;
+    usleep(1000);
+  }
+
   AUTO_JSON json_t *report = seed_stage(top, request, err);
   if (!report)
     return -1;
   if (json_dump_file(report, VOLUME_TOOL_SEED "/" VOLUME_TOOL_REPORT, JSON_COMPACT) < 0)
     return err_errno(err, errno, "writing the sync report");
-  return 0;
+  return SEED_APPLIED;
 }
 
 static enum seed_result set_top(int top, char **numbers, struct err *err) {
@@ -116,7 +127,7 @@ int volume_tool_main(int argc, char **argv) {
   if (argc == 2 && strcmp(argv[0], "check-sqlite") == 0)
     return sqlite_check_main(argv[1]);
   if (argc == 1 && strcmp(argv[0], "sync") == 0) {
-    answer(answer_sync_request(&err) < 0 ? SEED_FAILED : SEED_APPLIED, &err);
+    answer(answer_sync_request(&err), &err);
     return 0;
   }
   rc = 0;

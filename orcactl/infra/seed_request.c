@@ -57,7 +57,7 @@ static int write_request(struct seed_stream *stream, const char *directory, cons
   AUTO_BUF struct buf encoded = BUF_INIT(SEED_DOCUMENT_MAX);
   if (seed_document_encode(request, &encoded, err) < 0)
     return -1;
-  if (seed_stream_write(stream, encoded.data, encoded.len, err) < 0)
+  if (seed_stream_write(stream, encoded.data + stream->sent, encoded.len - stream->sent, err) < 0)
     return -1;
 
   for (size_t i = 0; i < request->extra.count; i++) {
@@ -71,15 +71,21 @@ static int write_request(struct seed_stream *stream, const char *directory, cons
   return 0;
 }
 
-static json_t *exchange(struct ctl *ctl, const json_t *row, const char *directory, const struct seed_document *request, struct err *err) {
-  AUTO(seed_stream_close) struct seed_stream stream = SEED_STREAM_INIT;
-  if (seed_stream_open(&stream, ctl, row, "sync", err) < 0)
-    return NULL;
-  if (write_request(&stream, directory, request, err) < 0)
+int seed_request_begin(struct seed_stream *stream, struct ctl *ctl, const json_t *row, struct err *err) {
+  seed_stream_close(stream);
+  if (seed_stream_open(stream, ctl, row, "sync", err) < 0)
+    return -1;
+  if (seed_stream_write(stream, SEED_MAGIC, sizeof SEED_MAGIC - 1, err) < 0)
+    return -1;
+  return seed_stream_flush(stream, err);
+}
+
+static json_t *exchange(struct seed_stream *stream, const char *directory, const struct seed_document *request, struct err *err) {
+  if (write_request(stream, directory, request, err) < 0)
     return NULL;
 
   AUTO_JSON json_t *reply = NULL;
-  if (seed_stream_finish(&stream, "", &reply, err) < 0)
+  if (seed_stream_finish(stream, "", &reply, err) < 0)
     return NULL;
 
   json_t *report = json_object_get(reply, "report");
@@ -90,15 +96,19 @@ static json_t *exchange(struct ctl *ctl, const json_t *row, const char *director
   return json_incref(report);
 }
 
-json_t *seed_request_send(struct ctl *ctl, const json_t *row, const char *directory, const struct seed_document *request, struct err *err) {
+json_t *seed_request_send(struct seed_stream *stream, const json_t *row, const char *directory, const struct seed_document *request,
+                          struct err *err) {
   const Model__SeedRequest *options = request->header->request;
   AUTO(seed_manifest_free) struct seed_manifest attached = {0};
   if (!options->dry_run && !options->stored)
     attach_recent(&request->files, &attached);
 
   for (unsigned round = 0; round < ROUNDS_MAX; round++) {
+    if (round && seed_request_begin(stream, stream->ctl, row, err) < 0)
+      return NULL;
+
     const struct seed_document message = {.header = request->header, .files = request->files, .extra = attached};
-    AUTO_JSON json_t *report = exchange(ctl, row, directory, &message, err);
+    AUTO_JSON json_t *report = exchange(stream, directory, &message, err);
     if (!report)
       return NULL;
 

@@ -3,9 +3,12 @@
 #define ORCA_ORCACTL_INFRA_SEED_REQUEST_H
 
 #include "common/spec/seed/seed_document.h"
-#include "orcactl/core/ctl.h"
+#include "orcactl/infra/seed_stream.h"
 
-/* row: of GET /volumes. request: with a header and the files of `directory`. Returns the node's SeedReport, which the caller owns, or NULL. */
-json_t *seed_request_send(struct ctl *ctl, const json_t *row, const char *directory, const struct seed_document *request, struct err *err);
+/* Sends the first bytes, so that the node prepares while the caller scans the directory. row: of GET /volumes. */
+int seed_request_begin(struct seed_stream *stream, struct ctl *ctl, const json_t *row, struct err *err);
+
+/* Completes it. request: with a header and the files of `directory`. Returns the node's SeedReport, which the caller owns, or NULL. */
+json_t *seed_request_send(struct seed_stream *stream, const json_t *row, const char *directory, const struct seed_document *request, struct err *err);
 
 #endif

@@ -31,6 +31,7 @@ int seed_stream_open(struct seed_stream *stream, struct ctl *ctl, const json_t *
 
 void seed_stream_close(struct seed_stream *stream) {
   cleanup_fd(&stream->part);
+  *stream = SEED_STREAM_INIT;
 }
 
 static int send_part(struct seed_stream *stream, const char *query, json_t **ret, struct err *err) {
@@ -45,6 +46,10 @@ static int send_part(struct seed_stream *stream, const char *query, json_t **ret
   if (ftruncate(stream->part, 0) < 0)
     return err_errno(err, errno, "buffering the upload");
   return lseek(stream->part, 0, SEEK_SET) < 0 ? err_errno(err, errno, "buffering the upload") : 0;
+}
+
+int seed_stream_flush(struct seed_stream *stream, struct err *err) {
+  return send_part(stream, "", NULL, err);
 }
 
 int seed_stream_write(struct seed_stream *stream, const void *data, size_t len, struct err *err) {

@@ -123,19 +123,28 @@ static Model__SeedState *request_header(const struct ctl *ctl, const struct seed
   return header;
 }
 
+/* Returns the node's report, which the caller owns, or NULL. */
+static json_t *compare(struct ctl *ctl, struct seed_directory *directory, const json_t *row, Model__SeedState *header, struct err *err) {
+  AUTO(seed_stream_close) struct seed_stream stream = SEED_STREAM_INIT;
+  if (seed_request_begin(&stream, ctl, row, err) < 0)
+    return NULL;
+
+  if (scan(directory, err) < 0)
+    return NULL;
+  if (strcmp(json_text(row, "seed_version"), SPEC_SEED_INITIAL) == 0)
+    mark_older_files(&directory->files, row);
+
+  return seed_request_send(&stream, row, directory->path, &(struct seed_document){.header = header, .files = directory->files}, err);
+}
+
 static int sync_row(struct ctl *ctl, struct seed_directory *directory, const json_t *row, enum pass pass, struct err *err) {
   if (is_deployed(row, directory->version) && !has_choices(ctl) && !*json_text(row, "seed_note") && !*json_text(row, "seed_kept"))
     return 0;
 
-  if (scan(directory, err) < 0)
-    return -1;
-  if (strcmp(json_text(row, "seed_version"), SPEC_SEED_INITIAL) == 0)
-    mark_older_files(&directory->files, row);
-
   char id[VOLUME_ID_MAX];
   volume_id(id, directory->project, directory->volume->source, json_text(row, "slot"));
   AUTO_PB Model__SeedState *header = request_header(ctl, directory, row, pass);
-  json_t *report = seed_request_send(ctl, row, directory->path, &(struct seed_document){.header = header, .files = directory->files}, err);
+  json_t *report = compare(ctl, directory, row, header, err);
 
   if (report) {
     json_object_set_new(report, "volume", json_string(id));

@@ -122,7 +122,7 @@ int seed_document_read(int fd, struct seed_document *ret, struct err *err) {
     return malformed(err);
 
   *ret = document;
-  document = (struct seed_document){0};
+  memset(&document, 0, sizeof document);
   return 0;
 }
 

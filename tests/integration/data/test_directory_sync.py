@@ -11,7 +11,7 @@ import time
 import pytest
 import volume_users as users
 from earlier_release import programs_of
-from orca import BIN, Cluster, wait_for
+from orca import BIN, Cluster, docker, wait_for
 from servers.git_host import Checkout, GitHost
 
 long = pytest.mark.long
@@ -212,6 +212,25 @@ def test_large_files_odd_names_a_new_clone_and_a_move(c):
     p.ctl("volume", "reset", f"{p.name}/folder.site", "--yes")
     p.deploy()
     assert p.sh("cat a") == "2"
+
+
+@long
+def test_slow_interrupted_and_malformed_requests_change_nothing(c):
+    p = Project(c, {"a": "1", **BINARY})
+    path = f"/api/v1/volumes/folder.site/sync?project={p.name}"
+
+    def tool_exists():
+        return "seed-sync" in docker("ps", "-a", "--filter", f"label=orca.cluster={c.id}")
+
+    for upload in (1, 2):
+        assert c.api("POST", f"{path}&upload={upload}", b"x").status == 200
+    assert c.api("POST", f"{path}&upload=2&offset=9", b"x").status == 409
+    wait_for(tool_exists, message="the tool waits for the rest")
+    wait_for(lambda: not tool_exists(), 60, every=0.2, message="the tool has stopped waiting")
+
+    response = c.api("POST", f"{path}&upload=1&offset=1&last=true", bytes(100), timeout=60)
+    assert response.status == 422 and "malformed" in response.text
+    assert "Nothing to change" in p.deploy().stdout
 
 
 @long
