@@ -268,7 +268,10 @@ def test_volumes_of_the_previous_release(tmp_path):
         streamed.write({"a": "1"})
 
         for p, container in zip((stored, streamed), containers):
-            assert "Nothing to change" in p.deploy().stdout and p.container() == container
+            plan = p.ctl("plan").stdout
+            p.deploy()
+            assert "revision 2" not in plan and p.container() == container, plan
+            assert "Nothing to change" in p.deploy().stdout
             p.write({"a": "2"})
             p.deploy()
             assert p.sh("cat a b") == "2+"
