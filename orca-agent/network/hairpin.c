@@ -70,8 +70,16 @@ static void on_loaded(void *arg, const struct child_result *result) {
 
 static void load_table(struct hairpin *h) {
   static const char *const argv[] = {"nft", "-f", "-", NULL};
-  AUTO_FREE char *table =
-      xasprintf("table ip %s {\n  chain " CHAIN " {\n    type filter hook input priority filter - 5; policy accept;\n%s  }\n}\n", h->table, h->rules);
+  char bridges[NETWORK_DEVICE_SIZE], subnet[20];
+  network_bridge_pattern(overlay_node_slice(h->core->overlay.subnet, h->core->overlay.node), bridges);
+  overlay_print(h->core->overlay.subnet, subnet);
+
+  AUTO_FREE char *table = xasprintf("table ip %s {\n"
+                                    "  chain " CHAIN " {\n    type filter hook input priority filter - 5; policy accept;\n%s  }\n"
+                                    "  chain forward {\n    type filter hook forward priority filter - 5; policy accept;\n"
+                                    "    iifname \"%s\" oifname \"%s\" ct status dnat ct original ip daddr != %s meta mark set " HAIRPIN_MARK "\n"
+                                    "  }\n}\n",
+                                    h->table, h->rules, bridges, bridges, subnet);
   AUTO_FREE char *commands = xasprintf("add table ip %s\ndelete table ip %s\n%s", h->table, h->table, *h->rules ? table : "");
 
   const struct subprocess_options options = {.argv = argv, .input = commands, .output_max = 4096, .errors_too = true};

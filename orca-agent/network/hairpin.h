@@ -1,7 +1,7 @@
 /* Lets containers reach the ports that other containers publish on the same node.
  *
- * Docker forwards a connection from another machine past the host firewall, but hands one from a local bridge to docker-proxy, so a firewall such as
- * ufw drops it. An nftables table marks the packets for the ports of running instances, and host_chains.h accepts the mark. Threads: the loop's. */
+ * Docker drops such a connection if it comes from another bridge. One from the same bridge goes to docker-proxy, so a firewall such as ufw drops it.
+ * An nftables table marks the packets of both, and host_chains.h accepts the mark. Threads: the loop's. */
 #ifndef ORCA_AGENT_NETWORK_HAIRPIN_H
 #define ORCA_AGENT_NETWORK_HAIRPIN_H
 

@@ -93,7 +93,7 @@ def test_ufw_can_be_reloaded_and_the_node_rebooted(pair):
     reboot(pair, pair.n2)
     for n in pair.all:
         assert "Status: active" in n.sh("ufw status")
-        assert len(re.findall("-i orca", n.sh("iptables -S INPUT"))) == 2, "iptables lists orca's rules, each once"
+        assert len(re.findall("-i orca", n.sh("iptables -S INPUT"))) == 3, "iptables lists orca's rules, each once"
 
 
 def test_short_failures_and_restarts_are_no_faults(pair):

@@ -51,8 +51,8 @@ def resolve(container, name):
     return re.findall(r"Address: (10\.[\d.]+)$", container.sh(f"busybox timeout 3 busybox nslookup -type=a {name}."), re.MULTILINE)
 
 
-@pytest.fixture(scope="module", name="c")
-def cluster():
+@pytest.fixture(scope="module")
+def machines():
     make_image()
     with SystemdNode("n1", system="debian12", firewall="ufw") as n1, SystemdNode("n2", firewall="ufw") as n2:
         for node in (n1, n2):
@@ -66,10 +66,34 @@ def cluster():
 
         c = Cluster(n1, n2)
         c.deploy(SETTINGS)
-        deploy(c, "shop", web=box("n1", ports=["8081:8080", "8090:8080"], networks=["default", "common"]),
-               db=box("n2", ports=["8082:8080"], container_name="the_db"), pool=box("n2", scale=2))
-        deploy(c, "guest", app=box("n2", networks={"common": {"aliases": ["shop-pool-1"]}}))
         yield c
+
+
+@pytest.fixture(scope="module")
+def c(machines):
+    deploy(machines, "shop", web=box("n1", ports=["8081:8080", "8090:8080"], networks=["default", "common"]),
+           db=box("n2", ports=["8082:8080"], container_name="the_db"), pool=box("n2", scale=2))
+    deploy(machines, "guest", app=box("n2", networks={"common": {"aliases": ["shop-pool-1"]}}))
+    return machines
+
+
+def test_a_host_port_answers_containers_on_every_node(machines):
+    """Must run first: a service on several networks lifts Docker's isolation of bridges."""
+    ports = {node: 15432 + n for n, node in enumerate(machines.all)}
+    deploy(machines, "ports", **{node.name: box(node.name, ports=[{"published": port, "target": 8080, "mode": "host"}]) for node, port in ports.items()})
+    deploy(machines, "other", n1=box("n1", ports=["8091:8080"]), n2=box("n2"))
+    clients = {name: machines.container(name) for name in ("other/n1", "other/n2", "ports/n1", "ports/n2")}
+
+    def fetch(client, address, port, timeout=3):
+        return clients[client].sh(f"busybox timeout {timeout} busybox wget -qO- http://{address}:{port}/")
+
+    failed = [(client, node.name) for client in clients for node, port in ports.items() if fetch(client, node.address, port) != f"{node.name}-1"]
+    assert not failed, failed
+
+    for node in machines.all:
+        assert fetch(f"ports/{node.name}", node.address, 8091, 1) == "", "the firewall guards other ports"
+        assert fetch(f"other/{node.name}", clients[f"ports/{node.name}"].address, 8080, 1) == "", "projects stay isolated"
+        assert node.sh("iptables -S").count("0x10000bca") == 2
 
 
 def test_published_ports_preserve_the_client_address(c):
@@ -149,15 +173,3 @@ def test_readers_run_beside_their_writer(c):
 
     output = deploy(c, "pipeline", **services)
     assert "Nothing to change" in output and "host path" not in output
-
-
-def test_a_host_port_answers_other_projects_on_every_node(c):
-    deploy(c, "ports", **{node.name: box(node.name, ports=[{"published": 15432 + n, "target": 8080, "mode": "host"}]) for n, node in enumerate(c.all)})
-
-    for client in (c.container("shop/web"), c.container("shop/db")):
-        for n, node in enumerate(c.all):
-            assert client.sh(f"busybox timeout 5 busybox wget -qO- http://{node.address}:{15432 + n}/") == f"{node.name}-1", (client.node.name, node.name)
-        assert client.sh(f"busybox timeout 1 busybox wget -qO- http://{client.node.address}:8090/") == "", "other ports stay closed"
-
-    for node in c.all:
-        assert node.sh("iptables -S INPUT").count("0x10000bca") == 1

@@ -70,7 +70,9 @@ static void test_rules_are_recognised_after_iptables_has_restored_them(void **st
 
 static void test_bridges_reach_each_other_only_where_there_are_sets_of_networks(void **state) {
   (void)state;
-  static const char listed[] = CHAIN("ip filter", "DOCKER-USER", "\t\tiifname \"orcavx-1\" counter accept\n\t\toifname \"orcavx-1\" counter accept\n")
+  static const char listed[] = CHAIN("ip filter", "DOCKER-USER",
+                                     "\t\tiifname \"orca-0a42*\" meta mark 0x10000bca counter accept\n"
+                                     "\t\tiifname \"orcavx-1\" counter accept\n\t\toifname \"orcavx-1\" counter accept\n")
       CHAIN("ip raw", "PREROUTING", "\t\tiifname \"orcavx-1\" counter accept\n");
   lacks(listed, "");
   plan.has_sets = true;
