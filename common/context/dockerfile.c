@@ -248,7 +248,8 @@ static void skip_heredocs(struct scanner *s, struct range rest) {
       return;
 
     AUTO_FREE char *delimiter = expand(s, word);
-    for (bool ended = !isalpha((uint8_t)*delimiter) && *delimiter != '_'; !ended && s->at < s->len;) {
+    bool is_shift = (!isalpha((uint8_t)*delimiter) && *delimiter != '_') || strchr(delimiter, ')'); /* $((1 << bits)) */
+    for (bool ended = is_shift; !ended && s->at < s->len;) {
       AUTO_FREE char *line = copy_range(s, next_line(s));
       ended = strcmp(line, delimiter) == 0;
     }

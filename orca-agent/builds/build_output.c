@@ -10,6 +10,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/json.h"
@@ -47,11 +48,22 @@ static void add_without_suffixes(struct buf *text, const char *line) {
 /* Catches the images that the Dockerfile's text does not show, such as those of ONBUILD. */
 static void check_scope(struct build_output *o, const char *step) {
   const char *lookup = strstr(step, IMAGE_LOOKUP);
-  if (!o->built || !lookup || !build_scope_excludes(o->built, lookup + strlen(IMAGE_LOOKUP)))
+  if (!o->order || !lookup)
     return;
 
-  o->out_of_scope = true;
-  snprintf(o->error, sizeof o->error, BUILD_SCOPE_REFUSAL, lookup + strlen(IMAGE_LOOKUP));
+  const char *image = lookup + strlen(IMAGE_LOOKUP);
+  if (build_scope_excludes(o->order->name, image)) {
+    o->out_of_scope = true;
+    snprintf(o->error, sizeof o->error, BUILD_SCOPE_REFUSAL, image);
+  }
+
+  for (size_t i = 0; i < o->order->n_bases; i++) {
+    if (!image_ref_same(PB_STR(o->order->bases[i]->key), image))
+      continue;
+
+    o->out_of_scope = true;
+    snprintf(o->error, sizeof o->error, "base image %.200s would come from outside the project: write its name literally in the Dockerfile", image);
+  }
 }
 
 static void read_progress(struct build_output *o, const Buildkit__Progress *p, struct buf *text) {
@@ -148,5 +160,9 @@ void build_output_explain(struct build_output *o, const struct build_setting *se
     snprintf(o->error, sizeof o->error, "%.250s: if the flag is newer than Docker %.40s, %s a newer Docker", said, setting->version, remedy);
   else if (o->failed_step[0] && !strstr(said, "exit code: ")) /* the error of a pull does not name the image */
     snprintf(o->error, sizeof o->error, "%.199s: %.300s", o->failed_step, said);
+
+  AUTO_BUF struct buf redacted = BUF_INIT(sizeof o->error);
+  add_without_suffixes(&redacted, o->error);
+  snprintf(o->error, sizeof o->error, "%.511s", buf_str(&redacted));
   pb_make_utf8(o->error);
 }

@@ -9,11 +9,12 @@
 #include <stdint.h>
 
 #include "common/buf.h"
+#include "proto/node.pb-c.h"
 
 #define BUILD_STEPS_MAX 1024u
 
 struct build_output {
-  const char *built;               /* the name of the image; NULL: the scope is not checked */
+  const Node__BuildImage *order;   /* NULL: the scope is not checked */
   bool out_of_scope;               /* the build must be aborted */
   char image[80];                  /* "sha256:…", once it is there */
   char error[512];                 /* "": none so far */

@@ -382,7 +382,7 @@ static int start(struct image_build *b, const Node__BuildImage *m, struct err *e
     return -1;
   loop_timer_in(b->a->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS);
   b->order = (Node__BuildImage *)(void *)pb_clone(&m->base);
-  b->output.built = b->order->name;
+  b->output.order = b->order;
   b->tags = build_tags_prepare(b->a, b->conn, b->order, on_tags, b);
   return 0;
 }

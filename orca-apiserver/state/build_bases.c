@@ -42,13 +42,17 @@ static const char *pending_id(const struct api_cache *cache, const char *project
 int build_bases_resolve(const struct api_cache *cache, const Model__ServiceSpec *spec, const json_t *pending, Model__Build *record, struct err *err) {
   assert(!record->n_bases);
 
+  const Model__Preview *preview = api_record(cache, API_PREVIEWS, spec->project, NULL);
+  if (spec->build->n_images && preview && preview->fork)
+    return err_set(err, ERR_DENIED, "a fork's build cannot use another service's image: push the branch to the project's repository");
+
   for (size_t i = 0; i < spec->build->n_images; i++) {
     const Model__Pair *base = spec->build->images[i];
     const char *image = json_text_or_null(pending, base->value);
     const char *id = image ? pending_id(cache, spec->project, image) : current_id(cache, spec->project, base->value);
     if (!id)
-      return err_set(err, ERR_UNPROCESSABLE, "%s/%s builds on %s/%s, which has no built image: deploy that service too", spec->project, spec->name,
-                     spec->project, base->value);
+      return err_set(err, ERR_UNPROCESSABLE, "%s/%s builds on %s/%s, which has no built image: run `orcactl deploy %s` first", spec->project,
+                     spec->name, spec->project, base->value, base->value);
 
     spec_pairs_add(&record->base, "bases", base->key, id);
   }

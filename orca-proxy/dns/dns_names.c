@@ -160,12 +160,12 @@ static void add_endpoints(struct search *s, const Node__Route *route, Model__End
   }
 }
 
-/* The asking container, where it is an instance of the service that is not ready; else NULL. */
-static Model__Endpoint *const *find_asker(const struct search *s, const Node__Route *route) {
+/* Returns the asking container if it is in the list, and else NULL. */
+static Model__Endpoint *const *find_asker(const struct search *s, Model__Endpoint *const *list, size_t count) {
   struct in_addr in;
-  for (size_t n = 0; n < route->n_starting; n++)
-    if (inet_pton(AF_INET, PB_STR(route->starting[n]->address), &in) == 1 && ntohl(in.s_addr) == s->wanted->source)
-      return &route->starting[n];
+  for (size_t n = 0; n < count; n++)
+    if (inet_pton(AF_INET, PB_STR(list[n]->address), &in) == 1 && ntohl(in.s_addr) == s->wanted->source)
+      return &list[n];
   return NULL;
 }
 
@@ -188,11 +188,18 @@ static void add_address(struct search *s, struct in_addr in) {
 }
 
 static void add_service(struct search *s, const Node__Route *route) {
-  Model__Endpoint *const *asker = find_asker(s, route);
+  Model__Endpoint *const *asker = find_asker(s, route->starting, route->n_starting);
   struct in_addr in;
-  if (!gets_address(s, route, route->address, &in))
+  if (!gets_address(s, route, route->address, &in)) {
     add_instances(s, route, asker);
-  else if (asker)
+    return;
+  }
+
+  /* Under Compose, a container can listen on its own names. */
+  if (!asker && route->compose && route->replicas <= 1)
+    asker = find_asker(s, route->endpoints, route->n_endpoints);
+
+  if (asker)
     add_endpoints(s, route, asker, 1);
   else
     add_address(s, in);

@@ -150,7 +150,19 @@ static bool has_project(const struct spec_set *set, const char *project) {
   return false;
 }
 
+static bool has_compose_service(const struct spec_set *set) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (set->services[i]->compose)
+      return true;
+  return false;
+}
+
 void compose_files_print_notes(const struct spec_set *set) {
+  if (has_compose_service(set))
+    fputs("note: unlike Compose, `orcactl restart` or a changed mounted file recreates the container, so files outside volumes are lost; "
+          "reverse DNS returns orca's container names\n",
+          stderr);
+
   json_each(note, set->notes) {
     char *text = import_note_text(note);
     struct buf clean = BUF_INIT((size_t)1 << 16);

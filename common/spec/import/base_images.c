@@ -24,6 +24,10 @@ static void add_base(const struct mapping *m, const struct tree_node *build, con
 
 /* Compose names an image PROJECT-SERVICE by default. */
 static void add_by_image_name(const struct mapping *m, const struct tree_node *build, const char *image, json_t *images) {
+  const char *own = tree_get_text(m->service, "image");
+  if (own && image_ref_same(own, image))
+    return;
+
   tree_each(e, tree_get(m->im->root, "services")) {
     if (!tree_get(e->value, "build") || json_object_get(images, image))
       continue;

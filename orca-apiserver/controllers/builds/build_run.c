@@ -628,7 +628,7 @@ static void start_on_node(struct build_run *run) {
   run->awaits_record = false;
 
   if (!spec || call_agent(run, spec, &err) < 0)
-    finish(run, "", spec ? err.msg : "the service has gone");
+    finish(run, "", spec ? err.msg : "the service was deleted");
 }
 
 void build_run_begin(struct build_run *run, const char *node) {

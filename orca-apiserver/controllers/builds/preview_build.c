@@ -22,6 +22,11 @@ static bool points_to_denied_server(const Model__Egress *egress, const char *nam
   return search.denied;
 }
 
+/* A web address is usually only compiled into a frontend. Any other address may get its password from another value. */
+static bool is_public_url(const char *value) {
+  return (strncmp(value, "http://", strlen("http://")) == 0 || strncmp(value, "https://", strlen("https://")) == 0) && !strchr(value, '@');
+}
+
 int preview_build_check(const Model__ServiceSpec *spec, const Node__BuildImage *build, struct err *err) {
   if (!spec->egress)
     return 0;
@@ -40,12 +45,10 @@ int preview_build_check(const Model__ServiceSpec *spec, const Node__BuildImage *
 
   for (size_t i = 0; i < build->n_args; i++) {
     const Model__Pair *argument = build->args[i];
-    bool has_login = strchr(argument->value, '@') || strcasestr(argument->value, "password=");
-    if (has_login && points_to_denied_server(spec->egress, argument->key, argument->value))
-      return err_set(
-          err, ERR_DENIED,
-          "build argument %s has a login for a production server: use a build secret or [service.preview] allow, then recreate the preview",
-          argument->key);
+    if (!is_public_url(argument->value) && points_to_denied_server(spec->egress, argument->key, argument->value))
+      return err_set(err, ERR_DENIED,
+                     "build argument %s points to a production server: use a build secret or [service.preview] allow, then recreate the preview",
+                     argument->key);
   }
   return 0;
 }

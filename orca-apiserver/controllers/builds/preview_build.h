@@ -5,7 +5,7 @@
 #include "common/err.h"
 #include "proto/node.pb-c.h"
 
-/* Fails if a secret of the build, or an argument with a login, points to a server that the spec denies. */
+/* Fails if a secret of the build, or an argument other than a public URL, points to a server that the spec denies. */
 int preview_build_check(const Model__ServiceSpec *spec, const Node__BuildImage *build, struct err *err);
 
 #endif

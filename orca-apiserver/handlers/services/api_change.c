@@ -58,10 +58,12 @@ static uint64_t running_revision(const struct api_cache *cache, const Model__Ser
   return back && PB_GET(r, revision, 0) == s->revision && PB_GET(r, stable_revision, 0) ? PB_GET(r, stable_revision, 0) : s->revision;
 }
 
-static bool shares_containers(const struct api_cache *cache, const Model__Service *a, const Model__Service *b) {
-  const Model__Revision *x = api_cache_revision(cache, a->project, a->name, a->revision);
-  const Model__Revision *y = api_cache_revision(cache, b->project, b->name, b->revision);
-  return x && y && revision_of_containers(x) == revision_of_containers(y);
+/* Returns whether the service's revision is linked to the running one by a routing change. */
+static bool reuses_containers(const struct api_cache *cache, const Model__Service *s) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, s->project, s->name);
+  const Model__Revision *target = api_cache_revision(cache, s->project, s->name, s->revision);
+  const Model__Revision *stable = rollout ? api_cache_revision(cache, s->project, s->name, rollout->stable_revision) : NULL;
+  return target && stable && target != stable && revision_of_containers(target) == revision_of_containers(stable);
 }
 
 static int roll_back_secrets(struct api_write *w, const Model__Service *service, struct storec_txn *txn, struct err *err) {
@@ -174,7 +176,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     api_serialize_spec_change(api, txn);
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
-    if (shares_containers(&api->cache, old, s) && secret_changes_since_revision(&api->cache, s))
+    if (reuses_containers(&api->cache, s) && secret_changes_since_revision(&api->cache, s))
       PB_SET(s, generation, old->generation + 1);
     api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, old->revision, to);
     return roll_back_secrets(w, s, txn, err);

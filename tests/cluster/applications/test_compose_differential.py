@@ -65,7 +65,7 @@ class Side:
         names = [form for name in services for form in (name, f"{self.project}-{name}-1", f"{name}.{self.project}_default")]
         seen = {}
         for service in services:
-            for line in self.inside(service, OBSERVER, "backend", *names).replace(self.project, "PROJECT").splitlines():
+            for line in self.inside(service, OBSERVER, "backend", *sorted({"worker", *names})).replace(self.project, "PROJECT").splitlines():
                 key, value = line.split("=", 1)
                 seen[service, key] = value
 
@@ -193,6 +193,8 @@ class Sequence:
             return "container replaced"
         if key == "env DB_PASSWORD" and expected == "changeme" and "DB_PASSWORD: the cluster's value is kept" in self.printed:
             return "secret kept"
+        if key == "reverse lookup" and actual and "reverse DNS returns orca's" in self.printed:
+            return "container name"
         return None
 
     def compare(self):
@@ -204,7 +206,7 @@ class Sequence:
 
         differences = {key: (expected.get(key), actual.get(key)) for key in expected.keys() | actual.keys() if expected.get(key) != actual.get(key)}
         kinds = {key: self.explanation(key[1], *values) for key, values in differences.items()}
-        assert all(kinds.values()), {key: differences[key] for key, kind in kinds.items() if not kind}
+        assert all(kinds.values()), str({key: differences[key] for key, kind in kinds.items() if not kind})
         self.counts.update(kinds.values(), observations=len(expected))
 
     def run(self):

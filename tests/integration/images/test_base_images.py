@@ -68,7 +68,7 @@ def test_a_build_cannot_read_another_projects_image(c, tmp_path):
 
     start = f"FROM {SHELL}\n"
     for dockerfile in (f"FROM {repository}:1\nRUN cat /version", f"ARG A={tag}\nFROM $A\nRUN cat /version", f"{start}COPY --from={repository}:7 /version /",
-                       f"{start}RUN --mount=from={tag},target=/m cat /m/version", f"{start}RUN echo $((1 << bits))\nFROM {tag}\nRUN cat /version"):
+                       f"{start}RUN --mount=from={tag},target=/m cat /m/version", f"FROM ${{TARGETOS:+{tag}}}\nRUN cat /version"):
         write_compose(tmp_path / "guest", web=inline(dockerfile))
         refused = c.ctl("deploy", cwd=tmp_path / "guest", check=False, timeout=200)
         assert refused.returncode == 1 and "is not an image of the project" in refused.stderr, refused.stderr

@@ -27,7 +27,7 @@ static void only_image_references_are_replaced(void **state) {
       {"# escape=`\nFROM `\n base", "# escape=`\nFROM `\n TAG"},
       {"RUN --mount=type=bind,from=base,target=/a cp --from=base", "RUN --mount=type=bind,from=TAG,target=/a cp --from=base"},
       {"RUN python <<'EOF'\nfrom base import a\nEOF\nFROM base", "RUN python <<'EOF'\nfrom base import a\nEOF\nFROM TAG"},
-      {"RUN echo $((1 << 2)) ' <<A'\nFROM base", "RUN echo $((1 << 2)) ' <<A'\nFROM TAG"},
+      {"RUN echo $((1 << n)) ' <<A'\nFROM base", "RUN echo $((1 << n)) ' <<A'\nFROM TAG"},
       {"FROM $GIVEN\nFROM base:2\n# FROM base\nRUN select \\\nFROM base\nFROM orca.internal/shop/api:1", NULL},
       {"", NULL},
   };
