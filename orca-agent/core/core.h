@@ -344,8 +344,8 @@ const Model__ServiceSpec *agent_instance_spec(const struct agent_instance *i);
 /* The revision in the containers' label. A routing change does not alter it. */
 uint64_t agent_container_revision(const Node__Assignment *assigned);
 /* Returns the restart policy of the assigned spec, or without one that of the container's label. Always "never" for a job. */
-bool agent_instance_runs_once(const struct agent_instance *i); /* see run_once in [service.compose] */
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i);
+bool agent_instance_runs_once(const struct agent_instance *i); /* see run_once in [service.compose] */
 /* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */
 bool agent_instance_was_interrupted(const struct agent_instance *i);
 bool agent_instance_is_job(const struct agent_instance *i);

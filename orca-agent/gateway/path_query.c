@@ -1,12 +1,12 @@
 #include "orca-agent/gateway/path_query.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/child.h"
 #include "common/crypto/crypto.h"
 #include "orca-agent/tools/link_check.h"
 #include "orca-agent/host_path.h"
@@ -14,6 +14,7 @@
 #include "orca-agent/tools/tool_run.h"
 
 #define STATE(name) NODE__PATH_STATE__PATH_##name
+#define PROBE_TIMEOUT (4 * NS_PER_SEC)
 
 struct query {
   struct agent *a;
@@ -21,23 +22,10 @@ struct query {
   Node__FindPaths *request;
   Node__FoundPaths *reply;
   char container[AGENT_NAME_MAX];
+  struct child probe;
 };
 
 static void examine_rest(struct query *q);
-
-static bool is_empty_directory(const char *path) {
-  DIR *directory = opendir(path);
-  if (!directory)
-    return false;
-
-  const struct dirent *entry;
-  while ((entry = readdir(directory)) && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
-    continue;
-
-  bool empty = entry == NULL;
-  closedir(directory);
-  return empty;
-}
 
 static void add_state(struct query *q, Node__PathState state) {
   q->reply->states[q->reply->n_states++] = state;
@@ -52,27 +40,44 @@ static void on_tested(void *arg, int exit_code, const char *error) {
   examine_rest(arg);
 }
 
-static void examine_rest(struct query *q) {
+static const char *next_path(const struct query *q) {
+  bool is_wanted = q->call && !q->a->closing && q->reply->n_states < q->request->n_paths;
+  return is_wanted ? q->request->paths[q->reply->n_states] : NULL;
+}
+
+static void on_probed(void *arg, const struct child_result *result) {
+  struct query *q = arg;
+  const char *path = result->late ? NULL : next_path(q);
   Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
   cluster.policy = q->request->policy;
 
-  while (q->call && !q->a->closing && q->reply->n_states < q->request->n_paths) {
-    const char *path = q->request->paths[q->reply->n_states];
-    char resolved[PATH_MAX];
-    struct err err;
-    size_t seen;
-
-    if (host_path_may_be_missing(path, &cluster, resolved, &seen)) {
-      if (host_path_find_link(resolved, &err) > 0) {
-        tool_run(q->a, q->container, link_check_test(&q->a->core, resolved, seen, true), on_tested, q);
-        return;
-      }
-      add_state(q, STATE(MISSING));
-    } else if (host_path_resolve(path, &cluster, resolved, &err) == 0) {
-      add_state(q, is_empty_directory(resolved) ? STATE(EMPTY) : STATE(PRESENT));
-    } else {
-      add_state(q, STATE(UNKNOWN));
+  char resolved[PATH_MAX];
+  struct err err;
+  size_t seen;
+  if (path && host_path_may_be_missing(path, &cluster, resolved, &seen)) {
+    if (host_path_find_link(resolved, &err) > 0) {
+      tool_run(q->a, q->container, link_check_test(&q->a->core, resolved, seen, true), on_tested, q);
+      return;
     }
+    add_state(q, STATE(MISSING));
+  } else if (path && host_path_resolve(path, &cluster, resolved, &err) == 0) {
+    add_state(q, strcmp(result->output, "empty") == 0 ? STATE(EMPTY) : STATE(PRESENT));
+  } else {
+    add_state(q, STATE(UNKNOWN));
+  }
+  examine_rest(q);
+}
+
+/* A subprocess reads each path first, so that a hung mount does not block the loop. */
+static void examine_rest(struct query *q) {
+  for (const char *path; (path = next_path(q));) {
+    struct err err;
+    const char *const argv[] = {"find", "-H", path, "-maxdepth", "0", "-type", "d", "-empty", "-printf", "empty", NULL};
+    const struct subprocess_options options = {.argv = argv, .output_max = PATH_MAX};
+    if (*path == '/' && child_start(&q->probe, q->a->loop, &options, PROBE_TIMEOUT, on_probed, q, &err) == 0)
+      return;
+
+    add_state(q, STATE(UNKNOWN));
   }
 
   if (q->call && !q->a->closing)

@@ -380,8 +380,8 @@ static bool has_to_run_again(const struct api_cache *cache, const Model__Job *jo
 }
 
 /* awaited: PROJECT/NAME of all that a `depends_on` names. */
-static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct api_smap *awaited, const struct api_plan_options *o,
-                     struct api_plan *plan) {
+static void plan_job(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *spec, const struct api_smap *awaited,
+                     const struct api_plan_options *o, struct api_plan *plan) {
   char id[SERVICE_ID_MAX];
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
@@ -399,7 +399,7 @@ static void plan_job(const struct api_cache *cache, const Model__ServiceSpec *sp
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->is_job = true;
   item->awaited = !*PB_STR(spec->job->schedule) && api_smap_has(awaited, service_id(id, spec->project, spec->name));
-  if (!same || rebuilt || (item->awaited && init_job_is_due(cache, spec))) { /* a job succeeds once for each revision */
+  if (!same || rebuilt || (item->awaited && init_job_is_due(cache, set, spec))) { /* a job succeeds once for each revision */
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
     if (rebuilt)
@@ -719,7 +719,7 @@ static void plan_sent(const struct api_cache *cache, const struct spec_set *set,
     add_awaited(&awaited, unsent->list[i].pruned ? NULL : unsent->list[i].spec);
   for (size_t i = 0; i < set->service_count; i++)
     if (set->services[i]->job)
-      plan_job(cache, set->services[i], &awaited, o, plan);
+      plan_job(cache, set, set->services[i], &awaited, o, plan);
     else
       plan_service(cache, set->services[i], set, o, plan);
   api_smap_clear(&awaited, NULL);

@@ -84,7 +84,7 @@ const struct ctl_command ctl_commands[] = {
    {OF_PROJECT, {"full", 0, NULL, "leave out the further weights of `steps`"}}},
   {"rollback", "NAME [REVISION]", 1, 2, cmd_rollback, "return to an earlier revision",
    NULL, "orcactl rollback shop/web\norcactl rollback shop/web 7", {OF_PROJECT, UNTIL_DEPLOYED, {"to", 0, "REVISION", "the revision to return to (see `orcactl history`); default: the previous one"}}},
-  {"rm", "NAME...", 0, -1, cmd_rm, "stop services; with --purge, delete them",
+  {"rm", "[NAME...]", 0, -1, cmd_rm, "stop services; with --purge, delete them",
    NULL, "orcactl rm --purge shop/web\norcactl rm --all --purge -p shop",
    {OF_PROJECT, {"all", 0, NULL, "every service and job of --project, or of this directory's Compose project"},
     {"purge", 0, NULL, "delete the spec and all revisions too"}, {"force", 'f', NULL, "don't ask for confirmation, like --yes"}}},

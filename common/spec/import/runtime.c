@@ -25,9 +25,17 @@ static bool lacks_restart_policy(const struct mapping *m) {
          !tree_get(tree_get(m->service, "x-orca"), "restart");
 }
 
+static bool has_dependents(const struct mapping *m) {
+  tree_each(e, tree_get(m->im->root, "services")) {
+    if (tree_get(tree_get(e->value, "depends_on"), m->there))
+      return true;
+  }
+  return false;
+}
+
 static bool looks_like_server(const struct mapping *m) {
-  return is_proxied(m) || has(m, "port") || has(m, "readiness") || has(m, "containers") || tree_count(tree_get(m->service, "ports")) ||
-         tree_count(tree_get(m->service, "expose"));
+  return has_dependents(m) || is_proxied(m) || has(m, "port") || has(m, "readiness") || has(m, "containers") ||
+         tree_count(tree_get(m->service, "ports")) || tree_count(tree_get(m->service, "expose"));
 }
 
 static bool chooses_update_order(const struct mapping *m) {

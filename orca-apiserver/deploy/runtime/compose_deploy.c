@@ -9,12 +9,22 @@
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
-void compose_deploy_prepare(const struct api_cache *cache, struct spec_set *set) {
-  if (masters_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS))
-    return;
+/* Earlier releases restarted every failed service, and an unchanged file must not turn that off. */
+static bool keeps_restarts(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  const Model__ServiceSpec *deployed = api_service_spec(cache, api_cache_service(cache, spec->project, spec->name, NULL));
+  return deployed && (!deployed->compose || (deployed->compose->has_run_once && !deployed->compose->run_once));
+}
 
-  for (size_t i = 0; i < set->service_count; i++)
-    pb_free(TAKE(set->services[i]->compose));
+void compose_deploy_prepare(const struct api_cache *cache, struct spec_set *set) {
+  bool is_supported = masters_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS);
+
+  for (size_t i = 0; i < set->service_count; i++) {
+    Model__ServiceSpec *spec = set->services[i];
+    if (!is_supported)
+      pb_free(TAKE(spec->compose));
+    else if (spec->compose && spec->compose->run_once && keeps_restarts(cache, spec))
+      PB_SET(spec->compose, run_once, false);
+  }
 }
 
 bool compose_deploy_is_inactive(const struct spec_set *set, const char *project, const char *name) {
@@ -66,6 +76,16 @@ void compose_deploy_warn(const struct api_cache *cache, const struct spec_set *s
   json_object_foreach(set->inactive, project, inactive) {
     if (!prunes && is_sent(set, project, NULL)) /* the caller's access was checked only for these */
       warn_of_orphans(cache, set, project, json);
+  }
+
+  for (size_t i = 0; i < set->service_count; i++) {
+    const Model__ServiceSpec *spec = set->services[i];
+    if (!spec->compose || !spec->compose->has_run_once || spec->compose->run_once)
+      continue;
+
+    AUTO_FREE char *text =
+        xasprintf("%s/%s is still restarted after a failure, as in earlier releases: set `restart` explicitly", spec->project, spec->name);
+    api_json_str(json, NULL, text);
   }
 
   const char *node = set->inactive ? feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS) : NULL;

@@ -5,7 +5,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
-/* A moved or restored volume has content that was prepared before. */
+/* After a move, restore, revert or failover, the content was prepared before. */
 static bool is_new_since(const Model__VolumeRecord *volume, int64_t ms) {
   if (!volume_exists(volume))
     return volume != NULL;
@@ -13,7 +13,8 @@ static bool is_new_since(const Model__VolumeRecord *volume, int64_t ms) {
     return true;
 
   const Model__VolumeOperation *last = volume->last_operation;
-  return last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && !*PB_STR(last->error) && last->requested_ms > ms;
+  return last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && last->fill == MODEL__VOLUME_FILL__FILL_EMPTY && !*PB_STR(last->error) &&
+         last->requested_ms > ms;
 }
 
 static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t ms) {
@@ -23,7 +24,28 @@ static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSp
   return false;
 }
 
-bool init_job_is_due(const struct api_cache *cache, const Model__ServiceSpec *job) {
+static bool mounts_volume(const Model__ServiceSpec *spec, const char *name) {
+  for (size_t i = 0; spec && i < spec->n_volumes; i++)
+    if (strcmp(spec->volumes[i]->source, name) == 0)
+      return true;
+  return false;
+}
+
+/* Returns whether the deploy creates a volume for the service. */
+static bool gets_new_volume(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *deployed) {
+  for (size_t i = 0; deployed && i < set->service_count; i++) {
+    const Model__ServiceSpec *sent = set->services[i];
+    if (strcmp(sent->project, deployed->project) != 0 || strcmp(sent->name, deployed->name) != 0)
+      continue;
+
+    for (size_t k = 0; k < sent->n_volumes; k++)
+      if (!mounts_volume(deployed, sent->volumes[k]->source) && !volume_get(cache, sent->project, sent->volumes[k]->source, "", NULL))
+        return true;
+  }
+  return false;
+}
+
+bool init_job_is_due(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *job) {
   if (!job->compose || !job->job || *PB_STR(job->job->schedule))
     return false;
 
@@ -37,7 +59,8 @@ bool init_job_is_due(const struct api_cache *cache, const Model__ServiceSpec *jo
   /* A migration prepares the volume of the database that it depends on. */
   for (size_t i = 0; spec_dependency(job, i); i++) {
     const Model__Service *dependency = api_cache_service(cache, job->project, spec_dependency(job, i), NULL);
-    if (has_new_volume(cache, api_service_spec(cache, dependency), state->last_success_ms))
+    const Model__ServiceSpec *deployed = api_service_spec(cache, dependency);
+    if (has_new_volume(cache, deployed, state->last_success_ms) || gets_new_volume(cache, set, deployed))
       return true;
   }
   return false;
@@ -47,7 +70,7 @@ bool init_job_precedes(const struct api_cache *cache, const struct spec_set *set
   for (size_t i = 0; service->compose && service->n_depends_on && i < set->service_count; i++) {
     const Model__ServiceSpec *job = set->services[i];
     if (strcmp(job->project, service->project) == 0 && names_contain(service->depends_on, service->n_depends_on, job->name) &&
-        init_job_is_due(cache, job))
+        init_job_is_due(cache, set, job))
       return true;
   }
   return false;

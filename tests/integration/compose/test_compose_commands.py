@@ -83,6 +83,20 @@ def test_an_init_job_runs_again_before_its_dependents(c, tmp_path):
     assert project.sh("web", "busybox cat /at-start") == "run\nrun\n"
 
 
+def test_a_migration_runs_for_an_empty_volume_but_not_after_a_revert(c, tmp_path):
+    services = {"migrate": box("true", depends_on=["db"]) | {"x-orca": {}}, "web": box(depends_on={"migrate": {"condition": "service_completed_successfully"}})}
+    project = Project(c, tmp_path / "schema", db=box(), **services)
+    project.ctl("deploy")
+
+    project.write(db=box(volumes=["data:/data"]), **services)
+    assert "runs now" in project.ctl("deploy")
+    assert "Nothing to change" in project.ctl("deploy")
+
+    project.ctl("volume", "reset", "schema/data", "--yes")
+    project.ctl("volume", "revert", "schema/data", "--yes")
+    assert "runs now" not in project.ctl("deploy")
+
+
 def test_orphans_are_reported(c, tmp_path):
     project = Project(c, tmp_path / "orphans", web=box(), old=box())
     project.ctl("deploy")
@@ -215,6 +229,7 @@ def test_a_project_of_the_previous_release_keeps_its_containers_and_port(image, 
         cluster.start()
         wait_for(lambda: "earlier release" not in project.ctl("plan"), message="the node is updated")
         project.ctl("deploy")
-        assert "Nothing to change" in project.ctl("deploy")
+        output = project.ctl("deploy")
+        assert "Nothing to change" in output and "earlier/worker is still restarted" in output
         assert [project.container(name)["Id"] for name in ("web", "worker")] == before
         assert fetch(cluster, port) == b"up\n"
