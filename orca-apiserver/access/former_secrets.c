@@ -29,6 +29,19 @@ const Model__Secret *former_secret_get(const struct api_cache *cache, const Mode
   return secrets_get(cache, SECRETS_FORMER, name, NULL);
 }
 
+bool former_secret_is_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value, size_t len) {
+  if (!secret || !secret->rotated || secrets_has_value(ring, secret, value, len))
+    return false;
+
+  char prefix[KEY_MAX];
+  size_t prefix_len = (size_t)snprintf(prefix, sizeof prefix, "%.63s@%.128s@", PB_STR(secret->project), secret->name);
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  for (const Model__Secret *former; (former = api_next(&all));)
+    if (former->version < secret->version && strncmp(PB_STR(former->name), prefix, prefix_len) == 0 && secrets_has_value(ring, former, value, len))
+      return true;
+  return false;
+}
+
 size_t former_secret_cost(const Model__Secret *secret) {
   return secrets_cost(PB_STR(secret->project), secret->name, secret->sealed.len) + 3 * (strlen(SECRETS_FORMER) + NUMBER_LEN);
 }
@@ -73,6 +86,8 @@ int former_secret_keep(const struct keyring *ring, const struct keyring_key *key
   Model__Secret *former = secrets_new(SECRETS_FORMER, name, PB_STR(secret->updated_by));
   PB_SET(former, version, secret->version);
   PB_SET(former, updated_ms, now_ms);
+  PB_SET(former, rotated, secret->rotated);
+  PB_SET(former, deployed, secret->deployed);
   if (secret->link)
     former->link = api_copy_or_new(secret->link, &model__secret_link__descriptor);
   int rc = secrets_seal(key, former, value.data, value.len, err);
@@ -85,6 +100,12 @@ int former_secret_keep(const struct keyring *ring, const struct keyring_key *key
   return rc;
 }
 
+/* A checkout can keep a deployed value for any length of time after a rotation. */
+static bool protects_rotation(const struct api_cache *cache, const Model__Secret *former, const struct former_owner *owner) {
+  const Model__Secret *current = *owner->project ? secrets_get(cache, owner->project, owner->name, NULL) : NULL;
+  return current && current->rotated && (!former->rotated || former->deployed);
+}
+
 void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct secrets_room *room, struct storec_txn *txn) {
   struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
   size_t trimmed = 0;
@@ -93,7 +114,8 @@ void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct s
     struct err full;
     if (!former_secret_owner(former, &owner))
       continue;
-    bool expired = now_ms - former->updated_ms > FORMER_SECRETS_KEPT_MS && !output_is_older(cache, owner.project, former->updated_ms);
+    bool expired = now_ms - former->updated_ms > FORMER_SECRETS_KEPT_MS && !output_is_older(cache, owner.project, former->updated_ms) &&
+                   !protects_rotation(cache, former, &owner);
     if ((!expired && secrets_room_check(room, &full) == 0) || former_secret_is_in_use(cache, owner.project, owner.name, former->version))
       continue;
     storec_delete(txn, all.key);

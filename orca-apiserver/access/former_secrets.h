@@ -17,6 +17,9 @@ bool former_secret_owner(const Model__Secret *former, struct former_owner *ret);
 /* The value that `secret` had when its record was at revision `mod`; NULL: it is not stored. */
 const Model__Secret *former_secret_get(const struct api_cache *cache, const Model__Secret *secret, uint64_t mod);
 
+/* Whether `secret` was rotated explicitly, and this value, which is not its current one, is among its former values. secret may be NULL. */
+bool former_secret_is_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value, size_t len);
+
 size_t former_secret_cost(const Model__Secret *secret);
 /* Whether an instance was created with this version. */
 bool former_secret_is_in_use(const struct api_cache *cache, const char *project, const char *name, uint64_t version);

@@ -5,16 +5,24 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/state/feature_levels.h"
+
+#define STAGED_MS (INT64_C(3600) * 1000) /* builds and uploads may run between the secrets and their deploy */
 
 /* ---- reading ---- */
 
-const Model__SecretUser *secret_history_user(const Model__Secret *secret, const Model__Service *service) {
+static const Model__SecretUser *find_user(const Model__Secret *secret, const char *name, int64_t created_ms) {
   for (size_t i = 0; secret->link && i < secret->link->n_users; i++) {
     const Model__SecretUser *user = secret->link->users[i];
-    if (user->created_ms == service->created_ms && strcmp(PB_STR(user->service), service->name) == 0)
+    if (user->created_ms == created_ms && strcmp(PB_STR(user->service), name) == 0)
       return user;
   }
   return NULL;
+}
+
+const Model__SecretUser *secret_history_user(const Model__Secret *secret, const Model__Service *service) {
+  return find_user(secret, service->name, service->created_ms);
 }
 
 uint64_t secret_history_next_version(const Model__Secret *secret) {
@@ -22,6 +30,9 @@ uint64_t secret_history_next_version(const Model__Secret *secret) {
 }
 
 static const Model__Secret *previous_value(const struct api_cache *cache, const Model__Secret *secret, const Model__Secret *value) {
+  if (!value->link->former)
+    return project_gets_global_secret(cache, secret->project, secret->name) ? secrets_get(cache, "", secret->name, NULL) : NULL;
+
   const Model__Secret *former = former_secret_get(cache, secret, value->link->former);
 
   /* Links point to earlier store revisions. Anything else could form a cycle. */
@@ -50,6 +61,16 @@ const Model__Secret *secret_history_at_revision(const struct api_cache *cache, c
   return NULL;
 }
 
+const Model__Secret *secret_history_before_job(const struct api_cache *cache, const Model__Secret *secret, const Model__Job *job) {
+  const Model__SecretUser *user = find_user(secret, job->name, job->created_ms);
+  return user && user->revision == job->revision ? previous_value(cache, secret, secret) : secret;
+}
+
+bool secret_history_is_staged(const struct api_cache *cache, const Model__Secret *secret, int64_t now_ms) {
+  return secret->link && secret->link->staged && now_ms - secret->updated_ms < STAGED_MS &&
+         !former_secret_is_in_use(cache, secret->project, secret->name, secret->version);
+}
+
 const Model__Secret *secret_history_for_instance(const struct api_cache *cache, const Model__Secret *secret, const Model__Instance *instance) {
   const Model__Service *service = api_cache_service(cache, PB_STR(instance->project), PB_STR(instance->service), NULL);
   if (!service || instance->job)
@@ -59,7 +80,53 @@ const Model__Secret *secret_history_for_instance(const struct api_cache *cache, 
   return value ? value : secret;
 }
 
+bool secret_history_has_restored(const struct api_cache *cache, const char *project) {
+  struct api_records own = api_records_of_project(cache, API_SECRETS, project);
+  for (const Model__Secret *secret; (secret = api_next(&own));)
+    if (secret->has_highest_version)
+      return true;
+
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  for (const Model__Secret *former; (former = api_next(&all));) {
+    struct former_owner owner;
+    bool hid_global = former->link && !former->link->former && former_secret_owner(former, &owner);
+    if (hid_global && strcmp(owner.project, project) == 0 && !secrets_get(cache, project, owner.name, NULL))
+      return true;
+  }
+  return false;
+}
+
 /* ---- writing ---- */
+
+Model__SecretLink *secret_history_stage(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms) {
+  if (!secrets_find(cache, project, name) || !masters_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS))
+    return NULL;
+
+  uint64_t former = 0;
+  const Model__Secret *old = secrets_get(cache, project, name, &former);
+  if (old && secret_history_is_staged(cache, old, now_ms))
+    former = old->link->former;
+
+  Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
+  PB_SET(link, former, former);
+  PB_SET(link, staged, true);
+  return link;
+}
+
+static Model__SecretUser *append_user(Model__SecretLink *link, const char *name, int64_t created_ms, uint64_t revision) {
+  Model__SecretUser *user = pb_new(&model__secret_user__descriptor);
+  user->service = xstrdup(name);
+  PB_SET(user, created_ms, created_ms);
+  PB_SET(user, revision, revision);
+
+  link->users = xreallocarray(link->users, link->n_users + 1, sizeof(Model__SecretUser *));
+  link->users[link->n_users++] = user;
+  return user;
+}
+
+void secret_history_add_job(Model__SecretLink *link, const Model__Job *job) {
+  append_user(link, job->name, job->created_ms, job->revision);
+}
 
 void secret_history_add_user(Model__SecretLink *link, const struct api_cache *cache, const Model__Service *service) {
   static const Model__Rollout none = MODEL__ROLLOUT__INIT;
@@ -67,19 +134,13 @@ void secret_history_add_user(Model__SecretLink *link, const struct api_cache *ca
   if (!rollout || !api_cache_service(cache, service->project, service->name, NULL))
     rollout = &none;
 
-  Model__SecretUser *user = pb_new(&model__secret_user__descriptor);
-  user->service = xstrdup(service->name);
-  PB_SET(user, created_ms, service->created_ms);
-  PB_SET(user, revision, service->revision);
+  Model__SecretUser *user = append_user(link, service->name, service->created_ms, service->revision);
   PB_SET(user, last_revision, service->last_revision);
   PB_SET(user, stable_revision, rollout->stable_revision);
 
   bool rolls = service->revision != rollout->stable_revision || service->generation != rollout->stable_generation;
   if (rolls && !service->stopped)
     PB_SET(user, stable_generation, rollout->stable_generation);
-
-  link->users = xreallocarray(link->users, link->n_users + 1, sizeof(Model__SecretUser *));
-  link->users[link->n_users++] = user;
 }
 
 static uint64_t mod_of(const struct api_cache *cache, const Model__Secret *secret) {
@@ -115,7 +176,7 @@ static const struct keyring_key *sealing_key(const struct secret_edit *edit, uin
 
 static int check_size(const char *name, const json_t *value, struct err *err) {
   if (json_string_length(value) > SECRETS_VALUE_MAX)
-    return err_set(err, ERR_UNPROCESSABLE, "secret %s: a value has at most %zu KiB", name, SECRETS_VALUE_MAX >> 10);
+    return err_set(err, ERR_UNPROCESSABLE, "secret %s: the value exceeds %zu KiB", name, SECRETS_VALUE_MAX >> 10);
   return 0;
 }
 
@@ -129,7 +190,8 @@ int secret_history_begin(const struct secret_edit *edit, struct err *err) {
   return 0;
 }
 
-int secret_history_create(const struct secret_edit *edit, const char *project, const char *name, const json_t *value, struct err *err) {
+int secret_history_create(const struct secret_edit *edit, const char *project, const char *name, const json_t *value, const Model__SecretLink *link,
+                          struct err *err) {
   if (check_size(name, value, err) < 0)
     return -1;
 
@@ -140,11 +202,29 @@ int secret_history_create(const struct secret_edit *edit, const char *project, c
   AUTO_PB Model__Secret *secret = secrets_new(project, name, edit->actor);
   PB_SET(secret, version, secrets_highest_seen(edit->writer->cache, name) + 1);
   PB_SET(secret, updated_ms, writer_now_ms(edit->writer));
+  if (link)
+    secret->link = api_copy_or_new(link, &model__secret_link__descriptor);
   if (secrets_seal(key, secret, (const void *)json_string_value(value), json_string_length(value), err) < 0)
     return -1;
 
   put_record(edit->writer->cache, secret, edit->txn);
   writer_service_event(edit->writer, edit->txn, edit->actor, "secret.set", project, "", "secret %s is at version %" PRIu64, name, secret->version);
+  return 0;
+}
+
+int secret_history_remove(const struct secret_edit *edit, const Model__Secret *secret, struct err *err) {
+  const struct api_cache *cache = edit->writer->cache;
+  const struct keyring_key *key = sealing_key(edit, NULL, err);
+  if (!key)
+    return -1;
+  if (former_secret_keep(edit->ring, key, secret, mod_of(cache, secret), writer_now_ms(edit->writer), edit->txn, err) < 0)
+    return -1;
+
+  char at[KEY_MAX];
+  key_secret(at, secret->project, secret->name);
+  secrets_if_key_stays(cache, edit->txn);
+  api_put_at(edit->txn, at, mod_of(cache, secret), NULL);
+  writer_service_event(edit->writer, edit->txn, edit->actor, "secret.removed", secret->project, "", "secret %s was deleted", secret->name);
   return 0;
 }
 
@@ -185,6 +265,8 @@ int secret_history_restore(const struct secret_edit *edit, const Model__Secret *
   /* With its former version, the instances that still run with this value are up to date. */
   AUTO_PB Model__Secret *successor = new_successor(edit, secret, link);
   PB_SET(successor, version, former->version);
+  PB_SET(successor, rotated, former->rotated);
+  PB_SET(successor, deployed, former->deployed);
   PB_SET(successor, highest_version, secret_history_next_version(secret) - 1);
 
   if (link) {
@@ -211,4 +293,11 @@ void secret_history_relink(const struct api_cache *cache, const Model__Secret *s
   Model__Secret changed = *secret; /* shares its parts */
   changed.link = link;
   put_record(cache, &changed, txn);
+}
+
+void secret_history_confirm(const struct api_cache *cache, const Model__Secret *secret, struct storec_txn *txn) {
+  Model__Secret changed = *secret; /* shares its parts */
+  PB_SET(&changed, rotated, true);
+  PB_SET(&changed, deployed, true);
+  secret_history_relink(cache, &changed, NULL, txn);
 }

@@ -14,9 +14,16 @@
 const Model__SecretUser *secret_history_user(const Model__Secret *secret, const Model__Service *service);
 /* Adds a service to a link. `service` is its record after the change, while the cache still has the state before it. */
 void secret_history_add_user(Model__SecretLink *link, const struct api_cache *cache, const Model__Service *service);
+void secret_history_add_job(Model__SecretLink *link, const Model__Job *job);
+/* Returns the link for a value from a secrets.enc.toml, which is set before its deploy. The caller frees it. NULL: there is nothing to restore. */
+Model__SecretLink *secret_history_stage(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms);
+/* Whether the value has such a link, and still waits for its deploy. */
+bool secret_history_is_staged(const struct api_cache *cache, const Model__Secret *secret, int64_t now_ms);
+/* Whether a secret of the project has a restored value, or was removed in favor of a global one. */
+bool secret_history_has_restored(const struct api_cache *cache, const char *project);
 uint64_t secret_history_next_version(const Model__Secret *secret);
 
-/* The next two return `secret` itself or the record of a former value. NULL: the former value is no longer stored. */
+/* The next three return `secret` itself, the record of a former value, or the global secret that `secret` hides. NULL: it is no longer stored. */
 
 /* The value before the deploys that tried to replace this stable revision and generation. */
 const Model__Secret *secret_history_at_stable(const struct api_cache *cache, const Model__Secret *secret, const Model__Service *service,
@@ -24,6 +31,8 @@ const Model__Secret *secret_history_at_stable(const struct api_cache *cache, con
 /* The value with which the service last ran this revision. */
 const Model__Secret *secret_history_at_revision(const struct api_cache *cache, const Model__Secret *secret, const Model__Service *service,
                                                 uint64_t revision);
+/* The value before the deploy of the job's current revision. */
+const Model__Secret *secret_history_before_job(const struct api_cache *cache, const Model__Secret *secret, const Model__Job *job);
 /* The value for a new container, never NULL. The scheduler rolls back before secrets are restored, so a stable instance gets the former value. */
 const Model__Secret *secret_history_for_instance(const struct api_cache *cache, const Model__Secret *secret, const Model__Instance *instance);
 
@@ -37,7 +46,9 @@ struct secret_edit {
 
 /* Call once for a transaction that creates secrets. The cluster's first secret also records the current key. */
 int secret_history_begin(const struct secret_edit *edit, struct err *err);
-int secret_history_create(const struct secret_edit *edit, const char *project, const char *name, const json_t *value, struct err *err);
+int secret_history_create(const struct secret_edit *edit, const char *project, const char *name, const json_t *value, const Model__SecretLink *link,
+                          struct err *err);
+int secret_history_remove(const struct secret_edit *edit, const Model__Secret *secret, struct err *err);
 /* Replaces the value of `secret`, a record in the cache. link: borrowed; NULL: the former value is never restored. */
 int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, const Model__SecretLink *link,
                            struct err *err);
@@ -46,5 +57,7 @@ int secret_history_restore(const struct secret_edit *edit, const Model__Secret *
                            struct err *err);
 /* Keeps the value, and replaces or removes (NULL) its link. */
 void secret_history_relink(const struct api_cache *cache, const Model__Secret *secret, Model__SecretLink *link, struct storec_txn *txn);
+/* Marks a deployed value as set explicitly. */
+void secret_history_confirm(const struct api_cache *cache, const Model__Secret *secret, struct storec_txn *txn);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/state/records.h"
@@ -116,6 +117,12 @@ int secrets_open(const struct keyring *ring, const Model__Secret *secret, struct
   if (!aad_len || crypto_open(key->key, aad, aad_len, secret->sealed.data, secret->sealed.len, value, err) < 0)
     return err_context(err, "secret %s", PB_STR(secret->name));
   return 0;
+}
+
+bool secrets_has_value(const struct keyring *ring, const Model__Secret *secret, const void *value, size_t len) {
+  AUTO(buf_wipe) struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
+  struct err err;
+  return secrets_open(ring, secret, &plain, &err) == 0 && plain.len == len && crypto_equal(buf_str(&plain), value, len);
 }
 
 /* While master.key.next exists, a rotation that timed out may still be committed and would miss new values. Writing the record again makes that

@@ -38,6 +38,7 @@ Model__Secret *secrets_new(const char *project, const char *name, const char *by
 /* Encrypts a value: sets key_id and sealed, which are freed with the message. */
 int secrets_seal(const struct keyring_key *key, Model__Secret *secret, const void *value, size_t len, struct err *err);
 int secrets_open(const struct keyring *ring, const Model__Secret *secret, struct buf *value, struct err *err);
+bool secrets_has_value(const struct keyring *ring, const Model__Secret *secret, const void *value, size_t len); /* false if it is unreadable */
 
 /* Appends a value of cluster.toml with its ${secrets.X}. The caller wipes `to`. */
 int secrets_resolve(const struct api_cache *cache, const struct keyring *ring, const char *value, struct buf *to, struct err *err);

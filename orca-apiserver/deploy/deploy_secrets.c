@@ -3,9 +3,9 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/compose/generated.h"
-#include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/import/secret_hints.h"
+#include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 
 struct search {
@@ -17,12 +17,7 @@ struct search {
 };
 
 bool deploy_secrets_has_value(const struct keyring *ring, const Model__Secret *secret, const json_t *value) {
-  struct buf old = BUF_INIT(SECRETS_VALUE_MAX);
-  struct err err;
-  bool same = secrets_open(ring, secret, &old, &err) == 0 && old.len == json_string_length(value) &&
-              crypto_equal(buf_str(&old), json_string_value(value), old.len);
-  buf_wipe(&old);
-  return same;
+  return secrets_has_value(ring, secret, json_string_value(value), json_string_length(value));
 }
 
 static int add_change(void *arg, const char *name, bool file) {
@@ -88,6 +83,22 @@ void deploy_secrets_note_renamed(struct spec_set *set, const char *project, cons
 void deploy_secrets_note_kept(struct spec_set *set, const char *project, const char *name) {
   add_note(set, project, name, "the cluster's value is kept as a whole, including any URL around the password, because a variable is not set",
            "to change it, set the variable or run `orcactl secrets set`");
+}
+
+void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set, json_t *kept) {
+  AUTO_JSON json_t *changes = deploy_secrets_changes(cache, ring, set);
+  const char *project, *name;
+  json_t *values, *value;
+  json_object_foreach(changes, project, values) {
+    json_object_foreach(values, name, value) {
+      if (!former_secret_is_retired(cache, ring, secrets_get(cache, project, name, NULL), json_string_value(value), json_string_length(value)))
+        continue;
+
+      json_object_del(json_object_get(set->secrets, project), name);
+      json_array_append_new(kept, json_pack("{s:s, s:s}", "project", project, "name", name));
+      add_note(set, project, name, "the rotated value is kept, because the file has an earlier value", "update the file, or deploy with --overwrite");
+    }
+  }
 }
 
 struct review {

@@ -13,6 +13,9 @@ json_t *deploy_secrets_changes(const struct api_cache *cache, const struct keyri
 bool deploy_secrets_concern(const json_t *secrets, const Model__ServiceSpec *spec);
 bool deploy_secrets_has_value(const struct keyring *ring, const Model__Secret *secret, const json_t *value);
 
+/* Removes the set's values that would revert `secrets set`, and adds a note for each. Appends {"project", "name"} to the array `kept`. */
+void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set, json_t *kept);
+
 /* Adds a note to the set for each secret whose value the deploy replaces, and for each that keeps a value other than the file's default. */
 void deploy_secrets_add_notes(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set);
 void deploy_secrets_note_renamed(struct spec_set *set, const char *project, const char *name, const char *deployed_name);

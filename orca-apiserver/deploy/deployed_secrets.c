@@ -6,8 +6,10 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/secret_hints.h"
+#include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/state/records.h"
 
 #define REFERENCE "${secrets."
@@ -62,10 +64,16 @@ static const Model__Secret *find_alias(const struct project *p, const char *name
 
 /* ---- deployed names ---- */
 
+/* A value from before a rotation still identifies its secret. */
+static bool belongs_to(const struct project *p, const Model__Secret *stored, const json_t *value) {
+  return deploy_secrets_has_value(p->ring, stored, value) ||
+         former_secret_is_retired(p->cache, p->ring, stored, json_string_value(value), json_string_length(value));
+}
+
 static void mark_if_overwritten(struct project *p, const char *name) {
   const json_t *value = json_object_get(p->values, name);
   const Model__Secret *stored = secrets_get(p->cache, p->name, name, NULL);
-  if (value && stored && !deploy_secrets_has_value(p->ring, stored, value))
+  if (value && stored && !belongs_to(p, stored, value))
     json_object_set_new(p->overwritten, name, json_true());
 }
 
@@ -75,14 +83,14 @@ static bool can_keep_name(const struct project *p, const char *name, const char 
     return false;
 
   const json_t *value = json_object_get(p->values, name);
-  return !value || deploy_secrets_has_value(p->ring, stored, value);
+  return !value || belongs_to(p, stored, value);
 }
 
 /* A value that changes together with its name would otherwise look like a new secret. */
 static void note_if_changed(const struct project *p, const char *name, const char *deployed_name) {
   const Model__Secret *stored = find_alias(p, name, deployed_name);
   const json_t *value = json_object_get(p->values, name);
-  if (stored && value && strcmp(name, deployed_name) != 0 && !deploy_secrets_has_value(p->ring, stored, value))
+  if (stored && value && strcmp(name, deployed_name) != 0 && !belongs_to(p, stored, value))
     deploy_secrets_note_renamed(p->set, p->name, name, deployed_name);
 }
 
@@ -282,20 +290,13 @@ static void keep_unset(struct project *p, Model__ServiceSpec *spec, const Model_
 
 /* ---- projects ---- */
 
-static const Model__ServiceSpec *deployed_spec(const struct project *p, const char *name) {
-  const Model__Job *job = api_cache_job(p->cache, p->name, name, NULL);
-  if (job)
-    return api_spec(p->cache, p->name, name, job->revision);
-  return api_service_spec(p->cache, api_cache_service(p->cache, p->name, name, NULL));
-}
-
 static void visit_services(struct project *p) {
   for (size_t i = 0; i < p->set->service_count; i++) {
     Model__ServiceSpec *spec = p->set->services[i];
     if (strcmp(spec->project, p->name) != 0)
       continue;
 
-    const Model__ServiceSpec *deployed = deployed_spec(p, spec->name);
+    const Model__ServiceSpec *deployed = declared_find(p->cache, p->name, spec->name).spec;
     if (p->rewrites && deployed)
       keep_unset(p, spec, deployed);
     spec_walk(spec, mark_fixed_name, p);

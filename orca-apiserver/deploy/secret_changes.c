@@ -5,6 +5,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/feature_levels.h"
 
@@ -16,21 +17,61 @@ static bool uses(const Model__ServiceSpec *spec, const Model__Secret *secret) {
 
 /* ---- a deploy ---- */
 
-static Model__SecretLink *link_from_plan(const struct api_cache *cache, const struct api_plan *plan, const Model__Secret *secret) {
+static Model__SecretLink *link_from_plan(const struct api_cache *cache, const struct api_plan *plan, const char *project,
+                                         const Model__Secret *secret) {
   Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
   for (size_t i = 0; i < plan->count; i++) {
     const struct api_plan_item *item = &plan->items[i];
-    if (!item->service || strcmp(item->project, secret->project) != 0)
+    if ((!item->service && !item->job) || strcmp(item->project, project) != 0)
+      continue;
+    if (!uses(declared_find(cache, project, item->name).spec, secret) && !(item->revision && uses(item->revision->spec, secret)))
       continue;
 
-    const Model__ServiceSpec *before = api_service_spec(cache, api_cache_service(cache, item->project, item->name, NULL));
-    if (uses(before, secret) || (item->revision && uses(item->revision->spec, secret)))
+    if (item->service)
       secret_history_add_user(link, cache, item->service);
+    else
+      secret_history_add_job(link, item->job);
   }
   return link;
 }
 
+/* A new secret has a previous value only if a deployed service uses the global secret that it hides. */
+static bool has_previous_user(const struct api_cache *cache, const Model__SecretLink *link, const char *project, const Model__Secret *secret) {
+  for (size_t i = 0; i < link->n_users; i++)
+    if (uses(api_spec(cache, project, link->users[i]->service, link->users[i]->stable_revision), secret))
+      return true;
+  return false;
+}
+
+static Model__SecretLink *link_to_global(const struct api_cache *cache, const struct api_plan *plan, const char *project, const char *name) {
+  const Model__Secret *global = secrets_find(cache, project, name);
+  if (!global)
+    return NULL;
+
+  AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, project, global);
+  return has_previous_user(cache, link, project, global) ? TAKE(link) : NULL;
+}
+
+/* Makes the values from a secrets.enc.toml part of this deploy. */
+static void adopt_staged(const struct secret_edit *edit, const json_t *changes, const struct api_plan *plan) {
+  const struct api_cache *cache = edit->writer->cache;
+  int64_t now_ms = writer_now_ms(edit->writer);
+  struct api_records all = api_records(cache, API_SECRETS);
+  for (const Model__Secret *secret; storec_txn_ops(edit->txn) < OPS_MAX / 2 && (secret = api_next(&all));) {
+    if (secrets_is_internal(secret) || !secret_history_is_staged(cache, secret, now_ms))
+      continue;
+    if (json_object_get(json_object_get(changes, secret->project), secret->name))
+      continue;
+
+    AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, secret->project, secret);
+    PB_SET(link, former, secret->link->former);
+    if (link->n_users && (link->former || has_previous_user(cache, link, secret->project, secret)))
+      secret_history_relink(cache, secret, link, edit->txn);
+  }
+}
+
 int secret_changes_put(const struct secret_edit *edit, json_t *changes, const struct api_plan *plan, struct err *err) {
+  adopt_staged(edit, changes, plan);
   if (!json_object_size(changes))
     return 0;
 
@@ -50,13 +91,14 @@ int secret_changes_put(const struct secret_edit *edit, json_t *changes, const st
 
       room.count++;
       if (!secret) {
-        if (secret_history_create(edit, project, name, value, err) < 0)
+        AUTO_PB Model__SecretLink *hidden = keeps_history ? link_to_global(cache, plan, project, name) : NULL;
+        if (secret_history_create(edit, project, name, value, hidden, err) < 0)
           return -1;
-        room.bytes += secrets_cost(project, name, json_string_length(value));
+        room.bytes += secrets_cost(project, name, json_string_length(value)) + (hidden ? model__secret_link__get_packed_size(hidden) : 0);
         continue;
       }
 
-      AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, secret);
+      AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, project, secret);
       if (secret_history_replace(edit, secret, value, keeps_history ? link : NULL, err) < 0)
         return -1;
 
@@ -99,6 +141,11 @@ static void roll_back_generation(const struct secret_edit *edit, Model__Deployed
 
 /* Returns the value that the entry's service has gone back to: `secret` itself if it has not, NULL if that value is no longer stored. */
 static const Model__Secret *value_after_failure(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Secret *secret) {
+  if (entry->job) {
+    const Model__Job *job = api_cache_job(cache, entry->project, entry->name, NULL);
+    return job && job->revision == entry->revision ? secret_history_before_job(cache, secret, job) : secret;
+  }
+
   const Model__Service *service = secret->link ? api_cache_service(cache, entry->project, entry->name, NULL) : NULL;
   if (!service || service->created_ms != entry->created_ms)
     return secret;
@@ -119,7 +166,7 @@ static const Model__Secret *value_after_failure(const struct api_cache *cache, c
 }
 
 static bool has_failed(const Model__DeployedService *entry) {
-  return !entry->job && entry->rolls && (entry->returned || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
+  return entry->rolls && (entry->returned || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
 }
 
 bool secret_changes_need_revert(const struct api_cache *cache, const Model__Deploy *deploy) {
@@ -136,10 +183,30 @@ bool secret_changes_need_revert(const struct api_cache *cache, const Model__Depl
   return false;
 }
 
+static bool is_global(const Model__Secret *secret) {
+  return !*PB_STR(secret->project);
+}
+
+/* A secret that has been in service, for example as a new database's password, may be the only copy of its value. */
+static int restore_global(const struct secret_edit *edit, const Model__Secret *secret, bool is_rollback, struct err *err) {
+  bool may_be_needed = is_rollback;
+  for (size_t i = 0; i < secret->link->n_users; i++) {
+    const Model__SecretUser *user = secret->link->users[i];
+    may_be_needed |= user->has_stable_revision && !user->stable_revision;
+  }
+
+  if (may_be_needed)
+    return err_set(err, ERR_CONFLICT, "it hides a global secret: if no service needs it, run `orcactl secrets rm %s -p %s`", secret->name,
+                   secret->project);
+  return secret_history_remove(edit, secret, err);
+}
+
 static int restore(const struct secret_edit *edit, const Model__Secret *secret, const Model__Secret *former, const Model__SecretLink *link,
                    struct err *err) {
   if (!former)
     return err_set(err, ERR_NOT_FOUND, "its previous value is no longer stored");
+  if (is_global(former))
+    return restore_global(edit, secret, link != NULL, err);
   return secret_history_restore(edit, secret, former, link, err);
 }
 
@@ -166,6 +233,16 @@ static int check_not_rolled_out_elsewhere(const Model__Deploy *deploy, const Mod
   return 0;
 }
 
+/* The outcome of a service takes precedence over a job's: a database may have accepted its new password before a migration failed. */
+static bool is_used_by_a_service(const struct api_cache *cache, const Model__Deploy *deploy, const Model__Secret *secret) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    if (!entry->job && strcmp(entry->project, secret->project) == 0 && uses(api_spec(cache, entry->project, entry->name, entry->revision), secret))
+      return true;
+  }
+  return false;
+}
+
 void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy) {
   const struct api_cache *cache = edit->writer->cache;
   struct api_smap done = {0};
@@ -179,7 +256,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
     for (const Model__Secret *secret; (secret = api_next(&all));) {
       const Model__Secret *former = value_after_failure(cache, entry, secret);
       has_former |= former && former != secret;
-      if (former == secret || api_smap_has(&done, all.key))
+      if (former == secret || api_smap_has(&done, all.key) || (entry->job && is_used_by_a_service(cache, deploy, secret)))
         continue;
 
       struct err err;
@@ -194,7 +271,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
       note_other_users(cache, deploy, secret);
     }
 
-    if (has_former && !entry->returned)
+    if (has_former && !entry->returned && !entry->job)
       roll_back_generation(edit, entry);
   }
   api_smap_clear(&done, NULL);
@@ -250,7 +327,7 @@ int secret_changes_roll_back(const struct secret_edit *edit, const Model__Servic
     const Model__Secret *former = secret_history_at_revision(cache, secret, service, service->revision);
     if (former == secret)
       continue;
-    if (!uses(api_service_spec(cache, service), secret) || (former && former->version == secret->version)) {
+    if (!uses(api_service_spec(cache, service), secret) || (former && !is_global(former) && former->version == secret->version)) {
       keep_current_value(edit, secret, service);
       continue;
     }

@@ -42,7 +42,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"ComposeProject", OBJECT(F("project", STR) "," F("files", MAP("{\"oneOf\":[" STR "," OBJECT(F("base64", STR) "," F("executable", BOOL)) "]}")) ","
       F("compose_files", LIST(STR)) "," F("environment", MAP(STR)) "," F("profiles", LIST(STR)))},
   {"Plan", OBJECT(F("deployed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("removed", LIST(STR)) "," F("errors", LIST(STR)) "," F("warnings", LIST(STR)) "," F("dry_run", BOOL) ","
-      F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("cluster_kept", LIST(STR)) ","
+      F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("kept_builds", MAP("{\"type\":\"object\"}")) "," F("cluster_kept", LIST(STR)) ","
       F("changes", LIST(REF("PlannedChange"))) "," STEPS "," F("deploy", STR) "," F("outdated", LIST(STR)))},
   {"PlannedChange", OBJECT(F("service", STR) "," F("job", BOOL) "," F("runs", BOOL) "," F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"update\",\"retry\",\"scale\",\"start\",\"remove\"]}") ","
         F("revision", INT) "," F("replicas", INT) "," F("stop_first", BOOL) "," F("release", BOOL) "," F("diff", STR))},
@@ -188,7 +188,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"SecretValue", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{\"value\":" STR ",\"value_base64\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}}"},
   {"SecretImport", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"secrets\"],\"properties\":{\"secrets\":{\"type\":\"object\",\"additionalProperties\":" STR "}}}"},
   {"EncryptedSecrets", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"file\"],\"properties\":{\"file\":" STR "}}"},
-  {"SecretChange", OBJECT(F("changed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("versions", MAP(INT)) "," F("outdated", LIST(STR)) "," F("project", "{\"type\":[\"string\",\"null\"]}"))},
+  {"SecretChange", OBJECT(F("changed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("kept", LIST(STR)) "," F("versions", MAP(INT)) "," F("outdated", LIST(STR)) "," F("project", "{\"type\":[\"string\",\"null\"]}"))},
   {"SecretRotation", OBJECT(F("resealed", INT) "," F("key_id", STR))},
   {"Run", OBJECT(F("job", STR) "," F("run", "{\"type\":[\"integer\",\"null\"]}") ","
       F("state", "{\"type\":\"string\",\"enum\":[\"pending\",\"running\",\"succeeded\",\"failed\",\"timed_out\",\"skipped\",\"stopped\",\"forgotten\"]}") ","
@@ -287,7 +287,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("result", "{\"type\":\"string\",\"enum\":[\"\",\"deploying\",\"deployed\",\"failed\",\"held\"]}") "," F("message", STR) "," F("time", TIME) ","
       F("fetch_error", STR) "," F("busy", BOOL) "," F("services", LIST(STR)))},
   {"GitKey", OBJECT(F("public_key", STR))},
-  {"GitChange", OBJECT(F("toml", STR) "," F("message", STR))},
+  {"GitChange", OBJECT(F("toml", STR) "," F("message", STR) "," F("secrets", MAP(STR)))},
   {"GitProject", OBJECT(F("has_repo", BOOL) "," F("repo", STR) "," F("require_signed", BOOL) "," F("has_key", BOOL) "," F("services", LIST(STR)) ","
       F("commit", STR) "," F("result", STR) "," F("message", STR))},
   {"GitAddition", OBJECT(F("files", MAP(STR)) "," F("environment", MAP(STR)) "," F("secrets", MAP(STR)) "," F("initial_secrets", MAP(STR)) "," F("message", STR))},

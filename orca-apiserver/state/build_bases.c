@@ -8,22 +8,14 @@
 #include "common/json.h"
 #include "common/spec/pairs.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
 
 /* A stopped service still provides its image. */
-static const Model__ServiceSpec *deployed_spec(const struct api_cache *cache, const char *project, const char *name) {
-  const Model__Service *service = api_cache_service(cache, project, name, NULL);
-  if (service)
-    return api_service_spec(cache, service);
-
-  const Model__Job *job = api_cache_job(cache, project, name, NULL);
-  return job ? api_spec(cache, project, name, job->revision) : NULL;
-}
-
 /* For a repository this is its latest build, so that a rollback of the base does not rebuild other services. */
 static const char *current_id(const struct api_cache *cache, const char *project, const char *name) {
-  const Model__ServiceSpec *spec = deployed_spec(cache, project, name);
+  const Model__ServiceSpec *spec = declared_find(cache, project, name).spec;
   if (!spec)
     return NULL;
 

@@ -13,7 +13,7 @@
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
 #define CONTAINER {"container", 0, "NAME", "this one of [[service.containers]] instead of the service's own"}
 #define ENVIRONMENT {"env", 0, "NAME", "with the changes of services/PROJECT/service.NAME.toml, or of compose.NAME.yaml"}
-#define OVERWRITE {"overwrite", 0, NULL, "discard edits made in the web UI; with --prune, also remove services that were created there"}
+#define OVERWRITE {"overwrite", 0, NULL, "discard web UI edits and secret rotations; with --prune, also remove services created in the web UI"}
 #define WHOLE_CLUSTER {"all-projects", 0, NULL, "the whole cluster, even in the directory of a Compose project"}
 #define FROM {"file", 'f', "PATH", "a Compose file (-: stdin), and again for one on top of it; an infra directory, like -C; or one service.toml in it: then only its project"}
 #define PROFILE {"profile", 0, "NAME", "a profile of Compose that is on; may be given several times"}
@@ -366,9 +366,10 @@ const struct ctl_command ctl_commands[] = {
    "Compares the infra repository if the cluster has one. Otherwise, or with any of these options, compares the local files.", "orcactl drift\norcactl drift -f compose.yaml",
    {FROM, ENVIRONMENT, PROFILE, ENV_FILE, PROJECT}},
   {"export", "[NAME...]", 0, -1, cmd_export, "write the cluster's services and jobs to the infra directory",
-   "Changes only the keys that differ. Comments and undeployed local edits are kept. Secret values, mounted files, Compose files and cluster.toml are\n"
-   "not written. Exit code 1 when a service cannot be exported.", "orcactl export\norcactl export shop/web --dry-run",
-   {PROJECT, {"dry-run", 'n', NULL, "list the changes without writing them"}, {"overwrite", 0, NULL, "also replace undeployed local edits"}}},
+   "Changes only the keys that differ. Comments and values that were never deployed are kept. Secret values, mounted files, Compose files and\n"
+   "cluster.toml are not written. Exit code 1 when a service cannot be exported.", "orcactl export\norcactl export shop/web --dry-run",
+   {PROJECT, {"dry-run", 'n', NULL, "list the changes without writing them"}, {"overwrite", 0, NULL, "also replace undeployed local edits"},
+    {"all-environments", 0, NULL, "write service.toml although the project has a service.ENVIRONMENT.toml"}}},
   {"webhooks", "VERB", 0, 0, NULL, "pushes to git hosts that deploy services", NULL, NULL, {{0}}},
   {"webhooks add", "", 0, 0, cmd_webhooks_add, "let pushes to a repository deploy a service: its image is pulled again",
    "Prints the URL and the secret to enter at the git host, or to use in a CI job. The secret is shown only once.",

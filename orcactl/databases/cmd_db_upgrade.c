@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/postgres_version.h"
@@ -12,6 +13,7 @@
 #include "orcactl/databases/database_copy.h"
 #include "orcactl/databases/database_file.h"
 #include "orcactl/databases/upgrade_plan.h"
+#include "orcactl/infra/drift.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
 
@@ -127,9 +129,27 @@ static bool edit_file(const struct upgrade *u) {
   return done;
 }
 
+/* The upgrade deploys exactly what the file has. */
+static int check_no_edits(const struct upgrade *u, struct err *err) {
+  AUTO_JSON json_t *deployed = drift_fetch(u->ctl, u->file.spec->project, err);
+  if (!deployed)
+    return err->code == ERR_NOT_FOUND ? 0 : -1; /* earlier releases record no edits */
+
+  AUTO_JSON json_t *file = database_file_json(&u->file);
+  AUTO_JSON json_t *fields = drift_fields(file, json_array_get(deployed, 0), "");
+  json_each(field, fields) {
+    if (json_flag(field, "edit"))
+      return err_set(err, ERR_CONFLICT, "%s: the upgrade would discard %s, %s: run `orcactl export %s` first", u->old.id, json_text(field, "field"),
+                     json_text(field, "cause"), u->old.id);
+  }
+  return 0;
+}
+
 static int run(struct upgrade *u, unsigned to) {
   struct err err;
   struct buf changes = BUF_INIT(4096);
+  if (check_no_edits(u, &err) < 0)
+    return ctl_fail(u->ctl, &err);
   if (prepare(u, to, &err) < 0)
     return ctl_fail(u->ctl, &err);
   char *question = xasprintf("Upgrade %s from PostgreSQL %u to %u? It has no clients until it is copied.", u->old.id, u->plan.from, to);

@@ -88,7 +88,7 @@ static json_t *compare_field(const char *field, const json_t *file, const json_t
     cause = describe_origin(current);
   else
     cause = json_string(local ? "the file's value is not deployed" : "the cluster was rolled back or updated");
-  return allocated(json_pack("{s:s, s:b, s:o}", "field", field, "local", local, "cause", cause));
+  return allocated(json_pack("{s:s, s:b, s:b, s:o}", "field", field, "edit", json_flag(current, "edit"), "local", local, "cause", cause));
 }
 
 json_t *drift_fields(const json_t *file, const json_t *deployed, const char *source) {

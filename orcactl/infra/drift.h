@@ -8,8 +8,8 @@
 /* Returns the items that the arguments and `project` (may be NULL) select. The caller decrefs the array. */
 json_t *drift_fetch(struct ctl *ctl, const char *project, struct err *err);
 
-/* Returns [{"field", "local", "cause"}] for the fields that differ. local: the difference may be an undeployed edit of the file, which is in the
- * checkout `source`. The caller decrefs the array. */
+/* Returns [{"field", "edit", "local", "cause"}] for the fields that differ. local: the difference may be an undeployed edit of the file, which is in
+ * the checkout `source`. The caller decrefs the array. */
 json_t *drift_fields(const json_t *file, const json_t *deployed, const char *source);
 
 /* `orcactl drift` without an infra repository. Returns an exit code. */

@@ -233,7 +233,7 @@ static size_t warn_of_unread_files(const char *dir, const struct spec_set *set) 
   return count;
 }
 
-static const char *from_environment(const char *name) {
+const char *infra_variable(const char *name) {
   return getenv(name);
 }
 
@@ -377,7 +377,7 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   if (rc == CTL_OK) {
     infra_set_source(ctl, ctl->without_infra && !ctl_flag(ctl, "file") ? "." : dir);
     compose_files_print_notes(&set);
-    bool resolved = spec_resolve_env(&set, from_environment, &faults) >= 0 && !faults.count;
+    bool resolved = spec_resolve_env(&set, infra_variable, &faults) >= 0 && !faults.count;
     rc = resolved ? check_prune(ctl, &set, unread) : report_conflict(ctl, dir, &faults, &err);
   }
   if (rc == CTL_OK)

@@ -10,6 +10,7 @@
 int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body);
 /* Marks the following deploys as deploys of the files at `path`, which keep edits made in the web UI. */
 void infra_set_source(struct ctl *ctl, const char *path);
+const char *infra_variable(const char *name); /* the value of ${env.NAME}, or NULL */
 /* Only reads it and prints its errors. Returns an exit code. */
 int infra_check(struct ctl *ctl, const char *dir);
 /* The request path of a deploy, with the parameters of --prune and with `more` ("wait=true", or ""). */

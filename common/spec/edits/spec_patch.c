@@ -89,6 +89,18 @@ static const char *spelling_of(const struct difference *diff, const char *key) {
   return key;
 }
 
+/* A renamed key keeps its ${env.X}, whose value may be confidential. With protects_variables, so does a copy. */
+static const json_t *with_reference(const struct editor *editor, const struct difference *table, const json_t *value) {
+  const char *key;
+  json_t *written;
+  json_object_foreach((json_t *)PB_BORROW(table->written), key, written) {
+    bool is_source = editor->protects_variables || !json_object_get(table->after, key);
+    if (is_source && json_is_string(written) && json_equal(json_object_get(table->before, key), value) && uses_variable(written))
+      return written;
+  }
+  return value;
+}
+
 /* Keys are added before others are removed, because a table of dotted keys disappears with its last key. */
 static int patch_table(struct editor *editor, struct difference diff) {
   AUTO_JSON json_t *all = allocated(json_copy(PB_BORROW(diff.after)));
@@ -101,6 +113,8 @@ static int patch_table(struct editor *editor, struct difference diff) {
     const char *spelling = spelling_of(&diff, key);
     struct difference inner = {json_object_get(diff.written, spelling), json_object_get(diff.before, key), json_object_get(diff.after, key),
                                known ? known->table : NULL};
+    if (!inner.before && !diff.table)
+      inner.after = with_reference(editor, &diff, inner.after);
     if (patch_value(editor, spelling, inner) < 0)
       return -1;
   }

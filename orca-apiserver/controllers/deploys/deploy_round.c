@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/controllers/deploys/deploy_return.h"
 #include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
@@ -227,6 +228,41 @@ static bool advance(struct round *r, const Model__Deploy *stored, uint64_t mod, 
   return reverts;
 }
 
+static bool is_withdrawn_canary(const struct api_cache *cache, const Model__DeployedService *entry) {
+  if (!entry->rolls || strcmp(PB_STR(entry->status), "canary") != 0)
+    return false;
+
+  const Model__Rollout *rollout = api_cache_rollout(cache, entry->project, entry->name);
+  return rollout && rollout->revision == entry->revision && rollout->generation == entry->generation &&
+         (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK);
+}
+
+/* A deploy ends when its canary is ready, and the canary can fail later. Returns whether secrets were restored, like advance(). */
+static bool revert_canaries(struct round *r, const Model__Deploy *stored, uint64_t mod, struct deploy_memory *memory) {
+  AUTO_PB Model__Deploy *deploy = NULL;
+  for (size_t i = 0; i < stored->n_services; i++) {
+    if (!is_withdrawn_canary(r->cache, stored->services[i]))
+      continue;
+
+    if (!deploy)
+      deploy = api_copy_or_new(stored, &model__deploy__descriptor);
+    PB_SET(deploy->services[i], result, MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
+    api_set_text(&deploy->services[i]->status, "rolled_back");
+    api_set_text(&deploy->services[i]->reason, "its canary was withdrawn");
+  }
+  if (!deploy || !secret_changes_need_revert(r->cache, deploy))
+    return false;
+
+  memory->followed++;
+  if (storec_txn_ops(r->txn) || r->ring->rotating)
+    return false;
+
+  writer_serialize_spec_change(r->writer, r->txn);
+  secret_changes_revert(&(struct secret_edit){r->writer, r->ring, PB_STR(deploy->by), r->txn}, deploy);
+  put(r, deploy, mod);
+  return true;
+}
+
 /* ---- leaving services ---- */
 
 /* Whether a route would go with it, since the service that was to get it has been deleted. */
@@ -288,6 +324,9 @@ void deploy_round(struct record_writer *writer, const struct keyring *ring, cons
   memory->followed = r.handovers->n_list;
   for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
     bool open = deploy_is_open(deploy);
+    if (!open && !has_returned)
+      has_returned = revert_canaries(&r, deploy, all.mod, memory);
+
     struct followed *f = open ? api_smap_record(&memory->deploys, deploy->id, sizeof *f) : api_smap_get(&memory->deploys, deploy->id);
     if (!f)
       continue;

@@ -6,10 +6,12 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/module_uploads.h"
@@ -324,6 +326,20 @@ static bool is_atomic(const struct api_cache *cache, const json_t *body) {
   return git ? json_flag(git, "atomic") : git_repo(cache)->atomic;
 }
 
+/* Returns the unchanged secrets.enc.toml files that the deploy needs again, because a failed deploy or a rollback has reverted their values. */
+static json_t *files_of_restored_secrets(const struct api_cache *cache, const json_t *body, const json_t *encrypted) {
+  static const char *const lists[] = {"services", "jobs"};
+  json_t *files = allocated(json_object());
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    json_each(spec, json_object_get(body, lists[i])) {
+      const char *project = json_text(spec, "project");
+      json_t *file = json_object_get(encrypted, project);
+      if (file && !json_object_get(files, project) && secret_history_has_restored(cache, project))
+        json_object_set(files, project, file);
+    }
+  return files;
+}
+
 /* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
 static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
@@ -349,7 +365,9 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->encrypted = json_incref(json_object_get(answer, "encrypted"));
     json_decref(s->hashes);
     s->hashes = push_hashes(body, s->encrypted);
+    AUTO_JSON json_t *all_files = json_copy(s->encrypted);
     json_t *unchanged = push_leave_out_unchanged(s->whole ? NULL : old, s->hashes, body, s->encrypted);
+    json_object_update_new(s->encrypted, files_of_restored_secrets(s->ctx->cache, body, all_files));
     set_names(&state->unchanged, &state->n_unchanged, unchanged);
     json_decref(unchanged);
     json_decref(s->untried);

@@ -160,7 +160,32 @@ const Model__ServiceSpec *deploy_edits_sent(const struct deploy_edits *edits, si
   return index < edits->count ? edits->specs[index].sent : NULL;
 }
 
+void deploy_edits_write_builds(const struct deploy_edits *edits, struct api_json *json) {
+  AUTO_JSON json_t *specs = allocated(json_object());
+  for (size_t i = 0; i < edits->count; i++) {
+    const Model__ServiceSpec *sent = edits->specs[i].sent, *merged = edits->set->services[i];
+    if (!sent || !sent->build || !merged->build || pb_equal(&sent->build->base, &merged->build->base))
+      continue;
+
+    AUTO_FREE char *id = xasprintf("%s/%s", merged->project, merged->name);
+    json_object_set_new(specs, id, spec_service_to_json(merged));
+  }
+
+  AUTO_FREE char *text = allocated(json_dumps(specs, JSON_COMPACT));
+  if (json_object_size(specs))
+    api_json_raw(json, "kept_builds", text);
+}
+
 /* ---- after the plan ---- */
+
+/* `orcactl undo` sends the spec of the removed service. */
+static const Model__FieldOrigins *origins_before_removal(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  AUTO_FREE char *id = xasprintf("%s/%s", spec->project, spec->name);
+  const Model__Removed *removed = api_record(cache, API_REMOVED, id, NULL);
+  if (!removed || !removed->service || !removed->revision || !removed->revision->spec)
+    return NULL;
+  return spec_same_revision(spec, removed->revision->spec) ? removed->service->origins : NULL;
+}
 
 static void record_item(const struct deploy_edits *edits, const Model__ServiceSpec *spec, struct edited_spec *edited, struct api_plan_item *item) {
   struct declared current = find_same_kind(edits->cache, spec);
@@ -176,7 +201,9 @@ static void record_item(const struct deploy_edits *edits, const Model__ServiceSp
   if (current.spec && edits->author.kind != AUTHOR_EDIT)
     edited->messages = edit_report_deploy(current.origins, current.revision, &edits->author, &change);
 
-  AUTO_PB Model__FieldOrigins *origins = field_origins_after(current.origins, &edits->author, &change);
+  const Model__FieldOrigins *restored = change.creates && edits->author.kind == AUTHOR_API ? origins_before_removal(edits->cache, spec) : NULL;
+  AUTO_PB Model__FieldOrigins *origins =
+      restored ? api_copy_or_new(restored, &model__field_origins__descriptor) : field_origins_after(current.origins, &edits->author, &change);
   if (item->service || item->job) {
     Model__FieldOrigins **stored = item->service ? &item->service->origins : &item->job->origins;
     pb_free(*stored);

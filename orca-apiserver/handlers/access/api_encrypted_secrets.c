@@ -51,7 +51,12 @@ static int set_values(struct decrypting *d, json_t *secrets, struct err *err) {
   const struct api_principal who = api_principal_of_project(d->request->who.name, API_ROLE_ADMIN, d->project);
   d->change = own_request_new(d->request->api, &who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", secrets),
                               (const char *const[]){project, NULL}, on_changed, d, err);
-  return d->change ? 0 : -1;
+  if (!d->change)
+    return -1;
+
+  own_request_of(d->change)->from_encrypted_file = true;
+  own_request_of(d->change)->overwrites_rotated = api_request_flag(d->request, "overwrite");
+  return 0;
 }
 
 static int decrypt(struct decrypting *d, struct err *err);

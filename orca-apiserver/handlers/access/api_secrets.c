@@ -121,6 +121,7 @@ struct value {
   uint8_t *data;
   size_t len;
   bool changed, keeps_former;
+  bool retired; /* ignored, because it would revert a rotation */
 };
 struct change {
   struct keyring *ring;
@@ -151,14 +152,6 @@ static struct change *change_new(struct api_request *r, const char *project, siz
   return c;
 }
 
-static bool same_value(const struct keyring *ring, const Model__Secret *old, const struct value *v) {
-  struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
-  struct err err;
-  bool same = secrets_open(ring, old, &plain, &err) == 0 && plain.len == v->len && crypto_equal(plain.data, v->data, v->len);
-  buf_wipe(&plain);
-  return same;
-}
-
 static int put_one(struct api_write *w, const struct change *c, const struct value *v, const struct keyring_key *key, struct storec_txn *txn,
                    struct err *err) {
   uint64_t mod;
@@ -166,6 +159,11 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
   Model__Secret *secret = secrets_new(c->project, v->name, w->request->who.name);
   PB_SET(secret, version, old ? secret_history_next_version(old) : secrets_highest_seen(&w->api->cache, v->name) + 1);
   PB_SET(secret, updated_ms, api_now_ms(w->api));
+  if (w->request->from_encrypted_file)
+    secret->link = secret_history_stage(&w->api->cache, c->project, v->name, secret->updated_ms);
+  else
+    PB_SET(secret, rotated, true);
+
   uint64_t version = secret->version;
   int rc = secrets_seal(key, secret, v->data, v->len, err);
   if (rc == 0) {
@@ -184,9 +182,11 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
 static int make_room(struct api_write *w, struct change *c, struct storec_txn *txn, struct err *err) {
   const struct api_cache *cache = &w->api->cache;
   struct secrets_room room = secrets_room_used(cache);
+  bool keeps_rotated = w->request->from_encrypted_file && !w->request->overwrites_rotated;
   for (struct value *v = c->values; v < c->values + c->count; v++) {
     const Model__Secret *old = secrets_get(cache, c->project, v->name, NULL);
-    v->changed = !old || !same_value(c->ring, old, v);
+    v->retired = keeps_rotated && former_secret_is_retired(cache, c->ring, old, v->data, v->len);
+    v->changed = !old || (!v->retired && !secrets_has_value(c->ring, old, v->data, v->len));
     v->keeps_former = old && v->changed && former_secret_is_in_use(cache, c->project, v->name, old->version);
     if (!v->changed)
       continue;
@@ -233,10 +233,16 @@ static int build_set(struct api_write *w, struct storec_txn *txn, struct err *er
       return -1;
     changed = changed || c->values[i].changed;
 
+    if (c->values[i].retired) {
+      api_service_event(w->api, txn, w->request, "deploy.merged", c->project, "", "the deploy keeps the rotated value of secret %s",
+                        c->values[i].name);
+      changed = true;
+    }
+
     /* Setting the value that a deploy has set also protects it from rollbacks. */
     const Model__Secret *old = secrets_get(&w->api->cache, c->project, c->values[i].name, NULL);
-    if (!c->values[i].changed && old && old->link) {
-      secret_history_relink(&w->api->cache, old, NULL, txn);
+    if (!c->values[i].changed && !w->request->from_encrypted_file && old && (old->link || !old->rotated)) {
+      secret_history_confirm(&w->api->cache, old, txn);
       changed = true;
     }
   }
@@ -269,6 +275,14 @@ static int build_remove(struct api_write *w, struct storec_txn *txn, struct err 
 static void names(const struct change *c, bool changed, struct api_json *json) {
   for (size_t i = 0; i < c->count; i++)
     if (c->values[i].changed == changed)
+      api_json_str(json, NULL, c->values[i].name);
+  api_json_array_end(json);
+}
+
+static void kept_names(const struct change *c, struct api_json *json) {
+  api_json_array(json, "kept");
+  for (size_t i = 0; i < c->count; i++)
+    if (c->values[i].retired)
       api_json_str(json, NULL, c->values[i].name);
   api_json_array_end(json);
 }
@@ -319,6 +333,8 @@ static void answer_change(struct api_write *w) {
   names(c, true, &json);
   api_json_array(&json, "unchanged");
   names(c, false, &json);
+  if (w->request->from_encrypted_file)
+    kept_names(c, &json);
   versions(&w->api->cache, c, &json);
   outdated(&w->api->cache, c, &json);
   api_json_str(&json, "project", *project_of(c->project) ? c->project : NULL);

@@ -39,6 +39,7 @@
 #include "orca-apiserver/views/deploy_result.h"
 
 #define PLAN_MAX ((size_t)32 << 20)
+#define KEPT_EVENTS_MAX 200u
 #define REFRESHED_MAX 200u /* unchanged records in one transaction; the next deploy continues */
 
 struct deploy {
@@ -49,7 +50,8 @@ struct deploy {
   char id[DEPLOY_ID_MAX]; /* of its record; "": none */
   Model__HostPaths *host_paths;
   struct api_rebuilt rebuilt;
-  json_t *new_secrets; /* of the set, still to be set: deploy_secrets.h */
+  json_t *new_secrets;  /* of the set, still to be set: deploy_secrets.h */
+  json_t *kept_secrets; /* see deploy_secrets_keep_rotated() */
   struct deploy_edits edits;
   struct api_request *request; /* referenced while agents are asked */
   struct buf plan;             /* the answer's fields, as JSON */
@@ -66,6 +68,7 @@ static void deploy_free(void *ctx) {
   buf_free(&d->plan);
   api_rebuilt_fini(&d->rebuilt);
   json_decref(d->new_secrets);
+  json_decref(d->kept_secrets);
   free(d);
 }
 
@@ -135,11 +138,18 @@ static bool refresh_host_paths(const struct api_cache *cache, const struct deplo
   return count > 0;
 }
 
+/* `orcactl git deploy` is also the way to retry a commit, so it overwrites only edits. */
+static void keep_rotated_secrets(struct api_request *r, struct deploy *d) {
+  if (d->edits.author.kind != AUTHOR_EDIT && (r->by_git || !d->edits.author.overwrite))
+    deploy_secrets_keep_rotated(&r->api->cache, &r->api->keyring, &d->set, d->kept_secrets);
+}
+
 static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
   if (deploy_edits_merge(&d->edits, err) < 0)
     return -1;
 
+  keep_rotated_secrets(r, d); /* a rotation may have come since the last attempt */
   json_decref(d->new_secrets);
   d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
   if (merge_cluster(r, d, err) < 0 || (d->only_new && only_new_check(&r->api->cache, &d->set, d->new_secrets, err) < 0))
@@ -462,6 +472,14 @@ static bool put_projects(struct api_write *w, const struct api_plan *plan, struc
   return project_edit_end(&edit, txn);
 }
 
+static void put_kept_secrets(struct api_write *w, const json_t *kept, struct storec_txn *txn) {
+  for (size_t i = 0; i < json_array_size(kept) && i < KEPT_EVENTS_MAX; i++) {
+    const json_t *secret = json_array_get(kept, i);
+    api_service_event(w->api, txn, w->request, "deploy.merged", json_text(secret, "project"), "", "the deploy keeps the rotated value of secret %s",
+                      json_text(secret, "name"));
+  }
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
@@ -497,6 +515,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   bool has_origins = deploy_edits_put(&d->edits, &plan, &w->api->writer, txn);
   if (changes) {
     api_serialize_spec_change(w->api, txn);
+    put_kept_secrets(w, d->kept_secrets, txn);
     struct part part;
     begin_part(w, &plan, &part);
     all = put_items(w, &plan, &part, txn);
@@ -550,6 +569,7 @@ static void answer_plan(struct api_request *r, const struct deploy *d, const str
   struct api_json json = api_reply_json(r, 200);
   deploy_answer_plan(plan, true, &json);
   cluster_json(r, d, plan, &json);
+  deploy_edits_write_builds(&d->edits, &json);
   deploy_answer_warnings(r, &d->set, d->new_secrets, plan, &json);
   api_plan_steps(r, json, plan);
 }
@@ -600,6 +620,7 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   struct deploy *d = arg;
   struct api_request *r = d->request;
   d->rebuilt = *rebuilt;
+  keep_rotated_secrets(r, d);
   deploy_secrets_add_notes(&r->api->cache, &r->api->keyring, &d->set);
 
   if (!api_request_flag(r, "dry_run")) {
@@ -615,7 +636,6 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   end_unwritten(d);
 }
 
-/* Takes d. */
 static const Model__Policy *policy_after(const struct api_request *r, const Model__ClusterSpec *sent) {
   return sent && sent->policy && may_change_cluster(r) ? sent->policy : api_settings(&r->api->cache)->policy;
 }
@@ -626,6 +646,7 @@ static void on_paths_found(void *arg, Model__HostPaths *result) {
   api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
 }
 
+/* Takes d. */
 static void start_deploy(struct api_request *r, struct deploy *d) {
   d->request = api_request_ref(r);
   compose_deploy_prepare(&r->api->cache, &d->set);
@@ -645,6 +666,7 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
 void api_post_deploy(struct api_request *r) {
   struct deploy *d = xcalloc(1, sizeof *d);
   d->plan = BUF_INIT(PLAN_MAX);
+  d->kept_secrets = allocated(json_array());
   d->prune = api_request_flag(r, "prune");
   d->wait = api_request_flag(r, "wait");
   d->atomic = api_request_flag(r, "atomic");

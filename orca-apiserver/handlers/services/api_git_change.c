@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/edits/field_origins.h"
 #include "orca-apiserver/deploy/only_new.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/git/addition.h"
@@ -86,22 +87,74 @@ static const Model__GitRepo *writable_repo(struct api_request *r) {
 
 /* ---- the commit ---- */
 
+struct commit {
+  struct api_request *request; /* referenced */
+  json_t *secrets;             /* set once the push is accepted; may be NULL */
+  char scope[80];              /* their query parameter */
+  struct own_request *setting;
+  char *id;
+};
+
+static void commit_free(struct commit *commit) {
+  own_request_free(commit->setting);
+  api_request_unref(commit->request);
+  json_decref(commit->secrets);
+  free(commit->id);
+  free(commit);
+}
+
+/* secrets_error may be NULL. */
+static void finish_commit(struct commit *commit, const char *secrets_error) {
+  struct api_request *r = commit->request;
+  infra_sync_now(&r->api->controllers);
+  if (secrets_error) {
+    api_fail_with(r, ERR_UNPROCESSABLE, "commit %.10s was pushed, but its secrets were not set (%s): run `orcactl secrets set`", commit->id,
+                  secrets_error);
+  } else {
+    api_audit_record(r, 200, "ok");
+    api_reply_one(r, "commit", commit->id);
+  }
+  commit_free(commit);
+}
+
+static void on_commit_secrets_set(void *arg, int status, const json_t *answer) {
+  char why[400];
+  own_request_refusal(answer, why);
+  finish_commit(arg, status < 400 ? NULL : why);
+}
+
+static void set_commit_secrets(struct commit *commit) {
+  if (!json_object_size(commit->secrets)) {
+    finish_commit(commit, NULL);
+    return;
+  }
+
+  struct err err;
+  commit->setting =
+      own_request_new(commit->request->api, &commit->request->who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", commit->secrets),
+                      (const char *const[]){commit->scope, NULL}, on_commit_secrets_set, commit, &err);
+  if (!commit->setting)
+    finish_commit(commit, err.msg);
+}
+
 static void on_pushed(void *arg, json_t *answer, const struct err *err) {
-  struct api_request *r = arg;
-  const char *error = err ? err->msg : json_string_value(json_object_get(answer, "error"));
-  const char *commit = json_string_value(json_object_get(answer, "commit"));
+  struct commit *commit = arg;
+  struct api_request *r = commit->request;
+  const char *error = err ? err->msg : json_text_or_null(answer, "error");
   r->api->changes_git = false;
+  if (!error && *json_text(answer, "commit")) {
+    commit->id = xstrdup(json_text(answer, "commit"));
+    set_commit_secrets(commit);
+    return;
+  }
+
   if (error && r->if_match && json_flag(answer, "conflict")) {
     infra_sync_now(&r->api->controllers);
     api_fail_precondition(r, error);
-  } else if (error || !commit) {
-    api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has no result");
   } else {
-    infra_sync_now(&r->api->controllers);
-    api_audit_record(r, 200, "ok");
-    api_reply_one(r, "commit", commit);
+    api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has no result");
   }
-  api_request_unref(r);
+  commit_free(commit);
 }
 
 /* Takes task, which gets the keys that every commit has. kind: of the request to orca-git. */
@@ -111,18 +164,27 @@ static void start_commit(struct api_request *r, const char *kind, json_t *task) 
   char home[PATH_MAX];
   struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
   struct err err;
+
+  struct commit *commit = xcalloc(1, sizeof *commit);
+  commit->request = api_request_ref(r);
+  if (strcmp(kind, "change") == 0) {
+    commit->secrets = json_incref(json_object_get(r->json, "secrets"));
+    snprintf(commit->scope, sizeof commit->scope, "project=%.64s", json_text(task, "project"));
+  }
+
   bool started = repo && git_home(r->api->config, home, &err) == 0 && deploy_key_private(&r->api->cache, &r->api->keyring, "", &key, &err) == 0;
   if (started) {
     json_object_update_new(task, allocated(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "home", home, "repo", repo->repo, "branch",
                                                      *PB_STR(repo->branch) ? repo->branch : "main", "key", buf_str(&key), "known_hosts",
                                                      state ? PB_STR(state->known_hosts) : "", "author", r->who.name)));
-    started = git_task_start(r->api->loop, json_pack("{s:O}", kind, task), on_pushed, r, &err) != NULL;
+    started = git_task_start(r->api->loop, json_pack("{s:O}", kind, task), on_pushed, commit, &err) != NULL;
   }
   if (started) {
     r->api->changes_git = true;
-    api_request_ref(r);
-  } else if (repo) {
-    api_fail(r, &err);
+  } else {
+    if (repo)
+      api_fail(r, &err);
+    commit_free(commit);
   }
   buf_wipe(&key);
   json_decref(task);
@@ -168,6 +230,34 @@ static const char *applied_commit(const struct api_cache *cache) {
   return applied ? PB_STR(state->commit) : "";
 }
 
+/* Returns the set of the fields whose current values are web UI edits. */
+static json_t *edited_fields(const Model__ServiceSpec *spec, const Model__Service *service) {
+  AUTO_JSON json_t *fields = declared_fields(spec, service);
+  json_t *names = allocated(json_object());
+  for (size_t i = 0; service->origins && i < service->origins->n_list; i++) {
+    const Model__FieldOrigin *origin = service->origins->list[i];
+    if (origin->edit && origin == field_origin(service->origins, fields, PB_STR(origin->field)))
+      json_object_set_new(names, PB_STR(origin->field), json_true());
+  }
+  return names;
+}
+
+/* false: the request was answered. */
+static bool may_set_secrets(struct api_request *r) {
+  json_t *secrets = json_object_get(r->json, "secrets"), *value;
+  bool valid = !secrets || json_is_object(secrets);
+  const char *name;
+  json_object_foreach(secrets, name, value) {
+    valid &= spec_secret_name_valid(name, strlen(name)) && json_is_string(value) && json_string_length(value) <= SECRETS_VALUE_MAX;
+  }
+
+  if (!valid)
+    api_fail_with(r, ERR_INVALID, "`secrets` must map secret names to strings of at most %zu KiB", SECRETS_VALUE_MAX >> 10);
+  else if (json_object_size(secrets) && r->who.role != API_ROLE_ADMIN)
+    api_fail_with(r, ERR_DENIED, "setting secrets needs an admin token");
+  return !r->answered;
+}
+
 static json_t *change_task(struct api_request *r, const Model__GitRepo *repo, const Model__Service *service) {
   const char *message = json_text(r->json, "message");
   json_t *task = allocated(json_pack("{s:s, s:s, s:s, s:o}", "project", service->project, "name", service->name, "toml", json_text(r->json, "toml"),
@@ -175,9 +265,9 @@ static json_t *change_task(struct api_request *r, const Model__GitRepo *repo, co
 
   const Model__ServiceSpec *spec = api_service_spec(&r->api->cache, service);
   if (spec && r->if_match && strcmp(r->if_match, "*") != 0)
-    json_object_update_new(
-        task, allocated(json_pack("{s:o, s:s, s:s, s:o}", "base", declared_json(spec, service), "deployed", applied_commit(&r->api->cache),
-                                  "environment", PB_STR(repo->environment), "env", variables_json(repo))));
+    json_object_update_new(task, allocated(json_pack("{s:o, s:o, s:s, s:s, s:o}", "edits", edited_fields(spec, service), "base",
+                                                     declared_json(spec, service), "deployed", applied_commit(&r->api->cache), "environment",
+                                                     PB_STR(repo->environment), "env", variables_json(repo))));
   return task;
 }
 
@@ -190,7 +280,7 @@ void api_post_git_service(struct api_request *r) {
   const Model__GitRepo *repo = writable_repo(r);
   if (repo && (!toml || strlen(toml) > TEXT_MAX || strlen(message) > 2000))
     api_fail_with(r, ERR_INVALID, "`toml` must be the service's text, at most 256 KiB; `message` may have 2,000 characters");
-  else if (repo && may_change(r, repo, project, toml))
+  else if (repo && may_set_secrets(r) && may_change(r, repo, project, toml))
     start_commit(r, "change", change_task(r, repo, service));
 }
 

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/edits/spec_fields.h"
 #include "common/spec/edits/spec_patch.h"
 #include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
@@ -51,7 +52,7 @@ static json_t *read_service(const json_t *change, char **ret_file, struct err *e
     return resolve(change, &set.services[i], err);
   }
 
-  err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml: one of a Compose file is changed in that file", project, name);
+  err_set(err, ERR_NOT_FOUND, "the repository has no service %s/%s in a service.toml: edit Compose services in their Compose file", project, name);
   return NULL;
 }
 
@@ -64,6 +65,27 @@ static int check_base(const json_t *change, const json_t *current, struct err *e
   return err_set(err, ERR_CONFLICT,
                  "%s/%s has changed in the infra repository: reload it after commit %.10s is deployed, and apply your change again",
                  json_text(change, "project"), json_text(change, "name"), json_text(change, "parent"));
+}
+
+/* The commit's deploy keeps an edit whose field the commit does not change. */
+static int check_edits(const json_t *change, const json_t *current, const json_t *wanted, struct err *err) {
+  AUTO_JSON json_t *base = spec_as_written(json_object_get(change, "base"));
+  AUTO_JSON json_t *base_fields = spec_fields(base);
+  AUTO_JSON json_t *current_fields = spec_fields(current);
+  AUTO_JSON json_t *wanted_fields = spec_fields(wanted);
+  AUTO_JSON json_t *changed = spec_fields_changed(base_fields, wanted_fields);
+
+  json_each(name, changed) {
+    char in_file[SPEC_FIELD_HASH_MAX], sent[SPEC_FIELD_HASH_MAX];
+    const char *field = json_as_text(name);
+    if (json_object_get(json_object_get(change, "edits"), field) &&
+        strcmp(spec_field_hash(current_fields, field, in_file), spec_field_hash(wanted_fields, field, sent)) == 0)
+      return err_set(
+          err, ERR_UNPROCESSABLE,
+          "%s: an uncommitted edit hides this value in the repository: discard the service's edits with `orcactl deploy %s/%s --overwrite`", field,
+          json_text(change, "project"), json_text(change, "name"));
+  }
+  return 0;
 }
 
 /* Returns the spec that the changed text should have, like resolve(). */
@@ -82,6 +104,8 @@ static json_t *patch_text(const json_t *change, const json_t *current, struct bu
   AUTO_JSON json_t *written = allocated(spec_service_to_json(sent.services[0]));
   AUTO_JSON json_t *wanted = resolve(change, &sent.services[0], err);
   if (!wanted)
+    return NULL;
+  if (check_edits(change, current, wanted, err) < 0)
     return NULL;
   if (json_equal(wanted, current)) {
     err_set(err, ERR_UNPROCESSABLE, "the repository already has these settings: `orcactl git deploy` applies them");

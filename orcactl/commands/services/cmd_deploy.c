@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/file_source.h"
 #include "common/http/http.h"
 #include "common/json.h"
@@ -367,13 +368,20 @@ static int send_encrypted(struct ctl *ctl, json_t *all) {
   int rc = 0;
   json_object_foreach(all, project, text) {
     char path[256];
-    snprintf(path, sizeof path, "/api/v1/secrets/encrypted?project=%s", project);
+    snprintf(path, sizeof path, "/api/v1/secrets/encrypted?project=%s%s", project, ctl_flag(ctl, "overwrite") ? "&overwrite=true" : "");
+    AUTO_JSON json_t *reply = NULL;
     json_t *body = json_pack("{s:O}", "file", text);
-    rc = api_call(ctl, "POST", path, body, NULL, &err);
+    rc = api_call(ctl, "POST", path, body, &reply, &err);
     json_decref(body);
     if (rc < 0) {
       err_context(&err, "services/%s/" SPEC_ENCRYPTED_SECRETS, project);
       break;
+    }
+
+    json_each(name, json_object_get(reply, "kept")) {
+      fprintf(stderr,
+              "warning: secret %s/%s: the rotated value is kept, because %s has an earlier value: update the file, or deploy with --overwrite\n",
+              project, CLEAN(json_as_text(name)), SPEC_ENCRYPTED_SECRETS);
     }
   }
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
@@ -400,19 +408,29 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
   return rc;
 }
 
+static bool builds_need_secrets(const struct spec_set *set) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (set->services[i]->build && set->services[i]->build->n_secrets)
+      return true;
+  return false;
+}
+
 int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct deploy d = deploy_of(ctl);
   struct err err;
   json_t *seeds = NULL;
+  bool credentials_first = builds_need_secrets(set); /* otherwise a failed build changes none */
   int rc = CTL_OK;
   if (seeds_check(ctl, set, false, body, &seeds, &err) < 0)
     rc = ctl_fail(ctl, &err);
   else if (ctl_flag(ctl, "prune"))
     rc = confirm_prune(ctl, body, set);
-  if (rc == CTL_OK)
+  if (rc == CTL_OK && credentials_first)
     rc = send_credentials(ctl, set, body);
   if (rc == CTL_OK)
     rc = deploy_build(ctl, set, body);
+  if (rc == CTL_OK && !credentials_first)
+    rc = send_credentials(ctl, set, body);
   if (rc == CTL_OK)
     rc = module_upload(ctl, set, body);
   if (rc == CTL_OK)

@@ -1,5 +1,6 @@
 /* orcactl export: writes the cluster's services and jobs to the infra directory. */
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,16 +27,12 @@ struct exporter {
   json_t *warnings, *errors;
 };
 
-static const char *environment_variable(const char *name) {
-  return getenv(name);
-}
-
 static json_t *read_local(const char *dir, struct err *err) {
   AUTO(spec_set_free) struct spec_set set = {0};
   AUTO(spec_faults_free) struct spec_faults faults = {0};
   if (spec_read_infra(dir, &set, &faults, err) < 0)
     return NULL;
-  if (spec_resolve_env(&set, environment_variable, &faults) < 0) {
+  if (spec_resolve_env(&set, infra_variable, &faults) < 0) {
     spec_faults_err(&faults, err);
     return NULL;
   }
@@ -81,8 +78,35 @@ static int verify(struct exporter *e, const char *id, const json_t *wanted, stru
   return 0;
 }
 
+/* The cluster does not record its environment, and every environment reads service.toml. */
+static int check_no_environments(const struct exporter *e, const char *file, struct err *err) {
+  AUTO(folder_source_close) struct folder_source folder = {.fd = -1};
+  if (folder_source_open(&folder, e->dir, false, err) < 0)
+    return -1;
+
+  AUTO_FREE char *parent = path_join(file, "..");
+  if (file_source_kind(&folder.source, parent) != FILE_KIND_FOLDER)
+    return 0;
+
+  char **names;
+  size_t count;
+  if (folder.source.list(&folder.source, parent, &names, &count, err) < 0)
+    return -1;
+
+  int rc = 0;
+  for (size_t i = 0; i < count; i++)
+    if (fnmatch("service.*.toml", names[i], 0) == 0)
+      rc = err_set(err, ERR_CONFLICT, "%s/%s exists, and %s is shared by all environments: edit the files, or add --all-environments", parent,
+                   names[i], file);
+  free_strings(names, count);
+  return rc;
+}
+
 /* The infra directory is read back, and the file is restored if the result is not what the cluster has. */
 static int write_service(struct exporter *e, const char *id, const char *file, const struct spec_patch *patch, struct err *err) {
+  if (!ctl_flag(e->ctl, "all-environments") && check_no_environments(e, file, err) < 0)
+    return -1;
+
   AUTO_FREE char *joined = path_join(e->dir, file);
   AUTO_FREE char *existing = realpath(joined, NULL); /* keeps symbolic links */
   if (!existing && errno != ENOENT)
@@ -130,6 +154,9 @@ static int add_service(struct exporter *e, const json_t *deployed, struct err *e
   if (write_service(e, id, file, &patch, err) < 0)
     return -1;
 
+  if (json_object_size(json_object_get(patch.after, "env")))
+    json_array_append_new(e->warnings,
+                          json_sprintf("%s: its variables are written as values, including any from ${env.X}: check %s for credentials", id, file));
   json_array_append_new(e->written, json_pack("{s:s, s:s, s:[]}", "service", id, "file", file, "fields"));
   return 0;
 }
@@ -153,6 +180,9 @@ static int update_service(struct exporter *e, const json_t *deployed, struct err
     } else if (json_flag(field, "local") && !ctl_flag(e->ctl, "overwrite")) {
       json_array_append_new(e->warnings, json_sprintf("%s: %s keeps its undeployed local value: --overwrite replaces it", id, name));
     } else {
+      if (!json_flag(field, "edit") && !ctl_flag(e->ctl, "overwrite"))
+        json_array_append_new(
+            e->warnings, json_sprintf("%s: %s is replaced, because the file matches an earlier deploy (%s)", id, name, json_text(field, "cause")));
       json_object_set_new(taken, name, json_true());
       json_array_append_new(names, json_string(name));
     }
@@ -189,6 +219,8 @@ static void print_result(const struct exporter *e) {
   }
   if (!json_array_size(e->written) || ctl_flag(e->ctl, "dry-run"))
     puts("No file was changed");
+  if (json_array_size(e->written) && ctl_flag(e->ctl, "dry-run"))
+    puts("Mounted files and Compose files are checked only without --dry-run");
 
   json_each(warning, e->warnings) {
     fprintf(stderr, "warning: %s\n", CLEAN(json_as_text(warning)));

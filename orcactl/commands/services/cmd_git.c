@@ -119,7 +119,7 @@ int cmd_drift(struct ctl *ctl) {
 
   struct err err;
   AUTO_JSON json_t *git = NULL;
-  if (api_call(ctl, "GET", "/api/v1/git", NULL, &git, &err) < 0)
+  if (api_call(ctl, "GET", "/api/v1/git", NULL, &git, &err) < 0 && err.code != ERR_DENIED) /* project tokens compare local files */
     return ctl_fail(ctl, &err);
   if (!*json_text(git, "repo"))
     return drift_show(ctl);

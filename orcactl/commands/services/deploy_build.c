@@ -25,6 +25,7 @@ struct built {
   Model__ServiceSpec *spec;
   char id[130]; /* PROJECT/NAME */
   char *folder;
+  const char *top;
   struct context_source source;
   char files[65]; /* their digest */
   json_t *head;   /* the line that the request begins with */
@@ -46,7 +47,7 @@ struct builder {
 static void add_built(struct builder *b, Model__ServiceSpec *spec, const char *top, const char *context, bool may_be_top) {
   struct built *one = &ARRAY_PUSH(b->list, b->count, b->size);
   struct stat st;
-  *one = (struct built){.spec = spec, .folder = xasprintf("%s/%s", top, context)};
+  *one = (struct built){.spec = spec, .top = top, .folder = xasprintf("%s/%s", top, context)};
   if (may_be_top && (stat(one->folder, &st) < 0 || !S_ISDIR(st.st_mode)))
     one->folder[strlen(top)] = 0;
   one->source = (struct context_source){one->folder, spec->build->dockerfile, spec->build->dockerfile_inline, top};
@@ -69,6 +70,54 @@ static void select_built(struct builder *b, const char *folder) {
     else if (spec->build && folder && (b->ctl->argc || all == 1))
       add_built(b, spec, folder, "", false);
   }
+}
+
+/* `merged` is the spec with its web UI edits. The cluster must not choose which local files are uploaded, or which secrets this token requests. */
+static int apply_edits(struct built *one, json_t *merged, struct err *err) {
+  static const char *const local_keys[] = {"context", "dockerfile", "dockerfile_inline", "secrets"};
+  AUTO_JSON json_t *file = allocated(spec_service_to_json(one->spec));
+  for (size_t i = 0; i < sizeof local_keys / sizeof *local_keys; i++) {
+    const json_t *ours = json_object_get(json_object_get(file, "build"), local_keys[i]);
+    const json_t *theirs = json_object_get(json_object_get(merged, "build"), local_keys[i]);
+    if (ours != theirs && !json_equal(ours, theirs))
+      return err_set(
+          err, ERR_CONFLICT,
+          "%s: build.%s was edited in the web UI, but local builds read it from the file: run `orcactl export`, or deploy with --overwrite", one->id,
+          local_keys[i]);
+  }
+
+  AUTO_JSON json_t *body = allocated(json_pack("{s:[O]}", one->spec->job ? "jobs" : "services", merged));
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  if (spec_set_from_json(body, &set, &faults) < 0)
+    return spec_faults_err(&faults, err);
+
+  Model__ServiceSpec *edited = set.services[0];
+  if (!edited->build)
+    return err_set(err, ERR_INVALID, "%s: the server sent no build table", one->id);
+
+  void *replaced = one->spec->build;
+  one->spec->build = edited->build;
+  edited->build = replaced;
+  one->source = (struct context_source){one->folder, one->spec->build->dockerfile, one->spec->build->dockerfile_inline, one->top};
+  return 0;
+}
+
+/* The deploy keeps web UI edits, so the images must have them too. The request's body stays as the files have it. */
+static int fetch_edits(struct builder *b) {
+  char path[128];
+  struct err err;
+  AUTO_JSON json_t *plan = NULL;
+  infra_deploy_path(b->ctl, "dry_run=true", path);
+  if (api_call(b->ctl, "POST", path, b->body, &plan, &err) < 0)
+    return infra_refused(b->ctl, b->set, &err);
+
+  for (size_t i = 0; i < b->count; i++) {
+    json_t *merged = json_object_get(json_object_get(plan, "kept_builds"), b->list[i].id);
+    if (merged && apply_edits(&b->list[i], merged, &err) < 0)
+      return ctl_fail(b->ctl, &err);
+  }
+  return CTL_OK;
 }
 
 static int digest_files(const struct builder *b, struct built *one, struct err *err) {
@@ -232,6 +281,8 @@ int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body) {
   if (ctl_value(ctl, "build") && !b.count)
     return ctl_usage(ctl,
                      "--build: no service or job has [service.build] without `repo`; name one that has a repository to build it from the folder");
+  if (b.count)
+    rc = fetch_edits(&b);
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
     if (make_head(&b, &b.list[i], &err) < 0) {
       err_context(&err, "%s", b.list[i].id);

@@ -1,10 +1,12 @@
 """secrets.enc.toml: encrypted by age for the cluster's key, kept in git, set by each deploy."""
 import subprocess
 
+import pytest
 from servers.git_host import Checkout, GitHost
 from orca import APP, wait_for
 
 SERVICE = f'[[service]]\nname = "api"\nimage = "{APP}"\nport = 8080\n[service.env]\nDB_URL = "${{secrets.DB_URL}}"\n[service.deploy]\nmin_ready = "0s"\n'
+CRASHING = SERVICE.replace("[service.env]", '[service.env]\nEXIT_AFTER_MS = "1"\nSTART_DELAY_MS = "60000"')
 
 
 def encrypt(cluster, text, tmp_path):
@@ -47,3 +49,57 @@ def test_secrets_come_with_the_files(cluster, tmp_path):
         state = c.api("GET", "/api/v1/git").json()
         assert state["commit"] == wrong and state["result"] == "failed" and state["message"].startswith("services/shop/secrets.enc.toml: age can't decrypt it")
     assert "postgres://" not in c.logs() + c.api("GET", "/api/v1/events?since=0").text + c.api("GET", "/api/v1/audit").text
+
+
+def version(cluster):
+    return cluster.api("GET", "/api/v1/secrets/DB_URL?project=shop").json().get("version")
+
+
+def deploy(cluster, tmp_path, value, text, *args):
+    cluster.write("shop", text)
+    (cluster.infra / "services/shop/secrets.enc.toml").write_text(encrypt(cluster, f'DB_URL = "{value}"\n', tmp_path))
+    return cluster.ctl("-C", str(cluster.infra), "deploy", *args, check=False, timeout=120)
+
+
+def test_a_rotation_survives_stale_files_and_failed_deploys(cluster, tmp_path):
+    assert deploy(cluster, tmp_path, "first", SERVICE).returncode == 0
+    cluster.ctl("secrets", "set", "DB_URL", "rotated", "-p", "shop")
+    assert deploy(cluster, tmp_path, "new", CRASHING).returncode == 1 and version(cluster) == 2
+
+    assert "the rotated value is kept" in deploy(cluster, tmp_path, "first", SERVICE).stderr and version(cluster) == 2
+    assert deploy(cluster, tmp_path, "new", SERVICE, "api").returncode == 0 and has(cluster, "new")
+
+    cluster.ctl("secrets", "set", "DB_URL", "again", "-p", "shop")
+    assert deploy(cluster, tmp_path, "first", SERVICE, "api", "--overwrite").returncode == 0 and has(cluster, "first")
+
+
+@pytest.mark.long
+def test_a_failed_deploy_does_not_hide_a_global_secret(cluster, tmp_path):
+    cluster.ctl("secrets", "set", "DB_URL", "global", "--all-projects")
+    cluster.deploy("shop", SERVICE)
+    assert deploy(cluster, tmp_path, "own", CRASHING).returncode == 1 and version(cluster) is None
+
+    body = {"services": [cluster.service("api")["spec"]], "secrets": {"shop": {"DB_URL": "own"}}}
+    failed = cluster.ctl("deploys", cluster.api("POST", "/api/v1/deploy", body).json()["deploy"], "--wait", check=False, timeout=120)
+    assert failed.returncode == 1 and version(cluster) is None and has(cluster, "global")
+
+
+@pytest.mark.long
+def test_a_failed_job_or_build_leaves_the_previous_value(cluster, tmp_path):
+    cluster.ctl("secrets", "set", "DB_URL", "first", "-p", "shop")
+    (tmp_path / "Dockerfile").write_text("FROM scratch\nCOPY absent /\n")
+    built = '[[service]]\nname = "api"\n[service.build]\n'
+    assert deploy(cluster, tmp_path, "new", built, "--build", str(tmp_path)).returncode == 1 and version(cluster) == 1
+
+    job = f'[[job]]\nname = "migrate"\nimage = "{APP}"\nenv = {{ URL = "${{secrets.DB_URL}}", EXIT_AFTER_MS = "1", EXIT_CODE = "1" }}\n'
+    failed = deploy(cluster, tmp_path, "new", f'{job}[[service]]\nname = "api"\nimage = "{APP}"\ndepends_on = ["migrate"]\n')
+    assert "secret DB_URL is restored" in failed.stdout + failed.stderr and version(cluster) == 1
+
+
+@pytest.mark.long
+def test_a_canary_that_fails_later_restores_the_previous_value(cluster, tmp_path):
+    text = SERVICE + 'strategy = "canary"\n'
+    assert deploy(cluster, tmp_path, "first", text).returncode == 0
+    assert deploy(cluster, tmp_path, "new", text.replace("[service.env]", '[service.env]\nEXIT_AFTER_MS = "5000"')).returncode == 0
+    assert version(cluster) == 2
+    wait_for(lambda: version(cluster) == 1, 60)

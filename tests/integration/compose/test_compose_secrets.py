@@ -172,3 +172,23 @@ def test_a_failed_deploy_keeps_the_value_that_an_earlier_one_rolled_out(c, tmp_p
     failed = project.ctl("deploy", "api", "--atomic", check=False, timeout=120)
     assert failed.returncode == 1 and project.version("API_TOKEN") == version
     assert "an earlier deploy gave its value to service other" in failed.stdout + failed.stderr
+
+
+def test_a_stale_env_file_keeps_a_rotated_value(c, tmp_path):
+    project = Project(c, tmp_path / "rotated")
+    project.keys["api"] = {"scale": 0}
+    project.write(api=["API_TOKEN"])
+    project.variables(API_TOKEN="first")
+    project.ctl("deploy")
+    for value in ("second", "third"):
+        project.ctl("secrets", "set", "API_TOKEN", value, "-p", project.name)
+    project.ctl("secrets", "rotate-key")
+    version = project.version("API_TOKEN")
+
+    for value in ("first", "second"):
+        project.variables(API_TOKEN=value)
+        assert "the rotated value is kept" in project.ctl("deploy").stderr
+        assert project.version("API_TOKEN") == version
+
+    assert "its value changes" in project.ctl("deploy", "--overwrite").stderr
+    assert project.version("API_TOKEN") == version + 1

@@ -179,9 +179,46 @@ def test_export_and_drift(cluster, files):
     assert files.run("export", "--overwrite", check=False).returncode == 1 and files.file.read_text() == text + JOB
 
 
+def test_export_keeps_references_and_environments(cluster, files):
+    cluster.env["TOKEN"] = "confidential"
+    files.deploy(idle(OLD="${env.TOKEN}"))
+    edit_in_ui(cluster, lambda spec: spec.update(env={"NEW": "confidential"}))
+    files.file.with_name("service.staging.toml").write_text("")
+
+    assert "shared by all environments" in files.run("export", check=False).stderr
+    files.run("export", "--all-environments")
+    assert files.file.read_text() == idle(NEW="${env.TOKEN}")
+
+
+def test_undo_restores_edits_and_project_tokens_see_them(cluster, files):
+    files.deploy(idle())
+    set_in_ui(cluster, A="ui")
+    cluster.ctl("rm", "--purge", "--yes", "shop/web")
+    cluster.ctl("undo")
+    assert "keeps env.A" in files.run("deploy").stderr
+
+    cluster.env["ORCA_TOKEN"] = cluster.ctl("token", "create", "--name", "dev", "--role", "deployer", "--project", "shop").stdout.strip()
+    assert files.run("git", "status", check=False).returncode
+    assert "env.A: edited in the web UI" in files.run("drift").stdout
+
+
+def test_a_local_build_has_the_kept_edits(cluster, files):
+    (files.path / "Dockerfile").write_text(f"FROM {APP}\nARG MODE\nENV MODE=$MODE\n")
+    text = service_text({}, 'domain = "a.test"\nbuild.args.MODE = "file"').replace(f'image = "{APP}"\n', "")
+    files.deploy(text, "--build", str(files.path))
+    edit_in_ui(cluster, lambda spec: spec["build"]["args"].update(MODE="ui"))
+
+    assert "keeps build.args.MODE" in files.deploy(text, "--build", str(files.path))
+    assert cluster.get("a.test", "/env?MODE").text.strip() == "ui"
+
+    edit_in_ui(cluster, lambda spec: spec["build"].update(dockerfile="other"))
+    assert "build.dockerfile was edited" in files.run("deploy", "--build", str(files.path), check=False).stderr
+
+
 def test_pushes_keep_edits_and_commits_are_conditional(cluster, tmp_path):
     def commit(**env):
-        return cluster.api("POST", "/api/v1/git/services/web", {"toml": idle(**env).replace(" # public", "")}, headers={"If-Match": cluster.service("web")["etag"]})
+        body = {"toml": idle(**env).replace(" # public", ""), "secrets": {"KEY": "value"}}
+        return cluster.api("POST", "/api/v1/git/services/web", body, headers={"If-Match": cluster.service("web")["etag"]})
 
     with GitHost() as host:
         repo = Repository(cluster, host, tmp_path / "repo")
@@ -189,15 +226,18 @@ def test_pushes_keep_edits_and_commits_are_conditional(cluster, tmp_path):
         set_in_ui(cluster, B="ui")
         assert "keeps env.B" in repo.push(idle(A="2"))
         assert env_of(cluster) == {"A": "2", "B": "ui"}
+        assert "env.B: an uncommitted edit" in commit(A="3").text
         cluster.ctl("git", "deploy")
         assert env_of(cluster) == {"A": "2"}
 
         unannounced = repo.checkout.push({"services/shop/service.toml": idle(A="${env.STAGE}")})
         stale = commit(A="2", C="ui")
         assert stale.status == 412, stale.text
+        assert not cluster.api("GET", "/api/v1/secrets").json()["secrets"]
         repo.wait(unannounced)
 
         repo.wait(commit(A="blue", C="ui").json()["commit"])
+        assert cluster.api("GET", "/api/v1/secrets/KEY?project=shop").status == 200
         git("pull", "--quiet", "origin", "main", cwd=repo.checkout.path)
         assert (repo.checkout.path / "services/shop/service.toml").read_text() == idle(A="${env.STAGE}", C="ui")
 

@@ -50,6 +50,8 @@ class Model:
         self.secret = self.dotenv = next(self.values)
         self.revisions = {}  # number: (settings, secret)
         self.failed = False
+        self.edits = set()  # (name, value)
+        self.rotations = set()  # values from `secrets set`
 
         self.run_deploy("compose", {}, self.dotenv)
         self.check()
@@ -98,6 +100,7 @@ class Model:
             if is_edit and value == old.file_value:
                 assert kept, (name, old, output)
             if kept:
+                assert (name, old.value) in self.edits, f"{name} was never edited in the UI: {output}"
                 assert not overwrite and value in {None, *self.deployed[name]}, f"a new value of {name} was ignored: {output}"
                 continue
 
@@ -119,7 +122,7 @@ class Model:
         overwrite = self.random.random() < 0.15
         output = self.run_deploy(writer, self.files[writer], self.dotenv, *(["--overwrite"] if overwrite else [])).stderr
         self.apply_file(writer, output, overwrite)
-        return output
+        return output, overwrite
 
     # ---- steps
 
@@ -127,12 +130,15 @@ class Model:
         self.deploy("toml")
 
     def deploy_compose(self):
-        if self.random.random() < 0.6:
+        if self.random.random() < (0.2 if self.secret in self.rotations else 0.6):
             self.dotenv = next(self.values)
 
-        output = self.deploy("compose")
-        assert ("its value changes" in output) == (self.dotenv != self.secret), output
-        self.secret = self.dotenv
+        output, overwrite = self.deploy("compose")
+        kept = self.secret in self.rotations and int(self.dotenv[1:]) < int(self.secret[1:]) and not overwrite
+        assert ("the rotated value is kept" in output) == kept, output
+        assert ("its value changes" in output) == (self.dotenv != self.secret and not kept), output
+        if not kept:
+            self.secret = self.dotenv
 
     def push(self):
         self.change_file("git")
@@ -146,6 +152,7 @@ class Model:
         response = edit_in_ui(self.cluster, lambda spec: spec["env"].update({name: value, **dict.fromkeys(CRASHES)}))
         self.cluster.ctl("deploys", response["deploy"], "--wait")
 
+        self.edits.add((name, value))
         file_value = old.file_value if old.writer == "ui" else old.value
         self.set_by(name, Setting(value, "ui" if value != file_value else None, file_value))
         self.failed = False
@@ -155,6 +162,7 @@ class Model:
             self.edit()
 
         self.secret = next(self.values)
+        self.rotations.add(self.secret)
         self.cluster.ctl("secrets", "set", SECRET, self.secret, "-p", "shop")
         self.cluster.ctl("restart", "shop/web", "--wait")
         self.revisions = {number: (settings, self.secret) for number, (settings, _) in self.revisions.items()}
@@ -199,8 +207,8 @@ class Model:
         directory = self.directories["toml"]
         directory.file.write_text(toml_text(self.files["toml"]))
         warnings = directory.run("export").stderr
-        if warnings:
-            assert "undeployed local value" in warnings
+        assert all("undeployed local value" in line or "matches an earlier deploy" in line for line in warnings.splitlines())
+        if "undeployed local value" in warnings:
             directory.run("export", "--overwrite")
 
         assert "Nothing to do" in directory.run("plan", "--overwrite").stdout
@@ -217,7 +225,7 @@ def test_no_change_disappears_without_a_report(cluster, tmp_path, seed, rounds):
         steps *= rounds
         model.random.shuffle(steps)
 
-        for step in [*steps, model.export]:
+        for step in [*steps, model.rotate, model.deploy_compose, model.export]:
             print(step.__name__, model.revision(), model.secret, model.settings)
             step()
             model.check()

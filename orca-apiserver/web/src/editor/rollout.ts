@@ -150,9 +150,8 @@ async function commit(run: Run, way: Way): Promise<string | undefined> {
   const { project, name } = partsOf(plan.deployed[0] ?? "");
   run.update(() => ({ step: "Committing" }));
   const known = new Set((await get("/deploys", { project }, run.signal)).deploys.map(({ id }) => id));
-  if (way === "change" && Object.keys(draft.secrets ?? {}).length) await send("POST", "/secrets", { project }, { secrets: draft.secrets });
   const pushed = way === "add" ? await send("POST", "/git/projects/{name}", { name: project, edit: true }, additionBody(draft))
-    : await send("POST", "/git/services/{name}", { project, name }, { toml: writtenText(draft.text) }, draft.etag);
+    : await send("POST", "/git/services/{name}", { project, name }, { toml: writtenText(draft.text), secrets: draft.secrets ?? {} }, draft.etag);
   run.update(() => ({ step: "Waiting for the deploy of the commit", commit: pushed.commit, isStored: true }));
   return (await deployOfCommit(run, project, pushed.commit, known)) ?? undefined;
 }
