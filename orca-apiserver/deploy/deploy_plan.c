@@ -2,7 +2,6 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/routing_change.h"
-#include "orca-apiserver/deploy/network_limits.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,20 +10,14 @@
 #include "common/bus/pb.h"
 #include "common/spec/image_update.h"
 #include "common/image_ref.h"
-#include "common/spec/daemon_ports.h"
-#include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_networks.h"
-#include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/checks/plan_checks.h"
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
 #include "orca-apiserver/deploy/runtime/init_jobs.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
-#include "orca-apiserver/deploy/image_volume_checks.h"
-#include "orca-apiserver/deploy/member_checks.h"
-#include "orca-apiserver/deploy/role_checks.h"
-#include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/built_image.h"
 #include "orca-apiserver/deploy/removed_settings.h"
 #include "orca-apiserver/deploy/stored_files.h"
@@ -449,11 +442,6 @@ static const char *sent_key(char key[KEY_MAX], bool is_job, const char *project,
   return key;
 }
 
-static bool sees(void *arg, const char *project) {
-  const struct scope *scope = arg;
-  return api_auth_sees(scope->cache, scope->who, project);
-}
-
 /* sent: the set's specs by their keys in the store, and its projects by their names. */
 static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bool jobs, const struct api_smap *sent, bool all_projects,
                        const struct api_plan_options *o) {
@@ -499,187 +487,14 @@ static struct unsent_list find_unsent(const struct api_cache *cache, const struc
   return unsent;
 }
 
-/* ---- projects that the token can't see ---- */
-
-/* The deployed spec of this service or job; NULL: none. */
-static const Model__ServiceSpec *deployed(const struct api_cache *cache, const Model__ServiceSpec *spec) {
-  const Model__Service *s = spec->job ? NULL : api_cache_service(cache, spec->project, spec->name, NULL);
-  const Model__Job *j = spec->job ? api_cache_job(cache, spec->project, spec->name, NULL) : NULL;
-  const Model__Revision *r = s || j ? api_cache_revision(cache, spec->project, spec->name, s ? s->revision : j->revision) : NULL;
-  return r ? r->spec : NULL;
-}
-
-static void add_reference(void *arg, const struct spec_value *value) {
-  if (value->reaches == REACH_SERVICE)
-    api_smap_slot(arg, value->text);
-}
-
-/* Other projects' ports and names are in use, but errors don't name the owner. named: the set's references, which scope_check() has allowed. */
-static Model__ServiceSpec *as_seen(const struct scope *scope, const struct api_smap *named, Model__ServiceSpec *spec, Model__ServiceSpec *copy) {
-  static char project[] = "another project", name[] = "a service";
-  char reference[130];
-  snprintf(reference, sizeof reference, "%s/%s", spec->project, spec->name);
-  if (api_auth_sees(scope->cache, scope->who, spec->project) || api_smap_has(named, reference))
-    return spec;
-  *copy = *spec;
-  copy->project = project;
-  copy->name = name;
-  copy->n_depends_on = copy->n_starts_after = 0;
-  copy->anchor = NULL;
-  return copy;
-}
-
-static void check_domains(struct scope *scope, const Model__ClusterSpec *cluster, struct spec_faults *faults) {
-  const struct api_cache *cache = scope->cache;
-  const struct spec_set *set = scope->set;
-  for (size_t i = 0; i < set->service_count; i++) {
-    const char *domain = api_domain_of_others(cache, set->services[i], sees, scope);
-    char path[64], why[API_DOMAIN_WHY];
-    snprintf(path, sizeof path, "services[%zu].domains", i);
-    if (domain)
-      spec_fault_add(faults, "", 0, 0, path, API_DOMAIN_OF_OTHERS, domain);
-    else if (!api_domains_are_allowed(cache, cluster, set->services[i], why))
-      spec_fault_add(faults, "", 0, 0, path, "%s", why);
-  }
-}
-
-/* Setting [cluster] domain takes no name away from a service. others: those that stay as they are. */
-static void check_api_domain(const struct spec_set *set, Model__ServiceSpec *const *others, size_t count, struct spec_faults *faults) {
-  for (size_t i = 0; set->cluster && i < count; i++) {
-    const char *domain = api_domain_of_api(set->cluster, others[i]);
-    if (domain)
-      spec_fault_add(faults, "", 0, 0, "cluster.domain", "the API would be %s, which is a domain of service %s/%s: give that service another name",
-                     domain, others[i]->project, others[i]->name);
-  }
-}
-
-static bool had_volume(const Model__ServiceSpec *before, const Model__Volume *v) {
-  for (size_t i = 0; before && i < before->n_volumes; i++)
-    if (pb_equal(&before->volumes[i]->base, &v->base))
-      return true;
-  return false;
-}
-
-/* Without allow_volume_drivers, only `local` is allowed, and volumes that a service had before the key existed. With it, the policy check decides. */
-static void check_volume_drivers(const struct api_cache *cache, const struct spec_set *set, const Model__ClusterSpec *cluster,
-                                 struct spec_faults *faults) {
-  if (cluster && cluster->policy && cluster->policy->n_allow_volume_drivers)
-    return;
-  for (size_t i = 0; i < set->service_count; i++) {
-    const Model__ServiceSpec *s = set->services[i];
-    for (size_t k = 0; k < s->n_volumes; k++) {
-      const char *driver = spec_volume_driver(s->volumes[k]);
-      char path[64];
-      if (strcmp(driver, "local") == 0 || had_volume(deployed(cache, s), s->volumes[k]))
-        continue;
-      snprintf(path, sizeof path, "services[%zu].volumes", i);
-      spec_fault_add(faults, "", 0, 0, path, SPEC_VOLUME_REFUSED "; add to [policy] in cluster.toml: allow_volume_drivers = [\"local\", \"%s\"]",
-                     driver, PB_STR(s->volumes[k]->source), driver);
-    }
-  }
-}
-
-static void check_ports(const struct spec_set *set, const struct node_config *node, const Model__ClusterSpec *cluster, struct spec_faults *faults) {
-  for (size_t i = 0; i < set->service_count; i++) {
-    const char *key;
-    char path[64];
-    struct err err;
-    if (daemon_ports_check_proxied(node, cluster, set->services[i], &err) < 0)
-      key = set->services[i]->has_node_port ? "node_port" : "node_ports";
-    else if (daemon_ports_check(node, cluster, set->services[i], &key, &err) == 0)
-      continue;
-    snprintf(path, sizeof path, "services[%zu].%s", i, key);
-    spec_fault_add(faults, "", 0, 0, path, "%s", err.msg);
-  }
-}
-
-/* An agent of an earlier release would run the container without the options that it does not know. */
-static void check_options(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
-  struct api_records all = api_records(cache, API_NODE_STATUS);
-  const Model__NodeStatus *node;
-  size_t places[2] = {0, 0}; /* in the request's services and jobs */
-  while ((node = api_next(&all)) && (!node->version || node->takes_options))
-    continue;
-  for (size_t i = 0; node && i < set->service_count; i++) {
-    bool job = set->services[i]->job != NULL;
-    const char *key = spec_first_option(set->services[i]);
-    char path[64];
-    snprintf(path, sizeof path, "%s[%zu]", job ? "jobs" : "services", places[job]++);
-    if (key)
-      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not know `%s`: finish `orcactl update` first",
-                     PB_STR(node->name), key);
-  }
-}
-
-/* Where the proxies would listen for HTTP, against the ports of deployed services. */
-static void check_proxy_ports(const struct scope *scope, Model__ServiceSpec *const *others, size_t count, struct spec_faults *faults) {
-  const struct spec_set *set = scope->set;
-  for (size_t i = 0; set->cluster && i < count; i++) {
-    Model__PortMap map;
-    for (size_t n = 0; spec_proxied_port(others[i], n, &map); n++) {
-      uint32_t first = map.host_port, last = first + PB_GET(&map, count, 1) - 1, http = PB_GET(set->cluster, http_port, 0),
-               https = PB_GET(set->cluster, https_port, 0);
-      bool has_http = http >= first && http <= last;
-      if (daemon_port_is_front(scope->node, api_cache_cluster(scope->cache, NULL), &map)) /* it is the proxies' already */
-        continue;
-      if (map.protocol == MODEL__PROTOCOL__TCP && (has_http || (https >= first && https <= last)))
-        spec_fault_add(faults, "", 0, 0, has_http ? "proxy.http_port" : "proxy.https_port",
-                       "%u is the `node_port` of service %s/%s: take another one", has_http ? http : https, others[i]->project, others[i]->name);
-    }
-  }
-}
-
-/* Checks the set against the policy and against deployed services that stay. */
 static void check(struct scope *scope, const struct unsent_list *unsent, const struct api_plan_options *o, struct spec_faults *faults) {
-  const struct api_cache *cache = scope->cache;
-  const struct spec_set *set = scope->set;
-  struct api_smap named = {0};
+  AUTO_FREE Model__ServiceSpec **list = xcalloc(unsent->count, sizeof(Model__ServiceSpec *));
   size_t others = 0;
-  for (size_t i = 0; i < set->service_count; i++)
-    spec_walk(set->services[i], add_reference, &named);
-  Model__ServiceSpec **list = xcalloc(unsent->count, sizeof(Model__ServiceSpec *)), *copies = xcalloc(unsent->count, sizeof *copies);
   for (size_t i = 0; i < unsent->count; i++)
     if (unsent->list[i].spec && !unsent->list[i].pruned && !(unsent->list[i].service && unsent->list[i].service->leaving))
       list[others++] = unsent->list[i].spec;
-  api_members_check_deploy(cache, set, list, others, faults); /* its messages name nothing of other projects */
-  for (size_t i = 0; i < others; i++)
-    list[i] = as_seen(scope, &named, list[i], &copies[i]);
-  const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
-  spec_check_set(set, list, others, cluster, faults);
-  check_ports(set, o->node, cluster, faults);
-  api_roles_check_deploy(cache, set, o->node && o->node->local_dns, faults);
-  feature_levels_check_deploy(cache, set, faults);
-  check_proxy_ports(scope, list, others, faults);
-  check_options(cache, set, faults);
-  major_versions_check_set(cache, set, faults);
-  image_volumes_check_deploy(cache, set, faults);
-  api_network_check_count(cache, set, faults);
-  check_volume_drivers(cache, set, cluster, faults);
-  check_domains(scope, cluster, faults);
-  check_api_domain(set, list, others, faults);
-  api_smap_clear(&named, NULL);
-  free(copies);
-  free(list);
-}
 
-/* A preview's end deletes everything in it, so nothing else may get there. */
-static void check_scope(const struct scope *scope, const struct api_plan_options *o, struct spec_faults *faults) {
-  for (size_t i = 0; i < scope->set->service_count; i++) {
-    const Model__ServiceSpec *spec = scope->set->services[i];
-    const Model__Preview *preview = api_record(scope->cache, API_PREVIEWS, spec->project, NULL);
-    char place[48];
-    int len = snprintf(place, sizeof place, "services[%zu].", i);
-    if (!preview == !o->by_preview) {
-      scope_check(scope, spec, place, faults);
-      continue;
-    }
-    snprintf(place + len, sizeof place - (size_t)len, "project");
-    if (preview)
-      spec_fault_add(faults, "", 0, 0, place, "%s is a preview of %s: give the project another name, or remove the preview with `orcactl env rm %s`",
-                     spec->project, PB_STR(preview->from), spec->project);
-    else
-      spec_fault_add(faults, "", 0, 0, place, "%s is not a preview any more", spec->project);
-  }
+  plan_check_set(scope, list, others, o, faults);
 }
 
 /* Plans the restart of a service whose network becomes shared, or stops being shared. */
@@ -729,7 +544,7 @@ int api_plan_make(const struct api_cache *cache, const struct spec_set *set, con
                   struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
   struct scope scope = {.cache = cache, .who = o->who, .set = set, .node = o->node, .by_commit = o->by_commit, .dry_run = o->dry_run};
-  check_scope(&scope, o, faults);
+  plan_check_scope(&scope, o, faults);
   if (faults->count) /* the other checks would tell of what the caller may not see */
     return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);
   struct unsent_list unsent = find_unsent(cache, set, o);
