@@ -9,7 +9,6 @@
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/state/records.h"
 
 #define REFERENCE "${secrets."
@@ -296,7 +295,7 @@ static void visit_services(struct project *p) {
     if (strcmp(spec->project, p->name) != 0)
       continue;
 
-    const Model__ServiceSpec *deployed = declared_find(p->cache, p->name, spec->name).spec;
+    const Model__ServiceSpec *deployed = api_deployed_spec(p->cache, p->name, spec->name);
     if (p->rewrites && deployed)
       keep_unset(p, spec, deployed);
     spec_walk(spec, mark_fixed_name, p);

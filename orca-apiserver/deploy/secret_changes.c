@@ -5,7 +5,6 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/feature_levels.h"
 
@@ -24,7 +23,7 @@ static Model__SecretLink *link_from_plan(const struct api_cache *cache, const st
     const struct api_plan_item *item = &plan->items[i];
     if ((!item->service && !item->job) || strcmp(item->project, project) != 0)
       continue;
-    if (!uses(declared_find(cache, project, item->name).spec, secret) && !(item->revision && uses(item->revision->spec, secret)))
+    if (!uses(api_deployed_spec(cache, project, item->name), secret) && !(item->revision && uses(item->revision->spec, secret)))
       continue;
 
     if (item->service)

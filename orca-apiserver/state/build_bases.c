@@ -8,14 +8,13 @@
 #include "common/json.h"
 #include "common/spec/pairs.h"
 #include "common/spec/spec_table.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
 
 /* A stopped service still provides its image. */
 /* For a repository this is its latest build, so that a rollback of the base does not rebuild other services. */
 static const char *current_id(const struct api_cache *cache, const char *project, const char *name) {
-  const Model__ServiceSpec *spec = declared_find(cache, project, name).spec;
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, project, name);
   if (!spec)
     return NULL;
 

@@ -135,3 +135,12 @@ void api_set_text(char **field, const char *text) {
     free(*field);
   *field = copy;
 }
+
+const Model__ServiceSpec *api_deployed_spec(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Service *service = api_cache_service(cache, project, name, NULL);
+  if (service)
+    return api_service_spec(cache, service);
+
+  const Model__Job *job = api_cache_job(cache, project, name, NULL);
+  return job ? api_spec(cache, project, name, job->revision) : NULL;
+}

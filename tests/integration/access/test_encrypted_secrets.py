@@ -1,5 +1,6 @@
 """secrets.enc.toml: encrypted by age for the cluster's key, kept in git, set by each deploy."""
 import subprocess
+import tomllib
 
 import pytest
 from servers.git_host import Checkout, GitHost
@@ -79,7 +80,7 @@ def test_a_failed_deploy_does_not_hide_a_global_secret(cluster, tmp_path):
     cluster.deploy("shop", SERVICE)
     assert deploy(cluster, tmp_path, "own", CRASHING).returncode == 1 and version(cluster) is None
 
-    body = {"services": [cluster.service("api")["spec"]], "secrets": {"shop": {"DB_URL": "own"}}}
+    body = {"services": [tomllib.loads(CRASHING)["service"][0] | {"project": "shop"}], "secrets": {"shop": {"DB_URL": "own"}}}
     failed = cluster.ctl("deploys", cluster.api("POST", "/api/v1/deploy", body).json()["deploy"], "--wait", check=False, timeout=120)
     assert failed.returncode == 1 and version(cluster) is None and has(cluster, "global")
 
@@ -98,7 +99,7 @@ def test_a_failed_job_or_build_leaves_the_previous_value(cluster, tmp_path):
 
 @pytest.mark.long
 def test_a_canary_that_fails_later_restores_the_previous_value(cluster, tmp_path):
-    text = SERVICE + 'strategy = "canary"\n'
+    text = SERVICE.replace("port =", 'domain = "api.test"\nport =') + 'strategy = "canary"\n'
     assert deploy(cluster, tmp_path, "first", text).returncode == 0
     assert deploy(cluster, tmp_path, "new", text.replace("[service.env]", '[service.env]\nEXIT_AFTER_MS = "5000"')).returncode == 0
     assert version(cluster) == 2

@@ -201,3 +201,12 @@ def test_a_dump_from_before_an_upgrade_restores(official_images, cluster):
     cluster.ctl("backup", "restore", "shop.db.1", "--yes", timeout=300)
     wait_for(lambda: by_network(cluster, "select 1").returncode == 0 and any(one["ready"] for one in cluster.instances("db")), 60, every=0.2)
     assert sql(cluster, "select id, pg_has_role('reader', 'pg_monitor', 'member') from orders") == "7|t"
+
+
+def test_an_upgrade_does_not_discard_web_ui_edits(cluster):
+    cluster.deploy("shop", SERVICE % APP + "replicas = 0\n")
+    spec = cluster.service("db")["spec"] | {"env": {"MODE": "ui"}}
+    cluster.ctl("deploys", cluster.api("POST", "/api/v1/deploy?edit=true", {"services": [spec]}).json()["deploy"], "--wait")
+
+    refused = cluster.ctl("-C", str(cluster.infra), "db", "upgrade", "shop/db", "--to", "17", "--yes", check=False)
+    assert refused.returncode == 1 and "the upgrade would discard env.MODE" in refused.stderr

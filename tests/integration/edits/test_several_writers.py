@@ -198,6 +198,7 @@ def test_undo_restores_edits_and_project_tokens_see_them(cluster, files):
     assert "keeps env.A" in files.run("deploy").stderr
 
     cluster.env["ORCA_TOKEN"] = cluster.ctl("token", "create", "--name", "dev", "--role", "deployer", "--project", "shop").stdout.strip()
+    cluster.env["ORCA_URL"] = f"http://{cluster.address}:{cluster.ports['api']}"
     assert files.run("git", "status", check=False).returncode
     assert "env.A: edited in the web UI" in files.run("drift").stdout
 
