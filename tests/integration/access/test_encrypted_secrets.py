@@ -4,7 +4,7 @@ import tomllib
 
 import pytest
 from servers.git_host import Checkout, GitHost
-from orca import APP, wait_for
+from orca import APP, Loop, wait_for
 
 SERVICE = f'[[service]]\nname = "api"\nimage = "{APP}"\nport = 8080\n[service.env]\nDB_URL = "${{secrets.DB_URL}}"\n[service.deploy]\nmin_ready = "0s"\n'
 CRASHING = SERVICE.replace("[service.env]", '[service.env]\nEXIT_AFTER_MS = "1"\nSTART_DELAY_MS = "60000"')
@@ -99,8 +99,9 @@ def test_a_failed_job_or_build_leaves_the_previous_value(cluster, tmp_path):
 
 @pytest.mark.long
 def test_a_canary_that_fails_later_restores_the_previous_value(cluster, tmp_path):
-    text = SERVICE.replace("port =", 'domain = "api.test"\nport =') + 'strategy = "canary"\n'
+    text = SERVICE.replace("port =", 'domain = "api.test"\nport =') + 'strategy = "canary"\nsteps = [50]\nanalysis = { after = "2s" }\n'
     assert deploy(cluster, tmp_path, "first", text).returncode == 0
-    assert deploy(cluster, tmp_path, "new", text.replace("[service.env]", '[service.env]\nEXIT_AFTER_MS = "5000"')).returncode == 0
+    assert deploy(cluster, tmp_path, "new", text.replace("[service.env]", '[service.env]\nSTATUS = "500"')).returncode == 0
     assert version(cluster) == 2
-    wait_for(lambda: version(cluster) == 1, 60)
+    with Loop(cluster, "api.test", pause=0):
+        wait_for(lambda: version(cluster) == 1, 60)
