@@ -12,7 +12,7 @@
 #include "common/image_ref.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/deploy/checks/plan_checks.h"
+#include "orca-apiserver/deploy/plan_checks.h"
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
 #include "orca-apiserver/deploy/runtime/init_jobs.h"
 #include "orca-apiserver/deploy/scope.h"

@@ -32,7 +32,7 @@ const void *api_record_at(const struct api_cache *cache, enum api_kind kind, con
 const Model__ServiceSpec *api_spec(const struct api_cache *cache, const char *project, const char *name, uint64_t revision);
 const Model__ServiceSpec *api_service_spec(const struct api_cache *cache, const Model__Service *service); /* the current one; NULL for NULL */
 const Model__ServiceSpec *api_deployed_spec(const struct api_cache *cache, const char *project, const char *name); /* of a service or job */
-const Model__Volume *api_spec_volume(const Model__ServiceSpec *spec, const char *source);                 /* NULL: it has none, or spec is NULL */
+const Model__Volume *api_spec_volume(const Model__ServiceSpec *spec, const char *source); /* NULL: it has none, or spec is NULL */
 
 /* What cluster.toml says. Never NULL: before its first deploy every field is absent. */
 const Model__ClusterSpec *api_settings(const struct api_cache *cache);

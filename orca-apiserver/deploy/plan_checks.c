@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/checks/plan_checks.h"
+#include "orca-apiserver/deploy/plan_checks.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -8,11 +8,11 @@
 #include "common/spec/daemon_ports.h"
 #include "common/spec/rules/spec_options.h"
 #include "orca-apiserver/access/domains.h"
-#include "orca-apiserver/deploy/image_volume_checks.h"
+#include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
-#include "orca-apiserver/deploy/member_checks.h"
+#include "orca-apiserver/deploy/checks/member_checks.h"
 #include "orca-apiserver/deploy/network_limits.h"
-#include "orca-apiserver/deploy/role_checks.h"
+#include "orca-apiserver/deploy/checks/role_checks.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/records.h"
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/member_checks.h"
+#include "orca-apiserver/deploy/checks/member_checks.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/role_checks.h"
+#include "orca-apiserver/deploy/checks/role_checks.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/image_volume_checks.h"
+#include "orca-apiserver/deploy/checks/image_volume_checks.h"
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
