@@ -24,13 +24,14 @@ static Model__SeedUser *find_user(const Model__SeedState *state, const char *nam
   return NULL;
 }
 
-/* Services that share a volume are deployed one by one. A restart must not bring older files back, but a rollback does. */
+/* Services that share a volume are deployed one by one. A restart or an edit of other settings must not bring older files back, but a rollback does.
+ */
 static bool is_outdated(const struct update *u, const Model__SeedUser *before) {
   const Model__SeedState *state = u->volume->state.header;
   const Model__SeedUser *user = u->order->user;
 
   if (before && strcmp(PB_STR(before->digest), user->digest) == 0)
-    return u->order->streamed || user->revision_ms <= before->revision_ms || user->revision_ms < state->revision_ms;
+    return true;
   return !u->is_rollback && (user->revision_ms < state->revision_ms || strcmp(user->digest, SPEC_SEED_INITIAL) == 0);
 }
 
@@ -78,6 +79,8 @@ static enum seed_result report_conflict(const struct seed_entry *conflict, struc
     err_set(err, ERR_CONFLICT, "%.200s is a database", path);
   else if (strcmp(conflict->content, "directory") == 0)
     err_set(err, ERR_CONFLICT, "%.200s is a directory with files", path);
+  else if (strcmp(conflict->content, "removed") == 0)
+    err_set(err, ERR_CONFLICT, "a container has changed %.200s", path);
   else
     err_set(err, ERR_CONFLICT, "a container has %s %.200s", conflict->content, path);
   return SEED_CONFLICT;
@@ -111,16 +114,45 @@ static int list_order(const struct update *u, struct seed_manifest *files) {
   return 0;
 }
 
+/* Adds the overrides of all later versions that the rollback undoes. For each path, the latest one wins. */
+static int add_later_overrides(const struct update *u, struct seed_document *version) {
+  const char *current = PB_STR(u->volume->state.header->digest);
+  AUTO_FREE char *next = xstrdup(PB_STR(version->header->digest));
+
+  for (unsigned step = 0; step < SEED_VERSIONS_KEPT && strcmp(next, current) != 0 && !spec_check_seed_version(next); step++) {
+    AUTO(seed_document_free) struct seed_document later = {0};
+    int found = seed_volume_load(u->volume, u->volume->history, SEED_NAME("past", next), &later, u->err);
+    if (found <= 0)
+      return found;
+
+    struct seed_manifest combined = {0};
+    for (size_t i = 0; i < later.extra.count; i++)
+      seed_manifest_add_copy(&combined, &later.extra.entries[i]);
+    for (size_t i = 0; i < version->extra.count; i++)
+      if (!seed_manifest_find(&later.extra, version->extra.entries[i].path))
+        seed_manifest_add_copy(&combined, &version->extra.entries[i]);
+
+    seed_manifest_sort(&combined);
+    seed_manifest_free(&version->extra);
+    version->extra = combined;
+    free(next);
+    next = xstrdup(PB_STR(later.header->digest));
+  }
+  return 0;
+}
+
 /* Leaves ret->header NULL if the volume has no record of the version. */
 static int load_version(const struct update *u, struct seed_document *ret) {
   const char *version = u->order->user->digest;
-  int found = u->is_rollback ? 0 : seed_volume_load(u->volume->history, SEED_NAME("next", version), ret, u->err);
+  int found = u->is_rollback ? 0 : seed_volume_load(u->volume, u->volume->history, SEED_NAME("next", version), ret, u->err);
   if (!found && (u->is_rollback || u->order->streamed))
-    found = seed_volume_load(u->volume->history, SEED_NAME("past", version), ret, u->err);
+    found = seed_volume_load(u->volume, u->volume->history, SEED_NAME("past", version), ret, u->err);
   if (found < 0)
     return -1;
 
-  return u->order->streamed || (found && u->is_rollback) ? 0 : list_order(u, &ret->files);
+  if (found && u->is_rollback)
+    return add_later_overrides(u, ret);
+  return u->order->streamed ? 0 : list_order(u, &ret->files);
 }
 
 /* The user's choices apply only to the version that they were made against. */

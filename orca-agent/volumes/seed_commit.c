@@ -64,12 +64,14 @@ static int remove_stage(int top, struct err *err) {
 
 /* ---- before the journal ---- */
 
-static int open_content(const struct seed_volume *volume, int contents, const char *hash) {
+static int open_content(const struct seed_volume *volume, int contents, const char *hash, enum seed_cipher_mode *ret_mode) {
   int fd = contents < 0 ? -1 : openat(contents, hash, READ_FLAGS);
+  *ret_mode = fd < 0 ? SEED_DECRYPT : SEED_PLAIN;
+
   if (fd < 0 && volume->history >= 0)
-    fd = openat(volume->history, SEED_NAME("new", hash), READ_FLAGS);
+    fd = openat(volume->history, SEED_CONTENT_NAME(volume, "new", hash), READ_FLAGS);
   if (fd < 0 && volume->history >= 0)
-    fd = openat(volume->history, SEED_NAME("old", hash), READ_FLAGS);
+    fd = openat(volume->history, SEED_CONTENT_NAME(volume, "old", hash), READ_FLAGS);
   return fd;
 }
 
@@ -77,7 +79,8 @@ bool seed_commit_lacks_content(const struct seed_volume *volume, int contents, c
   if (write->type != SEED_FILE || !is_staged(write))
     return false;
 
-  AUTO_CLOSE int fd = open_content(volume, contents, write->content);
+  enum seed_cipher_mode mode;
+  AUTO_CLOSE int fd = open_content(volume, contents, write->content, &mode);
   return fd < 0;
 }
 
@@ -91,10 +94,11 @@ static int stage_write(const struct commit *c, int contents, size_t index) {
     return fchownat(c->stage, name, entry->uid, entry->gid, AT_SYMLINK_NOFOLLOW) < 0 ? failed(c, entry->path) : 0;
   }
 
-  AUTO_CLOSE int from = open_content(c->volume, contents, entry->content);
+  enum seed_cipher_mode mode;
+  AUTO_CLOSE int from = open_content(c->volume, contents, entry->content, &mode);
   if (from < 0)
     return failed(c, entry->path);
-  return seed_volume_copy(from, c->stage, name, entry, flushes_each(c), c->err);
+  return seed_volume_copy(c->volume, mode, from, c->stage, name, entry, flushes_each(c), c->err);
 }
 
 static int save_displaced(const struct commit *c, struct seed_entry entry) {
@@ -107,19 +111,20 @@ static int save_displaced(const struct commit *c, struct seed_entry entry) {
     return failed(c, entry.path);
 
   entry.mode = 0600;
-  return seed_volume_copy(from, c->volume->history, SEED_NAME("old", entry.content), &entry, flushes_each(c), c->err);
+  return seed_volume_copy(c->volume, SEED_ENCRYPT, from, c->volume->history, SEED_CONTENT_NAME(c->volume, "old", entry.content), &entry,
+                          flushes_each(c), c->err);
 }
 
-static int save_history(const struct commit *c, const struct seed_plan *plan, const char *version) {
+static int save_history(const struct commit *c, const struct seed_plan *plan, Model__SeedState *successor) {
   struct seed_volume *volume = c->volume;
   const char *previous = volume->state.header->digest;
-  bool replaces_version = previous && strcmp(previous, version) != 0;
+  bool replaces_version = previous && strcmp(previous, successor->digest) != 0;
   if (!replaces_version && !c->displaced->count)
     return 0;
   if (seed_volume_create_history(volume, c->err) < 0)
     return -1;
 
-  const struct seed_document past = {.header = volume->state.header, .files = volume->state.files, .extra = plan->overrides};
+  const struct seed_document past = {.header = successor, .files = volume->state.files, .extra = plan->overrides};
   if (replaces_version && seed_volume_save(volume, volume->history, SEED_NAME("past", previous), &past, c->err) < 0)
     return -1;
 
@@ -134,7 +139,7 @@ static int prepare(const struct commit *c, int contents, const struct seed_plan 
     if (is_staged(&c->writes->entries[i]) && stage_write(c, contents, i) < 0)
       return -1;
 
-  if (save_history(c, plan, header->digest) < 0)
+  if (save_history(c, plan, header) < 0)
     return -1;
   if (flush_all(c) < 0)
     return -1;
@@ -234,7 +239,7 @@ static int replay(const struct commit *c) {
 
   for (size_t i = 0; i < c->writes->count; i++) {
     const struct seed_entry *entry = &c->writes->entries[i];
-    if (entry->type == SEED_FILE && seed_volume_unlink(c->volume->history, SEED_NAME("new", entry->content), c->err) < 0)
+    if (entry->type == SEED_FILE && seed_volume_unlink(c->volume->history, SEED_CONTENT_NAME(c->volume, "new", entry->content), c->err) < 0)
       return -1;
   }
   return 0;
@@ -249,7 +254,7 @@ int seed_commit_open(struct seed_volume *volume, int top, struct err *err) {
     return err_errno(err, errno, STAGE);
 
   AUTO(seed_document_free) struct seed_document journal = {0};
-  int committed = seed_volume_load(stage, "journal", &journal, err);
+  int committed = seed_volume_load(volume, stage, "journal", &journal, err);
   if (committed < 0)
     return -1;
   if (committed && replay(&(struct commit){volume, &journal.files, &journal.extra, stage, err}) < 0)

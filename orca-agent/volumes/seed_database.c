@@ -5,15 +5,17 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "orca-agent/volumes/volume_paths.h"
 
-/* PostgreSQL, MySQL, MariaDB, MongoDB, Redis, Kafka, Elasticsearch, Prometheus, and LevelDB or RocksDB. */
+#define LEVELDB_MANIFEST "MANIFEST-"
+
+/* PostgreSQL, MySQL, MariaDB, MongoDB, Redis, Kafka, and Prometheus. */
 static const char *const markers[] = {
-    "PG_VERSION", "ibdata1",     "aria_log_control", "WiredTiger", "appendonly.aof.manifest", "recovery-point-offset-checkpoint",
-    "node.lock",  "chunks_head", "CURRENT"};
+    "PG_VERSION", "ibdata1", "aria_log_control", "WiredTiger", "appendonly.aof.manifest", "recovery-point-offset-checkpoint", "chunks_head"};
 static const char *const sqlite_suffixes[] = {"-wal", "-shm", "-journal"};
 
 static bool ends_with(const char *text, const char *suffix) {
@@ -25,13 +27,35 @@ static bool exists(int directory, const char *name) {
   return fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
+/* Also true for RocksDB. */
+static bool is_leveldb(int directory) {
+  char start[sizeof LEVELDB_MANIFEST] = "";
+  AUTO_CLOSE int fd = openat(directory, "CURRENT", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  return fd >= 0 && pread(fd, start, sizeof start - 1, 0) > 0 && strcmp(start, LEVELDB_MANIFEST) == 0;
+}
+
+static bool is_elasticsearch(int directory) {
+  return exists(directory, "node.lock") && exists(directory, "_state");
+}
+
 static bool is_data_directory(int top, const char *path, size_t len) {
   AUTO_CLOSE int directory = volume_open_folder(top, path, len, false);
+  if (directory < 0)
+    return false;
 
-  for (size_t i = 0; directory >= 0 && i < sizeof markers / sizeof *markers; i++)
+  for (size_t i = 0; i < sizeof markers / sizeof *markers; i++)
     if (exists(directory, markers[i]))
       return true;
-  return false;
+  return is_leveldb(directory) || is_elasticsearch(directory);
+}
+
+bool seed_database_is_marker(const char *path) {
+  const char *name = basename(path);
+
+  for (size_t i = 0; i < sizeof markers / sizeof *markers; i++)
+    if (strcmp(name, markers[i]) == 0)
+      return true;
+  return ends_with(name, "-wal") || strcmp(name, "_state") == 0 || strncmp(name, LEVELDB_MANIFEST, strlen(LEVELDB_MANIFEST)) == 0;
 }
 
 /* A SQLite file without a journal is complete, and is synced like any other file. */

@@ -7,5 +7,7 @@
 
 /* Returns whether the path belongs to a database in the volume `top`, and sets `out` to its data directory or SQLite file. */
 bool seed_database_of(int top, const char *path, char out[PATH_MAX]);
+/* Returns whether the name alone suggests that the file is part of a database. */
+bool seed_database_is_marker(const char *path);
 
 #endif

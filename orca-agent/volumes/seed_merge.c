@@ -23,6 +23,7 @@ void seed_plan_free(struct seed_plan *plan) {
   seed_manifest_free(&plan->base);
   seed_manifest_free(&plan->overrides);
   seed_manifest_free(&plan->kept);
+  seed_manifest_free(&plan->undeletable);
   seed_manifest_free(&plan->conflicts);
 }
 
@@ -52,7 +53,7 @@ static void add_conflict(struct planner *p, const char *path, const char *reason
 }
 
 static bool may_delete(const struct planner *p, const struct seed_entry *base) {
-  return p->merge->restore ? !(base->flags & SEED_ORPHAN) : p->merge->choices->delete_files;
+  return p->merge->restore ? !(base->flags & (SEED_ORPHAN | SEED_ADOPTED)) : p->merge->choices->delete_files;
 }
 
 static enum seed_type type_in(const struct seed_manifest *manifest, const char *path) {
@@ -156,6 +157,10 @@ static int plan_write(struct planner *p, const struct seed_entry *base, const st
 
   if (!check_ancestors(p, wanted->path))
     return 0;
+  if (!forced && p->merge->base_is_unknown && found->type == SEED_ABSENT && wanted->type != SEED_DIRECTORY) {
+    add_conflict(p, wanted->path, "missing");
+    return 0;
+  }
   if (!forced && !seed_same_content(base, found)) {
     add_conflict(p, wanted->path, conflict_reason(base, found));
     return 0;
@@ -208,8 +213,11 @@ static int plan_orphan(struct planner *p, const struct seed_entry *base) {
   char database[PATH_MAX], content[PATH_MAX];
   if (type_above(&p->plan->writes, path) != SEED_ABSENT)
     return 0; /* clear_directory() has handled it */
-  if (seed_database_of(p->merge->top, path, database))
+  if (seed_database_of(p->merge->top, path, database)) {
+    if (p->merge->choices->delete_files && !uses_volume(p, path) && seed_volume_has(p->merge->top, path))
+      seed_manifest_add(&p->plan->undeletable, base);
     return 1;
+  }
 
   if (uses_volume(p, path) || !seed_volume_has(p->merge->top, path)) {
     seed_manifest_add(&p->plan->overrides, &(struct seed_entry){.path = path, .content = "", .type = SEED_ABSENT});
@@ -226,7 +234,7 @@ static int plan_orphan(struct planner *p, const struct seed_entry *base) {
     return -1;
   if (!seed_same_content(base, &found)) {
     if (!uses_local(p, path)) {
-      add_conflict(p, path, "changed");
+      add_conflict(p, path, "removed");
       return 1;
     }
     seed_manifest_add_copy(&p->plan->overrides, &found);
@@ -240,10 +248,39 @@ static bool is_syncable(const struct seed_entry *entry) {
   return entry && (entry->type == SEED_FILE || entry->type == SEED_DIRECTORY || entry->type == SEED_LINK);
 }
 
+/* Owners and modes differ between checkouts, and must not cost the application its write access. */
+static void keep_access(struct planner *p, const struct seed_entry *base, struct seed_entry *entry) {
+  if (p->merge->restore || base->type != entry->type || same_attributes(base, entry) || uses_local(p, entry->path))
+    return;
+
+  const struct seed_entry local = *entry;
+  entry->uid = base->uid;
+  entry->gid = base->gid;
+  entry->mode |= entry->type == SEED_DIRECTORY ? base->mode : base->mode & 0222;
+
+  if (!p->plan->keeps_access && !same_attributes(&local, entry))
+    p->plan->keeps_access = entry->path;
+}
+
+/* Returns the entry as it is deployed, valid until the next addition to the new base. */
+static const struct seed_entry *add_to_base(struct planner *p, const struct seed_entry *base, const struct seed_entry *wanted) {
+  struct seed_entry *entry = seed_manifest_add(&p->plan->base, wanted);
+  entry->flags &= SEED_ORPHAN | SEED_ADOPTED;
+
+  if (base) {
+    entry->flags |= base->flags & SEED_ADOPTED;
+    keep_access(p, base, entry);
+  } else if (!p->merge->volume_is_empty && seed_volume_has(p->merge->top, entry->path)) {
+    entry->flags |= SEED_ADOPTED;
+  }
+  return entry;
+}
+
 static int plan_path(struct planner *p, const struct seed_entry *base, const struct seed_entry *wanted, const struct seed_entry *override) {
-  const struct seed_entry *target = override ? override : wanted;
   if (is_syncable(wanted))
-    seed_manifest_add(&p->plan->base, wanted)->flags &= SEED_ORPHAN;
+    wanted = add_to_base(p, base, wanted);
+
+  const struct seed_entry *target = override ? override : wanted;
   if (is_syncable(target))
     return plan_present(p, base, target);
   if (!base)
@@ -258,24 +295,6 @@ static int plan_path(struct planner *p, const struct seed_entry *base, const str
   if (stays > 0 && !is_syncable(wanted))
     seed_manifest_add(&p->plan->base, base)->flags |= SEED_ORPHAN;
   return stays < 0 ? -1 : 0;
-}
-
-static bool contains_kept(const struct seed_plan *plan, const char *directory) {
-  for (size_t i = 0; i < plan->kept.count; i++)
-    if (seed_path_is_within(plan->kept.entries[i].path, directory))
-      return true;
-  return false;
-}
-
-/* A checkout that lacks a directory's data also lacks the owner and mode that the application needs to write there. */
-static void keep_attributes_of_data(struct seed_plan *plan) {
-  size_t count = 0;
-  for (size_t i = 0; i < plan->writes.count; i++) {
-    const struct seed_entry *entry = &plan->writes.entries[i];
-    if (entry->type != SEED_DIRECTORY || !(entry->flags & SEED_ONLY_ATTRIBUTES) || !contains_kept(plan, entry->path))
-      plan->writes.entries[count++] = *entry;
-  }
-  plan->writes.count = count;
 }
 
 struct cursor {
@@ -309,7 +328,6 @@ int seed_merge_plan(const struct seed_merge *merge, struct seed_plan *plan, stru
     if (plan_path(&planner, take(&base, path), take(&wanted, path), take(&restore, path)) < 0)
       return -1;
 
-  keep_attributes_of_data(plan);
   seed_manifest_sort(&plan->displaced);
   seed_manifest_sort(&plan->overrides);
   seed_manifest_sort(&plan->conflicts);

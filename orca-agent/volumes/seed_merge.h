@@ -20,16 +20,19 @@ struct seed_merge {
   const Model__SeedRequest *choices;
   const struct seed_manifest *restore; /* only for a rollback: seed_plan.overrides from when the wanted version was replaced */
   bool volume_is_empty;
+  bool base_is_unknown; /* a file that the volume lacks may be new, or deleted by a container */
 };
 
 /* Borrows strings from the merge's manifests. */
 struct seed_plan {
   struct seed_manifest writes;
-  struct seed_manifest displaced; /* the volume's entries that are deleted or overwritten */
-  struct seed_manifest base;      /* for the next merge */
-  struct seed_manifest overrides; /* what a rollback must aim for instead of the previous base */
-  struct seed_manifest kept;      /* orphans that a confirmation would delete */
-  struct seed_manifest conflicts; /* `content` is the reason: "changed", "created", "deleted", "directory" or "database" */
+  struct seed_manifest displaced;   /* the volume's entries that are deleted or overwritten */
+  struct seed_manifest base;        /* for the next merge */
+  struct seed_manifest overrides;   /* what a rollback must aim for instead of the previous base */
+  struct seed_manifest kept;        /* orphans that a confirmation would delete */
+  struct seed_manifest undeletable; /* confirmed deletions that belong to a database */
+  struct seed_manifest conflicts;   /* `content` is the reason, which orcactl/infra/seed_report.c explains */
+  const char *keeps_access;         /* the first path whose new owner or stricter mode is not applied, or NULL */
 };
 
 /* The caller frees the zero-initialized plan, also after an error. */

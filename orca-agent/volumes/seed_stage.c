@@ -1,5 +1,6 @@
 #include "orca-agent/volumes/seed_stage.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include "common/json.h"
 #include "common/spec/rules/spec_files.h"
 #include "orca-agent/volumes/seed_commit.h"
+#include "orca-agent/volumes/seed_database.h"
 
 #define LISTED_MAX 100
 
@@ -48,13 +50,51 @@ static void report_plan(const struct seed_plan *plan, bool has_base, json_t *rep
     report_path(report, "conflicts", conflict->path, unknown ? "unknown" : conflict->content);
   }
 
-  for (size_t i = 0; i < plan->writes.count; i++)
+  for (size_t i = 0; i < plan->writes.count; i++) {
     report_path(report, "updated", plan->writes.entries[i].path, NULL);
+    if (seed_database_is_marker(plan->writes.entries[i].path))
+      json_object_set_new(report, "adds_database", json_true());
+  }
+
+  if (plan->keeps_access)
+    report_path(report, "keeps_access", plan->keeps_access, NULL);
+  for (size_t i = 0; i < plan->undeletable.count; i++)
+    report_path(report, "undeletable", plan->undeletable.entries[i].path, NULL);
   for (size_t i = 0; i < plan->kept.count; i++)
     report_path(report, "kept", plan->kept.entries[i].path, NULL);
   for (size_t i = 0; i < plan->displaced.count; i++)
-    if (!seed_manifest_find(&plan->writes, plan->displaced.entries[i].path))
+    if (plan->displaced.entries[i].type != SEED_DIRECTORY && !seed_manifest_find(&plan->writes, plan->displaced.entries[i].path))
       report_path(report, "deleted", plan->displaced.entries[i].path, NULL);
+}
+
+/* If a rollback has restored the current version, loads the version that had replaced it. */
+static int load_undone(const struct seed_volume *volume, struct seed_document *ret, struct err *err) {
+  AUTO(seed_document_free) struct seed_document current = {0};
+  int found = seed_volume_load(volume, volume->history, SEED_NAME("past", PB_STR(volume->state.header->digest)), &current, err);
+  if (found <= 0)
+    return found;
+
+  const char *successor = PB_STR(current.header->digest);
+  return seed_is_hash(successor) ? seed_volume_load(volume, volume->history, SEED_NAME("past", successor), ret, err) : 0;
+}
+
+/* Content that an earlier deploy has replaced or deleted usually returns from an outdated checkout. */
+static int report_reverts(const struct seed_volume *volume, const struct seed_plan *plan, json_t *report, struct err *err) {
+  AUTO(seed_document_free) struct seed_document undone = {0};
+  if (load_undone(volume, &undone, err) < 0)
+    return -1;
+
+  for (size_t i = 0; volume->history >= 0 && i < plan->writes.count; i++) {
+    const struct seed_entry *write = &plan->writes.entries[i], *base = seed_manifest_find(&volume->state.files, write->path);
+    if (write->type != SEED_FILE || write->flags || seed_same_content(base, write) || (!base && !write->size))
+      continue;
+    if (seed_same_content(seed_manifest_find(&undone.files, write->path), write))
+      continue;
+
+    if (seed_volume_has(volume->history, SEED_CONTENT_NAME(volume, "old", write->content)))
+      report_path(report, "reverted", write->path, NULL);
+  }
+  return 0;
 }
 
 /* Earlier releases uploaded a directory without a record. Local files that are older than the volume are taken as what they uploaded, so the volume's
@@ -84,7 +124,8 @@ static int receive_contents(const struct staging *s) {
     entry.mode = 0600;
     if (seed_volume_create_history(s->volume, s->err) < 0)
       return -1;
-    if (seed_volume_copy(s->input, s->volume->history, SEED_NAME("new", entry.content), &entry, flushes_each, s->err) < 0)
+    if (seed_volume_copy(s->volume, SEED_ENCRYPT, s->input, s->volume->history, SEED_CONTENT_NAME(s->volume, "new", entry.content), &entry,
+                         flushes_each, s->err) < 0)
       return -1;
   }
 
@@ -100,7 +141,7 @@ static bool report_needed(const struct staging *s) {
 
   for (size_t i = 0; i < s->plan->writes.count; i++) {
     const struct seed_entry *write = &s->plan->writes.entries[i];
-    if (write->type != SEED_FILE || write->flags || seed_volume_has(s->volume->history, SEED_NAME("new", write->content)))
+    if (write->type != SEED_FILE || write->flags || seed_volume_has(s->volume->history, SEED_CONTENT_NAME(s->volume, "new", write->content)))
       continue;
 
     size_t index = (size_t)(seed_manifest_find(files, write->path) - files->entries);
@@ -116,7 +157,16 @@ static bool report_needed(const struct staging *s) {
   return true;
 }
 
-static int apply_now(const struct staging *s, char *version) {
+static bool changes_files(const struct seed_plan *plan) {
+  return plan->writes.count || plan->displaced.count;
+}
+
+/* Files change only with an accepted revision, so a request can update nothing but the base. */
+static int record_base(const struct staging *s, char *version) {
+  assert(!changes_files(s->plan));
+  if (seed_volume_unlink(s->volume->history, SEED_NAME("next", s->request->header->digest), s->err) < 0)
+    return -1;
+
   Model__SeedState header = *s->volume->state.header;
   header.digest = version;
 
@@ -147,26 +197,50 @@ static int stage_version(const struct staging *s, char *current) {
                           &(struct seed_document){.header = &header, .files = s->request->files}, s->err);
 }
 
+/* Returns whether a deploy of the requested version might not start a rollout that applies it. */
+static bool is_version_in_use(const struct staging *s, const char *current) {
+  const Model__SeedState *request = s->request->header, *state = s->volume->state.header;
+  if (request->request->always_stage)
+    return false;
+
+  for (size_t i = 0; i < state->n_users; i++)
+    if (seed_versions_share_files(PB_STR(state->users[i]->digest), request->digest))
+      return true;
+  return request->request->immediate || seed_versions_share_files(current, request->digest);
+}
+
 static int carry_out(const struct staging *s) {
   const Model__SeedRequest *choices = s->request->header->request;
   char *current = s->volume->state.header->digest ? s->volume->state.header->digest : choices->deployed;
   char *version = s->request->header->digest;
 
   /* The version stays if no file changes, so that nothing restarts. */
-  if (!choices->stored && !choices->always_stage && !s->plan->writes.count && !s->plan->displaced.count)
+  bool unchanged = !choices->always_stage && !changes_files(s->plan);
+  if (unchanged && !choices->stored)
     version = current;
   json_object_set_new(s->report, "version", json_string(version));
-  if (choices->dry_run || s->plan->conflicts.count)
+  if (s->plan->conflicts.count)
     return 0;
 
-  bool immediate = choices->immediate || strcmp(version, current) == 0;
-  if (immediate || !choices->stored) {
+  if (!unchanged && is_version_in_use(s, current)) {
+    json_object_set_new(s->report, "needs_new_version", json_true());
+    return 0;
+  }
+  if (choices->dry_run)
+    return 0;
+
+  if (unchanged && seed_versions_share_files(version, current))
+    return record_base(s, current);
+  if (unchanged && choices->immediate)
+    return record_base(s, version);
+
+  if (!choices->stored) {
     if (receive_contents(s) < 0)
       return -1;
     if (report_needed(s))
       return 0;
   }
-  return immediate ? apply_now(s, version) : stage_version(s, current);
+  return stage_version(s, current);
 }
 
 json_t *seed_stage(int top, int input, struct err *err) {
@@ -189,14 +263,23 @@ json_t *seed_stage(int top, int input, struct err *err) {
   if (!has_base && !volume.is_empty)
     infer_base(&volume, &request.files);
 
+  bool is_earlier_upload = !choices->stored && !volume.is_empty && strcmp(choices->deployed, SPEC_SEED_INITIAL) == 0;
   AUTO(seed_plan_free) struct seed_plan plan = {0};
-  const struct seed_merge merge = {
-      .top = top, .base = &volume.state.files, .wanted = &request.files, .choices = choices, .volume_is_empty = volume.is_empty};
+  const struct seed_merge merge = {.top = top,
+                                   .base = &volume.state.files,
+                                   .wanted = &request.files,
+                                   .choices = choices,
+                                   .volume_is_empty = volume.is_empty,
+                                   .base_is_unknown = is_earlier_upload && !volume.state.files.count};
   if (seed_merge_plan(&merge, &plan, err) < 0)
     return NULL;
 
   AUTO_JSON json_t *report = allocated(json_pack("{s:b, s:b}", "empty", volume.is_empty, "inferred", !has_base && volume.state.files.count));
   report_plan(&plan, has_base, report);
+
+  /* The master reports the reverts of a stored seed. */
+  if (!choices->stored && report_reverts(&volume, &plan, report, err) < 0)
+    return NULL;
   if (carry_out(&(struct staging){&volume, &request, &plan, input, report, err}) < 0)
     return NULL;
   return TAKE(report);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -26,6 +27,8 @@
 #define IDLE (1800 * NS_PER_SEC) /* the client hashes its files after the first piece */
 #define POLL (5 * NS_PER_MS)
 #define SYNCS_MAX 64
+#define SYNCS_PER_VOLUME 4
+#define DISK_RESERVE ((uint64_t)128 << 20)
 
 struct seed_sync {
   struct agent *a;
@@ -110,7 +113,7 @@ static void on_answer(void *arg, const char *line) {
 
   if (!error && !sync->a->closing)
     poll_report(sync);
-  reply_error(&sync->call, ERR_UNPROCESSABLE, "%s", error ? error : "the sync has ended without a report");
+  reply_error(&sync->call, ERR_UNPROCESSABLE, "%s", error ? error : "the sync tool exited without a report");
   sync_free(sync);
 }
 
@@ -152,12 +155,35 @@ static int create_files(struct seed_sync *sync, struct err *err) {
   return create_file(sync, VOLUME_TOOL_REPORT, 0622, &sync->report, err);
 }
 
+/* An interrupted client leaves its upload behind, so the volume's oldest unfinished upload gives way. Returns false if the volume has no free slot.
+ */
+static bool free_slot(struct agent *a, const char *copy) {
+  struct seed_sync *oldest = NULL;
+  size_t count = 0;
+
+  for (struct seed_sync *sync = a->seed_syncs; sync; sync = sync->next) {
+    if (sync->reported || sync->abandoned || strcmp(sync->copy, copy) != 0)
+      continue;
+    count++;
+    if (!sync->complete)
+      oldest = sync;
+  }
+
+  if (count < SYNCS_PER_VOLUME)
+    return true;
+  if (!oldest)
+    return false;
+
+  abandon(oldest);
+  return true;
+}
+
 static struct seed_sync *find_or_create(struct agent *a, const Node__SyncSeed *piece) {
   size_t count = 0;
   for (struct seed_sync *sync = a->seed_syncs; sync; sync = sync->next, count++)
     if (sync->upload == piece->upload && strcmp(sync->copy, PB_STR(piece->copy)) == 0)
       return sync;
-  if (count == SYNCS_MAX)
+  if (count == SYNCS_MAX || (!piece->offset && !free_slot(a, PB_STR(piece->copy))))
     return NULL;
 
   struct seed_sync *sync = xmalloc(sizeof *sync);
@@ -174,6 +200,16 @@ static struct seed_sync *find_or_create(struct agent *a, const Node__SyncSeed *p
   return sync;
 }
 
+static int check_space(const struct seed_sync *sync, struct err *err) {
+  struct statvfs disk;
+  if (fstatvfs(sync->request, &disk) < 0)
+    return err_errno(err, errno, "storing the upload");
+
+  if ((uint64_t)disk.f_bavail * disk.f_frsize < DISK_RESERVE)
+    return err_set(err, ERR_TOO_LARGE, "the upload would fill the disk: free some space, and deploy again");
+  return 0;
+}
+
 static int append(struct seed_sync *sync, const Node__SyncSeed *piece, struct err *err) {
   /* Docker would create a missing volume. */
   if (!volume_list_has(sync->a, sync->copy))
@@ -182,6 +218,8 @@ static int append(struct seed_sync *sync, const Node__SyncSeed *piece, struct er
     return err_set(err, ERR_CONFLICT, "the upload was interrupted: deploy again");
 
   if (!sync->directory && create_files(sync, err) < 0)
+    return -1;
+  if (check_space(sync, err) < 0)
     return -1;
   if (file_write_all(sync->request, piece->data.data, piece->data.len) < 0)
     return err_errno(err, errno, "storing the upload");

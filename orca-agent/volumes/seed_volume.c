@@ -13,6 +13,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/crypto/crypto.h"
 #include "common/loop.h"
 #include "common/file.h"
 #include "common/spec/seed/seed_scan.h"
@@ -23,12 +24,20 @@
 #define HISTORY SPEC_SEED_STATE ".d"
 #define TEMPORARY SPEC_SEED_STATE ".tmp"
 #define LEGACY_STATE_MAX ((size_t)16 << 20)
-#define VERSIONS_KEPT 10
+#define STAGED_GRACE (86400 * NS_PER_SEC)
 
 const char *seed_volume_name(const char *prefix, const char *id, char out[SEED_NAME_MAX]) {
   assert(!strchr(id, '/'));
   snprintf(out, SEED_NAME_MAX, "%.8s.%.64s", prefix, id);
   return out;
+}
+
+const char *seed_volume_content_name(const struct seed_volume *volume, const char *prefix, const char *hash, char out[SEED_NAME_MAX]) {
+  uint8_t digest[32];
+  char id[65];
+  crypto_hmac_sha256(volume->key.bytes, sizeof volume->key.bytes, hash, strlen(hash), digest);
+  crypto_hex(digest, sizeof digest, id);
+  return seed_volume_name(prefix, id, out);
 }
 
 int seed_volume_describe(int top, const char *path, struct seed_entry *ret, char content[PATH_MAX], struct err *err) {
@@ -61,7 +70,9 @@ int seed_volume_unlink(int directory, const char *name, struct err *err) {
   return 0;
 }
 
-static int create_temporary(int directory, struct err *err) {
+static int create_temporary(struct seed_volume *volume, int directory, struct err *err) {
+  if (seed_key_save(volume->top, &volume->key, &volume->owner, err) < 0)
+    return -1;
   if (seed_volume_unlink(directory, TEMPORARY, err) < 0)
     return -1;
 
@@ -86,13 +97,14 @@ static int abandon_temporary(int directory, const char *name, struct err *err) {
   return -1;
 }
 
-int seed_volume_copy(int from, int directory, const char *name, const struct seed_entry *entry, bool durable, struct err *err) {
-  AUTO_CLOSE int fd = create_temporary(directory, err);
+int seed_volume_copy(struct seed_volume *volume, enum seed_cipher_mode mode, int from, int directory, const char *name,
+                     const struct seed_entry *entry, bool durable, struct err *err) {
+  AUTO_CLOSE int fd = create_temporary(volume, directory, err);
   if (fd < 0)
     return -1;
 
   char hash[65];
-  if (seed_hash_copy(from, fd, entry->size, hash) < 0)
+  if (seed_cipher_copy(&volume->key, mode, from, fd, entry->size, hash) < 0)
     return abandon_temporary(directory, entry->path, err);
   if (strcmp(hash, entry->content) != 0)
     return err_set(err, ERR_CORRUPT, "%.200s changed while it was copied: stop the program that writes to it, and deploy again", entry->path);
@@ -102,15 +114,15 @@ int seed_volume_copy(int from, int directory, const char *name, const struct see
   return 0;
 }
 
-int seed_volume_save(const struct seed_volume *volume, int directory, const char *name, const struct seed_document *document, struct err *err) {
+int seed_volume_save(struct seed_volume *volume, int directory, const char *name, const struct seed_document *document, struct err *err) {
   AUTO_BUF struct buf encoded = BUF_INIT(SEED_DOCUMENT_MAX);
   if (seed_document_encode(document, &encoded, err) < 0)
     return -1;
 
-  AUTO_CLOSE int fd = create_temporary(directory, err);
+  AUTO_CLOSE int fd = create_temporary(volume, directory, err);
   if (fd < 0)
     return -1;
-  if (file_write_all(fd, encoded.data, encoded.len) < 0)
+  if (seed_cipher_write(&volume->key, fd, encoded.data, encoded.len) < 0)
     return abandon_temporary(directory, name, err);
   if (publish_temporary(fd, directory, name, &volume->owner, true) < 0)
     return abandon_temporary(directory, name, err);
@@ -118,15 +130,30 @@ int seed_volume_save(const struct seed_volume *volume, int directory, const char
   return fsync(directory) < 0 ? err_errno(err, errno, "writing %s", name) : 0;
 }
 
-int seed_volume_load(int directory, const char *name, struct seed_document *ret, struct err *err) {
+int seed_volume_load(const struct seed_volume *volume, int directory, const char *name, struct seed_document *ret, struct err *err) {
   if (directory < 0)
     return 0;
 
   AUTO_CLOSE int fd = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   if (fd < 0)
     return errno == ENOENT || errno == ELOOP ? 0 : err_errno(err, errno, "%s", name);
-  if (seed_document_read(fd, ret, err) < 0)
-    return err->code == ERR_CORRUPT ? 0 : -1;
+
+  struct stat st;
+  if (fstat(fd, &st) < 0)
+    return err_errno(err, errno, "%s", name);
+  if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size > SEED_DOCUMENT_MAX + sizeof(struct seed_cipher_header))
+    return 0;
+
+  AUTO_FREE char *storage = xmalloc((size_t)st.st_size + 1);
+  ssize_t size = read(fd, storage, (size_t)st.st_size);
+  if (size != st.st_size)
+    return err_errno(err, size < 0 ? errno : EIO, "%s", name);
+
+  size_t start = seed_cipher_open(&volume->key, storage, (size_t)size);
+  if (seed_document_decode(storage + start, (size_t)size - start, ret, err) < 0)
+    return 0;
+
+  ret->storage = TAKE(storage);
   return 1;
 }
 
@@ -172,7 +199,7 @@ static int check_empty(struct seed_volume *volume, struct err *err) {
 }
 
 int seed_volume_read_state(struct seed_volume *volume, struct err *err) {
-  int found = seed_volume_load(volume->top, SPEC_SEED_STATE, &volume->state, err);
+  int found = seed_volume_load(volume, volume->top, SPEC_SEED_STATE, &volume->state, err);
   if (found < 0)
     return -1;
   if (!found && read_legacy_state(volume, err) < 0)
@@ -196,7 +223,7 @@ int seed_volume_open(struct seed_volume *volume, int top, struct err *err) {
   volume->history = volume_open_folder(top, HISTORY, strlen(HISTORY), false);
   if (volume->history < 0 && errno != ENOENT && errno != ENOTDIR)
     return err_errno(err, errno, HISTORY);
-  return 0;
+  return seed_key_load(top, &volume->key, err);
 }
 
 void seed_volume_close(struct seed_volume *volume) {
@@ -205,6 +232,17 @@ void seed_volume_close(struct seed_volume *volume) {
     close(volume->history);
   if (volume->top >= 0)
     flock(volume->top, LOCK_UN);
+}
+
+int seed_volume_encrypt_state(int top, struct err *err) {
+  AUTO(seed_volume_close) struct seed_volume volume = SEED_VOLUME_INIT;
+  if (seed_volume_open(&volume, top, err) < 0)
+    return -1;
+
+  int found = seed_volume_load(&volume, top, SPEC_SEED_STATE, &volume.state, err);
+  if (found <= 0)
+    return found;
+  return seed_volume_save(&volume, top, SPEC_SEED_STATE, &volume.state, err);
 }
 
 int seed_volume_create_history(struct seed_volume *volume, struct err *err) {
@@ -230,6 +268,14 @@ static int newest_first(const void *a, const void *b) {
   return (x < y) - (x > y);
 }
 
+/* times: of the past versions, newest first. A staged version may wait indefinitely for a job, unless a later one has been applied. */
+static bool is_expired(const char *name, int64_t modified, const int64_t *times, size_t count) {
+  bool is_staged = strncmp(name, "new.", 4) == 0 || strncmp(name, "next.", 5) == 0;
+  if (is_staged && times[0] > 0 && modified < times[0] - STAGED_GRACE)
+    return true;
+  return count > SEED_VERSIONS_KEPT && modified < times[SEED_VERSIONS_KEPT - 1];
+}
+
 /* A past version is saved before the contents that it needs, so modification times identify the garbage. */
 int seed_volume_prune(const struct seed_volume *volume, struct err *err) {
   if (volume->history < 0)
@@ -245,11 +291,11 @@ int seed_volume_prune(const struct seed_volume *volume, struct err *err) {
       ARRAY_PUSH(times, count, capacity) = modified_ns(directory, e->d_name);
 
   int rc = 0;
-  if (count > VERSIONS_KEPT) {
+  if (count) {
     qsort(times, count, sizeof *times, newest_first);
     rewinddir(directory);
     for (const struct dirent *e; rc == 0 && (e = readdir(directory));)
-      if (modified_ns(directory, e->d_name) < times[VERSIONS_KEPT - 1])
+      if (is_expired(e->d_name, modified_ns(directory, e->d_name), times, count))
         rc = seed_volume_unlink(volume->history, e->d_name, err);
   }
 

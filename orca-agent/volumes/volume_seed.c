@@ -14,6 +14,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/seed/seed_manifest.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -106,6 +107,11 @@ static int handle_answer(const struct seeding *s, const char *line, struct err *
     return 0;
   if (!conflict && !kept && strcmp(line, TOOL_OK) != 0)
     return err_set(err, ERR_IO, "%s", tool_answer_error(line) ? tool_answer_error(line) : line);
+
+  /* A job is not rolled back, so its conflict remains until a deploy resolves it. */
+  bool is_job = s->assigned->instance->job && !s->assigned->instance->release;
+  if (conflict && is_job && set_note(s->a, CONFLICT_NOTES, s->name, conflict, err) < 0)
+    return -1;
   if (conflict && binding && binding->seed_required)
     return err_set(err, ERR_UNPROCESSABLE, "%.240s. " SPEC_SEED_REMEDY, conflict);
 
@@ -147,7 +153,7 @@ static int add_file(const struct seeding *s, size_t n, const char *user, Model__
     PB_SET(file, mode, file->folder ? 0755 : 0644);
   if (!file->has_uid)
     choose_owner(file, user);
-  if (strncmp(PB_STR(file->path), SPEC_SEED_STATE, strlen(SPEC_SEED_STATE)) == 0)
+  if (seed_path_is_reserved(PB_STR(file->path)))
     return err_set(err, ERR_INVALID, "names that begin with " SPEC_SEED_STATE " are orca's");
   if (!file->sha256)
     return 0;

@@ -12,12 +12,12 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/file.h"
-#include "common/spec/rules/spec_files.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/volumes/copy_tool.h"
 #include "orca-agent/volumes/pause_tool.h"
 #include "orca-agent/volumes/seed_apply.h"
 #include "orca-agent/volumes/seed_stage.h"
+#include "orca-agent/volumes/seed_volume.h"
 #include "orca-agent/volumes/sqlite_check.h"
 #include "orca-agent/volumes/volume_paths.h"
 
@@ -79,8 +79,8 @@ static enum seed_result set_top(int top, char **numbers, struct err *err) {
 
   if (fchown(top, uid, gid) < 0 || fchmod(top, (mode_t)strtoul(numbers[2], NULL, 10) & 07777) < 0)
     return err_errno(err, errno, "its owner");
-  if (fchownat(top, SPEC_SEED_STATE, uid, gid, AT_SYMLINK_NOFOLLOW) < 0 && errno != ENOENT)
-    return err_errno(err, errno, SPEC_SEED_STATE);
+  if (seed_volume_encrypt_state(top, err) < 0)
+    return SEED_FAILED;
 
   return syncfs(top) < 0 ? err_errno(err, errno, "writing it to the disk") : SEED_APPLIED;
 }

@@ -28,6 +28,8 @@ static const char *explain(const char *reason) {
       {"changed", "changed both locally and by a container"},
       {"created", "created both locally and by a container"},
       {"deleted", "changed locally, and deleted by a container"},
+      {"removed", "deleted locally, and changed by a container"},
+      {"missing", "not in the volume, which has no record of whether it is new or a container deleted it"},
       {"unknown", "differs from the volume's file, and the volume has no record of which side changed"},
       {"directory", "would replace a directory that has files in the volume"},
       {"database", "a database that differs from the volume's; their files cannot be merged"},
@@ -65,6 +67,9 @@ void seed_report_changes(const struct ctl *ctl, const json_t *report) {
     fflush(stdout);
   }
 
+  print_list(stderr, report, "reverted", "warning: this deploy reverts", " to previously deployed content", UPDATES_SHOWN);
+  print_list(stderr, report, "keeps_access", "note:", ": a different owner or stricter mode is applied only with --use-local PATH", 1);
+  print_list(stderr, report, "undeletable", "kept:", ": part of a database", UPDATES_SHOWN);
   print_list(stderr, report, "kept", "kept:", ": no longer in the local directory", INT_MAX);
   if (json_object_get(report, "kept"))
     fprintf(stderr, "note: to delete the kept files from volume %s, deploy with --delete-files\n", volume);
@@ -75,16 +80,29 @@ void seed_report_changes(const struct ctl *ctl, const json_t *report) {
             volume);
 }
 
+static void add_shell_word(struct buf *to, const char *word) {
+  const char *quote = strpbrk(word, " !\"#$&'()*;<>?[\\]`{|}~") ? "'" : "";
+
+  buf_add_str(to, quote);
+  for (; *word; word++) {
+    if (*word == '\'')
+      buf_add_str(to, "'\\'");
+    buf_add(to, word, 1);
+  }
+  buf_add_str(to, quote);
+}
+
 static void print_choices(const json_t *report, const json_t *conflict) {
   AUTO_FREE char *path = seed_local_path(json_text(report, "directory"), json_text(conflict, "path"));
-  const char *quote = strpbrk(path, " \"$&()*;<>?[]`|") ? "'" : "";
+  AUTO_BUF struct buf word = BUF_INIT((size_t)8 * PATH_MAX);
+  add_shell_word(&word, CLEAN(path));
 
-  fprintf(stderr, "  To keep the volume's version, deploy with --use-volume %s%s%s\n", quote, CLEAN(path), quote);
+  fprintf(stderr, "  To keep the volume's version, deploy with --use-volume %s\n", buf_str(&word));
   if (strcmp(json_text(conflict, "reason"), "database") == 0)
     fprintf(stderr, "  To replace the whole volume with your directory, stop its services, run `orcactl volume reset %s`, and deploy\n",
             CLEAN(json_text(report, "volume")));
   else
-    fprintf(stderr, "  To overwrite it with yours, deploy with --use-local %s%s%s\n", quote, CLEAN(path), quote);
+    fprintf(stderr, "  To overwrite it with yours, deploy with --use-local %s\n", buf_str(&word));
 }
 
 void seed_report_conflicts(const json_t *report) {

@@ -113,7 +113,8 @@ json_t *seed_request_send(struct seed_stream *stream, const json_t *row, const c
       return NULL;
 
     /* As with a new volume, a database must not be copied while it runs. */
-    if (json_flag(report, "empty") && !options->stored && seed_folder_check(directory, err) < 0)
+    bool may_copy_database = json_flag(report, "empty") || json_flag(report, "adds_database");
+    if (may_copy_database && !options->stored && seed_folder_check(directory, err) < 0)
       return NULL;
     if (!*json_text(report, "needed"))
       return TAKE(report);

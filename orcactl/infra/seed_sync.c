@@ -18,6 +18,9 @@
 #include "orcactl/infra/seed_request.h"
 #include "orcactl/terminal/text.h"
 
+#define VERSION_DIGITS 64
+#define CHECKSUM_DIGITS 8
+
 enum pass { PASS_CHECK, PASS_STAGE, PASS_STAGE_EVERYWHERE };
 
 void seed_directories_free(struct seed_directories *directories) {
@@ -80,11 +83,39 @@ static bool is_deployed(const json_t *row, const char *version) {
   return json_flag(row, "seed_settled") && strcmp(json_text(row, "seed_version"), version) == 0;
 }
 
+/* Replaces all but the version's first `kept` digits. */
+static int randomize_version(char *version, size_t kept, struct err *err) {
+  uint8_t id[VERSION_DIGITS / 2];
+  if (crypto_random(id, sizeof id, err) < 0)
+    return -1;
+
+  crypto_hex(id, (VERSION_DIGITS - kept) / 2, version + kept);
+  return 0;
+}
+
+/* A streamed version starts with a checksum of its files, which identifies an unchanged directory while its node is unavailable. */
+static void put_checksum(struct seed_directory *directory) {
+  uint32_t crc = 0;
+  for (size_t i = 0; i < directory->files.count; i++) {
+    const struct seed_entry *entry = &directory->files.entries[i];
+    const uint8_t kind[] = {(uint8_t)entry->type, (uint8_t)(entry->mode >> 8), (uint8_t)entry->mode};
+    crc = crypto_crc32c(crc, entry->path, strlen(entry->path) + 1);
+    crc = crypto_crc32c(crc, entry->content, strlen(entry->content) + 1);
+    crc = crypto_crc32c(crc, kind, sizeof kind);
+  }
+
+  char digits[CHECKSUM_DIGITS + 1];
+  snprintf(digits, sizeof digits, "%08x", crc);
+  memcpy(directory->version, digits, CHECKSUM_DIGITS);
+}
+
 static int scan(struct seed_directory *directory, struct err *err) {
   if (directory->files.count)
     return 0;
   if (seed_index_scan(directory->path, &directory->files, err) < 0)
     return -1;
+  if (spec_seed_is_streamed(directory->volume))
+    put_checksum(directory);
 
   for (size_t i = 0; i < directory->files.count; i++) {
     if (directory->files.entries[i].type != SEED_UNREADABLE)
@@ -124,7 +155,7 @@ static Model__SeedState *request_header(const struct ctl *ctl, const struct seed
 }
 
 /* Returns the node's report, which the caller owns, or NULL. */
-static json_t *compare(struct ctl *ctl, struct seed_directory *directory, const json_t *row, Model__SeedState *header, struct err *err) {
+static json_t *compare(struct ctl *ctl, struct seed_directory *directory, const json_t *row, enum pass pass, struct err *err) {
   AUTO(seed_stream_close) struct seed_stream stream = SEED_STREAM_INIT;
   if (seed_request_begin(&stream, ctl, row, err) < 0)
     return NULL;
@@ -134,7 +165,24 @@ static json_t *compare(struct ctl *ctl, struct seed_directory *directory, const 
   if (strcmp(json_text(row, "seed_version"), SPEC_SEED_INITIAL) == 0)
     mark_older_files(&directory->files, row);
 
+  AUTO_PB Model__SeedState *header = request_header(ctl, directory, row, pass);
   return seed_request_send(&stream, row, directory->path, &(struct seed_document){.header = header, .files = directory->files}, err);
+}
+
+static bool can_skip_comparison(const struct ctl *ctl, struct seed_directory *directory, const json_t *row, enum pass pass) {
+  if (pass != PASS_STAGE)
+    return pass == PASS_CHECK;
+  if (has_choices(ctl) || directory->delete_files)
+    return false;
+
+  /* The node compares a stored seed again before it starts a container. */
+  if (!spec_seed_is_streamed(directory->volume))
+    return true;
+
+  struct err secondary;
+  if (scan(directory, &secondary) < 0)
+    return false;
+  return json_flag(row, "seed_settled") && strncmp(json_text(row, "seed_version"), directory->version, CHECKSUM_DIGITS) == 0;
 }
 
 static int sync_row(struct ctl *ctl, struct seed_directory *directory, const json_t *row, enum pass pass, struct err *err) {
@@ -143,8 +191,7 @@ static int sync_row(struct ctl *ctl, struct seed_directory *directory, const jso
 
   char id[VOLUME_ID_MAX];
   volume_id(id, directory->project, directory->volume->source, json_text(row, "slot"));
-  AUTO_PB Model__SeedState *header = request_header(ctl, directory, row, pass);
-  json_t *report = compare(ctl, directory, row, header, err);
+  json_t *report = compare(ctl, directory, row, pass, err);
 
   if (report) {
     json_object_set_new(report, "volume", json_string(id));
@@ -153,9 +200,7 @@ static int sync_row(struct ctl *ctl, struct seed_directory *directory, const jso
     return 0;
   }
 
-  /* The node compares a stored seed again before it starts a container. */
-  bool can_wait = pass == PASS_CHECK || (header->request->stored && !has_choices(ctl) && !directory->delete_files);
-  if (!can_wait || (err->code != ERR_UNAVAILABLE && err->code != ERR_DENIED))
+  if ((err->code != ERR_UNAVAILABLE && err->code != ERR_DENIED) || !can_skip_comparison(ctl, directory, row, pass))
     return err_context(err, "syncing volume %s", id);
 
   fprintf(stderr, "warning: volume %s was not compared with its directory: %s\n", CLEAN(id), CLEAN(err->msg));
@@ -183,11 +228,23 @@ static const char *agreed_version(const struct seed_directory *directory) {
   return first;
 }
 
+static bool needs_new_version(const struct seed_directory *directory) {
+  json_each(report, directory->reports) {
+    if (json_flag(report, "needs_new_version"))
+      return true;
+  }
+  return false;
+}
+
 static int sync_directory(struct ctl *ctl, struct seed_directory *directory, enum pass pass, struct err *err) {
   if (sync_rows(ctl, directory, pass, err) < 0)
     return -1;
 
-  if (pass == PASS_STAGE && json_array_size(directory->reports) && !agreed_version(directory))
+  bool renews = needs_new_version(directory);
+  if (renews && randomize_version(directory->version, SEED_DIGEST_PREFIX, err) < 0)
+    return -1;
+
+  if (pass == PASS_STAGE && json_array_size(directory->reports) && (renews || !agreed_version(directory)))
     return sync_rows(ctl, directory, PASS_STAGE_EVERYWHERE, err);
   return 0;
 }
@@ -195,26 +252,39 @@ static int sync_directory(struct ctl *ctl, struct seed_directory *directory, enu
 static int propose_version(struct seed_directory *directory, struct err *err) {
   directory->reports = allocated(json_array());
   if (!spec_seed_is_streamed(directory->volume)) {
-    directory->version = spec_seed_version(directory->volume);
+    AUTO_FREE char *digest = spec_seed_version(directory->volume);
+    const char *deployed = json_text(json_array_get(directory->rows, 0), "seed_version");
+    directory->version = xstrdup(seed_is_hash(deployed) && seed_versions_share_files(deployed, digest) ? deployed : digest);
     return 0;
   }
 
   /* Not a digest: the same files need a new rollout after a restore, or with other choices. */
-  uint8_t id[32];
-  if (crypto_random(id, sizeof id, err) < 0)
+  directory->version = xmalloc(VERSION_DIGITS + 1);
+  if (randomize_version(directory->version, 0, err) < 0)
     return -1;
-  directory->version = xmalloc(2 * sizeof id + 1);
-  crypto_hex(id, sizeof id, directory->version);
-  return 0;
+  return json_array_size(directory->rows) ? 0 : scan(directory, err);
+}
+
+/* Returns NULL if the specs need no `seed_version`, or inherit it. */
+static const char *version_to_write(const struct seed_directory *directory) {
+  if (!spec_seed_is_streamed(directory->volume)) {
+    AUTO_FREE char *digest = spec_seed_version(directory->volume);
+    return strcmp(digest, directory->version) == 0 ? NULL : directory->version;
+  }
+
+  const char *version = agreed_version(directory) ? agreed_version(directory) : directory->version;
+  const json_t *row = json_array_get(directory->rows, 0);
+  if (row && !json_array_size(directory->reports))
+    return NULL;
+  if (strcmp(version, SPEC_SEED_INITIAL) == 0 && is_deployed(row, version))
+    return NULL; /* the revision of an earlier release stays */
+  return version;
 }
 
 static void write_version(const struct seed_directory *directory, const json_t *specs) {
-  const char *version = agreed_version(directory) ? agreed_version(directory) : directory->version;
-  const json_t *row = json_array_get(directory->rows, 0);
-  if (!spec_seed_is_streamed(directory->volume) || (row && !json_array_size(directory->reports)))
+  const char *version = version_to_write(directory);
+  if (!version)
     return;
-  if (strcmp(version, SPEC_SEED_INITIAL) == 0 && is_deployed(row, version))
-    return; /* the revision of an earlier release stays */
 
   json_each(spec, specs) json_each(volume, json_object_get(spec, "volumes")) {
     if (strcmp(json_text(spec, "project"), directory->project) == 0 && strcmp(json_text(volume, "source"), directory->volume->source) == 0)
@@ -260,7 +330,7 @@ static bool confirm_deletions(const struct ctl *ctl, struct seed_directories *di
   return any;
 }
 
-/* A choice may take effect at once, so all directories are then checked for conflicts first. */
+/* --use-volume may update the base at once, so all directories are then checked for conflicts first. */
 static int stage_all(struct ctl *ctl, struct seed_directories *directories, bool with_choices, struct err *err) {
   int rc = with_choices && directories->count > 1 ? run_pass(ctl, directories, PASS_CHECK, err) : 0;
   if (rc == 0)

@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/file_source.h"
 #include "common/spec/rules/spec_wasm.h"
+#include "common/spec/seed/seed_manifest.h"
 #include "common/spec/volume_record.h"
 
 #define SUBPATH_MAX 1024
@@ -119,7 +120,7 @@ bool spec_seed_is_streamed(const Model__Volume *volume) {
 }
 
 char *spec_seed_version(const Model__Volume *volume) {
-  if (volume->seed_version)
+  if (volume->seed_version && (!volume->n_seed_files || spec_seed_is_absent(volume)))
     return xstrdup(volume->seed_version);
   if (!volume->n_seed_files)
     return xstrdup(SPEC_SEED_INITIAL);
@@ -135,7 +136,7 @@ char *spec_seed_version(const Model__Volume *volume) {
   char hex[65];
   crypto_sha256(buf_str(&packed), packed.len, digest);
   crypto_hex(digest, sizeof digest, hex);
-  return xstrdup(hex);
+  return xstrdup(seed_versions_share_files(hex, PB_STR(volume->seed_version)) ? volume->seed_version : hex);
 }
 
 const char *spec_check_seed_version(const char *text) {
@@ -194,8 +195,8 @@ void spec_finish_volume(struct spec_reader *r, const struct toml_value *table, v
   const struct toml_value *seed = toml_get(table, "seed");
   if (!seed && v->n_seed_files)
     spec_fault(r, table, "`seed_files` needs `seed`");
-  else if (v->seed_version && (!seed || (v->n_seed_files && !spec_seed_is_absent(v))))
-    spec_fault(r, table, "`seed_version` is filled in by orcactl, for a `seed` without `seed_files`: remove it");
+  else if (v->seed_version && !seed)
+    spec_fault(r, table, "`seed_version` is filled in by orcactl, for a volume with a `seed`: remove it");
   else if (seed && v->copy_from)
     spec_fault(r, seed, "`seed` and `copy_from` both say what the volume begins with: write only one of the two");
   else if (seed && spec_volume_storage(v) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)

@@ -109,11 +109,25 @@ int seed_document_read(int fd, struct seed_document *ret, struct err *err) {
   if (memcmp(start, SEED_MAGIC, MAGIC_SIZE) != 0 || size > SEED_DOCUMENT_MAX || size > (uint64_t)st.st_size)
     return malformed(err);
 
-  AUTO(seed_document_free) struct seed_document document = {.storage = xmalloc(size)};
-  if (read_exactly(fd, document.storage, size, err) < 0)
+  AUTO_FREE char *storage = xmalloc(sizeof start + size);
+  memcpy(storage, start, sizeof start);
+  if (read_exactly(fd, storage + sizeof start, size, err) < 0)
+    return -1;
+  if (seed_document_decode(storage, sizeof start + size, ret, err) < 0)
     return -1;
 
-  struct cursor cursor = {document.storage, size};
+  ret->storage = TAKE(storage);
+  return 0;
+}
+
+int seed_document_decode(const char *bytes, size_t size, struct seed_document *ret, struct err *err) {
+  struct cursor cursor = {bytes, size};
+  const char *magic = take(&cursor, MAGIC_SIZE);
+  uint64_t rest = take_number(&cursor);
+  if (!magic || memcmp(magic, SEED_MAGIC, MAGIC_SIZE) != 0 || rest != cursor.left)
+    return malformed(err);
+
+  AUTO(seed_document_free) struct seed_document document = {0};
   uint64_t header_size = take_number(&cursor);
   const uint8_t *header = take(&cursor, header_size);
   if (header)

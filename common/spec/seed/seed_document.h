@@ -25,6 +25,8 @@ struct seed_document {
 void seed_document_free(struct seed_document *document);
 /* Reads from the descriptor's position in a regular file. ERR_CORRUPT: the content is malformed. */
 int seed_document_read(int fd, struct seed_document *ret, struct err *err);
+/* Decodes a document in memory. The result borrows its strings from `bytes`. */
+int seed_document_decode(const char *bytes, size_t size, struct seed_document *ret, struct err *err);
 int seed_document_encode(const struct seed_document *document, struct buf *to, struct err *err);
 
 /* The result borrows the strings. Its size is unknown: UINT64_MAX. */

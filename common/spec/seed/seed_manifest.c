@@ -60,6 +60,10 @@ bool seed_is_hash(const char *text) {
   return strspn(text, "0123456789abcdef") == 64 && !text[64];
 }
 
+bool seed_versions_share_files(const char *a, const char *b) {
+  return strncmp(a, b, SEED_DIGEST_PREFIX) == 0;
+}
+
 bool seed_path_is_reserved(const char *path) {
   return strncmp(path, SPEC_SEED_STATE, strlen(SPEC_SEED_STATE)) == 0;
 }

@@ -12,6 +12,7 @@ enum seed_flag {
   SEED_ORPHAN = 1,          /* deployed earlier, and no longer in the user's directory */
   SEED_PREDATES_VOLUME = 2, /* unchanged since before an earlier release filled the volume */
   SEED_ONLY_ATTRIBUTES = 4, /* of a write: only the owner and mode change */
+  SEED_ADOPTED = 8,         /* the volume had the path before a deploy did, so no rollback deletes it */
 };
 
 struct seed_entry {
@@ -47,5 +48,9 @@ bool seed_entry_is_valid(const struct seed_entry *entry);
 bool seed_is_hash(const char *text);
 bool seed_path_is_reserved(const char *path);
 bool seed_path_is_within(const char *path, const char *directory); /* true for the directory itself */
+
+/* A stored seed's version is the digest of its files. To roll the same files out again, a deploy randomizes the digits after this prefix. */
+#define SEED_DIGEST_PREFIX 32
+bool seed_versions_share_files(const char *a, const char *b);
 
 #endif

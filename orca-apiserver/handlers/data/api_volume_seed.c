@@ -155,7 +155,7 @@ static bool read_relay(struct api_request *r, struct relay *relay) {
   } else if (!read_number(r, "uid", UINT32_MAX - 1, &uid) || !read_number(r, "gid", UINT32_MAX - 1, &gid) || !read_number(r, "mode", 07777, &mode)) {
     api_fail_with(r, ERR_INVALID, "uid, gid, mode: must be decimal numbers: the owner and the permission bits of the folder");
   } else if (r->archive < 0 || (relay->size = lseek(r->archive, 0, SEEK_END)) <= 0) {
-    api_fail_with(r, ERR_INVALID, "body: a part of a tar archive is needed");
+    api_fail_with(r, ERR_INVALID, "body: a part of %s is needed", relay->is_sync ? "a sync request" : "a tar archive");
   } else {
     PB_SET(&relay->top, uid, (uint32_t)uid);
     PB_SET(&relay->top, gid, (uint32_t)gid);

@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/seed/seed_manifest.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -28,13 +29,27 @@ bool seed_version_is_settled(const struct api_cache *cache, const Model__VolumeR
   return true;
 }
 
+/* Returns the last revision that has rolled out, or of which a run has succeeded; 0 if there is none. */
+static uint64_t delivered_revision(const struct api_cache *cache, const Model__Instance *instance) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, instance->project, instance->service);
+  if (rollout)
+    return rollout->stable_revision;
+
+  const Model__JobState *state = api_cache_job_state(cache, instance->project, instance->service);
+  return state ? state->succeeded_revision : 0;
+}
+
 bool seed_version_is_required(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume) {
-  const Model__Rollout *rollout = volume->seed ? api_cache_rollout(cache, instance->project, instance->service) : NULL;
-  if (!rollout || rollout->stable_revision == instance->revision)
+  if (!volume->seed || instance->loading)
     return false;
-  const Model__Revision *stable = api_cache_revision(cache, instance->project, instance->service, rollout->stable_revision);
+  uint64_t delivered = delivered_revision(cache, instance);
+  if (delivered == instance->revision)
+    return false;
+
+  /* orcactl verifies a streamed seed itself, and a restored volume may lack its files. */
+  const Model__Revision *stable = api_cache_revision(cache, instance->project, instance->service, delivered);
   if (!stable || !stable->spec)
-    return false;
+    return !spec_seed_is_streamed(volume);
 
   const Model__Volume *previous = api_spec_volume(stable->spec, volume->source);
   AUTO_FREE char *version = spec_seed_version(volume);
@@ -47,7 +62,11 @@ Model__ServiceSpec *seed_versions_inherit(const Model__ServiceSpec *spec, const 
   for (size_t i = 0; current && current->spec && i < copy->n_volumes; i++) {
     Model__Volume *volume = copy->volumes[i];
     const Model__Volume *deployed = api_spec_volume(current->spec, volume->source);
-    if (deployed && !volume->seed_version && (spec_seed_is_streamed(volume) || spec_seed_is_absent(volume)))
+    if (!deployed || !deployed->seed_version || volume->seed_version)
+      continue;
+
+    AUTO_FREE char *own = spec_seed_version(volume);
+    if (spec_seed_is_streamed(volume) || spec_seed_is_absent(volume) || seed_versions_share_files(own, deployed->seed_version))
       volume->seed_version = xstrdup(deployed->seed_version);
   }
   return copy;

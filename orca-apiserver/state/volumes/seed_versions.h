@@ -7,11 +7,12 @@
 /* Returns whether all users of the volume have this version in their specs, and no rollout of theirs is unfinished or has failed. */
 bool seed_version_is_settled(const struct api_cache *cache, const Model__VolumeRecord *record, const char *version);
 
-/* Returns whether the instance belongs to a rollout that changes the volume's seed. Other instances must start despite a conflict, for example on a
- * restored volume. */
+/* Returns whether the instance is the first of its service or job to deliver this seed. Other instances must start despite a conflict, for example on
+ * a restored volume. */
 bool seed_version_is_required(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume);
 
-/* Returns a copy of the spec, which the caller frees. Seeds that come without files and version get the version of `current`, which may be NULL. */
+/* Returns a copy of the spec, which the caller frees. Seeds without a version and without new files get the version of `current`, which may be NULL.
+ */
 Model__ServiceSpec *seed_versions_inherit(const Model__ServiceSpec *spec, const Model__Revision *current);
 
 #endif

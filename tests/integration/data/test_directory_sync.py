@@ -139,6 +139,92 @@ def test_only_a_file_that_both_sides_changed_is_a_conflict(c, extra):
     p.shows("cat *.*", "a+b+2")
 
 
+@pytest.mark.parametrize("extra", [STORED, pytest.param(BINARY, id="streamed", marks=long)])
+def test_a_later_deletion_needs_an_accepted_deploy_and_leaves_nothing_readable(c, extra):
+    p = Project(c, {"a": "1", "secret.txt": "secret", **extra})
+    assert p.sh("grep -rl secret . || true") == "./secret.txt"
+    (p.directory / "secret.txt").unlink()
+    p.deploy()
+    container = p.container()
+
+    compose = p.root / "compose.yaml"
+    valid = compose.read_text()
+    (p.root / "Dockerfile").write_text("FROM scratch\nCOPY missing /\n")
+    compose.write_text(valid + "  other:\n    build: .\n")
+    failed = p.ctl("deploy", "--delete-files", check=False)
+    assert failed.returncode and "delete site/secret.txt" in failed.stdout, failed
+    assert p.sh("cat secret.txt") == "secret"
+
+    compose.write_text(valid)
+    p.deploy("--delete-files")
+    assert p.sh("grep -rl secret . || true") == "" and p.container() != container
+    assert "Nothing to change" in p.deploy().stdout
+
+    p.ctl("rollback", f"{p.name}/web")
+    p.shows("cat secret.txt", "secret")
+
+
+@long
+def test_an_outdated_checkout_is_reported_but_a_retry_is_not(c):
+    p = Project(c, {"a": "1", **BINARY})
+    p.write({"a": "2"})
+    assert "reverts" not in p.deploy().stderr
+    p.write({"a": "1"})
+    assert "warning: this deploy reverts site/a" in p.ctl("plan").stderr
+
+    p.ctl("rollback", f"{p.name}/web")
+    p.shows("cat a", "1")
+    p.write({"a": "2"})
+    assert "reverts" not in p.ctl("plan").stderr
+
+
+@long
+def test_a_rest_deploy_fails_if_a_new_service_or_job_lacks_its_edit(c):
+    def spec(name, target):
+        files = [{"path": "", "folder": True, "mode": 0o755}, {"path": "link", "link": target}]
+        return {"project": "shop", "name": name, "image": users.IMAGE, "stop_grace": "0s",
+                "volumes": [{"source": "site", "target": "/www", "seed": "site", "seed_files": files}]}
+
+    def deploy(service):
+        body = {"services": [{**service, "deploy": {"timeout": "20s", "min_ready": "0s"}}]}
+        return c.api("POST", "/api/v1/deploy?wait=true", body, timeout=90).text
+
+    assert '"ok":true' in deploy(spec("db", "first"))
+    users.shell(c, "ln -sf container /www/link")
+    output = deploy(spec("new", "edit"))
+    assert "a container has changed link" in output and '"ok":false' in output, output
+    assert not c.running("shop/new")
+
+    response = c.api("POST", "/api/v1/deploy", {"services": [], "jobs": [{**spec("once", "edit"), "command": ["true"]}]})
+    assert response.status == 200, response.text
+    wait_for(lambda: "failed" in c.ctl("job", "history", "shop/once").stdout, 30, every=0.3, message="the run has failed")
+    wait_for(lambda: "changed link" in users.inspect(c, "shop/site")["seed_note"], message="the conflict is reported")
+
+
+@long
+def test_an_unavailable_node_blocks_only_a_changed_directory(c):
+    p = Project(c, {"a": "1", **BINARY})
+    node = c.join("n2")
+    p.ctl("volume", "move", f"{p.name}/folder.site", "n2")
+    node.stop()
+
+    assert "was not compared" in p.deploy("--no-wait").stderr
+    p.write({"a": "2"})
+    result = p.ctl("deploy", "--no-wait", check=False)
+    assert result.returncode == 3 and "syncing volume" in result.stderr
+
+
+@long
+def test_a_running_local_database_is_not_added(c):
+    p = Project(c, {"a": "1", **BINARY})
+    p.write({"pg/PG_VERSION": "15"})
+    local = docker("run", "-d", "--network=none", "-v", f"{p.directory}/pg:/pg", users.IMAGE, "sleep", "99").strip()
+    try:
+        assert "is mounted in the running container" in p.refused()
+    finally:
+        docker("rm", "-f", local)
+
+
 @long
 @both_transports
 def test_a_failed_rollout_restores_the_previous_files(c, extra):
@@ -230,6 +316,10 @@ def test_slow_interrupted_and_malformed_requests_change_nothing(c):
 
     response = c.api("POST", f"{path}&upload=1&offset=1&last=true", bytes(100), timeout=60)
     assert response.status == 422 and "malformed" in response.text
+
+    for upload in range(3, 8):
+        assert c.api("POST", f"{path}&upload={upload}", b"x").status == 200
+    assert [c.api("POST", f"{path}&upload={upload}&offset=1", b"x").status == 200 for upload in (3, 4)] == [False, True]
     assert "Nothing to change" in p.deploy().stdout
 
 
@@ -262,6 +352,11 @@ def test_volumes_of_the_previous_release(tmp_path):
         wait_for(lambda: cluster.api("GET", "/api/v1/volumes").json()["seed_sync"] and time.time() > filled + 1, message="the node is updated")
         for p in projects:
             p.shows("printf + >b; cat a b", "1+")
+
+        clone = shutil.copytree(streamed.root, tmp_path / "clone" / streamed.name)
+        streamed.sh("mv a moved")
+        assert "conflict: site/a: not in the volume" in cluster.ctl("deploy", cwd=clone, check=False).stderr
+        streamed.sh("mv moved a")
 
         streamed.write({"a": "2"})
         assert "conflict: site/a: differs" in streamed.refused()

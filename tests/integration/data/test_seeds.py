@@ -175,7 +175,7 @@ def test_data_stays_out_of_the_store(c):
     assert "volume data/app  gets the files of" in plan and "sha256" not in plan, plan
     assert "volume data/pg  sent 30" in deploy(c, "data", text).stdout
     assert sh(c, "data/db", "cd /pg; cat base/1/n* | sha256sum; readlink link; stat -c '%u:%g %a' . pg_tblspc; ls -A /app").split() == [
-        hashlib.sha256(big).hexdigest(), "-", "/etc", "999:998", "700", "999:998", "755", ".orca-seed", "notes"]
+        hashlib.sha256(big).hexdigest(), "-", "/etc", "999:998", "700", "999:998", "755", ".orca-seed", ".orca-seed.key", "notes"]
     assert is_in_store(c, b"services/data/app") and not is_in_store(c, b"a row of a customer")
 
     fill(c, "data", {"PG_VERSION": "16"}, "pg")

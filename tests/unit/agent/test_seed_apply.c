@@ -1,6 +1,7 @@
 /* The changes of a seed reach a volume as a whole or not at all. */
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -61,6 +62,8 @@ static char *hash_of(const char *text) {
   return xstrdup(hex);
 }
 
+static unsigned extra_mode; /* for all entries of a seed */
+
 /* word: "FOLDER/", "FILE=TEXT" or "LINK>TARGET"; "FILE=?" has damaged content, as on a failing disk. */
 static void add_entry(Model__SeedOrder *order, const char *word) {
   size_t len = strcspn(word, "=>");
@@ -68,7 +71,7 @@ static void add_entry(Model__SeedOrder *order, const char *word) {
   PB_SET(file, folder, !word[len]);
   PB_SET(file, uid, geteuid());
   PB_SET(file, gid, getegid());
-  PB_SET(file, mode, file->folder ? 0750 : 0640);
+  PB_SET(file, mode, (file->folder ? 0750u : 0640u) | extra_mode);
   file->path = xstrndup(word, len - (size_t)file->folder);
   file->link = word[len] == '>' ? xstrdup(word + len + 1) : NULL;
   if (word[len] == '=') {
@@ -315,11 +318,14 @@ static void test_old_contents_expire(void **state) {
   for (int n = 0; n < 26; n++)
     assert_int_equal(apply(seed_with('-', (char)('a' + n), seed)), SEED_APPLIED);
 
-  AUTO_CLOSE int history = open(at(SPEC_SEED_STATE ".d"), O_RDONLY);
+  AUTO_CLOSE int top = open(volume, O_RDONLY);
+  AUTO(seed_volume_close) struct seed_volume records = SEED_VOLUME_INIT;
+  assert_int_equal(seed_volume_open(&records, top, &err), 0);
+
   AUTO_FREE char *first = hash_of("a");
   AUTO_FREE char *tenth_last = hash_of("p");
-  assert_false(seed_volume_has(history, SEED_NAME("old", first)));
-  assert_true(seed_volume_has(history, SEED_NAME("old", tenth_last)));
+  assert_false(seed_volume_has(records.history, SEED_CONTENT_NAME(&records, "old", first)));
+  assert_true(seed_volume_has(records.history, SEED_CONTENT_NAME(&records, "old", tenth_last)));
 }
 
 static void test_a_damaged_state_never_costs_a_containers_file(void **state) {
@@ -346,13 +352,101 @@ static void test_only_a_rollback_brings_older_files_back(void **state) {
     const char *service;
     int64_t revision_ms;
     const char *seed, *text;
-  } starts[] = {{"a", 1, "f=1", "1"}, {"b", 1, "f=1", "1"}, {"a", 2, "f=2", "2"}, {"b", 1, "f=1", "2"}, {"job", 1, "f=1", "2"},
-                {"b", 2, "f=2", "2"}, {"a", 1, "f=1", "1"}, {"b", 2, "f=2", "1"}, {"a", 3, "f=2", "2"}};
+  } starts[] = {{"a", 1, "f=1", "1"}, {"b", 1, "f=1", "1"}, {"a", 2, "f=2", "2"}, {"b", 1, "f=1", "2"}, {"job", 1, "f=1", "2"}, {"b", 2, "f=2", "2"},
+                {"a", 1, "f=1", "1"}, {"b", 2, "f=2", "1"}, {"a", 3, "f=2", "2"}, {"a", 4, "f=3", "3"}, {"b", 5, "f=2", "3"}};
   for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
     bool applied = strcmp(starts[i].seed + 2, starts[i].text) == 0;
     assert_int_equal(apply_as(starts[i].service, starts[i].revision_ms, starts[i].seed), applied ? SEED_APPLIED : SEED_SKIPPED);
     assert_string_equal(text_of("f"), starts[i].text);
   }
+}
+
+static void test_a_rollback_over_several_versions_restores_a_containers_files(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("app", 1, "a=1 v=1"), SEED_APPLIED);
+  assert_int_equal(apply_as("app", 2, "a=1 v=2"), SEED_APPLIED);
+  folder_put_text(volume, "a", "mine");
+  folder_put_text(volume, "config", "mine");
+  choose("use_local", "a");
+  assert_int_equal(apply_as("app", 3, "a=3 config=mine new=3 v=3"), SEED_APPLIED);
+
+  assert_int_equal(apply_as("app", 1, "a=1 v=1"), SEED_APPLIED);
+  assert_string_equal(text_of("a"), "mine");
+  assert_string_equal(text_of("config"), "mine");
+  assert_string_equal(text_of("new"), "-");
+  assert_string_equal(text_of("v"), "1");
+}
+
+static void test_a_rollback_without_history_keeps_an_adopted_file(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("app", 1, "v=1"), SEED_APPLIED);
+  folder_put_text(volume, "config", "mine");
+  assert_int_equal(apply_as("app", 2, "config=mine v=2"), SEED_APPLIED);
+  assert_int_equal(apply_as("app", 3, "config=mine v=3"), SEED_APPLIED);
+  folder_remove(at(SPEC_SEED_STATE ".d"));
+
+  assert_int_equal(apply_as("app", 1, "v=1"), SEED_KEPT);
+  assert_string_equal(text_of("config"), "mine");
+}
+
+static void test_write_access_is_removed_only_on_request(void **state) {
+  (void)state;
+  extra_mode = 0007;
+  enum seed_result first = apply("d/ v=1");
+  extra_mode = 0;
+  assert_int_equal(first, SEED_APPLIED);
+
+  assert_int_equal(apply("d/ v=2"), SEED_APPLIED);
+  assert_int_equal(mode_of("d"), 0757);
+  assert_int_equal(mode_of("v"), 0642);
+
+  choose("use_local", "d");
+  assert_int_equal(apply("d/ v=3"), SEED_APPLIED);
+  assert_int_equal(mode_of("d"), 0750);
+}
+
+static void test_a_common_file_name_is_no_database(void **state) {
+  (void)state;
+  assert_int_equal(apply("CURRENT=1 node.lock=1 v=1"), SEED_APPLIED);
+  assert_int_equal(apply("CURRENT=1 node.lock=1 v=2"), SEED_APPLIED);
+
+  folder_put_text(volume, "CURRENT", "MANIFEST-000004");
+  expect_conflict("CURRENT=1 node.lock=1 v=3", ". is a database");
+}
+
+static void test_records_disclose_no_name_or_content(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("app", 1, "dump=secret secret=secret2"), SEED_APPLIED);
+  choose("delete_files", NULL);
+  assert_int_equal(apply_as("app", 2, "secret=2"), SEED_APPLIED);
+
+  glob_t records;
+  AUTO_FREE char *hash = hash_of("secret");
+  assert_int_equal(glob(at(SPEC_SEED_STATE "{,.key,.d/*}"), GLOB_BRACE, NULL, &records), 0);
+  assert_int_equal(records.gl_pathc, 5);
+
+  for (size_t i = 0; i < records.gl_pathc; i++) {
+    char content[4096];
+    AUTO_CLOSE int fd = open(records.gl_pathv[i], O_RDONLY);
+    ssize_t size = read(fd, content, sizeof content);
+    assert_true(size > 0);
+    assert_null(memmem(content, (size_t)size, "secret", 6));
+    assert_null(strstr(records.gl_pathv[i], hash));
+  }
+  globfree(&records);
+}
+
+static void test_abandoned_uploads_expire(void **state) {
+  (void)state;
+  assert_int_equal(apply("v=1"), SEED_APPLIED);
+  assert_int_equal(apply("v=2"), SEED_APPLIED);
+  folder_put_text(volume, SPEC_SEED_STATE ".d/new.old", "1");
+  folder_put_text(volume, SPEC_SEED_STATE ".d/new.recent", "1");
+  assert_int_equal(utimensat(AT_FDCWD, at(SPEC_SEED_STATE ".d/new.old"), (struct timespec[2]){{0}}, 0), 0);
+
+  assert_int_equal(apply("v=3"), SEED_APPLIED);
+  assert_string_equal(text_of(SPEC_SEED_STATE ".d/new.old"), "-");
+  assert_string_equal(text_of(SPEC_SEED_STATE ".d/new.recent"), "1");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -364,6 +458,12 @@ int main(void) {
                                      TEST(test_content_without_a_state_is_never_overwritten),
                                      TEST(test_no_link_is_followed),
                                      TEST(test_every_combination_of_changes_and_its_rollback),
+                                     TEST(test_a_rollback_over_several_versions_restores_a_containers_files),
+                                     TEST(test_a_rollback_without_history_keeps_an_adopted_file),
+                                     TEST(test_write_access_is_removed_only_on_request),
+                                     TEST(test_a_common_file_name_is_no_database),
+                                     TEST(test_records_disclose_no_name_or_content),
+                                     TEST(test_abandoned_uploads_expire),
                                      TEST(test_old_contents_expire),
                                      TEST(test_a_damaged_state_never_costs_a_containers_file),
                                      TEST(test_an_interrupted_update_is_completed_or_undone),
