@@ -1,5 +1,5 @@
-/* A release command gets the new revision's files while the previous revision still runs on the same volumes. If the command fails, no
- * container is replaced, so this module restores the running revision's files. Threads: the loop's. */
+/* A release command, or a job that a service depends on, gets the new files while the service's previous revision still runs on the same volumes.
+ * If it fails, no container is replaced, so this module restores the running revision's files. Threads: the loop's. */
 #ifndef ORCA_AGENT_VOLUMES_SEED_REVERT_H
 #define ORCA_AGENT_VOLUMES_SEED_REVERT_H
 

@@ -257,6 +257,27 @@ def test_a_failed_release_command_restores_the_previous_files(c):
 
 
 @long
+@both_transports
+def test_a_failed_migration_job_restores_the_previous_files(c, extra):
+    p = Project(c, {"a": "1", **extra})
+    compose = p.root / "compose.yaml"
+    compose.write_text(compose.read_text() + f"""    depends_on: {{migrate: {{condition: service_completed_successfully}}}}
+  migrate:
+    image: {users.IMAGE}
+    command: [sh, -c, "cat /www/a >/www/seen; grep -v 2 /www/a"]
+    volumes: ["./site:/www"]
+""")
+    p.deploy()
+    p.write({"a": "2"})
+    p.refused("--atomic")
+    p.shows("cat a seen", "12")
+
+    p.write({"a": "3"})
+    p.deploy()
+    assert p.sh("cat a seen") == "33"
+
+
+@long
 def test_a_database_directory_is_never_mixed(c):
     p = Project(c, {"PG_VERSION": "15", "base/1": "a", "base/2": "b", "postgresql.conf": "x"}, "./pgdata")
     container = p.container()
