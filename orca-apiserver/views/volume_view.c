@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/rules/spec_files.h"
@@ -104,15 +105,21 @@ static void seed_note(const struct api_cache *cache, const Model__VolumeRecord *
              id, conflict);
 }
 
-static void seed_json(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_json *json) {
+/* Returns the files that the seed no longer has, or "". */
+static const char *kept_files(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__Volume *volume = volume_with_seed(cache, record->project, record->name);
   const Model__VolumeCopy *current = volume_current(record);
   const Model__FoundCopy *found = volume && current ? node_found_copy(cache, PB_STR(current->node), current->name) : NULL;
+  return found ? PB_STR(found->seed_kept) : "";
+}
+
+static void seed_json(const struct api_cache *cache, const Model__VolumeRecord *record, struct api_json *json) {
+  const Model__Volume *volume = volume_with_seed(cache, record->project, record->name);
   AUTO_FREE char *version = volume ? spec_seed_version(volume) : NULL;
 
   api_json_str(json, "seed_version", PB_STR(version));
   api_json_bool(json, "seed_settled", version && seed_version_is_settled(cache, record, version));
-  api_json_str(json, "seed_kept", found ? PB_STR(found->seed_kept) : "");
+  api_json_str(json, "seed_kept", kept_files(cache, record));
 }
 
 static void common_json(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node, int64_t now_ms, struct api_json *json) {
@@ -325,6 +332,14 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
                        record->state == STATE(FILLING) ? "waits for the files of" : "does not have the changes of");
     api_json_str(problems, NULL, note);
   }
+
+  const char *kept = kept_files(cache, record);
+  if (*kept) {
+    AUTO_FREE char *text =
+        xasprintf("volume %s keeps files that were removed from its directory: %s. To delete them, run `orcactl deploy --delete-files`", id, kept);
+    api_json_str(problems, NULL, text);
+  }
+
   standby_health(cache, record, now_ms, h, problems);
   if (!lost && !away)
     return;

@@ -418,6 +418,7 @@ def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
         push({"a": "A"})
         shows("A+c")
         wait_for(lambda: users.inspect(cluster, "shop/site")["seed_kept"] == "c", message="the kept file is reported")
+        assert "removed from its directory: c." in cluster.ctl("status").stdout
 
         push({"a": "2", "b": "B"})
         wait_for(lambda: cluster.service("db")["service"]["status"] == "rolled_back", 90, every=0.2, message="the rollout has failed")
