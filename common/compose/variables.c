@@ -127,6 +127,13 @@ static const char *closing_brace(const char *open, const char *end) {
   return last;
 }
 
+static void record_undefined(struct compose *c, const char *name) {
+  if (!c->undefined)
+    c->undefined = tree_new(c->tree, TREE_MAP, NULL);
+  if (!tree_get(c->undefined, name))
+    tree_set_text(c->tree, c->undefined, name, "");
+}
+
 /* What stands between the braces. */
 static int expand_braces(struct filler *f, const char *p, const char *end, unsigned depth) {
   size_t len = name_length(p, end), start = f->out.len;
@@ -140,6 +147,9 @@ static int expand_braces(struct filler *f, const char *p, const char *end, unsig
     return refuse(f, "Compose reads ${…} as a variable of its own: in x-orca, write $${secrets.NAME} for a secret of the cluster");
   if (!len || (p + len < end && (op >= end || !strchr("-?+", *op))))
     return refuse(f, "a variable must be written ${NAME} or ${NAME:-default}; for a $ itself, write $$");
+  if (!value)
+    record_undefined(f->c, name);
+
   bool is_set = value && (!colon || *value);
   const struct variable_use *const *before = f->last;
   if (p + len < end && *op == '+')

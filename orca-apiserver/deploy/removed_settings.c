@@ -3,12 +3,23 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/spec.h"
 
 #define TEXT_MAX ((size_t)16 << 20)
 
 static void add(json_t *settings, const char *kind, const char *name, const char *sidecar) {
   AUTO_FREE char *key = xasprintf("%s %s%s%s", kind, PB_STR(name), sidecar ? " of sidecar " : "", PB_STR(sidecar));
   json_object_set_new_nocheck(settings, key, json_true());
+}
+
+static int add_secret(void *settings, const char *name, bool file) {
+  (void)file;
+  add(settings, "its use of secret", name, NULL);
+  return 0;
+}
+
+static void add_secrets(void *settings, const struct spec_value *value) {
+  spec_value_secrets(value, add_secret, settings);
 }
 
 /* Returns an object with a key for each setting. */
@@ -25,6 +36,8 @@ static json_t *list_settings(const Model__ServiceSpec *spec) {
     add(settings, "volume", spec->volumes[i]->source, NULL);
   for (size_t i = 0; i < spec->n_domains; i++)
     add(settings, "domain", spec->domains[i], NULL);
+
+  spec_walk(spec, add_secrets, settings);
   return settings;
 }
 

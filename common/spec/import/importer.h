@@ -103,7 +103,7 @@ void secret_provide_short_names(struct importer *im);
 void secret_add_aliases(struct importer *im, const char *secret, const char *service, const char *name);
 /* Returns secret_hints[section][key], borrowed, and creates it if necessary. */
 json_t *secret_hint(struct importer *im, const char *section, const char *key);
-/* Finds the password, which may be empty, in "SCHEME://USER:PASSWORD@HOST". */
+/* Finds the password, which may be empty, in a URL, connection string or list of options. */
 bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end);
 
 /* ---- the mapping ---- */

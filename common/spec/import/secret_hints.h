@@ -2,6 +2,8 @@
  *
  *   "aliases": {SECRET: {NAME: true}}
  *       The names that an earlier deploy may have given to the same secret.
+ *   "undefined": {VARIABLE: {}}
+ *       All variables that the file uses and that are not set.
  *   "unset": {CONTAINER: {KEY: {"text": TEXT, "gaps": [{"secret": SECRET, "start": N, "length": N, "whole": BOOL}]}}}
  *       The parts of an environment value that come from unset variables. "text" is absent if the whole entry is omitted.
  *       A "whole" gap covers the entire value, and applies only if no other gap does.

@@ -39,7 +39,7 @@ bool secret_by_name(const char *name) {
   return false;
 }
 
-bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end) {
+static bool find_url_password(const char *value, size_t *ret_start, size_t *ret_end) {
   const char *scheme = strstr(value, "://"), *end = scheme ? scheme + 3 + strcspn(scheme + 3, "/?#") : NULL;
   const char *at = scheme ? memchr(scheme + 3, '@', (size_t)(end - scheme) - 3) : NULL;
   const char *colon = at ? memchr(scheme + 3, ':', (size_t)(at - scheme) - 3) : NULL;
@@ -51,9 +51,46 @@ bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end)
   return true;
 }
 
+/* USER:PASSWORD@tcp(HOST)/DATABASE */
+static bool find_dsn_password(const char *value, size_t *ret_start, size_t *ret_end) {
+  const char *at = strstr(value, "@tcp("), *colon = strchr(value, ':');
+  if (!at || !colon || colon > at)
+    return false;
+
+  *ret_start = (size_t)(colon + 1 - value);
+  *ret_end = (size_t)(at - value);
+  return true;
+}
+
+/* In a connection string or a list of options. */
+static bool find_named_password(const char *value, size_t *ret_start, size_t *ret_end) {
+  static const char *const markers[] = {
+      "password=", "passwd=", ";pwd=", "secret=", "token=", "accountkey=", "--password ", "requirepass ", "masterauth "};
+
+  for (size_t i = 0; i < sizeof markers / sizeof *markers; i++) {
+    const char *found = strcasestr(value, markers[i]);
+    if (!found)
+      continue;
+
+    *ret_start = (size_t)(found - value) + strlen(markers[i]);
+    *ret_end = *ret_start + strcspn(value + *ret_start, " ;&\n");
+    return true;
+  }
+  return false;
+}
+
+bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end) {
+  return find_url_password(value, ret_start, ret_end) || find_dsn_password(value, ret_start, ret_end) ||
+         find_named_password(value, ret_start, ret_end);
+}
+
 static bool has_login(const char *value) {
   size_t start, end;
-  return secret_find_password(value, &start, &end) && start < end;
+  if (find_url_password(value, &start, &end))
+    return start < end;
+
+  /* A script may pass a variable instead. */
+  return secret_find_password(value, &start, &end) && start < end && value[start + (value[start] == '"')] != '$';
 }
 
 bool secret_by_value(const char *name, const char *value) {

@@ -226,6 +226,7 @@ int map_services(struct importer *im, const struct tree_node *root) {
     begin_service(im, &services->entries[i], &all[i]);
   map_all(im, all, count);
   secret_provide_short_names(im);
+  tree_each(variable, im->compose.undefined) secret_hint(im, "undefined", variable->key);
   for (size_t i = 0; i < count; i++) {
     json_decref(all[i].out);
     json_decref(all[i].places);

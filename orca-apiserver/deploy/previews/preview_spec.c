@@ -14,6 +14,7 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_reach.h"
 #include "orca-apiserver/deploy/previews/preview_database.h"
+#include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/state/records.h"
 
 const Model__Preview *preview_get(const struct api_cache *cache, const char *name, uint64_t *mod) {
@@ -197,6 +198,8 @@ Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Pr
   set_text(&s->project, preview->name);
   make_small(s);
   preview_database_detach(s);
+  if (preview->fork || preview->no_production_secrets)
+    preview_omit_secret_files(s);
   apply_preview_variables(s);
   return s;
 }

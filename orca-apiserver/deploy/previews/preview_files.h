@@ -1,0 +1,10 @@
+/* Keeps mounted files with production's secrets out of a preview. Threads: pure functions. */
+#ifndef ORCA_APISERVER_DEPLOY_PREVIEWS_PREVIEW_FILES_H
+#define ORCA_APISERVER_DEPLOY_PREVIEWS_PREVIEW_FILES_H
+
+#include "proto/model.pb-c.h"
+
+/* Removes environment and key files, recognized by their names, and the mounts that become empty. */
+void preview_omit_secret_files(Model__ServiceSpec *spec);
+
+#endif

@@ -1,0 +1,49 @@
+"""Secrets that are not plain variables: in options, connection strings, mounted files and init jobs."""
+import pytest
+from agent_node import make_image
+from orca import docker
+from test_compose_commands import IDLE, Project, box
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    make_image()
+
+
+def test_a_missing_variable_does_not_turn_authentication_off(cluster, tmp_path):
+    project = Project(cluster, tmp_path / "auth", db=box(": ${DB_PASSWORD:+--requirepass ${DB_PASSWORD}}; " + IDLE))
+    (project.directory / ".env").write_text("DB_PASSWORD=Real-value-1\n")
+    project.ctl("deploy")
+
+    (project.directory / ".env").unlink()
+    assert "auth/db would lose the secret DB_PASSWORD" in project.ctl("deploy", check=False)
+    assert "Real-value-1" in project.container("db")["Config"]["Cmd"][-1]
+    assert "removes its use of secret DB_PASSWORD" in project.ctl("deploy", "--overwrite")
+
+
+def test_a_preview_gets_no_passwords_from_connection_strings_or_files(cluster, tmp_path):
+    web = box(env_file=".env", volumes=["./.env:/app/.env:ro", "./conf:/conf:ro"])
+    web["x-orca"]["preview"] = {"copy_secrets": False}
+    project = Project(cluster, tmp_path / "forms", web=web)
+    forms = ["jdbc:postgresql://db/x?user=u&password=Real1", "Server=db;Password=Real2", "u:Real3@tcp(db)/x", "-Ddb.password=Real4", "--requirepass Real5"]
+    (project.directory / ".env").write_text("".join(f"V{n}='{form}'\n" for n, form in enumerate(forms)))
+    (project.directory / "conf").mkdir()
+    (project.directory / "conf/prod.env").write_text("Real6")
+    (project.directory / "conf/app.ini").write_text("harmless")
+    project.ctl("deploy")
+    assert "Real" not in cluster.api("GET", "/api/v1/services/web").text
+
+    project.ctl("env", "create", "copy", "--from", "forms")
+    seen = docker("exec", cluster.running("copy/web")[0]["Id"], "/bin/sh", "-c", "busybox cat /app/.env /conf/*; busybox env")
+    assert "harmless" in seen and "Real" not in seen
+
+
+def test_an_init_job_runs_when_its_secret_changes(cluster, tmp_path):
+    init = box("echo $$DB_PASSWORD >/data/password", volumes=["data:/data"], environment=["DB_PASSWORD"]) | {"x-orca": {}}
+    web = box(volumes=["data:/data"], depends_on={"init": {"condition": "service_completed_successfully"}})
+    project = Project(cluster, tmp_path / "init", init=init, web=web)
+
+    for password in ("First-1", "Second-2"):
+        (project.directory / ".env").write_text(f"DB_PASSWORD={password}\n")
+        project.ctl("deploy")
+        assert project.sh("web", "busybox cat /data/password").strip() == password
