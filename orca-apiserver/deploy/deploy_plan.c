@@ -225,6 +225,14 @@ static bool has_older_secrets(const struct api_cache *cache, const Model__Servic
   return false;
 }
 
+/* A revision that was complete no longer waits for jobs, so such a service gets a new one for changed secrets. */
+static bool depends_on_job(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < spec->n_depends_on; i++)
+    if (api_job_referenced(cache, spec->project, spec->depends_on[i]))
+      return true;
+  return false;
+}
+
 static bool can_reroute(const struct api_cache *cache, const Model__Service *service, const Model__Revision *current,
                         const Model__ServiceSpec *spec) {
   const Model__Rollout *rollout = api_cache_rollout(cache, spec->project, spec->name);
@@ -271,7 +279,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
     item->keeps_images_of = old->revision;
     revision_share_containers(item->revision, current);
-  } else if (!same || rebuilt) {
+  } else if (!same || rebuilt || (deploy_secrets_concern(o->new_secrets, spec) && depends_on_job(cache, spec))) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
     pushed_images_pin(cache, item->revision);
@@ -285,7 +293,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   } else if (rescaled) {
     item->change = API_CHANGE_SCALE;
   }
-  if (same && !rebuilt && !spec_same_rules(spec, current->spec)) {
+  if (!item->revision && !spec_same_rules(spec, current->spec)) {
     item->revision = with_rules(current, spec);
     item->keeps_images_of = old->revision;
     if (item->change == API_CHANGE_NONE)
@@ -390,9 +398,10 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
   bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
+  bool is_due = init_job_is_due(cache, set, spec) || (spec->compose && deploy_secrets_concern(o->new_secrets, spec));
   item->is_job = true;
   item->awaited = !*PB_STR(spec->job->schedule) && api_smap_has(awaited, service_id(id, spec->project, spec->name));
-  if (!same || rebuilt || (item->awaited && init_job_is_due(cache, set, spec))) { /* a job succeeds once for each revision */
+  if (!same || rebuilt || (item->awaited && is_due)) { /* a job succeeds once for each revision */
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
     if (rebuilt)

@@ -139,7 +139,7 @@ static void print_differences(const json_t *differences) {
   if (json_array_size(differences))
     puts("\n`orcactl export` updates the files. `orcactl plan --overwrite` shows the values.");
   else
-    puts("The cluster's services and jobs match the files");
+    puts("The cluster's services and jobs match the files. `orcactl plan` also compares build contexts and synced directories.");
 }
 
 int drift_show(struct ctl *ctl) {

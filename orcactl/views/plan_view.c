@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
@@ -130,6 +132,21 @@ void plan_print_kept(const json_t *plan) {
   buf_free(&names);
 }
 
+void plan_warn_replaced_settings(const json_t *plan) {
+  AUTO_FREE char *diff = xstrdup(json_text(plan, "cluster_diff"));
+  AUTO_BUF struct buf keys = BUF_INIT(2 * strlen(diff) + 1);
+
+  /* Values may be confidential. */
+  for (char *rest = diff, *line; (line = strsep(&rest, "\n"));) {
+    const char *end = line[0] == '-' && line[1] == '[' ? strchr(line, 0) : strstr(line, " = ");
+    if (line[0] == '-' && end)
+      buf_printf(&keys, "%s%.*s", keys.len ? ", " : "", (int)(end - line - 1), line + 1);
+  }
+
+  if (keys.len)
+    fprintf(stderr, "warning: cluster.toml: this deploy replaces or removes %s\n", CLEAN(buf_str(&keys)));
+}
+
 void plan_print_changes(struct ctl *ctl, const json_t *changes) {
   json_each(c, changes) print_change(ctl, c);
 }
@@ -145,7 +162,13 @@ void plan_print(struct ctl *ctl, const json_t *plan) {
   plan_print_kept(plan);
   if (changes || removed)
     plan_print_steps(ctl, plan);
-  if (changes || removed || cluster)
+
+  const json_t *builds = json_object_get(plan, "builds");
+  json_each(id, builds) printf("~ %s  will be built, and replaced if its image changes\n", CLEAN(json_as_text(id)));
+
+  if (json_array_size(builds))
+    printf("\n%zu to build, %zu to deploy, %zu to remove\n", json_array_size(builds), changes, removed);
+  else if (changes || removed || cluster)
     printf("\n%zu to deploy, %zu to remove, %zu unchanged\n", changes, removed, json_array_size(json_object_get(plan, "unchanged")));
   else
     printf("Nothing to do: %zu unchanged\n", json_array_size(json_object_get(plan, "unchanged")));

@@ -59,7 +59,7 @@ static int check_service(const Model__ServiceSpec *deployed, const Model__Servic
   return 0;
 }
 
-int dropped_secrets_check(const struct api_cache *cache, const struct api_identity *who, const struct spec_set *set, struct err *err) {
+int dropped_secrets_check(const struct api_cache *cache, const struct api_principal *who, const struct spec_set *set, struct err *err) {
   const char *project;
   json_t *text;
   json_object_foreach(json_object_get(set->initial_secrets, SECRET_HINTS), project, text) {

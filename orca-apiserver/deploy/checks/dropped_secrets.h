@@ -6,6 +6,6 @@
 #include "orca-apiserver/access/auth.h"
 
 /* Call it after deployed_secrets_keep(), which handles the cases where the secret can stay. */
-int dropped_secrets_check(const struct api_cache *cache, const struct api_identity *who, const struct spec_set *set, struct err *err);
+int dropped_secrets_check(const struct api_cache *cache, const struct api_principal *who, const struct spec_set *set, struct err *err);
 
 #endif

@@ -11,6 +11,7 @@
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/tokens.h"
+#include "orca-apiserver/deploy/checks/dropped_secrets.h"
 #include "orca-apiserver/deploy/cluster_settings.h"
 #include "orca-apiserver/deploy/deploy_answer.h"
 #include "orca-apiserver/deploy/deploy_body.h"
@@ -654,7 +655,10 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
   deploy_edits_init(&d->edits, r, &d->set);
 
   struct err err;
-  if (deploy_edits_merge(&d->edits, &err) < 0) {
+  int rc = deploy_edits_merge(&d->edits, &err);
+  if (rc == 0 && !api_request_flag(r, "overwrite"))
+    rc = dropped_secrets_check(&r->api->cache, &r->who, &d->set, &err);
+  if (rc < 0) {
     api_fail(r, &err);
     end_unwritten(d);
     return;

@@ -61,7 +61,12 @@ static void print_plan(const struct deploy *d) {
   bool cluster = json_flag(d->plan, "cluster_changed");
   if (cluster)
     puts("cluster.toml  changed");
+  plan_warn_replaced_settings(d->plan);
   plan_print_kept(d->plan);
+  json_each(one, json_object_get(d->plan, "changes")) {
+    if (strcmp(json_text(one, "action"), "start") == 0)
+      printf("%s  was stopped, and is started again\n", CLEAN(json_text(one, "service")));
+  }
   print_jobs(json_object_get(d->plan, "changes"));
   if (!deployed && !unchanged && !cluster && !json_array_size(json_object_get(d->plan, "removed")))
     puts("Nothing to deploy: the infra directory has no services or jobs");
@@ -428,7 +433,7 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   if (rc == CTL_OK && credentials_first)
     rc = send_credentials(ctl, set, body);
   if (rc == CTL_OK)
-    rc = deploy_build(ctl, set, body);
+    rc = deploy_build(ctl, set, body, NULL);
   if (rc == CTL_OK && !credentials_first)
     rc = send_credentials(ctl, set, body);
   if (rc == CTL_OK)

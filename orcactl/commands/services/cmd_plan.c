@@ -1,39 +1,55 @@
 
+#include "common/cleanup.h"
 #include "common/json.h"
+#include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/plan_view.h"
 
-int cmd_plan(struct ctl *ctl) {
-  struct spec_set set;
-  json_t *body, *plan, *seeds = NULL;
+static int show_plan(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct err err;
+  AUTO_JSON json_t *seeds = NULL;
+  if (seeds_check(ctl, set, true, body, &seeds, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  AUTO_JSON json_t *builds = json_array();
+  int rc = deploy_build(ctl, set, body, builds);
+  if (rc != CTL_OK)
+    return rc;
+
   char path[128];
+  AUTO_JSON json_t *plan = NULL;
+  infra_deploy_path(ctl, "dry_run=true", path);
+  if (api_call(ctl, "POST", path, body, &plan, &err) < 0)
+    return infra_refused(ctl, set, &err);
+
+  json_object_set(plan, "builds", builds);
+  if (ctl->output == CTL_JSON) {
+    ctl_print_json(ctl, plan);
+    return CTL_OK;
+  }
+
+  plan_print(ctl, plan);
+  json_each(seed, seeds)
+      printf("volume %s/%s  gets the files of %s\n", json_text(seed, "project"), json_text(seed, "name"), CLEAN(json_text(seed, "folder")));
+  plan_warn(plan);
+  return CTL_OK;
+}
+
+int cmd_plan(struct ctl *ctl) {
   if (ctl_flag(ctl, "prune") && ctl->argc)
     return ctl_usage(ctl, "--prune applies to the whole infra directory and can't be combined with names");
+
+  struct spec_set set;
+  json_t *body;
   int rc = infra_load(ctl, &set, &body);
   if (rc != CTL_OK)
     return rc;
+
   infra_choose_secrets(ctl, &set, body);
-  infra_deploy_path(ctl, "dry_run=true", path);
-  if (seeds_check(ctl, &set, true, body, &seeds, &err) < 0) {
-    rc = ctl_fail(ctl, &err);
-  } else if (api_call(ctl, "POST", path, body, &plan, &err) < 0) {
-    rc = infra_refused(ctl, &set, &err);
-  } else {
-    if (ctl->output == CTL_JSON) {
-      ctl_print_json(ctl, plan);
-    } else {
-      plan_print(ctl, plan);
-      json_each(seed, seeds)
-          printf("volume %s/%s  gets the files of %s\n", json_text(seed, "project"), json_text(seed, "name"), CLEAN(json_text(seed, "folder")));
-      plan_warn(plan);
-    }
-    json_decref(plan);
-  }
-  json_decref(seeds);
+  rc = show_plan(ctl, &set, body);
   json_decref(body);
   spec_set_free(&set);
   return rc;

@@ -18,6 +18,8 @@
 #include "orcactl/commands/services/build_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/plan_view.h"
 
 #define BUILDS_PATH "/api/v1/builds"
 
@@ -29,13 +31,14 @@ struct built {
   struct context_source source;
   char files[65]; /* their digest */
   json_t *head;   /* the line that the request begins with */
-  bool started, done;
+  bool started, done, outdated;
 };
 
 struct builder {
   struct ctl *ctl;
   struct spec_set *set;
   json_t *body;
+  json_t *outdated; /* for a plan: receives the services to build, and nothing is built; else NULL */
   struct built *list;
   size_t count, size;
   bool prepared; /* the cluster would take the deploy, and has its settings */
@@ -147,6 +150,21 @@ static int make_head(const struct builder *b, struct built *one, struct err *err
   return 0;
 }
 
+/* A plan also works in a checkout without the sources. */
+static int read_sources(const struct builder *b, struct built *one) {
+  struct err err;
+  if (make_head(b, one, &err) == 0)
+    return CTL_OK;
+
+  err_context(&err, "%s", one->id);
+  if (!b->outdated)
+    return ctl_fail(b->ctl, &err);
+
+  fprintf(stderr, "warning: the build context was not compared: %s\n", CLEAN(err.msg));
+  one->done = true;
+  return CTL_OK;
+}
+
 /* ---- requests ---- */
 
 /* head: NULL for none. source: NULL for no archive. */
@@ -179,6 +197,8 @@ static int prepare(struct builder *b) {
   /* Settings that are refused for the sake of what runs now come with the services. */
   int rc = settings && api_call(b->ctl, "POST", "/api/v1/deploy", settings, NULL, &err) < 0 && err.code != ERR_UNPROCESSABLE ? ctl_fail(b->ctl, &err)
                                                                                                                              : CTL_OK;
+  if (settings && b->ctl->output != CTL_JSON)
+    plan_warn_replaced_settings(plan);
   json_decref(settings);
   json_decref(plan);
   return rc;
@@ -239,6 +259,22 @@ static int build_one(struct builder *b, const struct built *one) {
   return rc;
 }
 
+/* A lookup fails if a base has no image yet, or on a master of an earlier release. The image then counts as outdated. */
+static int plan_one(struct builder *b, struct built *one) {
+  struct err err;
+  AUTO_JSON json_t *known = NULL;
+  AUTO_FREE char *head = allocated(json_dumps(one->head, JSON_COMPACT));
+  if (!one->outdated && upload(b->ctl, BUILDS_PATH, head, NULL, &known, &err) < 0 && b->ctl->unreachable)
+    return ctl_fail(b->ctl, &err);
+
+  one->outdated = !*json_text(known, "image");
+  if (one->outdated)
+    json_array_append_new(b->outdated, json_string(one->id));
+  else
+    set_image(b, one, json_text(known, "image"));
+  return CTL_OK;
+}
+
 static struct built *find_built(const struct builder *b, const char *project, const char *name) {
   for (size_t i = 0; i < b->count; i++)
     if (strcmp(b->list[i].spec->project, project) == 0 && strcmp(b->list[i].spec->name, name) == 0)
@@ -265,29 +301,26 @@ static int build_after_bases(struct builder *b, struct built *one) {
     int rc = build_after_bases(b, base);
     if (rc != CTL_OK)
       return rc;
+    one->outdated |= base->outdated;
     json_object_set_new(images, base->spec->name, json_string(base->spec->image));
   }
 
   json_object_set(one->head, "built", images);
   one->done = true;
-  return build_one(b, one);
+  return b->outdated ? plan_one(b, one) : build_one(b, one);
 }
 
-int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body) {
-  struct builder b = {.ctl = ctl, .set = set, .body = body};
-  struct err err;
+int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body, json_t *outdated) {
+  struct builder b = {.ctl = ctl, .set = set, .body = body, .outdated = outdated};
   int rc = CTL_OK;
   select_built(&b, ctl_value(ctl, "build"));
-  if (ctl_value(ctl, "build") && !b.count)
+  if (ctl_value(ctl, "build") && !b.count && !outdated)
     return ctl_usage(ctl,
                      "--build: no service or job has [service.build] without `repo`; name one that has a repository to build it from the folder");
   if (b.count)
     rc = fetch_edits(&b);
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
-    if (make_head(&b, &b.list[i], &err) < 0) {
-      err_context(&err, "%s", b.list[i].id);
-      rc = ctl_fail(ctl, &err);
-    }
+    rc = read_sources(&b, &b.list[i]);
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
     rc = build_after_bases(&b, &b.list[i]);
   for (size_t i = 0; i < b.count; i++) {

@@ -47,3 +47,16 @@ def test_an_init_job_runs_when_its_secret_changes(cluster, tmp_path):
         (project.directory / ".env").write_text(f"DB_PASSWORD={password}\n")
         project.ctl("deploy")
         assert project.sh("web", "busybox cat /data/password").strip() == password
+
+
+def test_a_service_gets_a_new_secret_only_after_its_job_has_succeeded(cluster, tmp_path):
+    job = box("busybox sleep 1; [ $${#API_KEY} = 4 ]", environment=["API_KEY"]) | {"x-orca": {}}
+    web = box(environment=["API_KEY"], depends_on={"migrate": {"condition": "service_completed_successfully"}})
+    project = Project(cluster, tmp_path / "order", migrate=job, web=web)
+    (project.directory / ".env").write_text("API_KEY=Good\n")
+    project.ctl("deploy")
+    before = project.container("web")["Id"]
+
+    (project.directory / ".env").write_text("API_KEY=Mistyped\n")
+    assert "API_KEY is restored" in project.ctl("deploy", check=False)
+    assert project.container("web")["Id"] == before

@@ -47,9 +47,11 @@ def test_a_new_base_image_rebuilds_its_users(c, tmp_path):
 
     for version in ("1", "2"):
         write_base(project, version)
+        assert "3 to build" in c.ctl("plan", cwd=project).stdout
         c.ctl("deploy", cwd=project, timeout=200)
         assert version_of(c, "layers/cron") == version_of(c, "layers/copy") == version
 
+    assert "Nothing to do" in c.ctl("plan", cwd=project).stdout
     assert "Nothing to change" in c.ctl("deploy", cwd=project).stdout
     assert "Nothing to change" in c.ctl("deploy", "cron", cwd=project).stdout
 

@@ -101,3 +101,10 @@ def test_a_previews_build_gets_no_login_for_productions_database(cluster, tmp_pa
 
         c.ctl("secrets", "set", "DB.preview", "postgres://shop:pw@db/shop", "-p", "shop")
         c.ctl("env", "create", "two", "--from", "shop", "--branch", "main")
+
+
+def test_replaced_cluster_settings_are_reported(cluster):
+    for caps in ('["NET_ADMIN"]', '["NET_RAW"]'):
+        (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_caps = {caps}\n')
+        done = cluster.ctl("-C", str(cluster.infra), "deploy")
+    assert "cluster.toml: this deploy replaces or removes allow_caps" in done.stderr
