@@ -60,7 +60,8 @@ struct compose {
   const char *name;                  /* as Compose calls the project */
   const struct tree_node *variables; /* of .env */
   struct tree_node *unset;           /* {NAME: "required" or "", with the place that names it first} */
-  struct tree_node *undefined;       /* the names of all unset variables, including those with a default; may be NULL */
+  struct tree_node *undefined;       /* {"SERVICE PART VARIABLE": SERVICE} for all unset variables: see secret_hints.h; may be NULL */
+  struct tree_node *extended;        /* the set of services that others extend; may be NULL */
   struct tree_node *inactive;        /* {NAME: SERVICE} that are left out because their profiles are off */
   bool standalone;                   /* see dotenv_read_standalone() */
   bool has_layer;

@@ -6,7 +6,14 @@
 
 #define DEPTH_MAX 16
 
+/* The first keys on the path to a node, such as services, web, environment and DB_URL. */
+struct location {
+  const char *keys[4];
+  size_t depth;
+};
+
 struct filler {
+  struct location location;
   struct compose *c;
   const struct scope *scope;
   const struct tree_node *at;
@@ -127,11 +134,39 @@ static const char *closing_brace(const char *open, const char *end) {
   return last;
 }
 
-static void record_undefined(struct compose *c, const char *name) {
-  if (!c->undefined)
-    c->undefined = tree_new(c->tree, TREE_MAP, NULL);
-  if (!tree_get(c->undefined, name))
-    tree_set_text(c->tree, c->undefined, name, "");
+static bool key_is(const struct location *location, size_t level, const char *key) {
+  return location->keys[level] && strcmp(location->keys[level], key) == 0;
+}
+
+static void record(struct compose *c, struct tree_node **map, const char *key, const char *value) {
+  if (!*map)
+    *map = tree_new(c->tree, TREE_MAP, NULL);
+  if (!tree_get(*map, key))
+    tree_set_text(c->tree, *map, key, value);
+}
+
+/* The part of a service that the text can affect. */
+static const char *affected_part(const struct filler *f) {
+  const struct location *at = &f->location;
+  if (key_is(at, 0, "configs") || key_is(at, 2, "healthcheck"))
+    return "other";
+  if (key_is(at, 2, "command") || key_is(at, 2, "entrypoint"))
+    return "command";
+  if (!key_is(at, 0, "services") || !key_is(at, 2, "environment"))
+    return "*";
+
+  const char *entry = at->keys[3] ? at->keys[3] : f->at->text;
+  size_t len = strcspn(entry, "=$");
+  return entry[len] == '$' ? "*" : tree_printf(f->c->tree, "env.%.*s", (int)len, entry);
+}
+
+static void record_undefined(const struct filler *f, const char *name) {
+  const struct location *at = &f->location;
+  if (at->keys[0] && strncmp(at->keys[0], "x-", 2) == 0 && !key_is(at, 0, "x-orca")) /* an anchor counts where it is used */
+    return;
+
+  const char *service = key_is(at, 0, "services") && at->keys[1] ? at->keys[1] : "*";
+  record(f->c, &f->c->undefined, tree_printf(f->c->tree, "%s %s %s", service, affected_part(f), name), service);
 }
 
 /* What stands between the braces. */
@@ -148,7 +183,7 @@ static int expand_braces(struct filler *f, const char *p, const char *end, unsig
   if (!len || (p + len < end && (op >= end || !strchr("-?+", *op))))
     return refuse(f, "a variable must be written ${NAME} or ${NAME:-default}; for a $ itself, write $$");
   if (!value)
-    record_undefined(f->c, name);
+    record_undefined(f, name);
 
   bool is_set = value && (!colon || *value);
   const struct variable_use *const *before = f->last;
@@ -199,10 +234,10 @@ static int expand(struct filler *f, const char *p, const char *end, unsigned dep
   return buf_failed(&f->out) ? refuse(f, "this text is too long once its variables are filled in") : 0;
 }
 
-const struct tree_node *variables_fill_text(struct compose *c, const struct scope *scope, const struct tree_node *text) {
+static const struct tree_node *fill_text(struct compose *c, const struct scope *scope, const struct tree_node *text, struct location location) {
   if (!strchr(text->text, '$'))
     return text;
-  struct filler f = {.c = c, .scope = scope, .at = text, .out = BUF_INIT(COMPOSE_TEXT_MAX), .last = &f.first};
+  struct filler f = {.location = location, .c = c, .scope = scope, .at = text, .out = BUF_INIT(COMPOSE_TEXT_MAX), .last = &f.first};
   if (expand(&f, text->text, text->text + strlen(text->text), 0) < 0) {
     buf_wipe(&f.out);
     return NULL;
@@ -213,22 +248,40 @@ const struct tree_node *variables_fill_text(struct compose *c, const struct scop
   return filled;
 }
 
-const struct tree_node *variables_fill(struct compose *c, const struct tree_node *node) {
+const struct tree_node *variables_fill_text(struct compose *c, const struct scope *scope, const struct tree_node *text) {
+  return fill_text(c, scope, text, (struct location){0});
+}
+
+static struct location descend(struct location location, const char *key) {
+  if (location.depth < sizeof location.keys / sizeof *location.keys)
+    location.keys[location.depth++] = key;
+  return location;
+}
+
+static const struct tree_node *fill_node(struct compose *c, const struct tree_node *node, struct location location) {
   if (node->tag == TREE_RESET || node->type == TREE_NULL)
     return node;
   if (node->type == TREE_TEXT)
-    return variables_fill_text(c, NULL, node);
+    return fill_text(c, NULL, node, location);
   struct tree_node *copy = tree_new_like(c->tree, node);
   tree_each(e, node) {
     /* Coolify writes the `content` of a mount to a file as it is. */
     bool is_file = e->key && strcmp(e->key, "content") == 0 && tree_get(node, "target");
-    const struct tree_node *value = is_file ? e->value : variables_fill(c, e->value);
+    struct location below = descend(location, e->key);
+    const struct tree_node *value = is_file ? e->value : fill_node(c, e->value, below);
     if (!value)
       return NULL;
+
+    if (key_is(&below, 2, "extends") && !key_is(&below, 3, "file") && value->type == TREE_TEXT)
+      record(c, &c->extended, value->text, "");
     if (e->key)
       tree_set(c->tree, copy, e->key, value);
     else
       tree_add(c->tree, copy, value);
   }
   return copy;
+}
+
+const struct tree_node *variables_fill(struct compose *c, const struct tree_node *node) {
+  return fill_node(c, node, (struct location){0});
 }

@@ -29,17 +29,33 @@ const Model__Secret *former_secret_get(const struct api_cache *cache, const Mode
   return secrets_get(cache, SECRETS_FORMER, name, NULL);
 }
 
-bool former_secret_is_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value, size_t len) {
-  if (!secret || !secret->rotated || secrets_has_value(ring, secret, value, len))
-    return false;
-
+static const Model__Secret *next_earlier_value(struct api_records *all, const Model__Secret *secret) {
   char prefix[KEY_MAX];
   size_t prefix_len = (size_t)snprintf(prefix, sizeof prefix, "%.63s@%.128s@", PB_STR(secret->project), secret->name);
+  for (const Model__Secret *former; (former = api_next(all));)
+    if (former->version < secret->version && strncmp(PB_STR(former->name), prefix, prefix_len) == 0)
+      return former;
+  return NULL;
+}
+
+const Model__Secret *former_secret_last(const struct api_cache *cache, const Model__Secret *secret) {
   struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
-  for (const Model__Secret *former; (former = api_next(&all));)
-    if (former->version < secret->version && strncmp(PB_STR(former->name), prefix, prefix_len) == 0 && secrets_has_value(ring, former, value, len))
-      return true;
-  return false;
+  for (const Model__Secret *former; (former = next_earlier_value(&all, secret));)
+    if (former->updated_ms == secret->updated_ms)
+      return former;
+  return NULL;
+}
+
+const Model__Secret *former_secret_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
+                                           size_t len) {
+  if (!secret || !secret->rotated || secrets_has_value(ring, secret, value, len))
+    return NULL;
+
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  for (const Model__Secret *former; (former = next_earlier_value(&all, secret));)
+    if (secrets_has_value(ring, former, value, len))
+      return former;
+  return NULL;
 }
 
 size_t former_secret_cost(const Model__Secret *secret) {

@@ -17,8 +17,12 @@ bool former_secret_owner(const Model__Secret *former, struct former_owner *ret);
 /* The value that `secret` had when its record was at revision `mod`; NULL: it is not stored. */
 const Model__Secret *former_secret_get(const struct api_cache *cache, const Model__Secret *secret, uint64_t mod);
 
-/* Whether `secret` was rotated explicitly, and this value, which is not its current one, is among its former values. secret may be NULL. */
-bool former_secret_is_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value, size_t len);
+/* The value that the last change of `secret` replaced; NULL: there was none, or it is not stored. */
+const Model__Secret *former_secret_last(const struct api_cache *cache, const Model__Secret *secret);
+
+/* The record of this value if `secret` was rotated explicitly and no longer has it; else NULL. secret may be NULL. */
+const Model__Secret *former_secret_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
+                                           size_t len);
 
 size_t former_secret_cost(const Model__Secret *secret);
 /* Whether an instance was created with this version. */

@@ -66,9 +66,25 @@ const Model__Secret *secret_history_before_job(const struct api_cache *cache, co
   return user && user->revision == job->revision ? previous_value(cache, secret, secret) : secret;
 }
 
+static bool has_reached_a_service(const struct api_cache *cache, const Model__Secret *secret) {
+  struct api_records all = api_records_of_project(cache, API_INSTANCES, secret->project);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = instance->job ? NULL : api_cache_instance_status(cache, instance);
+    for (size_t i = 0; status && i < status->n_secrets; i++) {
+      const Model__SecretVersion *had = status->secrets[i];
+      if (!had->global && had->version == secret->version && strcmp(PB_STR(had->name), secret->name) == 0)
+        return true;
+    }
+  }
+  return false;
+}
+
+bool secret_history_awaits_deploy(const Model__Secret *secret, int64_t now_ms) {
+  return secret->link && secret->link->staged && now_ms - secret->updated_ms < STAGED_MS;
+}
+
 bool secret_history_is_staged(const struct api_cache *cache, const Model__Secret *secret, int64_t now_ms) {
-  return secret->link && secret->link->staged && now_ms - secret->updated_ms < STAGED_MS &&
-         !former_secret_is_in_use(cache, secret->project, secret->name, secret->version);
+  return secret_history_awaits_deploy(secret, now_ms) && !has_reached_a_service(cache, secret);
 }
 
 const Model__Secret *secret_history_for_instance(const struct api_cache *cache, const Model__Secret *secret, const Model__Instance *instance) {
@@ -104,7 +120,7 @@ Model__SecretLink *secret_history_stage(const struct api_cache *cache, const cha
 
   uint64_t former = 0;
   const Model__Secret *old = secrets_get(cache, project, name, &former);
-  if (old && secret_history_is_staged(cache, old, now_ms))
+  if (old && secret_history_awaits_deploy(old, now_ms) && !former_secret_is_in_use(cache, project, name, old->version))
     former = old->link->former;
 
   Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
@@ -275,7 +291,7 @@ int secret_history_restore(const struct secret_edit *edit, const Model__Secret *
     room.bytes += former_secret_cost(former);
     if (secrets_room_check(&room, err) < 0)
       return -1;
-  } else if (former->link) {
+  } else if (former->link && !former->link->staged) {
     successor->link = api_copy_or_new(former->link, &model__secret_link__descriptor);
   }
   if (put_successor(edit, secret, successor, buf_str(&value), value.len, err) < 0)
@@ -300,4 +316,19 @@ void secret_history_confirm(const struct api_cache *cache, const Model__Secret *
   PB_SET(&changed, rotated, true);
   PB_SET(&changed, deployed, true);
   secret_history_relink(cache, &changed, NULL, txn);
+}
+
+bool secret_history_mark_deployed(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
+                                  size_t len, struct storec_txn *txn) {
+  if (!secret || !secret->rotated || ring->rotating)
+    return false;
+
+  const Model__Secret *record = secrets_has_value(ring, secret, value, len) ? secret : former_secret_retired(cache, ring, secret, value, len);
+  if (!record || !record->rotated || record->deployed)
+    return false;
+
+  Model__Secret changed = *record; /* shares its parts */
+  PB_SET(&changed, deployed, true);
+  put_record(cache, &changed, txn);
+  return true;
 }

@@ -17,13 +17,15 @@ void secret_history_add_user(Model__SecretLink *link, const struct api_cache *ca
 void secret_history_add_job(Model__SecretLink *link, const Model__Job *job);
 /* Returns the link for a value from a secrets.enc.toml, which is set before its deploy. The caller frees it. NULL: there is nothing to restore. */
 Model__SecretLink *secret_history_stage(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms);
-/* Whether the value has such a link, and still waits for its deploy. */
+/* Whether the value has such a link, and is recent enough to belong to the current deploy. */
+bool secret_history_awaits_deploy(const Model__Secret *secret, int64_t now_ms);
+/* The same, and no service has started with the value, so it can be reverted. */
 bool secret_history_is_staged(const struct api_cache *cache, const Model__Secret *secret, int64_t now_ms);
 /* Whether a secret of the project has a restored value, or was removed in favor of a global one. */
 bool secret_history_has_restored(const struct api_cache *cache, const char *project);
 uint64_t secret_history_next_version(const Model__Secret *secret);
 
-/* The next three return `secret` itself, the record of a former value, or the global secret that `secret` hides. NULL: it is no longer stored. */
+/* The next three return `secret` itself, the record of a former value, or the global secret that `secret` overrides. NULL: no longer stored. */
 
 /* The value before the deploys that tried to replace this stable revision and generation. */
 const Model__Secret *secret_history_at_stable(const struct api_cache *cache, const Model__Secret *secret, const Model__Service *service,
@@ -59,5 +61,9 @@ int secret_history_restore(const struct secret_edit *edit, const Model__Secret *
 void secret_history_relink(const struct api_cache *cache, const Model__Secret *secret, Model__SecretLink *link, struct storec_txn *txn);
 /* Marks a deployed value as set explicitly. */
 void secret_history_confirm(const struct api_cache *cache, const Model__Secret *secret, struct storec_txn *txn);
+/* Records that a deployed file has this explicitly set value, current or former, so that it does not expire. Returns whether txn has changed.
+ * secret may be NULL. */
+bool secret_history_mark_deployed(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
+                                  size_t len, struct storec_txn *txn);
 
 #endif

@@ -6,7 +6,9 @@
 #include "common/json.h"
 #include "common/spec/import/secret_hints.h"
 #include "orca-apiserver/access/former_secrets.h"
-#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/access/secret_history.h"
+
+#define MARKED_MAX 16u /* values of up to SECRETS_VALUE_MAX in one transaction */
 
 struct search {
   const struct api_cache *cache;
@@ -91,14 +93,47 @@ void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct key
   json_t *values, *value;
   json_object_foreach(changes, project, values) {
     json_object_foreach(values, name, value) {
-      if (!former_secret_is_retired(cache, ring, secrets_get(cache, project, name, NULL), json_string_value(value), json_string_length(value)))
+      if (!former_secret_retired(cache, ring, secrets_get(cache, project, name, NULL), json_string_value(value), json_string_length(value)))
         continue;
 
       json_object_del(json_object_get(set->secrets, project), name);
-      json_array_append_new(kept, json_pack("{s:s, s:s}", "project", project, "name", name));
-      add_note(set, project, name, "the rotated value is kept, because the file has an earlier value", "update the file, or deploy with --overwrite");
+      json_array_append_new(kept, json_pack("{s:s, s:s, s:O}", "project", project, "name", name, "value", value));
+      add_note(set, project, name, "the rotated value is kept, because the file has an earlier value",
+               "update the file, or revert with `orcactl secrets set`");
     }
   }
+}
+
+static bool has_project(const struct spec_set *set, const char *project) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (strcmp(set->services[i]->project, project) == 0)
+      return true;
+  return false;
+}
+
+bool deploy_secrets_mark_deployed(const struct api_cache *cache, const struct keyring *ring, const struct spec_set *set, const json_t *kept,
+                                  struct storec_txn *txn) {
+  AUTO_JSON json_t *sent = allocated(json_deep_copy(kept));
+  const char *project, *name;
+  json_t *values, *value;
+  json_object_foreach(set->secrets, project, values) {
+    if (!has_project(set, project)) /* the caller may have no access to it */
+      continue;
+
+    json_object_foreach(values, name, value) {
+      json_array_append_new(sent, json_pack("{s:s, s:s, s:O}", "project", project, "name", name, "value", value));
+    }
+  }
+
+  size_t count = 0;
+  json_each(one, sent) {
+    const Model__Secret *secret = secrets_get(cache, json_text(one, "project"), json_text(one, "name"), NULL);
+    value = json_object_get(one, "value");
+    count += secret_history_mark_deployed(cache, ring, secret, json_as_text(value), json_string_length(value), txn);
+    if (count == MARKED_MAX)
+      break;
+  }
+  return count > 0;
 }
 
 struct review {

@@ -4,7 +4,7 @@
 #define ORCA_APISERVER_DEPLOY_SECRETS_H
 
 #include "common/spec/spec.h"
-#include "orca-apiserver/access/keyring.h"
+#include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/cache.h"
 
 /* Those that are new or have another value: {PROJECT: {NAME: VALUE}}. The caller decrefs. */
@@ -13,8 +13,11 @@ json_t *deploy_secrets_changes(const struct api_cache *cache, const struct keyri
 bool deploy_secrets_concern(const json_t *secrets, const Model__ServiceSpec *spec);
 bool deploy_secrets_has_value(const struct keyring *ring, const Model__Secret *secret, const json_t *value);
 
-/* Removes the set's values that would revert `secrets set`, and adds a note for each. Appends {"project", "name"} to the array `kept`. */
+/* Removes the set's values that would revert `secrets set`, and adds a note for each. Appends {"project", "name", "value"} to `kept`. */
 void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set, json_t *kept);
+/* Calls secret_history_mark_deployed() for the set's values and those in `kept`. true: commit the transaction, and call again. */
+bool deploy_secrets_mark_deployed(const struct api_cache *cache, const struct keyring *ring, const struct spec_set *set, const json_t *kept,
+                                  struct storec_txn *txn);
 
 /* Adds a note to the set for each secret whose value the deploy replaces, and for each that keeps a value other than the file's default. */
 void deploy_secrets_add_notes(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set);

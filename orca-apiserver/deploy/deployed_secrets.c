@@ -66,7 +66,7 @@ static const Model__Secret *find_alias(const struct project *p, const char *name
 /* A value from before a rotation still identifies its secret. */
 static bool belongs_to(const struct project *p, const Model__Secret *stored, const json_t *value) {
   return deploy_secrets_has_value(p->ring, stored, value) ||
-         former_secret_is_retired(p->cache, p->ring, stored, json_string_value(value), json_string_length(value));
+         former_secret_retired(p->cache, p->ring, stored, json_string_value(value), json_string_length(value));
 }
 
 static void mark_if_overwritten(struct project *p, const char *name) {

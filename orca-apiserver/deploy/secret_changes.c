@@ -5,6 +5,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/feature_levels.h"
 
@@ -34,7 +35,7 @@ static Model__SecretLink *link_from_plan(const struct api_cache *cache, const st
   return link;
 }
 
-/* A new secret has a previous value only if a deployed service uses the global secret that it hides. */
+/* A new secret has a previous value only if a deployed service uses the global secret that it overrides. */
 static bool has_previous_user(const struct api_cache *cache, const Model__SecretLink *link, const char *project, const Model__Secret *secret) {
   for (size_t i = 0; i < link->n_users; i++)
     if (uses(api_spec(cache, project, link->users[i]->service, link->users[i]->stable_revision), secret))
@@ -138,6 +139,19 @@ static void roll_back_generation(const struct secret_edit *edit, Model__Deployed
                        "to the previous values of its secrets");
 }
 
+static bool has_failed_build(const struct api_cache *cache, const Model__DeployedService *entry) {
+  const Model__ServiceSpec *spec = api_spec(cache, entry->project, entry->name, entry->revision);
+  if (entry->returned || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED || !spec || !spec_awaits_build(spec))
+    return false;
+
+  const Model__Build *build = api_build_get(cache, entry->project, entry->name, 0, NULL);
+  return build && build->state == MODEL__BUILD_STATE__BUILD_FAILED;
+}
+
+static bool entry_uses(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Secret *secret) {
+  return strcmp(entry->project, secret->project) == 0 && uses(api_spec(cache, entry->project, entry->name, entry->revision), secret);
+}
+
 /* Returns the value that the entry's service has gone back to: `secret` itself if it has not, NULL if that value is no longer stored. */
 static const Model__Secret *value_after_failure(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Secret *secret) {
   if (entry->job) {
@@ -158,20 +172,19 @@ static const Model__Secret *value_after_failure(const struct api_cache *cache, c
   if (!rollout || service->revision != entry->revision || service->generation != entry->generation)
     return secret;
 
-  bool rolls_back = rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
-  if (!rolls_back && !needs_stable_generation(cache, service, rollout))
+  if (!rollout_is_reverted(rollout) && !has_failed_build(cache, entry) && !needs_stable_generation(cache, service, rollout))
     return secret;
   return secret_history_at_stable(cache, secret, service, rollout->stable_revision, rollout->stable_generation);
 }
 
-static bool has_failed(const Model__DeployedService *entry) {
-  return entry->rolls && (entry->returned || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
+static bool has_failed(const struct api_cache *cache, const Model__DeployedService *entry) {
+  return entry->rolls && (entry->returned || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED || has_failed_build(cache, entry));
 }
 
 bool secret_changes_need_revert(const struct api_cache *cache, const Model__Deploy *deploy) {
   for (size_t i = 0; i < deploy->n_services; i++) {
     const Model__DeployedService *entry = deploy->services[i];
-    if (!has_failed(entry))
+    if (!has_failed(cache, entry))
       continue;
 
     struct api_records all = api_records_of_project(cache, API_SECRETS, entry->project);
@@ -195,7 +208,7 @@ static int restore_global(const struct secret_edit *edit, const Model__Secret *s
   }
 
   if (may_be_needed)
-    return err_set(err, ERR_CONFLICT, "it hides a global secret: if no service needs it, run `orcactl secrets rm %s -p %s`", secret->name,
+    return err_set(err, ERR_CONFLICT, "it overrides a global secret: if no service needs it, run `orcactl secrets rm %s -p %s`", secret->name,
                    secret->project);
   return secret_history_remove(edit, secret, err);
 }
@@ -212,10 +225,12 @@ static int restore(const struct secret_edit *edit, const Model__Secret *secret, 
 static void note_other_users(const struct api_cache *cache, Model__Deploy *deploy, const Model__Secret *secret) {
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
-    if (entry->job || has_failed(entry) || strcmp(entry->project, secret->project) != 0)
+    if (!entry->rolls || has_failed(cache, entry) || !entry_uses(cache, entry, secret))
       continue;
 
-    if (entry->rolls && uses(api_spec(cache, entry->project, entry->name, entry->revision), secret))
+    if (entry->job && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED)
+      deploy_add_note(entry, "it ran with the failed deploy's value of secret %s: revert any change that it made with that value", secret->name);
+    else if (!entry->job)
       deploy_add_note(entry, "it still runs with the failed deploy's value of secret %s: `orcactl restart %s/%s` applies the previous value",
                       secret->name, entry->project, entry->name);
   }
@@ -236,10 +251,46 @@ static int check_not_rolled_out_elsewhere(const Model__Deploy *deploy, const Mod
 static bool is_used_by_a_service(const struct api_cache *cache, const Model__Deploy *deploy, const Model__Secret *secret) {
   for (size_t i = 0; i < deploy->n_services; i++) {
     const Model__DeployedService *entry = deploy->services[i];
-    if (!entry->job && strcmp(entry->project, secret->project) == 0 && uses(api_spec(cache, entry->project, entry->name, entry->revision), secret))
+    if (!entry->job && entry_uses(cache, entry, secret))
       return true;
   }
   return false;
+}
+
+/* A failed job or build does not need the previous value, so a successful user of the new value takes precedence. */
+static int check_not_applied(const struct api_cache *cache, const Model__Deploy *deploy, const Model__Secret *secret, struct err *err) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    if (entry->rolls && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED && entry_uses(cache, entry, secret))
+      return err_set(err, ERR_CONFLICT, "%s %s has succeeded with the new value", entry->job ? "job" : "service", entry->name);
+  }
+  return 0;
+}
+
+static int check_restorable(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *failed,
+                            const Model__Secret *secret, struct err *err) {
+  if (check_not_rolled_out_elsewhere(deploy, secret, err) < 0)
+    return -1;
+  if (!failed->job && !has_failed_build(cache, failed))
+    return 0;
+
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    bool rolled_back = !entry->job && has_failed(cache, entry) && !has_failed_build(cache, entry);
+    if (rolled_back && strcmp(entry->project, secret->project) == 0 && value_after_failure(cache, entry, secret) != secret)
+      return 0;
+  }
+  return check_not_applied(cache, deploy, secret, err);
+}
+
+void secret_changes_note_staged(const struct api_cache *cache, Model__DeployedService *entry, int64_t now_ms) {
+  if (!has_failed(cache, entry))
+    return;
+
+  struct api_records all = api_records_of_project(cache, API_SECRETS, entry->project);
+  for (const Model__Secret *secret; (secret = api_next(&all));)
+    if (secret_history_awaits_deploy(secret, now_ms) && secret->link->former && entry_uses(cache, entry, secret))
+      deploy_add_note(entry, "secret %s is not restored: a service had started with its new value before the rollout", secret->name);
 }
 
 void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy) {
@@ -247,7 +298,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
   struct api_smap done = {0};
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
-    if (!has_failed(entry))
+    if (!has_failed(cache, entry))
       continue;
 
     bool has_former = false;
@@ -260,12 +311,14 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
 
       struct err err;
       api_smap_slot(&done, all.key);
-      if (check_not_rolled_out_elsewhere(deploy, secret, &err) < 0 || restore(edit, secret, former, NULL, &err) < 0) {
+      if (check_restorable(cache, deploy, entry, secret, &err) < 0 || restore(edit, secret, former, NULL, &err) < 0) {
         deploy_add_note(entry, "secret %s is not restored: %s", secret->name, err.msg);
         continue;
       }
 
-      if (!entry->returned) /* an atomic deploy lists only what it cannot revert */
+      if (has_failed_build(cache, entry))
+        deploy_add_note(entry, "secret %s is restored to its previous value: deploy again after fixing the build", secret->name);
+      else if (!entry->returned) /* an atomic deploy lists only what it cannot revert */
         deploy_add_note(entry, "secret %s is restored to its previous value", secret->name);
       note_other_users(cache, deploy, secret);
     }

@@ -13,6 +13,8 @@ int secret_changes_put(const struct secret_edit *edit, json_t *changes, const st
 bool secret_changes_need_revert(const struct api_cache *cache, const Model__Deploy *deploy);
 /* Restores the values of the services that the deploy has rolled back. The outcome, including any error, is added to the deploy's notes. */
 void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy);
+/* Adds a note to a failed entry for each value from a secrets.enc.toml that stays because it was in use before the deploy. */
+void secret_changes_note_staged(const struct api_cache *cache, Model__DeployedService *entry, int64_t now_ms);
 
 /* Restores the values of the revision that `service`, a changed record, is rolled back to. Appends the outcome to `note`. A value that cannot be
  * restored does not prevent the rollback, unless the cause is temporary. */

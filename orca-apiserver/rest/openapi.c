@@ -187,7 +187,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Secrets", OBJECT(F("secrets", LIST(REF("Secret"))))},
   {"SecretValue", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{\"value\":" STR ",\"value_base64\":{\"type\":\"string\",\"contentEncoding\":\"base64\"}}}"},
   {"SecretImport", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"secrets\"],\"properties\":{\"secrets\":{\"type\":\"object\",\"additionalProperties\":" STR "}}}"},
-  {"EncryptedSecrets", "{\"type\":\"object\",\"additionalProperties\":false,\"required\":[\"file\"],\"properties\":{\"file\":" STR "}}"},
+  {"EncryptedSecrets", "{\"type\":\"object\",\"additionalProperties\":false,\"minProperties\":1,\"maxProperties\":1,\"properties\":{\"file\":" STR "," F("revert", MAP(INT)) "}}"},
   {"SecretChange", OBJECT(F("changed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("kept", LIST(STR)) "," F("versions", MAP(INT)) "," F("outdated", LIST(STR)) "," F("project", "{\"type\":[\"string\",\"null\"]}"))},
   {"SecretRotation", OBJECT(F("resealed", INT) "," F("key_id", STR))},
   {"Run", OBJECT(F("job", STR) "," F("run", "{\"type\":[\"integer\",\"null\"]}") ","

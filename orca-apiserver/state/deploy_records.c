@@ -185,6 +185,10 @@ void deploy_put_single(struct record_writer *writer, const char *kind, const cha
 
 /* ---- reading ---- */
 
+bool rollout_is_reverted(const Model__Rollout *rollout) {
+  return rollout && (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK);
+}
+
 bool deploy_is_open(const Model__Deploy *deploy) {
   return !deploy->has_ended_ms;
 }

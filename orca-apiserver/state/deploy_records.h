@@ -27,6 +27,7 @@ void deploy_add_note(Model__DeployedService *service, const char *fmt, ...) __at
 void deploy_put_single(struct record_writer *writer, const char *kind, const char *by, const Model__Service *service, const Model__ServiceSpec *spec,
                        struct storec_txn *txn, char id[DEPLOY_ID_MAX]);
 
+bool rollout_is_reverted(const Model__Rollout *rollout); /* rolling back or rolled back; may be NULL */
 bool deploy_is_open(const Model__Deploy *deploy);
 bool deploy_removes(const Model__DeployedService *service);
 const Model__DeployedService *deploy_find_service(const Model__Deploy *deploy, const char *project, const char *name); /* NULL: not in it */

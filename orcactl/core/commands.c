@@ -13,7 +13,7 @@
 #define INSTANCE {"instance", 0, "NUMBER", "only this instance (see `orcactl ps`); the same as NAME.NUMBER"}
 #define CONTAINER {"container", 0, "NAME", "this one of [[service.containers]] instead of the service's own"}
 #define ENVIRONMENT {"env", 0, "NAME", "with the changes of services/PROJECT/service.NAME.toml, or of compose.NAME.yaml"}
-#define OVERWRITE {"overwrite", 0, NULL, "discard web UI edits and secret rotations; with --prune, also remove services created in the web UI"}
+#define OVERWRITE {"overwrite", 0, NULL, "discard web UI edits; with --prune, also remove services created in the web UI"}
 #define WHOLE_CLUSTER {"all-projects", 0, NULL, "the whole cluster, even in the directory of a Compose project"}
 #define FROM {"file", 'f', "PATH", "a Compose file (-: stdin), and again for one on top of it; an infra directory, like -C; or one service.toml in it: then only its project"}
 #define PROFILE {"profile", 0, "NAME", "a profile of Compose that is on; may be given several times"}

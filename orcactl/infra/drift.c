@@ -130,13 +130,15 @@ static void compare_service(const struct ctl *ctl, const json_t *file, const jso
     add_difference(differences, id, "replicas", "scaled manually");
 }
 
-static void print_differences(const json_t *differences) {
+static void print_differences(const struct ctl *ctl, const json_t *differences) {
   json_each(one, differences) {
     const char *field = json_text(one, "field");
     printf("%s  %s%s%s\n", CLEAN(json_text(one, "service")), CLEAN(field), *field ? ": " : "", CLEAN(json_text(one, "cause")));
   }
 
-  if (json_array_size(differences))
+  if (json_array_size(differences) && ctl->without_infra)
+    puts("\n`orcactl plan --overwrite` shows the values. Copy those that you want to keep to the Compose file.");
+  else if (json_array_size(differences))
     puts("\n`orcactl export` updates the files. `orcactl plan --overwrite` shows the values.");
   else
     puts("The cluster's services and jobs match the files. `orcactl plan` also compares build contexts and synced directories.");
@@ -175,6 +177,6 @@ int drift_show(struct ctl *ctl) {
   if (ctl->output == CTL_JSON)
     ctl_print_done(ctl, "differences", TAKE(differences));
   else
-    print_differences(differences);
+    print_differences(ctl, differences);
   return CTL_OK;
 }

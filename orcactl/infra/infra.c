@@ -282,7 +282,7 @@ void infra_choose_secrets(struct ctl *ctl, const struct spec_set *set, const jso
     any |= spec_names_secrets(set->services[i]);
   char path[128];
   infra_deploy_path(ctl, "dry_run=true", path);
-  if (!any || api_call(ctl, "POST", path, body, &plan, &err) < 0)
+  if (!any || ctl->applies_secrets || api_call(ctl, "POST", path, body, &plan, &err) < 0)
     return;
   ctl->applies_secrets = json_object_get(plan, "outdated") != NULL;
   json_decref(plan);

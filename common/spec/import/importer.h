@@ -88,8 +88,9 @@ json_t *command_words(const struct mapping *m, const struct tree_node *words);
 
 /* ---- secrets.c ---- */
 
-bool secret_by_name(const char *name);                     /* whether a variable of this name holds a secret */
-bool secret_by_value(const char *name, const char *value); /* the same, when the value is known */
+bool secret_by_name(const char *name);                      /* whether a variable of this name holds a secret */
+bool secret_by_value(const char *name, const char *value);  /* the same, when the value is known */
+bool secret_in_script(const char *name, const char *value); /* the same, where $NAME is a reference instead of a password */
 /* Keeps a secret and returns its name: `name`, or SERVICE_NAME when another value has that. value NULL: unknown. */
 const char *secret_keep(struct importer *im, const char *service, const char *name, const char *value);
 const char *secret_keep_initial(struct importer *im, const char *service, const char *name, const char *value);
@@ -103,8 +104,13 @@ void secret_provide_short_names(struct importer *im);
 void secret_add_aliases(struct importer *im, const char *secret, const char *service, const char *name);
 /* Returns secret_hints[section][key], borrowed, and creates it if necessary. */
 json_t *secret_hint(struct importer *im, const char *section, const char *key);
-/* Finds the password, which may be empty, in a URL, connection string or list of options. */
-bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end);
+
+struct password_range {
+  size_t start, end;
+  bool in_url;
+};
+/* Advances `range`, which starts zeroed, to the next password in a URL, connection string or list of options. A password may be empty. */
+bool secret_next_password(const char *value, struct password_range *range);
 
 /* ---- the mapping ---- */
 

@@ -1,4 +1,5 @@
 /* Which values are secrets, and under which names they are kept. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -39,68 +40,84 @@ bool secret_by_name(const char *name) {
   return false;
 }
 
-static bool find_url_password(const char *value, size_t *ret_start, size_t *ret_end) {
-  const char *scheme = strstr(value, "://"), *end = scheme ? scheme + 3 + strcspn(scheme + 3, "/?#") : NULL;
-  const char *at = scheme ? memchr(scheme + 3, '@', (size_t)(end - scheme) - 3) : NULL;
-  const char *colon = at ? memchr(scheme + 3, ':', (size_t)(at - scheme) - 3) : NULL;
+/* ://USER:PASSWORD@HOST at `scheme` */
+static bool match_url_password(const char *value, const char *scheme, struct password_range *ret) {
+  if (strncmp(scheme, "://", 3) != 0)
+    return false;
+
+  const char *user = scheme + 3, *at = memchr(user, '@', strcspn(user, "/?#"));
+  const char *colon = at ? memchr(user, ':', (size_t)(at - user)) : NULL;
   if (!colon)
     return false;
 
-  *ret_start = (size_t)(colon + 1 - value);
-  *ret_end = (size_t)(at - value);
+  *ret = (struct password_range){(size_t)(colon + 1 - value), (size_t)(at - value), true};
   return true;
 }
 
 /* USER:PASSWORD@tcp(HOST)/DATABASE */
-static bool find_dsn_password(const char *value, size_t *ret_start, size_t *ret_end) {
+static bool find_dsn_password(const char *value, struct password_range *ret) {
   const char *at = strstr(value, "@tcp("), *colon = strchr(value, ':');
   if (!at || !colon || colon > at)
     return false;
 
-  *ret_start = (size_t)(colon + 1 - value);
-  *ret_end = (size_t)(at - value);
+  if (!match_url_password(value, colon, ret))
+    *ret = (struct password_range){(size_t)(colon + 1 - value), (size_t)(at - value), false};
   return true;
 }
 
 /* In a connection string or a list of options. */
-static bool find_named_password(const char *value, size_t *ret_start, size_t *ret_end) {
+static bool match_named_password(const char *value, const char *at, struct password_range *ret) {
   static const char *const markers[] = {
       "password=", "passwd=", ";pwd=", "secret=", "token=", "accountkey=", "--password ", "requirepass ", "masterauth "};
 
   for (size_t i = 0; i < sizeof markers / sizeof *markers; i++) {
-    const char *found = strcasestr(value, markers[i]);
-    if (!found)
+    if (tolower((unsigned char)*at) != *markers[i] || strncasecmp(at, markers[i], strlen(markers[i])) != 0)
       continue;
 
-    *ret_start = (size_t)(found - value) + strlen(markers[i]);
-    *ret_end = *ret_start + strcspn(value + *ret_start, " ;&\n");
+    size_t start = (size_t)(at - value) + strlen(markers[i]);
+    *ret = (struct password_range){start, start + strcspn(value + start, " ;&\n"), false};
     return true;
   }
   return false;
 }
 
-bool secret_find_password(const char *value, size_t *ret_start, size_t *ret_end) {
-  return find_url_password(value, ret_start, ret_end) || find_dsn_password(value, ret_start, ret_end) ||
-         find_named_password(value, ret_start, ret_end);
+bool secret_next_password(const char *value, struct password_range *range) {
+  if (!range->end && find_dsn_password(value, range))
+    return true;
+
+  for (const char *at = value + range->end; *at; at++)
+    if (match_url_password(value, at, range) || match_named_password(value, at, range))
+      return true;
+  return false;
 }
 
-static bool has_login(const char *value) {
-  size_t start, end;
-  if (find_url_password(value, &start, &end))
-    return start < end;
-
-  /* A script may pass a variable instead. */
-  return secret_find_password(value, &start, &end) && start < end && value[start + (value[start] == '"')] != '$';
+static bool has_login(const char *value, bool is_script) {
+  struct password_range range = {0};
+  while (secret_next_password(value, &range)) {
+    const char *password = value + range.start;
+    bool is_variable = is_script && !range.in_url && password[*password == '"'] == '$';
+    if (range.start < range.end && !is_variable)
+      return true;
+  }
+  return false;
 }
 
-bool secret_by_value(const char *name, const char *value) {
+static bool is_secret(const char *name, const char *value, bool is_script) {
   static const char *const words[] = {"true", "false", "yes", "no", "on", "off", "none", "null", "0", "1"};
-  if (has_login(value) || strstr(value, "PRIVATE KEY-----"))
+  if (has_login(value, is_script) || strstr(value, "PRIVATE KEY-----"))
     return true;
   for (size_t i = 0; i < sizeof words / sizeof *words; i++)
     if (strcasecmp(value, words[i]) == 0)
       return false;
   return *value && secret_by_name(name);
+}
+
+bool secret_by_value(const char *name, const char *value) {
+  return is_secret(name, value, false);
+}
+
+bool secret_in_script(const char *name, const char *value) {
+  return is_secret(name, value, true);
 }
 
 /* The characters that names of secrets may have; others become _. */

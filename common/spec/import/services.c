@@ -212,6 +212,25 @@ static void map_all(struct importer *im, struct mapping *all, size_t count) {
   note_left_over(&(struct mapping){.im = im, .there = ""});
 }
 
+/* The name in orca of the service that gets the keys of a Compose service. "*": possibly several; NULL: none. */
+static const char *deployed_name(const struct importer *im, const struct mapping *all, const char *service) {
+  if (strcmp(service, "*") == 0 || tree_get(im->compose.extended, service))
+    return "*";
+
+  const struct tree_node *services = tree_get(im->root, "services");
+  const char *host = sidecar_host(im, service);
+  const struct tree_entry *entry = tree_find(services, host ? host : service);
+  return entry ? json_text(all[entry - services->entries].out, "name") : NULL;
+}
+
+static void hint_undefined(struct importer *im, const struct mapping *all) {
+  tree_each(use, im->compose.undefined) {
+    const char *service = use->value->text, *name = deployed_name(im, all, service);
+    if (name && !im->tree.too_large)
+      secret_hint(im, "undefined", tree_printf(&im->tree, "%s%s", name, use->key + strlen(service)));
+  }
+}
+
 int map_services(struct importer *im, const struct tree_node *root) {
   im->root = tree_clone(&im->tree, root); /* so that what one service takes of shared nodes stays untaken for others */
   const struct tree_node *services = tree_get(im->root, "services");
@@ -226,7 +245,7 @@ int map_services(struct importer *im, const struct tree_node *root) {
     begin_service(im, &services->entries[i], &all[i]);
   map_all(im, all, count);
   secret_provide_short_names(im);
-  tree_each(variable, im->compose.undefined) secret_hint(im, "undefined", variable->key);
+  hint_undefined(im, all);
   for (size_t i = 0; i < count; i++) {
     json_decref(all[i].out);
     json_decref(all[i].places);

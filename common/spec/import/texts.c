@@ -148,15 +148,22 @@ static bool is_unset(const struct variable_use *use) {
   return use->state == VARIABLE_UNSET || use->state == VARIABLE_DEFAULT;
 }
 
-/* Whether the confidential part of a value, which is a URL's password or else all of it, uses variables of which none is set. */
+/* Whether the confidential part of a value, which is its passwords or else all of it, uses variables of which none is set. */
 static bool secret_part_is_unset(const struct tree_node *node, const char *name) {
-  size_t start = 0, end = strlen(node->text);
-  if (!secret_find_password(node->text, &start, &end) && !secret_by_name(name))
-    return false;
+  struct password_range range = {0};
+  if (!secret_next_password(node->text, &range)) {
+    if (!secret_by_name(name))
+      return false;
+    range.end = strlen(node->text);
+  }
 
   bool unset = false;
   for (const struct variable_use *use = node->uses; use; use = use->next) {
-    if (use->start > end || use->start + use->len < start)
+    while (use->start > range.end)
+      if (!secret_next_password(node->text, &range))
+        return unset;
+
+    if (use->start + use->len < range.start)
       continue;
     if (!is_unset(use))
       return false;
@@ -191,6 +198,12 @@ static void add_gap(struct writer *w, const struct variable_use *use, const char
   add_variable_aliases(w->m, use->name, use);
 }
 
+static bool is_wholly_secret(const struct writer *w, const char *name, const char *text) {
+  if (w->has_references || !name || strstr(text, "${secrets."))
+    return false;
+  return w->gaps ? secret_by_value(name, text) : secret_in_script(name, text);
+}
+
 /* searches: also for secrets that are written out. */
 static json_t *with_secrets(struct writer *w, const struct tree_node *node, size_t from, const char *name, bool searches) {
   const struct mapping *m = w->m;
@@ -220,7 +233,7 @@ static json_t *with_secrets(struct writer *w, const struct tree_node *node, size
     }
   }
 
-  if (!w->has_references && name && !strstr(text + from, "${secrets.") && secret_by_value(name, text + from)) {
+  if (is_wholly_secret(w, name, text + from)) {
     w->out.len = prefix_len;
     json_array_clear(w->gaps);
     add_reference(w, "secrets", secret_keep_own(m->im, m->name, name, text + from, secret_part_is_unset(node, name)));

@@ -184,6 +184,8 @@ static void end(struct round *r, Model__Deploy *deploy) {
       note_routes(r, entry);
     if (strcmp(PB_STR(deploy->kind), "deploy") == 0 && !deploy->returning)
       host_paths_note_result(r->cache, entry);
+    if (strcmp(PB_STR(deploy->kind), "deploy") == 0)
+      secret_changes_note_staged(r->cache, entry, deploy->ended_ms);
     pb_free(entry->before);
     pb_free(entry->rules_before);
     while (entry->n_taken)
@@ -233,8 +235,7 @@ static bool is_withdrawn_canary(const struct api_cache *cache, const Model__Depl
     return false;
 
   const Model__Rollout *rollout = api_cache_rollout(cache, entry->project, entry->name);
-  return rollout && rollout->revision == entry->revision && rollout->generation == entry->generation &&
-         (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK);
+  return rollout && rollout->revision == entry->revision && rollout->generation == entry->generation && rollout_is_reverted(rollout);
 }
 
 /* A deploy ends when its canary is ready, and the canary can fail later. Returns whether secrets were restored, like advance(). */

@@ -55,9 +55,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   struct deploys *d = arg;
   (void)key;
   (void)old;
-  const Model__Rollout *rollout = kind == API_ROLLOUTS ? (const void *)now : NULL;
-  bool rolls_back =
-      rollout && (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK);
+  bool rolls_back = kind == API_ROLLOUTS && rollout_is_reverted((const void *)now);
   bool is_progress = kind == API_SERVICES || kind == API_ROLLOUTS || kind == API_INSTANCES || kind == API_INSTANCE_STATUS || kind == API_BUILDS ||
                      kind == API_JOBS || kind == API_JOB_STATE || kind == API_JOB_RUNS;
   if (kind == API_DEPLOYS || kind == API_HANDOVERS || rolls_back || (is_progress && d->memory.followed))

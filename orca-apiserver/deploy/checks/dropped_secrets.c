@@ -8,7 +8,7 @@
 
 struct uses {
   const struct spec_value *value;
-  json_t *secrets;   /* {"KEY LABEL SECRET": {secret, variable}} */
+  json_t *secrets;   /* {"PART KEY LABEL SECRET": {secret, variable, part}} */
   json_t *variables; /* the set of labels */
 };
 
@@ -17,12 +17,23 @@ static void uses_free(struct uses *uses) {
   json_decref(uses->variables);
 }
 
+/* The PART of secret_hints.h. The caller frees it. */
+static char *part_of(const struct spec_value *value) {
+  const ProtobufCMessageDescriptor *table = value->table->descriptor;
+  if (table != &model__service_spec__descriptor && table != &model__sidecar__descriptor)
+    return xstrdup("other");
+  if (strcmp(value->key, "env") == 0)
+    return xasprintf("env.%s", value->label);
+  return xstrdup(strcmp(value->key, "command") == 0 || strcmp(value->key, "entrypoint") == 0 ? "command" : "other");
+}
+
 static int add_secret(void *arg, const char *name, bool file) {
   struct uses *uses = arg;
   (void)file;
 
-  AUTO_FREE char *use = xasprintf("%s %s %s", uses->value->key, uses->value->label, name);
-  json_object_set_new(uses->secrets, use, json_pack("{s:s, s:s}", "secret", name, "variable", uses->value->label));
+  AUTO_FREE char *part = part_of(uses->value);
+  AUTO_FREE char *use = xasprintf("%s %s %s %s", part, uses->value->key, uses->value->label, name);
+  json_object_set_new(uses->secrets, use, json_pack("{s:s, s:s, s:s}", "secret", name, "part", part, "variable", uses->value->label));
   return 0;
 }
 
@@ -39,6 +50,12 @@ static struct uses uses_of(const Model__ServiceSpec *spec) {
   return uses;
 }
 
+static bool is_undefined(const json_t *undefined, const char *service, const json_t *use) {
+  AUTO_FREE char *exact = xasprintf("%s %s %s", service, json_text(use, "part"), json_text(use, "secret"));
+  AUTO_FREE char *anywhere = xasprintf("%s * %s", service, json_text(use, "secret"));
+  return json_object_get(undefined, exact) || json_object_get(undefined, anywhere);
+}
+
 static int check_service(const Model__ServiceSpec *deployed, const Model__ServiceSpec *sent, const json_t *undefined, struct err *err) {
   AUTO(uses_free) struct uses before = uses_of(deployed);
   AUTO(uses_free) struct uses after = uses_of(sent);
@@ -48,13 +65,14 @@ static int check_service(const Model__ServiceSpec *deployed, const Model__Servic
   json_object_foreach(before.secrets, key, use) {
     const char *secret = json_text(use, "secret");
     bool was_removed = !json_object_get(after.variables, json_text(use, "variable"));
-    if (was_removed || json_object_get(after.secrets, key) || !json_object_get(undefined, secret))
+    if (was_removed || json_object_get(after.secrets, key))
+      continue;
+    if (!is_undefined(undefined, sent->name, use) && !is_undefined(undefined, "*", use))
       continue;
 
-    return err_set(
-        err, ERR_UNPROCESSABLE,
-        "%s/%s would lose the secret %s, because that variable is not set here: add it to .env, or deploy with --overwrite if this is intended",
-        sent->project, sent->name, secret);
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "%s/%s would lose the secret %s, because that variable is not set here: add it to .env, with an empty value if this is intended",
+                   sent->project, sent->name, secret);
   }
   return 0;
 }

@@ -151,7 +151,7 @@ bool deploy_edits_may_prune(struct deploy_edits *edits, const char *project, con
     return true;
 
   json_array_append_new(edits->warnings,
-                        json_sprintf("%s/%s is not pruned, because %s created it in the web UI (see `orcactl export` and `deploy --overwrite`)",
+                        json_sprintf("%s/%s is not pruned, because %s created it in the web UI (see `orcactl drift` and `deploy --overwrite`)",
                                      project, name, PB_STR(origin->by)));
   return false;
 }

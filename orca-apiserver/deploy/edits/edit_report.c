@@ -78,7 +78,7 @@ json_t *edit_report_deploy(const Model__FieldOrigins *origins, const Model__Revi
   json_object_foreach((json_t *)PB_BORROW(change->kept), field, value) {
     const Model__FieldOrigin *edit = field_origin(origins, change->after, field);
     if (edit)
-      add_edit(groups, *PB_STR(edit->value) ? "keeps" : "omits", edit, " (see `orcactl export` and `deploy --overwrite`)");
+      add_edit(groups, *PB_STR(edit->value) ? "keeps" : "omits", edit, " (see `orcactl drift` and `deploy --overwrite`)");
   }
   return messages_of(groups);
 }

@@ -7,7 +7,8 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/rest/lookup.h"
@@ -55,7 +56,6 @@ static int set_values(struct decrypting *d, json_t *secrets, struct err *err) {
     return -1;
 
   own_request_of(d->change)->from_encrypted_file = true;
-  own_request_of(d->change)->overwrites_rotated = api_request_flag(d->request, "overwrite");
   return 0;
 }
 
@@ -114,12 +114,100 @@ static int decrypt(struct decrypting *d, struct err *err) {
   return git_task_start(api->loop, request, on_decrypted, d, err) ? 0 : -1;
 }
 
+/* ---- reverting the values of a deploy that has failed before it was sent ---- */
+
+struct revert {
+  char project[64];
+  json_t *versions; /* {NAME: the version that the deploy has set} */
+  json_t *results;  /* {NAME: whether it is restored} */
+};
+
+static void revert_free(void *arg) {
+  struct revert *revert = arg;
+  json_decref(revert->versions);
+  json_decref(revert->results);
+  free(revert);
+}
+
+/* Returns 1 if the previous value is restored, and 0 if the current one must stay. */
+static int revert_secret(const struct secret_edit *edit, const Model__Secret *secret, struct err *err) {
+  if (!secret_history_is_staged(edit->writer->cache, secret, writer_now_ms(edit->writer)))
+    return 0;
+
+  const Model__Secret *former = former_secret_last(edit->writer->cache, secret);
+  if (!former && secret->link->former)
+    return 0;
+
+  int rc = former ? secret_history_restore(edit, secret, former, NULL, err) : secret_history_remove(edit, secret, err);
+  return rc < 0 ? -1 : 1;
+}
+
+static int build_revert(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct revert *revert = w->ctx;
+  const struct secret_edit edit = {&w->api->writer, &w->api->keyring, w->request->who.name, txn};
+  json_object_clear(revert->results);
+
+  bool changed = false;
+  struct api_records all = api_records_of_project(&w->api->cache, API_SECRETS, revert->project);
+  for (const Model__Secret *secret; (secret = api_next(&all));) {
+    if (!secret->link || secret->version != (uint64_t)json_integer_value(json_object_get(revert->versions, secret->name)))
+      continue;
+
+    int restored = revert_secret(&edit, secret, err);
+    if (restored < 0)
+      return -1;
+
+    json_object_set_new(revert->results, secret->name, json_boolean(restored));
+    changed |= restored > 0;
+  }
+  return changed ? 0 : 1;
+}
+
+static void write_results(const struct revert *revert, bool restored, struct api_json *json) {
+  const char *name;
+  json_t *result;
+  api_json_array(json, restored ? "changed" : "unchanged");
+  json_object_foreach(revert->results, name, result) {
+    if (json_is_true(result) == restored)
+      api_json_str(json, NULL, name);
+  }
+  api_json_array_end(json);
+}
+
+static void answer_revert(struct api_write *w) {
+  const struct revert *revert = w->ctx;
+  struct api_json json = api_reply_json(w->request, 200);
+  write_results(revert, true, &json);
+  write_results(revert, false, &json);
+  api_json_str(&json, "project", revert->project);
+  api_reply_end(w->request);
+}
+
+static void start_revert(struct api_request *r, const char *project, json_t *versions) {
+  if (!json_is_object(versions) || json_object_size(r->json) != 1 || api_request_flag(r, "dry_run")) {
+    api_fail_with(r, ERR_INVALID, "revert: expected {NAME: VERSION}, without other keys or dry_run");
+    return;
+  }
+
+  struct revert *revert = xmalloc(sizeof *revert);
+  *revert = (struct revert){.versions = allocated(json_deep_copy(versions)), .results = allocated(json_object())};
+  snprintf(revert->project, sizeof revert->project, "%s", project);
+  api_audit_target(r, project, "secrets of %s", project);
+  api_write_start(r, build_revert, answer_revert, revert, revert_free);
+}
+
+/* ---- the request ---- */
+
 void api_post_encrypted_secrets(struct api_request *r) {
   char project[64];
   const char *file = json_string_value(json_object_get(r->json, "file"));
   struct err err;
   if (!api_find_scope(r, project))
     return;
+  if (*project && json_object_get(r->json, "revert")) {
+    start_revert(r, project, json_object_get(r->json, "revert"));
+    return;
+  }
   if (!*project || !file || json_object_size(r->json) != 1) {
     api_fail_with(r, ERR_INVALID, *project ? "want `file`, the text of a secrets.enc.toml, and nothing else" : "project: name one");
     return;

@@ -158,7 +158,8 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
   const Model__Secret *old = secrets_get(&w->api->cache, c->project, v->name, &mod);
   Model__Secret *secret = secrets_new(c->project, v->name, w->request->who.name);
   PB_SET(secret, version, old ? secret_history_next_version(old) : secrets_highest_seen(&w->api->cache, v->name) + 1);
-  PB_SET(secret, updated_ms, api_now_ms(w->api));
+  int64_t now_ms = api_now_ms(w->api); /* the same in both records, for former_secret_last() */
+  PB_SET(secret, updated_ms, now_ms);
   if (w->request->from_encrypted_file)
     secret->link = secret_history_stage(&w->api->cache, c->project, v->name, secret->updated_ms);
   else
@@ -172,7 +173,7 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
     api_put_at(txn, at, mod, &secret->base);
   }
   pb_free(secret);
-  if (rc < 0 || (v->keeps_former && former_secret_keep(c->ring, key, old, mod, api_now_ms(w->api), txn, err) < 0))
+  if (rc < 0 || (v->keeps_former && former_secret_keep(c->ring, key, old, mod, now_ms, txn, err) < 0))
     return -1;
   api_service_event(w->api, txn, w->request, "secret.set", project_of(c->project), "", "secret %s is at version %" PRIu64, v->name, version);
   return 0;
@@ -182,10 +183,9 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
 static int make_room(struct api_write *w, struct change *c, struct storec_txn *txn, struct err *err) {
   const struct api_cache *cache = &w->api->cache;
   struct secrets_room room = secrets_room_used(cache);
-  bool keeps_rotated = w->request->from_encrypted_file && !w->request->overwrites_rotated;
   for (struct value *v = c->values; v < c->values + c->count; v++) {
     const Model__Secret *old = secrets_get(cache, c->project, v->name, NULL);
-    v->retired = keeps_rotated && former_secret_is_retired(cache, c->ring, old, v->data, v->len);
+    v->retired = w->request->from_encrypted_file && former_secret_retired(cache, c->ring, old, v->data, v->len);
     v->changed = !old || (!v->retired && !secrets_has_value(c->ring, old, v->data, v->len));
     v->keeps_former = old && v->changed && former_secret_is_in_use(cache, c->project, v->name, old->version);
     if (!v->changed)
@@ -222,8 +222,18 @@ static const struct keyring_key *begin_change(struct api_write *w, const struct 
   return key;
 }
 
+static bool mark_deployed(const struct api_cache *cache, const struct change *c, struct storec_txn *txn) {
+  bool marked = false;
+  for (const struct value *v = c->values; v < c->values + c->count; v++)
+    marked |= secret_history_mark_deployed(cache, c->ring, secrets_get(cache, c->project, v->name, NULL), v->data, v->len, txn);
+  return marked;
+}
+
 static int build_set(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
+  if (w->request->from_encrypted_file && mark_deployed(&w->api->cache, c, txn))
+    return 2;
+
   const struct keyring_key *key = begin_change(w, c, txn, err);
   if (!key || make_room(w, c, txn, err) < 0)
     return -1;

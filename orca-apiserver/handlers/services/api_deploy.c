@@ -139,9 +139,8 @@ static bool refresh_host_paths(const struct api_cache *cache, const struct deplo
   return count > 0;
 }
 
-/* `orcactl git deploy` is also the way to retry a commit, so it overwrites only edits. */
 static void keep_rotated_secrets(struct api_request *r, struct deploy *d) {
-  if (d->edits.author.kind != AUTHOR_EDIT && (r->by_git || !d->edits.author.overwrite))
+  if (d->edits.author.kind != AUTHOR_EDIT)
     deploy_secrets_keep_rotated(&r->api->cache, &r->api->keyring, &d->set, d->kept_secrets);
 }
 
@@ -505,7 +504,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     cluster_json(w->request, d, &plan, &json);
     deploy_answer_warnings(w->request, &d->set, d->new_secrets, &plan, &json);
   }
-  if (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn))) {
+  bool marked = deploy_secrets_mark_deployed(&w->api->cache, &w->api->keyring, &d->set, d->kept_secrets, txn);
+  if (marked || (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn)))) {
     api_plan_free(&plan);
     return 2;
   }
@@ -656,7 +656,7 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
 
   struct err err;
   int rc = deploy_edits_merge(&d->edits, &err);
-  if (rc == 0 && !api_request_flag(r, "overwrite"))
+  if (rc == 0)
     rc = dropped_secrets_check(&r->api->cache, &r->who, &d->set, &err);
   if (rc < 0) {
     api_fail(r, &err);

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/file_source.h"
@@ -65,7 +66,7 @@ static void print_plan(const struct deploy *d) {
   plan_print_kept(d->plan);
   json_each(one, json_object_get(d->plan, "changes")) {
     if (strcmp(json_text(one, "action"), "start") == 0)
-      printf("%s  was stopped, and is started again\n", CLEAN(json_text(one, "service")));
+      printf("%s  starting (was stopped)\n", CLEAN(json_text(one, "service")));
   }
   print_jobs(json_object_get(d->plan, "changes"));
   if (!deployed && !unchanged && !cluster && !json_array_size(json_object_get(d->plan, "removed")))
@@ -365,15 +366,15 @@ static int send_certificates(struct ctl *ctl, const struct spec_set *set) {
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
 }
 
-/* Sends services/PROJECT/secrets.enc.toml, which the cluster decrypts, before the services that use them. */
-static int send_encrypted(struct ctl *ctl, json_t *all) {
+/* Sends services/PROJECT/secrets.enc.toml, which the cluster decrypts, before the services that use them. replies: by project. */
+static int send_encrypted(struct ctl *ctl, json_t *all, json_t *replies) {
   struct err err;
   json_t *text;
   const char *project;
   int rc = 0;
   json_object_foreach(all, project, text) {
     char path[256];
-    snprintf(path, sizeof path, "/api/v1/secrets/encrypted?project=%s%s", project, ctl_flag(ctl, "overwrite") ? "&overwrite=true" : "");
+    snprintf(path, sizeof path, "/api/v1/secrets/encrypted?project=%s", project);
     AUTO_JSON json_t *reply = NULL;
     json_t *body = json_pack("{s:O}", "file", text);
     rc = api_call(ctl, "POST", path, body, &reply, &err);
@@ -383,17 +384,54 @@ static int send_encrypted(struct ctl *ctl, json_t *all) {
       break;
     }
 
+    json_object_set(replies, project, reply);
     json_each(name, json_object_get(reply, "kept")) {
       fprintf(stderr,
-              "warning: secret %s/%s: the rotated value is kept, because %s has an earlier value: update the file, or deploy with --overwrite\n",
+              "warning: secret %s/%s: the rotated value is kept, because %s has an earlier value: update the file, "
+              "or revert with `orcactl secrets set`\n",
               project, CLEAN(json_as_text(name)), SPEC_ENCRYPTED_SECRETS);
     }
   }
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
 }
 
+/* sent: the project's reply in send_encrypted(). */
+static void revert_project_secrets(struct ctl *ctl, const char *project, const json_t *sent) {
+  AUTO_JSON json_t *versions = allocated(json_object());
+  json_each(name, json_object_get(sent, "changed")) {
+    json_object_set(versions, json_as_text(name), json_object_get(json_object_get(sent, "versions"), json_as_text(name)));
+  }
+  if (!json_object_size(versions))
+    return;
+
+  struct err err;
+  AUTO_FREE char *path = xasprintf("/api/v1/secrets/encrypted?project=%s", project);
+  AUTO_JSON json_t *body = allocated(json_pack("{s:O}", "revert", versions));
+  AUTO_JSON json_t *reply = NULL;
+  if (api_call(ctl, "POST", path, body, &reply, &err) < 0) {
+    fprintf(stderr, "warning: the secrets of project %s are not restored: %s\n", project, CLEAN(err.msg));
+    return;
+  }
+
+  json_each(name, json_object_get(reply, "changed")) {
+    fprintf(stderr, "note: secret %s/%s is restored to its previous value\n", project, CLEAN(json_as_text(name)));
+  }
+  json_each(name, json_object_get(reply, "unchanged")) {
+    fprintf(stderr, "warning: secret %s/%s is not restored, because a service may use its new value: change it with `orcactl secrets set`\n", project,
+            CLEAN(json_as_text(name)));
+  }
+}
+
+static void revert_encrypted(struct ctl *ctl, json_t *replies) {
+  const char *project;
+  json_t *reply;
+  json_object_foreach(replies, project, reply) {
+    revert_project_secrets(ctl, project, reply);
+  }
+}
+
 /* Certificates and secrets replace what running services use, so they are sent only for a deploy that will be accepted. */
-static int send_credentials(struct ctl *ctl, const struct spec_set *set, const json_t *body) {
+static int send_credentials(struct ctl *ctl, const struct spec_set *set, const json_t *body, json_t *replies) {
   struct err err;
   char *dir = ctl->without_infra ? NULL : ctl_infra_dir(ctl, &err), path[128];
   json_t *encrypted = dir ? spec_read_encrypted(dir, set, &err) : ctl->without_infra ? json_object() : NULL;
@@ -404,11 +442,13 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
   for (size_t i = 0; i < set->service_count; i++)
     any |= set->services[i]->tls_cert != NULL;
   infra_deploy_path(ctl, "dry_run=true", path);
-  int rc = any && api_call(ctl, "POST", path, body, NULL, &err) < 0 ? infra_refused(ctl, set, &err) : CTL_OK;
+  AUTO_JSON json_t *plan = NULL;
+  int rc = any && api_call(ctl, "POST", path, body, &plan, &err) < 0 ? infra_refused(ctl, set, &err) : CTL_OK;
+  ctl->applies_secrets |= ctl->argc && json_object_get(plan, "outdated"); /* saves infra_choose_secrets() its dry run */
   if (rc == CTL_OK)
     rc = send_certificates(ctl, set);
   if (rc == CTL_OK)
-    rc = send_encrypted(ctl, encrypted);
+    rc = send_encrypted(ctl, encrypted, replies);
   json_decref(encrypted);
   return rc;
 }
@@ -424,24 +464,27 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct deploy d = deploy_of(ctl);
   struct err err;
   json_t *seeds = NULL;
-  bool credentials_first = builds_need_secrets(set); /* otherwise a failed build changes none */
+  bool credentials_first = builds_need_secrets(set); /* send them last if possible, so that a failed build changes no secret */
+  AUTO_JSON json_t *replies = allocated(json_object());
   int rc = CTL_OK;
   if (seeds_check(ctl, set, false, body, &seeds, &err) < 0)
     rc = ctl_fail(ctl, &err);
   else if (ctl_flag(ctl, "prune"))
     rc = confirm_prune(ctl, body, set);
   if (rc == CTL_OK && credentials_first)
-    rc = send_credentials(ctl, set, body);
+    rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
     rc = deploy_build(ctl, set, body, NULL);
   if (rc == CTL_OK && !credentials_first)
-    rc = send_credentials(ctl, set, body);
+    rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
     rc = module_upload(ctl, set, body);
   if (rc == CTL_OK)
     infra_choose_secrets(ctl, set, body);
   if (rc == CTL_OK)
     rc = send_deploy(&d, set, body, seeds);
+  else
+    revert_encrypted(ctl, replies);
   json_decref(seeds);
   progress_free(&d.progress);
   json_decref(d.plan);

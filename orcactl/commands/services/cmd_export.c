@@ -13,6 +13,7 @@
 #include "common/spec/edits/spec_fields.h"
 #include "common/spec/edits/spec_patch.h"
 #include "common/spec/ids.h"
+#include "orcactl/infra/compose_files.h"
 #include "orcactl/infra/drift.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/terminal/text.h"
@@ -233,6 +234,8 @@ static void print_result(const struct exporter *e) {
 int cmd_export(struct ctl *ctl) {
   struct err err;
   AUTO_FREE char *dir = ctl_infra_dir(ctl, &err);
+  if (!dir && compose_files_are_meant(ctl))
+    return ctl_error(ctl, ERR_INVALID, "export does not write Compose files: `orcactl plan --overwrite` shows the values to copy to the file");
   if (!dir)
     return ctl_fail(ctl, &err);
 

@@ -39,9 +39,10 @@ struct builder {
   struct spec_set *set;
   json_t *body;
   json_t *outdated; /* for a plan: receives the services to build, and nothing is built; else NULL */
+  json_t *plan;     /* of the deploy, before any build */
   struct built *list;
   size_t count, size;
-  bool prepared; /* the cluster would take the deploy, and has its settings */
+  bool prepared; /* the cluster has the deploy's settings */
 };
 
 /* ---- what is built from where ---- */
@@ -83,10 +84,9 @@ static int apply_edits(struct built *one, json_t *merged, struct err *err) {
     const json_t *ours = json_object_get(json_object_get(file, "build"), local_keys[i]);
     const json_t *theirs = json_object_get(json_object_get(merged, "build"), local_keys[i]);
     if (ours != theirs && !json_equal(ours, theirs))
-      return err_set(
-          err, ERR_CONFLICT,
-          "%s: build.%s was edited in the web UI, but local builds read it from the file: run `orcactl export`, or deploy with --overwrite", one->id,
-          local_keys[i]);
+      return err_set(err, ERR_CONFLICT,
+                     "%s: build.%s was edited in the web UI, but local builds read it from the file: update the file, or deploy with --overwrite",
+                     one->id, local_keys[i]);
   }
 
   AUTO_JSON json_t *body = allocated(json_pack("{s:[O]}", one->spec->job ? "jobs" : "services", merged));
@@ -110,13 +110,12 @@ static int apply_edits(struct built *one, json_t *merged, struct err *err) {
 static int fetch_edits(struct builder *b) {
   char path[128];
   struct err err;
-  AUTO_JSON json_t *plan = NULL;
   infra_deploy_path(b->ctl, "dry_run=true", path);
-  if (api_call(b->ctl, "POST", path, b->body, &plan, &err) < 0)
+  if (api_call(b->ctl, "POST", path, b->body, &b->plan, &err) < 0)
     return infra_refused(b->ctl, b->set, &err);
 
   for (size_t i = 0; i < b->count; i++) {
-    json_t *merged = json_object_get(json_object_get(plan, "kept_builds"), b->list[i].id);
+    json_t *merged = json_object_get(json_object_get(b->plan, "kept_builds"), b->list[i].id);
     if (merged && apply_edits(&b->list[i], merged, &err) < 0)
       return ctl_fail(b->ctl, &err);
   }
@@ -182,25 +181,21 @@ static int upload(struct ctl *ctl, const char *path, const char *head, const str
   return rc;
 }
 
-/* Nothing is built for a deploy that would be refused. A changed cluster.toml comes first: it has the limits of builds and the labels of nodes. */
+/* A changed cluster.toml comes first: it has the limits of builds and the labels of nodes. */
 static int prepare(struct builder *b) {
-  char path[128];
-  struct err err;
-  json_t *plan = NULL;
   if (b->prepared)
     return CTL_OK;
   b->prepared = true;
-  infra_deploy_path(b->ctl, "dry_run=true", path);
-  if (api_call(b->ctl, "POST", path, b->body, &plan, &err) < 0)
-    return infra_refused(b->ctl, b->set, &err);
-  json_t *settings = json_flag(plan, "cluster_changed") ? json_pack("{s:[], s:O}", "services", "cluster", json_object_get(b->body, "cluster")) : NULL;
+
+  struct err err;
+  json_t *settings =
+      json_flag(b->plan, "cluster_changed") ? json_pack("{s:[], s:O}", "services", "cluster", json_object_get(b->body, "cluster")) : NULL;
   /* Settings that are refused for the sake of what runs now come with the services. */
   int rc = settings && api_call(b->ctl, "POST", "/api/v1/deploy", settings, NULL, &err) < 0 && err.code != ERR_UNPROCESSABLE ? ctl_fail(b->ctl, &err)
                                                                                                                              : CTL_OK;
   if (settings && b->ctl->output != CTL_JSON)
-    plan_warn_replaced_settings(plan);
+    plan_warn_replaced_settings(b->plan);
   json_decref(settings);
-  json_decref(plan);
   return rc;
 }
 
@@ -248,8 +243,7 @@ static int build_one(struct builder *b, const struct built *one) {
   if (upload(b->ctl, BUILDS_PATH, head, NULL, &known, &err) < 0) {
     if (err.code == ERR_NOT_FOUND)
       return build_deployed(b, one);
-    rc = b->ctl->unreachable ? CTL_OK : prepare(b); /* the deploy's refusal has the places in the files */
-    return rc == CTL_OK ? ctl_fail(b->ctl, &err) : rc;
+    return ctl_fail(b->ctl, &err);
   }
   if (*json_text(known, "image"))
     set_image(b, one, json_text(known, "image"));
@@ -328,5 +322,6 @@ int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body, json_t *ou
     json_decref(b.list[i].head);
   }
   free(b.list);
+  json_decref(b.plan);
   return rc;
 }

@@ -62,6 +62,11 @@ def deploy(cluster, tmp_path, value, text, *args):
     return cluster.ctl("-C", str(cluster.infra), "deploy", *args, check=False, timeout=120)
 
 
+def stage(cluster, tmp_path, value):
+    file = encrypt(cluster, f'DB_URL = "{value}"\n', tmp_path)
+    assert cluster.api("POST", "/api/v1/secrets/encrypted?project=shop", {"file": file}).json()["changed"] == ["DB_URL"]
+
+
 def test_a_rotation_survives_stale_files_and_failed_deploys(cluster, tmp_path):
     assert deploy(cluster, tmp_path, "first", SERVICE).returncode == 0
     cluster.ctl("secrets", "set", "DB_URL", "rotated", "-p", "shop")
@@ -71,7 +76,7 @@ def test_a_rotation_survives_stale_files_and_failed_deploys(cluster, tmp_path):
     assert deploy(cluster, tmp_path, "new", SERVICE, "api").returncode == 0 and has(cluster, "new")
 
     cluster.ctl("secrets", "set", "DB_URL", "again", "-p", "shop")
-    assert deploy(cluster, tmp_path, "first", SERVICE, "api", "--overwrite").returncode == 0 and has(cluster, "first")
+    assert deploy(cluster, tmp_path, "first", SERVICE, "api", "--overwrite").returncode == 0 and has(cluster, "again")
 
 
 @pytest.mark.long
@@ -105,3 +110,41 @@ def test_a_canary_that_fails_later_restores_the_previous_value(cluster, tmp_path
     assert version(cluster) == 2
     with Loop(cluster, "api.test", pause=0):
         wait_for(lambda: version(cluster) == 1, 60)
+
+
+@pytest.mark.long
+def test_a_failed_build_restores_the_values_that_were_set_for_it(cluster, tmp_path):
+    cluster.ctl("secrets", "set", "DB_URL", "first", "-p", "shop")
+    (tmp_path / "Dockerfile").write_text("FROM scratch\nCOPY absent /\n")
+    built = '[[service]]\nname = "api"\nenv.URL = "${secrets.DB_URL}"\n[service.build]\n'
+
+    with GitHost() as host:
+        url = host.create("acme/api")
+        Checkout(host, "acme/api", tmp_path / "api").push({"Dockerfile": (tmp_path / "Dockerfile").read_text()})
+        failed = deploy(cluster, tmp_path, "new", f'{built}repo = "{url}"\n')
+        assert "DB_URL is restored" in failed.stdout + failed.stderr and failed.returncode == 1 and version(cluster) == 1
+
+    stage(cluster, tmp_path, "of an earlier deploy")
+    before = version(cluster)
+    failed = deploy(cluster, tmp_path, "new", built + 'secrets = ["DB_URL"]\n', "--build", str(tmp_path))
+    assert "DB_URL is restored" in failed.stderr and failed.returncode == 1 and version(cluster) == before
+
+    cluster.ctl("secrets", "set", "DB_URL", "rotated", "-p", "shop")
+    assert cluster.api("POST", "/api/v1/secrets/encrypted?project=shop", {"revert": {"DB_URL": version(cluster)}}).json()["changed"] == []
+
+
+@pytest.mark.long
+def test_a_container_that_starts_between_the_secrets_and_their_deploy(cluster, tmp_path):
+    job = f'[[job]]\nname = "report"\nimage = "{APP}"\nenv.URL = "${{secrets.DB_URL}}"\n'
+    assert deploy(cluster, tmp_path, "first", job + SERVICE).returncode == 0
+
+    stage(cluster, tmp_path, "new")
+    cluster.ctl("job", "run", "shop/report", "--no-wait")
+    wait_for(lambda: cluster.containers("shop/report", everything=False))
+    assert deploy(cluster, tmp_path, "new", job + CRASHING).returncode == 1 and version(cluster) == 1
+
+    assert deploy(cluster, tmp_path, "first", job + SERVICE).returncode == 0
+    stage(cluster, tmp_path, "newer")
+    cluster.ctl("restart", "shop/api", "--wait")
+    failed = deploy(cluster, tmp_path, "newer", job + CRASHING)
+    assert "secret DB_URL is not restored" in failed.stdout + failed.stderr and has(cluster, "newer")

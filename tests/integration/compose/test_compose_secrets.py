@@ -190,5 +190,46 @@ def test_a_stale_env_file_keeps_a_rotated_value(c, tmp_path):
         assert "the rotated value is kept" in project.ctl("deploy").stderr
         assert project.version("API_TOKEN") == version
 
-    assert "its value changes" in project.ctl("deploy", "--overwrite").stderr
-    assert project.version("API_TOKEN") == version + 1
+    assert "the rotated value is kept" in project.ctl("deploy", "--overwrite").stderr
+    assert project.version("API_TOKEN") == version
+
+
+def test_only_an_unset_variable_in_the_same_place_prevents_removing_a_secret(c, tmp_path):
+    project = Project(c, tmp_path / "removal")
+    command = "run --password ${DB_PASSWORD}"
+    project.keys = {"my_api": {"scale": 0, "command": command}, "other": {"scale": 0, "command": command.split()}}
+    project.write(my_api=["A=${DB_PASSWORD:-x}", "B=${DB_PASSWORD}", "C=${DB_PASSWORD:+Bearer ${DB_PASSWORD}}"], other={})
+    project.variables(DB_PASSWORD="Real-1")
+    project.ctl("deploy")
+    project.variables()
+
+    def is_refused(*environment, **keys):
+        project.keys["my_api"] = {"scale": 0, **keys}
+        project.write(my_api=["A=${MODE:-x}", "B=${DB_PASSWORD}", *environment], other={})
+        plan = project.ctl("plan", check=False)
+        assert (plan.returncode != 0) == ("would lose the secret DB_PASSWORD" in plan.stderr), plan.stderr
+        return plan.returncode != 0
+
+    (project.directory / "base.yaml").write_text(json.dumps({"services": {"base": {"command": command}}}))
+    assert not is_refused(command="run")
+    assert is_refused(command=command)
+    assert is_refused(extends={"file": "base.yaml", "service": "base"})
+    assert is_refused("C=${DB_PASSWORD:+Bearer ${DB_PASSWORD}}")
+
+
+def test_every_password_in_a_value_counts(c, tmp_path):
+    project = Project(c, tmp_path / "markers")
+    project.keys["api"] = {"scale": 0, "command": ["sh", "-c", "run --password $$FROM_SHELL"]}
+    project.write(api={"A": "-Dssl.password= -Ddb.password=Real1", "B": "password=&token=Real2", "C": "Password=$$Real3",
+                       "D": "db://u:@a/x,db://u:Real4@b/x", "E": "password=${P:-x};token=${T}"})
+    project.variables(T="Real5")
+    project.ctl("deploy")
+    shown = c.api("GET", "/api/v1/services/api?project=markers").text
+    assert "Real" not in shown and "$FROM_SHELL" in shown
+
+    project.variables(T="Real6")
+    assert "secret markers/api.E: its value changes" in project.ctl("plan").stderr
+
+    project.write(api={})
+    assert "to the Compose file" in project.ctl("drift").stdout
+    assert "export does not write Compose files" in project.ctl("export", check=False).stderr

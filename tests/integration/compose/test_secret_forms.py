@@ -1,4 +1,6 @@
 """Secrets that are not plain variables: in options, connection strings, mounted files and init jobs."""
+import json
+
 import pytest
 from agent_node import make_image
 from orca import docker
@@ -17,8 +19,23 @@ def test_a_missing_variable_does_not_turn_authentication_off(cluster, tmp_path):
 
     (project.directory / ".env").unlink()
     assert "auth/db would lose the secret DB_PASSWORD" in project.ctl("deploy", check=False)
+    assert "auth/db would lose the secret DB_PASSWORD" in project.ctl("deploy", "--overwrite", check=False)
     assert "Real-value-1" in project.container("db")["Config"]["Cmd"][-1]
-    assert "removes its use of secret DB_PASSWORD" in project.ctl("deploy", "--overwrite")
+
+    (project.directory / ".env").write_text("DB_PASSWORD=\n")
+    assert "removes its use of secret DB_PASSWORD" in project.ctl("deploy")
+
+
+def test_a_missing_variable_does_not_empty_a_password_in_a_config(cluster, tmp_path):
+    project = Project(cluster, tmp_path / "config")
+    web = box(environment={"X_PASSWORD": "${X_PASSWORD:-changeme}"}, configs=["settings"])
+    (project.directory / "compose.yaml").write_text(json.dumps({"services": {"web": web}, "configs": {"settings": {"content": "x=${X_PASSWORD};"}}}))
+    (project.directory / ".env").write_text("X_PASSWORD=Real-value-1\n")
+    project.ctl("deploy")
+
+    (project.directory / ".env").unlink()
+    assert "config/web would lose the secret X_PASSWORD" in project.ctl("deploy", check=False)
+    assert project.sh("web", "busybox cat /settings") == "x=Real-value-1;"
 
 
 def test_a_preview_gets_no_passwords_from_connection_strings_or_files(cluster, tmp_path):
@@ -60,3 +77,17 @@ def test_a_service_gets_a_new_secret_only_after_its_job_has_succeeded(cluster, t
     (project.directory / ".env").write_text("API_KEY=Mistyped\n")
     assert "API_KEY is restored" in project.ctl("deploy", check=False)
     assert project.container("web")["Id"] == before
+
+
+@pytest.mark.long
+def test_a_secret_that_one_job_has_applied_stays_when_another_fails(cluster, tmp_path):
+    done = {"condition": "service_completed_successfully"}
+    apply = box("true", environment=["API_KEY"]) | {"x-orca": {}}
+    migrate = box("[ $${#API_KEY} = 4 ]", environment=["API_KEY"], depends_on={"apply": done}) | {"x-orca": {}}
+    project = Project(cluster, tmp_path / "jobs", apply=apply, migrate=migrate, web=box(depends_on={"apply": done, "migrate": done}))
+    (project.directory / ".env").write_text("API_KEY=Good\n")
+    project.ctl("deploy")
+
+    (project.directory / ".env").write_text("API_KEY=Longer\n")
+    assert "API_KEY is not restored: job apply has succeeded" in project.ctl("deploy", check=False)
+    assert cluster.api("GET", "/api/v1/secrets/API_KEY?project=jobs").json()["version"] == 2

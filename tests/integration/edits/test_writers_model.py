@@ -122,7 +122,7 @@ class Model:
         overwrite = self.random.random() < 0.15
         output = self.run_deploy(writer, self.files[writer], self.dotenv, *(["--overwrite"] if overwrite else [])).stderr
         self.apply_file(writer, output, overwrite)
-        return output, overwrite
+        return output
 
     # ---- steps
 
@@ -133,8 +133,8 @@ class Model:
         if self.random.random() < (0.2 if self.secret in self.rotations else 0.6):
             self.dotenv = next(self.values)
 
-        output, overwrite = self.deploy("compose")
-        kept = self.secret in self.rotations and int(self.dotenv[1:]) < int(self.secret[1:]) and not overwrite
+        output = self.deploy("compose")
+        kept = self.secret in self.rotations and int(self.dotenv[1:]) < int(self.secret[1:])
         assert ("the rotated value is kept" in output) == kept, output
         assert ("its value changes" in output) == (self.dotenv != self.secret and not kept), output
         if not kept:

@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/access/former_secrets.h"
 #include "tests/lib/folder.h"
 #include "tests/unit/apiserver/world.h"
 
@@ -306,11 +306,30 @@ static void agents_get_only_their_instances_secrets(void **state) {
   secrets_versions_free(list, count);
 }
 
+static void values_of_deployed_files_do_not_expire(void **state) {
+  static const char deploy[] = "{\"services\":[{\"project\":\"shop\",\"name\":\"web\",\"image\":\"x:1\",\"secret_files\":[\"A\",\"B\"]}],"
+                               "\"secrets\":{\"shop\":{\"A\":\"old\",\"B\":\"old\"}}}";
+  struct world *w = *state;
+  does(w, "POST", "/api/v1/secrets", "a", "{\"secrets\":{\"A\":\"old\",\"B\":\"old\"}}", "shop", 200);
+  does(w, "PUT", "/api/v1/secrets/A", "a", "{\"value\":\"new\"}", "shop", 200);
+  does(w, "POST", "/api/v1/deploy", "a", deploy, NULL, 200);
+  does(w, "PUT", "/api/v1/secrets/B", "a", "{\"value\":\"new\"}", "shop", 200);
+
+  struct secrets_room room = secrets_room_used(&w->api.cache);
+  struct storec_txn *txn = storec_txn_new();
+  former_secrets_trim(&w->api.cache, api_now_ms(&w->api) + 2 * FORMER_SECRETS_KEPT_MS, &room, txn);
+  api_commit(&w->api, txn, api_ignore_commit, NULL);
+
+  does(w, "POST", "/api/v1/deploy", "a", deploy, NULL, 200);
+  opens(w, "shop", "A", "new");
+  opens(w, "shop", "B", "new");
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void) {
-  const struct CMUnitTest tests[] = {TEST(readable_key_files_are_refused),     TEST(key_rotation_survives_interruptions),
-                                     TEST(secrets_are_set_and_deleted),        TEST(secrets_need_an_admin_token),
-                                     TEST(copied_records_cannot_be_decrypted), TEST(rotation_encrypts_all_secrets),
-                                     TEST(a_late_rotation_conflicts),          TEST(agents_get_only_their_instances_secrets)};
+  const struct CMUnitTest tests[] = {
+      TEST(readable_key_files_are_refused), TEST(key_rotation_survives_interruptions),     TEST(secrets_are_set_and_deleted),
+      TEST(secrets_need_an_admin_token),    TEST(copied_records_cannot_be_decrypted),      TEST(rotation_encrypts_all_secrets),
+      TEST(a_late_rotation_conflicts),      TEST(agents_get_only_their_instances_secrets), TEST(values_of_deployed_files_do_not_expire)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
