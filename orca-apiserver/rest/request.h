@@ -69,7 +69,7 @@ struct api_request {
   } audit;
 
   /* the answer */
-  bool from_encrypted_file, overwrites_rotated; /* for POST /secrets: the values of a secrets.enc.toml */
+  bool from_encrypted_file; /* for POST /secrets: the values of a secrets.enc.toml */
 
   bool by_git;     /* the deploy of a push: prune removes only what an earlier push had */
   bool by_preview; /* the deploy that makes a preview: no other may write into one */

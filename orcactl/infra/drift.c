@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/terminal/text.h"
 
@@ -172,6 +173,12 @@ int drift_show(struct ctl *ctl) {
   json_t *spec;
   json_object_foreach(files, id, spec) {
     add_difference(differences, id, "", "only in the files");
+  }
+
+  AUTO_JSON json_t *secrets = encrypted_files_compare(ctl, &set);
+  json_each(secret, secrets) {
+    AUTO_FREE char *field = xasprintf("secret %s", json_text(secret, "name"));
+    add_difference(differences, json_text(secret, "project"), field, SPEC_ENCRYPTED_SECRETS " has another value");
   }
 
   if (ctl->output == CTL_JSON)

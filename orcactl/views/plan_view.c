@@ -166,9 +166,14 @@ void plan_print(struct ctl *ctl, const json_t *plan) {
   const json_t *builds = json_object_get(plan, "builds");
   json_each(id, builds) printf("~ %s  will be built, and replaced if its image changes\n", CLEAN(json_as_text(id)));
 
+  const json_t *secrets = json_object_get(plan, "changed_secrets");
+  json_each(secret, secrets) {
+    printf("~ secret %s/%s  gets another value from secrets.enc.toml\n", json_text(secret, "project"), CLEAN(json_text(secret, "name")));
+  }
+
   if (json_array_size(builds))
     printf("\n%zu to build, %zu to deploy, %zu to remove\n", json_array_size(builds), changes, removed);
-  else if (changes || removed || cluster)
+  else if (changes || removed || cluster || json_array_size(secrets))
     printf("\n%zu to deploy, %zu to remove, %zu unchanged\n", changes, removed, json_array_size(json_object_get(plan, "unchanged")));
   else
     printf("Nothing to do: %zu unchanged\n", json_array_size(json_object_get(plan, "unchanged")));

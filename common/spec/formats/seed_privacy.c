@@ -12,7 +12,8 @@
 
 /* Words with a space before and after each. */
 static const char private_folders[] = " data db database pgdata storage upload uploads backup backups dump dumps log logs ";
-static const char private_files[] = " PG_VERSION acme.json .env ";
+static const char private_files[] =
+    " PG_VERSION acme.json .env .env.local .env.prod .env.production .env.production.local .env.staging .pgpass .netrc ";
 static const char private_endings[] = " db sqlite sqlite3 log aof rdb wal ";
 static const char asset_endings[] = " png jpg jpeg gif ico webp avif woff woff2 ttf otf eot mo wasm jar so ";
 

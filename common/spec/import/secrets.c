@@ -11,6 +11,8 @@
 #include "common/spec/ids.h"
 #include "common/spec/import/importer.h"
 
+#define WEBHOOK_PATH_MIN 20
+
 static bool ends_with(const char *text, const char *end) {
   size_t len = strlen(text), n = strlen(end);
   return len >= n && strcasecmp(text + len - n, end) == 0;
@@ -102,9 +104,25 @@ static bool has_login(const char *value, bool is_script) {
   return false;
 }
 
+/* The prefixes of Stripe, GitHub, GitLab, Slack, OpenAI and Anthropic credentials. */
+static bool is_provider_token(const char *value) {
+  static const char *const prefixes[] = {"sk_live_", "sk_test_", "rk_live_", "whsec_",   "ghp_",   "github_pat_",
+                                         "glpat-",   "xoxb-",    "xoxp-",    "sk-proj-", "sk-ant-"};
+  for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+    if (strncmp(value, prefixes[i], strlen(prefixes[i])) == 0)
+      return true;
+  return false;
+}
+
+/* The path of an incoming webhook is its credential. An application's own WEBHOOK_URL has a short path or none. */
+static bool is_webhook_url(const char *name, const char *value) {
+  const char *scheme = strstr(value, "://"), *path = scheme ? strchr(scheme + 3, '/') : NULL;
+  return path && strlen(path) >= WEBHOOK_PATH_MIN && strcasestr(name, "webhook");
+}
+
 static bool is_secret(const char *name, const char *value, bool is_script) {
   static const char *const words[] = {"true", "false", "yes", "no", "on", "off", "none", "null", "0", "1"};
-  if (has_login(value, is_script) || strstr(value, "PRIVATE KEY-----"))
+  if (has_login(value, is_script) || strstr(value, "PRIVATE KEY-----") || is_provider_token(value) || is_webhook_url(name, value))
     return true;
   for (size_t i = 0; i < sizeof words / sizeof *words; i++)
     if (strcasecmp(value, words[i]) == 0)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/json.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/git/deploy_key.h"
@@ -61,12 +62,26 @@ static int set_values(struct decrypting *d, json_t *secrets, struct err *err) {
 
 static int decrypt(struct decrypting *d, struct err *err);
 
-static void answer_dry_run(struct decrypting *d) {
+static void write_names(const struct decrypting *d, json_t *secrets, bool changed, struct api_json *json) {
+  const struct api *api = d->request->api;
+  const char *name;
+  json_t *value;
+  api_json_array(json, changed ? "changed" : "unchanged");
+  json_object_foreach(secrets, name, value) {
+    const Model__Secret *old = spec_secret_name_valid(name, strlen(name)) ? secrets_get(&api->cache, d->project, name, NULL) : NULL;
+    const char *text = json_as_text(value);
+    size_t len = json_string_length(value);
+    bool stays = old && (secrets_has_value(&api->keyring, old, text, len) || former_secret_retired(&api->cache, &api->keyring, old, text, len));
+    if (stays != changed)
+      api_json_str(json, NULL, name);
+  }
+  api_json_array_end(json);
+}
+
+static void answer_dry_run(struct decrypting *d, json_t *secrets) {
   struct api_json json = api_reply_json(d->request, 200);
-  api_json_array(&json, "changed");
-  api_json_array_end(&json);
-  api_json_array(&json, "unchanged");
-  api_json_array_end(&json);
+  write_names(d, secrets, true, &json);
+  write_names(d, secrets, false, &json);
   api_json_str(&json, "project", d->project);
   api_audit_skip(d->request);
   api_reply_end(d->request);
@@ -84,7 +99,7 @@ static void on_decrypted(void *arg, json_t *answer, const struct err *why) {
   } else if (error) {
     rc = err_set(&err, ERR_UNPROCESSABLE, "%s", error);
   } else if (api_request_flag(d->request, "dry_run")) {
-    answer_dry_run(d);
+    answer_dry_run(d, json_object_get(answer, "secrets"));
     return;
   } else {
     rc = set_values(d, json_object_get(answer, "secrets"), &err);

@@ -18,6 +18,7 @@
 #include "common/tls/cert.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/streams/logs.h"
 #include "orcactl/terminal/text.h"
@@ -366,76 +367,11 @@ static int send_certificates(struct ctl *ctl, const struct spec_set *set) {
   return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
 }
 
-/* Sends services/PROJECT/secrets.enc.toml, which the cluster decrypts, before the services that use them. replies: by project. */
-static int send_encrypted(struct ctl *ctl, json_t *all, json_t *replies) {
-  struct err err;
-  json_t *text;
-  const char *project;
-  int rc = 0;
-  json_object_foreach(all, project, text) {
-    char path[256];
-    snprintf(path, sizeof path, "/api/v1/secrets/encrypted?project=%s", project);
-    AUTO_JSON json_t *reply = NULL;
-    json_t *body = json_pack("{s:O}", "file", text);
-    rc = api_call(ctl, "POST", path, body, &reply, &err);
-    json_decref(body);
-    if (rc < 0) {
-      err_context(&err, "services/%s/" SPEC_ENCRYPTED_SECRETS, project);
-      break;
-    }
-
-    json_object_set(replies, project, reply);
-    json_each(name, json_object_get(reply, "kept")) {
-      fprintf(stderr,
-              "warning: secret %s/%s: the rotated value is kept, because %s has an earlier value: update the file, "
-              "or revert with `orcactl secrets set`\n",
-              project, CLEAN(json_as_text(name)), SPEC_ENCRYPTED_SECRETS);
-    }
-  }
-  return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
-}
-
-/* sent: the project's reply in send_encrypted(). */
-static void revert_project_secrets(struct ctl *ctl, const char *project, const json_t *sent) {
-  AUTO_JSON json_t *versions = allocated(json_object());
-  json_each(name, json_object_get(sent, "changed")) {
-    json_object_set(versions, json_as_text(name), json_object_get(json_object_get(sent, "versions"), json_as_text(name)));
-  }
-  if (!json_object_size(versions))
-    return;
-
-  struct err err;
-  AUTO_FREE char *path = xasprintf("/api/v1/secrets/encrypted?project=%s", project);
-  AUTO_JSON json_t *body = allocated(json_pack("{s:O}", "revert", versions));
-  AUTO_JSON json_t *reply = NULL;
-  if (api_call(ctl, "POST", path, body, &reply, &err) < 0) {
-    fprintf(stderr, "warning: the secrets of project %s are not restored: %s\n", project, CLEAN(err.msg));
-    return;
-  }
-
-  json_each(name, json_object_get(reply, "changed")) {
-    fprintf(stderr, "note: secret %s/%s is restored to its previous value\n", project, CLEAN(json_as_text(name)));
-  }
-  json_each(name, json_object_get(reply, "unchanged")) {
-    fprintf(stderr, "warning: secret %s/%s is not restored, because a service may use its new value: change it with `orcactl secrets set`\n", project,
-            CLEAN(json_as_text(name)));
-  }
-}
-
-static void revert_encrypted(struct ctl *ctl, json_t *replies) {
-  const char *project;
-  json_t *reply;
-  json_object_foreach(replies, project, reply) {
-    revert_project_secrets(ctl, project, reply);
-  }
-}
-
 /* Certificates and secrets replace what running services use, so they are sent only for a deploy that will be accepted. */
 static int send_credentials(struct ctl *ctl, const struct spec_set *set, const json_t *body, json_t *replies) {
   struct err err;
-  char *dir = ctl->without_infra ? NULL : ctl_infra_dir(ctl, &err), path[128];
-  json_t *encrypted = dir ? spec_read_encrypted(dir, set, &err) : ctl->without_infra ? json_object() : NULL;
-  free(dir);
+  char path[128];
+  json_t *encrypted = encrypted_files_read(ctl, set, &err);
   if (!encrypted)
     return ctl_fail(ctl, &err);
   bool any = json_object_size(encrypted) != 0;
@@ -448,7 +384,7 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
   if (rc == CTL_OK)
     rc = send_certificates(ctl, set);
   if (rc == CTL_OK)
-    rc = send_encrypted(ctl, encrypted, replies);
+    rc = encrypted_files_send(ctl, encrypted, replies);
   json_decref(encrypted);
   return rc;
 }
@@ -484,7 +420,7 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   if (rc == CTL_OK)
     rc = send_deploy(&d, set, body, seeds);
   else
-    revert_encrypted(ctl, replies);
+    encrypted_files_revert(ctl, replies);
   json_decref(seeds);
   progress_free(&d.progress);
   json_decref(d.plan);

@@ -3,6 +3,7 @@
 #include "common/json.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
@@ -26,6 +27,7 @@ static int show_plan(struct ctl *ctl, struct spec_set *set, json_t *body) {
     return infra_refused(ctl, set, &err);
 
   json_object_set(plan, "builds", builds);
+  json_object_set_new(plan, "changed_secrets", encrypted_files_compare(ctl, set));
   if (ctl->output == CTL_JSON) {
     ctl_print_json(ctl, plan);
     return CTL_OK;

@@ -67,6 +67,17 @@ def stage(cluster, tmp_path, value):
     assert cluster.api("POST", "/api/v1/secrets/encrypted?project=shop", {"file": file}).json()["changed"] == ["DB_URL"]
 
 
+def test_a_changed_value_is_reported(cluster, tmp_path):
+    idle = SERVICE.replace("port =", "replicas = 0\nport =")
+    assert "its value changes" not in deploy(cluster, tmp_path, "first", idle).stderr
+    assert "Nothing to do" in deploy(cluster, tmp_path, "first", idle, "--dry-run").stdout
+
+    plan = deploy(cluster, tmp_path, "other", idle, "--dry-run").stdout
+    assert "~ secret shop/DB_URL" in plan and "Nothing to do" not in plan
+    assert "secret DB_URL" in cluster.ctl("-C", str(cluster.infra), "drift").stdout and version(cluster) == 1
+    assert "secret shop/DB_URL: its value changes" in deploy(cluster, tmp_path, "other", idle).stderr
+
+
 def test_a_rotation_survives_stale_files_and_failed_deploys(cluster, tmp_path):
     assert deploy(cluster, tmp_path, "first", SERVICE).returncode == 0
     cluster.ctl("secrets", "set", "DB_URL", "rotated", "-p", "shop")

@@ -221,11 +221,12 @@ def test_every_password_in_a_value_counts(c, tmp_path):
     project = Project(c, tmp_path / "markers")
     project.keys["api"] = {"scale": 0, "command": ["sh", "-c", "run --password $$FROM_SHELL"]}
     project.write(api={"A": "-Dssl.password= -Ddb.password=Real1", "B": "password=&token=Real2", "C": "Password=$$Real3",
-                       "D": "db://u:@a/x,db://u:Real4@b/x", "E": "password=${P:-x};token=${T}"})
+                       "D": "db://u:@a/x,db://u:Real4@b/x", "E": "password=${P:-x};token=${T}", "STRIPE_SK": "sk_live_Real",
+                       "CHAT_WEBHOOK_URL": "https://chat.test/services/T00/B00/Real", "WEBHOOK_URL": "https://public.test/"})
     project.variables(T="Real5")
     project.ctl("deploy")
     shown = c.api("GET", "/api/v1/services/api?project=markers").text
-    assert "Real" not in shown and "$FROM_SHELL" in shown
+    assert "Real" not in shown and "$FROM_SHELL" in shown and "public.test" in shown
 
     project.variables(T="Real6")
     assert "secret markers/api.E: its value changes" in project.ctl("plan").stderr

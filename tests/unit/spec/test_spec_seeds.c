@@ -91,6 +91,7 @@ static void test_data_stays_on_the_disk(void **state) {
                {"c", "acme.json", "{}", 2, "it has acme.json"},
                {"certs", "a.pem", "-----BEGIN PRIVATE KEY-----", 27, "a.pem has a private key"},
                {"app", ".env", "A=1", 3, "it has .env"},
+               {"site", ".env.production", "A=1", 3, "it has .env.production"},
                {"my-data", "old.txt", "x", 1, "its name says so"},
                {"metadata", "old.txt", "x", 1, NULL},
                {"uploads", ".gitkeep", "", 0, NULL},
