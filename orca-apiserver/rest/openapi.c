@@ -42,7 +42,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"ComposeProject", OBJECT(F("project", STR) "," F("files", MAP("{\"oneOf\":[" STR "," OBJECT(F("base64", STR) "," F("executable", BOOL)) "]}")) ","
       F("compose_files", LIST(STR)) "," F("environment", MAP(STR)) "," F("profiles", LIST(STR)))},
   {"Plan", OBJECT(F("deployed", LIST(STR)) "," F("unchanged", LIST(STR)) "," F("removed", LIST(STR)) "," F("errors", LIST(STR)) "," F("warnings", LIST(STR)) "," F("dry_run", BOOL) ","
-      F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("kept_builds", MAP("{\"type\":\"object\"}")) "," F("cluster_kept", LIST(STR)) ","
+      F("cluster_changed", BOOL) "," F("cluster_diff", STR) "," F("kept_builds", MAP("{\"anyOf\":[" REF("ServiceSpec") "," REF("JobSpec") "]}")) "," F("cluster_kept", LIST(STR)) ","
       F("changes", LIST(REF("PlannedChange"))) "," STEPS "," F("deploy", STR) "," F("outdated", LIST(STR)))},
   {"PlannedChange", OBJECT(F("service", STR) "," F("job", BOOL) "," F("runs", BOOL) "," F("action", "{\"type\":\"string\",\"enum\":[\"create\",\"update\",\"retry\",\"scale\",\"start\",\"remove\"]}") ","
         F("revision", INT) "," F("replicas", INT) "," F("stop_first", BOOL) "," F("release", BOOL) "," F("diff", STR))},

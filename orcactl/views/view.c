@@ -327,7 +327,7 @@ void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to) {
       continue;
     buf_add_str(to, first ? "\n" : "");
     first = false;
-    buf_printf(to, "%s/%s: secrets have changed since the instance started: `orcactl redeploy` applies them\n", CLEAN(json_text(s, "project")),
+    buf_printf(to, "%s/%s: secrets have changed since the instance started: `orcactl restart` applies them\n", CLEAN(json_text(s, "project")),
                CLEAN(json_text(s, "name")));
   }
   json_each(s, services) {

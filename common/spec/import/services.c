@@ -283,6 +283,9 @@ static void note_variables(struct importer *im) {
                    required ? "this variable is required and not set, so the project's secret of that name stands there"
                             : "this variable is not set, so the project's secret of that name stands there, which is empty at first",
                    "set it, or write its value into .env");
+    else if (!required && !c->input->lenient)
+      compose_note(c, e->value, "", e->key, false, "this variable is not set, so it is empty unless it was deployed as a secret",
+                   "set it, or write its value into .env");
     else
       compose_note(c, e->value, "", e->key, false,
                    required ? "this variable is required, and not set" : "this variable is not set, so nothing stands in its place",

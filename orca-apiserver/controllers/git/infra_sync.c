@@ -356,6 +356,7 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   } else if (names) {
     json_array_extend(all, removed);
     Model__GitState *state = edit_commit(s, "deploying", all);
+    api_set_text(&state->message, "");
     api_set_text(&state->node, s->ctx->config->name);
     s->body = json_incref(body);
     s->repeated = old && strcmp(PB_STR(old->result), "deploying") == 0;
