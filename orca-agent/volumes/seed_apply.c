@@ -8,6 +8,7 @@
 #include "common/cleanup.h"
 #include "common/spec/rules/spec_files.h"
 #include "orca-agent/volumes/seed_commit.h"
+#include "orca-agent/volumes/seed_database.h"
 
 struct update {
   struct seed_volume *volume;
@@ -56,11 +57,16 @@ static Model__SeedState *next_header(const struct update *u) {
   return header;
 }
 
-static enum seed_result report_orphans(const struct seed_manifest *base, struct err *err) {
+static bool awaits_deletion(int top, const struct seed_entry *entry) {
+  char database[PATH_MAX];
+  return (entry->flags & SEED_ORPHAN) && entry->type != SEED_DIRECTORY && !seed_database_contains(top, entry->path, database);
+}
+
+static enum seed_result report_orphans(int top, const struct seed_manifest *base, struct err *err) {
   const char *first = NULL;
   size_t count = 0;
   for (size_t i = 0; i < base->count; i++)
-    if ((base->entries[i].flags & SEED_ORPHAN) && base->entries[i].type != SEED_DIRECTORY && !count++)
+    if (awaits_deletion(top, &base->entries[i]) && !count++)
       first = base->entries[i].path;
 
   if (!first)
@@ -97,7 +103,7 @@ static enum seed_result record_user(const struct update *u) {
 
   if (!pb_equal(&header->base, &u->volume->state.header->base) && seed_volume_save(u->volume, u->volume->top, SPEC_SEED_STATE, &state, u->err) < 0)
     return SEED_FAILED;
-  return report_orphans(&state.files, u->err);
+  return report_orphans(u->volume->top, &state.files, u->err);
 }
 
 static int list_order(const struct update *u, struct seed_manifest *files) {
@@ -114,6 +120,19 @@ static int list_order(const struct update *u, struct seed_manifest *files) {
   return 0;
 }
 
+/* An override that equals the version's own entry came from a deploy, not from a container. */
+static void drop_deployed_overrides(struct seed_document *version) {
+  struct seed_manifest *overrides = &version->extra;
+  size_t kept = 0;
+
+  for (size_t i = 0; i < overrides->count; i++) {
+    const struct seed_entry *deployed = seed_manifest_find(&version->files, overrides->entries[i].path);
+    if (!deployed || !seed_same_content(deployed, &overrides->entries[i]))
+      overrides->entries[kept++] = overrides->entries[i];
+  }
+  overrides->count = kept;
+}
+
 /* Adds the overrides of all later versions that the rollback undoes. For each path, the latest one wins. */
 static int add_later_overrides(const struct update *u, struct seed_document *version) {
   const char *current = PB_STR(u->volume->state.header->digest);
@@ -124,6 +143,7 @@ static int add_later_overrides(const struct update *u, struct seed_document *ver
     int found = seed_volume_load(u->volume, u->volume->history, SEED_NAME("past", next), &later, u->err);
     if (found <= 0)
       return found;
+    drop_deployed_overrides(&later);
 
     struct seed_manifest combined = {0};
     for (size_t i = 0; i < later.extra.count; i++)
@@ -155,13 +175,26 @@ static int load_version(const struct update *u, struct seed_document *ret) {
   return u->order->streamed ? 0 : list_order(u, &ret->files);
 }
 
-/* The user's choices apply only to the version that they were made against. */
+/* The user's choices apply only to the version that they were made against, and to the deploy that first used them. */
 static const Model__SeedRequest *choices_of(const struct update *u, const struct seed_document *version) {
   static const Model__SeedRequest none = MODEL__SEED_REQUEST__INIT;
-  const Model__SeedRequest *request = version->header ? version->header->request : NULL;
-  const char *current = u->volume->state.header->digest;
+  const Model__SeedState *staged = version->header;
+  if (!staged || !staged->request)
+    return &none;
+  if (staged->has_revision_ms && staged->revision_ms != u->order->user->revision_ms)
+    return &none;
 
-  return request && (!current || strcmp(current, PB_STR(request->deployed)) == 0) ? request : &none;
+  const char *current = u->volume->state.header->digest;
+  return !current || strcmp(current, PB_STR(staged->request->deployed)) == 0 ? staged->request : &none;
+}
+
+/* The files of a failed job are reverted, so its retry needs the choices again. */
+static int keep_choices(const struct update *u, const struct seed_document *version) {
+  Model__SeedState header = *version->header;
+  PB_SET(&header, revision_ms, u->order->user->revision_ms);
+
+  const struct seed_document staged = {.header = &header, .files = version->files};
+  return seed_volume_save(u->volume, u->volume->history, SEED_NAME("next", u->order->user->digest), &staged, u->err);
 }
 
 static enum seed_result merge_version(const struct update *u, const struct seed_document *version) {
@@ -171,7 +204,8 @@ static enum seed_result merge_version(const struct update *u, const struct seed_
                                    .wanted = &version->files,
                                    .choices = choices_of(u, version),
                                    .restore = u->is_rollback ? &version->extra : NULL,
-                                   .volume_is_empty = volume->is_empty};
+                                   .volume_is_empty = volume->is_empty,
+                                   .applies_owners = seed_volume_has(u->contents, SEED_CONTAINER_OWNS)};
 
   AUTO(seed_plan_free) struct seed_plan plan = {0};
   if (seed_merge_plan(&merge, &plan, u->err) < 0)
@@ -183,12 +217,16 @@ static enum seed_result merge_version(const struct update *u, const struct seed_
     if (seed_commit_lacks_content(volume, u->contents, &plan.writes.entries[i]))
       return report_missing(u->err);
 
+  bool has_choices = seed_has_choices(merge.choices);
+  if (has_choices && keep_choices(u, version) < 0)
+    return SEED_FAILED;
+
   AUTO_PB Model__SeedState *header = next_header(u);
   if (seed_commit(volume, u->contents, &plan, header, u->err) < 0)
     return SEED_FAILED;
-  if (seed_volume_unlink(volume->history, SEED_NAME("next", header->digest), u->err) < 0)
+  if (!has_choices && seed_volume_unlink(volume->history, SEED_NAME("next", header->digest), u->err) < 0)
     return SEED_FAILED;
-  return report_orphans(&plan.base, u->err);
+  return report_orphans(volume->top, &plan.base, u->err);
 }
 
 enum seed_result seed_apply(int top, int contents, const Model__SeedOrder *order, struct err *err) {
@@ -202,7 +240,8 @@ enum seed_result seed_apply(int top, int contents, const Model__SeedOrder *order
 
   const char *current = volume.state.header->digest;
   const Model__SeedUser *before = find_user(volume.state.header, user->name);
-  const struct update update = {&volume, order, contents, before && user->revision_ms < before->revision_ms, err};
+  bool is_rollback = before && user->revision_ms != SEED_SUPERSEDED && user->revision_ms < before->revision_ms;
+  const struct update update = {&volume, order, contents, is_rollback, err};
 
   if ((order->folder_absent && !volume.is_empty) || (!current && strcmp(user->digest, SPEC_SEED_INITIAL) == 0))
     return SEED_APPLIED;

@@ -5,6 +5,11 @@
 #include "common/err.h"
 #include "proto/model.pb-c.h"
 
+/* A file among the contents: the order's owners are the container's user, not those of a checkout. */
+#define SEED_CONTAINER_OWNS "container-owns"
+/* As the order's revision_ms: the files are older than any version that the volume has. */
+#define SEED_SUPERSEDED 0
+
 enum seed_result {
   SEED_FAILED = -1,
   SEED_APPLIED,  /* now or earlier */

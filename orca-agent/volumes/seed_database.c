@@ -79,7 +79,10 @@ bool seed_database_of(int top, const char *path, char out[PATH_MAX]) {
   /* These files are independent of the data beside them. */
   if (ends_with(path, ".conf") || ends_with(path, ".cnf") || strncmp(basename(path), ".git", 4) == 0 || strcmp(basename(path), ".keep") == 0)
     return false;
+  return seed_database_contains(top, path, out);
+}
 
+bool seed_database_contains(int top, const char *path, char out[PATH_MAX]) {
   for (size_t len = 0, end = strlen(path); len <= end; len++) {
     if ((!len || len == end || path[len] == '/') && is_data_directory(top, path, len)) {
       snprintf(out, PATH_MAX, "%.*s", (int)len, path);

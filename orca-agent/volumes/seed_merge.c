@@ -27,6 +27,10 @@ void seed_plan_free(struct seed_plan *plan) {
   seed_manifest_free(&plan->conflicts);
 }
 
+bool seed_has_choices(const Model__SeedRequest *request) {
+  return request->n_use_local || request->n_use_volume || request->delete_files;
+}
+
 /* Returns 0 if no choice covers the path; a more specific choice has a higher rank. */
 static size_t rank(char *const *choices, size_t count, const char *path) {
   size_t best = 0;
@@ -207,13 +211,22 @@ static int plan_present(struct planner *p, const struct seed_entry *base, const 
   return 0;
 }
 
+/* A database may not start without its configuration files, so only a rollback or --use-local with the exact path deletes one. */
+static bool database_needs(const struct planner *p, const char *path, char database[PATH_MAX]) {
+  const Model__SeedRequest *choices = p->merge->choices;
+  if (p->merge->restore || rank(choices->use_local, choices->n_use_local, path) > strlen(path))
+    return seed_database_of(p->merge->top, path, database);
+  return seed_database_contains(p->merge->top, path, database);
+}
+
 /* Returns 1 if the entry stays in the base. */
 static int plan_orphan(struct planner *p, const struct seed_entry *base) {
   const char *path = base->path;
   char database[PATH_MAX], content[PATH_MAX];
   if (type_above(&p->plan->writes, path) != SEED_ABSENT)
     return 0; /* clear_directory() has handled it */
-  if (seed_database_of(p->merge->top, path, database)) {
+  if (database_needs(p, path, database)) {
+    p->plan->database_absent |= !*database && seed_database_is_marker(path) && !(base->flags & SEED_ORPHAN);
     if (p->merge->choices->delete_files && !uses_volume(p, path) && seed_volume_has(p->merge->top, path))
       seed_manifest_add(&p->plan->undeletable, base);
     return 1;
@@ -248,14 +261,19 @@ static bool is_syncable(const struct seed_entry *entry) {
   return entry && (entry->type == SEED_FILE || entry->type == SEED_DIRECTORY || entry->type == SEED_LINK);
 }
 
-/* Owners and modes differ between checkouts, and must not cost the application its write access. */
+/* Owners and modes differ between checkouts, and must not cost the application its access. */
 static void keep_access(struct planner *p, const struct seed_entry *base, struct seed_entry *entry) {
   if (p->merge->restore || base->type != entry->type || same_attributes(base, entry) || uses_local(p, entry->path))
     return;
 
   const struct seed_entry local = *entry;
-  entry->uid = base->uid;
-  entry->gid = base->gid;
+  if (!p->merge->applies_owners && !same_owner(base, entry)) {
+    entry->uid = base->uid;
+    entry->gid = base->gid;
+
+    /* The local mode was meant for the local owner. */
+    entry->mode |= base->mode & (local.mode & 0111 ? 0555 : 0444);
+  }
   entry->mode |= entry->type == SEED_DIRECTORY ? base->mode : base->mode & 0222;
 
   if (!p->plan->keeps_access && !same_attributes(&local, entry))

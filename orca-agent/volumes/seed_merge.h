@@ -20,6 +20,7 @@ struct seed_merge {
   const Model__SeedRequest *choices;
   const struct seed_manifest *restore; /* only for a rollback: seed_plan.overrides from when the wanted version was replaced */
   bool volume_is_empty;
+  bool applies_owners;  /* changed owners need no --use-local */
   bool base_is_unknown; /* a file that the volume lacks may be new, or deleted by a container */
 };
 
@@ -33,7 +34,10 @@ struct seed_plan {
   struct seed_manifest undeletable; /* confirmed deletions that belong to a database */
   struct seed_manifest conflicts;   /* `content` is the reason, which orcactl/infra/seed_report.c explains */
   const char *keeps_access;         /* the first path whose new owner or stricter mode is not applied, or NULL */
+  bool database_absent;             /* the volume is a data directory that the user's directory no longer has */
 };
+
+bool seed_has_choices(const Model__SeedRequest *request);
 
 /* The caller frees the zero-initialized plan, also after an error. */
 int seed_merge_plan(const struct seed_merge *merge, struct seed_plan *plan, struct err *err);

@@ -43,6 +43,10 @@ static void report_path(json_t *report, const char *key, const char *path, const
   json_array_append_new(files, json_pack("{s:s, s:s*}", "path", printable, "reason", reason));
 }
 
+static bool changes_files(const struct seed_plan *plan) {
+  return plan->writes.count || plan->displaced.count;
+}
+
 static void report_plan(const struct seed_plan *plan, bool has_base, json_t *report) {
   for (size_t i = 0; i < plan->conflicts.count; i++) {
     const struct seed_entry *conflict = &plan->conflicts.entries[i];
@@ -56,6 +60,8 @@ static void report_plan(const struct seed_plan *plan, bool has_base, json_t *rep
       json_object_set_new(report, "adds_database", json_true());
   }
 
+  if (plan->database_absent && !changes_files(plan))
+    json_object_set_new(report, "database_absent", json_true());
   if (plan->keeps_access)
     report_path(report, "keeps_access", plan->keeps_access, NULL);
   for (size_t i = 0; i < plan->undeletable.count; i++)
@@ -157,10 +163,6 @@ static bool report_needed(const struct staging *s) {
   return true;
 }
 
-static bool changes_files(const struct seed_plan *plan) {
-  return plan->writes.count || plan->displaced.count;
-}
-
 /* Files change only with an accepted revision, so a request can update nothing but the base. */
 static int record_base(const struct staging *s, char *version) {
   assert(!changes_files(s->plan));
@@ -178,8 +180,7 @@ static int stage_version(const struct staging *s, char *current) {
   struct seed_volume *volume = s->volume;
   Model__SeedState header = *s->request->header;
   Model__SeedRequest choices = *header.request;
-  if (choices.stored &&
-      (volume->is_empty || (!choices.n_use_local && !choices.n_use_volume && !choices.delete_files && !json_flag(s->report, "inferred"))))
+  if (choices.stored && (volume->is_empty || (!seed_has_choices(&choices) && !json_flag(s->report, "inferred"))))
     return seed_volume_unlink(volume->history, SEED_NAME("next", header.digest), s->err);
 
   /* A rollback needs a record of the version that is being replaced. */

@@ -1,7 +1,7 @@
 /* The sync records inside a volume, which backups and moves carry along with the files that they describe.
  *
  *   .orca-seed                   the current version: the base of the next merge
- *   .orca-seed.d/next.VERSION    a staged version with the user's choices
+ *   .orca-seed.d/next.VERSION    a staged version with the user's choices; once they are used, its header has that revision's time
  *   .orca-seed.d/past.VERSION    a replaced version, for rollbacks; the digest in its header is its successor's
  *   .orca-seed.d/new.ID          uploaded content
  *   .orca-seed.d/old.ID          content that a deploy has overwritten or deleted
@@ -39,7 +39,7 @@ int seed_volume_read_state(struct seed_volume *volume, struct err *err);
 /* Encrypts the state file that a first upload has brought, if there is one. */
 int seed_volume_encrypt_state(int top, struct err *err);
 int seed_volume_create_history(struct seed_volume *volume, struct err *err);
-/* Deletes all but the newest versions, and the contents that only the deleted versions need. */
+/* Deletes all but the newest versions, the contents that only the deleted versions need, and expired staged files. */
 int seed_volume_prune(const struct seed_volume *volume, struct err *err);
 
 const char *seed_volume_name(const char *prefix, const char *id, char out[SEED_NAME_MAX]);

@@ -17,6 +17,7 @@
 #include "common/spec/seed/seed_manifest.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/tools/tool_answer.h"
+#include "orca-agent/volumes/seed_apply.h"
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_tool.h"
 
@@ -99,6 +100,26 @@ static const char *after_prefix(const char *line, const char *prefix) {
   return strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : NULL;
 }
 
+/* A git push has no output that could list the files. Restarts do not repeat the event. */
+static void announce_kept(const struct seeding *s, const char *kept) {
+  AUTO_FREE char *announced = read_note(s->a, KEPT_NOTES, s->name);
+  AUTO_FREE char *files = xstrdup(kept);
+  pb_make_utf8(files);
+  if (announced && strcmp(announced, files) == 0)
+    return;
+
+  const Model__Instance *instance = s->assigned->instance;
+  struct agent_action event = {.kind = AGENT_ACT_EVENT, .severity = "warn", .name = "volume.files_kept", .number = instance->number};
+  snprintf(event.project, sizeof event.project, "%s", PB_STR(instance->project));
+  snprintf(event.service, sizeof event.service, "%s", PB_STR(instance->service));
+  agent_instance_id(event.instance, PB_STR(instance->project), PB_STR(instance->service), instance->number, "");
+
+  snprintf(event.text, sizeof event.text, "volume %.64s keeps removed files: %.105s. To delete them, run `orcactl deploy --delete-files`",
+           PB_STR(s->volume->source), files);
+  pb_make_utf8(event.text);
+  report_event(&s->a->report, &event, s->a->core.node, loop_wall(s->a->loop) / NS_PER_MS);
+}
+
 static int handle_answer(const struct seeding *s, const char *line, struct err *err) {
   const char *conflict = after_prefix(line, VOLUME_TOOL_CONFLICT), *kept = after_prefix(line, VOLUME_TOOL_KEPT);
   const Node__VolumeBinding *binding = agent_assignment_binding(s->assigned, PB_STR(s->volume->source));
@@ -117,6 +138,8 @@ static int handle_answer(const struct seeding *s, const char *line, struct err *
 
   if (conflict)
     log_warn("the changes of a seed were left out", "volume", s->name, "conflict", conflict);
+  if (kept)
+    announce_kept(s, kept);
   if (set_note(s->a, KEPT_NOTES, s->name, kept, err) < 0)
     return -1;
   return set_note(s->a, CONFLICT_NOTES, s->name, conflict, err);
@@ -166,6 +189,18 @@ static int add_file(const struct seeding *s, size_t n, const char *user, Model__
   return rename(path, by_hash) < 0 ? err_errno(err, errno, "%s", by_hash) : 0;
 }
 
+static bool container_owns(const Model__Volume *volume) {
+  return volume->n_seed_files && !volume->seed_files[0]->has_uid;
+}
+
+/* The master marks a superseded seed with an explicit `seed_required = false`. */
+static int64_t deployed_ms(const struct seeding *s) {
+  const Node__VolumeBinding *binding = agent_assignment_binding(s->assigned, PB_STR(s->volume->source));
+  if (binding && binding->has_seed_required && !binding->seed_required)
+    return SEED_SUPERSEDED;
+  return s->assigned->revision->created_ms;
+}
+
 static int write_order(struct seeding *s, const char *user, struct err *err) {
   const Model__Volume *v = s->volume;
   char path[PATH_MAX + 24];
@@ -175,6 +210,11 @@ static int write_order(struct seeding *s, const char *user, struct err *err) {
   if (mkdir(path, docker_engine(s->a->docker)->remaps_users ? 0755 : 0700) < 0)
     return err_errno(err, errno, "mkdir %s", path);
   snprintf(s->folder, sizeof s->folder, "%.4095s", path);
+
+  snprintf(path, sizeof path, "%s/" SEED_CONTAINER_OWNS, s->folder);
+  if (container_owns(v) && file_write_unsynced(path, "", 0, 0644, err) < 0)
+    return -1;
+
   Model__SeedOrder *order = pb_new(&model__seed_order__descriptor);
   struct buf packed = BUF_INIT(PACKED_MAX);
   int rc = 0;
@@ -183,7 +223,7 @@ static int write_order(struct seeding *s, const char *user, struct err *err) {
   order->user = pb_new(&model__seed_user__descriptor);
   order->user->name = xstrdup(PB_STR(s->assigned->instance->service));
   order->user->digest = spec_seed_version(v);
-  PB_SET(order->user, revision_ms, s->assigned->revision->created_ms);
+  PB_SET(order->user, revision_ms, deployed_ms(s));
   order->files = xcalloc(v->n_seed_files, sizeof(Model__MountFile *));
   for (size_t n = 0; rc == 0 && n < v->n_seed_files; n++)
     rc = v->seed_files[n]->has_part ? 0 : add_file(s, n, user, order, err);
@@ -230,7 +270,7 @@ void volume_seed_start(struct agent *a, const char *instance, const Node__Assign
   }
   agent_container_name(&a->core, i, s->container);
   agent_volume_name(&a->core, assigned, PB_STR(volume->source), s->name);
-  if (*user || !volume->n_seed_files || volume->seed_files[0]->has_uid)
+  if (*user || !container_owns(volume))
     apply(s, user);
   else
     docker_ask(a->docker, on_image, s, QUICK, NULL, "GET", "/images/%s/json", image->run);

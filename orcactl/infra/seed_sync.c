@@ -281,13 +281,25 @@ static const char *version_to_write(const struct seed_directory *directory) {
   return version;
 }
 
+/* An emptied data directory is deployed like a missing one. As a stored seed, it would change the spec and restart the database. */
+static bool counts_as_absent(const struct seed_directory *directory) {
+  json_each(report, directory->reports) {
+    if (!json_flag(report, "database_absent"))
+      return false;
+  }
+  return json_array_size(directory->reports) && !spec_seed_is_streamed(directory->volume);
+}
+
 static void write_version(const struct seed_directory *directory, const json_t *specs) {
   const char *version = version_to_write(directory);
-  if (!version)
-    return;
 
   json_each(spec, specs) json_each(volume, json_object_get(spec, "volumes")) {
-    if (strcmp(json_text(spec, "project"), directory->project) == 0 && strcmp(json_text(volume, "source"), directory->volume->source) == 0)
+    if (strcmp(json_text(spec, "project"), directory->project) != 0 || strcmp(json_text(volume, "source"), directory->volume->source) != 0)
+      continue;
+
+    if (counts_as_absent(directory) && json_object_get(volume, "seed"))
+      json_object_set_new(volume, "seed_files", allocated(json_pack("[{s:b}]", "folder", true)));
+    else if (version)
       json_object_set_new(volume, "seed_version", json_string(version));
   }
 }

@@ -9,6 +9,7 @@
 #include "common/spec/edits/spec_fields.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
+#include "orca-apiserver/state/volumes/seed_versions.h"
 
 #define REMEDY "review them with `orcactl drift`, and change the file or discard them with `orcactl deploy --overwrite`"
 #define WRITES_MAX 200 /* events and records in one transaction; the next deploy writes the remaining records */
@@ -25,7 +26,7 @@ static struct author author_of(struct api_request *request) {
   const char *source = "the API";
   if (api_request_flag(request, "edit")) {
     author.kind = AUTHOR_EDIT;
-    source = "the web UI";
+    source = REVISION_SOURCE_WEB_UI;
   } else if (request->by_git) {
     author.kind = AUTHOR_FILE;
     source = "the infra repository";

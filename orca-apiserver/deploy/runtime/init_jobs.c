@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
 
 /* After a move, restore, revert or failover, the content was prepared before. */
 static bool is_new_since(const Model__VolumeRecord *volume, int64_t ms) {
@@ -13,20 +14,19 @@ static bool is_new_since(const Model__VolumeRecord *volume, int64_t ms) {
     return true;
 
   const Model__VolumeOperation *last = volume->last_operation;
-  return last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && last->fill == MODEL__VOLUME_FILL__FILL_EMPTY && !*PB_STR(last->error) &&
-         last->requested_ms > ms;
+  if (!last || last->work != MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH || *PB_STR(last->error) || last->requested_ms <= ms)
+    return false;
+  if (volume->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
+    return last->fill == MODEL__VOLUME_FILL__FILL_EMPTY;
+
+  /* A reset does not fill a host path or a driver's storage. */
+  const Model__VolumeCopy *copy = volume_copy(volume, last->copy);
+  return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_EMPTY) == 0;
 }
 
 static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t ms) {
   for (size_t i = 0; spec && i < spec->n_volumes; i++)
     if (is_new_since(volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL), ms))
-      return true;
-  return false;
-}
-
-static bool mounts_volume(const Model__ServiceSpec *spec, const char *name) {
-  for (size_t i = 0; spec && i < spec->n_volumes; i++)
-    if (strcmp(spec->volumes[i]->source, name) == 0)
       return true;
   return false;
 }
@@ -39,7 +39,7 @@ static bool gets_new_volume(const struct api_cache *cache, const struct spec_set
       continue;
 
     for (size_t k = 0; k < sent->n_volumes; k++)
-      if (!mounts_volume(deployed, sent->volumes[k]->source) && !volume_get(cache, sent->project, sent->volumes[k]->source, "", NULL))
+      if (!api_spec_volume(deployed, sent->volumes[k]->source) && !volume_get(cache, sent->project, sent->volumes[k]->source, "", NULL))
         return true;
   }
   return false;

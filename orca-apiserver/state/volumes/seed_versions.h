@@ -4,12 +4,17 @@
 
 #include "orca-apiserver/state/records.h"
 
+#define REVISION_SOURCE_WEB_UI "the web UI" /* Revision.source of an edit */
+
 /* Returns whether all users of the volume have this version in their specs, and no rollout of theirs is unfinished or has failed. */
 bool seed_version_is_settled(const struct api_cache *cache, const Model__VolumeRecord *record, const char *version);
 
 /* Returns whether the instance is the first of its service or job to deliver this seed. Other instances must start despite a conflict, for example on
  * a restored volume. */
 bool seed_version_is_required(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume);
+
+/* Returns whether the instance's revision has only inherited this seed, and another user of the volume has delivered newer files. */
+bool seed_version_is_superseded(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume);
 
 /* Returns a copy of the spec, which the caller frees. Seeds without a version and without new files get the version of `current`, which may be NULL.
  */

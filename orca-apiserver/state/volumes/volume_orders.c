@@ -103,6 +103,8 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);
     b->has_seed_required = b->seed_required = seed_version_is_required(cache, instance, spec->volumes[i]);
+    if (seed_version_is_superseded(cache, instance, spec->volumes[i]))
+      PB_SET(b, seed_required, false); /* unlike an absent value, this makes the agent keep the volume's version */
   }
 }
 

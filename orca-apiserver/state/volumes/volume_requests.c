@@ -113,7 +113,7 @@ static void join_empty(const struct volume_edit *edit, Model__VolumeRecord *reco
   Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
   const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
   PB_SET(op, fill, record->storage == STORAGE(DOCKER) ? FILL(EMPTY) : FILL(NONE));
-  PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, "began empty")->number);
+  PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, VOLUME_ORIGIN_EMPTY)->number);
 }
 
 /* ---- restore ---- */

@@ -6,6 +6,8 @@
 
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
+#define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
+
 struct volume_restore {
   const char *id; /* of the operation; never used before */
   const char *backup;

@@ -278,6 +278,41 @@ def test_a_failed_migration_job_restores_the_previous_files(c, extra):
 
 
 @long
+def test_a_jobs_retry_keeps_the_choices(c):
+    p = Project(c, {"a": "1", "old": "", **BINARY})
+    compose = p.root / "compose.yaml"
+    compose.write_text(compose.read_text() + f"""    depends_on: {{migrate: {{condition: service_completed_successfully}}}}
+  migrate:
+    image: {users.IMAGE}
+    command: [sh, -c, "! mkdir /www/tried"]
+    restart: on-failure
+    volumes: ["./site:/www"]
+""")
+    p.sh("printf + >a")
+    p.write({"a": "2"})
+    (p.directory / "old").unlink()
+
+    p.deploy("--use-local", "site/a", "--delete-files")
+    assert p.sh("test ! -e old && cat a") == "2"
+
+
+@long
+def test_a_service_that_never_started_does_not_bring_older_files_back(c):
+    p = Project(c, {"a": "1"})
+    compose = p.root / "compose.yaml"
+    web = compose.read_text()
+    compose.write_text(web + web.replace("services:\n  web:", "  worker:\n    deploy: {replicas: 0}"))
+    p.deploy()
+    p.write({"a": "2"})
+    p.deploy("web")
+
+    p.ctl("redeploy", f"{p.name}/worker")
+    p.ctl("scale", f"{p.name}/worker", "1")
+    wait_for(lambda: c.running(f"{p.name}/worker"), 60, every=0.2, message="the worker runs")
+    assert p.sh("cat a") == "2"
+
+
+@long
 def test_a_database_directory_is_never_mixed(c):
     p = Project(c, {"PG_VERSION": "15", "base/1": "a", "base/2": "b", "postgresql.conf": "x"}, "./pgdata")
     container = p.container()
@@ -297,6 +332,21 @@ def test_a_database_directory_is_never_mixed(c):
     p.ctl("volume", "reset", f"{p.name}/folder.pgdata", "--yes")
     p.deploy()
     assert p.sh("cat base/*") == "aC"
+
+
+@long
+def test_an_emptied_database_directory_changes_nothing(c):
+    p = Project(c, {"PG_VERSION": "15", "postgresql.conf": "x", ".gitignore": "*"}, "./cluster")
+    container = p.container()
+
+    for remaining in ({".gitignore": "*"}, {}):
+        shutil.rmtree(p.directory)
+        p.directory.mkdir()
+        p.write(remaining)
+        assert "--delete-files" not in p.deploy().stderr
+        p.deploy("--delete-files")
+        assert p.sh("cat *") == "15x" and p.container() == container
+    assert not users.inspect(c, f"{p.name}/folder.cluster")["seed_kept"]
 
 
 @long
@@ -415,8 +465,11 @@ def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
 
         users.shell(cluster, "printf + >/www/b")
         (repo.path / "services/shop/site/c").unlink()
+        (repo.path / "services/shop/service.toml").write_text(service.replace("volumes = ", 'user = "1000"\nvolumes = '))
         push({"a": "A"})
         shows("A+c")
+        assert users.shell(cluster, "stat -c %u /www/a /www/b").split() == ["1000", "1000"]
+        wait_for(lambda: "keeps removed files: c." in cluster.ctl("events", "--kind", "volume.files_kept").stdout, message="the event is recorded")
         wait_for(lambda: users.inspect(cluster, "shop/site")["seed_kept"] == "c", message="the kept file is reported")
         assert "removed from its directory: c." in cluster.ctl("status").stdout
 

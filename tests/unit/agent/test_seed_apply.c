@@ -27,9 +27,13 @@
 
 static char volume[FOLDER_MAX], contents[FOLDER_MAX];
 static struct err err;
+static unsigned extra_mode, uid_offset; /* for all entries of a seed */
+static bool container_owns;
 
 static int begin(void **state) {
   (void)state;
+  extra_mode = uid_offset = 0;
+  container_owns = false;
   folder_make(volume);
   folder_make(contents);
   return 0;
@@ -62,14 +66,12 @@ static char *hash_of(const char *text) {
   return xstrdup(hex);
 }
 
-static unsigned extra_mode; /* for all entries of a seed */
-
 /* word: "FOLDER/", "FILE=TEXT" or "LINK>TARGET"; "FILE=?" has damaged content, as on a failing disk. */
 static void add_entry(Model__SeedOrder *order, const char *word) {
   size_t len = strcspn(word, "=>");
   Model__MountFile *file = pb_new(&model__mount_file__descriptor);
   PB_SET(file, folder, !word[len]);
-  PB_SET(file, uid, geteuid());
+  PB_SET(file, uid, geteuid() + uid_offset);
   PB_SET(file, gid, getegid());
   PB_SET(file, mode, (file->folder ? 0750u : 0640u) | extra_mode);
   file->path = xstrndup(word, len - (size_t)file->folder);
@@ -136,6 +138,8 @@ static enum seed_result apply_as(const char *service, int64_t revision_ms, const
   folder_make(contents);
   for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
     add_entry(order, word);
+  if (container_owns)
+    folder_put_text(contents, SEED_CONTAINER_OWNS, "");
   int top = open(volume, O_RDONLY | O_DIRECTORY), from = open(contents, O_RDONLY | O_DIRECTORY);
   if (choices)
     send_choices(top, order);
@@ -423,7 +427,7 @@ static void test_records_disclose_no_name_or_content(void **state) {
   glob_t records;
   AUTO_FREE char *hash = hash_of("secret");
   assert_int_equal(glob(at(SPEC_SEED_STATE "{,.key,.d/*}"), GLOB_BRACE, NULL, &records), 0);
-  assert_int_equal(records.gl_pathc, 5);
+  assert_int_equal(records.gl_pathc, 6);
 
   for (size_t i = 0; i < records.gl_pathc; i++) {
     char content[4096];
@@ -449,6 +453,89 @@ static void test_abandoned_uploads_expire(void **state) {
   assert_string_equal(text_of(SPEC_SEED_STATE ".d/new.recent"), "1");
 }
 
+static void test_choices_apply_to_a_retry_but_not_to_a_later_deploy(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("job", 1, "a=1 b=1"), SEED_APPLIED);
+  folder_put_text(volume, "a", "mine");
+  choose("use_local", "a");
+  choose("delete_files", NULL);
+
+  for (int attempt = 0; attempt < 3; attempt++) {
+    assert_int_equal(apply_as("job", 2, "a=2"), SEED_APPLIED);
+    assert_string_equal(text_of("a"), "2");
+    assert_string_equal(text_of("b"), "-");
+
+    assert_int_equal(apply_as("job", 1, "a=1 b=1"), SEED_APPLIED);
+    assert_string_equal(text_of("a"), "mine");
+    assert_string_equal(text_of("b"), "1");
+  }
+  assert_int_equal(apply_as("job", 3, "a=2"), SEED_CONFLICT);
+}
+
+static void test_a_rollback_skips_the_files_of_an_intermediate_version(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("app", 1, "d/ d/f=1"), SEED_APPLIED);
+  assert_int_equal(apply_as("app", 2, "d/ d/f=2 d/g=2"), SEED_APPLIED);
+  folder_put_text(volume, "d/own", "mine");
+  choose("use_local", "d");
+  assert_int_equal(apply_as("app", 3, "d=3"), SEED_APPLIED);
+
+  assert_int_equal(apply_as("app", 1, "d/ d/f=1"), SEED_APPLIED);
+  assert_string_equal(text_of("d/f"), "1");
+  assert_string_equal(text_of("d/g"), "-");
+  assert_string_equal(text_of("d/own"), "mine");
+}
+
+static void test_another_checkouts_owner_costs_no_read_access(void **state) {
+  (void)state;
+  extra_mode = 0105;
+  assert_int_equal(apply("v=1"), SEED_APPLIED);
+
+  extra_mode = 0100;
+  uid_offset = 1000;
+  assert_int_equal(apply("v=2"), SEED_APPLIED);
+  assert_int_equal(mode_of("v"), 0745);
+}
+
+static void test_files_without_owners_follow_the_containers_user(void **state) {
+  (void)state;
+  if (geteuid() != 0)
+    skip(); /* needs chown */
+  container_owns = true;
+  assert_int_equal(apply("a=1 v=1"), SEED_APPLIED);
+
+  uid_offset = 1000;
+  assert_int_equal(apply("a=1 v=2"), SEED_APPLIED);
+  for (const char *name = "av"; *name; name++) {
+    struct stat st;
+    assert_int_equal(stat(at((char[]){*name, 0}), &st), 0);
+    assert_int_equal(st.st_uid, 1000);
+  }
+}
+
+static void test_a_superseded_seed_only_fills_an_empty_volume(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("b", SEED_SUPERSEDED, "f=0"), SEED_APPLIED);
+  assert_int_equal(apply_as("b", 1, "f=1"), SEED_APPLIED);
+  assert_int_equal(apply_as("a", 3, "f=3"), SEED_APPLIED);
+
+  assert_int_equal(apply_as("b", SEED_SUPERSEDED, "f=2"), SEED_SKIPPED);
+  assert_string_equal(text_of("f"), "3");
+}
+
+static void test_a_database_keeps_its_configuration(void **state) {
+  (void)state;
+  assert_int_equal(apply("pg/ pg/PG_VERSION=15 pg/a.conf=1 pg/b.conf=1 v=1"), SEED_APPLIED);
+  choose("delete_files", NULL);
+  choose("use_local", "pg");
+  choose("use_local", "pg/b.conf");
+
+  assert_int_equal(apply("pg/"), SEED_APPLIED);
+  assert_string_equal(text_of("pg/a.conf"), "1");
+  assert_string_equal(text_of("pg/b.conf"), "-");
+  assert_string_equal(text_of("v"), "-");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void) {
@@ -465,6 +552,12 @@ int main(void) {
                                      TEST(test_records_disclose_no_name_or_content),
                                      TEST(test_abandoned_uploads_expire),
                                      TEST(test_old_contents_expire),
+                                     TEST(test_a_database_keeps_its_configuration),
+                                     TEST(test_choices_apply_to_a_retry_but_not_to_a_later_deploy),
+                                     TEST(test_a_rollback_skips_the_files_of_an_intermediate_version),
+                                     TEST(test_another_checkouts_owner_costs_no_read_access),
+                                     TEST(test_files_without_owners_follow_the_containers_user),
+                                     TEST(test_a_superseded_seed_only_fills_an_empty_volume),
                                      TEST(test_a_damaged_state_never_costs_a_containers_file),
                                      TEST(test_an_interrupted_update_is_completed_or_undone),
                                      TEST(test_only_a_rollback_brings_older_files_back)};

@@ -1,7 +1,11 @@
 /* Records of volumes: the upgrade, what reports can and can't change, and the phases of operations. */
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/feature_level.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
+#include "orca-apiserver/deploy/runtime/init_jobs.h"
+#include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
@@ -389,6 +393,100 @@ static void a_copy_in_use_outlives_a_state_from_before_its_move(void **state) {
   assert_false(volume_copy(data(w), 1)->expires_ms);
 }
 
+static bool init_job_runs(struct world *w) {
+  char key[KEY_MAX];
+  Model__JobState succeeded = MODEL__JOB_STATE__INIT;
+  PB_SET(&succeeded, created_ms, 1);
+  PB_SET(&succeeded, succeeded_revision, 1);
+  PB_SET(&succeeded, last_success_ms, data(w)->created_ms);
+  put_job(w, "shop", "init", 1, "app");
+  key_service(key, KEY_JOB_STATE, "shop", "init");
+  put(w, key, &succeeded.base);
+
+  AUTO_PB Model__ServiceSpec *job = (void *)pb_clone(&api_spec(&w->api.cache, "shop", "init", 1)->base);
+  job->compose = pb_new(protobuf_c_message_descriptor_get_field_by_name(job->base.descriptor, "compose")->descriptor);
+  spec_repeated_add(&job->base, "depends_on", xstrdup("db"));
+  return init_job_is_due(&w->api.cache, &(struct spec_set){0}, job);
+}
+
+static void switch_to(struct world *w, const char *node, const char *copy_on_n1) {
+  for (int round = 0; round < 5 && data(w)->operation; round++) {
+    report(w, "n1", true, COPIES(copy_on_n1), "");
+    report(w, "n2", true, COPIES("shop.data"), "");
+    reconcile(w);
+  }
+  assert_string_equal(volume_home(data(w)), node);
+}
+
+static void an_init_job_runs_after_the_reset_of_a_drivers_volume(void **state) {
+  struct world *w = *state;
+  struct err err;
+  put_ready(w, "/srv/data");
+  assert_false(init_job_runs(w));
+
+  struct volume_edit edit = begin(w);
+  assert_int_equal(volume_begin_reset(&edit, data(w), "reset-1", "n1", &err), 0);
+  commit(w, &edit);
+  const char *empty = new_copy(w);
+  switch_to(w, "n1", empty);
+  assert_true(init_job_runs(w));
+
+  edit = begin(w);
+  assert_int_equal(volume_begin_revert(&edit, data(w), "revert-1", 0, &err), 0);
+  commit(w, &edit);
+  switch_to(w, "n2", empty);
+  assert_false(init_job_runs(w));
+}
+
+static void put_seeded(struct world *w, const char *name, uint64_t number, const char *version, const char *source) {
+  Model__Volume site = MODEL__VOLUME__INIT, *volumes[] = {&site};
+  site.source = site.seed = TEXT("site");
+  site.seed_version = TEXT(version);
+
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  Model__Revision revision = MODEL__REVISION__INIT;
+  revision.project = spec.project = TEXT("shop");
+  revision.name = spec.name = TEXT(name);
+  spec.volumes = volumes;
+  spec.n_volumes = 1;
+  revision.spec = &spec;
+  revision.source = TEXT(source);
+  PB_SET(&revision, number, number);
+  PB_SET(&revision, created_ms, ++now);
+
+  char key[KEY_MAX];
+  key_numbered(key, KEY_REVISIONS, "shop", name, number);
+  put(w, key, &revision.base);
+  put_service(w, "shop", name, number, 1);
+}
+
+static bool worker_is_superseded(struct world *w, uint64_t revision) {
+  Model__Instance instance = MODEL__INSTANCE__INIT;
+  instance.project = TEXT("shop");
+  instance.service = TEXT("worker");
+  PB_SET(&instance, revision, revision);
+  return seed_version_is_superseded(&w->api.cache, &instance, api_spec(&w->api.cache, "shop", "worker", revision)->volumes[0]);
+}
+
+static void only_an_inherited_seed_is_superseded(void **state) {
+  struct world *w = *state;
+  put_seeded(w, "worker", 1, "old", "host:/shop");
+  put_seeded(w, "web", 1, "new", "host:/shop");
+  put_seeded(w, "worker", 2, "old", "the web UI");
+  put_seeded(w, "worker", 3, "old", NULL);
+  assert_false(worker_is_superseded(w, 2));
+
+  put_rollout(w, "shop", "web", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 1, 1);
+  assert_true(worker_is_superseded(w, 2));
+  assert_true(worker_is_superseded(w, 3));
+
+  put_seeded(w, "worker", 4, "old", "host:/shop");
+  assert_false(worker_is_superseded(w, 4));
+
+  put_seeded(w, "worker", 5, "new", "host:/shop");
+  assert_false(worker_is_superseded(w, 2)); /* a rollback */
+}
+
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
 int main(void) {
   const struct CMUnitTest tests[] = {
@@ -396,6 +494,8 @@ int main(void) {
       cmocka_unit_test(of_two_idle_copies_none_counts_unless_one_was_moved_away),
       IN_WORLD(a_copy_that_is_reported_after_its_instance_has_left_is_not_lost),
       IN_WORLD(an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_user),
+      IN_WORLD(an_init_job_runs_after_the_reset_of_a_drivers_volume),
+      IN_WORLD(only_an_inherited_seed_is_superseded),
       IN_WORLD(a_report_claims_no_volume),
       IN_WORLD(only_a_whole_list_loses_a_volume),
       IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),
