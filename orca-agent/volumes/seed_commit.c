@@ -115,10 +115,17 @@ static int save_displaced(const struct commit *c, struct seed_entry entry) {
                           flushes_each(c), c->err);
 }
 
+/* A reset volume never had the files of its version. If it were recorded as that version, a rollback would delete them all. */
+static bool holds_its_version(const struct seed_volume *volume, const struct seed_plan *plan) {
+  if (volume->is_empty)
+    return false;
+  return volume->state.files.count || plan->overrides.count || strcmp(volume->state.header->digest, SPEC_SEED_INITIAL) == 0;
+}
+
 static int save_history(const struct commit *c, const struct seed_plan *plan, Model__SeedState *successor) {
   struct seed_volume *volume = c->volume;
   const char *previous = volume->state.header->digest;
-  bool replaces_version = previous && strcmp(previous, successor->digest) != 0;
+  bool replaces_version = previous && strcmp(previous, successor->digest) != 0 && holds_its_version(volume, plan);
   if (!replaces_version && !c->displaced->count)
     return 0;
   if (seed_volume_create_history(volume, c->err) < 0)

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -109,6 +110,32 @@ static void infer_base(struct seed_volume *volume, const struct seed_manifest *l
   for (size_t i = 0; i < local->count; i++)
     if (local->entries[i].flags & SEED_PREDATES_VOLUME)
       seed_manifest_add(&volume->state.files, &local->entries[i])->flags = 0;
+}
+
+/* Applying a version needs its upload, a decrypted copy, and a copy of the files that it replaces. */
+static int check_free_space(const struct staging *s) {
+  struct statvfs disk;
+  if (fstatvfs(s->volume->top, &disk) < 0)
+    return err_errno(s->err, errno, "reading the volume's free space");
+
+  double needed = 0, available = (double)disk.f_bfree * (double)disk.f_frsize;
+  for (size_t i = 0; i < s->plan->writes.count; i++) {
+    const struct seed_entry *write = &s->plan->writes.entries[i];
+    if (write->type != SEED_FILE || write->flags)
+      continue;
+
+    bool is_uploaded = seed_volume_has(s->volume->history, SEED_CONTENT_NAME(s->volume, "new", write->content));
+    needed += (double)write->size * (is_uploaded ? 1 : 2);
+  }
+  for (size_t i = 0; i < s->plan->displaced.count; i++)
+    if (s->plan->displaced.entries[i].type == SEED_FILE)
+      needed += (double)s->plan->displaced.entries[i].size;
+
+  if (!disk.f_blocks || needed <= available) /* some network file systems report no size */
+    return 0;
+  return err_set(s->err, ERR_TOO_LARGE,
+                 "the sync needs %.0f MiB, but the volume has %.0f MiB free: free some space, or change fewer files per deploy", needed / (1 << 20),
+                 available / (1 << 20));
 }
 
 static int receive_contents(const struct staging *s) {
@@ -236,6 +263,8 @@ static int carry_out(const struct staging *s) {
     return record_base(s, version);
 
   if (!choices->stored) {
+    if (check_free_space(s) < 0)
+      return -1;
     if (receive_contents(s) < 0)
       return -1;
     if (report_needed(s))

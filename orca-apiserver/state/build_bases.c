@@ -11,7 +11,6 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
 
-/* A stopped service still provides its image. */
 /* For a repository this is its latest build, so that a rollback of the base does not rebuild other services. */
 static const char *current_id(const struct api_cache *cache, const char *project, const char *name) {
   const Model__ServiceSpec *spec = api_deployed_spec(cache, project, name);

@@ -132,7 +132,7 @@ void plan_print_kept(const json_t *plan) {
   buf_free(&names);
 }
 
-void plan_warn_replaced_settings(const json_t *plan) {
+void plan_print_replaced_settings(const json_t *plan) {
   AUTO_FREE char *diff = xstrdup(json_text(plan, "cluster_diff"));
   AUTO_BUF struct buf keys = BUF_INIT(2 * strlen(diff) + 1);
 
@@ -144,7 +144,7 @@ void plan_warn_replaced_settings(const json_t *plan) {
   }
 
   if (keys.len)
-    fprintf(stderr, "warning: cluster.toml: this deploy replaces or removes %s\n", CLEAN(buf_str(&keys)));
+    printf("cluster.toml  replaces or removes %s\n", CLEAN(buf_str(&keys)));
 }
 
 void plan_print_changes(struct ctl *ctl, const json_t *changes) {

@@ -8,7 +8,7 @@
 void plan_warn(const json_t *plan);
 /* Prints which settings the cluster keeps because cluster.toml has no such section. */
 void plan_print_kept(const json_t *plan);
-void plan_warn_replaced_settings(const json_t *plan);
+void plan_print_replaced_settings(const json_t *plan);
 void plan_print_changes(struct ctl *ctl, const json_t *changes); /* each with its diff */
 void plan_print_steps(struct ctl *ctl, const json_t *plan);      /* which instances would be created, moved and stopped */
 void plan_print(struct ctl *ctl, const json_t *plan);

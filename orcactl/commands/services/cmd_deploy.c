@@ -63,7 +63,7 @@ static void print_plan(const struct deploy *d) {
   bool cluster = json_flag(d->plan, "cluster_changed");
   if (cluster)
     puts("cluster.toml  changed");
-  plan_warn_replaced_settings(d->plan);
+  plan_print_replaced_settings(d->plan);
   plan_print_kept(d->plan);
   json_each(one, json_object_get(d->plan, "changes")) {
     if (strcmp(json_text(one, "action"), "start") == 0)

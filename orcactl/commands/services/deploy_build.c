@@ -194,7 +194,7 @@ static int prepare(struct builder *b) {
   int rc = settings && api_call(b->ctl, "POST", "/api/v1/deploy", settings, NULL, &err) < 0 && err.code != ERR_UNPROCESSABLE ? ctl_fail(b->ctl, &err)
                                                                                                                              : CTL_OK;
   if (settings && b->ctl->output != CTL_JSON)
-    plan_warn_replaced_settings(b->plan);
+    plan_print_replaced_settings(b->plan);
   json_decref(settings);
   return rc;
 }

@@ -480,3 +480,29 @@ def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
 
         cluster.ctl("deploy", "--use-local", "services/shop/site/b", "--delete-files", cwd=repo.path)
         shows("2B")
+
+
+def test_a_rollback_after_a_reset_deletes_nothing(c):
+    project = Project(c, {"a": "1", "b": "same", **BINARY})
+    project.ctl("stop", f"{project.name}/web")
+    project.ctl("volume", "reset", f"{project.name}/folder.site", "--yes")
+    project.write({"a": "2"})
+    project.deploy()
+
+    assert project.ctl("rollback", f"{project.name}/web", "--wait", check=False).returncode == 1
+    project.shows("cat a b", "2same")
+
+
+@long
+def test_a_sync_that_cannot_fit_is_refused_before_the_upload(c):
+    project = Project(c, {"a": "1", **BINARY})
+    container = c.running(f"{project.name}/web")[0]
+    volume = next(mount["Source"] for mount in container["Mounts"] if mount["Destination"] == "/www")
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", volume], check=True, timeout=10)
+    try:
+        project.write({"large": bytes(3 << 20)})
+        assert "the sync needs 6 MiB" in project.refused()
+        assert shutil.disk_usage(volume).used < 1 << 20
+        assert c.running(f"{project.name}/web")[0]["Id"] == container["Id"]
+    finally:
+        subprocess.run(["umount", "-l", volume], check=True, timeout=10)

@@ -107,4 +107,4 @@ def test_replaced_cluster_settings_are_reported(cluster):
     for caps in ('["NET_ADMIN"]', '["NET_RAW"]'):
         (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_caps = {caps}\n')
         done = cluster.ctl("-C", str(cluster.infra), "deploy")
-    assert "cluster.toml: this deploy replaces or removes allow_caps" in done.stderr
+    assert "cluster.toml  replaces or removes allow_caps" in done.stdout
