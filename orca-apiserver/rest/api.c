@@ -15,6 +15,8 @@
 #include "orca-apiserver/rest/routes.h"
 
 #define TRIES 32
+#define STARTUP_GRACE (3 * NS_PER_SEC)
+#define STARTUP_POLL (10 * NS_PER_MS)
 
 static void wake_waiters(void *arg);
 
@@ -32,6 +34,7 @@ void api_init(struct api *api, struct loop *loop, const struct node_config *conf
   api->waiters_timer = (struct loop_timer){.cb = wake_waiters, .arg = api};
   api->writer = (struct record_writer){.cache = &api->cache, .loop = loop, .event_seq = first_sequence(config->name)};
   api->started_ms = api_now_ms(api);
+  api->startup_deadline = loop_now(loop) + STARTUP_GRACE;
   api_audit_init(&api->audit, api);
   api_token_uses_init(&api->uses, api);
   struct err err;
@@ -191,6 +194,22 @@ static bool recheck_token(struct api *api, struct api_request *r, const char *au
   return true;
 }
 
+static void retry_admission(void *arg) {
+  struct api_request *r = arg;
+  if (r->wake)
+    r->wake(r);
+  api_request_unref(r);
+}
+
+/* systemd reports the unit as started before the cache is loaded, and the next command of a script must not fail for that. */
+static bool wait_for_startup(struct api *api, struct api_request *r) {
+  if (api->synced || !api->store || loop_now(api->loop) >= api->startup_deadline)
+    return false;
+
+  api_wait_for_revision(api, UINT64_MAX, STARTUP_POLL, retry_admission, api_request_ref(r));
+  return true;
+}
+
 static void reject_role(struct api_request *r) {
   api_fail_with(r, ERR_DENIED, "token %s has the role %s: this needs %s", r->who.name, api_role_text(r->who.role),
                 api_role_text(api_role_for(r->route->permission)));
@@ -214,6 +233,8 @@ bool api_admit(struct api *api, struct api_request *r, const char *authorization
     return true;
   if (match == API_MATCH)
     r->allow[0] = 0;
+  if (wait_for_startup(api, r))
+    return false;
   if (!api->synced) {
     struct err err;
     err_set(&err, ERR_UNAVAILABLE, "not ready: %s", api->not_ready_reason);

@@ -46,6 +46,7 @@ struct api {
   struct api_cache cache;
   struct record_writer writer;
   bool synced;                /* the cache has been complete at least once */
+  int64_t startup_deadline;   /* until then, requests wait for `synced` */
   bool store_connected;       /* and receives changes now */
   char not_ready_reason[256]; /* if not connected */
   bool disk_full;             /* the store refused the last transaction because its disk is full */

@@ -139,6 +139,17 @@ def test_everything_is_there_after_both_are_killed(master):
     assert master.deploy(service(replicas=3), service("db")).json()["unchanged"] == ["shop/api", "shop/db"]
 
 
+def test_a_request_during_startup_waits_for_the_store(master):
+    store = master.daemons["store"]
+    master.kill("apiserver")
+    store.send_signal(signal.SIGSTOP)
+    master.start("apiserver")
+    assert orca.wait_for(lambda: master.call("GET", "/api/v1/health", token=None)).status == 503
+
+    threading.Timer(0.1, store.send_signal, [signal.SIGCONT]).start()
+    assert master.deploy(service()).status == 200
+
+
 def test_reads_go_on_and_writes_are_refused_while_the_store_is_away(master):
     master.deploy(service())
     master.kill("store")
