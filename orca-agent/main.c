@@ -10,6 +10,7 @@
 #include "orca-agent/builds/build_planner.h"
 #include "orca-agent/image_volumes/write_tool.h"
 #include "orca-agent/logs/rotate.h"
+#include "orca-agent/network/resolve_tool.h"
 #include "orca-agent/snapshots/snapshot_tool.h"
 #include "orca-agent/volumes/volume_tool.h"
 
@@ -26,6 +27,8 @@ int main(int argc, char **argv) {
     return snapshot_tool_main(argv[2], argv[3], argv[4]);
   if (argc == 3 && strcmp(argv[1], "find-writes") == 0)
     return write_tool_main(argv[2]);
+  if (argc == 3 && strcmp(argv[1], "resolve") == 0)
+    return resolve_tool_main(argv[2]);
   struct daemon d;
   if (!daemon_start(&d, argc, argv, "agent"))
     return d.exit_code;

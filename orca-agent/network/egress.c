@@ -47,7 +47,7 @@ struct egress {
   struct egress_names *names;
   int64_t next_quota_warning[2]; /* for allow and deny */
   struct loop_timer next_lookup;
-  struct child lookup;       /* getent */
+  struct child lookup;       /* resolve_tool.h */
   struct egress_name *asked; /* while it runs */
 };
 
@@ -58,8 +58,15 @@ static void look_up_next(void *arg);
 static void on_found(void *arg, const struct child_result *result) {
   struct egress *e = arg;
   e->asked->resolving = false;
-  if (!result->late && !result->not_started)
-    egress_name_resolved(e->asked, result->output, loop_now(e->a->loop));
+
+  int64_t now = loop_now(e->a->loop);
+  bool was_unknown = egress_name_is_unknown(e->asked, now);
+  bool failed = result->late || result->not_started || result->status != 0;
+  egress_name_resolved(e->asked, failed ? NULL : result->output, now);
+
+  if (e->asked->denied && !was_unknown && egress_name_is_unknown(e->asked, now))
+    log_warn("the DNS lookup of a denied hostname fails, so its ports are blocked on all external servers; check the node's resolver", "hostname",
+             e->asked->text);
 
   egress_follow(e);
   look_up_next(e);
@@ -78,7 +85,7 @@ static void look_up_next(void *arg) {
   }
 
   struct err err;
-  const char *const argv[] = {"getent", "ahostsv4", n->text, NULL};
+  const char *const argv[] = {"/proc/self/exe", "resolve", n->text, NULL};
   n->due = now + EGRESS_LOOKUP_EVERY;
   if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
     log_warn("names of [service.egress] can't be looked up", "error", err.msg);
@@ -125,6 +132,9 @@ static bool add_entry(struct egress *e, const char *text, bool denied, struct li
     warn_quota_full(e, host, denied);
     return false;
   }
+
+  if (denied && egress_name_is_unknown(n, loop_now(e->a->loop)))
+    add_target(l, c, 0, 0, port);
 
   for (size_t i = 0; i < n->count; i++)
     if (n->list[i].found + EGRESS_ADDRESS_VALID > loop_now(e->a->loop))

@@ -66,12 +66,11 @@ static size_t address_slot(struct egress_name *name, uint32_t address) {
 }
 
 void egress_name_resolved(struct egress_name *name, const char *output, int64_t now) {
-  AUTO_FREE char *lines = xstrdup(output);
+  AUTO_FREE char *lines = xstrdup(output ? output : "");
   bool found = false;
 
-  for (char *rest = lines, *line; (line = strsep(&rest, "\n"));) { /* "192.0.2.7 STREAM name" */
+  for (char *rest = lines, *line; (line = strsep(&rest, "\n"));) {
     struct in_addr in;
-    line[strcspn(line, " \t")] = 0;
     if (inet_pton(AF_INET, line, &in) != 1)
       continue;
 
@@ -81,11 +80,20 @@ void egress_name_resolved(struct egress_name *name, const char *output, int64_t 
     found = true;
   }
 
-  /* getent reports SERVFAIL and NXDOMAIN alike. */
+  /* systemd-resolved responds with SERVFAIL to every unknown single-label name. */
+  name->failed = !output && strchr(name->text, '.');
+
   name->due = now + EGRESS_LOOKUP_EVERY;
   if (found)
     name->empty_results = 0;
   else if (name->empty_results < QUICK_RETRIES)
     name->due = now + (FIRST_RETRY << name->empty_results++);
   name->answered |= found || name->empty_results > BLOCKING_RETRIES;
+}
+
+bool egress_name_is_unknown(const struct egress_name *name, int64_t now) {
+  for (size_t i = 0; i < name->count; i++)
+    if (name->list[i].found + EGRESS_ADDRESS_VALID > now)
+      return false;
+  return name->answered && name->failed;
 }

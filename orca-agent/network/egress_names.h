@@ -22,6 +22,7 @@ struct egress_name {
   int64_t used;           /* when a rule last needed it */
   unsigned empty_results; /* consecutive */
   bool resolving;
+  bool failed;   /* the last lookup did not determine whether the hostname exists */
   bool answered; /* it has resolved, or repeatedly had no address */
 };
 
@@ -36,7 +37,10 @@ struct egress_name *egress_names_use(struct egress_names *names, const char *tex
 /* Returns the hostname that is due first, or NULL if there are none. */
 struct egress_name *egress_names_next(struct egress_names *names);
 
-/* Records the output of a completed `getent ahostsv4`, and schedules the next lookup. */
+/* Records the output of resolve_tool.h (NULL if the lookup failed), and schedules the next lookup. */
 void egress_name_resolved(struct egress_name *name, const char *output, int64_t now);
+
+/* Returns whether the hostname could have any address, because lookups fail and no recent address is known. */
+bool egress_name_is_unknown(const struct egress_name *name, int64_t now);
 
 #endif

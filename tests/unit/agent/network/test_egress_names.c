@@ -29,12 +29,30 @@ static void empty_results_are_retried_before_they_count(void **state) {
   assert_int_equal(name.due, EGRESS_LOOKUP_EVERY);
 }
 
+static void a_dns_failure_is_not_a_nonexistent_hostname(void **state) {
+  struct egress_name name = {.text = "db.test"};
+  (void)state;
+
+  for (int i = 0; i < 100; i++) {
+    egress_name_resolved(&name, NULL, 0);
+    assert_true(!name.answered || egress_name_is_unknown(&name, 0));
+  }
+
+  egress_name_resolved(&name, "", 0);
+  assert_false(egress_name_is_unknown(&name, 0));
+
+  egress_name_resolved(&name, "192.0.2.7\n", 0);
+  egress_name_resolved(&name, NULL, 1);
+  assert_false(egress_name_is_unknown(&name, 1));
+  assert_true(egress_name_is_unknown(&name, EGRESS_ADDRESS_VALID));
+}
+
 static void a_rotating_hostname_keeps_its_newest_addresses(void **state) {
   struct egress_name name = {0};
   (void)state;
 
   for (int i = 0; i < 200; i++) {
-    AUTO_FREE char *output = xasprintf("192.0.2.%d STREAM db.test\n192.0.2.%d DGRAM\n", i, i);
+    AUTO_FREE char *output = xasprintf("192.0.2.%d\n192.0.2.%d\n", i, i);
     egress_name_resolved(&name, output, name.due);
     assert_true(name.answered);
   }
@@ -60,8 +78,8 @@ static void allow_and_deny_have_separate_quotas(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(empty_results_are_retried_before_they_count),
-                                     cmocka_unit_test(a_rotating_hostname_keeps_its_newest_addresses),
-                                     cmocka_unit_test(allow_and_deny_have_separate_quotas)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(empty_results_are_retried_before_they_count), cmocka_unit_test(a_dns_failure_is_not_a_nonexistent_hostname),
+      cmocka_unit_test(a_rotating_hostname_keeps_its_newest_addresses), cmocka_unit_test(allow_and_deny_have_separate_quotas)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
