@@ -20,6 +20,7 @@
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/builds/preview_build.h"
+#include "orca-apiserver/controllers/previews/preview_egress.h"
 #include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
@@ -611,7 +612,10 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   PB_SET(&start, session, run->session);
   PB_SET(&start, stdin, true);
   int rc = add_secrets(run, spec, &build, err);
-  if (rc == 0 && preview_get(run->ctx->cache, run->project, NULL))
+  const Model__Preview *preview = preview_get(run->ctx->cache, run->project, NULL);
+  if (rc == 0 && preview)
+    rc = preview_check_isolated(run->ctx, preview, err);
+  if (rc == 0 && preview)
     rc = preview_build_check(spec, &build, err);
   if (rc == 0)
     rc = add_logins(run, &build, err);

@@ -160,3 +160,19 @@ void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *r
       append(&copy->egress->deny, &copy->egress->n_deny, server);
   }
 }
+
+int preview_check_isolated(const struct controller_context *ctx, const Model__Preview *preview, struct err *err) {
+  /* Every release that isolates previews sets this field, to either value. A fork never had production's secrets. */
+  if (preview->has_no_production_secrets || preview->fork)
+    return 0;
+
+  struct api_smap servers = {0};
+  int rc = preview_find_servers(ctx, preview->from, &servers, err);
+  if (rc == 0 && servers.count)
+    rc = err_set(err, ERR_DENIED,
+                 "an earlier release created this preview without isolation from production's servers: run `orcactl env rm %s` and recreate it",
+                 preview->name);
+
+  api_smap_clear(&servers, NULL);
+  return rc;
+}

@@ -10,4 +10,7 @@ int preview_find_servers(const struct controller_context *ctx, const char *proje
 /* Denies the servers to the copy, except those that the rules (may be NULL) allow. */
 void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const struct api_smap *servers);
 
+/* Fails for a preview of an earlier release that can reach such servers. New code, such as a migration, must not run in it. */
+int preview_check_isolated(const struct controller_context *ctx, const Model__Preview *preview, struct err *err);
+
 #endif
