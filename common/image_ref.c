@@ -118,3 +118,7 @@ bool image_ref_same(const char *a, const char *b) {
 
   return strcmp(x.registry, y.registry) == 0 && strcmp(x.path, y.path) == 0 && strcmp(x.tag, y.tag) == 0 && strcmp(x.digest, y.digest) == 0;
 }
+
+bool image_error_is_rate_limit(const char *error) {
+  return strstr(error, "toomanyrequests") || strstr(error, "Too Many Requests");
+}

@@ -31,4 +31,7 @@ bool image_ref_same(const char *a, const char *b);
 #define IMAGE_REF_HOST_MAX 128
 bool image_ref_registry_host(const char *text, char out[IMAGE_REF_HOST_MAX]);
 
+/* Returns whether Docker's error reports a registry's rate limit, which says nothing against the image being published there. */
+bool image_error_is_rate_limit(const char *error);
+
 #endif

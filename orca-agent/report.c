@@ -45,6 +45,10 @@ void report_image(struct report *r, const struct agent_action *act) {
   image->image = xstrdup(act->name);
   if (*act->container)
     image->container = xstrdup(act->container);
+  if (*act->text) {
+    image->pull_error = xstrdup(act->text);
+    pb_make_utf8(image->pull_error);
+  }
   PB_SET(image, revision, act->number);
   PB_SET(image, created_ms, act->created_ms);
   ARRAY_PUSH(r->images, r->image_count, r->image_size) = image;

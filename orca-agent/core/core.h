@@ -288,7 +288,7 @@ enum agent_action_kind {
   AGENT_ACT_NETWORK_CREATE, /* name, project → NETWORK_DONE */
   AGENT_ACT_NETWORK_REMOVE, /* name → NETWORK_DONE */
   AGENT_ACT_REMOVE_STRAY,   /* container: a second container of an instance; no answer */
-  AGENT_ACT_RESOLVED,       /* project, service, container = sidecar, number = revision, name = image: report it to the masters */
+  AGENT_ACT_RESOLVED,       /* project, service, container = sidecar, number = revision, name = image, text = pull error: report it */
   AGENT_ACT_GONE,           /* instance: it is removed; report it to the masters, delete its files */
   AGENT_ACT_LOG_TAIL,       /* instance, container; number: when it ended, ns → LOG_TAIL */
   AGENT_ACT_EVENT,          /* for the history: name = kind, text, severity, instance */

@@ -179,6 +179,8 @@ static void on_ready(struct agent_step *s, struct agent_image *image, const stru
   act->number = image->revision;
   act->created_ms = image->created_ms;
   agent_copy(act->name, sizeof act->name, is_id ? image->ref : image->run);
+  if (image->fallback && digest)
+    agent_copy(act->text, sizeof act->text, image->error);
 }
 
 /* The containerd image store gives local builds a digest as well, equal to the image's id. */
@@ -201,7 +203,8 @@ static void warn_not_pulled(struct agent_step *s, const struct agent_image *imag
 static void on_inspected(struct agent_step *s, struct agent_image *image, const struct agent_event *ev) {
   if (ev->code == ERR_NONE) {
     /* Only a local build can replace a failed pull; an image from a registry must be pulled again. */
-    if (image->fallback && (ev->image_was_pulled || !agent_image_may_be_local(ev->image_id, ev->image_digest))) {
+    bool is_published = ev->image_was_pulled || (ev->image_digest && image_error_is_rate_limit(image->error));
+    if (image->fallback && (is_published || !agent_image_may_be_local(ev->image_id, ev->image_digest))) {
       on_failed(s, image, image->error);
       return;
     }

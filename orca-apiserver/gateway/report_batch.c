@@ -353,6 +353,12 @@ static void take_image(struct api_report_batch *r, const char *node, const Node_
   snprintf(own, sizeof own, "%s", node);
   status.node = own;
   PB_SET(&status, resolved_ms, now_ms);
+
+  char pull_error[200];
+  api_text_copy(pull_error, sizeof pull_error, PB_STR(image->pull_error));
+  if (*pull_error)
+    status.pull_error = pull_error;
+
   Model__Pair pair = MODEL__PAIR__INIT;
   if (!*PB_STR(image->container)) {
     status.image = image->image;

@@ -175,6 +175,13 @@ static void note_routes(const struct round *r, Model__DeployedService *entry) {
   }
 }
 
+static void note_failed_pull(const struct api_cache *cache, Model__DeployedService *entry) {
+  const Model__RevisionStatus *status = api_cache_revision_status(cache, entry->project, entry->name, entry->revision);
+  if (entry->rolls && status && status->pull_error)
+    deploy_add_note(entry, "an existing image on the node is used, because the pull failed (pull = \"always\" prevents this): %s",
+                    status->pull_error);
+}
+
 static void end(struct round *r, Model__Deploy *deploy) {
   PB_SET(deploy, ended_ms, writer_now_ms(r->writer));
   PB_SET(deploy, ended_at, r->cache->revision);
@@ -182,6 +189,7 @@ static void end(struct round *r, Model__Deploy *deploy) {
     Model__DeployedService *entry = deploy->services[i];
     if (!entry->job)
       note_routes(r, entry);
+    note_failed_pull(r->cache, entry);
     if (strcmp(PB_STR(deploy->kind), "deploy") == 0 && !deploy->returning)
       host_paths_note_result(r->cache, entry);
     if (strcmp(PB_STR(deploy->kind), "deploy") == 0)

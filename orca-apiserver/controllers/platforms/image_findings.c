@@ -38,6 +38,9 @@ bool image_finding_needs_registry(const struct image_finding *finding) {
 }
 
 bool image_finding_is_local(const struct image_finding *finding) {
+  if (!image_ref_is_id(finding->local) && image_error_is_rate_limit(finding->error))
+    return false;
+
   return !finding->is_resolved && *finding->local && image_finding_needs_registry(finding) && !strchr(finding->name, '@');
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/image_ref.h"
 #include "common/spec/architecture.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/controllers/platforms/image_lookup.h"
@@ -89,6 +90,11 @@ static void resolve_local_images(const struct controller_context *ctx, const Mod
     find_previous_image(ctx, revision, n, &finding, txn);
     if (!image_finding_is_local(&finding) || revision_resolved_image(status, container_name(spec, n)))
       continue;
+
+    /* Only an image without a digest, found under its tag, is certainly the current local build. */
+    if (!image_ref_is_id(findings[n].local))
+      api_set_text(&status->pull_error, *finding.error ? finding.error : "no response from the registry");
+
     changed = true;
     if (n) {
       Model__Pair *pair = ARRAY_PUSH(status->containers, status->n_containers, size) = pb_new(&model__pair__descriptor);

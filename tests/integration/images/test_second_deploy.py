@@ -2,7 +2,9 @@
 import shutil
 import subprocess
 
-from orca import APP, BIN, ROOT, docker, wait_for
+import pytest
+from earlier_release import programs_of
+from orca import APP, BIN, ROOT, Cluster, docker, wait_for
 from servers.git_host import Checkout, GitHost
 from servers.registry import Registry
 from test_builds import builds, dockerfile, service
@@ -63,10 +65,11 @@ def test_a_deploy_lists_what_it_removes(cluster):
 
 class RateLimitedEngine(ContainerdEngine):
     limited = False
+    error = "toomanyrequests"
 
     def changed(self, method, path):
         if self.limited and path.startswith(("/images/create?fromImage", "/distribution/")):
-            return 500, {"message": "toomanyrequests"}
+            return 500, {"message": self.error}
         return super().changed(method, path)
 
 
@@ -81,12 +84,47 @@ def test_a_failed_pull_fails_the_deploy_in_the_containerd_store(cluster):
             text = WEB.replace(APP, image) + 'placement = { node = "n2" }\n'
             c.deploy("shop", text)
 
-            engine.limited = True
+            engine.limited, engine.error = True, "connection refused"
             c.write("shop", text.replace('"0s"', '"0s", timeout = "10s"') + 'env = { CHANGED = "1" }\n')
             done = c.ctl("-C", str(c.infra), "deploy", check=False, timeout=120)
-            assert done.returncode == 1 and "toomanyrequests" in done.stdout + done.stderr, done.stdout + done.stderr
+            assert done.returncode == 1 and engine.error in done.stdout + done.stderr, done.stdout + done.stderr
         finally:
             docker("rmi", "-f", image, check=False)
+
+
+@pytest.mark.long
+def test_an_image_of_unknown_origin_never_stands_in_silently():
+    with RateLimitedEngine(containerd=True) as engine, Cluster(docker_socket=engine.socket) as cluster:
+        image = "127.0.0.1:9/unknown-origin:latest"
+        docker("tag", APP, image)
+        try:
+            text = WEB.replace(APP, image).replace('"0s"', '"0s", timeout = "10s"')
+            engine.limited, engine.error = True, "connection refused"
+            done = cluster.deploy("shop", text)
+            assert "an existing image on the node is used" in done.stdout + done.stderr
+
+            engine.error = "toomanyrequests"
+            done = cluster.deploy("shop", text + 'env.CHANGED = "1"\n', check=False)
+            assert done.returncode == 1 and engine.error in done.stdout + done.stderr, done.stdout + done.stderr
+        finally:
+            docker("rmi", image)
+
+
+@pytest.mark.long
+def test_an_unisolated_preview_of_the_release_gets_no_new_code(tmp_path):
+    with Cluster(programs=programs_of("2da409d9", tmp_path)) as c, GitHost() as host:
+        repo, text = deploy_repository(c, host, tmp_path / "shop")
+        c.deploy("shop", text.replace('name = "web"', 'name = "web"\nenv.DB_HOST = "192.0.2.7"'))
+        c.ctl("env", "create", "old", "--from", "shop", "--branch", "main")
+
+        c.programs = BIN
+        c.stop()
+        c.start()
+        repo.push({"Dockerfile": dockerfile("second")})
+
+        refused = c.ctl("build", "old/web", check=False)
+        assert refused.returncode == 1 and "orcactl env rm old" in refused.stdout + refused.stderr, refused.stdout + refused.stderr
+        assert c.get("old.shop.example.com").text == "first none\n"
 
 
 def test_a_previews_build_gets_no_login_for_productions_database(cluster, tmp_path):
