@@ -68,7 +68,10 @@ void keeper_probe_begin(struct keeper_probe *p, enum keeper_probe_kind kind, con
   } else {
     /* Failures count from the start: the first attempt, then one per interval. */
     p->regular_from = p->base + rules->interval;
-    p->next_at = p->base + (rules->initial_delay > 0 && due > now ? 0 : early_at[0]);
+
+    /* Many servers listen before Docker reports their start, and a failed readiness probe restarts nothing. */
+    bool at_once = kind == KEEPER_READINESS || (rules->initial_delay > 0 && due > now);
+    p->next_at = p->base + (at_once ? 0 : early_at[0]);
   }
 }
 

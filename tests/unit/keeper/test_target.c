@@ -36,7 +36,7 @@ static void test_ready_at_once(void **state) {
   struct keeper_probe p;
   bool changed;
   keeper_probe_begin(&p, KEEPER_READINESS, &plain, T0, SEED, T0);
-  assert_int_equal(play(&p, "+", NS_PER_MS, &changed) - T0, 21 * NS_PER_MS);
+  assert_int_equal(play(&p, "+", NS_PER_MS, &changed) - T0, NS_PER_MS);
   assert_true(changed);
   assert_int_equal(p.opinion, KEEPER_PASSES);
   /* From then on, by its interval. */
@@ -71,7 +71,7 @@ static void test_a_slow_start_is_no_liveness_failure(void **state) {
 static void test_early_attempts(void **state) {
   (void)state;
   struct keeper_probe p;
-  static const int64_t due[] = {20, 50, 100, 200, 500, 1000, 2000, 3000, 4000};
+  static const int64_t due[] = {0, 20, 50, 100, 200, 500, 1000, 2000, 3000, 4000};
   keeper_probe_begin(&p, KEEPER_READINESS, &plain, T0, SEED, T0);
   for (size_t i = 0; i < sizeof due / sizeof *due; i++) {
     assert_int_equal(p.next_at - T0, due[i] * NS_PER_MS);
