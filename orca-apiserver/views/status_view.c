@@ -450,7 +450,8 @@ void api_view_revisions_json(const struct api_cache *cache, const Model__Service
     api_json_str(json, "resolved", resolved ? PB_STR(resolved->image) : "");
     api_json_bool(json, "current", r->number == service->revision);
     api_json_bool(json, "stable", rollout && r->number == rollout->stable_revision);
-    api_json_str(json, "state", revision_state(service, rollout, r->number));
+    const char *state = revision_state(service, rollout, r->number);
+    api_json_str(json, "state", !*state && r->spec && spec_awaits_build(r->spec) ? "never ran" : state);
     if (resolved && resolved->has_rollout_requests) {
       api_json_object(json, "rollout");
       api_json_u64(json, "requests", resolved->rollout_requests);

@@ -26,6 +26,7 @@ def test_a_revision_without_an_image_is_not_a_rollback_target(cluster, tmp_path)
     with GitHost() as host:
         deploy_repository(cluster, host, tmp_path / "shop")
 
+        assert "never ran" in cluster.ctl("history", "shop/web").stdout
         assert "no earlier revision" in cluster.ctl("rollback", "shop/web", check=False).stderr
         assert "never had an image" in cluster.ctl("rollback", "shop/web", "--to", "1", check=False).stderr
         assert cluster.get("shop.example.com").text == "first none\n"

@@ -153,3 +153,18 @@ def test_a_preview_cannot_reach_the_servers_of_production(cluster, servers, by):
     c.ctl("env", "create", "try", "--from", "shop")
     wait_for(lambda: test.paths == ["/release", "/service"], 20)
     assert live.paths == ["/job"] and not database.paths
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="nftables needs root")
+def test_isolation_needs_no_configuration(cluster, servers):
+    make_image()
+    database = servers[0]
+    cluster.ctl("secrets", "set", "URL", f"http://{database.server_address[0]}:{database.server_port}", "-p", "shop")
+    text = f'[[service]]\nname = "web"\nimage = "{IMAGE}"\ndeploy.min_ready = "0s"\nenv.URL = "${{secrets.URL}}"\n'
+    text += 'command = ["/bin/busybox", "sleep", "1000"]\n'
+    text += 'release.command = ["/bin/busybox", "sh", "-c", "busybox timeout 8 busybox wget -qO- $URL/migrate; true"]\n'
+    cluster.deploy("shop", text)
+    assert database.paths == ["/migrate"]
+
+    cluster.ctl("env", "create", "try", "--from", "shop")
+    assert database.paths == ["/migrate"]
