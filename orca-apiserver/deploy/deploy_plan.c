@@ -490,7 +490,7 @@ static struct unsent_list find_unsent(const struct api_cache *cache, const struc
   }
   add_unsent(&unsent, cache, false, &sent, set->cluster != NULL, o);
   add_unsent(&unsent, cache, true, &sent, set->cluster != NULL, o);
-  for (size_t i = 0; !o->may_prune && i < unsent.count; i++)
+  for (size_t i = 0; i < unsent.count; i++)
     unsent.list[i].pruned &= !compose_deploy_is_inactive(set, unsent.list[i].project, unsent.list[i].name);
   api_smap_clear(&sent, NULL);
   return unsent;

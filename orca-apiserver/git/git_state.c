@@ -32,7 +32,18 @@ bool git_state_removes(const Model__GitState *state, const char *project, const 
   return git_state_has(state, project, name) && !names_contain(state->unchanged, state->n_unchanged, id);
 }
 
-json_t *git_deploy_names(const json_t *deploy) {
+static void add_inactive_names(const Model__GitState *state, const json_t *deploy, json_t *names) {
+  const char *project;
+  json_t *inactive;
+  json_object_foreach(json_object_get(deploy, "inactive"), project, inactive) {
+    json_each(name, inactive) {
+      if (git_state_has(state, project, json_as_text(name)))
+        json_array_append_new(names, json_sprintf("%s/%s", project, json_as_text(name)));
+    }
+  }
+}
+
+json_t *git_deploy_names(const Model__GitState *state, const json_t *deploy) {
   static const char *const lists[] = {"services", "jobs"};
   json_t *names = json_array(), *one;
   size_t i;
@@ -45,6 +56,8 @@ json_t *git_deploy_names(const json_t *deploy) {
         return NULL;
       }
     }
+
+  add_inactive_names(state, deploy, names);
   return names;
 }
 

@@ -20,8 +20,9 @@ bool git_state_has(const Model__GitState *state, const char *project, const char
 /* Whether a deploy of the repository that lacks it removes it: a push leaves out what it does not change. */
 bool git_state_removes(const Model__GitState *state, const char *project, const char *name);
 
-/* The services and jobs of a deploy's body, as a new list of "PROJECT/NAME". NULL: no memory. */
-json_t *git_deploy_names(const json_t *deploy);
+/* The services and jobs of a deploy's body, as a new list of "PROJECT/NAME". It includes those that an earlier push deployed and whose Compose
+ * profiles are now off. NULL: no memory. */
+json_t *git_deploy_names(const Model__GitState *state, const json_t *deploy);
 /* Those of the state that still exist in the cluster, and are not in the list: what the deploy would remove. *ret_before: how many exist. NULL: no
  * memory. */
 json_t *git_removed_names(const struct api_cache *cache, const Model__GitState *state, const json_t *names, size_t *ret_before);

@@ -345,7 +345,7 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
   size_t before = 0;
   char text[400];
-  json_t *body = json_object_get(answer, "deploy"), *names = git_deploy_names(body);
+  json_t *body = json_object_get(answer, "deploy"), *names = git_deploy_names(old, body);
   json_t *removed = names ? git_removed_names(s->ctx->cache, old, names, &before) : NULL, *all = names ? json_copy(names) : NULL;
   bool confirmed = strcmp(s->commit, s->confirmed) == 0;
   if (!confirmed && leaves_volume_behind(s->ctx->cache, body, removed, text)) {

@@ -59,13 +59,26 @@ static bool is_sent(const struct spec_set *set, const char *project, const char 
   return false;
 }
 
+/* The origin without a field is that of the service itself. */
+static bool was_created_in_web_ui(const Model__FieldOrigins *origins) {
+  for (size_t i = 0; origins && i < origins->n_list; i++)
+    if (!*PB_STR(origins->list[i]->field))
+      return origins->list[i]->edit;
+  return false;
+}
+
 static void warn_of_orphans(const struct api_cache *cache, const struct spec_set *set, const char *project, struct api_json *json) {
   for (struct spec_walk walk = specs_of_project(cache, project); next_spec(&walk);) {
-    bool temporary = walk.service ? walk.service->leaving : api_cache_job(cache, project, walk.name, NULL)->task;
+    const Model__Job *job = api_cache_job(cache, project, walk.name, NULL);
+    bool temporary = walk.service ? walk.service->leaving : job->task;
     if (temporary || is_sent(set, project, walk.name) || compose_deploy_is_inactive(set, project, walk.name))
       continue;
 
-    AUTO_FREE char *text = xasprintf("%s/%s is not in the Compose file and stays deployed: `orcactl deploy --prune` removes it", project, walk.name);
+    const char *advice = "`orcactl deploy --prune` removes it";
+    if (was_created_in_web_ui(walk.service ? walk.service->origins : job->origins))
+      advice = "it was created in the web UI";
+
+    AUTO_FREE char *text = xasprintf("%s/%s is not in the Compose file and stays deployed: %s", project, walk.name, advice);
     api_json_str(json, NULL, text);
   }
 }

@@ -150,6 +150,32 @@ def test_compose_files_keep_edits_and_are_not_rewritten(cluster, files):
     assert env_of(cluster) == {"A": "two", "B": "ui"} and 'name = "extra"' in files.file.read_text()
 
 
+def test_prune_is_not_advised_for_a_service_of_the_web_ui(cluster, files):
+    files.file.with_name("compose.yaml").write_text(f"services:\n  web: {{image: '{APP}', scale: 0}}\n")
+    files.run("deploy")
+    create_in_ui(cluster, "extra")
+
+    warnings = files.run("deploy").stderr
+    assert "stays deployed: it was created in the web UI" in warnings and "--prune" not in warnings
+
+
+def test_a_push_keeps_services_whose_profile_is_off(cluster, tmp_path):
+    def push(profile, *tools):
+        services = f"services:\n  web: {{image: '{APP}', scale: 0}}\n"
+        services += "".join(f"  {name}: {{image: '{APP}', scale: 0, profiles: [debug]}}\n" for name in tools)
+        commit = repository.checkout.push({"services/shop/compose.yaml": services, "services/shop/.env": f"COMPOSE_PROFILES={profile}\n"})
+        cluster.ctl("webhooks", "test", repository.hook)
+
+        assert repository.wait(commit)["result"] == "deployed"
+        return {service["name"] for service in cluster.api("GET", "/api/v1/status").json()["services"]}
+
+    with GitHost() as host:
+        repository = Repository(cluster, host, tmp_path / "repository")
+        assert push("debug", "shell", "trace") == {"web", "shell", "trace"}
+        assert push("", "shell", "trace") == {"web", "shell", "trace"}
+        assert push("", "shell") == {"web", "shell"}
+
+
 def test_export_and_drift(cluster, files):
     cluster.env["TOKEN"] = "confidential"
     (files.path / "app.ini").write_text("x")
