@@ -96,6 +96,23 @@ static int read_input(struct ctl *ctl, const struct compose_input *input, struct
   return rc;
 }
 
+/* A parent directory's Compose file may belong to another project than the one that the user means. */
+static int check_found_folder(const struct ctl *ctl, const char *folder, struct err *err) {
+  static const char *const destructive[] = {"prune", "overwrite", "delete-files", "use-local"};
+  if (strcmp(folder, ".") == 0)
+    return 0;
+
+  for (size_t i = 0; i < sizeof destructive / sizeof *destructive; i++)
+    if (ctl_flag(ctl, destructive[i]))
+      return err_set(err, ERR_INVALID, "--%s does not use the Compose file of a parent directory: run the command there, or add `-f %.100s`",
+                     destructive[i], folder);
+  return 0;
+}
+
+bool compose_files_are_here(void) {
+  return is_compose_folder(".");
+}
+
 int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
   const char *files[CTL_GIVEN_MAX];
   struct local_input local;
@@ -104,6 +121,8 @@ int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults
     count++;
 
   AUTO_FREE char *folder = count ? NULL : find_compose_folder();
+  if (folder && check_found_folder(ctl, folder, err) < 0)
+    return -1;
   if (folder)
     files[count++] = folder;
 

@@ -7,6 +7,8 @@
 
 /* Whether --file names such files or their folder, or whether the current folder or a parent has one and no infra directory is around it. */
 bool compose_files_are_meant(struct ctl *ctl);
+/* Returns whether the current directory itself has a Compose file. */
+bool compose_files_are_here(void);
 /* -1: faults has lines of the files, or err says what could not be read. */
 int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err);
 /* Finds the name of the Compose project around the current directory. Returns 1, or 0 if there is none. */

@@ -129,7 +129,7 @@ static int remove_project(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
   char current[64] = "";
   struct err err;
-  if (!project && compose_files_project(ctl, current, &err) < 0)
+  if (!project && compose_files_are_here() && compose_files_project(ctl, current, &err) < 0)
     return ctl_fail(ctl, &err);
 
   project = project ? project : current;

@@ -204,6 +204,22 @@ def test_the_file_is_read_from_stdin(c, neighbors):
     assert (json.loads(done.stdout)["deployed"], json.loads(done.stdout)["unchanged"]) == (["left/piped"], [])
 
 
+def test_destructive_commands_ignore_a_parent_directory(c, tmp_path):
+    project = Project(c, tmp_path / "production", web=box(scale=0), old=box(scale=0))
+    project.ctl("deploy")
+    project.write(web=box(scale=0))
+    (project.directory / "staging").mkdir()
+
+    for options in (["-f"], ["--purge", "-f"]):
+        assert "add -p PROJECT" in project.ctl("rm", "--all", *options, below="staging", check=False)
+    for option in ("--prune", "--overwrite", "--delete-files", "--use-local=data"):
+        assert "add `-f ..`" in project.ctl("deploy", option, "--yes", below="staging", check=False)
+    assert project.services() == ["old", "web"]
+
+    project.ctl("deploy", "--prune", "--yes", "-f", "..", below="staging")
+    assert project.services() == ["web"]
+
+
 def test_rm_all_removes_one_project(c, neighbors, tmp_path):
     project = Project(c, tmp_path / "down", web=box(), nightly=box() | {"x-orca": {"schedule": "0 0 3 * * *"}})
     project.ctl("deploy")
