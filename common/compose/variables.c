@@ -152,6 +152,8 @@ static const char *affected_part(const struct filler *f) {
     return "other";
   if (key_is(at, 2, "command") || key_is(at, 2, "entrypoint"))
     return "command";
+  if (key_is(at, 2, "image") || key_is(at, 2, "ports") || key_is(at, 2, "volumes"))
+    return at->keys[2];
   if (!key_is(at, 0, "services") || !key_is(at, 2, "environment"))
     return "*";
 

@@ -3,7 +3,8 @@
  *   "aliases": {SECRET: {NAME: true}}
  *       The names that an earlier deploy may have given to the same secret.
  *   "undefined": {"SERVICE PART VARIABLE": {}}
- *       Where the file uses variables that are not set. PART is "env.KEY", "command" or "other". SERVICE and PART are "*" if unknown.
+ *       Where the file uses variables that are not set. PART is "env.KEY", "command", "image", "ports", "volumes" or "other".
+ *       SERVICE and PART are "*" if unknown.
  *   "unset": {CONTAINER: {KEY: {"text": TEXT, "gaps": [{"secret": SECRET, "start": N, "length": N, "whole": BOOL}]}}}
  *       The parts of an environment value that come from unset variables. "text" is absent if the whole entry is omitted.
  *       A "whole" gap covers the entire value, and applies only if no other gap does.

@@ -9,6 +9,7 @@
 #include "common/spec/edits/spec_fields.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
+#include "orca-apiserver/deploy/edits/unset_variables.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 
 #define REMEDY "review them with `orcactl drift`, and change the file or discard them with `orcactl deploy --overwrite`"
@@ -199,8 +200,10 @@ static void record_item(const struct deploy_edits *edits, const Model__ServiceSp
   AUTO_JSON json_t *before = declared_fields(current.spec, current.service);
   AUTO_JSON json_t *after = declared_fields(item->revision ? item->revision->spec : current.spec, item->service ? item->service : current.service);
   const struct field_change change = {.before = before, .after = after, .kept = edited->kept, .creates = !current.spec};
-  if (current.spec && edits->author.kind != AUTHOR_EDIT)
+  if (current.spec && edits->author.kind != AUTHOR_EDIT) {
     edited->messages = edit_report_deploy(current.origins, current.revision, &edits->author, &change);
+    unset_variables_report(edits->set, spec, &change, edited->messages);
+  }
 
   const Model__FieldOrigins *restored = change.creates && edits->author.kind == AUTHOR_API ? origins_before_removal(edits->cache, spec) : NULL;
   AUTO_PB Model__FieldOrigins *origins =

@@ -118,6 +118,26 @@ def test_prune_keeps_services_whose_profile_is_off(c, tmp_path):
     assert project.services() == ["debug-tool", "web"]
 
 
+def test_a_deploy_without_env_file_reports_changed_values(c, tmp_path):
+    environment = {"HOST": "${DB_HOST:-localhost}", "MODE": None, "SAME": "${SAME:-1}", "URL": "${DATABASE_URL}", "LITERAL": "1"}
+    web = box("echo ${WORD:-a}", scale=0, image="${IMAGE:-other:1}", mem_limit="${MEMORY:-64m}", environment=environment)
+    project = Project(c, tmp_path / "defaults", web=web)
+    (project.directory / ".env").write_text(f"DB_HOST=db\nMODE=live\nSAME=1\nDATABASE_URL=db://u:Real-1@db\nWORD=b\nIMAGE={IMAGE}\nMEMORY=99m\n")
+    project.ctl("deploy")
+
+    (project.directory / ".env").unlink()
+    environment["LITERAL"] = "2"
+    project.write(web=web)
+    expected = ['changes env.HOST to "localhost", with DB_HOST not set', "removes env.MODE, with MODE not set", "changes command, with WORD not set",
+                'changes image to "other:1", with IMAGE not set', "with MEMORY not set"]
+    for verb in ("plan", "deploy"):
+        output = project.ctl(verb)
+        assert all(text in output for text in expected) and output.count("check .env") == len(expected), output
+        assert "the cluster's value is kept" in output and "nothing stands" not in output and "Real-1" not in output
+
+    assert "check .env" not in project.ctl("deploy")
+
+
 def test_the_deploy_after_a_volume_copy_changes_nothing(c, tmp_path):
     project = Project(c, tmp_path / "copied", db=box(volumes=["data:/data"]))
     docker("run", "--rm", "-v", "copied_data:/data", IMAGE, "/bin/sh", "-c", "echo rows >/data/table")
