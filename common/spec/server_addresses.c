@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
+#include "common/string_match.h"
 
 struct search {
   server_address_fn *found;
@@ -16,16 +17,11 @@ struct search {
   bool is_secret;
 };
 
-static bool ends_with(const char *text, const char *suffix) {
-  size_t len = strlen(text), suffix_len = strlen(suffix);
-  return len >= suffix_len && strcasecmp(text + len - suffix_len, suffix) == 0;
-}
-
 static bool is_host_key(const char *key) {
   static const char *const suffixes[] = {"host", "hosts", "hostname", "server", "servers", "addr", "address", "endpoint", "endpoints", "brokers"};
 
   for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
-    if (ends_with(key, suffixes[i]))
+    if (ends_with_no_case(key, suffixes[i]))
       return true;
   return false;
 }
@@ -122,9 +118,9 @@ static bool starts_with_host(const char *text, const char *at, bool is_first, bo
 /* Returns the text after the URL's hosts. */
 static char *scan_url(const struct search *search, const char *scheme, char *rest) {
   uint32_t port = 0;
-  if (ends_with(scheme, "https"))
+  if (ends_with_no_case(scheme, "https"))
     port = 443;
-  else if (ends_with(scheme, "http"))
+  else if (ends_with_no_case(scheme, "http"))
     port = 80;
 
   const char *next_url = strstr(rest, "://");
@@ -173,7 +169,7 @@ static bool scan_fields(const struct search *search, char *word, bool is_host) {
     bool expects_host = is_host || host_follows;
     for (char *item; (item = strsep(&field, ","));) {
       char *sign = strchr(item, '=');
-      if (!sign && ends_with(item, ":"))
+      if (!sign && ends_with_no_case(item, ":"))
         sign = strrchr(item, ':');
 
       if (sign) {

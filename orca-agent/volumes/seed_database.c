@@ -9,6 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/string_match.h"
 #include "orca-agent/volumes/volume_paths.h"
 
 #define LEVELDB_MANIFEST "MANIFEST-"
@@ -17,10 +18,6 @@
 static const char *const markers[] = {
     "PG_VERSION", "ibdata1", "aria_log_control", "WiredTiger", "appendonly.aof.manifest", "recovery-point-offset-checkpoint", "chunks_head"};
 static const char *const sqlite_suffixes[] = {"-wal", "-shm", "-journal"};
-
-static bool ends_with(const char *text, const char *suffix) {
-  return strlen(text) > strlen(suffix) && strcmp(text + strlen(text) - strlen(suffix), suffix) == 0;
-}
 
 static bool exists(int directory, const char *name) {
   struct stat st;

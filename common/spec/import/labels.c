@@ -3,6 +3,7 @@
 
 #include "common/json.h"
 #include "common/spec/import/importer.h"
+#include "common/string_match.h"
 
 #define ROUTERS "traefik.http.routers."
 #define MIDDLEWARES "traefik.http.middlewares."
@@ -19,11 +20,6 @@ struct routing {
 
 static bool begins_with(const char *text, const char *start) {
   return strncasecmp(text, start, strlen(start)) == 0;
-}
-
-static bool ends_with(const char *text, const char *end) {
-  size_t len = strlen(text), n = strlen(end);
-  return len >= n && strcasecmp(text + len - n, end) == 0;
 }
 
 /* Declares `word`, each part of a text with commas or spaces between them. */
@@ -67,7 +63,7 @@ static void read_setting(struct routing *r, const char *key, const struct tree_n
     r->strips = true;
   } else if (begins_with(key, "redirectscheme.") || begins_with(key, "stripprefix.") || begins_with(key, "compress") || begins_with(key, "retry.")) {
     /* orca's proxy does these by itself */
-  } else if (ends_with(key, "list.sourcerange")) {
+  } else if (ends_with_no_case(key, "list.sourcerange")) {
     json_object_set_new(r->proxy, "allow", json_array());
     each_word(range, m, value->text) json_array_append_new(json_object_get(r->proxy, "allow"), json_string(range));
   } else if (begins_with(key, response_header)) {
@@ -128,16 +124,16 @@ static void read_rule(struct routing *r, const struct tree_node *rule) {
 
 static void read_traefik(struct routing *r, const char *key, const struct tree_node *value) {
   long port;
-  if (begins_with(key, ROUTERS) && ends_with(key, ".rule")) {
+  if (begins_with(key, ROUTERS) && ends_with_no_case(key, ".rule")) {
     read_rule(r, value);
-  } else if (begins_with(key, ROUTERS) && ends_with(key, ".middlewares")) {
+  } else if (begins_with(key, ROUTERS) && ends_with_no_case(key, ".middlewares")) {
     read_middlewares(r, value);
-  } else if (begins_with(key, ROUTERS) && ends_with(key, ".service") && strstr(value->text, "@internal")) {
+  } else if (begins_with(key, ROUTERS) && ends_with_no_case(key, ".service") && strstr(value->text, "@internal")) {
     r->guard = value;
-  } else if (begins_with(key, "traefik.http.") && ends_with(key, ".server.port") && compose_integer(value->text, 1, 65535, &port)) {
+  } else if (begins_with(key, "traefik.http.") && ends_with_no_case(key, ".server.port") && compose_integer(value->text, 1, 65535, &port)) {
     r->guard = r->port && r->port != port ? value : r->guard;
     r->port = r->port ? r->port : port;
-  } else if (ends_with(key, ".server.scheme") && !tree_is(value, "http")) {
+  } else if (ends_with_no_case(key, ".server.scheme") && !tree_is(value, "http")) {
     json_object_set_new(r->proxy, "protocol", json_string(value->text));
   } else if (strcasestr(key, ".loadbalancer.sticky")) {
     json_object_set_new(r->proxy, "sticky", json_true());

@@ -10,13 +10,9 @@
 #include "common/json.h"
 #include "common/spec/ids.h"
 #include "common/spec/import/importer.h"
+#include "common/string_match.h"
 
 #define WEBHOOK_PATH_MIN 20
-
-static bool ends_with(const char *text, const char *end) {
-  size_t len = strlen(text), n = strlen(end);
-  return len >= n && strcasecmp(text + len - n, end) == 0;
-}
 
 bool secret_by_name(const char *name) {
   static const char *const parts[] = {"password", "passwd",  "passphrase",  "secret", "token", "credential",
@@ -29,7 +25,7 @@ bool secret_by_name(const char *name) {
   if (coolify_generates(name))
     return true;
   for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
-    if (ends_with(name, harmless[i]))
+    if (ends_with_no_case(name, harmless[i]))
       return false;
   if (strcasecmp(name, "pass") == 0 || strcasecmp(name, "pw") == 0)
     return true;
@@ -37,7 +33,7 @@ bool secret_by_name(const char *name) {
     if (strcasestr(name, parts[i]))
       return true;
   for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
-    if (ends_with(name, ends[i]))
+    if (ends_with_no_case(name, ends[i]))
       return true;
   return false;
 }
@@ -48,6 +44,9 @@ static bool match_url_password(const char *value, const char *scheme, struct pas
     return false;
 
   const char *user = scheme + 3, *at = memchr(user, '@', strcspn(user, "/?#"));
+  if (at) /* the user and the password may contain @ too */
+    at = memrchr(at, '@', strcspn(at, "/?# \n"));
+
   const char *colon = at ? memchr(user, ':', (size_t)(at - user)) : NULL;
   if (!colon)
     return false;
