@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "orca-agent/network/addresses.h"
@@ -21,11 +22,14 @@
 #include "orca-agent/network/rtnetlink.h"
 #include "orca-agent/network/rules_reader.h"
 #include "orca-agent/network/wireguard.h"
+#include "orca-agent/node/faults.h"
 
 #define BUILDERS_LINGER (30 * NS_PER_SEC) /* Docker ends the steps of a cancelled build after it has answered */
 #define COMPARE_EVERY (10 * NS_PER_SEC)
 #define COMPARE_AFTER_ERROR NS_PER_SEC
 #define COMPARE_APART (100 * NS_PER_MS) /* after a first change at once: a container's start alone makes dozens */
+#define CLIENT_IP_RETRY (30 * NS_PER_SEC)
+#define CLIENT_IP_FAULT MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN /* shown, but without an effect on placement */
 #define MAX_MESSAGE ((size_t)1 << 20)
 #define MAX_RULES ((size_t)1 << 20)
 #define MAX_COMMANDS 8192u
@@ -41,6 +45,7 @@ struct network {
   struct rules_reader reader;
   struct host_chains host_chains;
   bool host_chains_failed;
+  int64_t client_ip_retry_at; /* after a failed insert of the client IP rule */
   struct checks *checks;
   bool rules_are_right; /* in the kernel, as they were made: not to be read again by the next comparison */
   struct kernel_state has;
@@ -99,13 +104,35 @@ static int list_tables(const struct network *network, bool v6, struct buf *liste
   return exists;
 }
 
+/* Removes the rule that drops connections until their address can be translated. */
+static int disable_client_ip(struct network *network, const char *table, const struct err *cause, struct err *err) {
+  AUTO_FREE char *text = xasprintf("its services see a node's address instead of client IP addresses: %s", cause->msg);
+  node_fault_set(network->a, CLIENT_IP_FAULT, "", text, "check that the kernel has the module nft_nat; the agent retries automatically");
+  network->client_ip_retry_at = loop_now(network->a->loop) + CLIENT_IP_RETRY;
+
+  AUTO_FREE char *command = xasprintf("flush chain ip %s " FIREWALL_CLIENT_CHAIN "\n", table);
+  return nftables_run(network->a->bus, command, err);
+}
+
+static bool client_ip_needs_repair(const struct network *network) {
+  char table[FIREWALL_NAME_SIZE];
+  firewall_name(network->a->core.cluster_id, table);
+  return loop_now(network->a->loop) >= network->client_ip_retry_at && client_ip_rule_is_missing(table, FIREWALL_CLIENT_CHAIN);
+}
+
 static int load_rules(struct network *network, const char *rules, struct err *err) {
   if (nftables_run(network->a->bus, rules, err) < 0)
     return -1;
 
   char table[FIREWALL_NAME_SIZE];
   firewall_name(network->a->core.cluster_id, table);
-  return client_ip_rule_insert(table, FIREWALL_CLIENT_CHAIN, err);
+  struct err cause;
+  if (client_ip_rule_insert(table, FIREWALL_CLIENT_CHAIN, &cause) < 0)
+    return disable_client_ip(network, table, &cause, err);
+
+  network->client_ip_retry_at = 0;
+  node_fault_clear(network->a, CLIENT_IP_FAULT, NULL);
+  return 0;
 }
 
 static int replace_rules(struct network *network, struct buf *rules, bool v6, struct err *err) {
@@ -132,7 +159,7 @@ static int compare_rules(struct network *network, const struct network_plan *pla
   int changed = 0;
   if (buf_failed(&rules))
     changed = err_set(err, ERR_MEMORY, "no memory for rules");
-  else if (!same)
+  else if (!same || client_ip_needs_repair(network))
     changed = replace_rules(network, &rules, plan->v6, err);
   else if (!network->rules_are_right && (changed = list_tables(network, plan->v6, &listed, err)) >= 0)
     changed = strcmp(buf_str(&listed), buf_str(&network->rules_listed)) == 0 ? 0 : replace_rules(network, &rules, plan->v6, err);

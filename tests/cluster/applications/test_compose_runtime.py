@@ -100,7 +100,31 @@ def test_published_ports_preserve_the_client_address(c):
     assert {client_seen(node, port) for node in c.all for port in (8081, 8082)} == {c.n1.gateway()}
 
     c.n2.sh("nft delete table ip $(nft list tables ip | grep -o 'orca-[^-]*$')")
-    wait_for(lambda: "snat to @nh" in c.n2.sh("nft list ruleset"), message="the table is restored")
+    wait_for(lambda: "snat to ip saddr" in c.n2.sh("nft list ruleset"), message="the table is restored")
+    assert client_seen(c.n1, 8082) == c.n1.gateway()
+
+
+def test_a_saved_ruleset_can_be_loaded(c):
+    """The nodes have nft 1.0 and 1.1. Docker's and ufw's tables belong to iptables, and are not saved."""
+    for node, port in ((c.n1, 8081), (c.n2, 8082)):
+        tables = [table for table in node.sh("nft list tables").splitlines() if " orca-" in table]
+        node.write("/root/saved.nft", "".join(f"delete {table}\n{node.sh(f'nft list {table}')}\n" for table in tables))
+        node.sh("nft -f /root/saved.nft")
+        wait_for(lambda port=port: client_seen(c.n1, port) == c.n1.gateway(), message="the agent restores the translation")
+
+
+def test_a_failed_client_ip_rule_is_reported_and_retried(c):
+    """The insert fails because a wrapper of nft renames the rule's chain."""
+    c.n2.write("/usr/local/sbin/nft", '#!/bin/sh\n[ "$1" = -f ] || exec /usr/sbin/nft "$@"\nsed s/client_ip/renamed/ | /usr/sbin/nft "$@"\n')
+    try:
+        c.n2.sh("chmod +x /usr/local/sbin/nft && systemctl restart orca-agent")
+        wait_for(lambda: "instead of client IP" in c.n1.sh("orcactl status", check=False), 30, every=0.5)
+        assert client_seen(c.n1, 8082) != c.n1.gateway()
+        deploy(c, "degraded", web=box("n2"))
+    finally:
+        c.n2.sh("rm /usr/local/sbin/nft")
+
+    wait_for(lambda: "instead of client IP" not in c.n1.sh("orcactl status", check=False), 60, every=1)
     assert client_seen(c.n1, 8082) == c.n1.gateway()
 
 
