@@ -413,7 +413,9 @@ static int keep_priority(const struct step *s, const struct rollout_instance *i)
     value += 4;
   if (i->revision == s->rollout->stable_revision)
     value += 2;
-  return value + i->placed;
+
+  bool keeps_name = i->replica && i->replica <= s->wanted; /* breaks a tie, so that scaling down renumbers no replica */
+  return 2 * (value + i->placed) + keeps_name;
 }
 
 static bool terminates_before(const struct step *s, const struct rollout_instance *i, const struct rollout_instance *than, bool of_wanted) {

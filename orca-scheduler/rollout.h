@@ -85,6 +85,7 @@ struct rollout_instance {
   uint64_t min_ready_ms;     /* of its own revision */
   uint64_t drain_limit_ms;
   const char *detail; /* the last known error; borrowed; may be NULL */
+  uint32_t replica;   /* see replica_numbers.h; 0: none */
   /* Of a member. */
   uint32_t member;          /* 0: it is none */
   const char *node;         /* borrowed; for messages */

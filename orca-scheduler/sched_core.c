@@ -16,6 +16,7 @@
 #include "orca-scheduler/move.h"
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/release.h"
+#include "orca-scheduler/replica_numbers.h"
 #include "orca-scheduler/reroute.h"
 #include "orca-scheduler/rollout.h"
 #include "orca-scheduler/sched_copy.h"
@@ -191,6 +192,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
   *ret = (struct rollout_instance){
       .number = instance->number,
       .member = record->member,
+      .replica = record->replica,
       .revision = instance->orphan ? 0 : PB_GET(record, revision, 0), /* no service has revision 0: the instance is replaced */
       .generation = PB_GET(record, generation, 0),
       .desired = PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN),
@@ -494,6 +496,11 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
     run_write(run, KEY_ROLLOUTS, service, NULL);
     model__rollout__free_unpacked(service->rollout, NULL);
     service->rollout = NULL;
+  }
+
+  if (!core->ignore_deadlines && !replica_numbers_assign(run, service)) {
+    run->actions->more = true;
+    sched_state_touch(&core->state, service);
   }
 }
 

@@ -102,6 +102,22 @@ static void put_instance(struct run *run, const struct sched_instance *instance)
   run_write_numbered(run, KEY_INSTANCES, instance->service, instance->number, instance->record);
 }
 
+void run_rewrite_instance(struct run *run, const struct sched_instance *instance) {
+  struct sched_actions *actions = run->actions;
+  put_instance(run, instance);
+
+  const struct sched_action *last = &actions->list[actions->count - 1];
+  for (struct sched_action *earlier = actions->list; earlier < last; earlier++) {
+    if (strcmp(earlier->key, last->key) != 0)
+      continue;
+
+    free(earlier->value);
+    *earlier = *last;
+    actions->count--;
+    return;
+  }
+}
+
 struct sched_instance *run_create_instance(struct run *run, struct sched_service *service, uint64_t number, uint64_t revision, uint64_t generation) {
   Model__Instance *record = xmalloc(sizeof *record);
   model__instance__init(record);

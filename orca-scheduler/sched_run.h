@@ -52,5 +52,7 @@ void run_end_instance(struct run *run, struct sched_instance *instance, Model__D
 /* Stores that it has completed. leaves_node: its container is removed, and nothing but the record stays. */
 void run_complete_instance(struct run *run, struct sched_instance *instance, bool leaves_node);
 void run_delete_instance(struct run *run, struct sched_instance *instance); /* may free it */
+/* Stores the record, and replaces an earlier write of it: a transaction must not change a key twice. */
+void run_rewrite_instance(struct run *run, const struct sched_instance *instance);
 
 #endif

@@ -82,6 +82,8 @@ static Model__Endpoint *endpoint(const Model__Instance *instance, const Model__I
   e->node = xstrdup(PB_STR(instance->node));
   if (*PB_STR(status->address6))
     e->address6 = xstrdup(status->address6);
+  if (instance->replica)
+    PB_SET(e, replica, instance->replica);
   PB_SET(e, port, port);
   PB_SET(e, revision, PB_GET(instance, revision, 0));
   return e;

@@ -7,10 +7,19 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec_networks.h"
 
-const Model__Endpoint *dns_compose_instance(const Node__Route *route, size_t number) {
-  if (!number || number > route->n_endpoints + route->n_starting)
+const Model__Endpoint *dns_compose_instance_at(const Node__Route *route, size_t index) {
+  if (index >= route->n_endpoints + route->n_starting)
     return NULL;
-  return number <= route->n_endpoints ? route->endpoints[number - 1] : route->starting[number - 1 - route->n_endpoints];
+  return index < route->n_endpoints ? route->endpoints[index] : route->starting[index - route->n_endpoints];
+}
+
+const Model__Endpoint *dns_compose_instance(const Node__Route *route, size_t number) {
+  const Model__Endpoint *instance;
+
+  for (size_t i = 0; number && (instance = dns_compose_instance_at(route, i)); i++)
+    if (instance->replica == number)
+      return instance;
+  return NULL;
 }
 
 size_t dns_compose_cut_number(char *name) {

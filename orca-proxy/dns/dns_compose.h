@@ -1,5 +1,5 @@
 /* The names that Docker Compose gives to containers: "shop-web-1", and any name followed by its network, as in "web.shop_default".
- * Running instances are numbered from 1, ready ones first. Only dns_compose_instance() accepts a route without `compose`. Threads: pure functions. */
+ * The scheduler assigns the numbers. Only dns_compose_instance_at() accepts a route without `compose`. Threads: pure functions. */
 #ifndef ORCA_PROXY_DNS_DNS_COMPOSE_H
 #define ORCA_PROXY_DNS_DNS_COMPOSE_H
 
@@ -7,6 +7,8 @@
 
 #include "proto/node.pb-c.h"
 
+/* Iterates over the running instances, ready or not. Returns NULL after the last one. */
+const Model__Endpoint *dns_compose_instance_at(const Node__Route *route, size_t index);
 const Model__Endpoint *dns_compose_instance(const Node__Route *route, size_t number); /* NULL: there is none */
 /* Cuts "-2" off the name and returns 2. Returns 0 if the name has no such ending. */
 size_t dns_compose_cut_number(char *name);

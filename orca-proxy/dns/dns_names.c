@@ -374,15 +374,15 @@ int dns_names_find(const struct dns_names *n, const struct dns_wanted *wanted, s
 static int name_instance(const Node__Route *route, const char *network, const char *address, char ret[DNS_NAME_MAX]) {
   const Model__Endpoint *instance;
 
-  for (size_t number = 1; (instance = dns_compose_instance(route, number)); number++) {
+  for (size_t i = 0; (instance = dns_compose_instance_at(route, i)); i++) {
     const char *dot = strrchr(PB_STR(instance->instance), '.');
     if (!dot || strcmp(PB_STR(instance->address), address) != 0)
       continue;
 
     if (network && route->compose->container_name)
       return snprintf(ret, DNS_NAME_MAX, "%s.%s", route->compose->container_name, network);
-    if (network && route->compose->name)
-      return snprintf(ret, DNS_NAME_MAX, "%s-%zu.%s", route->compose->name, number, network);
+    if (network && route->compose->name && instance->replica)
+      return snprintf(ret, DNS_NAME_MAX, "%s-%u.%s", route->compose->name, instance->replica, network);
     return snprintf(ret, DNS_NAME_MAX, "%s.%s.%s", dot + 1, PB_STR(route->service), PB_STR(route->project));
   }
   return 0;

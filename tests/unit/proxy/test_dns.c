@@ -390,6 +390,8 @@ static void name_like_compose(size_t route, const char *name, uint32_t replicas)
   rules[route].n_networks = 1;
   routes[route].compose = &rules[route];
   routes[route].replicas = replicas;
+  for (uint32_t i = 0; i < routes[route].n_endpoints; i++)
+    routes[route].endpoints[i]->replica = i + 1;
 
   end(NULL);
   view.names = dns_names_new(route_list, route_count, &overlay);
@@ -425,6 +427,17 @@ static void test_compose_names(void **state) {
       "shop-db", "shop-db-0", "shop-db-4", "shop-db-1x", "shop-db-1.other", "blog-db-1", "shop-db-99999999999999999999"};
   for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++)
     assert_string_equal(ask(unknown[i]), "forward");
+}
+
+static void test_a_replica_keeps_its_name_when_another_stops(void **state) {
+  (void)state;
+  name_like_compose(1, "shop-db", 2);
+  routes[1].endpoints++;
+  routes[1].n_endpoints--;
+
+  assert_string_equal(ask("shop-db-1"), "");
+  assert_string_equal(ask("shop-db-2"), "10.66.7.2");
+  assert_string_equal(ask_pointer("2.7.66.10.in-addr.arpa"), "shop-db-2.shop_default.");
 }
 
 static void test_compose_names_on_a_shared_network(void **state) {
@@ -488,6 +501,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(test_without_a_way_out_there_are_no_other_names, begin, end),
       cmocka_unit_test_setup_teardown(test_compose_names, begin, end),
       cmocka_unit_test_setup_teardown(test_compose_names_on_a_shared_network, begin, end),
+      cmocka_unit_test_setup_teardown(test_a_replica_keeps_its_name_when_another_stops, begin, end),
       cmocka_unit_test_setup_teardown(test_reverse_lookups, begin, end),
       cmocka_unit_test(test_reverse_names_round_trip),
       cmocka_unit_test(test_long_answers),
