@@ -66,7 +66,7 @@ static void narrow_to_existing(struct choice *c, const struct sched_service *ser
     /* A writer waits for its node because of its volume record, which `volume reset` releases. */
     bool found = narrow(c, path->present_on, path->n_present_on, mount->read_only) || narrow(c, path->empty_on, path->n_empty_on, false);
     if (found && !*c->why)
-      snprintf(c->why, PLACE_TEXT, "the last deploy did not find %.70s here: copy it, and deploy again", path->path);
+      snprintf(c->why, PLACE_TEXT, "%.70s was not found here: copy it to this node", path->path);
   }
 }
 

@@ -9,6 +9,7 @@
   X(masters)                                                                                                                                         \
   X(addresses)                                                                                                                                       \
   X(volumes)                                                                                                                                         \
+  X(paths)                                                                                                                                           \
   X(backups)                                                                                                                                         \
   X(operations)                                                                                                                                      \
   X(sandboxes)                                                                                                                                       \

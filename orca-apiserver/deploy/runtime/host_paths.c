@@ -9,6 +9,7 @@
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define STATE(name) NODE__PATH_STATE__PATH_##name
 #define NOTES_MAX 16u
@@ -130,6 +131,64 @@ bool host_paths_refresh(const struct api_cache *cache, const struct path_user *u
 
   api_put_at(txn, key, mod, record);
   return true;
+}
+
+/* ---- between deploys ---- */
+
+static bool has_pending_instance(const struct api_cache *cache, const struct path_user *user) {
+  struct api_records instances = api_records_of(cache, API_INSTANCES, user->project, user->name);
+
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->desired == MODEL__DESIRED__DESIRED_RUN && !instance->completed && !*PB_STR(instance->node))
+      return true;
+  return false;
+}
+
+void host_paths_list_outdated(const struct api_cache *cache, const struct path_user *user, Model__HostPaths **list) {
+  bool is_pending = has_pending_instance(cache, user);
+
+  for (size_t i = 0; i < user->host_paths->n_paths; i++) {
+    const Model__HostPath *path = user->host_paths->paths[i];
+    struct api_records nodes = api_records(cache, API_NODES);
+
+    for (const char *node; path->n_present_on && (node = next_node(&nodes, user->project));) {
+      Node__PathState state = state_on(path, node);
+      bool is_outdated = state == STATE(UNKNOWN) || (is_pending && state != STATE(PRESENT));
+      if (is_outdated && node_can_work(cache, node) && !host_paths_find(*list, path->path))
+        host_paths_add(list, path->path);
+    }
+  }
+}
+
+static void remove_name(char **names, size_t *count, const char *name) {
+  for (size_t i = 0; i < *count; i++) {
+    if (strcmp(names[i], name) != 0)
+      continue;
+
+    free(names[i]);
+    names[i] = names[--*count];
+    return;
+  }
+}
+
+Model__HostPaths *host_paths_extended(const struct api_cache *cache, const struct path_user *user, const Model__HostPaths *survey) {
+  Model__HostPaths *paths = (void *)pb_clone(&user->host_paths->base);
+
+  for (size_t i = 0; i < paths->n_paths; i++) {
+    Model__HostPath *path = paths->paths[i];
+    struct api_records nodes = api_records(cache, API_NODES);
+
+    for (const char *node; path->n_present_on && (node = next_node(&nodes, user->project));) {
+      Node__PathState stored = state_on(path, node), found = state_on(host_paths_find(survey, path->path), node);
+      if (found == stored || (stored != STATE(UNKNOWN) && found != STATE(PRESENT)))
+        continue;
+
+      remove_name(path->empty_on, &path->n_empty_on, node);
+      remove_name(path->missing_on, &path->n_missing_on, node);
+      host_path_add_node(path, node, found);
+    }
+  }
+  return paths;
 }
 
 /* ---- messages ---- */

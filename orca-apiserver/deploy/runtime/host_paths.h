@@ -24,6 +24,12 @@ bool host_paths_update(const struct api_cache *cache, const struct path_user *us
 /* The same for the stored record, which must exist. */
 bool host_paths_refresh(const struct api_cache *cache, const struct path_user *user, struct storec_txn *txn);
 
+/* The next two take a user with its stored paths, and concern only paths that some node has.
+ * Adds the paths that a ready node was never asked for, or lacked while an instance is now pending. */
+void host_paths_list_outdated(const struct api_cache *cache, const struct path_user *user, Model__HostPaths **list);
+/* Returns a copy with the survey's new nodes, and with the nodes that have gained a path. The caller frees it. */
+Model__HostPaths *host_paths_extended(const struct api_cache *cache, const struct path_user *user, const Model__HostPaths *survey);
+
 void host_paths_warn(const struct api_cache *cache, const struct path_user *user, struct api_json *json);
 /* At the end of a deploy: adds notes about the paths that were created and the ports that only one node can reach. */
 void host_paths_note_result(const struct api_cache *cache, Model__DeployedService *entry);

@@ -6,7 +6,6 @@
 #include "common/cleanup.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
-#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/feature_levels.h"
 
 #define AGENT_TIMEOUT (10 * NS_PER_SEC)
@@ -48,16 +47,16 @@ static void on_failed(void *arg, const struct err *why) {
   release(question->survey);
 }
 
-static void ask_nodes(struct api *api, struct survey *survey, Node__FindPaths *request) {
+static void ask_nodes(const struct path_survey_nodes *cluster, struct survey *survey, Node__FindPaths *request) {
   static const struct bus_call_ops ops = {.done = on_reply, .failed = on_failed};
   Node__Call call = NODE__CALL__INIT;
   call.body_case = NODE__CALL__BODY_FIND_PATHS;
   call.find_paths = request;
 
-  struct api_records nodes = api_records(&api->cache, API_NODES);
-  for (const Model__Node *node; api->gateway && (node = api_next(&nodes));) {
-    struct bus_conn *agent = gateway_agent(api->gateway, node->name);
-    if (!agent || !node_has_feature_level(&api->cache, node->name, FEATURE_LEVEL_SAFE_DEPLOYS))
+  struct api_records nodes = api_records(cluster->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    struct bus_conn *agent = cluster->agent(cluster->host, node->name);
+    if (!agent || !node_has_feature_level(cluster->cache, node->name, FEATURE_LEVEL_SAFE_DEPLOYS))
       continue;
 
     struct question *question = xmalloc(sizeof *question);
@@ -68,7 +67,7 @@ static void ask_nodes(struct api *api, struct survey *survey, Node__FindPaths *r
   }
 }
 
-static Model__HostPaths *list_paths(const struct spec_set *set) {
+Model__HostPaths *path_survey_list(const struct spec_set *set) {
   struct api_smap paths = {0};
   const Model__Mount *mount;
   for (size_t i = 0; i < set->service_count; i++)
@@ -84,9 +83,10 @@ static Model__HostPaths *list_paths(const struct spec_set *set) {
   return list;
 }
 
-void path_survey_start(struct api *api, const struct spec_set *set, const Model__Policy *policy, path_survey_fn *done, void *arg) {
-  Model__HostPaths *result = policy && policy->n_allow_host_paths ? list_paths(set) : NULL;
-  if (!result) {
+void path_survey_start(const struct path_survey_nodes *cluster, Model__HostPaths *list, const Model__Policy *policy, path_survey_fn *done,
+                       void *arg) {
+  AUTO_PB Model__HostPaths *result = list;
+  if (!result || !policy || !policy->n_allow_host_paths) {
     done(arg, NULL);
     return;
   }
@@ -101,7 +101,7 @@ void path_survey_start(struct api *api, const struct spec_set *set, const Model_
   request.policy = PB_BORROW(policy);
 
   struct survey *survey = xmalloc(sizeof *survey);
-  *survey = (struct survey){.result = result, .waiting = 1, .done = done, .arg = arg};
-  ask_nodes(api, survey, &request);
+  *survey = (struct survey){.result = TAKE(result), .waiting = 1, .done = done, .arg = arg};
+  ask_nodes(cluster, survey, &request);
   release(survey);
 }

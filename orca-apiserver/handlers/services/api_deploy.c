@@ -32,6 +32,7 @@
 #include "orca-apiserver/deploy/runtime/path_survey.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/preconditions.h"
@@ -641,6 +642,10 @@ static const Model__Policy *policy_after(const struct api_request *r, const Mode
   return sent && sent->policy && may_change_cluster(r) ? sent->policy : api_settings(&r->api->cache)->policy;
 }
 
+static struct bus_conn *connected_agent(void *gateway, const char *node) {
+  return gateway ? gateway_agent(gateway, node) : NULL;
+}
+
 static void on_paths_found(void *arg, Model__HostPaths *result) {
   struct deploy *d = arg;
   d->host_paths = result;
@@ -664,7 +669,8 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
     return;
   }
 
-  path_survey_start(r->api, &d->set, policy_after(r, d->set.cluster), on_paths_found, d);
+  const struct path_survey_nodes nodes = {&r->api->cache, connected_agent, r->api->gateway};
+  path_survey_start(&nodes, path_survey_list(&d->set), policy_after(r, d->set.cluster), on_paths_found, d);
 }
 
 void api_post_deploy(struct api_request *r) {

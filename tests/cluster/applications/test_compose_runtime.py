@@ -197,3 +197,21 @@ def test_readers_run_beside_their_writer(c):
 
     output = deploy(c, "pipeline", **services)
     assert "Nothing to change" in output and "host path" not in output
+
+
+def test_a_reader_fails_over_to_a_node_that_has_its_path(c):
+    """Must run last, because it drains n1. n2 lacks one path during the deploy, and misses the lookup of the others."""
+    def reader(name):
+        c.n1.write(f"/srv/{name}.conf", "content")
+        return box(volumes=[f"/srv/{name}.conf:/app.conf:ro"])
+
+    deploy(c, "copied", web=reader("copied"))
+    c.n2.sh("systemctl stop orca-agent")
+    deploy(c, "unchecked", web=reader("unchecked"), local=reader("local"))
+    for name in ("copied", "unchecked"):
+        c.n2.write(f"/srv/{name}.conf", "content")
+    c.n2.sh("systemctl start orca-agent")
+
+    c.n1.sh("orcactl node drain n1 2>&1")
+    wait_for(lambda: nodes_of(c, "copied/web") == nodes_of(c, "unchecked/web") == ["n2"], 90, every=1, message="the readers move")
+    assert nodes_of(c, "unchecked/local") == ["n1"]
