@@ -263,7 +263,7 @@ def test_a_project_of_the_previous_release_keeps_its_containers_and_port(image, 
 
         cluster.stop()
         cluster.start()
-        wait_for(lambda: "earlier release" not in project.ctl("plan"), message="the node is updated")
+        wait_for(lambda: "runs an earlier release" not in project.ctl("plan"), message="the node is updated")
         project.ctl("deploy")
         output = project.ctl("deploy")
         assert "Nothing to change" in output and "earlier/worker is still restarted" in output
