@@ -17,8 +17,7 @@
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
-#include "orca-apiserver/access/registries.h"
-#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/builds/build_secrets.h"
 #include "orca-apiserver/controllers/builds/preview_build.h"
 #include "orca-apiserver/controllers/previews/preview_egress.h"
 #include "orca-apiserver/state/build_bases.h"
@@ -515,71 +514,6 @@ struct build_run *build_run_waiting(const struct build_runs *all, const Model__S
   return found;
 }
 
-/* ---- its secrets ---- */
-
-static void wipe_secrets(Node__BuildImage *build) {
-  for (size_t i = 0; i < build->n_secrets; i++) {
-    if (build->secrets[i]->value.data)
-      crypto_wipe(build->secrets[i]->value.data, build->secrets[i]->value.len);
-    pb_free(build->secrets[i]);
-  }
-  free(build->secrets);
-  for (size_t i = 0; i < build->n_logins; i++) {
-    if (build->logins[i]->password)
-      crypto_wipe(build->logins[i]->password, strlen(build->logins[i]->password));
-    pb_free(build->logins[i]);
-  }
-  free(build->logins);
-}
-
-/* Those that services of the project use. A fork's Dockerfile could copy what is in private images. */
-static int add_logins(const struct build_run *run, Node__BuildImage *build, struct err *err) {
-  const struct api_cache *cache = run->ctx->cache;
-  const Model__Preview *preview = preview_get(cache, run->project, NULL);
-  struct api_records all = api_records(cache, API_REGISTRIES);
-  PB_SET(build, fork, preview && preview->fork);
-  if (build->fork)
-    return 0;
-  build->logins = xcalloc(all.count + 1, sizeof *build->logins);
-  for (const Model__Registry *one; (one = api_next(&all));) {
-    struct buf password = BUF_INIT(REGISTRY_PASSWORD_MAX + 1);
-    if (registry_for(cache, run->project, PB_STR(one->host)) != one)
-      continue;
-    if (registry_password(cache, run->ctx->keyring, one, &password, err) < 0) {
-      buf_wipe(&password);
-      return -1;
-    }
-    Node__RegistryLogin *login = pb_new(&node__registry_login__descriptor);
-    login->host = xstrdup(one->host);
-    login->username = xstrdup(PB_STR(one->username));
-    login->password = xstrdup(buf_str(&password));
-    buf_wipe(&password);
-    build->logins[build->n_logins++] = login;
-  }
-  return 0;
-}
-
-static int add_secrets(const struct build_run *run, const Model__ServiceSpec *spec, Node__BuildImage *build, struct err *err) {
-  build->secrets = xcalloc(spec->build->n_secrets + 1, sizeof *build->secrets);
-  for (size_t i = 0; i < spec->build->n_secrets; i++) {
-    const char *name = spec->build->secrets[i];
-    const Model__Secret *secret = secrets_find(run->ctx->cache, run->project, name);
-    struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-    if (!secret)
-      return err_set(err, ERR_NOT_FOUND, "secret %.100s is missing: orcactl secrets set %.100s --project %s", name, name, run->project);
-    if (secrets_open(run->ctx->keyring, secret, &value, err) < 0) {
-      buf_wipe(&value);
-      return -1;
-    }
-    Node__SecretValue *one = pb_new(&node__secret_value__descriptor);
-    one->name = xstrdup(name);
-    one->has_value = 1;
-    one->value.data = buf_take(&value, &one->value.len);
-    build->secrets[build->n_secrets++] = one;
-  }
-  return 0;
-}
-
 static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
   const Model__BuildPolicy *limits = api_settings(run->ctx->cache)->build;
@@ -611,17 +545,17 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   start.build = &build;
   PB_SET(&start, session, run->session);
   PB_SET(&start, stdin, true);
-  int rc = add_secrets(run, spec, &build, err);
+  int rc = build_secrets_add(run->ctx, spec, &build, err);
   const Model__Preview *preview = preview_get(run->ctx->cache, run->project, NULL);
   if (rc == 0 && preview)
     rc = preview_check_isolated(run->ctx, preview, err);
   if (rc == 0 && preview)
     rc = preview_build_check(spec, &build, err);
   if (rc == 0)
-    rc = add_logins(run, &build, err);
+    rc = build_secrets_add_logins(run->ctx, run->project, &build, err);
   if (rc == 0)
     run->stream = bus_call(conn, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, run);
-  wipe_secrets(&build);
+  build_secrets_wipe(&build);
   pb_free(plain);
   return rc;
 }
