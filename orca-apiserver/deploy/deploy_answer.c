@@ -208,7 +208,7 @@ static void outdated_json(const struct api_plan *plan, bool as_warnings, struct 
     if (!plan->items[i].older_secrets || plan->items[i].replaces)
       continue;
     service_id(id, plan->items[i].project, plan->items[i].name);
-    snprintf(text, sizeof text, "%s goes on running with an older value of a secret: `orcactl deploy %s` replaces its instances", id, id);
+    snprintf(text, sizeof text, "%s runs with an older value of a secret: `orcactl restart %s` applies the new one", id, id);
     api_json_str(json, NULL, as_warnings ? text : id);
   }
 }
