@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/access/secret_origin.h"
 #include "orca-apiserver/state/records.h"
 
 #define NUMBER_LEN 22     /* "@@" and the digits of a revision */
@@ -48,7 +49,7 @@ const Model__Secret *former_secret_last(const struct api_cache *cache, const Mod
 
 const Model__Secret *former_secret_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
                                            size_t len) {
-  if (!secret || !secret->rotated || secrets_has_value(ring, secret, value, len))
+  if (!secret || !secret_is_rotated(cache, secret) || secrets_has_value(ring, secret, value, len))
     return NULL;
 
   struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
@@ -89,8 +90,8 @@ static bool output_is_older(const struct api_cache *cache, const char *project, 
   return false;
 }
 
-int former_secret_keep(const struct keyring *ring, const struct keyring_key *key, const Model__Secret *secret, uint64_t mod, int64_t now_ms,
-                       struct storec_txn *txn, struct err *err) {
+int former_secret_keep(const struct api_cache *cache, const struct keyring *ring, const struct keyring_key *key, const Model__Secret *secret,
+                       uint64_t mod, int64_t now_ms, struct storec_txn *txn, struct err *err) {
   struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
   struct err unreadable;
   char name[KEY_MAX], at[KEY_MAX];
@@ -102,8 +103,8 @@ int former_secret_keep(const struct keyring *ring, const struct keyring_key *key
   Model__Secret *former = secrets_new(SECRETS_FORMER, name, PB_STR(secret->updated_by));
   PB_SET(former, version, secret->version);
   PB_SET(former, updated_ms, now_ms);
-  PB_SET(former, rotated, secret->rotated);
-  PB_SET(former, deployed, secret->deployed);
+  PB_SET(former, rotated, secret_is_rotated(cache, secret));
+  PB_SET(former, deployed, secret->deployed || !secret->has_rotated); /* earlier releases did not record it */
   if (secret->link)
     former->link = api_copy_or_new(secret->link, &model__secret_link__descriptor);
   int rc = secrets_seal(key, former, value.data, value.len, err);
@@ -119,7 +120,7 @@ int former_secret_keep(const struct keyring *ring, const struct keyring_key *key
 /* A checkout can keep a deployed value for any length of time after a rotation. */
 static bool protects_rotation(const struct api_cache *cache, const Model__Secret *former, const struct former_owner *owner) {
   const Model__Secret *current = *owner->project ? secrets_get(cache, owner->project, owner->name, NULL) : NULL;
-  return current && current->rotated && (!former->rotated || former->deployed);
+  return current && secret_is_rotated(cache, current) && (!former->rotated || former->deployed);
 }
 
 void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct secrets_room *room, struct storec_txn *txn) {

@@ -28,8 +28,8 @@ size_t former_secret_cost(const Model__Secret *secret);
 /* Whether an instance was created with this version. */
 bool former_secret_is_in_use(const struct api_cache *cache, const char *project, const char *name, uint64_t version);
 /* Adds the present value of a secret that txn replaces or deletes. mod: the revision of its record. */
-int former_secret_keep(const struct keyring *ring, const struct keyring_key *key, const Model__Secret *secret, uint64_t mod, int64_t now_ms,
-                       struct storec_txn *txn, struct err *err);
+int former_secret_keep(const struct api_cache *cache, const struct keyring *ring, const struct keyring_key *key, const Model__Secret *secret,
+                       uint64_t mod, int64_t now_ms, struct storec_txn *txn, struct err *err);
 /* Deletes those that nothing can hold any more, and while `room` is beyond the limits those that no instance has. Takes them off `room`. */
 void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct secrets_room *room, struct storec_txn *txn);
 void former_secrets_forget(const char *project, struct storec_txn *txn);

@@ -217,6 +217,7 @@ int secret_history_create(const struct secret_edit *edit, const char *project, c
 
   AUTO_PB Model__Secret *secret = secrets_new(project, name, edit->actor);
   PB_SET(secret, version, secrets_highest_seen(edit->writer->cache, name) + 1);
+  PB_SET(secret, rotated, false);
   PB_SET(secret, updated_ms, writer_now_ms(edit->writer));
   if (link)
     secret->link = api_copy_or_new(link, &model__secret_link__descriptor);
@@ -233,7 +234,7 @@ int secret_history_remove(const struct secret_edit *edit, const Model__Secret *s
   const struct keyring_key *key = sealing_key(edit, NULL, err);
   if (!key)
     return -1;
-  if (former_secret_keep(edit->ring, key, secret, mod_of(cache, secret), writer_now_ms(edit->writer), edit->txn, err) < 0)
+  if (former_secret_keep(cache, edit->ring, key, secret, mod_of(cache, secret), writer_now_ms(edit->writer), edit->txn, err) < 0)
     return -1;
 
   char at[KEY_MAX];
@@ -252,7 +253,7 @@ static int put_successor(const struct secret_edit *edit, const Model__Secret *se
     return -1;
   if (secrets_seal(key, successor, value, len, err) < 0)
     return -1;
-  if (former_secret_keep(edit->ring, key, secret, mod_of(cache, secret), successor->updated_ms, edit->txn, err) < 0)
+  if (former_secret_keep(cache, edit->ring, key, secret, mod_of(cache, secret), successor->updated_ms, edit->txn, err) < 0)
     return -1;
 
   secrets_if_key_stays(cache, edit->txn);
@@ -262,13 +263,14 @@ static int put_successor(const struct secret_edit *edit, const Model__Secret *se
   return 0;
 }
 
-int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, const Model__SecretLink *link,
-                           struct err *err) {
+int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, bool rotated,
+                           const Model__SecretLink *link, struct err *err) {
   if (check_size(secret->name, value, err) < 0)
     return -1;
 
   AUTO_PB Model__Secret *successor = new_successor(edit, secret, link);
   PB_SET(successor, version, secret_history_next_version(secret));
+  PB_SET(successor, rotated, rotated);
   return put_successor(edit, secret, successor, json_string_value(value), json_string_length(value), err);
 }
 

@@ -52,8 +52,8 @@ int secret_history_create(const struct secret_edit *edit, const char *project, c
                           struct err *err);
 int secret_history_remove(const struct secret_edit *edit, const Model__Secret *secret, struct err *err);
 /* Replaces the value of `secret`, a record in the cache. link: borrowed; NULL: the former value is never restored. */
-int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, const Model__SecretLink *link,
-                           struct err *err);
+int secret_history_replace(const struct secret_edit *edit, const Model__Secret *secret, const json_t *value, bool rotated,
+                           const Model__SecretLink *link, struct err *err);
 /* Restores a former value with its version. link: borrowed; NULL: the history continues as if the value had never been replaced. */
 int secret_history_restore(const struct secret_edit *edit, const Model__Secret *secret, const Model__Secret *former, const Model__SecretLink *link,
                            struct err *err);

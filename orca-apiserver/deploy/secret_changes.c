@@ -70,7 +70,7 @@ static void adopt_staged(const struct secret_edit *edit, const json_t *changes, 
   }
 }
 
-int secret_changes_put(const struct secret_edit *edit, json_t *changes, const struct api_plan *plan, struct err *err) {
+int secret_changes_put(const struct secret_edit *edit, json_t *changes, bool rotates, const struct api_plan *plan, struct err *err) {
   adopt_staged(edit, changes, plan);
   if (!json_object_size(changes))
     return 0;
@@ -99,7 +99,7 @@ int secret_changes_put(const struct secret_edit *edit, json_t *changes, const st
       }
 
       AUTO_PB Model__SecretLink *link = link_from_plan(cache, plan, project, secret);
-      if (secret_history_replace(edit, secret, value, keeps_history ? link : NULL, err) < 0)
+      if (secret_history_replace(edit, secret, value, rotates, keeps_history ? link : NULL, err) < 0)
         return -1;
 
       room.bytes += former_secret_cost(secret) - secret->sealed.len + json_string_length(value) + model__secret_link__get_packed_size(link);

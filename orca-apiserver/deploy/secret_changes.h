@@ -6,8 +6,8 @@
 
 struct api_plan;
 
-/* Adds a result of deploy_secrets_changes() to the transaction. */
-int secret_changes_put(const struct secret_edit *edit, json_t *changes, const struct api_plan *plan, struct err *err);
+/* Adds a result of deploy_secrets_changes() to the transaction. rotates: files with earlier values must not revert the new ones. */
+int secret_changes_put(const struct secret_edit *edit, json_t *changes, bool rotates, const struct api_plan *plan, struct err *err);
 
 /* Whether secret_changes_revert() has anything to do for a deploy that ends. */
 bool secret_changes_need_revert(const struct api_cache *cache, const Model__Deploy *deploy);

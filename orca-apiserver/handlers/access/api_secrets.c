@@ -162,8 +162,7 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
   PB_SET(secret, updated_ms, now_ms);
   if (w->request->from_encrypted_file)
     secret->link = secret_history_stage(&w->api->cache, c->project, v->name, secret->updated_ms);
-  else
-    PB_SET(secret, rotated, true);
+  PB_SET(secret, rotated, !w->request->from_encrypted_file);
 
   uint64_t version = secret->version;
   int rc = secrets_seal(key, secret, v->data, v->len, err);
@@ -173,7 +172,7 @@ static int put_one(struct api_write *w, const struct change *c, const struct val
     api_put_at(txn, at, mod, &secret->base);
   }
   pb_free(secret);
-  if (rc < 0 || (v->keeps_former && former_secret_keep(c->ring, key, old, mod, now_ms, txn, err) < 0))
+  if (rc < 0 || (v->keeps_former && former_secret_keep(&w->api->cache, c->ring, key, old, mod, now_ms, txn, err) < 0))
     return -1;
   api_service_event(w->api, txn, w->request, "secret.set", project_of(c->project), "", "secret %s is at version %" PRIu64, v->name, version);
   return 0;
@@ -269,7 +268,7 @@ static int build_remove(struct api_write *w, struct storec_txn *txn, struct err 
     return err_set(err, ERR_NOT_FOUND, "secret not found: %s", v->name);
   if (keyring_find(c->ring, PB_STR(old->key_id))) { /* one whose key is lost can be deleted, too */
     const struct keyring_key *current = begin_change(w, c, txn, err);
-    if (!current || former_secret_keep(c->ring, current, old, mod, api_now_ms(w->api), txn, err) < 0)
+    if (!current || former_secret_keep(&w->api->cache, c->ring, current, old, mod, api_now_ms(w->api), txn, err) < 0)
       return -1;
   }
   struct project_edit project = {.cache = &w->api->cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api)};

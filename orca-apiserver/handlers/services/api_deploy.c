@@ -510,7 +510,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     api_plan_free(&plan);
     return 2;
   }
-  if (secret_changes_put(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, d->new_secrets, &plan, err) < 0) {
+  if (secret_changes_put(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, d->new_secrets,
+                         d->edits.author.kind == AUTHOR_EDIT, &plan, err) < 0) {
     api_plan_free(&plan);
     return -1;
   }

@@ -2,7 +2,8 @@
 import json
 
 import pytest
-from orca import APP, Cluster, wait_for
+from earlier_release import programs_of
+from orca import APP, BIN, Cluster, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -234,3 +235,50 @@ def test_every_password_in_a_value_counts(c, tmp_path):
     project.write(api={})
     assert "to the Compose file" in project.ctl("drift").stdout
     assert "export does not write Compose files" in project.ctl("export", check=False).stderr
+
+
+def test_a_stale_env_file_keeps_a_value_from_the_web_ui(c, tmp_path):
+    project = Project(c, tmp_path / "edited")
+    project.keys["api"] = {"scale": 0}
+    project.write(api=["API_TOKEN"])
+    project.variables(API_TOKEN="first")
+    project.ctl("deploy")
+
+    body = {"services": [c.api("GET", "/api/v1/services/api?project=edited").json()["spec"]], "secrets": {"edited": {"API_TOKEN": "second"}}}
+    assert c.api("POST", "/api/v1/deploy?edit=true", body).status == 200
+    version = project.version("API_TOKEN")
+    assert "the rotated value is kept" in project.ctl("deploy").stderr and project.version("API_TOKEN") == version
+
+
+@pytest.mark.long
+def test_rotations_of_the_previous_release_are_kept(tmp_path):
+    names = ["SET_TOKEN", "IMPORTED_TOKEN", "DEPLOYED_TOKEN", "DEFAULT_TOKEN"]
+    variables = {name: f"${{{name}:-default}}" for name in names}
+    stale = dict.fromkeys(names[:3], "first")
+
+    with Cluster(programs=programs_of("2da409d9", tmp_path)) as cluster:
+        project = Project(cluster, tmp_path / "upgraded")
+        project.write(api=variables)
+        for value in ("first", "second"):
+            project.variables(**stale | {"DEPLOYED_TOKEN": value, "DEFAULT_TOKEN": "first"})
+            project.ctl("deploy")
+
+        (tmp_path / "new.env").write_text("IMPORTED_TOKEN=rotated\nDEFAULT_TOKEN=rotated\n")
+        project.ctl("secrets", "import", "-f", str(tmp_path / "new.env"), "-p", project.name)
+        project.ctl("secrets", "set", "SET_TOKEN", "rotated", "-p", project.name)
+
+        cluster.stop()
+        cluster.programs = BIN
+        cluster.start()
+        project.variables(**stale)
+        assert project.ctl("deploy").stderr.count("the rotated value is kept") == 2
+        assert [project.environment("api")[name] for name in names] == ["rotated", "rotated", "first", "rotated"]
+
+        project.write(api=variables | {"TEXT": "new"})
+        project.variables(**stale | {"SET_TOKEN": "unknown"})
+        assert "SET_TOKEN: its value changes" in project.ctl("deploy").stderr
+        project.ctl("rollback", "upgraded/api", "--wait")
+        assert project.environment("api")["SET_TOKEN"] == "rotated"
+
+        project.variables(**stale)
+        assert "SET_TOKEN: the rotated value is kept" in project.ctl("plan").stderr
