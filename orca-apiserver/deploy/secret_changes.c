@@ -15,6 +15,14 @@ static bool uses(const Model__ServiceSpec *spec, const Model__Secret *secret) {
   return spec && secrets_uses(spec, secret->name);
 }
 
+static bool builds_with(const Model__ServiceSpec *spec, const Model__Secret *secret) {
+  return spec && spec->build && names_contain(spec->build->secrets, spec->build->n_secrets, secret->name);
+}
+
+static bool needs(const Model__ServiceSpec *spec, const Model__Secret *secret) {
+  return uses(spec, secret) || builds_with(spec, secret);
+}
+
 /* ---- a deploy ---- */
 
 static Model__SecretLink *link_from_plan(const struct api_cache *cache, const struct api_plan *plan, const char *project,
@@ -24,7 +32,7 @@ static Model__SecretLink *link_from_plan(const struct api_cache *cache, const st
     const struct api_plan_item *item = &plan->items[i];
     if ((!item->service && !item->job) || strcmp(item->project, project) != 0)
       continue;
-    if (!uses(api_deployed_spec(cache, project, item->name), secret) && !(item->revision && uses(item->revision->spec, secret)))
+    if (!needs(api_deployed_spec(cache, project, item->name), secret) && !(item->revision && needs(item->revision->spec, secret)))
       continue;
 
     if (item->service)
@@ -38,7 +46,7 @@ static Model__SecretLink *link_from_plan(const struct api_cache *cache, const st
 /* A new secret has a previous value only if a deployed service uses the global secret that it overrides. */
 static bool has_previous_user(const struct api_cache *cache, const Model__SecretLink *link, const char *project, const Model__Secret *secret) {
   for (size_t i = 0; i < link->n_users; i++)
-    if (uses(api_spec(cache, project, link->users[i]->service, link->users[i]->stable_revision), secret))
+    if (needs(api_spec(cache, project, link->users[i]->service, link->users[i]->stable_revision), secret))
       return true;
   return false;
 }
@@ -267,17 +275,20 @@ static int check_not_applied(const struct api_cache *cache, const Model__Deploy 
   return 0;
 }
 
-static int check_restorable(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *failed,
-                            const Model__Secret *secret, struct err *err) {
+static bool only_builds_with(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Secret *secret) {
+  const Model__ServiceSpec *spec = api_spec(cache, entry->project, entry->name, entry->revision);
+  return builds_with(spec, secret) && !uses(spec, secret);
+}
+
+static int check_restorable(const struct api_cache *cache, const Model__Deploy *deploy, const Model__Secret *secret, struct err *err) {
   if (check_not_rolled_out_elsewhere(deploy, secret, err) < 0)
     return -1;
-  if (!failed->job && !has_failed_build(cache, failed))
-    return 0;
 
   for (size_t i = 0; i < deploy->n_services; i++) {
     const Model__DeployedService *entry = deploy->services[i];
     bool rolled_back = !entry->job && has_failed(cache, entry) && !has_failed_build(cache, entry);
-    if (rolled_back && strcmp(entry->project, secret->project) == 0 && value_after_failure(cache, entry, secret) != secret)
+    if (rolled_back && !only_builds_with(cache, entry, secret) && strcmp(entry->project, secret->project) == 0 &&
+        value_after_failure(cache, entry, secret) != secret)
       return 0;
   }
   return check_not_applied(cache, deploy, secret, err);
@@ -311,7 +322,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
 
       struct err err;
       api_smap_slot(&done, all.key);
-      if (check_restorable(cache, deploy, entry, secret, &err) < 0 || restore(edit, secret, former, NULL, &err) < 0) {
+      if (check_restorable(cache, deploy, secret, &err) < 0 || restore(edit, secret, former, NULL, &err) < 0) {
         deploy_add_note(entry, "secret %s is not restored: %s", secret->name, err.msg);
         continue;
       }

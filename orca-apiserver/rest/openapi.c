@@ -206,7 +206,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"Builds", OBJECT(F("builds", LIST(OBJECT(BUILD_KEYS))))},
   {"AllBuilds", OBJECT(F("builds", LIST(OBJECT(F("project", STR) "," F("service", STR) "," BUILD_KEYS))))},
   {API_ARCHIVE, "{\"type\":\"string\",\"format\":\"binary\"}"},
-  {"BuildForDeploy", OBJECT(F("build", INT) "," F("image", STR))},
+  {"BuildForDeploy", OBJECT(F("build", INT) "," F("image", STR) "," F("accepts_secrets", BOOL))},
   {"BuildNumber", OBJECT(F("build", INT))},
   {"Environment", OBJECT(F("name", STR) "," F("from", STR) "," F("state", STR) "," F("message", STR) "," F("address", STR) "," F("branch", STR) "," F("commit", STR) "," F("pull_request", INT) "," F("fork", BOOL) "," F("created_by", STR) "," F("created", TIME) "," F("expires", TIME))},
   {"Environments", OBJECT(F("environments", LIST(REF("Environment"))))},

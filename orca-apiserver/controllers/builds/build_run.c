@@ -47,6 +47,7 @@ struct build_run {
   enum stage stage;
   Model__Build *record;     /* NULL: it is not known yet whether there is something to build */
   Model__ServiceSpec *spec; /* of the deploy that it is built for; NULL: the deployed one counts */
+  json_t *secrets;          /* that deploy's values, which are not stored yet; may be NULL */
   char project[64], name[64], node[64], repo[300];
   struct git_task *fetch;
   int context;                /* the archive; -1: none yet */
@@ -91,6 +92,7 @@ static void run_free(struct build_run *run) {
     close(run->context);
   pb_free(run->record);
   pb_free(run->spec);
+  json_decref(run->secrets);
   buf_free(&run->output);
   free(run);
 }
@@ -340,9 +342,11 @@ int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, cons
   return -1;
 }
 
-void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t offset, uint64_t size) {
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, json_t *secrets, int archive, uint64_t offset,
+                    uint64_t size) {
   struct build_run *run = run_new(all, spec, record);
   run->spec = record->sources ? (Model__ServiceSpec *)(void *)pb_clone(&spec->base) : NULL;
+  run->secrets = json_incref(secrets);
   run->offset = (off_t)offset;
   run->context = archive;
   build_upload_hold(&run->upload, PB_STR(record->by), size);
@@ -545,7 +549,7 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   start.build = &build;
   PB_SET(&start, session, run->session);
   PB_SET(&start, stdin, true);
-  int rc = build_secrets_add(run->ctx, spec, &build, err);
+  int rc = build_secrets_add(run->ctx, spec, run->secrets, &build, err);
   const Model__Preview *preview = preview_get(run->ctx->cache, run->project, NULL);
   if (rc == 0 && preview)
     rc = preview_check_isolated(run->ctx, preview, err);

@@ -18,7 +18,8 @@ struct build_runs { /* of this master */
  * new record. */
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err);
 /* The same with files that were sent: it takes the file, whose archive begins at `offset`. The spec is copied if the record has `sources`. */
-void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, int archive, uint64_t offset, uint64_t size);
+void build_run_take(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, json_t *secrets, int archive, uint64_t offset,
+                    uint64_t size);
 /* Holds back repository builds until those of build_order.h have finished, so that none is rolled out before its migration. */
 void build_runs_follow_prerequisites(struct build_runs *all);
 /* The oldest run that waits for a node; NULL: none. The service's spec is borrowed from the cache. */

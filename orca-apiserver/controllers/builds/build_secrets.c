@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
@@ -52,15 +53,29 @@ int build_secrets_add_logins(const struct controller_context *ctx, const char *p
   return 0;
 }
 
-int build_secrets_add(const struct controller_context *ctx, const Model__ServiceSpec *spec, Node__BuildImage *build, struct err *err) {
+static int read_value(const struct controller_context *ctx, const char *project, const char *name, const json_t *pending, struct buf *value,
+                      struct err *err) {
+  const char *text = json_string_value(pending);
+  size_t len = json_string_length(pending);
+  if (text && !former_secret_retired(ctx->cache, ctx->keyring, secrets_get(ctx->cache, project, name, NULL), text, len)) {
+    if (buf_add(value, text, len) < 0)
+      return err_set(err, ERR_TOO_LARGE, "secret %.100s: the value exceeds %zu KiB", name, SECRETS_VALUE_MAX >> 10);
+    return 0;
+  }
+
+  const Model__Secret *secret = secrets_find(ctx->cache, project, name);
+  if (!secret)
+    return err_set(err, ERR_NOT_FOUND, "secret %.100s is missing: orcactl secrets set %.100s --project %s", name, name, project);
+  return secrets_open(ctx->keyring, secret, value, err);
+}
+
+int build_secrets_add(const struct controller_context *ctx, const Model__ServiceSpec *spec, const json_t *pending, Node__BuildImage *build,
+                      struct err *err) {
   build->secrets = xcalloc(spec->build->n_secrets + 1, sizeof *build->secrets);
   for (size_t i = 0; i < spec->build->n_secrets; i++) {
     const char *name = spec->build->secrets[i];
-    const Model__Secret *secret = secrets_find(ctx->cache, spec->project, name);
     struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-    if (!secret)
-      return err_set(err, ERR_NOT_FOUND, "secret %.100s is missing: orcactl secrets set %.100s --project %s", name, name, spec->project);
-    if (secrets_open(ctx->keyring, secret, &value, err) < 0) {
+    if (read_value(ctx, spec->project, name, json_object_get(pending, name), &value, err) < 0) {
       buf_wipe(&value);
       return -1;
     }

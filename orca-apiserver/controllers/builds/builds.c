@@ -159,7 +159,8 @@ static void run_soon(void *arg) {
   controller_run_within(arg, SOON);
 }
 
-int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec, uint64_t number, int archive, uint64_t offset, struct err *err) {
+int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec, uint64_t number, json_t *secrets, int archive, uint64_t offset,
+                struct err *err) {
   struct builds *b = controllers_find(set, &builds_controller);
   if (!b) {
     close(archive);
@@ -168,7 +169,7 @@ int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec
   const Model__Build *record = spec ? api_build_get(b->ctx->cache, spec->project, spec->name, number, NULL) : NULL;
   off_t size = lseek(archive, 0, SEEK_END);
   if (record && size > 0) {
-    build_run_take(&b->runs, spec, record, archive, offset, (uint64_t)size);
+    build_run_take(&b->runs, spec, record, secrets, archive, offset, (uint64_t)size);
     return 0;
   }
   close(archive);

@@ -1,7 +1,4 @@
-/* POST /secrets/encrypted: a secrets.enc.toml from an infra directory. orca-git decrypts it; the values are then set like others.
- *
- * A file belongs to the project for whose key it is encrypted. One for the cluster's key may be any project's, so only a token for all projects can
- * have it decrypted. */
+/* POST /secrets/encrypted: a secrets.enc.toml from an infra directory. orca-git decrypts it; the values are then set like others. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,8 +7,7 @@
 #include "common/json.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secret_history.h"
-#include "orca-apiserver/git/deploy_key.h"
-#include "orca-apiserver/git/git_task.h"
+#include "orca-apiserver/git/encrypted_file.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/rest/routes.h"
@@ -20,14 +16,11 @@ struct decrypting {
   struct api_request *request; /* referenced */
   struct own_request *change;
   char project[64];
-  char *file;
-  bool with_cluster_key; /* the project's has been tried, or it has none */
 };
 
 static void finish(struct decrypting *d) {
   own_request_free(d->change);
   api_request_unref(d->request);
-  free(d->file);
   free(d);
 }
 
@@ -60,8 +53,6 @@ static int set_values(struct decrypting *d, json_t *secrets, struct err *err) {
   return 0;
 }
 
-static int decrypt(struct decrypting *d, struct err *err);
-
 static void write_names(const struct decrypting *d, json_t *secrets, bool changed, struct api_json *json) {
   const struct api *api = d->request->api;
   const char *name;
@@ -88,45 +79,24 @@ static void answer_dry_run(struct decrypting *d, json_t *secrets) {
   finish(d);
 }
 
-static void on_decrypted(void *arg, json_t *answer, const struct err *why) {
+static void on_decrypted(struct api_request *r, void *arg, json_t *secrets, struct err *why) {
   struct decrypting *d = arg;
-  struct err err;
-  const char *error = why ? why->msg : json_string_value(json_object_get(answer, "error"));
-  int rc;
-  if (json_is_true(json_object_get(answer, "wrong_key")) && !d->with_cluster_key) {
-    d->with_cluster_key = true;
-    rc = decrypt(d, &err);
-  } else if (error) {
-    rc = err_set(&err, ERR_UNPROCESSABLE, "%s", error);
-  } else if (api_request_flag(d->request, "dry_run")) {
-    answer_dry_run(d, json_object_get(answer, "secrets"));
+  if (why) {
+    api_fail(r, why);
+    finish(d);
     return;
-  } else {
-    rc = set_values(d, json_object_get(answer, "secrets"), &err);
   }
-  if (rc == 0)
-    return;
-  api_fail(d->request, &err);
-  finish(d);
-}
 
-static int decrypt(struct decrypting *d, struct err *err) {
-  struct api *api = d->request->api;
-  const char *origin = api_project_origin(&api->cache, d->project);
-  char home[PATH_MAX];
-  struct buf key = BUF_INIT(SECRETS_VALUE_MAX);
-  bool has_own = secrets_has_git_key(&api->cache, origin);
-  d->with_cluster_key |= !has_own;
-  if (d->with_cluster_key && (api_auth_is_limited(&api->cache, &d->request->who) || (has_own && !secrets_has_git_key(&api->cache, ""))))
-    return err_set(err, ERR_DENIED, "it is not encrypted for project %s: encrypt it as text (--armor) for the key of `orcactl git key --project %s`",
-                   origin, origin);
-  if (git_home(api->config, home, err) < 0 || deploy_key_private(&api->cache, &api->keyring, d->with_cluster_key ? "" : origin, &key, err) < 0) {
-    buf_wipe(&key);
-    return -1;
+  if (api_request_flag(r, "dry_run")) {
+    answer_dry_run(d, secrets);
+    return;
   }
-  json_t *request = json_pack("{s:{s:s, s:s, s:s}}", "decrypt", "home", home, "key", buf_str(&key), "text", d->file);
-  buf_wipe(&key);
-  return git_task_start(api->loop, request, on_decrypted, d, err) ? 0 : -1;
+
+  struct err err;
+  if (set_values(d, secrets, &err) < 0) {
+    api_fail(r, &err);
+    finish(d);
+  }
 }
 
 /* ---- reverting the values of a deploy that has failed before it was sent ---- */
@@ -216,7 +186,6 @@ static void start_revert(struct api_request *r, const char *project, json_t *ver
 void api_post_encrypted_secrets(struct api_request *r) {
   char project[64];
   const char *file = json_string_value(json_object_get(r->json, "file"));
-  struct err err;
   if (!api_find_scope(r, project))
     return;
   if (*project && json_object_get(r->json, "revert")) {
@@ -228,10 +197,7 @@ void api_post_encrypted_secrets(struct api_request *r) {
     return;
   }
   struct decrypting *d = xmalloc(sizeof *d);
-  *d = (struct decrypting){.request = api_request_ref(r), .file = xstrdup(file)};
+  *d = (struct decrypting){.request = api_request_ref(r)};
   memcpy(d->project, project, sizeof project);
-  if (decrypt(d, &err) < 0) {
-    api_fail(r, &err);
-    finish(d);
-  }
+  encrypted_file_decrypt(r, project, file, on_decrypted, d);
 }

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "orca-apiserver/git/encrypted_file.h"
 #include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
@@ -106,7 +107,9 @@ struct asked {
   uint64_t offset;     /* of the archive in that file */
   struct spec_set set; /* the one spec of a deploy to come; empty: the deployed one is built */
   char sources[65];
-  json_t *pending; /* {SERVICE: IMAGE} that the same deploy has built */
+  json_t *pending;   /* {SERVICE: IMAGE} that the same deploy has built */
+  json_t *secrets;   /* {NAME: VALUE} that the same deploy will set */
+  json_t *encrypted; /* the text of its secrets.enc.toml */
 };
 
 static void asked_free(void *ctx) {
@@ -115,6 +118,8 @@ static void asked_free(void *ctx) {
     close(a->archive);
   spec_set_free(&a->set);
   json_decref(a->pending);
+  json_decref(a->secrets);
+  json_decref(a->encrypted);
   free(a);
 }
 
@@ -139,7 +144,7 @@ static void answer(struct api_write *w) {
   int archive = a->archive;
   a->archive = -1;
   const Model__ServiceSpec *spec = a->set.service_count ? a->set.services[0] : build_spec(&w->api->cache, a->project, a->name);
-  if (archive >= 0 && builds_take(&w->api->controllers, spec, a->number, archive, a->offset, &err) < 0) {
+  if (archive >= 0 && builds_take(&w->api->controllers, spec, a->number, a->secrets, archive, a->offset, &err) < 0) {
     api_fail(w->request, &err);
     return;
   }
@@ -185,6 +190,9 @@ static int read_head(struct asked *a, struct spec_faults *faults, struct err *er
   a->offset = end ? (uint64_t)(end + 1 - text) : 0;
   snprintf(a->sources, sizeof a->sources, "%.64s", json_text(head, "sources"));
   a->pending = json_incref(json_object_get(head, "built"));
+  a->encrypted = json_incref(json_object_get(head, "encrypted"));
+  a->secrets = allocated(json_object());
+  json_object_update(a->secrets, json_object_get(head, "secrets"));
   if (strspn(json_text(head, "sources"), "0123456789abcdef") != 64 || spec_set_from_json(json_object_get(head, "deploy"), &a->set, faults) < 0 ||
       a->set.service_count != 1 || !a->set.services[0]->build)
     rc = err_set(err, ERR_INVALID,
@@ -237,6 +245,28 @@ static int build_for_deploy(struct api_write *w, struct storec_txn *txn, struct 
   return 0;
 }
 
+static void on_decrypted(struct api_request *r, void *arg, json_t *values, struct err *err) {
+  struct asked *a = arg;
+  if (err) {
+    err_context(err, "services/%s/" SPEC_ENCRYPTED_SECRETS, a->set.services[0]->project);
+    api_fail(r, err);
+    asked_free(a);
+    return;
+  }
+
+  json_object_update_missing(a->secrets, values);
+  api_write_start(r, build_for_deploy, answer, a, asked_free);
+}
+
+/* Takes a. build_for_deploy() refuses a token without access to the project. */
+static void start_for_deploy(struct api_request *r, struct asked *a) {
+  const char *project = a->set.services[0]->project;
+  if (json_is_string(a->encrypted) && api_request_sees(r, project))
+    encrypted_file_decrypt(r, project, json_string_value(a->encrypted), on_decrypted, a);
+  else
+    api_write_start(r, build_for_deploy, answer, a, asked_free);
+}
+
 void api_post_builds(struct api_request *r) {
   struct asked *a = xcalloc(1, sizeof *a);
   struct spec_faults faults = {0};
@@ -245,7 +275,7 @@ void api_post_builds(struct api_request *r) {
   r->archive = -1;
   int rc = read_head(a, &faults, &err);
   if (rc > 0) {
-    api_write_start(r, build_for_deploy, answer, a, asked_free);
+    start_for_deploy(r, a);
     return;
   }
   AUTO_PB Model__Build *inputs = rc == 0 ? resolve_inputs(r, a, &faults, &err) : NULL;
@@ -253,6 +283,8 @@ void api_post_builds(struct api_request *r) {
     api_audit_skip(r);
     struct api_json json = api_reply_json(r, 200);
     api_json_str(&json, "image", builds_find_image(&r->api->cache, a->set.services[0], inputs->sources, api_now_ms(r->api)));
+    if (a->set.services[0]->build->n_secrets)
+      api_json_bool(&json, "accepts_secrets", true);
     api_reply_end(r);
   } else if (faults.count) {
     api_fail_faults(r, err.code, &faults);

@@ -389,32 +389,22 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
   return rc;
 }
 
-static bool builds_need_secrets(const struct spec_set *set) {
-  for (size_t i = 0; i < set->service_count; i++)
-    if (set->services[i]->build && set->services[i]->build->n_secrets)
-      return true;
-  return false;
-}
-
 int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct deploy d = deploy_of(ctl);
   struct err err;
   json_t *seeds = NULL;
-  bool credentials_first = builds_need_secrets(set); /* send them last if possible, so that a failed build changes no secret */
   AUTO_JSON json_t *replies = allocated(json_object());
   int rc = CTL_OK;
   if (seeds_check(ctl, set, false, body, &seeds, &err) < 0)
     rc = ctl_fail(ctl, &err);
   else if (ctl_flag(ctl, "prune"))
     rc = confirm_prune(ctl, body, set);
-  if (rc == CTL_OK && credentials_first)
-    rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
     rc = deploy_build(ctl, set, body, NULL);
-  if (rc == CTL_OK && !credentials_first)
-    rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
     rc = module_upload(ctl, set, body);
+  if (rc == CTL_OK) /* last, so that a failed or interrupted build or upload changes no secret */
+    rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
     infra_choose_secrets(ctl, set, body);
   if (rc == CTL_OK)

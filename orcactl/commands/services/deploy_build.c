@@ -17,6 +17,7 @@
 #include "common/json.h"
 #include "orcactl/commands/services/build_follow.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/plan_view.h"
@@ -235,22 +236,58 @@ static int build_deployed(struct builder *b, const struct built *one) {
   return api_service_path(one->id, "/build-files", "", path, &err) < 0 ? ctl_fail(b->ctl, &err) : build_files(b, one, path, NULL);
 }
 
+/* Adds the deploy's secret values to the build request. A master of an earlier release builds only with stored secrets. */
+static int provide_secrets(struct builder *b, const struct built *one, bool accepts_secrets) {
+  const Model__ServiceBuild *build = one->spec->build;
+  if (!build->n_secrets)
+    return CTL_OK;
+
+  struct err err;
+  AUTO_JSON json_t *files = encrypted_files_read(b->ctl, b->set, &err);
+  if (!files)
+    return ctl_fail(b->ctl, &err);
+
+  if (!accepts_secrets) {
+    AUTO_JSON json_t *replies = allocated(json_object());
+    return encrypted_files_send(b->ctl, files, replies);
+  }
+
+  json_t *values = allocated(json_object());
+  for (size_t i = 0; i < build->n_secrets; i++) {
+    json_t *value = json_object_get(json_object_get(b->set->secrets, one->spec->project), build->secrets[i]);
+    if (value)
+      json_object_set(values, build->secrets[i], value);
+  }
+
+  json_object_update_new(one->head, allocated(json_pack("{s:o, s:O*}", "secrets", values, "encrypted", json_object_get(files, one->spec->project))));
+  return CTL_OK;
+}
+
 static int build_one(struct builder *b, const struct built *one) {
   struct err err;
-  json_t *known = NULL;
-  int rc = CTL_OK;
-  AUTO_FREE char *head = allocated(json_dumps(one->head, JSON_COMPACT));
-  if (upload(b->ctl, BUILDS_PATH, head, NULL, &known, &err) < 0) {
-    if (err.code == ERR_NOT_FOUND)
-      return build_deployed(b, one);
+  AUTO_JSON json_t *known = NULL;
+  AUTO_FREE char *lookup = allocated(json_dumps(one->head, JSON_COMPACT));
+  bool has_route = upload(b->ctl, BUILDS_PATH, lookup, NULL, &known, &err) == 0;
+  if (!has_route && err.code != ERR_NOT_FOUND)
     return ctl_fail(b->ctl, &err);
-  }
-  if (*json_text(known, "image"))
+
+  if (*json_text(known, "image")) {
     set_image(b, one, json_text(known, "image"));
-  else if ((rc = prepare(b)) == CTL_OK)
-    rc = build_files(b, one, BUILDS_PATH, head);
-  json_decref(known);
-  return rc;
+    return CTL_OK;
+  }
+
+  int rc = provide_secrets(b, one, json_flag(known, "accepts_secrets"));
+  if (rc != CTL_OK)
+    return rc;
+  if (!has_route)
+    return build_deployed(b, one);
+
+  rc = prepare(b);
+  if (rc != CTL_OK)
+    return rc;
+
+  AUTO_FREE char *head = allocated(json_dumps(one->head, JSON_COMPACT));
+  return build_files(b, one, BUILDS_PATH, head);
 }
 
 /* A lookup fails if a base has no image yet, or on a master of an earlier release. The image then counts as outdated. */

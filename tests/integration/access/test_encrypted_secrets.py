@@ -1,10 +1,12 @@
 """secrets.enc.toml: encrypted by age for the cluster's key, kept in git, set by each deploy."""
+import shutil
 import subprocess
 import tomllib
+import uuid
 
 import pytest
 from servers.git_host import Checkout, GitHost
-from orca import APP, Loop, wait_for
+from orca import APP, BIN, Loop, wait_for
 
 SERVICE = f'[[service]]\nname = "api"\nimage = "{APP}"\nport = 8080\n[service.env]\nDB_URL = "${{secrets.DB_URL}}"\n[service.deploy]\nmin_ready = "0s"\n'
 CRASHING = SERVICE.replace("[service.env]", '[service.env]\nEXIT_AFTER_MS = "1"\nSTART_DELAY_MS = "60000"')
@@ -124,10 +126,11 @@ def test_a_canary_that_fails_later_restores_the_previous_value(cluster, tmp_path
 
 
 @pytest.mark.long
-def test_a_failed_build_restores_the_values_that_were_set_for_it(cluster, tmp_path):
+@pytest.mark.parametrize("keys", ['env.URL = "${secrets.DB_URL}"\n[service.build]', '[service.build]\nsecrets = ["DB_URL"]'], ids=["service", "build"])
+def test_a_failed_build_restores_the_values_that_were_set_for_it(cluster, tmp_path, keys):
     cluster.ctl("secrets", "set", "DB_URL", "first", "-p", "shop")
     (tmp_path / "Dockerfile").write_text("FROM scratch\nCOPY absent /\n")
-    built = '[[service]]\nname = "api"\nenv.URL = "${secrets.DB_URL}"\n[service.build]\n'
+    built = f'[[service]]\nname = "api"\n{keys}\n'
 
     with GitHost() as host:
         url = host.create("acme/api")
@@ -135,10 +138,45 @@ def test_a_failed_build_restores_the_values_that_were_set_for_it(cluster, tmp_pa
         failed = deploy(cluster, tmp_path, "new", f'{built}repo = "{url}"\n')
         assert "DB_URL is restored" in failed.stdout + failed.stderr and failed.returncode == 1 and version(cluster) == 1
 
+
+def test_an_interrupted_build_changes_no_secret(cluster, tmp_path):
+    context = tmp_path / "context"
+    context.mkdir()
+    shutil.copy("/bin/busybox", context)
+    text = '[[service]]\nname = "api"\nreplicas = 0\n[service.build]\nsecrets = ["DB_URL"]\n'
+
+    def write_step(end):
+        step = f"echo has $(/busybox cat /run/secrets/DB_URL).; {end} # {uuid.uuid4()}"
+        (context / "Dockerfile").write_text(f'FROM scratch\nCOPY busybox /\nRUN --mount=type=secret,id=DB_URL ["/busybox", "sh", "-c", "{step}"]\n')
+
+    for value in ("first", "rotated"):
+        cluster.ctl("secrets", "set", "DB_URL", value, "-p", "shop")
+
+    write_step("exit 1")
+    for value, expected in (("first", "rotated"), ("new", "new")):
+        failed = deploy(cluster, tmp_path, value, text, "--build", str(context))
+        assert f"has {expected}." in failed.stdout + failed.stderr and failed.returncode == 1 and version(cluster) == 2
+
+    write_step("/busybox sleep 3")
+    args = ["-C", str(cluster.infra), "deploy", "--build", str(context)]
+    with subprocess.Popen([BIN / "orcactl", *args], env=cluster.env) as client:
+        wait_for(lambda: len(cluster.api("GET", "/api/v1/builds").json()["builds"]) == 3)
+        client.kill()
+
+    wait_for(lambda: cluster.api("GET", "/api/v1/builds").json()["builds"][0]["state"] == "succeeded", 60)
+    assert version(cluster) == 2
+    cluster.ctl(*args)
+    assert version(cluster) == 3
+
+
+def test_an_unreadable_file_restores_the_values_of_other_projects(cluster, tmp_path):
+    cluster.ctl("secrets", "set", "DB_URL", "first", "-p", "shop")
     stage(cluster, tmp_path, "of an earlier deploy")
-    before = version(cluster)
-    failed = deploy(cluster, tmp_path, "new", built + 'secrets = ["DB_URL"]\n', "--build", str(tmp_path))
-    assert "DB_URL is restored" in failed.stderr and failed.returncode == 1 and version(cluster) == before
+    cluster.write("zoo", SERVICE)
+    (cluster.infra / "services/zoo/secrets.enc.toml").write_text("broken")
+
+    failed = deploy(cluster, tmp_path, "new", SERVICE)
+    assert "DB_URL is restored" in failed.stderr and failed.returncode == 1 and version(cluster) == 2
 
     cluster.ctl("secrets", "set", "DB_URL", "rotated", "-p", "shop")
     assert cluster.api("POST", "/api/v1/secrets/encrypted?project=shop", {"revert": {"DB_URL": version(cluster)}}).json()["changed"] == []

@@ -111,7 +111,7 @@ static void interfaces_answer_without_their_controller(void **state) {
   struct err err;
   enum err_code code;
   int archive = open("/dev/null", O_RDONLY | O_CLOEXEC);
-  assert_int_equal(builds_take(&w->api.controllers, NULL, 1, archive, 0, &err), -1);
+  assert_int_equal(builds_take(&w->api.controllers, NULL, 1, NULL, archive, 0, &err), -1);
   assert_int_equal(fcntl(archive, F_GETFD), -1);
   infra_sync_again(&w->api.controllers, true);
   infra_sync_drift(&w->api.controllers, on_drift, &code);
