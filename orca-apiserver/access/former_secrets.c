@@ -30,11 +30,18 @@ const Model__Secret *former_secret_get(const struct api_cache *cache, const Mode
   return secrets_get(cache, SECRETS_FORMER, name, NULL);
 }
 
-static const Model__Secret *next_earlier_value(struct api_records *all, const Model__Secret *secret) {
+static const Model__Secret *next_value(struct api_records *all, const Model__Secret *secret) {
   char prefix[KEY_MAX];
   size_t prefix_len = (size_t)snprintf(prefix, sizeof prefix, "%.63s@%.128s@", PB_STR(secret->project), secret->name);
   for (const Model__Secret *former; (former = api_next(all));)
-    if (former->version < secret->version && strncmp(PB_STR(former->name), prefix, prefix_len) == 0)
+    if (strncmp(PB_STR(former->name), prefix, prefix_len) == 0)
+      return former;
+  return NULL;
+}
+
+static const Model__Secret *next_earlier_value(struct api_records *all, const Model__Secret *secret) {
+  for (const Model__Secret *former; (former = next_value(all, secret));)
+    if (former->version < secret->version)
       return former;
   return NULL;
 }
@@ -57,6 +64,20 @@ const Model__Secret *former_secret_retired(const struct api_cache *cache, const 
     if (secrets_has_value(ring, former, value, len))
       return former;
   return NULL;
+}
+
+bool former_secret_predates_rotation(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
+                                     size_t len) {
+  uint64_t rotation = secret_is_rotated(cache, secret) ? secret->version : 0, last_held = 0;
+
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  for (const Model__Secret *former; (former = next_value(&all, secret));) {
+    if (former->rotated && !former->link && former->version > rotation) /* a linked value may be from a failed deploy */
+      rotation = former->version;
+    if (former->version > last_held && secrets_has_value(ring, former, value, len))
+      last_held = former->version;
+  }
+  return last_held < rotation;
 }
 
 size_t former_secret_cost(const Model__Secret *secret) {

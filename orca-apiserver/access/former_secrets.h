@@ -24,6 +24,10 @@ const Model__Secret *former_secret_last(const struct api_cache *cache, const Mod
 const Model__Secret *former_secret_retired(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
                                            size_t len);
 
+/* Whether `secret` was rotated since it last had this value. A value that is no longer stored predates every rotation. */
+bool former_secret_predates_rotation(const struct api_cache *cache, const struct keyring *ring, const Model__Secret *secret, const void *value,
+                                     size_t len);
+
 size_t former_secret_cost(const Model__Secret *secret);
 /* Whether an instance was created with this version. */
 bool former_secret_is_in_use(const struct api_cache *cache, const char *project, const char *name, uint64_t version);

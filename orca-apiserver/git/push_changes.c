@@ -91,3 +91,15 @@ void push_remember(Model__GitState *state, json_t *hashes) {
     pair->value = xstrdup(json_as_text(hash));
   }
 }
+
+json_t *push_unchanged_secrets(const json_t *deploy, const json_t *all, const json_t *changed) {
+  json_t *files = allocated(json_object());
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    json_each(spec, json_object_get(deploy, lists[i])) {
+      const char *project = json_text(spec, "project");
+      json_t *file = json_object_get(all, project);
+      if (file && !json_object_get(changed, project))
+        json_object_set(files, project, file);
+    }
+  return files;
+}

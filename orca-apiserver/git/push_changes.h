@@ -12,5 +12,7 @@ json_t *push_hashes(const json_t *deploy, const json_t *encrypted);
 /* Takes the parts that `state` (may be NULL) has with the same hash out of deploy and encrypted. Returns PROJECT/NAME of those services and jobs. */
 json_t *push_leave_out_unchanged(const Model__GitState *state, const json_t *hashes, json_t *deploy, json_t *encrypted);
 void push_remember(Model__GitState *state, json_t *hashes);
+/* Returns {PROJECT: TEXT} of the unchanged secrets.enc.toml files whose projects are in the deploy. The caller decrefs it. */
+json_t *push_unchanged_secrets(const json_t *deploy, const json_t *all, const json_t *changed);
 
 #endif

@@ -305,7 +305,7 @@ static const struct { const char *name, *json; } schemas[] = {
   {"EnvFile", OBJECT(F("text", STR))},
   {"EnvVariables", OBJECT(F("variables", LIST(OBJECT(F("name", STR) "," F("value", STR) "," F("uses", LIST(STR))))))},
   {"GitCommit", OBJECT(F("commit", STR))},
-  {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST(REF("PlannedChange"))) "," F("cluster_changed", BOOL) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
+  {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST(REF("PlannedChange"))) "," F("cluster_changed", BOOL) "," F("secrets", LIST(OBJECT(F("project", STR) "," F("changed", LIST(STR)) "," F("error", STR)))) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
   {"RegistryLogin", "{\"type\":\"object\",\"required\":[\"host\",\"username\",\"password\"],\"additionalProperties\":false,\"properties\":{" F("host", STR) ","
       F("username", STR) "," F("password", STR) "}}"},
   {"Registry", OBJECT(F("host", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("username", STR) "," F("updated", TIME) "," F("updated_by", STR))},

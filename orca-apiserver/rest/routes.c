@@ -121,7 +121,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/cluster/info", API_PERM_VIEW, api_get_cluster, "", NULL, "Cluster", "Masters, scheduler, store and totals")
   ROUTE("GET", "/api/v1/secrets", API_PERM_ADMIN, api_get_secrets, ONE, NULL, "Secrets", "Names of secrets and the services that use them")
   ROUTE("POST", "/api/v1/secrets", API_PERM_ADMIN, api_post_secrets, ONE " cluster:boolean", "SecretImport", "SecretChange", "Set several secrets, all or none")
-  ROUTE("POST", "/api/v1/secrets/encrypted", API_PERM_DEPLOY, api_post_encrypted_secrets, ONE " dry_run:boolean", "EncryptedSecrets", "SecretChange", "Set the secrets of a secrets.enc.toml, which age has encrypted for the key of /git/key; with `revert` instead of `file`, undo those versions if they are not deployed yet")
+  ROUTE("POST", "/api/v1/secrets/encrypted", API_PERM_DEPLOY, api_post_encrypted_secrets, ONE " dry_run:boolean repair:boolean", "EncryptedSecrets", "SecretChange", "Set the secrets of a secrets.enc.toml, which age has encrypted for the key of /git/key; with repair, set only the values that other deploys have replaced; with `revert` instead of `file`, undo those versions if they are not deployed yet")
   ROUTE("POST", "/api/v1/secrets/rotate-key", API_PERM_ADMIN, api_post_rotate_key, "", NULL, "SecretRotation", "Encrypt all secrets with a new key")
   ROUTE("GET", "/api/v1/secrets/{name}", API_PERM_ADMIN, api_get_secret, ONE " cluster:boolean", NULL, "Secret", "One secret, without its value")
   ROUTE("PUT", "/api/v1/secrets/{name}", API_PERM_ADMIN, api_put_secret, ONE " cluster:boolean", "SecretValue", "SecretChange", "Set a secret")

@@ -11,7 +11,6 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/module_uploads.h"
@@ -46,8 +45,10 @@ struct infra_sync {
   json_t *hashes;       /* of its commit's parts: push_changes.h */
   json_t *encrypted;    /* its secrets.enc.toml that are still to be set: PROJECT → text */
   json_t *untried;      /* those of them that are still to be tried */
+  json_t *repairs;      /* the unchanged files that are still to be compared with the cluster */
+  json_t *drifted;      /* see infra_drift.secrets */
   bool checked;         /* a dry run has shown that the deploy is accepted */
-  char secrets_of[100]; /* the file that is being set */
+  char secrets_of[65];  /* the project whose file is being sent */
   char commit[80], subject[200], confirmed[80];
   char *hosts;          /* the git host's SSH keys, of the last fetch */
   uint8_t settings[32]; /* hash of [git] when it was used last */
@@ -229,7 +230,7 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
 static void on_secrets(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   char why[500];
-  snprintf(why, sizeof why, "%.80s: %.400s", s->secrets_of, json_text(answer, "error"));
+  snprintf(why, sizeof why, "services/%s/" SPEC_ENCRYPTED_SECRETS ": %.400s", s->secrets_of, json_text(answer, "error"));
   own_request_free(s->deploy);
   s->deploy = NULL;
   if (status < 400)
@@ -238,15 +239,25 @@ static void on_secrets(void *arg, int status, const json_t *answer) {
     store_result(s, "failed", NULL, why);
 }
 
+/* A file that has become unreadable, for example after `git key --new`, does not block pushes that leave it unchanged. */
+static void on_repaired(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  bool unreadable = status == 403 || status == 422;
+  if (unreadable)
+    log_warn("unchanged secrets were not compared", "project", s->secrets_of, "error", json_text(answer, "error"));
+
+  on_secrets(s, unreadable ? 200 : status, answer);
+}
+
 /* Sends the next of these secrets.enc.toml. flag: of the request, or NULL. */
-static int send_secrets(struct infra_sync *s, json_t *files, const char *flag, struct err *err) {
+static int send_secrets(struct infra_sync *s, json_t *files, const char *flag, own_request_fn *done, struct err *err) {
   void *first = json_object_iter(files);
   char project[80];
   snprintf(project, sizeof project, "project=%.64s", json_object_iter_key(first));
-  snprintf(s->secrets_of, sizeof s->secrets_of, "services/%.64s/" SPEC_ENCRYPTED_SECRETS, json_object_iter_key(first));
+  snprintf(s->secrets_of, sizeof s->secrets_of, "%.64s", json_object_iter_key(first));
   json_t *body = json_pack("{s:O}", "file", json_object_iter_value(first));
   json_object_del(files, json_object_iter_key(first));
-  return call(s, "/api/v1/secrets/encrypted", body, (const char *const[]){project, flag, NULL}, on_secrets, err);
+  return call(s, "/api/v1/secrets/encrypted", body, (const char *const[]){project, flag, NULL}, done, err);
 }
 
 static void on_checked(void *arg, int status, const json_t *answer) {
@@ -266,7 +277,7 @@ static void start_deploy(struct infra_sync *s) {
   struct err err;
   const char *overwrite = s->whole ? "overwrite" : "overwrite=false";
   int rc;
-  if (!json_object_size(s->encrypted)) {
+  if (!json_object_size(s->encrypted) && !json_object_size(s->repairs)) {
     json_t *body = s->body;
     s->body = NULL;
     rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", overwrite, s->atomic ? "atomic" : NULL, NULL},
@@ -274,9 +285,11 @@ static void start_deploy(struct infra_sync *s) {
   } else if (!s->checked) {
     rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", overwrite, NULL}, on_checked, &err);
   } else if (json_object_size(s->untried)) {
-    rc = send_secrets(s, s->untried, "dry_run", &err);
+    rc = send_secrets(s, s->untried, "dry_run", on_secrets, &err);
+  } else if (json_object_size(s->encrypted)) {
+    rc = send_secrets(s, s->encrypted, NULL, on_secrets, &err);
   } else {
-    rc = send_secrets(s, s->encrypted, NULL, &err);
+    rc = send_secrets(s, s->repairs, "repair", on_repaired, &err);
   }
   if (rc < 0)
     store_result(s, "failed", NULL, err.msg);
@@ -326,20 +339,6 @@ static bool is_atomic(const struct api_cache *cache, const json_t *body) {
   return git ? json_flag(git, "atomic") : git_repo(cache)->atomic;
 }
 
-/* Returns the unchanged secrets.enc.toml files that the deploy needs again, because a failed deploy or a rollback has reverted their values. */
-static json_t *files_of_restored_secrets(const struct api_cache *cache, const json_t *body, const json_t *encrypted) {
-  static const char *const lists[] = {"services", "jobs"};
-  json_t *files = allocated(json_object());
-  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
-    json_each(spec, json_object_get(body, lists[i])) {
-      const char *project = json_text(spec, "project");
-      json_t *file = json_object_get(encrypted, project);
-      if (file && !json_object_get(files, project) && secret_history_has_restored(cache, project))
-        json_object_set(files, project, file);
-    }
-  return files;
-}
-
 /* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
 static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
@@ -368,7 +367,8 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->hashes = push_hashes(body, s->encrypted);
     AUTO_JSON json_t *all_files = json_copy(s->encrypted);
     json_t *unchanged = push_leave_out_unchanged(s->whole ? NULL : old, s->hashes, body, s->encrypted);
-    json_object_update_new(s->encrypted, files_of_restored_secrets(s->ctx->cache, body, all_files));
+    json_decref(s->repairs);
+    s->repairs = push_unchanged_secrets(body, all_files, s->encrypted);
     set_names(&state->unchanged, &state->n_unchanged, unchanged);
     json_decref(unchanged);
     json_decref(s->untried);
@@ -407,24 +407,59 @@ static void on_plan(void *arg, int status, const json_t *plan) {
     err_set(&err, ERR_UNPROCESSABLE, "the repository can't be deployed: %s", why);
     finish_drift(s, NULL, &err);
   } else {
-    const struct infra_drift drift = {
-        .commit = s->commit, .subject = s->subject, .changes = changes, .cluster_changed = json_is_true(json_object_get(plan, "cluster_changed"))};
+    AUTO_FREE char *secrets = allocated(json_dumps(s->drifted, JSON_COMPACT));
+    const struct infra_drift drift = {.commit = s->commit,
+                                      .subject = s->subject,
+                                      .changes = changes,
+                                      .secrets = secrets,
+                                      .cluster_changed = json_is_true(json_object_get(plan, "cluster_changed"))};
     finish_drift(s, &drift, NULL);
   }
   free(changes);
   own_request_free(request);
 }
 
-static void plan_drift(struct infra_sync *s, const json_t *answer, const char *error) {
+static void continue_drift(struct infra_sync *s);
+
+static void on_compared(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  json_t *changed = json_object_get(answer, "changed");
+  if (status >= 400)
+    json_array_append_new(s->drifted, json_pack("{s:s, s:[], s:s}", "project", s->secrets_of, "changed", "error", json_text(answer, "error")));
+  else if (json_array_size(changed))
+    json_array_append_new(s->drifted, json_pack("{s:s, s:O, s:s}", "project", s->secrets_of, "changed", changed, "error", ""));
+
+  own_request_free(TAKE(s->deploy));
+  continue_drift(s);
+}
+
+static void continue_drift(struct infra_sync *s) {
   static const char *const query[] = {"dry_run", "prune", "allow_empty", "overwrite", NULL};
+  struct err err;
+  int rc;
+  if (json_object_size(s->encrypted))
+    rc = send_secrets(s, s->encrypted, "dry_run", on_compared, &err);
+  else
+    rc = call(s, "/api/v1/deploy", TAKE(s->body), query, on_plan, &err);
+
+  if (rc < 0)
+    finish_drift(s, NULL, &err);
+}
+
+static void plan_drift(struct infra_sync *s, const json_t *answer, const char *error) {
   struct err err;
   if (*error) {
     err_set(&err, ERR_UNAVAILABLE, "the infra repository can't be read: %s", error);
     finish_drift(s, NULL, &err);
     return;
   }
-  if (call(s, "/api/v1/deploy", json_incref(json_object_get(answer, "deploy")), query, on_plan, &err) < 0)
-    finish_drift(s, NULL, &err);
+
+  json_decref(s->encrypted);
+  json_decref(s->drifted);
+  s->encrypted = json_incref(json_object_get(answer, "encrypted"));
+  s->drifted = allocated(json_array());
+  s->body = json_incref(json_object_get(answer, "deploy"));
+  continue_drift(s);
 }
 
 /* ---- the fetch ---- */
@@ -643,6 +678,8 @@ static void stop(void *arg) {
   json_decref(s->names);
   json_decref(s->encrypted);
   json_decref(s->untried);
+  json_decref(s->repairs);
+  json_decref(s->drifted);
   json_decref(s->hashes);
   free(s->hosts);
 }

@@ -22,6 +22,7 @@ bool infra_sync_is_busy(const struct controller_set *set);
 struct infra_drift { /* borrowed texts */
   const char *commit, *subject;
   const char *changes; /* as in the plan of a deploy: a JSON array */
+  const char *secrets; /* JSON: [{"project", "changed", "error"}] for each secrets.enc.toml that differs or is unreadable */
   bool cluster_changed;
 };
 /* Either drift or err; neither when the apiserver ends first. */

@@ -79,6 +79,30 @@ static void answer_dry_run(struct decrypting *d, json_t *secrets) {
   finish(d);
 }
 
+/* A file that was deployed before repairs what other deploys have replaced, but reverts neither `secrets set` nor `secrets rm`. */
+static bool needs_repair(const struct api *api, const char *project, const char *name, const json_t *value) {
+  if (!spec_secret_name_valid(name, strlen(name)))
+    return false;
+
+  const Model__Secret *stored = secrets_get(&api->cache, project, name, NULL);
+  if (!stored)
+    return secret_history_has_restored(&api->cache, project);
+
+  const char *text = json_as_text(value);
+  size_t len = json_string_length(value);
+  return !secrets_has_value(&api->keyring, stored, text, len) && !former_secret_predates_rotation(&api->cache, &api->keyring, stored, text, len);
+}
+
+static void keep_repairs(const struct decrypting *d, json_t *secrets) {
+  const char *name;
+  json_t *value;
+  void *next;
+  json_object_foreach_safe(secrets, next, name, value) {
+    if (!needs_repair(d->request->api, d->project, name, value))
+      json_object_del(secrets, name);
+  }
+}
+
 static void on_decrypted(struct api_request *r, void *arg, json_t *secrets, struct err *why) {
   struct decrypting *d = arg;
   if (why) {
@@ -87,7 +111,11 @@ static void on_decrypted(struct api_request *r, void *arg, json_t *secrets, stru
     return;
   }
 
-  if (api_request_flag(r, "dry_run")) {
+  bool repairs = api_request_flag(r, "repair");
+  if (repairs)
+    keep_repairs(d, secrets);
+
+  if (api_request_flag(r, "dry_run") || (repairs && !json_object_size(secrets))) {
     answer_dry_run(d, secrets);
     return;
   }

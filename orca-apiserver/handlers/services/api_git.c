@@ -52,6 +52,7 @@ static void on_drift(void *arg, const struct infra_drift *drift, const struct er
     api_json_str(&json, "commit", drift->commit);
     api_json_str(&json, "subject", drift->subject);
     api_json_raw(&json, "changes", drift->changes);
+    api_json_raw(&json, "secrets", drift->secrets);
     api_json_bool(&json, "cluster_changed", drift->cluster_changed);
     git_changes_by_hand(&r->api->cache, GIT_ACTOR, &json);
     api_reply_end(r);

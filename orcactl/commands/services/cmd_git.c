@@ -100,16 +100,31 @@ static void print_by_hand(const json_t *list) {
   }
 }
 
+static void print_secrets(const json_t *files) {
+  json_each(file, files) {
+    const char *project = json_text(file, "project");
+    if (*json_text(file, "error"))
+      printf("! services/%s/" SPEC_ENCRYPTED_SECRETS "  not compared: %s\n", CLEAN(project), CLEAN(json_text(file, "error")));
+
+    json_each(name, json_object_get(file, "changed")) {
+      printf("~ secret %s/%s  " SPEC_ENCRYPTED_SECRETS " has another value\n", CLEAN(project), CLEAN(json_as_text(name)));
+    }
+  }
+}
+
 static void print_drift(struct ctl *ctl, const json_t *reply) {
   const json_t *changes = json_object_get(reply, "changes"), *by_hand = json_object_get(reply, "by_hand");
   bool cluster = json_flag(reply, "cluster_changed");
   plan_print_changes(ctl, changes);
   if (cluster)
     puts("~ cluster.toml");
+  print_secrets(json_object_get(reply, "secrets"));
   print_by_hand(by_hand);
-  if (!json_array_size(changes) && !json_array_size(by_hand) && !cluster)
+
+  bool differs = json_array_size(changes) || cluster || json_array_size(json_object_get(reply, "secrets"));
+  if (!differs && !json_array_size(by_hand))
     printf("The cluster is as commit %.10s says\n", json_text(reply, "commit"));
-  else if (json_array_size(changes) || cluster)
+  else if (differs)
     puts("`orcactl git deploy` makes the cluster as the repository says");
 }
 

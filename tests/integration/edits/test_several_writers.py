@@ -5,7 +5,7 @@ import pytest
 from earlier_release import programs_of
 from orca import APP, BIN, Cluster, wait_for
 from servers.git_host import GitHost, git
-from writers import CRASHES, Directory, Repository, edit_in_ui, service_text
+from writers import CRASHES, Directory, Repository, edit_in_ui, encrypt, service_text
 
 IDLE = "replicas = 0\n"
 JOB = f'[[job]]\nname = "nightly"\nimage = "{APP}"\nschedule = "@yearly"\n'
@@ -303,3 +303,44 @@ def test_previews_of_a_project_from_the_ui_get_no_production_secrets(cluster, tm
         wait_for(lambda: cluster.get("shop.test", "/env?KEY").text.strip() == "live")
         cluster.ctl("env", "create", "try", "--from", "shop")
         assert len(cluster.get("try.shop.test", "/env?KEY").text.strip()) == 32
+
+
+def test_a_push_repairs_the_secrets_that_a_stale_checkout_has_reverted(cluster, files, tmp_path):
+    def versions():
+        return {secret["name"]: secret["version"] for secret in cluster.api("GET", "/api/v1/secrets").json()["secrets"]}
+
+    names = ["STALE", "ROTATED", "REPLACED", "REMOVED"]
+    with GitHost() as host:
+        repo = Repository(cluster, host, tmp_path / "repo")
+        for value in ("first", "second"):
+            repo.push(idle(), encrypt(cluster, **dict.fromkeys(names, value)))
+        for name in ("ROTATED", "REPLACED"):
+            cluster.ctl("secrets", "set", name, "rotated", "-p", "shop")
+        assert "The cluster is as commit" in cluster.ctl("drift").stdout
+
+        files.file.with_name("secrets.enc.toml").write_text(encrypt(cluster, STALE="first", ROTATED="first", REPLACED="new"))
+        assert "shop/STALE: its value changes" in files.deploy(idle())
+        drift = cluster.ctl("drift").stdout
+        assert "~ secret shop/STALE" in drift and "The cluster is as commit" not in drift
+
+        assert cluster.api("DELETE", "/api/v1/secrets/REMOVED?project=shop").status == 200
+        before = versions()
+        repo.push(idle(A="1"))
+        assert versions() == before | {"STALE": before["STALE"] + 1}
+        assert "STALE" not in cluster.ctl("drift").stdout
+
+        cluster.ctl("git", "key", "--new")
+        repo.push(idle(A="2"))
+        assert "secrets.enc.toml  not compared" in cluster.ctl("drift").stdout
+
+
+def test_a_deploying_commit_does_not_show_the_previous_cause(cluster, tmp_path):
+    with GitHost() as host:
+        repo = Repository(cluster, host, tmp_path / "repo")
+        repo.checkout.push({"services/shop/service.toml": "broken"})
+        assert "Cause" in cluster.ctl("git", "deploy", check=False).stdout
+
+        repo.checkout.push({"services/shop/service.toml": service_text({"START_DELAY_MS": "60000"})})
+        cluster.ctl("webhooks", "test", repo.hook)
+        wait_for(lambda: "deploying" in cluster.ctl("git", "status").stdout)
+        assert "Cause" not in cluster.ctl("git", "status").stdout

@@ -28,6 +28,12 @@ def edit_in_ui(cluster: Cluster, change: Callable[[Spec], object], path: str = "
     return dict(response.json())
 
 
+def encrypt(cluster: Cluster, **values: str) -> str:
+    text = "".join(f"{name} = {json.dumps(value)}\n" for name, value in values.items())
+    command = ["age", "--armor", "-r", cluster.ctl("git", "key").stdout.strip()]
+    return subprocess.run(command, input=text, text=True, check=True, capture_output=True, timeout=30).stdout
+
+
 class Directory:
     """An infra directory with the project `shop`."""
 
@@ -71,10 +77,11 @@ class Repository:
     def reports(self) -> list[str]:
         return [event["message"] for event in self.cluster.api("GET", "/api/v1/events?since=0&kind=deploy.merged&limit=1000").json()["events"]]
 
-    def push(self, text: str) -> str:
+    def push(self, text: str, encrypted: str = "") -> str:
         """Deploys the text as shop's service.toml, and returns the reports in the event log."""
         known = len(self.reports())
-        commit = self.checkout.push({"services/shop/service.toml": text})
+        secrets = {"services/shop/secrets.enc.toml": encrypted} if encrypted else {}
+        commit = self.checkout.push({"services/shop/service.toml": text, **secrets})
         self.cluster.ctl("webhooks", "test", self.hook)
 
         state = self.wait(commit)
