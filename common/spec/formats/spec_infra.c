@@ -1,4 +1,6 @@
 /* The infra directory: cluster.toml, and services/PROJECT/ with a service.toml or a Compose file. */
+#include "common/spec/formats/spec_infra.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,6 +12,7 @@
 #include "common/alloc.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/formats/read_file.h"
+#include "common/spec/ids.h"
 #include "common/spec/import/import.h"
 
 #define TOML_MAX (1u << 20)
@@ -18,7 +21,7 @@
 struct infra {
   const char *dir;
   int dir_fd;
-  const json_t *variables;
+  const json_t *variables, *drafts;
   struct spec_set *set;
   struct mount_files files;
   const char *environment;
@@ -41,7 +44,8 @@ static int read_layer(struct infra *in, const char *project, char path[PATH_LEN]
 
 /* Beside a service.toml it may be what that was imported from, so there it must show that it is meant for orca. */
 static bool is_meant(struct infra *in, const char *project, const struct file_source *folder, const char *file) {
-  bool meant = file_source_kind(folder, "service.toml") == FILE_KIND_ABSENT || import_compose_is_for_orca(folder, file);
+  bool has_toml = json_object_get(in->drafts, project) || file_source_kind(folder, "service.toml") != FILE_KIND_ABSENT;
+  bool meant = !has_toml || import_compose_is_for_orca(folder, file);
   if (!meant && !in->set->notes)
     in->set->notes = json_array();
   if (!meant)
@@ -79,13 +83,17 @@ static void read_project(struct infra *in, const char *name, struct spec_faults 
   if ((size_t)snprintf(path, sizeof path, "services/%s/service.toml", name) >= sizeof path)
     return;
   struct stat st;
-  if (fstatat(in->dir_fd, path, &st, 0) < 0 && (errno == ENOENT || errno == ENOTDIR))
+  const char *draft = json_string_value(json_object_get(in->drafts, name));
+  if (!draft && fstatat(in->dir_fd, path, &st, 0) < 0 && (errno == ENOENT || errno == ENOTDIR))
     return; /* a folder of something else */
   struct buf text = BUF_INIT(TOML_MAX), layer_text = BUF_INIT(TOML_MAX);
   struct err err;
+  if (draft)
+    buf_add_str(&text, draft);
+
   if (!spec_name_valid(name)) {
     spec_fault_add(faults, path, 0, 0, "", "the folder names a project: it %s", spec_check_name(name));
-  } else if (spec_read_file(in->dir_fd, path, &text, &err) < 0) {
+  } else if (!draft && spec_read_file(in->dir_fd, path, &text, &err) < 0) {
     spec_fault_add(faults, "", 0, 0, "", "%s", err.msg); /* which names the file */
   } else {
     int has_layer = read_layer(in, name, layer_path, &layer_text, faults);
@@ -131,15 +139,8 @@ json_t *spec_own_variables(void) {
   return variables;
 }
 
-int spec_read_infra(const char *dir, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
-  json_t *variables = spec_own_variables();
-  int rc = spec_read_environment(dir, "", variables, ret, faults, err);
-  json_decref(variables);
-  return rc;
-}
-
-int spec_read_environment(const char *dir, const char *environment, const json_t *variables, struct spec_set *ret, struct spec_faults *faults,
-                          struct err *err) {
+static int read_directory(const char *dir, const char *environment, const json_t *variables, json_t *drafts, struct spec_set *ret,
+                          struct spec_faults *faults, struct err *err) {
   struct spec_set set = {0};
   struct folder_source folder, linked; /* services/ and its folders may be links; what is shipped may not */
   size_t first = faults->count, count = 0;
@@ -148,6 +149,7 @@ int spec_read_environment(const char *dir, const char *environment, const json_t
     return -1;
   struct infra in = {.dir = dir,
                      .variables = variables,
+                     .drafts = drafts,
                      .dir_fd = folder.fd,
                      .set = &set,
                      .files = {.source = &folder.source, .set = &set},
@@ -165,6 +167,14 @@ int spec_read_environment(const char *dir, const char *environment, const json_t
     read_project(&in, names[i], faults);
     read_compose(&in, names[i], faults);
   }
+
+  const char *project;
+  json_t *draft;
+  json_object_foreach(drafts, project, draft) {
+    if (!names_contain(names, count, project))
+      read_project(&in, project, faults);
+  }
+
   locate_builds(&in);
   free_strings(names, count);
   folder_source_close(&folder);
@@ -181,6 +191,22 @@ int spec_read_environment(const char *dir, const char *environment, const json_t
   else
     spec_set_free(&set);
   return rc;
+}
+
+int spec_read_environment(const char *dir, const char *environment, const json_t *variables, struct spec_set *ret, struct spec_faults *faults,
+                          struct err *err) {
+  return read_directory(dir, environment, variables, NULL, ret, faults, err);
+}
+
+int spec_read_drafts(const char *dir, json_t *drafts, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+  json_t *variables = spec_own_variables();
+  int rc = read_directory(dir, "", variables, drafts, ret, faults, err);
+  json_decref(variables);
+  return rc;
+}
+
+int spec_read_infra(const char *dir, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+  return spec_read_drafts(dir, NULL, ret, faults, err);
 }
 
 json_t *spec_read_encrypted(const char *dir, const struct spec_set *set, struct err *err) {

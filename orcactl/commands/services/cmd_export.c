@@ -12,6 +12,7 @@
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
 #include "common/spec/edits/spec_patch.h"
+#include "common/spec/formats/spec_infra.h"
 #include "common/spec/ids.h"
 #include "orcactl/infra/compose_files.h"
 #include "orcactl/infra/drift.h"
@@ -25,27 +26,32 @@ struct exporter {
   const char *dir;
   json_t *local;   /* {PROJECT/NAME: {"spec", "job", "file"}} */
   json_t *written; /* [{"service", "file", "fields"}] */
+  json_t *drafts;  /* {PROJECT: TEXT} that a dry run would have written */
   json_t *warnings, *errors;
 };
 
-static json_t *read_local(const char *dir, struct err *err) {
+static json_t *index_services(const struct spec_set *set) {
+  json_t *local = allocated(json_object());
+  for (size_t i = 0; i < set->service_count; i++) {
+    const Model__ServiceSpec *spec = set->services[i];
+    AUTO_FREE char *id = xasprintf("%s/%s", spec->project, spec->name);
+    json_object_set_new(local, id,
+                        json_pack("{s:o, s:b, s:s}", "spec", spec_service_to_json(spec), "job", spec->job != NULL, "file", set->places[i].file));
+  }
+  return local;
+}
+
+static json_t *read_local(const char *dir, json_t *drafts, struct err *err) {
   AUTO(spec_set_free) struct spec_set set = {0};
   AUTO(spec_faults_free) struct spec_faults faults = {0};
-  if (spec_read_infra(dir, &set, &faults, err) < 0)
+  if (spec_read_drafts(dir, drafts, &set, &faults, err) < 0)
     return NULL;
   if (spec_resolve_env(&set, infra_variable, &faults) < 0) {
     spec_faults_err(&faults, err);
     return NULL;
   }
 
-  json_t *local = allocated(json_object());
-  for (size_t i = 0; i < set.service_count; i++) {
-    const Model__ServiceSpec *spec = set.services[i];
-    AUTO_FREE char *id = xasprintf("%s/%s", spec->project, spec->name);
-    json_object_set_new(local, id,
-                        json_pack("{s:o, s:b, s:s}", "spec", spec_service_to_json(spec), "job", spec->job != NULL, "file", set.places[i].file));
-  }
-  return local;
+  return index_services(&set);
 }
 
 static json_t *local_spec(const json_t *local, const char *id) {
@@ -54,8 +60,8 @@ static json_t *local_spec(const json_t *local, const char *id) {
 
 /* ---- writing ---- */
 
-static int verify(struct exporter *e, const char *id, const json_t *wanted, struct err *err) {
-  AUTO_JSON json_t *local = read_local(e->dir, err);
+static int verify(struct exporter *e, const char *id, const json_t *wanted, json_t *drafts, struct err *err) {
+  AUTO_JSON json_t *local = read_local(e->dir, drafts, err);
   if (!local)
     return -1;
 
@@ -76,6 +82,16 @@ static int verify(struct exporter *e, const char *id, const json_t *wanted, stru
 
   json_decref(e->local);
   e->local = TAKE(local);
+  return 0;
+}
+
+static int add_draft(struct exporter *e, const char *id, const json_t *wanted, const char *text, struct err *err) {
+  AUTO_JSON json_t *drafts = allocated(json_copy(e->drafts));
+  json_object_set_new(drafts, json_text(wanted, "project"), json_string_nocheck(text));
+  if (verify(e, id, wanted, drafts, err) < 0)
+    return -1;
+
+  json_object_update(e->drafts, drafts);
   return 0;
 }
 
@@ -122,18 +138,23 @@ static int write_service(struct exporter *e, const char *id, const char *file, c
     return -1;
 
   AUTO_BUF struct buf text = BUF_INIT(TEXT_MAX);
-  buf_add(&text, buf_str(&old), old.len);
+  const char *draft = json_text_or_null(e->drafts, json_text(patch->after, "project"));
+  if (draft)
+    buf_add_str(&text, draft);
+  else
+    buf_add(&text, buf_str(&old), old.len);
+
   if (spec_patch_apply(&text, patch, err) < 0)
     return -1;
   if (ctl_flag(e->ctl, "dry-run"))
-    return 0;
+    return add_draft(e, id, patch->after, buf_str(&text), err);
 
   AUTO_FREE char *parent = path_join(path, "..");
   if (!existing && file_mkdir_p(parent, 0755, err) < 0)
     return -1;
   if (file_write(path, buf_str(&text), text.len, status.st_mode & 0777, err) < 0)
     return -1;
-  if (verify(e, id, patch->after, err) == 0)
+  if (verify(e, id, patch->after, NULL, err) == 0)
     return 0;
 
   if (existing && file_write(path, buf_str(&old), old.len, status.st_mode & 0777, err) < 0)
@@ -150,6 +171,8 @@ static int add_service(struct exporter *e, const json_t *deployed, struct err *e
   const struct spec_patch patch = {.is_job = json_flag(deployed, "job"), .after = json_object_get(deployed, "spec")};
   if (!spec_name_valid(json_text(patch.after, "project")))
     return err_set(err, ERR_INVALID, "the server sent an invalid project name");
+  if (e->ctl->without_infra)
+    return err_set(err, ERR_CONFLICT, "it is only in the cluster, and export does not write Compose files: add it, or enable its profile");
 
   AUTO_FREE char *file = xasprintf("services/%s/service.toml", json_text(patch.after, "project"));
   if (write_service(e, id, file, &patch, err) < 0)
@@ -162,6 +185,16 @@ static int add_service(struct exporter *e, const json_t *deployed, struct err *e
   return 0;
 }
 
+static void report_compose_field(struct exporter *e, const json_t *deployed, const json_t *field, const char *file) {
+  const char *name = json_text(field, "field");
+  AUTO_JSON json_t *fields = spec_fields(json_object_get(deployed, "spec"));
+  const json_t *value = json_object_get(fields, name);
+  AUTO_FREE char *text = value ? allocated(json_dumps(value, JSON_ENCODE_ANY)) : xstrdup("no value");
+
+  json_array_append_new(e->errors, json_sprintf("%s: %s differs (%s), but export does not write Compose files: edit %s; the cluster has %s",
+                                                json_text(deployed, "service"), name, json_text(field, "cause"), file, text));
+}
+
 static int update_service(struct exporter *e, const json_t *deployed, struct err *err) {
   const char *id = json_text(deployed, "service");
   AUTO_JSON json_t *local = json_incref(json_object_get(e->local, id));
@@ -169,17 +202,19 @@ static int update_service(struct exporter *e, const json_t *deployed, struct err
   if (json_flag(local, "job") != json_flag(deployed, "job"))
     return err_set(err, ERR_CONFLICT, "%s and the cluster disagree on whether it is a service or a job: deploy or remove the local one", file);
 
+  bool is_compose = strcmp(PB_STR(strrchr(file, '.')), ".toml") != 0;
   json_t *before = json_object_get(local, "spec");
   AUTO_JSON json_t *fields = drift_fields(before, deployed, e->ctl->source);
   AUTO_JSON json_t *taken = allocated(json_object());
   AUTO_JSON json_t *names = allocated(json_array());
   json_each(field, fields) {
     const char *name = json_text(field, "field");
-    if (strcmp(PB_STR(strrchr(file, '.')), ".toml") != 0) {
-      json_array_append_new(
-          e->warnings, json_sprintf("%s: %s differs (%s), but Compose files are not rewritten: edit %s", id, name, json_text(field, "cause"), file));
-    } else if (json_flag(field, "local") && !ctl_flag(e->ctl, "overwrite")) {
-      json_array_append_new(e->warnings, json_sprintf("%s: %s keeps its undeployed local value: --overwrite replaces it", id, name));
+    bool keeps_local = json_flag(field, "local") && !ctl_flag(e->ctl, "overwrite");
+    if (is_compose && (!keeps_local || json_flag(field, "edit"))) {
+      report_compose_field(e, deployed, field, file);
+    } else if (keeps_local) {
+      json_array_append_new(e->warnings,
+                            json_sprintf("%s: %s keeps its undeployed local value%s", id, name, is_compose ? "" : ": --overwrite replaces it"));
     } else {
       if (!json_flag(field, "edit") && !ctl_flag(e->ctl, "overwrite"))
         json_array_append_new(
@@ -220,8 +255,6 @@ static void print_result(const struct exporter *e) {
   }
   if (!json_array_size(e->written) || ctl_flag(e->ctl, "dry-run"))
     puts("No file was changed");
-  if (json_array_size(e->written) && ctl_flag(e->ctl, "dry-run"))
-    puts("Mounted files and Compose files are checked only without --dry-run");
 
   json_each(warning, e->warnings) {
     fprintf(stderr, "warning: %s\n", CLEAN(json_as_text(warning)));
@@ -231,27 +264,19 @@ static void print_result(const struct exporter *e) {
   }
 }
 
-int cmd_export(struct ctl *ctl) {
+/* dir: NULL for a Compose project without an infra directory. */
+static int export_all(struct ctl *ctl, const char *dir, const char *project, json_t *local) {
   struct err err;
-  AUTO_FREE char *dir = ctl_infra_dir(ctl, &err);
-  if (!dir && compose_files_are_meant(ctl))
-    return ctl_error(ctl, ERR_INVALID, "export does not write Compose files: `orcactl plan --overwrite` shows the values to copy to the file");
-  if (!dir)
-    return ctl_fail(ctl, &err);
-
-  AUTO_JSON json_t *cluster = drift_fetch(ctl, ctl_value(ctl, "project"), &err);
+  AUTO_JSON json_t *cluster = drift_fetch(ctl, project, &err);
   if (!cluster)
     return ctl_fail(ctl, &err);
 
-  struct exporter e = {.ctl = ctl, .dir = dir, .local = read_local(dir, &err)};
-  if (!e.local)
-    return ctl_fail(ctl, &err);
-
+  AUTO_JSON json_t *drafts = allocated(json_object());
+  struct exporter e = {.ctl = ctl, .dir = dir, .local = json_incref(local), .drafts = drafts};
   AUTO_JSON json_t *result = allocated(json_pack("{s:[], s:[], s:[]}", "written", "warnings", "errors"));
   e.written = json_object_get(result, "written");
   e.warnings = json_object_get(result, "warnings");
   e.errors = json_object_get(result, "errors");
-  infra_set_source(ctl, dir);
 
   json_each(deployed, cluster) {
     if (export_service(&e, deployed, &err) == 0)
@@ -267,4 +292,34 @@ int cmd_export(struct ctl *ctl) {
   else
     print_result(&e);
   return json_array_size(e.errors) ? CTL_FAILED : CTL_OK;
+}
+
+static int export_compose(struct ctl *ctl) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO_JSON json_t *body = NULL;
+  int code = infra_load(ctl, &set, &body);
+  if (code != CTL_OK)
+    return code;
+  if (!set.service_count)
+    return ctl_error(ctl, ERR_INVALID, "the Compose file has no active service: set COMPOSE_PROFILES");
+
+  AUTO_JSON json_t *local = index_services(&set);
+  return export_all(ctl, NULL, set.services[0]->project, local);
+}
+
+int cmd_export(struct ctl *ctl) {
+  if (compose_files_are_meant(ctl))
+    return export_compose(ctl);
+
+  struct err err;
+  AUTO_FREE char *dir = ctl_infra_dir(ctl, &err);
+  if (!dir)
+    return ctl_fail(ctl, &err);
+
+  AUTO_JSON json_t *local = read_local(dir, NULL, &err);
+  if (!local)
+    return ctl_fail(ctl, &err);
+
+  infra_set_source(ctl, dir);
+  return export_all(ctl, dir, ctl_value(ctl, "project"), local);
 }

@@ -234,7 +234,7 @@ def test_every_password_in_a_value_counts(c, tmp_path):
 
     project.write(api={})
     assert "to the Compose file" in project.ctl("drift").stdout
-    assert "export does not write Compose files" in project.ctl("export", check=False).stderr
+    assert "export does not write Compose files" in project.ctl("export", "--overwrite", check=False).stderr
 
 
 def test_a_stale_env_file_keeps_a_value_from_the_web_ui(c, tmp_path):

@@ -140,12 +140,13 @@ def test_compose_files_keep_edits_and_are_not_rewritten(cluster, files):
     set_in_ui(cluster, B="ui")
     create_in_ui(cluster, "extra")
 
-    exported = files.run("export", check=False)
-    assert exported.returncode == 1 and "env.B differs" in exported.stderr and "x-orca: {}" in exported.stderr
-    assert compose.read_text() == text and not files.file.exists()
+    for options in (["--dry-run"], []):
+        exported = files.run("export", *options, check=False)
+        assert exported.returncode == 1 and "env.B differs" in exported.stderr and "x-orca: {}" in exported.stderr
+        assert compose.read_text() == text and not files.file.exists()
 
     compose.write_text(text.replace("one", "two") + "x-orca: {}\n")
-    files.run("export")
+    assert files.run("export", check=False).returncode == 1
     assert "keeps env.B" in files.run("deploy").stderr
     assert env_of(cluster) == {"A": "two", "B": "ui"} and 'name = "extra"' in files.file.read_text()
 
@@ -174,6 +175,40 @@ def test_a_push_keeps_services_whose_profile_is_off(cluster, tmp_path):
         assert push("debug", "shell", "trace") == {"web", "shell", "trace"}
         assert push("", "shell", "trace") == {"web", "shell", "trace"}
         assert push("", "shell") == {"web", "shell"}
+
+
+def test_export_of_a_compose_project_succeeds_only_with_all_edits(cluster, tmp_path):
+    def run(*args):
+        return cluster.ctl(*args, cwd=tmp_path, check=False)
+
+    keys = "scale: 0, volumes: ['data:/data', './site:/www'], environment: {A: one, DB_PASSWORD: confidential}"
+    text = f"name: shop\nvolumes: {{data: }}\nservices:\n  web: {{image: '{APP}', {keys}}}\n"
+    (tmp_path / "site").mkdir()
+    (tmp_path / "compose.yaml").write_text(text)
+    assert run("deploy").returncode == 0 and run("export").returncode == 0
+
+    set_in_ui(cluster, A=None, B="ui")
+    exported = run("export")
+    assert exported.returncode == 1 and 'the cluster has "ui"' in exported.stderr and "the cluster has no value" in exported.stderr
+
+    (tmp_path / "compose.yaml").write_text(text.replace("A: one", "B: ui"))
+    assert run("export", "--overwrite").returncode == 0 and "Nothing to do" in run("plan", "--overwrite").stdout
+
+    create_in_ui(cluster, "extra")
+    exported = run("export")
+    assert exported.returncode == 1 and "shop/extra is not exported" in exported.stderr
+
+
+def test_a_dry_run_of_export_has_the_same_result(cluster, files, tmp_path):
+    (files.path / "app.ini").write_text("x")
+    files.deploy(service_text({}, IDLE + 'mounts = ["app.ini:/app.ini"]\n') + JOB)
+    for name in ("one", "two"):
+        create_in_ui(cluster, name, project="other")
+
+    empty = Directory(cluster, tmp_path / "empty")
+    dry = empty.run("export", "--dry-run", "-o", "json", check=False)
+    assert dry.returncode == 1 and "app.ini" in dry.stdout and not list(empty.path.rglob("*.toml"))
+    assert dry.stdout == empty.run("export", "-o", "json", check=False).stdout
 
 
 def test_export_and_drift(cluster, files):
