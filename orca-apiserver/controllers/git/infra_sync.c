@@ -47,6 +47,8 @@ struct infra_sync {
   json_t *untried;      /* those of them that are still to be tried */
   json_t *repairs;      /* the unchanged files that are still to be compared with the cluster */
   json_t *drifted;      /* see infra_drift.secrets */
+  json_t *requested;    /* {PROJECT/NAME: null} that the next fetch deploys even if they are unchanged */
+  json_t *included;     /* the same for the current fetch */
   bool checked;         /* a dry run has shown that the deploy is accepted */
   char secrets_of[65];  /* the project whose file is being sent */
   char commit[80], subject[200], confirmed[80];
@@ -366,7 +368,10 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     json_decref(s->hashes);
     s->hashes = push_hashes(body, s->encrypted);
     AUTO_JSON json_t *all_files = json_copy(s->encrypted);
-    json_t *unchanged = push_leave_out_unchanged(s->whole ? NULL : old, s->hashes, body, s->encrypted);
+    AUTO_JSON json_t *compared = allocated(json_copy(s->hashes));
+    json_object_update(compared, s->included); /* null matches no hash */
+    json_object_clear(s->included);
+    json_t *unchanged = push_leave_out_unchanged(s->whole ? NULL : old, compared, body, s->encrypted);
     json_decref(s->repairs);
     s->repairs = push_unchanged_secrets(body, all_files, s->encrypted);
     set_names(&state->unchanged, &state->n_unchanged, unchanged);
@@ -559,6 +564,8 @@ static void start_fetch(struct infra_sync *s) {
   s->fetch = request ? git_task_start(s->ctx->loop, request, on_fetched, s, &err) : NULL;
   if (!s->drift) {
     s->whole = s->whole_asked;
+    json_object_update(s->included, s->requested);
+    json_object_clear(s->requested);
     s->full = s->whole_asked = s->forget_host = false;
   }
   if (!s->fetch)
@@ -600,6 +607,17 @@ void infra_sync_now(const struct controller_set *set) {
     return;
   s->asked = true;
   check_branch(s);
+}
+
+void infra_sync_service(const struct controller_set *set, const char *project, const char *name) {
+  struct infra_sync *s = controllers_find(set, &git_controller);
+  if (!s)
+    return;
+
+  AUTO_FREE char *id = xasprintf("%s/%s", project, name);
+  json_object_set_new(s->requested, id, json_null());
+  s->full = true;
+  infra_sync_now(set);
 }
 
 void infra_sync_again(const struct controller_set *set, bool confirm) {
@@ -680,6 +698,8 @@ static void stop(void *arg) {
   json_decref(s->untried);
   json_decref(s->repairs);
   json_decref(s->drifted);
+  json_decref(s->requested);
+  json_decref(s->included);
   json_decref(s->hashes);
   free(s->hosts);
 }
@@ -687,6 +707,8 @@ static void stop(void *arg) {
 static void start(void *arg) {
   struct infra_sync *s = arg;
   s->ctx = s->statuses.ctx = s->controller.ctx;
+  s->requested = allocated(json_object());
+  s->included = allocated(json_object());
 }
 
 const struct controller_ops git_controller = {

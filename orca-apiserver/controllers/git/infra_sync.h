@@ -14,6 +14,8 @@
 #include "orca-apiserver/controllers/controller_set.h"
 
 void infra_sync_now(const struct controller_set *set); /* after a push */
+/* The same, and deploys this service even if its file is unchanged. */
+void infra_sync_service(const struct controller_set *set, const char *project, const char *name);
 /* Deploys all of the branch although its commit is known. confirm: instead, deploys what a held commit changes. */
 void infra_sync_again(const struct controller_set *set, bool confirm);
 void infra_sync_forget_host(const struct controller_set *set); /* the next connection accepts any key of the git host */

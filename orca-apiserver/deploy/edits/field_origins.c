@@ -151,3 +151,12 @@ Model__FieldOrigins *field_origins_after(const Model__FieldOrigins *origins, con
   trim_history(result, change->after);
   return result;
 }
+
+void field_origins_end_edits(Model__FieldOrigins *origins, const json_t *edits) {
+  for (size_t i = 0; origins && i < origins->n_list; i++) {
+    Model__FieldOrigin *entry = origins->list[i];
+    const char *hash = json_text_or_null(edits, PB_STR(entry->field));
+    if (hash && strcmp(hash, PB_STR(entry->value)) == 0)
+      PB_SET(entry, edit, false);
+  }
+}

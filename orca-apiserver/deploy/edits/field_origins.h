@@ -39,5 +39,7 @@ struct field_change {
 
 /* Returns the entries after a deploy. The caller frees them. */
 Model__FieldOrigins *field_origins_after(const Model__FieldOrigins *origins, const struct author *author, const struct field_change *change);
+/* Returns these fields to the control of files. edits: {FIELD: the hash of its edited value}. */
+void field_origins_end_edits(Model__FieldOrigins *origins, const json_t *edits);
 
 #endif

@@ -30,6 +30,7 @@
 #include "orca-apiserver/rest/routes.h"
 
 #define TEXT_MAX ((size_t)256 << 10)
+#define TRIES_MAX 5 /* of a transaction that conflicts */
 
 /* ---- the check: the commit will be deployed with an admin's rights ---- */
 
@@ -90,7 +91,9 @@ static const Model__GitRepo *writable_repo(struct api_request *r) {
 struct commit {
   struct api_request *request; /* referenced */
   json_t *secrets;             /* set once the push is accepted; may be NULL */
-  char scope[80];              /* their query parameter */
+  json_t *edits;               /* the uncommitted edits that the commit adopts or reverts; may be NULL */
+  char project[64];
+  unsigned tries;
   struct own_request *setting;
   char *id;
 };
@@ -99,6 +102,7 @@ static void commit_free(struct commit *commit) {
   own_request_free(commit->setting);
   api_request_unref(commit->request);
   json_decref(commit->secrets);
+  json_decref(commit->edits);
   free(commit->id);
   free(commit);
 }
@@ -106,7 +110,11 @@ static void commit_free(struct commit *commit) {
 /* secrets_error may be NULL. */
 static void finish_commit(struct commit *commit, const char *secrets_error) {
   struct api_request *r = commit->request;
-  infra_sync_now(&r->api->controllers);
+  if (json_object_size(commit->edits))
+    infra_sync_service(&r->api->controllers, commit->project, r->param);
+  else
+    infra_sync_now(&r->api->controllers);
+
   if (secrets_error) {
     api_fail_with(r, ERR_UNPROCESSABLE, "commit %.10s was pushed, but its secrets were not set (%s): run `orcactl secrets set`", commit->id,
                   secrets_error);
@@ -130,11 +138,51 @@ static void set_commit_secrets(struct commit *commit) {
   }
 
   struct err err;
+  AUTO_FREE char *scope = xasprintf("project=%s", commit->project);
   commit->setting =
       own_request_new(commit->request->api, &commit->request->who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", commit->secrets),
-                      (const char *const[]){commit->scope, NULL}, on_commit_secrets_set, commit, &err);
+                      (const char *const[]){scope, NULL}, on_commit_secrets_set, commit, &err);
   if (!commit->setting)
     finish_commit(commit, err.msg);
+}
+
+static void end_edits(struct commit *commit);
+
+static void on_edits_ended(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
+  struct commit *commit = arg;
+  (void)revision;
+  if (!err && succeeded) {
+    set_commit_secrets(commit);
+    return;
+  }
+  if (!err && ++commit->tries < TRIES_MAX) {
+    end_edits(commit);
+    return;
+  }
+
+  infra_sync_now(&commit->request->api->controllers);
+  api_fail_with(commit->request, ERR_UNAVAILABLE,
+                "commit %.10s was pushed, but the service's edits and secrets were not updated (%s): reload it and try again", commit->id,
+                err ? err->msg : "it was changed at the same time");
+  commit_free(commit);
+}
+
+/* The commit has the whole spec as its author wants it, so its deploy must not keep the earlier edits. */
+static void end_edits(struct commit *commit) {
+  struct api_request *r = commit->request;
+  uint64_t mod = 0;
+  const Model__Service *service = json_object_size(commit->edits) ? api_cache_service(&r->api->cache, commit->project, r->param, &mod) : NULL;
+  if (!service) {
+    set_commit_secrets(commit);
+    return;
+  }
+
+  AUTO_PB Model__Service *changed = api_copy_or_new(service, &model__service__descriptor);
+  field_origins_end_edits(changed->origins, commit->edits);
+
+  struct storec_txn *txn = storec_txn_new();
+  api_put_service(txn, mod, changed);
+  api_commit(r->api, txn, on_edits_ended, commit);
 }
 
 static void on_pushed(void *arg, json_t *answer, const struct err *err) {
@@ -144,7 +192,7 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
   r->api->changes_git = false;
   if (!error && *json_text(answer, "commit")) {
     commit->id = xstrdup(json_text(answer, "commit"));
-    set_commit_secrets(commit);
+    end_edits(commit);
     return;
   }
 
@@ -169,7 +217,8 @@ static void start_commit(struct api_request *r, const char *kind, json_t *task) 
   commit->request = api_request_ref(r);
   if (strcmp(kind, "change") == 0) {
     commit->secrets = json_incref(json_object_get(r->json, "secrets"));
-    snprintf(commit->scope, sizeof commit->scope, "project=%.64s", json_text(task, "project"));
+    commit->edits = json_incref(json_object_get(task, "edits"));
+    snprintf(commit->project, sizeof commit->project, "%.63s", json_text(task, "project"));
   }
 
   bool started = repo && git_home(r->api->config, home, &err) == 0 && deploy_key_private(&r->api->cache, &r->api->keyring, "", &key, &err) == 0;
@@ -230,14 +279,14 @@ static const char *applied_commit(const struct api_cache *cache) {
   return applied ? PB_STR(state->commit) : "";
 }
 
-/* Returns the set of the fields whose current values are web UI edits. */
+/* Returns {FIELD: HASH} for the fields whose current values are web UI edits. */
 static json_t *edited_fields(const Model__ServiceSpec *spec, const Model__Service *service) {
   AUTO_JSON json_t *fields = declared_fields(spec, service);
   json_t *names = allocated(json_object());
   for (size_t i = 0; service->origins && i < service->origins->n_list; i++) {
     const Model__FieldOrigin *origin = service->origins->list[i];
     if (origin->edit && origin == field_origin(service->origins, fields, PB_STR(origin->field)))
-      json_object_set_new(names, PB_STR(origin->field), json_true());
+      json_object_set_new(names, PB_STR(origin->field), json_string(PB_STR(origin->value)));
   }
   return names;
 }

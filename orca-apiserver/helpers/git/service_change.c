@@ -67,25 +67,18 @@ static int check_base(const json_t *change, const json_t *current, struct err *e
                  json_text(change, "project"), json_text(change, "name"), json_text(change, "parent"));
 }
 
-/* The commit's deploy keeps an edit whose field the commit does not change. */
-static int check_edits(const json_t *change, const json_t *current, const json_t *wanted, struct err *err) {
+/* Returning an uncommitted edit to the repository's value needs a deploy, although no file changes. */
+static bool changes_an_edit(const json_t *change, const json_t *wanted) {
   AUTO_JSON json_t *base = spec_as_written(json_object_get(change, "base"));
   AUTO_JSON json_t *base_fields = spec_fields(base);
-  AUTO_JSON json_t *current_fields = spec_fields(current);
   AUTO_JSON json_t *wanted_fields = spec_fields(wanted);
   AUTO_JSON json_t *changed = spec_fields_changed(base_fields, wanted_fields);
 
   json_each(name, changed) {
-    char in_file[SPEC_FIELD_HASH_MAX], sent[SPEC_FIELD_HASH_MAX];
-    const char *field = json_as_text(name);
-    if (json_object_get(json_object_get(change, "edits"), field) &&
-        strcmp(spec_field_hash(current_fields, field, in_file), spec_field_hash(wanted_fields, field, sent)) == 0)
-      return err_set(
-          err, ERR_UNPROCESSABLE,
-          "%s: an uncommitted edit hides this value in the repository: discard the service's edits with `orcactl deploy %s/%s --overwrite`", field,
-          json_text(change, "project"), json_text(change, "name"));
+    if (json_object_get(json_object_get(change, "edits"), json_as_text(name)))
+      return true;
   }
-  return 0;
+  return false;
 }
 
 /* Returns the spec that the changed text should have, like resolve(). */
@@ -105,9 +98,7 @@ static json_t *patch_text(const json_t *change, const json_t *current, struct bu
   AUTO_JSON json_t *wanted = resolve(change, &sent.services[0], err);
   if (!wanted)
     return NULL;
-  if (check_edits(change, current, wanted, err) < 0)
-    return NULL;
-  if (json_equal(wanted, current)) {
+  if (json_equal(wanted, current) && !changes_an_edit(change, wanted)) {
     err_set(err, ERR_UNPROCESSABLE, "the repository already has these settings: `orcactl git deploy` applies them");
     return NULL;
   }

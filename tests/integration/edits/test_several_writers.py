@@ -288,10 +288,16 @@ def test_pushes_keep_edits_and_commits_are_conditional(cluster, tmp_path):
         set_in_ui(cluster, B="ui")
         assert "keeps env.B" in repo.push(idle(A="2"))
         assert env_of(cluster) == {"A": "2", "B": "ui"}
-        assert "env.B: an uncommitted edit" in commit(A="3").text
+        for value in ("3", "2", "2"):  # the last commit changes no file
+            repo.wait(commit(A=value).json()["commit"])
+            assert env_of(cluster) == {"A": value}
+            set_in_ui(cluster, B="ui")
+
         cluster.ctl("git", "deploy")
         assert env_of(cluster) == {"A": "2"}
 
+        git("pull", "--quiet", "origin", "main", cwd=repo.checkout.path)
+        assert cluster.api("DELETE", "/api/v1/secrets/KEY?project=shop").status == 200
         unannounced = repo.checkout.push({"services/shop/service.toml": idle(A="${env.STAGE}")})
         stale = commit(A="2", C="ui")
         assert stale.status == 412, stale.text
