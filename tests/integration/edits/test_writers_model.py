@@ -4,6 +4,7 @@ The writers are the web UI, a checkout with a service.toml, a checkout with a Co
 """
 import dataclasses
 import itertools
+import json
 import random
 import re
 import tomllib
@@ -11,9 +12,12 @@ import tomllib
 import pytest
 from orca import APP, docker, wait_for
 from servers.git_host import GitHost
-from writers import CRASHES, Directory, Repository, edit_in_ui, service_text
+from writers import CRASHES, Directory, Repository, edit_in_ui, encrypt, service_text
 
-NAMES = ("A", "B", "C")
+VARIABLES = ("A", "B", "C")
+DOMAIN, VOLUME = "domains[more.test]", "volumes[/data]"  # their values are PRESENT or None
+PRESENT = "present"
+NAMES = (*VARIABLES, DOMAIN, VOLUME)
 SECRET = "DB_PASSWORD"
 
 
@@ -24,18 +28,34 @@ class Setting:
     file_value: str | None = None  # for an edit in the UI: the value that it has replaced
 
 
-def toml_text(env):
-    return service_text({SECRET: f"${{secrets.{SECRET}}}", **env}, 'domain = "web.test"')
+def split(values):
+    """Returns the variables and the other keys of a service."""
+    keys = {"domains": ["more.test", "web.test"] if values.get(DOMAIN) else ["web.test"]}
+    if values.get(VOLUME):
+        keys["volumes"] = ["data:/data"]
+    return {name: value for name, value in values.items() if name not in (DOMAIN, VOLUME)}, keys
 
 
-def compose_text(env):
+def values_of(spec):
+    present = {DOMAIN: "more.test" in spec.get("domains", []), VOLUME: spec.get("volumes")}
+    return {name: value for name, value in spec["env"].items() if name in VARIABLES} | {name: PRESENT for name in present if present[name]}
+
+
+def toml_text(values):
+    env, keys = split(values)
+    return service_text({SECRET: f"${{secrets.{SECRET}}}", **env}, "\n".join(f"{key} = {json.dumps(value)}" for key, value in keys.items()))
+
+
+def compose_text(values):
+    env, keys = split(values)
     variables = "".join(f'      {name}: "{value}"\n' for name, value in {SECRET: f"${{{SECRET}}}", **env}.items())
-    own = "{port: 8080, domain: web.test, deploy: {min_ready: 0s}}"
+    own = json.dumps({"port": 8080, "deploy": {"min_ready": "0s"}, **keys})
     return f"services:\n  web:\n    image: {APP}\n    restart: always\n    x-orca: {own}\n    environment:\n{variables}"
 
 
 def reported(output, verbs, name):
-    return re.search(rf"\b({verbs}) [^\n]*env\.{name}\b", output) is not None
+    field = rf"env\.{name}\b" if name in VARIABLES else re.escape(name)
+    return re.search(rf"\b({verbs}) [^\n]*{field}", output) is not None
 
 
 class Model:
@@ -52,6 +72,8 @@ class Model:
         self.failed = False
         self.edits = set()  # (name, value)
         self.rotations = set()  # values from `secrets set`
+        self.pushed = [self.secret]  # the values of secrets.enc.toml
+        self.rotated_since_push = False
 
         self.run_deploy("compose", {}, self.dotenv)
         self.check()
@@ -59,6 +81,12 @@ class Model:
     # ---- observations
 
     def seen(self, name):
+        if name == DOMAIN:
+            return PRESENT if self.cluster.get("more.test", "/").status == 200 else None
+        if name == VOLUME:
+            [container] = self.cluster.running("shop/web")
+            return PRESENT if any(mount["Destination"] == "/data" for mount in container["Mounts"]) else None
+
         response = self.cluster.get("web.test", f"/env?{name}")
         return response.text.strip() if re.fullmatch(r"v\d+\s*", response.text) else None
 
@@ -68,6 +96,7 @@ class Model:
     def check(self):
         expected = {name: setting.value for name, setting in self.settings.items()} | {SECRET: self.secret}
         wait_for(lambda: len(self.cluster.running("shop/web")) == 1 and self.seen(SECRET), 60)
+        wait_for(lambda: self.seen(DOMAIN) == expected[DOMAIN], message=f"the routes of {expected}")
         assert {name: self.seen(name) for name in expected} == expected
         if not self.failed:
             self.revisions[self.revision()] = (dict(self.settings), self.secret)
@@ -77,7 +106,7 @@ class Model:
     def change_file(self, writer):
         name = self.random.choice(NAMES)
         if self.random.random() < 0.7:
-            self.files[writer][name] = next(self.values)
+            self.files[writer][name] = next(self.values) if name in VARIABLES else PRESENT
         else:
             self.files[writer].pop(name, None)
 
@@ -110,6 +139,13 @@ class Model:
                 self.set_by(name, Setting(value, writer))
             self.deployed[name].add(value)
 
+    def apply_secret(self, value, output):
+        kept = self.secret in self.rotations and int(value[1:]) < int(self.secret[1:])
+        assert ("the rotated value is kept" in output) == kept, output
+        assert ("its value changes" in output) == (value != self.secret and not kept), output
+        if not kept:
+            self.secret = value
+
     def set_by(self, name, setting):
         """A value belongs to the writer who has set it last, also in earlier revisions."""
         for settings in (earlier for earlier, _ in self.revisions.values()):
@@ -133,23 +169,49 @@ class Model:
         if self.random.random() < (0.2 if self.secret in self.rotations else 0.6):
             self.dotenv = next(self.values)
 
-        output = self.deploy("compose")
-        kept = self.secret in self.rotations and int(self.dotenv[1:]) < int(self.secret[1:])
-        assert ("the rotated value is kept" in output) == kept, output
-        assert ("its value changes" in output) == (self.dotenv != self.secret and not kept), output
-        if not kept:
-            self.secret = self.dotenv
+        self.apply_secret(self.dotenv, self.deploy("compose"))
 
-    def push(self):
+    def push(self, new_secret=False):
         self.change_file("git")
-        self.apply_file("git", self.repository.push(toml_text(self.files["git"] | {"COMMIT": next(self.values)})))
+        encrypted = ""
+        if new_secret or len(self.pushed) == 1:
+            self.pushed.append(next(self.values))
+            self.rotated_since_push = False
+            encrypted = encrypt(self.cluster, **{SECRET: self.pushed[-1]})
+
+        self.apply_file("git", self.repository.push(toml_text(self.files["git"] | {"COMMIT": next(self.values)}), encrypted))
+        if not self.rotated_since_push:
+            self.secret = self.pushed[-1]
+
+    def push_secret(self):
+        self.push(new_secret=True)
+
+    def deploy_stale_secret(self):
+        stale = self.random.choice(self.pushed[:-1] or self.pushed)
+        file = self.directories["toml"].file.with_name("secrets.enc.toml")
+        file.write_text(encrypt(self.cluster, **{SECRET: stale}))
+        output = self.run_deploy("toml", self.files["toml"], None, "web").stderr
+        file.unlink()
+
+        self.apply_file("toml", output)
+        self.apply_secret(stale, output)
+        if len(self.pushed) > 1 and self.secret == stale:
+            assert f"secret shop/{SECRET}" in self.cluster.ctl("drift").stdout
 
     def edit(self):
         name = self.random.choice(NAMES)
         old = self.settings[name]
-        value = None if old.value and self.random.random() < 0.3 else next(self.values)
+        if name in VARIABLES:
+            value = None if old.value and self.random.random() < 0.3 else next(self.values)
+        else:
+            value = None if old.value else PRESENT
 
-        response = edit_in_ui(self.cluster, lambda spec: spec["env"].update({name: value, **dict.fromkeys(CRASHES)}))
+        def change(spec):
+            env, keys = split(values_of(spec) | {name: value})
+            spec["env"].update(env | dict.fromkeys(CRASHES))
+            spec.update({"volumes": None} | keys)
+
+        response = edit_in_ui(self.cluster, change)
         self.cluster.ctl("deploys", response["deploy"], "--wait")
 
         self.edits.add((name, value))
@@ -163,6 +225,7 @@ class Model:
 
         self.secret = next(self.values)
         self.rotations.add(self.secret)
+        self.rotated_since_push = True
         self.cluster.ctl("secrets", "set", SECRET, self.secret, "-p", "shop")
         self.cluster.ctl("restart", "shop/web", "--wait")
         self.revisions = {number: (settings, self.secret) for number, (settings, _) in self.revisions.items()}
@@ -214,7 +277,7 @@ class Model:
         assert "Nothing to do" in directory.run("plan", "--overwrite").stdout
         text = directory.file.read_text()
         assert "# the shop" in text and "# public" in text and f'"{self.secret}"' not in text
-        self.files["toml"] = {name: value for name, value in tomllib.loads(text)["service"][0]["env"].items() if name in NAMES}
+        self.files["toml"] = values_of(tomllib.loads(text)["service"][0])
 
 
 @pytest.mark.parametrize(("seed", "rounds"), [(1, 1), (2, 1), *(pytest.param(seed, 3, marks=pytest.mark.long) for seed in range(3, 13))])
@@ -222,10 +285,11 @@ def test_no_change_disappears_without_a_report(cluster, tmp_path, seed, rounds):
     with GitHost() as host:
         model = Model(cluster, Repository(cluster, host, tmp_path / "git"), tmp_path, seed)
         steps = [model.edit] * 3 + [model.deploy_toml, model.deploy_compose, model.roll_back] * 2 + [model.push, model.rotate, model.fail, model.export]
+        steps += [model.push_secret, model.deploy_stale_secret]
         steps *= rounds
         model.random.shuffle(steps)
 
-        for step in [*steps, model.rotate, model.deploy_compose, model.export]:
+        for step in [*steps, model.push, model.rotate, model.deploy_compose, model.export]:
             print(step.__name__, model.revision(), model.secret, model.settings)
             step()
             model.check()
