@@ -304,7 +304,7 @@ void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_T
   char id[VOLUME_ID_MAX];
   volume_record_id(id, record);
   snprintf(out, VOLUME_TEXT,
-           "volume %.130s waits for the files of its seed: unless orcactl is sending them, deploy again from the machine that has them", id);
+           "volume %.130s waits for the files of its directory: unless orcactl is sending them, deploy again from the machine that has them", id);
 }
 
 void volume_why_other_kind(const char *id, bool for_members, char out[VOLUME_TEXT]) {

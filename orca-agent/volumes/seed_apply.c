@@ -14,6 +14,7 @@ struct update {
   struct seed_volume *volume;
   const Model__SeedOrder *order;
   int contents;
+  const struct seed_manifest *checked; /* the order's files in seed_check(), otherwise NULL */
   bool is_rollback;
   struct err *err;
 };
@@ -43,6 +44,10 @@ static Model__SeedState *next_header(const struct update *u) {
 
   if (strcmp(PB_STR(header->digest), user->digest) != 0 || header->revision_ms < user->revision_ms)
     PB_SET(header, revision_ms, user->revision_ms);
+  if (strcmp(PB_STR(header->digest), user->digest) != 0) {
+    free(header->replaced);
+    header->replaced = u->is_rollback ? NULL : TAKE(header->digest);
+  }
   free(header->digest);
   header->digest = xstrdup(user->digest);
 
@@ -93,7 +98,7 @@ static enum seed_result report_conflict(const struct seed_entry *conflict, struc
 }
 
 static enum seed_result report_missing(struct err *err) {
-  err_set(err, ERR_CONFLICT, "the files of this revision are not in the volume");
+  err_set(err, ERR_CONFLICT, SPEC_SEED_MISSING);
   return SEED_CONFLICT;
 }
 
@@ -109,6 +114,8 @@ static enum seed_result record_user(const struct update *u) {
 static int list_order(const struct update *u, struct seed_manifest *files) {
   seed_manifest_free(files);
 
+  for (size_t i = 0; u->checked && i < u->checked->count; i++)
+    seed_manifest_add(files, &u->checked->entries[i]);
   for (size_t i = 0; i < u->order->n_files; i++) {
     struct seed_entry entry = seed_entry_from_proto(u->order->files[i]);
     if (!seed_entry_is_valid(&entry))
@@ -197,6 +204,13 @@ static int keep_choices(const struct update *u, const struct seed_document *vers
   return seed_volume_save(u->volume, u->volume->history, SEED_NAME("next", u->order->user->digest), &staged, u->err);
 }
 
+static bool lacks_content(const struct update *u, const struct seed_entry *write) {
+  const struct seed_entry *stored = u->checked ? seed_manifest_find(u->checked, write->path) : NULL;
+  if (stored && (stored->type == SEED_UNREADABLE || seed_same_content(stored, write)))
+    return false;
+  return seed_commit_lacks_content(u->volume, u->contents, write);
+}
+
 static enum seed_result merge_version(const struct update *u, const struct seed_document *version) {
   struct seed_volume *volume = u->volume;
   const struct seed_merge merge = {.top = volume->top,
@@ -214,8 +228,10 @@ static enum seed_result merge_version(const struct update *u, const struct seed_
     return report_conflict(&plan.conflicts.entries[0], u->err);
 
   for (size_t i = 0; i < plan.writes.count; i++)
-    if (seed_commit_lacks_content(volume, u->contents, &plan.writes.entries[i]))
+    if (lacks_content(u, &plan.writes.entries[i]))
       return report_missing(u->err);
+  if (u->checked)
+    return SEED_APPLIED;
 
   bool has_choices = seed_has_choices(merge.choices);
   if (has_choices && keep_choices(u, version) < 0)
@@ -229,31 +245,75 @@ static enum seed_result merge_version(const struct update *u, const struct seed_
   return report_orphans(volume->top, &plan.base, u->err);
 }
 
-enum seed_result seed_apply(int top, int contents, const Model__SeedOrder *order, struct err *err) {
+/* A revision may have run without its own files, for example on a restored volume. Undoing the last update returns to the files that it ran on. */
+static enum seed_result undo_last_update(const struct update *u) {
+  const Model__SeedState *state = u->volume->state.header;
+  if (!u->is_rollback || u->checked || spec_check_seed_version(PB_STR(state->replaced)))
+    return report_missing(u->err);
+  if (strcmp(PB_STR(find_user(state, u->order->user->name)->digest), PB_STR(state->digest)) != 0)
+    return report_missing(u->err);
+
+  Model__SeedUser user = *u->order->user;
+  user.digest = state->replaced;
+  Model__SeedOrder order = *u->order;
+  order.user = &user;
+  struct update undo = *u;
+  undo.order = &order;
+
+  AUTO(seed_document_free) struct seed_document version = {0};
+  if (load_version(&undo, &version) < 0)
+    return SEED_FAILED;
+  if (version.header && merge_version(&undo, &version) == SEED_FAILED)
+    return SEED_FAILED;
+  return report_missing(u->err);
+}
+
+static enum seed_result change_version(const struct update *u) {
+  AUTO(seed_document_free) struct seed_document version = {0};
+  if (load_version(u, &version) < 0)
+    return SEED_FAILED;
+
+  if (!version.header && u->order->folder_absent && !u->volume->is_empty)
+    return SEED_SKIPPED;
+  if (!version.header && u->order->streamed)
+    return undo_last_update(u);
+  return merge_version(u, &version);
+}
+
+static enum seed_result run_update(int top, struct update u) {
+  const Model__SeedOrder *order = u.order;
   const Model__SeedUser *user = order->user;
-  if ((!order->n_files && !order->streamed) || !user || !user->name || !user->digest || spec_check_seed_version(user->digest))
-    return err_set(err, ERR_INVALID, "the order is not complete");
+  if ((!order->n_files && !order->streamed && !u.checked) || !user || !user->name || !user->digest || spec_check_seed_version(user->digest))
+    return err_set(u.err, ERR_INVALID, "the order is not complete");
 
   AUTO(seed_volume_close) struct seed_volume volume = SEED_VOLUME_INIT;
-  if (seed_commit_open(&volume, top, err) < 0)
+  if (seed_commit_open(&volume, top, u.err) < 0)
     return SEED_FAILED;
 
   const char *current = volume.state.header->digest;
   const Model__SeedUser *before = find_user(volume.state.header, user->name);
-  bool is_rollback = before && user->revision_ms != SEED_SUPERSEDED && user->revision_ms < before->revision_ms;
-  const struct update update = {&volume, order, contents, is_rollback, err};
+  bool is_current = current && strcmp(current, user->digest) == 0;
+  u.volume = &volume;
+  u.is_rollback = before && user->revision_ms != SEED_SUPERSEDED && user->revision_ms < before->revision_ms;
 
-  if ((order->folder_absent && !volume.is_empty) || (!current && strcmp(user->digest, SPEC_SEED_INITIAL) == 0))
+  if (order->folder_absent && !volume.is_empty && !u.is_rollback)
+    return u.checked && !is_current ? SEED_SKIPPED : SEED_APPLIED;
+  if (!current && strcmp(user->digest, SPEC_SEED_INITIAL) == 0)
     return SEED_APPLIED;
-  if (current && strcmp(current, user->digest) == 0)
-    return record_user(&update);
-  if (current && is_outdated(&update, before))
+  if (is_current)
+    return u.checked ? SEED_APPLIED : record_user(&u);
+  if (current && is_outdated(&u, before))
     return SEED_SKIPPED;
 
-  AUTO(seed_document_free) struct seed_document version = {0};
-  if (load_version(&update, &version) < 0)
-    return SEED_FAILED;
-  if (order->streamed && !version.header)
-    return report_missing(err);
-  return merge_version(&update, &version);
+  /* A full disk or a damaged history must not keep the previous revision from starting. */
+  enum seed_result result = change_version(&u);
+  return result == SEED_FAILED && u.is_rollback && !volume.is_committed ? SEED_CONFLICT : result;
+}
+
+enum seed_result seed_apply(int top, int contents, const Model__SeedOrder *order, struct err *err) {
+  return run_update(top, (struct update){.order = order, .contents = contents, .err = err});
+}
+
+enum seed_result seed_check(int top, const Model__SeedOrder *order, const struct seed_manifest *files, struct err *err) {
+  return run_update(top, (struct update){.order = order, .contents = -1, .checked = files, .err = err});
 }

@@ -244,12 +244,41 @@ static int replay(const struct commit *c) {
   if (fsync(c->volume->top) < 0)
     return failed(c, SPEC_SEED_STATE);
 
-  for (size_t i = 0; i < c->writes->count; i++) {
-    const struct seed_entry *entry = &c->writes->entries[i];
-    if (entry->type == SEED_FILE && seed_volume_unlink(c->volume->history, SEED_CONTENT_NAME(c->volume, "new", entry->content), c->err) < 0)
+  return seed_commit_drop_uploads(c->volume, c->writes, c->err);
+}
+
+static int drop_contents(const struct seed_volume *volume, const char *prefix, const struct seed_manifest *files, struct err *err) {
+  for (size_t i = 0; i < files->count; i++) {
+    const struct seed_entry *entry = &files->entries[i];
+    if (entry->type == SEED_FILE && seed_volume_unlink(volume->history, SEED_CONTENT_NAME(volume, prefix, entry->content), err) < 0)
       return -1;
   }
   return 0;
+}
+
+int seed_commit_drop_uploads(const struct seed_volume *volume, const struct seed_manifest *writes, struct err *err) {
+  return drop_contents(volume, "new", writes, err);
+}
+
+/* A failure releases the space that the update took. Uploads stay for a retry, unless the disk is full. */
+static int prepare_or_discard(const struct commit *c, int contents, const struct seed_plan *plan, Model__SeedState *header) {
+  AUTO(seed_manifest_free) struct seed_manifest first_saved = {0};
+  for (size_t i = 0; i < c->displaced->count; i++)
+    if (!seed_volume_has(c->volume->history, SEED_CONTENT_NAME(c->volume, "old", c->displaced->entries[i].content)))
+      seed_manifest_add(&first_saved, &c->displaced->entries[i]);
+
+  if (prepare(c, contents, plan, header) == 0)
+    return 0;
+
+  /* seed_commit_open() and seed_volume_prune() delete what is left. */
+  struct err secondary;
+  if (remove_stage(c->volume->top, &secondary) < 0)
+    return -1;
+
+  drop_contents(c->volume, "old", &first_saved, &secondary);
+  if (c->err->sys_errno == ENOSPC || c->err->sys_errno == EDQUOT)
+    seed_commit_drop_uploads(c->volume, c->writes, &secondary);
+  return -1;
 }
 
 int seed_commit_open(struct seed_volume *volume, int top, struct err *err) {
@@ -293,12 +322,10 @@ int seed_commit(struct seed_volume *volume, int contents, const struct seed_plan
     return failed(&commit, STAGE);
   commit.stage = stage;
 
-  if (prepare(&commit, contents, plan, header) < 0) {
-    struct err secondary;
-    remove_stage(volume->top, &secondary); /* seed_commit_open() retries */
+  if (prepare_or_discard(&commit, contents, plan, header) < 0)
     return -1;
-  }
 
+  volume->is_committed = true;
   if (replay(&commit) < 0)
     return -1;
   if (remove_stage(volume->top, err) < 0)

@@ -13,6 +13,8 @@ int seed_commit_open(struct seed_volume *volume, int top, struct err *err);
 
 /* contents: a directory with files that are named by their hashes, or -1. The volume's history is searched too. */
 bool seed_commit_lacks_content(const struct seed_volume *volume, int contents, const struct seed_entry *write);
+/* Deletes the uploaded contents of these writes. */
+int seed_commit_drop_uploads(const struct seed_volume *volume, const struct seed_manifest *writes, struct err *err);
 /* header: of the new state. The previous version is saved for rollbacks. */
 int seed_commit(struct seed_volume *volume, int contents, const struct seed_plan *plan, Model__SeedState *header, struct err *err);
 

@@ -1,6 +1,7 @@
 #include "orca-agent/volumes/seed_merge.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <string.h>
 
@@ -49,9 +50,14 @@ static bool uses_volume(const struct planner *p, const char *path) {
   return rank(p->merge->choices->use_volume, p->merge->choices->n_use_volume, path) && !uses_local(p, path);
 }
 
+/* Returns whether a local change replaces a container's. Python regenerates its bytecode cache, so nothing is lost there. */
+static bool local_change_wins(const struct planner *p, const char *path) {
+  bool is_bytecode = fnmatch("__pycache__/*.pyc", path, 0) == 0 || fnmatch("*/__pycache__/*.pyc", path, 0) == 0;
+  return uses_local(p, path) || (is_bytecode && !p->merge->restore);
+}
+
 static void add_conflict(struct planner *p, const char *path, const char *reason) {
-  /* Python validates its bytecode cache against the source, so the volume's version is always usable. */
-  if (p->merge->restore || uses_volume(p, path) || strstr(path, "__pycache__/"))
+  if (p->merge->restore || uses_volume(p, path))
     return;
   seed_manifest_add_copy(&p->plan->conflicts, &(struct seed_entry){.path = path, .content = reason});
 }
@@ -151,9 +157,9 @@ static const char *conflict_reason(const struct seed_entry *base, const struct s
 
 static int plan_write(struct planner *p, const struct seed_entry *base, const struct seed_entry *wanted, const struct seed_entry *found) {
   struct seed_entry result = merge_attributes(p, base, wanted, found);
-  bool forced = uses_local(p, wanted->path);
+  bool forced = local_change_wins(p, wanted->path);
 
-  if (seed_same_content(found, wanted) || (seed_same_content(base, wanted) && !forced)) {
+  if (seed_same_content(found, wanted) || (seed_same_content(base, wanted) && !uses_local(p, wanted->path))) {
     if (found->type == wanted->type && !same_attributes(found, &result))
       seed_manifest_add(&p->plan->writes, &result)->flags = SEED_ONLY_ATTRIBUTES;
     return 0;
@@ -246,7 +252,7 @@ static int plan_orphan(struct planner *p, const struct seed_entry *base) {
   if (seed_volume_describe(p->merge->top, path, &found, content, p->err) < 0)
     return -1;
   if (!seed_same_content(base, &found)) {
-    if (!uses_local(p, path)) {
+    if (!local_change_wins(p, path)) {
       add_conflict(p, path, "removed");
       return 1;
     }
@@ -273,6 +279,8 @@ static void keep_access(struct planner *p, const struct seed_entry *base, struct
 
     /* The local mode was meant for the local owner. */
     entry->mode |= base->mode & (local.mode & 0111 ? 0555 : 0444);
+    if (!(local.mode & 0002))
+      entry->mode &= base->mode | ~0020u;
   }
   entry->mode |= entry->type == SEED_DIRECTORY ? base->mode : base->mode & 0222;
 

@@ -110,7 +110,8 @@ void seed_revert_after_failure(struct agent *a, const char *container_id) {
     *revert = (struct revert){.a = a, .assigned = (void *)pb_clone(&i->assigned->base)};
     snprintf(revert->instance, sizeof revert->instance, "%s", i->id);
     for (size_t k = 0; k < revert->assigned->n_volumes; k++)
-      revert->assigned->volumes[k]->has_seed_required = false; /* a revert also restores a superseded seed */
+      revert->assigned->volumes[k]->has_seed_superseded = revert->assigned->volumes[k]->seed_superseded =
+          false; /* a revert also restores a superseded seed */
     if (!run->assigned->instance->release)
       act_for_job(&a->core, run, revert->assigned);
 

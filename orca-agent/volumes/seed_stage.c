@@ -11,6 +11,7 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_files.h"
+#include "orca-agent/volumes/seed_apply.h"
 #include "orca-agent/volumes/seed_commit.h"
 #include "orca-agent/volumes/seed_database.h"
 
@@ -165,6 +166,17 @@ static int receive_contents(const struct staging *s) {
   return !flushes_each && syncfs(s->volume->top) < 0 ? err_errno(s->err, errno, "flushing the volume") : 0;
 }
 
+static int receive_or_discard(const struct staging *s) {
+  if (check_free_space(s) < 0)
+    return -1;
+  if (receive_contents(s) == 0)
+    return 0;
+
+  struct err secondary;
+  seed_commit_drop_uploads(s->volume, &s->plan->writes, &secondary); /* seed_volume_prune() deletes what is left */
+  return -1;
+}
+
 /* Reports the missing contents as a bitmap over the request's entries, in base64. Returns whether any is missing. */
 static bool report_needed(const struct staging *s) {
   const struct seed_manifest *files = &s->request->files;
@@ -249,6 +261,8 @@ static int carry_out(const struct staging *s) {
   json_object_set_new(s->report, "version", json_string(version));
   if (s->plan->conflicts.count)
     return 0;
+  if (unchanged && !seed_has_choices(choices) && strcmp(current, choices->deployed) == 0)
+    json_object_set_new(s->report, "matches_deployed", json_true());
 
   if (!unchanged && is_version_in_use(s, current)) {
     json_object_set_new(s->report, "needs_new_version", json_true());
@@ -263,9 +277,7 @@ static int carry_out(const struct staging *s) {
     return record_base(s, version);
 
   if (!choices->stored) {
-    if (check_free_space(s) < 0)
-      return -1;
-    if (receive_contents(s) < 0)
+    if (receive_or_discard(s) < 0)
       return -1;
     if (report_needed(s))
       return 0;
@@ -273,10 +285,23 @@ static int carry_out(const struct staging *s) {
   return stage_version(s, current);
 }
 
+static json_t *answer_check(int top, const struct seed_document *request, struct err *err) {
+  enum seed_result result = seed_check(top, request->header->check, &request->files, err);
+  if (result == SEED_FAILED)
+    return NULL;
+  if (result != SEED_CONFLICT)
+    return allocated(json_pack("{s:b}", "skipped", result == SEED_SKIPPED));
+
+  pb_make_utf8(err->msg);
+  return allocated(json_pack("{s:s}", "conflict", err->msg));
+}
+
 json_t *seed_stage(int top, int input, struct err *err) {
   AUTO(seed_document_free) struct seed_document request = {0};
   if (seed_document_read(input, &request, err) < 0)
     return NULL;
+  if (request.header->check)
+    return answer_check(top, &request, err);
 
   const Model__SeedRequest *choices = request.header->request;
   if (!choices || spec_check_seed_version(PB_STR(request.header->digest)) || spec_check_seed_version(PB_STR(choices->deployed)) ||

@@ -7,7 +7,8 @@
 
 #include "common/err.h"
 
-/* input: a regular file with the request (common/spec/seed/seed_document.h). Returns a SeedReport of the REST API, which the caller owns, or NULL. */
+/* input: a regular file with the request (common/spec/seed/seed_document.h). Returns a SeedReport of the REST API, which the caller owns, or NULL.
+ * The report for a SeedState.check has "conflict" or "skipped". */
 json_t *seed_stage(int top, int input, struct err *err);
 
 #endif

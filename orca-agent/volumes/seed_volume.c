@@ -106,8 +106,10 @@ int seed_volume_copy(struct seed_volume *volume, enum seed_cipher_mode mode, int
   char hash[65];
   if (seed_cipher_copy(&volume->key, mode, from, fd, entry->size, hash) < 0)
     return abandon_temporary(directory, entry->path, err);
-  if (strcmp(hash, entry->content) != 0)
+  if (strcmp(hash, entry->content) != 0) {
+    abandon_temporary(directory, entry->path, err);
     return err_set(err, ERR_CORRUPT, "%.200s changed while it was copied: stop the program that writes to it, and deploy again", entry->path);
+  }
 
   if (publish_temporary(fd, directory, name, entry, durable) < 0)
     return abandon_temporary(directory, entry->path, err);

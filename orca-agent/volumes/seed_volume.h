@@ -28,6 +28,7 @@ struct seed_volume {
   struct seed_document state; /* header->digest is NULL if the version is unknown */
   struct seed_key key;
   bool is_empty;
+  bool is_committed; /* seed_commit() has written its journal, so files may have changed */
 };
 
 #define SEED_VOLUME_INIT ((struct seed_volume){.top = -1, .history = -1})

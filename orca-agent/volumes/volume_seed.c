@@ -47,7 +47,7 @@ size_t volume_seed_next(const Model__ServiceSpec *spec, size_t from) {
 
 static void finish(struct seeding *s, enum err_code code, const char *why) {
   char text[500];
-  snprintf(text, sizeof text, "the seed of volume %.64s: %.400s", PB_STR(s->volume->source), why);
+  snprintf(text, sizeof text, "syncing volume %.64s: %.400s", PB_STR(s->volume->source), why);
   if (*s->folder)
     file_remove_tree(s->folder);
   s->done(s->arg, code, code == ERR_NONE ? "" : text);
@@ -134,10 +134,10 @@ static int handle_answer(const struct seeding *s, const char *line, struct err *
   if (conflict && is_job && set_note(s->a, CONFLICT_NOTES, s->name, conflict, err) < 0)
     return -1;
   if (conflict && binding && binding->seed_required)
-    return err_set(err, ERR_UNPROCESSABLE, "%.240s. " SPEC_SEED_REMEDY, conflict);
+    return err_set(err, ERR_UNPROCESSABLE, "%.240s. %s", conflict, spec_seed_remedy(conflict));
 
   if (conflict)
-    log_warn("the changes of a seed were left out", "volume", s->name, "conflict", conflict);
+    log_warn("a directory was not synced", "volume", s->name, "conflict", conflict);
   if (kept)
     announce_kept(s, kept);
   if (set_note(s->a, KEPT_NOTES, s->name, kept, err) < 0)
@@ -193,10 +193,9 @@ static bool container_owns(const Model__Volume *volume) {
   return volume->n_seed_files && !volume->seed_files[0]->has_uid;
 }
 
-/* The master marks a superseded seed with an explicit `seed_required = false`. */
 static int64_t deployed_ms(const struct seeding *s) {
   const Node__VolumeBinding *binding = agent_assignment_binding(s->assigned, PB_STR(s->volume->source));
-  if (binding && binding->has_seed_required && !binding->seed_required)
+  if (binding && binding->seed_superseded)
     return SEED_SUPERSEDED;
   return s->assigned->revision->created_ms;
 }

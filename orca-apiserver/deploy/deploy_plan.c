@@ -251,7 +251,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   AUTO_PB Model__ServiceSpec *with_volumes = image_volumes_add_to_spec(cache, spec);
-  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(with_volumes, current);
+  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(cache, with_volumes, current);
   spec = with_seeds;
   Model__ServiceSpec updated = *spec;
   if (current && has_newer_image(current->spec, spec) && !had_failed(cache, old)) {
@@ -387,7 +387,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
-  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(spec, current);
+  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(cache, spec, current);
   spec = with_seeds;
   Model__ServiceSpec updated = *spec; /* shares its parts */
   item->stale_image = built_image_is_stale(cache, spec, current);

@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
+#include "orca-apiserver/access/sealed_files.h"
 #include "orca-apiserver/state/records.h"
 
 #define RELEASED_MAX 300u /* in one transaction; the rest is left to the next */
@@ -40,9 +41,8 @@ bool api_part_is_known(const struct api_cache *cache, const char *project, const
   return api_upload_exists(cache, project, sha256);
 }
 
-int api_upload_put(const struct api_cache *cache, const char *project, const struct spec_file *part, int64_t now_ms, struct storec_txn *txn,
-                   struct err *err) {
-  const struct api_object *there = stored_part(cache, part->sha256);
+int api_upload_put(const struct api_cache *cache, const struct keyring *ring, const char *project, const struct spec_file *part, int64_t now_ms,
+                   struct storec_txn *txn, struct err *err) {
   Model__File file = MODEL__FILE__INIT;
   char key[KEY_MAX];
   if (count_uploads(cache, project, "") >= API_UPLOADS_MAX)
@@ -50,14 +50,7 @@ int api_upload_put(const struct api_cache *cache, const char *project, const str
                    API_UPLOADS_MAX);
   snprintf(key, sizeof key, KEY_UPLOADS "%.63s/%.64s/%" PRId64, project, part->sha256, now_ms + API_UPLOAD_KEPT_MS);
   storec_put_message(txn, key, &file.base, 0);
-  key_named(key, KEY_FILES, part->sha256);
-  storec_if_mod_revision(txn, key, there ? there->mod : 0);
-  if (!there) {
-    file.has_content = 1;
-    file.content = (ProtobufCBinaryData){.len = part->len, .data = part->content};
-    storec_put_message(txn, key, &file.base, 0);
-  }
-  return 0;
+  return sealed_files_put(cache, ring, part, txn, err);
 }
 
 bool api_upload_from_key(const char *key, struct api_upload *ret) {

@@ -8,6 +8,7 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
 #include "common/storec/storec.h"
+#include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/state/cache.h"
 
 #define KEY_UPLOADS KEY_FILES "uploads/"
@@ -17,9 +18,9 @@
 bool api_upload_exists(const struct api_cache *cache, const char *project, const char *sha256);
 /* Whether a deploy of the project may name the part without sending it: it was uploaded, or a revision of the project has it. */
 bool api_part_is_known(const struct api_cache *cache, const char *project, const char *sha256);
-/* Stores the part for the project. ERR_BUSY: too many wait for a deploy. */
-int api_upload_put(const struct api_cache *cache, const char *project, const struct spec_file *part, int64_t now_ms, struct storec_txn *txn,
-                   struct err *err);
+/* Stores the part for the project. ERR_BUSY: too many wait for a deploy. ring: as for sealed_files_put(). */
+int api_upload_put(const struct api_cache *cache, const struct keyring *ring, const char *project, const struct spec_file *part, int64_t now_ms,
+                   struct storec_txn *txn, struct err *err);
 /* Deletes the records that have expired, and those whose parts the set (may be NULL) uses. Returns their number. api_files_sweep() then deletes the
  * parts that nothing else keeps. */
 size_t api_uploads_release(const struct api_cache *cache, const struct spec_set *set, int64_t now_ms, struct storec_txn *txn);

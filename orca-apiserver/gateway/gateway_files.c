@@ -5,11 +5,15 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/sealed_files.h"
 #include "orca-apiserver/rest/api.h"
 
 struct gw_file {
   struct bus_call *call; /* NULL once the agent is gone */
+  struct api *api;
+  char sha256[65];
 };
 
 static void file_cancelled(void *arg) {
@@ -26,8 +30,8 @@ static void file_answer(struct gw_file *f, const Store__RangeReply *range) {
     return;
   }
   const ProtobufCBinaryData *value = &range->kvs[0]->value;
-  Model__File *file = (Model__File *)(void *)pb_unpack(&model__file__descriptor, value->data, value->len, &err);
-  if (!file) {
+  AUTO_PB Model__File *file = (void *)pb_unpack(&model__file__descriptor, value->data, value->len, &err);
+  if (!file || sealed_files_open(&f->api->cache, &f->api->keyring, f->sha256, file, &err) < 0) {
     bus_fail(f->call, &err);
     return;
   }
@@ -35,7 +39,6 @@ static void file_answer(struct gw_file *f, const Store__RangeReply *range) {
   reply.body_case = NODE__REPLY__BODY_FILE;
   reply.file = file;
   bus_reply(f->call, &reply.base);
-  model__file__free_unpacked(file, NULL);
 }
 
 static void file_done(void *arg, const Store__Reply *reply, const struct err *err) {
@@ -71,6 +74,8 @@ int gw_file_get(struct api *api, const char *node, struct bus_call *call, const 
   if (!f)
     return err_set(err, ERR_UNAVAILABLE, "files cannot be read now");
   f->call = call;
+  f->api = api;
+  memcpy(f->sha256, sha, sizeof f->sha256);
   bus_answer_on(call, &file_ops, f);
   char key[KEY_MAX];
   key_named(key, KEY_FILES, sha);

@@ -220,7 +220,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
 #define SEED_PATHS OBJECT(F("count", INT) "," F("files", LIST(OBJECT(F("path", STR) "," F("reason", STR)))))
   {"SeedReport", OBJECT(F("received", INT) "," F("report", OBJECT(F("version", STR) "," F("needed", STR) "," F("applied", BOOL) "," F("empty", BOOL) "," F("inferred", BOOL) ","
-                        F("needs_new_version", BOOL) "," F("adds_database", BOOL) "," F("database_absent", BOOL) "," F("keeps_access", SEED_PATHS) "," F("undeletable", SEED_PATHS) ","
+                        F("matches_deployed", BOOL) "," F("needs_new_version", BOOL) "," F("adds_database", BOOL) "," F("database_absent", BOOL) "," F("keeps_access", SEED_PATHS) "," F("undeletable", SEED_PATHS) ","
                         F("reverted", SEED_PATHS) "," F("updated", SEED_PATHS) "," F("deleted", SEED_PATHS) "," F("kept", SEED_PATHS) "," F("conflicts", SEED_PATHS))))},
   {"Volumes", OBJECT(F("seed_sync", BOOL) "," F("volumes", LIST(OBJECT(VOLUME_KEYS "," F("copy", INT) "," F("in_use", BOOL) "," F("old", BOOL) "," VOLUME_SIZE))))},
   {"Volume", OBJECT(VOLUME_KEYS "," F("id", STR) "," F("reason", STR) "," F("storage", STR) ","

@@ -101,8 +101,8 @@ static void seed_note(const struct api_cache *cache, const Model__VolumeRecord *
   if (volume_awaits_seed(cache, record))
     volume_why_awaits_seed(record, out);
   else if (conflict)
-    snprintf(out, SEED_NOTE_MAX, "volume %.130s does not have the changes of its seed, because %.300s. Nothing was overwritten. " SPEC_SEED_REMEDY,
-             id, conflict);
+    snprintf(out, SEED_NOTE_MAX, "volume %.130s is not in sync with its directory: %.300s. Nothing was overwritten. %s", id, conflict,
+             spec_seed_remedy(conflict));
 }
 
 /* Returns the files that the seed no longer has, or "". */
@@ -328,8 +328,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
   seed_note(cache, record, note);
   volume_record_id(id, record);
   if (*note) {
-    health_summary_add(h, 30, "volume %s %s its seed", id,
-                       record->state == STATE(FILLING) ? "waits for the files of" : "does not have the changes of");
+    health_summary_add(h, 30, "volume %s %s its directory", id, record->state == STATE(FILLING) ? "waits for the files of" : "is not in sync with");
     api_json_str(problems, NULL, note);
   }
 

@@ -10,6 +10,7 @@
 #include "orcactl/core/api.h"
 #include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
+#include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
 
 static bool has_name(const json_t *deployed, const char *name) {
@@ -142,7 +143,7 @@ static void print_differences(const struct ctl *ctl, const json_t *differences) 
   else if (json_array_size(differences))
     puts("\n`orcactl export` updates the files. `orcactl plan --overwrite` shows the values.");
   else
-    puts("The cluster's services and jobs match the files. `orcactl plan` also compares build contexts and synced directories.");
+    puts("The cluster's services and jobs match the files. `orcactl plan` also compares build contexts.");
 }
 
 int drift_show(struct ctl *ctl) {
@@ -174,6 +175,9 @@ int drift_show(struct ctl *ctl) {
   json_object_foreach(files, id, spec) {
     add_difference(differences, id, "", "only in the files");
   }
+
+  if (seeds_drift(ctl, &set, differences, &err) < 0)
+    return ctl_fail(ctl, &err);
 
   AUTO_JSON json_t *secrets = encrypted_files_compare(ctl, &set);
   json_each(secret, secrets) {

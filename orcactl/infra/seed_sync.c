@@ -203,6 +203,7 @@ static int sync_row(struct ctl *ctl, struct seed_directory *directory, const jso
   if ((err->code != ERR_UNAVAILABLE && err->code != ERR_DENIED) || !can_skip_comparison(ctl, directory, row, pass))
     return err_context(err, "syncing volume %s", id);
 
+  directory->not_compared = true;
   fprintf(stderr, "warning: volume %s was not compared with its directory: %s\n", CLEAN(id), CLEAN(err->msg));
   return 0;
 }
@@ -265,8 +266,24 @@ static int propose_version(struct seed_directory *directory, struct err *err) {
   return json_array_size(directory->rows) ? 0 : scan(directory, err);
 }
 
+/* Returns whether the nodes would change nothing, although this checkout's owners or modes may give the directory another digest. */
+static bool matches_deployed(const struct seed_directory *directory) {
+  const json_t *row = json_array_get(directory->rows, 0);
+  if (!json_flag(row, "seed_settled") || *json_text(row, "seed_note") || json_array_size(directory->reports) != json_array_size(directory->rows))
+    return false;
+
+  json_each(report, directory->reports) {
+    if (!json_flag(report, "matches_deployed"))
+      return false;
+  }
+  return true;
+}
+
 /* Returns NULL if the specs need no `seed_version`, or inherit it. */
 static const char *version_to_write(const struct seed_directory *directory) {
+  if (!spec_seed_is_streamed(directory->volume) && matches_deployed(directory))
+    return json_text(json_array_get(directory->rows, 0), "seed_version");
+
   if (!spec_seed_is_streamed(directory->volume)) {
     AUTO_FREE char *digest = spec_seed_version(directory->volume);
     return strcmp(digest, directory->version) == 0 ? NULL : directory->version;
@@ -348,6 +365,12 @@ static int stage_all(struct ctl *ctl, struct seed_directories *directories, bool
   if (rc == 0)
     rc = run_pass(ctl, directories, PASS_STAGE, err);
   return rc > 0 ? err_set(err, ERR_CONFLICT, "mounted directories have conflicts: nothing was deployed") : rc;
+}
+
+int seed_sync_compare(struct ctl *ctl, struct seed_directory *directory, struct err *err) {
+  if (propose_version(directory, err) < 0)
+    return -1;
+  return sync_rows(ctl, directory, PASS_CHECK, err);
 }
 
 int seed_sync(struct ctl *ctl, struct seed_directories *directories, bool dry_run, json_t *body, struct err *err) {

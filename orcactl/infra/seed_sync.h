@@ -15,7 +15,7 @@ struct seed_directory {
   struct seed_manifest files;
   json_t *reports;
   char *version;
-  bool delete_files;
+  bool delete_files, not_compared;
 };
 
 struct seed_directories {
@@ -25,6 +25,8 @@ struct seed_directories {
 
 void seed_directories_free(struct seed_directories *directories);
 
+/* Only fills in the directory's reports. */
+int seed_sync_compare(struct ctl *ctl, struct seed_directory *directory, struct err *err);
 /* Prints the changes and conflicts, and writes the versions into the deploy's body. A conflict is an error, except in a dry run. */
 int seed_sync(struct ctl *ctl, struct seed_directories *directories, bool dry_run, json_t *body, struct err *err);
 

@@ -165,7 +165,7 @@ int seeds_check(struct ctl *ctl, const struct spec_set *set, bool dry_run, json_
 
   for (const Model__Volume *volume; (volume = next_seed(&w));)
     if (check_seed(ctl, &w, volume, &directories, pending, err) < 0)
-      return err_context(err, "the seed of volume %s/%s", project_of(&w), volume->source);
+      return err_context(err, "the directory for volume %s/%s", project_of(&w), volume->source);
 
   if (seed_sync(ctl, &directories, dry_run, body, err) < 0)
     return -1;
@@ -190,7 +190,9 @@ static int send_to(struct ctl *ctl, json_t *seed, const json_t *row, struct err 
   }
   if (seed_folder_send(ctl, json_text(seed, "folder"), row, &bytes, err) < 0) {
     json_object_set_new(uploads, name, json_integer(tries + 1));
-    return err->code == ERR_BUSY && tries < GRACE ? 0 : err_context(err, "volume %s/%s stays filling until the next deploy", project, name);
+    return err->code == ERR_BUSY && tries < GRACE
+               ? 0
+               : err_context(err, "the upload to volume %s/%s failed, so its services wait for the next deploy", project, name);
   }
   json_object_set_new(uploads, name, json_integer(-1));
   if (ctl->output != CTL_JSON)
@@ -286,11 +288,88 @@ bool seeds_verify(struct ctl *ctl, const struct spec_set *set, json_t *warnings)
   }
 
   if (rc < 0)
-    fprintf(stderr, "warning: `orcactl status` says whether volumes have the changes of their seeds: %s\n", CLEAN(err.msg));
+    fprintf(stderr, "warning: the directory sync was not verified (see `orcactl status`): %s\n", CLEAN(err.msg));
   json_array_extend(warnings, notes);
   json_each(note, notes) {
     if (ctl->output != CTL_JSON)
       fprintf(stderr, "%s: %s\n", rc > 0 ? "error" : "warning", CLEAN(json_as_text(note)));
   }
   return rc <= 0;
+}
+
+/* ---- drift ---- */
+
+/* Takes the cause. */
+static void add_difference(json_t *differences, const json_t *row, json_t *cause) {
+  json_t *field = json_sprintf("volume %s", json_text(row, "name"));
+  json_array_append_new(differences, json_pack("{s:s, s:o, s:o}", "service", json_text(row, "project"), "field", field, "cause", cause));
+}
+
+static void add_reported(json_t *differences, const json_t *rows) {
+  json_each(row, rows) {
+    if (json_flag(row, "old"))
+      continue;
+    if (*json_text(row, "seed_note"))
+      add_difference(differences, row, json_string(json_text(row, "seed_note")));
+    if (*json_text(row, "seed_kept"))
+      add_difference(differences, row, json_sprintf("keeps removed files: %s", json_text(row, "seed_kept")));
+  }
+}
+
+static void add_compared(json_t *differences, const json_t *row, const json_t *report) {
+  static const char *const causes[][2] = {{"updated", "lacks local changes"}, {"conflicts", "has conflicts"}, {"kept", "keeps removed files"}};
+
+  for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+    const json_t *list = json_object_get(report, causes[i][0]);
+    const char *first = json_text(json_array_get(json_object_get(list, "files"), 0), "path");
+    first = *first ? first : ".";
+
+    if (json_int(list, "count") > 1)
+      add_difference(differences, row, json_sprintf("%s: %s and %lld more", causes[i][1], first, json_int(list, "count") - 1));
+    else if (list)
+      add_difference(differences, row, json_sprintf("%s: %s", causes[i][1], first));
+  }
+}
+
+static int compare_volume(struct ctl *ctl, struct seed_walk *w, const Model__Volume *volume, json_t *differences, struct err *err) {
+  const json_t *all = rows_of_project(ctl, w, err);
+  if (!all)
+    return -1;
+
+  AUTO(seed_directories_free) struct seed_directories one = {0};
+  struct seed_directory *directory = &ARRAY_PUSH(one.list, one.count, one.capacity);
+  *directory = (struct seed_directory){
+      .project = project_of(w), .path = local_directory(w->set, volume), .volume = volume, .rows = existing_rows(all, volume->source)};
+  const json_t *row = json_array_get(directory->rows, 0), *awaiting = rows_of(all, volume->source).awaiting;
+  if (awaiting)
+    add_difference(differences, awaiting, json_string("its directory has not been uploaded"));
+  if (!row || !directory->path || spec_seed_is_absent(volume)) {
+    add_reported(differences, directory->rows);
+    return 0;
+  }
+
+  if (w->can_sync && seed_sync_compare(ctl, directory, err) < 0)
+    return -1;
+  if (!w->can_sync || directory->not_compared)
+    add_difference(differences, row, json_string("could not be compared with its directory"));
+  json_each(report, directory->reports) add_compared(differences, row, report);
+  return 0;
+}
+
+int seeds_drift(struct ctl *ctl, const struct spec_set *set, json_t *differences, struct err *err) {
+  AUTO(walk_end) struct seed_walk w = walk_begin(set);
+
+  for (const Model__Volume *volume; (volume = next_seed(&w));)
+    if (compare_volume(ctl, &w, volume, differences, err) < 0)
+      return -1;
+  return 0;
+}
+
+int seeds_reported_drift(struct ctl *ctl, json_t *differences, struct err *err) {
+  AUTO_JSON json_t *reply = NULL;
+  if (api_call(ctl, "GET", "/api/v1/volumes", NULL, &reply, err) < 0)
+    return -1;
+
+  add_reported(differences, json_object_get(reply, "volumes"));
+  return 0;
 }

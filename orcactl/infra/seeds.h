@@ -14,4 +14,9 @@ int seeds_send(struct ctl *ctl, json_t *pending, const char *deploy, struct err 
  * Returns false if a service runs without its changes. */
 bool seeds_verify(struct ctl *ctl, const struct spec_set *set, json_t *warnings);
 
+/* Appends {"service", "field", "cause"} for each way in which a volume differs from its local directory. "service" is the project. */
+int seeds_drift(struct ctl *ctl, const struct spec_set *set, json_t *differences, struct err *err);
+/* The same for all volumes, without local directories: the conflicts and kept files that their nodes have reported. */
+int seeds_reported_drift(struct ctl *ctl, json_t *differences, struct err *err);
+
 #endif

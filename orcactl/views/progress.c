@@ -40,7 +40,9 @@ static void print_line(const struct progress *p, const struct progress_line *l, 
       *c = ' ';
   struct buf rest = BUF_INIT(4096);
   buf_printf(&rest, strcmp(l->state, "completed") == 0 ? "  %lld/%lld" : "  %lld/%lld ready", l->ready, l->replicas);
-  if (l->old_ready)
+  if (l->old_ready && (strcmp(l->state, "rolling_back") == 0 || strcmp(l->state, "rolled_back") == 0))
+    buf_printf(&rest, ", %lld ready on the previous revision", l->old_ready);
+  else if (l->old_ready)
     buf_printf(&rest, ", %lld old still serving", l->old_ready);
   if (*l->phase)
     buf_printf(&rest, "  %s", l->phase);

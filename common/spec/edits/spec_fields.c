@@ -54,6 +54,23 @@ static json_t *with_seed_version(json_t *item, const json_t *from) {
   return copy;
 }
 
+/* Owners and modes of a synced directory differ between checkouts, so only the executable bit is compared. */
+static json_t *comparable_item(json_t *item) {
+  json_t *copy = with_seed_version(item, NULL);
+  if (!json_object_get(item, "seed") || !json_object_get(item, "seed_files"))
+    return copy;
+
+  json_t *files = allocated(json_deep_copy(json_object_get(item, "seed_files")));
+  json_each(file, files) {
+    json_object_del(file, "uid");
+    json_object_del(file, "gid");
+    if (json_object_get(file, "mode"))
+      json_object_set_new(file, "mode", json_integer(json_int(file, "mode") & 0100 ? 0755 : 0644));
+  }
+  json_object_set_new(copy, "seed_files", files);
+  return copy;
+}
+
 static void add_fields(json_t *fields, const char *field, const json_t *value) {
   AUTO_JSON json_t *children = children_of(field, value);
   if (!json_object_size(children)) {
@@ -66,7 +83,7 @@ static void add_fields(json_t *fields, const char *field, const json_t *value) {
   json_object_foreach(children, key, child) {
     AUTO_FREE char *name = child_name(field, key);
     if (identity_key(field))
-      json_object_set_new(fields, name, with_seed_version(child, NULL));
+      json_object_set_new(fields, name, comparable_item(child));
     else
       add_fields(fields, name, child);
   }

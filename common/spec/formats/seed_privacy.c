@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/seed/seed_manifest.h"
 #include "common/spec/spec.h"
 
@@ -12,8 +13,6 @@
 
 /* Words with a space before and after each. */
 static const char private_folders[] = " data db database pgdata storage upload uploads backup backups dump dumps log logs ";
-static const char private_files[] =
-    " PG_VERSION acme.json .env .env.local .env.prod .env.production .env.production.local .env.staging .pgpass .netrc ";
 static const char private_endings[] = " db sqlite sqlite3 log aof rdb wal ";
 static const char asset_endings[] = " png jpg jpeg gif ico webp avif woff woff2 ttf otf eot mo wasm jar so ";
 
@@ -55,7 +54,7 @@ static bool listing_may_be_stored(const struct folder_listing *listing) {
       continue;
 
     bool is_asset = ends_in(name, asset_endings);
-    bool is_private = file->facts.size && (is_one_of(name, private_files) || ends_in(name, private_endings));
+    bool is_private = file->facts.size && (spec_file_is_sensitive(name) || strcmp(name, "PG_VERSION") == 0 || ends_in(name, private_endings));
     if (file->facts.kind != FILE_KIND_REGULAR || is_private || (file->facts.size > SPEC_FILE_MAX && !is_asset))
       return false;
 

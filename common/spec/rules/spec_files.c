@@ -1,5 +1,6 @@
 #include "common/spec/rules/spec_files.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,7 +60,24 @@ json_t *spec_set_parts(const struct spec_set *set) {
   return parts;
 }
 
+bool spec_file_is_sensitive(const char *path) {
+  static const char *const patterns[] = {"*.env",   ".env.*", "*.key",  "*key.pem", "*.p12",      "*.pfx",
+                                         ".pgpass", ".netrc", "id_rsa", "id_ecdsa", "id_ed25519", "acme.json"};
+  const char *slash = strrchr(path, '/');
+
+  for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+    if (fnmatch(patterns[i], slash ? slash + 1 : path, FNM_CASEFOLD) == 0)
+      return true;
+  return false;
+}
+
 /* ---- seeds ---- */
+
+const char *spec_seed_remedy(const char *reason) {
+  if (strcmp(reason, SPEC_SEED_MISSING) == 0)
+    return "Run `orcactl deploy` from a checkout that has them";
+  return "Run `orcactl deploy` where the directory is; --use-local PATH or --use-volume PATH resolves a conflict";
+}
 
 bool spec_seed_is_absent(const Model__Volume *volume) {
   return volume->n_seed_files == 1 && !volume->seed_files[0]->has_mode;

@@ -11,7 +11,7 @@
 #define SPEC_UPLOADS_MAX 256u        /* files and parts of one project that wait for a deploy */
 #define SPEC_SEED_STATE ".orca-seed" /* SeedState, at the top of a volume */
 #define SPEC_SEED_INITIAL "initial"  /* the version of a directory that was uploaded without one */
-#define SPEC_SEED_REMEDY "Run `orcactl deploy` where the directory is; --use-local PATH or --use-volume PATH resolves a conflict"
+#define SPEC_SEED_MISSING "the files of this revision are not in the volume"
 #define SPEC_SEEDS_DIFFER "volume %s begins with other content in %s: write the same `seed` wherever it is named, or use two volumes"
 
 /* The nth list of files of a spec: those of its seeds, its mounts and its sidecars' mounts. false: there are no more. */
@@ -49,5 +49,10 @@ void spec_share_seeds(struct spec_reader *r, const struct toml_value *table, str
 void spec_finish_file(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_mount_file(struct spec_reader *r, const struct toml_value *table, void *target);
 void spec_finish_volume(struct spec_reader *r, const struct toml_value *table, void *target);
+
+/* Returns the advice for a node's reason why a directory was not synced. */
+const char *spec_seed_remedy(const char *reason);
+/* Returns whether the file's name suggests credentials. Such a file is never stored unencrypted, and previews without secrets omit it. */
+bool spec_file_is_sensitive(const char *path);
 
 #endif

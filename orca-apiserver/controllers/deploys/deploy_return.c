@@ -130,7 +130,7 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
   if (release && release->revision == entry->revision)
     deploy_add_note(entry, "what the release command of revision %" PRIu64 " has done is not undone", entry->revision);
   for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
-    deploy_add_note(entry, "volume %s keeps what revision %" PRIu64 " has written to it", use.name, entry->revision);
+    deploy_add_note(entry, "volume %s keeps any data that containers of revision %" PRIu64 " wrote", use.name, entry->revision);
 }
 
 static void restore(const struct way_back *w, const Model__DeployedService *entry, const Model__Service *service, uint64_t mod) {

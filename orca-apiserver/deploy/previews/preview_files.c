@@ -1,24 +1,12 @@
 #include "orca-apiserver/deploy/previews/preview_files.h"
 
-#include <fnmatch.h>
-#include <string.h>
-
 #include "common/bus/pb.h"
-
-static bool is_secret_file(const char *path) {
-  static const char *const patterns[] = {"*.env", ".env.*", "*.key", "*key.pem", ".pgpass", ".netrc", "id_rsa", "id_ed25519"};
-  const char *slash = strrchr(path, '/');
-
-  for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
-    if (fnmatch(patterns[i], slash ? slash + 1 : path, 0) == 0)
-      return true;
-  return false;
-}
+#include "common/spec/rules/spec_files.h"
 
 static void filter_files(Model__MountFile **files, size_t *count) {
   size_t kept = 0;
   for (size_t i = 0; i < *count; i++) {
-    if (!files[i]->folder && is_secret_file(PB_STR(files[i]->path)))
+    if (!files[i]->folder && spec_file_is_sensitive(PB_STR(files[i]->path)))
       pb_free(files[i]);
     else
       files[kept++] = files[i];
@@ -30,7 +18,7 @@ static void filter_files(Model__MountFile **files, size_t *count) {
 static bool filter_mount(Model__Mount *mount) {
   if (mount->template_)
     return true;
-  if (is_secret_file(PB_STR(mount->source)) || is_secret_file(PB_STR(mount->target)))
+  if (spec_file_is_sensitive(PB_STR(mount->source)) || spec_file_is_sensitive(PB_STR(mount->target)))
     return false;
   if (!mount->n_files)
     return true;

@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/checks/member_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/deploy/runtime/seed_survey.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/rest/api.h"
@@ -38,8 +39,9 @@ struct change {
   char project[64], name[64];
   uint64_t revision;
   uint32_t now_replicas;
-  char note[1024];            /* rollback: what happened to secrets and edits */
-  char deploy[DEPLOY_ID_MAX]; /* "": the verb has no record */
+  char note[1024];                  /* rollback: what happened to secrets and edits */
+  char deploy[DEPLOY_ID_MAX];       /* "": the verb has no record */
+  struct seed_findings directories; /* rollback */
 };
 
 static void purge_service(struct api_write *w, const Model__Service *s, uint64_t mod, struct storec_txn *txn) {
@@ -73,6 +75,8 @@ static int roll_back_secrets(struct api_write *w, const Model__Service *service,
     return -1;
 
   edit_report_rollback(&w->api->cache, service, &note);
+  if (*c->directories.skipped)
+    buf_printf(&note, "%svolume %s keeps its current files: deploy the directory to change them", note.len ? "; " : "", c->directories.skipped);
   api_text_copy(c->note, sizeof c->note, buf_str(&note));
   return 0;
 }
@@ -173,6 +177,9 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return -1;
     if (api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, api_request_sees, w->request, err) < 0)
       return -1;
+    if (*c->directories.conflict)
+      return err_set(err, ERR_UNPROCESSABLE, "%s. Nothing was changed: run `orcactl deploy` from a checkout of revision %" PRIu64 " instead",
+                     c->directories.conflict, to);
     api_serialize_spec_change(api, txn);
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
@@ -287,13 +294,39 @@ void api_post_redeploy(struct api_request *r) {
   start(r, &(struct change){.verb = VERB_REDEPLOY});
 }
 
+struct pending_rollback {
+  struct api_request *request;
+  uint64_t to;
+};
+
+static void on_directories_checked(void *arg, const struct seed_findings *findings) {
+  AUTO_FREE struct pending_rollback *pending = arg;
+  start(pending->request, &(struct change){.verb = VERB_ROLLBACK, .to = pending->to, .directories = *findings});
+  api_request_unref(pending->request);
+}
+
+static void start_rollback(struct api_request *r, uint64_t to) {
+  uint64_t mod;
+  struct err err;
+  const Model__Service *service = api_find_service_err(r, &mod, &err);
+  if (!service) {
+    api_fail(r, &err);
+    return;
+  }
+
+  uint64_t number = to ? to : api_plan_rollback_target(&r->api->cache, service);
+  const Model__Revision *target = api_cache_revision(&r->api->cache, service->project, service->name, number);
+  const struct pending_rollback pending = {api_request_ref(r), to};
+  seed_survey_rollback(r->api, target, on_directories_checked, xmemdup(&pending, sizeof pending));
+}
+
 void api_post_rollback(struct api_request *r) {
   const char *to = api_request_query(r, "to");
   uint64_t number = 0;
   if (to && (!api_parse_number(to, &number) || !number))
     api_fail_with(r, ERR_INVALID, "to: the number of a revision");
   else
-    start(r, &(struct change){.verb = VERB_ROLLBACK, .to = number});
+    start_rollback(r, number);
 }
 
 void api_delete_service(struct api_request *r) {

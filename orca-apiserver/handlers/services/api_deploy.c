@@ -6,12 +6,15 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/access/sealed_files.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/checks/dropped_secrets.h"
+#include "orca-apiserver/deploy/checks/missing_mounts.h"
 #include "orca-apiserver/deploy/cluster_settings.h"
 #include "orca-apiserver/deploy/deploy_answer.h"
 #include "orca-apiserver/deploy/deploy_body.h"
@@ -30,6 +33,7 @@
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/runtime/path_survey.h"
+#include "orca-apiserver/deploy/runtime/seed_survey.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/gateway/gateway.h"
@@ -361,43 +365,35 @@ static void expect_files(const struct api_cache *cache, const Model__ServiceSpec
 }
 
 /* Adds new files, and requires that the others are still stored when the transaction commits. */
-static size_t put_files(struct api_write *w, const struct spec_set *set, struct storec_txn *txn) {
-  size_t written = 0;
-  for (size_t i = 0; i < set->file_count; i++) {
-    char key[KEY_MAX];
-    key_named(key, KEY_FILES, set->files[i].sha256);
-    const struct api_object *there = api_cache_object(&w->api->cache, API_FILES, key);
-    storec_if_mod_revision(txn, key, there ? there->mod : 0);
-    if (there)
-      continue;
-    Model__File file = MODEL__FILE__INIT;
-    file.has_content = 1;
-    file.content = (ProtobufCBinaryData){.len = set->files[i].len, .data = set->files[i].content};
-    storec_put_message(txn, key, &file.base, 0);
-    written++;
+static int put_files(struct api_write *w, size_t count, const json_t *sealed, struct storec_txn *txn, struct err *err) {
+  const struct deploy *d = w->ctx;
+
+  for (size_t i = 0; i < count; i++) {
+    const struct keyring *ring = json_object_get(sealed, d->set.files[i].sha256) ? &w->api->keyring : NULL;
+    if (sealed_files_put(&w->api->cache, ring, &d->set.files[i], txn, err) < 0)
+      return -1;
   }
-  return written;
+  return 0;
 }
 
 #define STAGE_BYTES ((size_t)2 << 20) /* of files in one transaction, which holds 4 MiB and 10,000 operations in all */
 #define STAGE_FILES 300u
 
-/* Writes files before the services if they exceed one transaction. Their keys are content hashes, so unused ones do no harm. */
-static bool stage_files(struct api_write *w, const struct spec_set *set, struct storec_txn *txn) {
+/* Writes files before the services if they exceed one transaction. Their keys are content hashes, so unused ones do no harm.
+ * Returns 1 if the transaction must be committed before the deploy continues. */
+static int stage_files(struct api_write *w, const struct spec_set *set, const json_t *sealed, struct storec_txn *txn, struct err *err) {
+  int adds_key = json_object_size(sealed) ? sealed_files_prepare(&w->api->cache, &w->api->keyring, api_now_ms(w->api), txn, err) : 0;
+  if (adds_key)
+    return adds_key;
+
   size_t bytes = 0, missing = 0;
-  struct spec_set part = {.files = set->files};
   for (size_t i = 0; i < set->file_count; i++) {
-    char key[KEY_MAX];
-    key_named(key, KEY_FILES, set->files[i].sha256);
-    if (api_cache_object(&w->api->cache, API_FILES, key))
+    if (sealed_files_has(&w->api->cache, &set->files[i], json_object_get(sealed, set->files[i].sha256) != NULL))
       continue;
-    if (++missing > STAGE_FILES || (bytes += set->files[i].len) > STAGE_BYTES) {
-      part.file_count = i;
-      put_files(w, &part, txn);
-      return true;
-    }
+    if (++missing > STAGE_FILES || (bytes += set->files[i].len) > STAGE_BYTES)
+      return put_files(w, i, sealed, txn, err) < 0 ? -1 : 1;
   }
-  return false;
+  return 0;
 }
 
 static int put_cluster(struct api_write *w, const struct api_plan *plan, const Model__ClusterSpec *cluster, struct storec_txn *txn, struct err *err) {
@@ -506,9 +502,11 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     deploy_answer_warnings(w->request, &d->set, d->new_secrets, &plan, &json);
   }
   bool marked = deploy_secrets_mark_deployed(&w->api->cache, &w->api->keyring, &d->set, d->kept_secrets, txn);
-  if (marked || (changes && (stage_files(w, &d->set, txn) || !put_projects(w, &plan, txn)))) {
+  AUTO_JSON json_t *sealed = sealed_files_select(&w->api->cache, &d->set);
+  int staged = changes && !marked ? stage_files(w, &d->set, sealed, txn, err) : 0;
+  if (marked || staged || (changes && !put_projects(w, &plan, txn))) {
     api_plan_free(&plan);
-    return 2;
+    return staged < 0 ? -1 : 2;
   }
   if (secret_changes_put(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, d->new_secrets,
                          d->edits.author.kind == AUTHOR_EDIT, &plan, err) < 0) {
@@ -536,7 +534,10 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
       api_plan_free(&plan);
       return -1;
     }
-    put_files(w, &d->set, txn);
+    if (put_files(w, d->set.file_count, sealed, txn, err) < 0) {
+      api_plan_free(&plan);
+      return -1;
+    }
     for (size_t i = 0; i < d->set.service_count; i++)
       expect_files(&w->api->cache, d->set.services[i], &d->set, txn);
     api_files_make_room(&w->api->cache, &d->set, txn);
@@ -647,10 +648,25 @@ static struct bus_conn *connected_agent(void *gateway, const char *node) {
   return gateway ? gateway_agent(gateway, node) : NULL;
 }
 
+static void on_directories_checked(void *arg, const struct seed_findings *findings) {
+  struct deploy *d = arg;
+  if (*findings->conflict) {
+    api_fail_with(d->request, ERR_UNPROCESSABLE, "%s. %s", findings->conflict, spec_seed_remedy(findings->conflict));
+    end_unwritten(d);
+    return;
+  }
+
+  api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
+}
+
 static void on_paths_found(void *arg, Model__HostPaths *result) {
   struct deploy *d = arg;
   d->host_paths = result;
-  api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
+
+  if (d->edits.author.kind == AUTHOR_FILE && !d->request->by_git) /* orcactl has compared its directories itself */
+    api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
+  else
+    seed_survey_deploy(d->request->api, &d->set, on_directories_checked, d);
 }
 
 /* Takes d. */
@@ -664,6 +680,8 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
   int rc = deploy_edits_merge(&d->edits, &err);
   if (rc == 0)
     rc = dropped_secrets_check(&r->api->cache, &r->who, &d->set, &err);
+  if (rc == 0)
+    rc = missing_mounts_check(&r->api->cache, &d->set, &err);
   if (rc < 0) {
     api_fail(r, &err);
     end_unwritten(d);

@@ -8,6 +8,7 @@
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_wasm.h"
+#include "orca-apiserver/access/sealed_files.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_task.h"
@@ -107,8 +108,15 @@ static int build_upload(struct api_write *w, struct storec_txn *txn, struct err 
   }
   if (!u->part.content || api_part_is_known(cache, u->project, u->part.sha256))
     return 1;
+
+  /* An upload has no name yet, so it may be a file with credentials. */
+  const struct keyring *ring = u->part.len && sealed_files_are_supported(cache) ? &w->api->keyring : NULL;
+  int adds_key = ring ? sealed_files_prepare(cache, ring, api_now_ms(w->api), txn, err) : 0;
+  if (adds_key)
+    return adds_key < 0 ? -1 : 2;
+
   api_serialize_spec_change(w->api, txn); /* counts for the limit, and no deploy deletes the part without having seen its record */
-  return api_upload_put(cache, u->project, &u->part, api_now_ms(w->api), txn, err);
+  return api_upload_put(cache, ring, u->project, &u->part, api_now_ms(w->api), txn, err);
 }
 
 static void answer_upload(struct api_write *w) {

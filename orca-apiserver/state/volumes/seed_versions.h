@@ -6,18 +6,20 @@
 
 #define REVISION_SOURCE_WEB_UI "the web UI" /* Revision.source of an edit */
 
+bool seed_has_version(const Model__Volume *volume, const char *version);
+
 /* Returns whether all users of the volume have this version in their specs, and no rollout of theirs is unfinished or has failed. */
 bool seed_version_is_settled(const struct api_cache *cache, const Model__VolumeRecord *record, const char *version);
 
 /* Returns whether the instance is the first of its service or job to deliver this seed. Other instances must start despite a conflict, for example on
- * a restored volume. */
+ * a restored volume or in a rollback. */
 bool seed_version_is_required(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume);
 
 /* Returns whether the instance's revision has only inherited this seed, and another user of the volume has delivered newer files. */
 bool seed_version_is_superseded(const struct api_cache *cache, const Model__Instance *instance, const Model__Volume *volume);
 
 /* Returns a copy of the spec, which the caller frees. Seeds without a version and without new files get the version of `current`, which may be NULL.
- */
-Model__ServiceSpec *seed_versions_inherit(const Model__ServiceSpec *spec, const Model__Revision *current);
+ * The same files from another checkout keep their deployed owners and modes, so that nothing restarts. */
+Model__ServiceSpec *seed_versions_inherit(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Revision *current);
 
 #endif

@@ -130,7 +130,7 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
   else if (is_failover(before))
     volume_edit_event(edit, record, "warn", "volume.failed_over", "has its standby copy on %s now, as %s has asked", op->node, PB_STR(op->by));
   else if (is_reset)
-    volume_edit_event(edit, record, "warn", "volume.reset", "begins anew on %s, as %s has asked", op->node, PB_STR(op->by));
+    volume_edit_event(edit, record, "warn", "volume.reset", "was reset on %s by %s", op->node, PB_STR(op->by));
   else
     volume_edit_event(edit, record, "warn", "volume.reverted", "has its copy %u on %s now, as %s has asked", op->copy, op->node, PB_STR(op->by));
 }

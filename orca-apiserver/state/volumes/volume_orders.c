@@ -102,9 +102,8 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
     if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);
-    b->has_seed_required = b->seed_required = seed_version_is_required(cache, instance, spec->volumes[i]);
-    if (seed_version_is_superseded(cache, instance, spec->volumes[i]))
-      PB_SET(b, seed_required, false); /* unlike an absent value, this makes the agent keep the volume's version */
+    b->has_seed_superseded = b->seed_superseded = seed_version_is_superseded(cache, instance, spec->volumes[i]);
+    b->has_seed_required = b->seed_required = !b->seed_superseded && seed_version_is_required(cache, instance, spec->volumes[i]);
   }
 }
 

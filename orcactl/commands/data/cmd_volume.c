@@ -200,7 +200,7 @@ int cmd_volume_reset(struct ctl *ctl) {
   int code = ctl_confirm_arguments(ctl, "Stop the services of", ", and start them on an empty volume?");
   if (code != CTL_OK)
     return code;
-  return switch_copy(ctl, "/reset", json_pack("{s:s*}", "node", ctl_value(ctl, "node")), "begins anew");
+  return switch_copy(ctl, "/reset", json_pack("{s:s*}", "node", ctl_value(ctl, "node")), "was reset");
 }
 
 static json_int_t copy_number(const char *text) {

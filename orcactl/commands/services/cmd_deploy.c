@@ -288,7 +288,7 @@ static int confirm_prune(struct ctl *ctl, const json_t *body, const struct spec_
 /* The record of a deploy ends when nothing has happened for ten minutes. After a long upload, the same deploy follows the services anew. */
 static int send_seeds(struct deploy *d, json_t *seeds, struct err *err) {
   time_t began = time(NULL);
-  ctl_set_interrupt_note("new volumes stay filling until the next deploy");
+  ctl_set_interrupt_note("the upload is incomplete: deploy again to start the services with new volumes");
   if (seeds_send(d->ctl, seeds, json_text(d->plan, "deploy"), err) < 0)
     return -1;
   ctl_set_interrupt_note("the deploy continues: `orcactl status --watch` shows its progress");

@@ -3,11 +3,13 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/drift.h"
+#include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/plan_view.h"
 #include "orcactl/views/view.h"
@@ -121,8 +123,11 @@ static void print_drift(struct ctl *ctl, const json_t *reply) {
   print_secrets(json_object_get(reply, "secrets"));
   print_by_hand(by_hand);
 
+  const json_t *volumes = json_object_get(reply, "volumes");
+  json_each(one, volumes) printf("%s  %s: %s\n", CLEAN(json_text(one, "service")), CLEAN(json_text(one, "field")), CLEAN(json_text(one, "cause")));
+
   bool differs = json_array_size(changes) || cluster || json_array_size(json_object_get(reply, "secrets"));
-  if (!differs && !json_array_size(by_hand))
+  if (!differs && !json_array_size(by_hand) && !json_array_size(volumes))
     printf("The cluster is as commit %.10s says\n", json_text(reply, "commit"));
   else if (differs)
     puts("`orcactl git deploy` makes the cluster as the repository says");
@@ -139,5 +144,16 @@ int cmd_drift(struct ctl *ctl) {
   if (!*json_text(git, "repo"))
     return drift_show(ctl);
 
-  return api_show(ctl, "GET", "/api/v1/drift", NULL, print_drift);
+  AUTO_JSON json_t *reply = NULL;
+  if (api_call(ctl, "GET", "/api/v1/drift", NULL, &reply, &err) < 0)
+    return ctl_fail(ctl, &err);
+  json_object_set_new(reply, "volumes", allocated(json_array()));
+  if (seeds_reported_drift(ctl, json_object_get(reply, "volumes"), &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, reply);
+  else
+    print_drift(ctl, reply);
+  return CTL_OK;
 }

@@ -34,6 +34,13 @@ def c(cluster):
     return cluster
 
 
+def store_has(cluster, text):
+    """Searches the store's log, which has every write. Its database is a huge sparse file."""
+    files = list(cluster.dir.glob("**/store/log/*.log"))
+    assert files
+    return any(text.encode() in path.read_bytes() for path in files)
+
+
 class Project:
     """Its services mount a directory at /www, and exit at startup if /www/broken exists."""
 
@@ -57,6 +64,10 @@ class Project:
             path = self.directory / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(content if isinstance(content, bytes) else content.encode())
+
+    def edit_compose(self, old, new):
+        compose = self.root / "compose.yaml"
+        compose.write_text(compose.read_text().replace(old, new))
 
     def ctl(self, *args, check=True):
         return self.cluster.ctl(*args, check=check, cwd=self.root, timeout=180)
@@ -195,8 +206,16 @@ def test_a_rest_deploy_fails_if_a_new_service_or_job_lacks_its_edit(c):
     assert "a container has changed link" in output and '"ok":false' in output, output
     assert not c.running("shop/new")
 
-    response = c.api("POST", "/api/v1/deploy", {"services": [], "jobs": [{**spec("once", "edit"), "command": ["true"]}]})
-    assert response.status == 200, response.text
+    job = {**spec("once", "edit"), "command": ["true"]}
+    scheduled = {"services": [], "jobs": [{**job, "schedule": "0 0 1 1 *"}]}
+    for body in (scheduled, {"services": [], "jobs": [job]}, {"services": [{**spec("idle", "edit"), "replicas": 0}]}):
+        response = c.api("POST", "/api/v1/deploy", body, timeout=60)
+        assert response.status == 422 and "volume shop/site: a container has changed link" in response.text, response.text
+
+    users.shell(c, "ln -sf first /www/link")
+    assert c.api("POST", "/api/v1/deploy", scheduled, timeout=60).status == 200
+    users.shell(c, "ln -sf later /www/link")
+    c.ctl("job", "run", "shop/once", check=False)
     wait_for(lambda: "failed" in c.ctl("job", "history", "shop/once").stdout, 30, every=0.3, message="the run has failed")
     wait_for(lambda: "changed link" in users.inspect(c, "shop/site")["seed_note"], message="the conflict is reported")
 
@@ -462,6 +481,7 @@ def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
         (cluster.infra / "cluster.toml").write_text(settings)
         cluster.ctl("-C", str(cluster.infra), "deploy")
         shows("abc")
+        assert "Nothing to change" in cluster.ctl("deploy", cwd=repo.path).stdout
 
         users.shell(cluster, "printf + >/www/b")
         (repo.path / "services/shop/site/c").unlink()
@@ -472,6 +492,7 @@ def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
         wait_for(lambda: "keeps removed files: c." in cluster.ctl("events", "--kind", "volume.files_kept").stdout, message="the event is recorded")
         wait_for(lambda: users.inspect(cluster, "shop/site")["seed_kept"] == "c", message="the kept file is reported")
         assert "removed from its directory: c." in cluster.ctl("status").stdout
+        assert "volume site: keeps removed files: c" in cluster.ctl("drift").stdout
 
         push({"a": "2", "b": "B"})
         wait_for(lambda: cluster.service("db")["service"]["status"] == "rolled_back", 90, every=0.2, message="the rollout has failed")
@@ -481,6 +502,15 @@ def test_a_commit_deletes_nothing_and_fails_on_a_conflict(tmp_path):
         cluster.ctl("deploy", "--use-local", "services/shop/site/b", "--delete-files", cwd=repo.path)
         shows("2B")
 
+        container = cluster.running("shop/db")[0]["Id"]
+        cluster.ctl("git", "deploy", timeout=120)
+        assert cluster.running("shop/db")[0]["Id"] == container
+
+        push({".env.production": "TOKEN=from-a-commit"})
+        wait_for(lambda: "from-a-commit" in cluster.ctl("exec", "shop/db", "--", "cat", "/www/.env.production", check=False).stdout, 60, message="the file arrives")
+        assert not store_has(cluster, "from-a-commit")
+        assert "Nothing to change" in cluster.ctl("deploy", cwd=repo.path).stdout
+
 
 def test_a_rollback_after_a_reset_deletes_nothing(c):
     project = Project(c, {"a": "1", "b": "same", **BINARY})
@@ -489,8 +519,10 @@ def test_a_rollback_after_a_reset_deletes_nothing(c):
     project.write({"a": "2"})
     project.deploy()
 
-    assert project.ctl("rollback", f"{project.name}/web", "--wait", check=False).returncode == 1
-    project.shows("cat a b", "2same")
+    container = project.container()
+    result = project.ctl("rollback", f"{project.name}/web", "--wait", check=False)
+    assert result.returncode == 1 and "not in the volume" in result.stderr and "--use-local" not in result.stderr, result
+    assert project.sh("cat a b") == "2same" and project.container() == container
 
 
 @long
@@ -506,3 +538,95 @@ def test_a_sync_that_cannot_fit_is_refused_before_the_upload(c):
         assert c.running(f"{project.name}/web")[0]["Id"] == container["Id"]
     finally:
         subprocess.run(["umount", "-l", volume], check=True, timeout=10)
+
+
+@long
+def test_a_failed_rollout_returns_to_the_files_of_a_restored_volume(c):
+    p = Project(c, {"a": "1", **BINARY})
+    volume = next(mount["Source"] for mount in c.running(f"{p.name}/web")[0]["Mounts"] if mount["Destination"] == "/www")
+    backup = shutil.copytree(volume, p.root / "backup", symlinks=True)
+    p.write({"a": "2"})
+    p.deploy()
+    p.sh("rm -r .orca-seed*")
+    shutil.copytree(backup, volume, symlinks=True, dirs_exist_ok=True)
+
+    p.write({"a": "3", "broken": ""})
+    p.refused()
+    p.shows("cat a", "1")
+    note = wait_for(lambda: users.inspect(c, f"{p.name}/folder.site")["seed_note"], message="the volume asks for a deploy")
+    assert "not in sync with its directory" in note and "--use-local" not in note
+
+
+@long
+@both_transports
+def test_a_rollback_to_a_revision_without_its_directory(c, extra):
+    p = Project(c, {"a": "2", **extra})
+    shutil.rmtree(p.directory)
+    p.edit_compose("sleep 999", "sleep 998")
+    p.deploy()
+    assert "Nothing to change" in p.deploy().stdout
+
+    p.write({"a": "3", **extra})
+    p.deploy()
+    p.ctl("rollback", f"{p.name}/web", "--wait")
+    assert p.sh("cat a") == "2"
+
+    p.deploy()
+    p.sh("rm -r .orca-seed.d")
+    result = p.ctl("rollback", f"{p.name}/web", "--to", "2", "--wait")
+    assert "keeps its current files" in result.stdout + result.stderr and p.sh("cat a") == "3"
+
+
+def test_another_users_checkout_restarts_nothing(c):
+    p = Project(c, {"a": "1"})
+    for path, mode in ((p.directory, 0o775), (p.directory / "a", 0o664)):
+        os.chown(path, 1001, 1001)
+        path.chmod(mode)
+    assert "Nothing to change" in p.deploy().stdout
+    assert "match the files" in p.ctl("drift").stdout
+
+    p.deploy("--use-local", "site")
+    assert p.sh("stat -c %u:%a a") == "1001:664"
+
+
+@long
+def test_drift_compares_a_directory_that_only_the_node_has(c):
+    p = Project(c, {"a": "1", "b": "1", **BINARY})
+    assert "match the files" in p.ctl("drift").stdout
+
+    p.write({"a": "2"})
+    (p.directory / "b").unlink()
+    output = p.ctl("drift").stdout
+    assert "volume folder.site: lacks local changes: a" in output and "keeps removed files: b" in output
+    assert p.sh("cat a b") == "11"
+
+
+def test_mounted_credentials_are_encrypted_and_missing_paths_are_refused(c):
+    p = Project(c, {"a": "public-page", "inner.ini": "inner"})
+    p.write({"../conf/tls.key": "hidden-1", "../settings": "hidden-2", ".env.qa": "hidden-3"})
+    p.edit_compose(':/www"', ':/www", "./conf:/conf:ro", "./settings:/app/.env:ro", "./site/inner.ini:/inner.ini:ro"')
+    p.deploy()
+    assert store_has(c, "public-page") and not store_has(c, "hidden-")
+    for path in (f"services/web?project={p.name}", "export"):
+        response = c.api("GET", f"/api/v1/{path}")
+        assert response.status == 200 and "hidden-" not in response.text
+
+    for source, target in (("conf", "/conf"), ("settings", "/app/.env"), ("site/inner.ini", "/inner.ini")):
+        away = (p.root / source).rename(p.root / "away")
+        assert f"would lose the files at {target}," in p.refused()
+        away.rename(p.root / source)
+    assert p.sh("cat /conf/tls.key /app/.env .env.qa") == "hidden-1hidden-2hidden-3"
+
+
+@long
+def test_encrypted_files_survive_a_key_rotation(c):
+    p = Project(c, {"a": "1"})
+    p.write({"../conf/a.key": "hidden-1"})
+    p.edit_compose(':/www"]', ':/www", "./conf:/conf:ro"]\n    deploy: {replicas: 0}')
+    p.deploy()
+    c.ctl("secrets", "rotate-key")
+
+    p.write({"../conf/b.key": "hidden-2"})
+    p.edit_compose("replicas: 0", "replicas: 1")
+    p.deploy()
+    assert p.sh("cat /conf/*") == "hidden-1hidden-2" and not store_has(c, "hidden-")

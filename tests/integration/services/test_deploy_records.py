@@ -145,7 +145,7 @@ def test_an_atomic_deploy_returns_all_its_services(cluster):
             failed = c.deploy("shop", service("web", "web.test", text="web2", more="replicas = 2") + service("api", env=CRASHES) + service("fresh", "m.test") + service("db", text="db2", more=data),
                               "--atomic", "--prune", "-y", check=False)
         assert failed.returncode == 1 and not moved.failed and not removed.failed
-        assert "shop/db: volume data keeps what revision 2 has written" in failed.stdout
+        assert "shop/db: volume data keeps any data that containers of revision 2 wrote" in failed.stdout
         assert states(c) == dict.fromkeys(("api", "db", "gone", "web"), "running")
         assert (answer(c, "web.test"), answer(c, "m.test"), len(c.running("shop/web"))) == ("web", "web", 1)
         assert results(records(c)[0]) == {"shop/api": "failed", **dict.fromkeys(("shop/web", "shop/fresh", "shop/db", "shop/gone"), "returned")}

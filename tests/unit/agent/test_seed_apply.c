@@ -536,6 +536,40 @@ static void test_a_database_keeps_its_configuration(void **state) {
   assert_string_equal(text_of("v"), "-");
 }
 
+static void test_local_bytecode_wins_and_other_cache_files_conflict(void **state) {
+  (void)state;
+  assert_int_equal(apply("__pycache__/ __pycache__/a.pyc=1 __pycache__/b.pyc=1 __pycache__/c=1"), SEED_APPLIED);
+  folder_put_text(volume, "__pycache__/a.pyc", "+");
+  folder_put_text(volume, "__pycache__/b.pyc", "+");
+  folder_put_text(volume, "__pycache__/c", "+");
+
+  assert_int_equal(apply("__pycache__/ __pycache__/a.pyc=2 __pycache__/b.pyc=1 __pycache__/c=2"), SEED_CONFLICT);
+  assert_int_equal(apply("__pycache__/ __pycache__/a.pyc=2 __pycache__/b.pyc=1 __pycache__/c=1"), SEED_APPLIED);
+  assert_string_equal(text_of("__pycache__/a.pyc"), "2");
+  assert_string_equal(text_of("__pycache__/b.pyc"), "+");
+}
+
+static void test_a_rollback_that_cannot_write_does_not_block_the_start(void **state) {
+  (void)state;
+  assert_int_equal(apply_as("app", 1, "a=1"), SEED_APPLIED);
+  assert_int_equal(apply_as("app", 2, "a=2"), SEED_APPLIED);
+
+  renames_until_failure = 1;
+  assert_int_equal(apply_as("app", 1, "a=1"), SEED_CONFLICT);
+  assert_string_equal(text_of("a"), "2");
+}
+
+static void test_a_failed_update_releases_its_copies(void **state) {
+  (void)state;
+  assert_int_equal(apply("a=1 b=2"), SEED_APPLIED);
+
+  renames_until_failure = 5; /* after two staged files, the past version, and the copy of a */
+  assert_int_equal(apply("a=3 b=4"), SEED_FAILED);
+  glob_t found;
+  assert_int_equal(glob(at(SPEC_SEED_STATE ".d/old.*"), 0, NULL, &found), GLOB_NOMATCH);
+  assert_string_equal(text_of("a"), "1");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void) {
@@ -552,6 +586,9 @@ int main(void) {
                                      TEST(test_records_disclose_no_name_or_content),
                                      TEST(test_abandoned_uploads_expire),
                                      TEST(test_old_contents_expire),
+                                     TEST(test_local_bytecode_wins_and_other_cache_files_conflict),
+                                     TEST(test_a_rollback_that_cannot_write_does_not_block_the_start),
+                                     TEST(test_a_failed_update_releases_its_copies),
                                      TEST(test_a_database_keeps_its_configuration),
                                      TEST(test_choices_apply_to_a_retry_but_not_to_a_later_deploy),
                                      TEST(test_a_rollback_skips_the_files_of_an_intermediate_version),

@@ -135,9 +135,9 @@ static void uploaded_parts_wait_for_their_deploy(void **state) {
   }
   struct err err;
   txn = storec_txn_new();
-  assert_int_equal(api_upload_put(&w->api.cache, "shop", &(struct spec_file){.sha256 = "cc"}, 2000, txn, &err), -1);
+  assert_int_equal(api_upload_put(&w->api.cache, NULL, "shop", &(struct spec_file){.sha256 = "cc"}, 2000, txn, &err), -1);
   assert_int_equal(err.code, ERR_BUSY);
-  assert_int_equal(api_upload_put(&w->api.cache, "blog", &(struct spec_file){.sha256 = "aa"}, 2000, txn, &err), 0);
+  assert_int_equal(api_upload_put(&w->api.cache, NULL, "blog", &(struct spec_file){.sha256 = "aa"}, 2000, txn, &err), 0);
   storec_txn_free(txn);
 }
 

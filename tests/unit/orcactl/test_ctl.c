@@ -249,6 +249,8 @@ static void test_progress(void **state) {
   (void)state;
   struct buf out = BUF_INIT(100000);
   struct progress p = {0};
+  feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"rolled_back\",\"replicas\":1,\"old_ready\":1}", &out);
+  assert_string_equal(buf_str(&out), "shop/api  rolled back   0/1 ready, 1 ready on the previous revision\n");
   feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"deploying\",\"phase\":\"one of two\",\"ready\":1,\"replicas\":2}", &out);
   assert_string_equal(buf_str(&out), "shop/api  deploying     1/2 ready  one of two\n");
   feed(&p, "progress", "{\"service\":\"shop/api\",\"state\":\"deploying\",\"phase\":\"\",\"ready\":0,\"replicas\":2,\"old_ready\":2}", &out);
