@@ -80,12 +80,15 @@ class Model:
 
     # ---- observations
 
+    def container(self):
+        """A restart of the failed revision can still be in progress after its rollback."""
+        return wait_for(lambda: len(running := self.cluster.running("shop/web")) == 1 and running[0], 60)
+
     def seen(self, name):
         if name == DOMAIN:
             return PRESENT if self.cluster.get("more.test", "/").status == 200 else None
         if name == VOLUME:
-            [container] = self.cluster.running("shop/web")
-            return PRESENT if any(mount["Destination"] == "/data" for mount in container["Mounts"]) else None
+            return PRESENT if any(mount["Destination"] == "/data" for mount in self.container()["Mounts"]) else None
 
         response = self.cluster.get("web.test", f"/env?{name}")
         return response.text.strip() if re.fullmatch(r"v\d+\s*", response.text) else None
@@ -245,8 +248,7 @@ class Model:
         self.failed = True
         self.check()
 
-        [survivor] = self.cluster.running("shop/web")
-        docker("rm", "--force", survivor["Id"])
+        docker("rm", "--force", self.container()["Id"])
 
     def roll_back(self):
         current = self.revision()
