@@ -19,7 +19,7 @@
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/controllers/builds/build_secrets.h"
 #include "orca-apiserver/controllers/builds/preview_build.h"
-#include "orca-apiserver/controllers/previews/preview_egress.h"
+#include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/builds/build_fetch.h"
@@ -552,7 +552,7 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   int rc = build_secrets_add(run->ctx, spec, run->secrets, &build, err);
   const Model__Preview *preview = preview_get(run->ctx->cache, run->project, NULL);
   if (rc == 0 && preview)
-    rc = preview_check_isolated(run->ctx, preview, err);
+    rc = preview_check_isolated(run->ctx->cache, run->ctx->keyring, preview, err);
   if (rc == 0 && preview)
     rc = preview_build_check(spec, &build, err);
   if (rc == 0)

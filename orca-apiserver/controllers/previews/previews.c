@@ -11,7 +11,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
-#include "orca-apiserver/controllers/previews/preview_egress.h"
+#include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/preview_request.h"
@@ -115,8 +115,11 @@ static void add_spec(const struct api_cache *cache, const Model__Preview *previe
 }
 
 static json_t *body_of(const struct previews *p, const Model__Preview *preview, struct err *err) {
+  if (preview_check_env_files(p->ctx->cache, preview, err) < 0)
+    return NULL;
+
   struct api_smap servers = {0};
-  if (preview_find_servers(p->ctx, preview->from, &servers, err) < 0) {
+  if (preview_find_servers(p->ctx->cache, p->ctx->keyring, preview->from, &servers, err) < 0) {
     api_smap_clear(&servers, NULL);
     return NULL;
   }

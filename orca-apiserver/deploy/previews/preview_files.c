@@ -1,7 +1,11 @@
 #include "orca-apiserver/deploy/previews/preview_files.h"
 
+#include <string.h>
+
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/spec.h"
+#include "common/string_match.h"
 
 static void filter_files(Model__MountFile **files, size_t *count) {
   size_t kept = 0;
@@ -44,4 +48,32 @@ void preview_omit_secret_files(Model__ServiceSpec *spec) {
     filter_mounts(spec->containers[i]->mounts, &spec->containers[i]->n_mounts);
   for (size_t i = 0; i < spec->n_volumes; i++)
     filter_files(spec->volumes[i]->seed_files, &spec->volumes[i]->n_seed_files);
+}
+
+static bool is_env_file(const char *path) {
+  return ends_with(path, ".env") || ends_with(path, ".env.local") || strstr(path, ".env.prod");
+}
+
+static const char *find_env_file(Model__MountFile *const *files, size_t count) {
+  for (size_t i = 0; i < count; i++)
+    if (!files[i]->folder && is_env_file(PB_STR(files[i]->path)))
+      return files[i]->path;
+  return NULL;
+}
+
+const char *preview_find_env_file(const Model__ServiceSpec *spec) {
+  const char *path = NULL;
+  const Model__Mount *mount;
+
+  for (size_t i = 0; !path && (mount = spec_mount(spec, i)); i++) {
+    if (mount->template_)
+      continue;
+    if (is_env_file(PB_STR(mount->source)) || is_env_file(PB_STR(mount->target)))
+      return mount->target;
+    path = find_env_file(mount->files, mount->n_files);
+  }
+
+  for (size_t i = 0; !path && i < spec->n_volumes; i++)
+    path = find_env_file(spec->volumes[i]->seed_files, spec->volumes[i]->n_seed_files);
+  return path;
 }

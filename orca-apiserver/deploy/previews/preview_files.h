@@ -7,4 +7,7 @@
 /* Removes environment and key files, recognized by their names, and the mounts that become empty. */
 void preview_omit_secret_files(Model__ServiceSpec *spec);
 
+/* Returns the borrowed path of a mounted .env file that is not a template, or NULL. */
+const char *preview_find_env_file(const Model__ServiceSpec *spec);
+
 #endif

@@ -104,6 +104,20 @@ def test_release_commands_are_scanned_and_tokens_are_not_hosts(cluster):
     assert spec["egress"]["deny"] == ["db.invalid:5432"]
 
 
+def test_a_mounted_env_file_is_copied_only_with_permission(cluster):
+    c = cluster
+    text = WEB + 'mounts = ["./app.env:/app.env:ro"]\n'
+    c.write("shop", text)
+    (c.infra / "app.env").write_text("DB_HOST=192.0.2.7\n")
+    c.deploy("shop", text)
+
+    refused = c.ctl("env", "create", "refused", "--from", "shop", check=False)
+    assert refused.returncode == 1 and "web mounts /app.env" in refused.stderr, refused.stderr
+
+    c.deploy("shop", text + 'preview.allow = ["0.0.0.0/0"]\n')
+    c.ctl("env", "create", "allowed", "--from", "shop")
+
+
 class Recorder(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.paths.append(self.path)

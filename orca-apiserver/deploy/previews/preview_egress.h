@@ -2,15 +2,19 @@
 #ifndef ORCA_APISERVER_PREVIEW_EGRESS_H
 #define ORCA_APISERVER_PREVIEW_EGRESS_H
 
-#include "orca-apiserver/controllers/controller.h"
+#include "orca-apiserver/access/secrets.h"
 
 /* Adds the project's external servers as keys, "HOST" or "HOST:PORT". The caller clears the map, also after an error. */
-int preview_find_servers(const struct controller_context *ctx, const char *project, struct api_smap *servers, struct err *err);
+int preview_find_servers(const struct api_cache *cache, const struct keyring *keyring, const char *project, struct api_smap *servers,
+                         struct err *err);
 
 /* Denies the servers to the copy, except those that the rules (may be NULL) allow. */
 void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const struct api_smap *servers);
 
 /* Fails for a preview of an earlier release that can reach such servers. New code, such as a migration, must not run in it. */
-int preview_check_isolated(const struct controller_context *ctx, const Model__Preview *preview, struct err *err);
+int preview_check_isolated(const struct api_cache *cache, const struct keyring *keyring, const Model__Preview *preview, struct err *err);
+
+/* Fails if the preview would get a mounted .env file, whose servers are unknown, without permission to reach all servers. */
+int preview_check_env_files(const struct api_cache *cache, const Model__Preview *preview, struct err *err);
 
 #endif

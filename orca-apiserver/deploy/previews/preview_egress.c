@@ -1,13 +1,14 @@
-#include "orca-apiserver/controllers/previews/preview_egress.h"
+#include "orca-apiserver/deploy/previews/preview_egress.h"
 
 #include <strings.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/cidr.h"
 #include "common/cleanup.h"
 #include "common/spec/server_addresses.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 
 #define RESOLVED_MAX ((size_t)4 << 20)
@@ -19,7 +20,8 @@ struct address {
 };
 
 struct search {
-  const struct controller_context *ctx;
+  const struct api_cache *cache;
+  const struct keyring *keyring;
   const char *project;
   const Model__ServiceSpec **specs;
   struct api_smap *servers;
@@ -70,11 +72,11 @@ static void add_server(void *arg, const char *server) {
 
 /* A missing secret is empty. Binary data ends at its first NUL. */
 static const char *open_secret(struct search *search, const char *name) {
-  const Model__Secret *secret = secrets_find(search->ctx->cache, search->project, name);
+  const Model__Secret *secret = secrets_find(search->cache, search->project, name);
   buf_wipe(&search->secret);
   search->secret = BUF_INIT(SECRETS_VALUE_MAX + 1);
 
-  if (secret && secrets_open(search->ctx->keyring, secret, &search->secret, search->err) < 0)
+  if (secret && secrets_open(search->keyring, secret, &search->secret, search->err) < 0)
     search->failed = true;
   return buf_str(&search->secret);
 }
@@ -105,9 +107,10 @@ static void scan_value(void *arg, const struct spec_value *value) {
     server_addresses_find(value->label, buf_str(&text), true, add_server, search);
 }
 
-int preview_find_servers(const struct controller_context *ctx, const char *project, struct api_smap *servers, struct err *err) {
-  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, project);
-  struct search search = {.ctx = ctx, .project = project, .specs = specs, .servers = servers, .err = err};
+int preview_find_servers(const struct api_cache *cache, const struct keyring *keyring, const char *project, struct api_smap *servers,
+                         struct err *err) {
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(cache, project);
+  struct search search = {.cache = cache, .keyring = keyring, .project = project, .specs = specs, .servers = servers, .err = err};
 
   for (size_t i = 0; specs[i]; i++)
     spec_walk(specs[i], scan_value, &search);
@@ -161,13 +164,13 @@ void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *r
   }
 }
 
-int preview_check_isolated(const struct controller_context *ctx, const Model__Preview *preview, struct err *err) {
+int preview_check_isolated(const struct api_cache *cache, const struct keyring *keyring, const Model__Preview *preview, struct err *err) {
   /* Every release that isolates previews sets this field, to either value. A fork never had production's secrets. */
   if (preview->has_no_production_secrets || preview->fork)
     return 0;
 
   struct api_smap servers = {0};
-  int rc = preview_find_servers(ctx, preview->from, &servers, err);
+  int rc = preview_find_servers(cache, keyring, preview->from, &servers, err);
   if (rc == 0 && servers.count)
     rc = err_set(err, ERR_DENIED,
                  "an earlier release created this preview without isolation from production's servers: run `orcactl env rm %s` and recreate it",
@@ -175,4 +178,20 @@ int preview_check_isolated(const struct controller_context *ctx, const Model__Pr
 
   api_smap_clear(&servers, NULL);
   return rc;
+}
+
+int preview_check_env_files(const struct api_cache *cache, const Model__Preview *preview, struct err *err) {
+  if (preview->fork || preview->no_production_secrets)
+    return 0;
+
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(cache, preview->from);
+  for (size_t i = 0; specs[i]; i++) {
+    const char *path = preview_find_env_file(specs[i]);
+    if (path && !is_allowed(specs[i]->preview, "0.0.0.0/0"))
+      return err_set(err, ERR_DENIED,
+                     "%s mounts %.60s, which may point to production's servers: in [service.preview], set copy_secrets = false to omit the file, "
+                     "or allow = [\"0.0.0.0/0\"] to copy it",
+                     specs[i]->name, path);
+  }
+  return 0;
 }
