@@ -96,17 +96,12 @@ const Model__Secret *secret_history_for_instance(const struct api_cache *cache, 
   return value ? value : secret;
 }
 
-bool secret_history_has_restored(const struct api_cache *cache, const char *project) {
-  struct api_records own = api_records_of_project(cache, API_SECRETS, project);
-  for (const Model__Secret *secret; (secret = api_next(&own));)
-    if (secret->has_highest_version)
-      return true;
-
+bool secret_history_was_withdrawn(const struct api_cache *cache, const char *project, const char *name) {
   struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
   for (const Model__Secret *former; (former = api_next(&all));) {
     struct former_owner owner;
     bool hid_global = former->link && !former->link->former && former_secret_owner(former, &owner);
-    if (hid_global && strcmp(owner.project, project) == 0 && !secrets_get(cache, project, owner.name, NULL))
+    if (hid_global && strcmp(owner.project, project) == 0 && strcmp(owner.name, name) == 0)
       return true;
   }
   return false;

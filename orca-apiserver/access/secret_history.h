@@ -21,8 +21,8 @@ Model__SecretLink *secret_history_stage(const struct api_cache *cache, const cha
 bool secret_history_awaits_deploy(const Model__Secret *secret, int64_t now_ms);
 /* The same, and no service has started with the value, so it can be reverted. */
 bool secret_history_is_staged(const struct api_cache *cache, const Model__Secret *secret, int64_t now_ms);
-/* Whether a secret of the project has a restored value, or was removed in favor of a global one. */
-bool secret_history_has_restored(const struct api_cache *cache, const char *project);
+/* For a secret that does not exist: returns whether a revert has removed it in favor of a global one. */
+bool secret_history_was_withdrawn(const struct api_cache *cache, const char *project, const char *name);
 uint64_t secret_history_next_version(const Model__Secret *secret);
 
 /* The next three return `secret` itself, the record of a former value, or the global secret that `secret` overrides. NULL: no longer stored. */

@@ -312,6 +312,12 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
     if (!has_failed(cache, entry))
       continue;
 
+    /* An earlier failure says nothing about this deploy's values, which may be the fix. */
+    if (has_failed_build(cache, entry) && api_build_get(cache, entry->project, entry->name, 0, NULL)->ended_ms < deploy->started_ms) {
+      deploy_add_note(entry, "the failed build predates this deploy: run `orcactl build %s/%s` to retry", entry->project, entry->name);
+      continue;
+    }
+
     bool has_former = false;
     struct api_records all = api_records_of_project(cache, API_SECRETS, entry->project);
     for (const Model__Secret *secret; (secret = api_next(&all));) {

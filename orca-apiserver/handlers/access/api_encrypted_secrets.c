@@ -86,7 +86,7 @@ static bool needs_repair(const struct api *api, const char *project, const char 
 
   const Model__Secret *stored = secrets_get(&api->cache, project, name, NULL);
   if (!stored)
-    return secret_history_has_restored(&api->cache, project);
+    return secret_history_was_withdrawn(&api->cache, project, name);
 
   const char *text = json_as_text(value);
   size_t len = json_string_length(value);

@@ -198,6 +198,11 @@ static int read_head(struct asked *a, struct spec_faults *faults, struct err *er
     rc = err_set(err, ERR_INVALID,
                  "body: must begin with a line of JSON with `sources`, a SHA-256, and `deploy`, with one service or job that is built");
   json_decref(head);
+
+  /* The line has secret values, and the file stays open until the build ends. */
+  memset(text, 0, a->offset);
+  if (a->offset && pwrite(a->archive, text, a->offset, 0) != (ssize_t)a->offset)
+    rc = err_set(err, ERR_INTERNAL, "cannot erase the secrets from the uploaded file: check the master's disk");
   free(text);
   return rc;
 }

@@ -407,9 +407,13 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
     rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
     infra_choose_secrets(ctl, set, body);
-  if (rc == CTL_OK)
+
+  bool sends = rc == CTL_OK;
+  if (sends)
     rc = send_deploy(&d, set, body, seeds);
-  else
+
+  bool may_be_accepted = sends && (rc == CTL_OK || rc == CTL_UNREACHABLE || d.plan);
+  if (!may_be_accepted)
     encrypted_files_revert(ctl, replies);
   json_decref(seeds);
   progress_free(&d.progress);

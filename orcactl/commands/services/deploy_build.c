@@ -249,7 +249,10 @@ static int provide_secrets(struct builder *b, const struct built *one, bool acce
 
   if (!accepts_secrets) {
     AUTO_JSON json_t *replies = allocated(json_object());
-    return encrypted_files_send(b->ctl, files, replies);
+    AUTO_JSON json_t *own = allocated(json_pack("{s:O*}", one->spec->project, json_object_get(files, one->spec->project)));
+    if (json_object_size(own))
+      fprintf(stderr, "warning: the master runs an earlier release, so the secrets of %s change even if the build fails\n", one->spec->project);
+    return encrypted_files_send(b->ctl, own, replies);
   }
 
   json_t *values = allocated(json_object());

@@ -138,6 +138,9 @@ def test_a_failed_build_restores_the_values_that_were_set_for_it(cluster, tmp_pa
         failed = deploy(cluster, tmp_path, "new", f'{built}repo = "{url}"\n')
         assert "DB_URL is restored" in failed.stdout + failed.stderr and failed.returncode == 1 and version(cluster) == 1
 
+        corrected = deploy(cluster, tmp_path, "corrected", f'{built}repo = "{url}"\n[service.deploy]\nmin_ready = "1s"\n')
+        assert "orcactl build shop/api" in corrected.stdout + corrected.stderr and version(cluster) > 1
+
 
 def test_an_interrupted_build_changes_no_secret(cluster, tmp_path):
     context = tmp_path / "context"
