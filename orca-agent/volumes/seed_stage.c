@@ -285,6 +285,20 @@ static int carry_out(const struct staging *s) {
   return stage_version(s, current);
 }
 
+/* Returns whether `other` has all files and links of `files`, with the same contents. Orphans count as missing. */
+static bool is_subset(const struct seed_manifest *files, const struct seed_manifest *other) {
+  for (size_t i = 0; i < files->count; i++) {
+    const struct seed_entry *entry = &files->entries[i];
+    if ((entry->type != SEED_FILE && entry->type != SEED_LINK) || entry->flags & SEED_ORPHAN)
+      continue;
+
+    const struct seed_entry *found = seed_manifest_find(other, entry->path);
+    if (!found || found->flags & SEED_ORPHAN || !seed_same_content(entry, found))
+      return false;
+  }
+  return true;
+}
+
 static json_t *answer_check(int top, const struct seed_document *request, struct err *err) {
   enum seed_result result = seed_check(top, request->header->check, &request->files, err);
   if (result == SEED_FAILED)
@@ -331,6 +345,8 @@ json_t *seed_stage(int top, int input, struct err *err) {
 
   AUTO_JSON json_t *report = allocated(json_pack("{s:b, s:b}", "empty", volume.is_empty, "inferred", !has_base && volume.state.files.count));
   report_plan(&plan, has_base, report);
+  if (choices->dry_run && !(is_subset(&request.files, &volume.state.files) && is_subset(&volume.state.files, &request.files)))
+    json_object_set_new(report, "differs_from_base", json_true());
 
   /* The master reports the reverts of a stored seed. */
   if (!choices->stored && report_reverts(&volume, &plan, report, err) < 0)

@@ -4,15 +4,22 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/formats/seed_privacy.h"
 #include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/state/feature_levels.h"
 
-#define KEY_SCOPE ".files"
-#define PEM_KEY " PRIVATE KEY-----"
 #define SEALED_MAX ((size_t)SPEC_FILE_MAX + 64)
 
 bool sealed_files_are_supported(const struct api_cache *cache) {
-  return masters_have_feature_level(cache, FEATURE_LEVEL_SAFE_DEPLOYS);
+  struct api_records masters = api_records(cache, API_MASTERS);
+
+  /* A master that is down counts too. One without a version has never connected. */
+  for (const Model__Master *master; (master = api_next(&masters));) {
+    const Model__NodeStatus *status = api_cache_node_status(cache, master->name);
+    if (status && status->version && status->feature_level < FEATURE_LEVEL_SAFE_DEPLOYS)
+      return false;
+  }
+  return true;
 }
 
 static void add_sensitive_names(const Model__ServiceSpec *spec, json_t *hashes) {
@@ -42,7 +49,8 @@ json_t *sealed_files_select(const struct api_cache *cache, const struct spec_set
 
   for (size_t i = 0; i < set->file_count; i++) {
     const struct spec_file *file = &set->files[i];
-    if (file->len && (json_object_get(named, file->sha256) || memmem(file->content, file->len, PEM_KEY, strlen(PEM_KEY))))
+    if (file->len &&
+        (json_object_get(named, file->sha256) || memmem(file->content, file->len, PEM_PRIVATE_KEY_MARKER, strlen(PEM_PRIVATE_KEY_MARKER))))
       json_object_set_new(selected, file->sha256, json_true());
   }
   return selected;
@@ -52,7 +60,7 @@ int sealed_files_prepare(const struct api_cache *cache, const struct keyring *ri
   const struct keyring_key *master = keyring_current(ring, secrets_current_key(cache, NULL), err);
   if (!master)
     return err_context(err, "encrypting mounted files");
-  if (secrets_get(cache, KEY_SCOPE, master->id, NULL))
+  if (secrets_get(cache, SEALED_FILES_SCOPE, master->id, NULL))
     return 0;
 
   uint8_t bytes[CRYPTO_KEY_LEN];
@@ -62,11 +70,11 @@ int sealed_files_prepare(const struct api_cache *cache, const struct keyring *ri
   buf_add(&key, bytes, sizeof bytes);
   crypto_wipe(bytes, sizeof bytes);
 
-  return secrets_put_internal(cache, ring, KEY_SCOPE, master->id, &key, now_ms, txn, err) < 0 ? -1 : 1;
+  return secrets_put_internal(cache, ring, SEALED_FILES_SCOPE, master->id, &key, now_ms, txn, err) < 0 ? -1 : 1;
 }
 
 static int open_key(const struct api_cache *cache, const struct keyring *ring, const char *name, struct buf *key, struct err *err) {
-  if (secrets_open_internal(cache, ring, KEY_SCOPE, name, key, err) < 0)
+  if (secrets_open_internal(cache, ring, SEALED_FILES_SCOPE, name, key, err) < 0)
     return err_context(err, "the key for mounted files");
   return key->len == CRYPTO_KEY_LEN ? 0 : err_set(err, ERR_CORRUPT, "the key for mounted files is damaged");
 }

@@ -7,6 +7,8 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 
+#define SEALED_FILES_SCOPE ".files" /* of the data keys */
+
 /* Returns false while a master of an earlier release could not read encrypted files. */
 bool sealed_files_are_supported(const struct api_cache *cache);
 /* Returns the hashes of the sent files that need encryption, as the keys of an object that the caller owns. */

@@ -214,7 +214,7 @@ static void outdated_json(const struct api_plan *plan, bool as_warnings, struct 
 }
 
 void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, const json_t *new_secrets, const struct api_plan *plan,
-                            struct api_json *json) {
+                            const char *unchecked_volume, struct api_json *json) {
   const struct api_cache *cache = &r->api->cache;
   struct missing missing = {.cache = cache, .coming = new_secrets, .json = json};
   api_json_array(json, "outdated");
@@ -256,6 +256,12 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
     host_paths_warn(cache, &(struct path_user){plan->items[i].project, plan->items[i].name, plan->items[i].host_paths}, json);
   if (!r->by_git) /* a push omits unchanged services, and removes orphans itself */
     compose_deploy_warn(cache, set, api_request_flag(r, "prune"), json);
+  if (*unchecked_volume) {
+    char *text =
+        xasprintf("volume %s could not be checked for conflicts with its directory: see `orcactl status` after its next use", unchecked_volume);
+    api_json_str(json, NULL, text);
+    free(text);
+  }
   standby_warnings(set, json);
   image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});

@@ -8,8 +8,8 @@
 /* Which services are deployed, unchanged and removed, and `changes` with the details. */
 void deploy_answer_plan(const struct api_plan *plan, bool dry_run, struct api_json *json);
 /* `outdated` and `warnings`: missing secrets, and settings that have another effect than expected. new_secrets come with the deploy:
- * deploy_secrets.h. */
+ * deploy_secrets.h. unchecked_volume: from seed_survey.h, or "". */
 void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, const json_t *new_secrets, const struct api_plan *plan,
-                            struct api_json *json);
+                            const char *unchecked_volume, struct api_json *json);
 
 #endif

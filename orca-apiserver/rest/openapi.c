@@ -215,7 +215,7 @@ static const struct { const char *name, *json; } schemas[] = {
 #define VOLUME_SIZE F("size", "{\"type\":[\"integer\",\"null\"]}")
 #define STANDBY F("standby", "{\"type\":[\"object\",\"null\"],\"properties\":{" F("interval_ms", INT) "," F("node", STR) "," F("time", TIME) "," F("age_ms", "{\"type\":[\"integer\",\"null\"]}") "," \
       F("copying", BOOL) "," F("error", STR) "," F("problem", STR) "," F("pause_ms", INT) "," F("bytes", INT) "," F("with", LIST(STR)) "," F("without", LIST(STR)) "}}")
-#define VOLUME_KEYS STANDBY "," F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("seed_version", STR) "," F("seed_settled", BOOL) "," F("seed_kept", STR) "," F("created", TIME) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
+#define VOLUME_KEYS STANDBY "," F("project", STR) "," F("name", STR) "," F("slot", STR) "," F("member", INT) "," F("node", STR) "," F("state", STR) "," F("awaits_seed", BOOL) "," F("seed_note", STR) "," F("seed_version", STR) "," F("seed_settled", BOOL) "," F("seed_stored", BOOL) "," F("seed_kept", STR) "," F("created", TIME) "," F("services", LIST(STR)) "," F("jobs", LIST(STR)) "," LAST_BACKUP
 #define VOLUME_OPERATION "{\"type\":[\"object\",\"null\"],\"properties\":{" F("id", STR) "," F("kind", STR) "," F("phase", STR) "," F("node", STR) "," F("by", STR) "," \
       F("backup", STR) "," F("requested", TIME) "," F("ended", TIME) "," F("error", STR) "}}"
 #define SEED_PATHS OBJECT(F("count", INT) "," F("files", LIST(OBJECT(F("path", STR) "," F("reason", STR)))))

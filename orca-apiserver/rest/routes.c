@@ -30,7 +30,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/metrics/nodes", API_PERM_METRICS, api_get_metrics_nodes, "", NULL, "text", "Prometheus text for nodes and instances, under the names of node_exporter and cAdvisor")
   ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string", NULL, "MetricsHistory", "Figures of nodes and services over the last hour, or with since over up to a day")
   ROUTE("GET", "/api/v1/openapi.json", API_PERM_OPEN, api_get_openapi, "", NULL, "Document", "This document")
-  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean edit:boolean overwrite:boolean", "Deploy", "Plan",
+  ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean edit:boolean overwrite:boolean synced:boolean", "Deploy", "Plan",
         "Deploy an infra directory; with wait, report progress as events; with atomic, return all its services when one fails; with apply_secrets, replace instances that run with older values; with only_new, refuse to change a service that exists, or its secrets")
   ROUTE("GET", "/api/v1/templates", API_PERM_VIEW, api_get_templates, "", NULL, "Templates", "The built-in templates of applications and databases")
   ROUTE("POST", "/api/v1/templates/{name}", API_PERM_DEPLOY, api_post_template, "", "TemplateUse", "TemplateFiles", "The files of a template for a project, with random values for the secrets that it lacks; nothing is stored")

@@ -119,6 +119,7 @@ static void seed_json(const struct api_cache *cache, const Model__VolumeRecord *
 
   api_json_str(json, "seed_version", PB_STR(version));
   api_json_bool(json, "seed_settled", version && seed_version_is_settled(cache, record, version));
+  api_json_bool(json, "seed_stored", volume && volume->n_seed_files && !spec_seed_is_absent(volume));
   api_json_str(json, "seed_kept", kept_files(cache, record));
 }
 

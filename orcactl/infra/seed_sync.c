@@ -144,7 +144,7 @@ static Model__SeedState *request_header(const struct ctl *ctl, const struct seed
   add_choices(ctl, directory, "use-volume", "use_volume", request);
   PB_SET(request, delete_files, directory->delete_files || ctl_flag(ctl, "delete-files"));
   PB_SET(request, dry_run, pass == PASS_CHECK);
-  PB_SET(request, always_stage, pass == PASS_STAGE_EVERYWHERE);
+  PB_SET(request, always_stage, pass == PASS_STAGE_EVERYWHERE || directory->replaces_stored);
   PB_SET(request, stored, !spec_seed_is_streamed(directory->volume));
   PB_SET(request, immediate, is_deployed(row, directory->version));
 
@@ -237,7 +237,20 @@ static bool needs_new_version(const struct seed_directory *directory) {
   return false;
 }
 
+/* A spec keeps its stored files while its version stays. Other contents need a new version, even if the volume has them already. */
+static int check_stored_files(struct ctl *ctl, struct seed_directory *directory, struct err *err) {
+  if (!spec_seed_is_streamed(directory->volume) || !json_flag(json_array_get(directory->rows, 0), "seed_stored"))
+    return 0;
+  if (sync_rows(ctl, directory, PASS_CHECK, err) < 0)
+    return -1;
+
+  json_each(report, directory->reports) directory->replaces_stored |= json_flag(report, "differs_from_base");
+  return 0;
+}
+
 static int sync_directory(struct ctl *ctl, struct seed_directory *directory, enum pass pass, struct err *err) {
+  if (check_stored_files(ctl, directory, err) < 0)
+    return -1;
   if (sync_rows(ctl, directory, pass, err) < 0)
     return -1;
 

@@ -15,7 +15,7 @@ struct seed_directory {
   struct seed_manifest files;
   json_t *reports;
   char *version;
-  bool delete_files, not_compared;
+  bool delete_files, not_compared, replaces_stored;
 };
 
 struct seed_directories {

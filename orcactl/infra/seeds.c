@@ -158,7 +158,7 @@ static int check_seed(struct ctl *ctl, struct seed_walk *w, const Model__Volume 
   return 0;
 }
 
-int seeds_check(struct ctl *ctl, const struct spec_set *set, bool dry_run, json_t *body, json_t **ret, struct err *err) {
+int seeds_check(struct ctl *ctl, const struct spec_set *set, bool dry_run, json_t *body, json_t **ret, bool *ret_synced, struct err *err) {
   AUTO(walk_end) struct seed_walk w = walk_begin(set);
   AUTO(seed_directories_free) struct seed_directories directories = {0};
   AUTO_JSON json_t *pending = allocated(json_array());
@@ -169,6 +169,13 @@ int seeds_check(struct ctl *ctl, const struct spec_set *set, bool dry_run, json_
 
   if (seed_sync(ctl, &directories, dry_run, body, err) < 0)
     return -1;
+
+  bool synced = directories.count > 0;
+  for (size_t i = 0; i < directories.count; i++)
+    synced &= !directories.list[i].not_compared;
+  if (ret_synced)
+    *ret_synced = synced;
+
   *ret = TAKE(pending);
   return 0;
 }
@@ -295,6 +302,35 @@ bool seeds_verify(struct ctl *ctl, const struct spec_set *set, json_t *warnings)
       fprintf(stderr, "%s: %s\n", rc > 0 ? "error" : "warning", CLEAN(json_as_text(note)));
   }
   return rc <= 0;
+}
+
+static const char *find_note(const json_t *rows, const char *service) {
+  json_each(row, rows) json_each(user, json_object_get(row, "services")) {
+    if (!json_flag(row, "old") && *json_text(row, "seed_note") && strcmp(json_as_text(user), service) == 0)
+      return json_text(row, "seed_note");
+  }
+  return NULL;
+}
+
+int seeds_verify_rollback(struct ctl *ctl, const char *service, struct err *err) {
+  const char *slash = strchr(service, '/');
+  if (!slash)
+    return err_set(err, ERR_INTERNAL, "the response names no service");
+  AUTO_FREE char *project = xasprintf("%.*s", (int)(slash - service), service);
+
+  /* As after a deploy, a note may be outdated. */
+  for (unsigned polls = 0;; polls++) {
+    AUTO_JSON json_t *rows = list_volumes(ctl, project, NULL, err);
+    if (!rows)
+      return err_context(err, "verifying the rollback's files");
+
+    const char *note = find_note(rows, slash + 1);
+    if (!note)
+      return 0;
+    if (polls == REPORT_POLLS)
+      return err_set(err, ERR_CONFLICT, "files were not restored: %s", note);
+    nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+  }
 }
 
 /* ---- drift ---- */

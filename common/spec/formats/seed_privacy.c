@@ -75,7 +75,7 @@ static bool content_may_be_stored(const struct file_source *source, const char *
     return false; /* the upload reports the error */
 
   const char *text = buf_str(&content);
-  return ends_in(path, asset_endings) || (strlen(text) == content.len && !strstr(text, " PRIVATE KEY-----"));
+  return ends_in(path, asset_endings) || (strlen(text) == content.len && !strstr(text, PEM_PRIVATE_KEY_MARKER));
 }
 
 bool seed_may_be_stored(const struct file_source *source, const struct folder_listing *listing) {

@@ -7,6 +7,8 @@
 
 #include "common/spec/formats/folder_listing.h"
 
+#define PEM_PRIVATE_KEY_MARKER " PRIVATE KEY-----"
+
 /* A shortcut that is much cheaper than a listing. directory: a path on this machine. Returns false if it cannot be read. */
 bool seed_has_too_many_files(const char *directory);
 /* Returns false if the directory is large, or may contain credentials or application data. */

@@ -63,7 +63,12 @@ json_t *spec_set_parts(const struct spec_set *set) {
 bool spec_file_is_sensitive(const char *path) {
   static const char *const patterns[] = {"*.env",   ".env.*", "*.key",  "*key.pem", "*.p12",      "*.pfx",
                                          ".pgpass", ".netrc", "id_rsa", "id_ecdsa", "id_ed25519", "acme.json"};
+  static const char *const exempt[] = {"*.example", "*.sample", "*.dist", "*.template", "*pubkey.pem"};
   const char *slash = strrchr(path, '/');
+
+  for (size_t i = 0; i < sizeof exempt / sizeof *exempt; i++)
+    if (fnmatch(exempt[i], slash ? slash + 1 : path, FNM_CASEFOLD) == 0)
+      return false;
 
   for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
     if (fnmatch(patterns[i], slash ? slash + 1 : path, FNM_CASEFOLD) == 0)
@@ -74,7 +79,7 @@ bool spec_file_is_sensitive(const char *path) {
 /* ---- seeds ---- */
 
 const char *spec_seed_remedy(const char *reason) {
-  if (strcmp(reason, SPEC_SEED_MISSING) == 0)
+  if (strstr(reason, SPEC_SEED_MISSING))
     return "Run `orcactl deploy` from a checkout that has them";
   return "Run `orcactl deploy` where the directory is; --use-local PATH or --use-volume PATH resolves a conflict";
 }

@@ -1,5 +1,6 @@
 #include "orca-apiserver/deploy/previews/preview_files.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
@@ -7,10 +8,18 @@
 #include "common/spec/spec.h"
 #include "common/string_match.h"
 
+static bool is_secret_file(const char *path) {
+  const char *slash = strrchr(path, '/');
+  const char *name = slash ? slash + 1 : path;
+
+  return spec_file_is_sensitive(name) || fnmatch("*service-account*.json", name, FNM_CASEFOLD) == 0 ||
+         fnmatch("*credentials*.json", name, FNM_CASEFOLD) == 0;
+}
+
 static void filter_files(Model__MountFile **files, size_t *count) {
   size_t kept = 0;
   for (size_t i = 0; i < *count; i++) {
-    if (!files[i]->folder && spec_file_is_sensitive(PB_STR(files[i]->path)))
+    if (!files[i]->folder && is_secret_file(PB_STR(files[i]->path)))
       pb_free(files[i]);
     else
       files[kept++] = files[i];
@@ -22,7 +31,7 @@ static void filter_files(Model__MountFile **files, size_t *count) {
 static bool filter_mount(Model__Mount *mount) {
   if (mount->template_)
     return true;
-  if (spec_file_is_sensitive(PB_STR(mount->source)) || spec_file_is_sensitive(PB_STR(mount->target)))
+  if (is_secret_file(PB_STR(mount->source)) || is_secret_file(PB_STR(mount->target)))
     return false;
   if (!mount->n_files)
     return true;
@@ -51,7 +60,7 @@ void preview_omit_secret_files(Model__ServiceSpec *spec) {
 }
 
 static bool is_env_file(const char *path) {
-  return ends_with(path, ".env") || ends_with(path, ".env.local") || strstr(path, ".env.prod");
+  return ends_with(path, ".env") || ends_with(path, ".env.local") || (strstr(path, ".env.prod") && spec_file_is_sensitive(path));
 }
 
 static const char *find_env_file(Model__MountFile *const *files, size_t count) {

@@ -7,8 +7,9 @@
 #include "orca-apiserver/rest/api.h"
 
 struct seed_findings {
-  char conflict[340]; /* "volume shop/site: a container has changed a.ini", or "" */
-  char skipped[140];  /* a volume that would keep its current files, or "" */
+  char conflict[340];  /* "volume shop/site: a container has changed a.ini", or "" */
+  char skipped[140];   /* a volume that would keep its current files, or "" */
+  char unchecked[140]; /* a volume whose node gave no answer, or "" */
 };
 
 /* Called once, possibly before the function that starts the survey returns. */

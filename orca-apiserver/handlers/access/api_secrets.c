@@ -9,6 +9,7 @@
 #include "common/tls/cert.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
+#include "orca-apiserver/access/sealed_files.h"
 #include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/site_certs.h"
@@ -531,7 +532,7 @@ static int build_rotation(struct api_write *w, struct storec_txn *txn, struct er
       continue;
     if (reseal(t->ring, secret, all.key, all.mod, txn, err) < 0)
       return -1;
-    t->resealed += strcmp(PB_STR(secret->project), SECRETS_FORMER) != 0;
+    t->resealed += strcmp(PB_STR(secret->project), SECRETS_FORMER) != 0 && strcmp(PB_STR(secret->project), SEALED_FILES_SCOPE) != 0;
   }
   if (reseal_certificates(&w->api->cache, t->ring, txn, err) < 0 || master_keys_rotate(w->api, &t->ring->next, txn, err) < 0)
     return -1;

@@ -77,6 +77,9 @@ static int roll_back_secrets(struct api_write *w, const Model__Service *service,
   edit_report_rollback(&w->api->cache, service, &note);
   if (*c->directories.skipped)
     buf_printf(&note, "%svolume %s keeps its current files: deploy the directory to change them", note.len ? "; " : "", c->directories.skipped);
+  if (*c->directories.unchecked)
+    buf_printf(&note, "%svolume %s could not be checked, so its files may not be restored: see `orcactl status`", note.len ? "; " : "",
+               c->directories.unchecked);
   api_text_copy(c->note, sizeof c->note, buf_str(&note));
   return 0;
 }

@@ -59,6 +59,7 @@ struct deploy {
   json_t *new_secrets;  /* of the set, still to be set: deploy_secrets.h */
   json_t *kept_secrets; /* see deploy_secrets_keep_rotated() */
   struct deploy_edits edits;
+  struct seed_findings directories;
   struct api_request *request; /* referenced while agents are asked */
   struct buf plan;             /* the answer's fields, as JSON */
   bool begun;                  /* a part is stored: `plan` stays */
@@ -499,7 +500,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     struct api_json json = {.out = &d->plan};
     deploy_answer_plan(&plan, false, &json);
     cluster_json(w->request, d, &plan, &json);
-    deploy_answer_warnings(w->request, &d->set, d->new_secrets, &plan, &json);
+    deploy_answer_warnings(w->request, &d->set, d->new_secrets, &plan, d->directories.unchecked, &json);
   }
   bool marked = deploy_secrets_mark_deployed(&w->api->cache, &w->api->keyring, &d->set, d->kept_secrets, txn);
   AUTO_JSON json_t *sealed = sealed_files_select(&w->api->cache, &d->set);
@@ -574,7 +575,7 @@ static void answer_plan(struct api_request *r, const struct deploy *d, const str
   deploy_answer_plan(plan, true, &json);
   cluster_json(r, d, plan, &json);
   deploy_edits_write_builds(&d->edits, &json);
-  deploy_answer_warnings(r, &d->set, d->new_secrets, plan, &json);
+  deploy_answer_warnings(r, &d->set, d->new_secrets, plan, d->directories.unchecked, &json);
   api_plan_steps(r, json, plan);
 }
 
@@ -650,6 +651,7 @@ static struct bus_conn *connected_agent(void *gateway, const char *node) {
 
 static void on_directories_checked(void *arg, const struct seed_findings *findings) {
   struct deploy *d = arg;
+  d->directories = *findings;
   if (*findings->conflict) {
     api_fail_with(d->request, ERR_UNPROCESSABLE, "%s. %s", findings->conflict, spec_seed_remedy(findings->conflict));
     end_unwritten(d);
@@ -663,7 +665,9 @@ static void on_paths_found(void *arg, Model__HostPaths *result) {
   struct deploy *d = arg;
   d->host_paths = result;
 
-  if (d->edits.author.kind == AUTHOR_FILE && !d->request->by_git) /* orcactl has compared its directories itself */
+  /* `orcactl plan` and `drift` list conflicts themselves, and still need the plan. */
+  bool is_local_plan = d->edits.author.kind == AUTHOR_FILE && !d->request->by_git && api_request_flag(d->request, "dry_run");
+  if (is_local_plan || api_request_flag(d->request, "synced"))
     api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
   else
     seed_survey_deploy(d->request->api, &d->set, on_directories_checked, d);

@@ -36,6 +36,7 @@ struct deploy {
   struct ctl *ctl;
   struct progress progress;
   json_t *plan, *done;
+  bool synced;
 };
 
 static void print_list(const json_t *names, const char *what) {
@@ -297,20 +298,25 @@ static int send_seeds(struct deploy *d, json_t *seeds, struct err *err) {
   return 0;
 }
 
+static void deploy_path(const struct deploy *d, const char *query, char path[128]) {
+  AUTO_FREE char *synced = xasprintf("%s%ssynced=true", query, *query ? "&" : "");
+  infra_deploy_path(d->ctl, d->synced ? synced : query, path);
+}
+
 static int send_deploy(struct deploy *d, const struct spec_set *set, const json_t *body, json_t *seeds) {
   struct ctl *ctl = d->ctl;
   struct err err;
   char path[128];
   bool atomic = ctl_flag(ctl, "atomic"), waits = !ctl_flag(ctl, "no-wait") && !ctl_flag(ctl, "detach");
   if (!waits || json_array_size(seeds)) {
-    infra_deploy_path(ctl, atomic ? "atomic=true" : "", path);
+    deploy_path(d, atomic ? "atomic=true" : "", path);
     if (api_call(ctl, "POST", path, body, &d->plan, &err) < 0)
       return infra_refused(ctl, set, &err);
     print_plan(d);
   }
   if (json_array_size(seeds) && send_seeds(d, seeds, &err) < 0)
     return ctl_fail(ctl, &err);
-  infra_deploy_path(ctl, atomic ? "wait=true&atomic=true" : "wait=true", path);
+  deploy_path(d, atomic ? "wait=true&atomic=true" : "wait=true", path);
   if (waits && follow(d, path, body, &err) < 0)
     return infra_refused(ctl, set, &err);
   if (waits && !seeds_verify(ctl, set, json_object_get(d->plan, "warnings")))
@@ -395,7 +401,7 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   json_t *seeds = NULL;
   AUTO_JSON json_t *replies = allocated(json_object());
   int rc = CTL_OK;
-  if (seeds_check(ctl, set, false, body, &seeds, &err) < 0)
+  if (seeds_check(ctl, set, false, body, &seeds, &d.synced, &err) < 0)
     rc = ctl_fail(ctl, &err);
   else if (ctl_flag(ctl, "prune"))
     rc = confirm_prune(ctl, body, set);

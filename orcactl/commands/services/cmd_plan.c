@@ -12,7 +12,7 @@
 static int show_plan(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct err err;
   AUTO_JSON json_t *seeds = NULL;
-  if (seeds_check(ctl, set, true, body, &seeds, &err) < 0)
+  if (seeds_check(ctl, set, true, body, &seeds, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
 
   AUTO_JSON json_t *builds = json_array();

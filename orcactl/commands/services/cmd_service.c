@@ -10,12 +10,23 @@
 #include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/compose_files.h"
+#include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
 
 static void print_result(const json_t *reply, const char *said) {
   const char *note = CLEAN(json_text(reply, "note"));
   bool changed = !json_is_false(json_object_get(reply, "changed"));
   printf("%s: %s%s%s\n", CLEAN(json_text(reply, "service")), changed ? said : "unchanged", *note ? "; " : "", note);
+}
+
+static int verify_rollback(struct ctl *ctl, json_t *reply) {
+  struct err err;
+  if (seeds_verify_rollback(ctl, json_text(reply, "service"), &err) == 0)
+    return CTL_OK;
+
+  fprintf(stderr, "error: %s\n", CLEAN(err.msg));
+  json_object_set_new(reply, "ok", json_false());
+  return CTL_FAILED;
 }
 
 /* Sends METHOD /services/NAME/TAIL?QUERY for each of the first `names` arguments and prints "shop/api: SAID", or that nothing has changed. */
@@ -40,6 +51,8 @@ static int change(struct ctl *ctl, int names, const char *method, const char *ta
   }
   for (size_t i = 0; ctl_flag(ctl, "wait") && i < json_array_size(all); i++) {
     int rc = deploy_wait(ctl, json_array_get(all, i));
+    if (rc == CTL_OK && strcmp(tail, "/rollback") == 0)
+      rc = verify_rollback(ctl, json_array_get(all, i));
     worst = worst == CTL_OK ? rc : worst;
   }
   if (ctl->output == CTL_JSON)

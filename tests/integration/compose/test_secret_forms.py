@@ -46,6 +46,8 @@ def test_a_preview_gets_no_passwords_from_connection_strings_or_files(cluster, t
     (project.directory / ".env").write_text("".join(f"V{n}='{form}'\n" for n, form in enumerate(forms)))
     (project.directory / "conf").mkdir()
     (project.directory / "conf/prod.env").write_text("Real6")
+    (project.directory / "conf/gcp-service-account.json").write_text("Real7")
+    (project.directory / "conf/credentials.json").write_text("Real8")
     (project.directory / "conf/app.ini").write_text("harmless")
     project.ctl("deploy")
     assert "Real" not in cluster.api("GET", "/api/v1/services/web").text

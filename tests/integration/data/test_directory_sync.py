@@ -1,6 +1,7 @@
 """docs/services/directory-sync.md: mounted directories of a Compose project sync file by file."""
 import hashlib
 import itertools
+import json
 import os
 import pty
 import random
@@ -212,6 +213,9 @@ def test_a_rest_deploy_fails_if_a_new_service_or_job_lacks_its_edit(c):
         response = c.api("POST", "/api/v1/deploy", body, timeout=60)
         assert response.status == 422 and "volume shop/site: a container has changed link" in response.text, response.text
 
+    response = c.api("POST", "/api/v1/deploy", scheduled, timeout=60, headers={"Orca-Source": "ci"})
+    assert response.status == 422 and "a container has changed link" in response.text, response.text
+
     users.shell(c, "ln -sf first /www/link")
     assert c.api("POST", "/api/v1/deploy", scheduled, timeout=60).status == 200
     users.shell(c, "ln -sf later /www/link")
@@ -222,7 +226,9 @@ def test_a_rest_deploy_fails_if_a_new_service_or_job_lacks_its_edit(c):
 
 @long
 def test_an_unavailable_node_blocks_only_a_changed_directory(c):
-    p = Project(c, {"a": "1", **BINARY})
+    p = Project(c, {"a": "0", **BINARY})
+    p.write({"a": "1"})
+    p.deploy()
     node = c.join("n2")
     p.ctl("volume", "move", f"{p.name}/folder.site", "n2")
     node.stop()
@@ -231,6 +237,7 @@ def test_an_unavailable_node_blocks_only_a_changed_directory(c):
     p.write({"a": "2"})
     result = p.ctl("deploy", "--no-wait", check=False)
     assert result.returncode == 3 and "syncing volume" in result.stderr
+    assert "could not be checked" in p.ctl("rollback", f"{p.name}/web").stdout
 
 
 @long
@@ -577,6 +584,28 @@ def test_a_rollback_to_a_revision_without_its_directory(c, extra):
     assert "keeps its current files" in result.stdout + result.stderr and p.sh("cat a") == "3"
 
 
+def test_a_rollback_fails_if_it_cannot_restore_the_files(c):
+    p = Project(c, {"a": "1", **BINARY})
+    p.write({"a": "2"})
+    p.deploy()
+    p.sh("for f in .orca-seed.d/old*; do test -f $f && echo damaged >$f; done")
+
+    result = p.ctl("rollback", f"{p.name}/web", "--wait", check=False)
+    assert result.returncode == 1 and "files were not restored" in result.stderr and "not in sync" in result.stderr, result
+    assert p.sh("cat a") == "2"
+
+
+def test_files_copied_from_the_container_replace_the_stored_ones(c):
+    p = Project(c, {"config": "old"})
+    assert users.inspect(c, f"{p.name}/folder.site")["seed_stored"]
+    p.sh("printf new >config; printf A=1 >.env")
+    p.write({"config": "new", ".env": "A=1"})
+
+    p.deploy()
+    assert not users.inspect(c, f"{p.name}/folder.site")["seed_stored"]
+    assert p.sh("cat config .env") == "newA=1" and "Nothing to change" in p.deploy().stdout
+
+
 def test_another_users_checkout_restarts_nothing(c):
     p = Project(c, {"a": "1"})
     for path, mode in ((p.directory, 0o775), (p.directory / "a", 0o664)):
@@ -602,7 +631,7 @@ def test_drift_compares_a_directory_that_only_the_node_has(c):
 
 
 def test_mounted_credentials_are_encrypted_and_missing_paths_are_refused(c):
-    p = Project(c, {"a": "public-page", "inner.ini": "inner"})
+    p = Project(c, {"a": "public-page", ".env.example": "A=", "pubkey.pem": "public", "inner.ini": "inner"})
     p.write({"../conf/tls.key": "hidden-1", "../settings": "hidden-2", ".env.qa": "hidden-3"})
     p.edit_compose(':/www"', ':/www", "./conf:/conf:ro", "./settings:/app/.env:ro", "./site/inner.ini:/inner.ini:ro"')
     p.deploy()
@@ -624,7 +653,7 @@ def test_encrypted_files_survive_a_key_rotation(c):
     p.write({"../conf/a.key": "hidden-1"})
     p.edit_compose(':/www"]', ':/www", "./conf:/conf:ro"]\n    deploy: {replicas: 0}')
     p.deploy()
-    c.ctl("secrets", "rotate-key")
+    assert json.loads(c.ctl("secrets", "rotate-key", "-o", "json").stdout)["resealed"] == 0
 
     p.write({"../conf/b.key": "hidden-2"})
     p.edit_compose("replicas: 0", "replicas: 1")
