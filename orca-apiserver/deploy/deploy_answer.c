@@ -154,6 +154,13 @@ static void item_warnings(const struct api_plan_item *item, struct api_json *jso
     api_json_str(json, NULL, text);
   }
 
+  if (item->defers_compose) {
+    AUTO_FREE char *text = xasprintf(
+        "%s/%s gets Compose's DNS names and its clients' IP addresses with its next change; until then, clients appear with private addresses",
+        item->project, item->name);
+    api_json_str(json, NULL, text);
+  }
+
   if (item->stale_image) {
     AUTO_FREE char *text = xasprintf("%s/%s: `image` is ignored, because it is not the current build of the repository. Remove it from the file; "
                                      "`orcactl rollback` reverts to an earlier build",

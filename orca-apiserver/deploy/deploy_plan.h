@@ -43,6 +43,7 @@ struct api_plan_item {
   char *diff;                /* unified diff in TOML; NULL: none */
   char *removes;             /* see removed_settings.h */
   bool stale_image;          /* its `image` is ignored: see built_image.h */
+  bool defers_compose;       /* it gets [service.compose] with its next change */
 
   Model__HostPaths *host_paths; /* see runtime/host_paths.h */
 };

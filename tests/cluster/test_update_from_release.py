@@ -97,7 +97,6 @@ def services_with_certificates(c):
     for node in c.all:
         for name in ("shop", "ledger"):
             wait_for(lambda n=node, host=f"{name}.example.test": https_get(n.address, host, "/", c.trust), 90, every=0.5, message=f"{node.name} has a certificate of {name}")
-    c.facts.certificates = certificates(c)
 
 
 @before_update
@@ -189,6 +188,7 @@ def update_under_load(c, repo, masters):
         repo.add_to(node, "orca-master" if node is c.n1 or masters == 3 else "orca-worker")
     assert {n["packages"][-2:] for n in c.json("nodes")["nodes"]} == {"-1"}
     c.facts.containers = c.containers()
+    c.facts.certificates = certificates(c)
     with contextlib.ExitStack() as clients:
         c.facts.loads = [clients.enter_context(Load(n, 4, "shop.example.test", pause_ms=20)) for n in c.all]
         c.facts.writer = clients.enter_context(Writer([n.address for n in c.all], "ledger.example.test", "/cgi-bin/add", c.trust))

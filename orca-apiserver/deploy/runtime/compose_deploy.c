@@ -51,6 +51,15 @@ bool compose_deploy_same_revision(const struct api_cache *cache, const Model__Se
   return spec_same_revision(completed, deployed);
 }
 
+bool compose_deploy_only_adds_settings(const struct spec_set *set, const Model__ServiceSpec *wanted, const Model__ServiceSpec *deployed) {
+  if (deployed->compose || !wanted->compose || !json_object_get(set->inactive, wanted->project))
+    return false;
+
+  Model__ServiceSpec without = *wanted; /* shares its parts */
+  without.compose = NULL;
+  return spec_same_rules(&without, deployed);
+}
+
 /* name: NULL for any service of the project. */
 static bool is_sent(const struct spec_set *set, const char *project, const char *name) {
   for (size_t i = 0; i < set->service_count; i++)

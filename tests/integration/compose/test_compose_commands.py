@@ -264,8 +264,8 @@ def test_a_project_of_the_previous_release_keeps_its_containers_and_port(image, 
         cluster.stop()
         cluster.start()
         wait_for(lambda: "runs an earlier release" not in project.ctl("plan"), message="the node is updated")
-        project.ctl("deploy")
         output = project.ctl("deploy")
+        assert "earlier/web gets Compose's DNS names" in output
         assert "Nothing to change" in output and "earlier/worker is still restarted" in output
         assert [project.container(name)["Id"] for name in ("web", "worker")] == before
         assert fetch(cluster, port) == b"up\n"
