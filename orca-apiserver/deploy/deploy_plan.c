@@ -414,7 +414,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   } else if (old->suspended) {
     item->change = API_CHANGE_START;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
-  } else if (!spec_same_rules(spec, current->spec)) {
+  } else if (!spec_same_rules(spec, current->spec) && !compose_deploy_only_adds_settings(set, spec, current->spec)) {
     item->change = API_CHANGE_UPDATE;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
   } else {
