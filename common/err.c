@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text_elide.h"
+
 static const struct {
   const char *text;
   int http;
@@ -27,7 +29,7 @@ static void one_line(char *s) {
 __attribute__((format(printf, 4, 0))) static void vset(struct err *e, enum err_code code, int sys_errno, const char *fmt, va_list ap) {
   e->code = code;
   e->sys_errno = sys_errno;
-  vsnprintf(e->msg, sizeof e->msg, fmt, ap);
+  text_vformat_elided(e->msg, sizeof e->msg, fmt, ap);
 }
 
 int err_set(struct err *e, enum err_code code, const char *fmt, ...) {
@@ -76,9 +78,12 @@ int err_errno(struct err *e, int sys_errno, const char *fmt, ...) {
   va_start(ap, fmt);
   vset(e, code_of_errno(sys_errno), sys_errno, fmt, ap);
   va_end(ap);
-  size_t used = strlen(e->msg);
+
+  char head[sizeof e->msg];
+  memcpy(head, e->msg, sizeof head);
+
   char text[96];
-  snprintf(e->msg + used, sizeof e->msg - used, ": %s", strerror_r(sys_errno, text, sizeof text));
+  text_format_elided(e->msg, sizeof e->msg, "%s: %s", head, strerror_r(sys_errno, text, sizeof text));
   one_line(e->msg);
   return -1;
 }
@@ -89,12 +94,11 @@ int err_context(struct err *e, const char *fmt, ...) {
   char head[sizeof e->msg];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(head, sizeof head, fmt, ap);
+  text_vformat_elided(head, sizeof head, fmt, ap);
   va_end(ap);
   char tail[sizeof e->msg];
   memcpy(tail, e->msg, sizeof tail);
-  /* The context never crowds out the cause: it gets at most half of the room. */
-  snprintf(e->msg, sizeof e->msg, "%.*s: %.*s", (int)(sizeof e->msg / 2), head, (int)(sizeof e->msg / 2 - 4), tail);
+  text_format_elided(e->msg, sizeof e->msg, "%s: %s", head, tail);
   one_line(e->msg);
   return -1;
 }

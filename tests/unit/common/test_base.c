@@ -18,6 +18,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/err.h"
+#include "common/text_elide.h"
 #include "proto/model.pb-c.h"
 
 static void err_carries_code_text_and_context(void **state) {
@@ -43,6 +44,38 @@ static void err_context_never_crowds_out_the_cause(void **state) {
   err_set(&e, ERR_IO, "the cause");
   err_context(&e, "%s", context);
   assert_non_null(strstr(e.msg, "the cause"));
+}
+
+static void long_errors_keep_their_subject_and_remedy(void **state) {
+  (void)state;
+  struct err e;
+
+  err_set(&e, ERR_IO, "%0400d: free some space", 0);
+  err_context(&e, "backup");
+  assert_int_equal(strlen(e.msg), strlen("backup: ") + 400 + strlen(": free some space"));
+
+  err_set(&e, ERR_IO, "upload failed: %02000d: free some space", 0);
+  err_context(&e, "backup");
+  assert_non_null(strstr(e.msg, "backup: upload failed: 000"));
+  assert_non_null(strstr(e.msg, "000 ... 000"));
+  assert_non_null(strstr(e.msg, "000: free some space"));
+
+  err_errno(&e, ENOSPC, "%02000d", 0);
+  assert_non_null(strstr(e.msg, "000: No space left on device"));
+}
+
+static void elided_text_fits_and_keeps_characters_whole(void **state) {
+  (void)state;
+  static const char text[] = "<€€€€€€€€€€€€>";
+
+  for (size_t size = 16; size <= sizeof text; size++) {
+    char result[sizeof text];
+    text_format_elided(result, size, "%s", text);
+    assert_in_range(strlen(result), size - 3, size - 1);
+    assert_non_null(strstr(result, "<€"));
+    assert_non_null(strstr(result, "€>"));
+    assert_int_equal(strstr(result, "€ ... €") != NULL, size < sizeof text);
+  }
 }
 
 static void err_codes_survive_the_wire(void **state) {
@@ -307,6 +340,8 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(err_carries_code_text_and_context),
       cmocka_unit_test(err_context_never_crowds_out_the_cause),
+      cmocka_unit_test(long_errors_keep_their_subject_and_remedy),
+      cmocka_unit_test(elided_text_fits_and_keeps_characters_whole),
       cmocka_unit_test(err_codes_survive_the_wire),
       cmocka_unit_test(buf_grows_up_to_its_cap_and_stays_failed),
       cmocka_unit_test(hashes_and_base64_are_the_standards),
