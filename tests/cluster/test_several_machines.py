@@ -1,4 +1,5 @@
 """Three machines with systemd, made from the packages: join, deploy, names, isolation, a power cut, return, updates and reboots, masters down."""
+import concurrent.futures
 import contextlib
 import json
 import socket
@@ -63,11 +64,18 @@ def shared_address(machines):
 def test_a_dead_machines_instance_runs_elsewhere_and_not_twice(machines, shared_address):
     n3 = machines.n3
     assert shared_address in n3.sh("ip -4 -o addr") and shared_address not in machines.n2.sh("ip -4 -o addr")
-    began = time.monotonic()
-    n3.cut_power()
-    wait_for(lambda: connects(shared_address), 10, message="n2 has taken the address")
-    print(f"the address answered after {time.monotonic() - began:.1f} s")
-    assert time.monotonic() - began < 3
+
+    # `docker kill` returns only after the host has flushed its disk to unmount the machine, which can take longer than the failover.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        began = time.monotonic()
+        cut = pool.submit(n3.cut_power)
+        wait_for(lambda: not connects(shared_address), 10, message="n3 is down")
+        wait_for(lambda: connects(shared_address), 10, message="n2 has taken the address")
+        failover = time.monotonic() - began
+        cut.result()
+
+    print(f"the address answered after {failover:.1f} s; docker kill returned after {time.monotonic() - began:.1f} s")
+    assert failover < 3
     assert machines.n2.sh("cat /run/orca/moved") == f"take {shared_address} n2"
     wait_for(lambda: len(machines.ready_on("shop")) == 3 and "n3" not in machines.ready_on("shop"), 20, every=0.1, message="three instances without n3")
     print(f"replaced after {time.monotonic() - began:.1f} s")
