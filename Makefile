@@ -197,6 +197,12 @@ $(WEB): orca-apiserver/web/build orca-apiserver/web/bundle.js orca-apiserver/web
 	$(call say,WEB)
 	$(Q)orca-apiserver/web/build $(abspath $(@D))
 
+.PHONY: docs-site
+docs-site:
+	@deploy/local/deps docs
+	@/usr/bin/python3 -B -m mkdocs build --config-file docs/site/mkdocs.yml --site-dir $(abspath $(B))/docs-site
+	@echo 'To browse it: python3 -m http.server --bind 127.0.0.1 --directory $(B)/docs-site'
+
 test:
 	@deploy/local/deps build run web unit
 	@tests/run all
