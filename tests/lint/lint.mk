@@ -31,9 +31,9 @@ lint-links:
 lint-cores: all
 	@python3 tests/lint/cores.py $(B)
 TYPED_PYTHON := orcactl/templates/postgres/image/orca_postgres tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
-TYPED_PYTHON += tests/integration/data/file_trees.py
+TYPED_PYTHON += tests/integration/data/file_trees.py docs/site/site_hooks.py examples/guestbook/app.py
 lint-python:
-	@flake8 tests orcactl/templates
+	@flake8 tests orcactl/templates docs examples
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
 	@# These build on modules without annotations.
 	@MYPYPATH=tests/lib:tests/bench:tests/integration/web mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py tests/lib/docker_images/engine_images.py tests/lib/docker_images/application_images.py tests/bench/data/bench_backup.py \
