@@ -24,13 +24,13 @@ int state_may_be_new(const struct node_config *config, struct err *err) {
     return 0;
   return err_set(
       err, ERR_CONFLICT,
-      "the store has no state%s%.100s, but this cluster has existed: it is not founded a second time. Check [store] in node.toml. If the "
-      "state is lost, bring it back from a backup: `orcactl restore-cluster`, or `orca-storectl snapshot restore`. See docs/cluster/recovery.md",
-      etcd ? " in etcd below " : "", etcd ? config->store_prefix : "");
+      "the store has no state%s%.100s, but this cluster was already initialized: refusing to initialize it again. Check [store] in node.toml. If the "
+      "state is lost, restore it from a backup with `orcactl restore-cluster` or `orca-storectl snapshot restore`. See docs/cluster/recovery.md",
+      etcd ? " in etcd under " : "", etcd ? config->store_prefix : "");
 }
 
 int state_mark_existed(const struct node_config *config, struct err *err) {
-  static const char text[] = "This cluster has had a state. While this file exists, orca-apiserver does not start on an empty one.\n";
+  static const char text[] = "This cluster has been initialized. While this file exists, orca-apiserver refuses to start with an empty store.\n";
   char path[PATH_MAX];
   int marked = find_mark(config, path, err);
   return marked < 0 ? -1 : marked ? 0 : file_write(path, text, sizeof text - 1, 0400, err);

@@ -55,7 +55,7 @@ static int read_line(const char *dir, const char *name, size_t len, const char *
     return err_errno(err, errno, "%s", path);
   text[strcspn(text, "\r\n")] = 0;
   if (strlen(text) != len || strspn(text, letters) != len)
-    return err_set(err, ERR_INVALID, "%s: not one line of %zu characters as expected", path, len);
+    return err_set(err, ERR_INVALID, "%s: expected one line of %zu characters", path, len);
   memcpy(out, text, len + 1);
   return 0;
 }
@@ -162,7 +162,7 @@ static void put_token(const struct api *api, const char *name, uint8_t hash[32],
   token.hash = (ProtobufCBinaryData){.len = 32, .data = hash};
   PB_SET(&token, created_ms, api_now_ms(api));
   api_put(txn, API_TOKENS, id, mod, &token.base);
-  log_info("token taken", "name", name, "role", role);
+  log_info("token imported", "name", name, "role", role);
 }
 
 /* After `orcactl restore-cluster` the store has tokens, and this file one more: it is deleted once that is stored. */
@@ -191,7 +191,7 @@ static int bootstrap_token(struct api *api, struct storec_txn *txn, struct err *
   }
   if (err->code != ERR_NOT_FOUND)
     return -1;
-  log_warn("the store has no token, and there is no apiserver/first-token in key_dir: no login is possible");
+  log_warn("nobody can log in: the store has no token, and key_dir has no apiserver/first-token");
   return 0;
 }
 
@@ -265,7 +265,7 @@ static void on_put(void *arg, const char *key, const uint8_t *value, size_t len,
   struct store_link *link = arg;
   struct err err;
   if (api_cache_put(&link->api->cache, key, value, len, mod, &err) < 0)
-    log_error("a stored value was refused", "key", key, "error", err.msg);
+    log_error("rejected an invalid stored value", "key", key, "error", err.msg);
 }
 
 static void on_del(void *arg, const char *key, uint64_t mod) {
@@ -285,7 +285,7 @@ static void check_state(struct store_link *link) {
   } else if (!link->marked) {
     link->marked = true;
     if (state_mark_existed(api->config, &err) < 0)
-      log_error("if the cluster's state is emptied, that will not be noticed", "error", err.msg);
+      log_error("failed to write the state marker: loss of the cluster state will not be detected", "error", err.msg);
   }
 }
 
@@ -320,9 +320,9 @@ static void apply_cluster_settings(struct api *api) {
 static void take_keys(struct api *api) {
   struct err err;
   if (master_keys_take(api, &err) < 0)
-    log_error("the cluster's keys could not be taken over", "error", err.msg);
+    log_error("failed to import the cluster keys", "error", err.msg);
   if (keyring_activate_next(&api->keyring, secrets_current_key(&api->cache, NULL), &err) < 0)
-    log_error("the new master.key is in use, and still named master.key.next", "error", err.msg);
+    log_error("the new master.key is in use, but is still named master.key.next", "error", err.msg);
 }
 
 static void on_store_compared(void *arg, const struct err *err) {

@@ -63,7 +63,7 @@ static void on_added(void *arg, const Store__Reply *reply, const struct err *err
   if (!m->api->store)
     return;
   if (err)
-    log_warn("a master's store could not be added to the others", "error", err->msg);
+    log_warn("failed to add a master's store to the cluster", "error", err->msg);
   again(m);
 }
 

@@ -34,7 +34,7 @@ void anchor_gather(struct placement_constraints *constraints, const struct sched
       constraints->at_anchor[anchor->instances[i]->counted->index] = true;
       node = anchor->instances[i]->counted->name;
     }
-  snprintf(constraints->anchor, sizeof constraints->anchor, node ? "%.90s is on %.50s" : "%.90s runs nowhere", revision->spec->anchor,
+  snprintf(constraints->anchor, sizeof constraints->anchor, node ? "%.90s is on %.50s" : "%.90s is not running", revision->spec->anchor,
            node ? node : "");
   constraints->request.at_anchor = constraints->at_anchor;
   constraints->request.anchor = constraints->anchor;

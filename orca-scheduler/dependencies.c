@@ -181,11 +181,11 @@ void dependencies_check(const struct sched_state *state, const struct sched_serv
     if (prospect == DEPENDENCY_FAILED && by_start && *PB_STR(sched_service_revision(other, job_of(other)->revision)->spec->job->schedule))
       prospect = DEPENDENCY_STALLED;                                                    /* its next tick may start it */
     if (prospect == DEPENDENCY_FAILED && strcmp(other->project, service->project) != 0) /* whoever reads this may have no access to it */
-      snprintf(ret->why, sizeof ret->why, "job %.130s has failed", name);
+      snprintf(ret->why, sizeof ret->why, "job %.130s failed", name);
     else if (prospect == DEPENDENCY_FAILED)
-      snprintf(ret->why, sizeof ret->why, "job %.100s has failed: %.200s", name, job_outcome_reason(job_of(other), newest_run(other)));
+      snprintf(ret->why, sizeof ret->why, "job %.100s failed: %.200s", name, job_outcome_reason(job_of(other), newest_run(other)));
     else if (!*ret->why)
-      snprintf(ret->why, sizeof ret->why, "waiting for %.130s%s", name, !exists ? ": there is no such service" : by_start ? " to start" : "");
+      snprintf(ret->why, sizeof ret->why, "waiting for %.130s%s", name, !exists ? ": service not found" : by_start ? " to start" : "");
     ret->for_job |= job_of(other) && !by_start;
     ret->state = prospect > ret->state ? prospect : ret->state;
   }

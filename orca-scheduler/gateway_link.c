@@ -61,7 +61,7 @@ static void plan_answer(struct planning *p) {
     return;
   }
   struct err err;
-  err_set(&err, ERR_TOO_LARGE, "the plan's steps do not fit into one message");
+  err_set(&err, ERR_TOO_LARGE, "the plan exceeds the message size limit");
   bus_fail(p->call, &err);
 }
 
@@ -93,9 +93,9 @@ static void on_plan(struct gateway_link *link, struct bus_call *call, const Node
   const struct sched_core *core = sched_store_core(link->store);
   struct sched_plan *plan = NULL;
   if (!core)
-    err_set(&err, ERR_UNAVAILABLE, "this scheduler is not in touch with the store");
+    err_set(&err, ERR_UNAVAILABLE, "this scheduler is not connected to the store");
   else if (in_progress >= PLANS_MAX)
-    err_set(&err, ERR_BUSY, "%u plans are being made already", PLANS_MAX);
+    err_set(&err, ERR_BUSY, "%u plans are already in progress", PLANS_MAX);
   else
     plan = sched_plan_new(core, ask, sched_store_now_ms(link->store), &err);
   if (!plan) {
@@ -120,7 +120,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   if (request->body_case == NODE__CALL__BODY_PLAN) {
     on_plan(m->link, call, request->plan);
   } else {
-    err_set(&err, ERR_UNSUPPORTED, "not a call for a scheduler");
+    err_set(&err, ERR_UNSUPPORTED, "call not supported by the scheduler");
     bus_fail(call, &err);
   }
   node__call__free_unpacked(request, NULL);
@@ -143,7 +143,7 @@ static void hello_done(void *arg, const uint8_t *body, size_t len) {
 static void hello_failed(void *arg, const struct err *why) {
   struct master *m = arg;
   if (bus_conn_is_up(m->conn))
-    log_warn("the gateway ended the conversation", "peer", bus_peer_name(m->conn), "error", why->msg);
+    log_warn("the gateway closed the connection", "peer", bus_peer_name(m->conn), "error", why->msg);
   retry_later(m);
 }
 

@@ -55,12 +55,12 @@ bool images_block(const struct sched_state *state, const struct sched_service *s
     return false;
   struct new_volumes volumes = find_new_volumes(service, revision);
   if (awaits_lookup(revision->record) || volumes.unknown) {
-    snprintf(why, ROLLOUT_TEXT, "waiting until the architectures of its image are known");
+    snprintf(why, ROLLOUT_TEXT, "waiting for image architecture detection");
     return true;
   }
   if (!volumes.any || !platforms || platforms->known || !platforms->error)
     return false;
-  snprintf(why, ROLLOUT_TEXT, "its new volume needs a node, and the image's architectures are not known: %.160s", platforms->error);
+  snprintf(why, ROLLOUT_TEXT, "cannot choose a node for its new volume because the image's architectures are unknown: %.160s", platforms->error);
   return true;
 }
 

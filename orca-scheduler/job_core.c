@@ -112,13 +112,13 @@ static void update_run(struct step *s, struct job_run *run) {
   const struct job_instance *i = instance_of(s, run);
   uint64_t timeout = s->in->rules.timeout_ms;
   if (run->revision_gone && s->in->exists && !(i && i->placed)) {
-    set_reason(run, "its revision %" PRIu64 " is gone", run->revision);
+    set_reason(run, "revision %" PRIu64 " no longer exists", run->revision);
     end_run(s, run, MODEL__RUN_STATE__RUN_FAILED, JOB_FAILED);
     return;
   }
   if (!i) {
     if (run->instance) { /* its record was deleted */
-      set_reason(run, "its instance %" PRIu64 " is gone", run->instance);
+      set_reason(run, "instance %" PRIu64 " no longer exists", run->instance);
       attempt_failed(s, run, false);
     }
     return;
@@ -145,14 +145,14 @@ static void update_run(struct step *s, struct job_run *run) {
       set_reason(run, "exit code %" PRId32, i->exit_code);
     attempt_failed(s, run, false);
   } else if (i->lost || i->ended) {
-    set_reason(run, i->ended ? "it was stopped on its node before it had finished" : "its node cannot be reached");
+    set_reason(run, i->ended ? "it was stopped on its node before it finished" : "its node cannot be reached");
     run->rescheduled += s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
     attempt_failed(s, run, false);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
     set_reason(run, "cannot be started: %.255s", i->detail ? i->detail : "");
     attempt_failed(s, run, false);
   } else if (i->placed && timeout && add_delay(i->since_ms, timeout) <= s->now) {
-    set_reason(run, "ran into its timeout of %" PRIu64 " s", timeout / 1000);
+    set_reason(run, "timed out after %" PRIu64 " s", timeout / 1000);
     attempt_failed(s, run, true);
   } else {
     if (i->running && run->state != MODEL__RUN_STATE__RUN_RUNNING) {
@@ -226,7 +226,7 @@ static void begin_run(struct step *s, int64_t scheduled_ms, uint64_t request, si
   run->request = request;
   bool again = before && s->runs[before - 1].state == MODEL__RUN_STATE__RUN_SKIPPED;
   if (!request && going_on >= JOB_LIVE_MAX) {
-    skip_tick(s, run, again, "%zu runs still went on", going_on);
+    skip_tick(s, run, again, "%zu runs were still active", going_on);
     return;
   }
   if (!running || s->in->rules.overlap == MODEL__OVERLAP__OVERLAP_ALLOW)
@@ -236,9 +236,9 @@ static void begin_run(struct step *s, int64_t scheduled_ms, uint64_t request, si
     snprintf(why, sizeof why, "replaced by run %" PRIu64, run->number);
     stop_all(s, run->number, why);
   } else if (request) {
-    set_reason(run, "waits for run %" PRIu64 " to end", running);
+    set_reason(run, "waiting for run %" PRIu64 " to finish", running);
   } else {
-    skip_tick(s, run, again, "run %" PRIu64 " still went on", running);
+    skip_tick(s, run, again, "run %" PRIu64 " was still active", running);
   }
 }
 
@@ -408,10 +408,10 @@ static void terminate_instances(struct step *s) {
       wake_at(s, kept_until);
     } else {
       i->stop = true;
-      i->why = !of                                            ? "the attempt is over"
+      i->why = !of                                            ? "the attempt finished"
                : of->state == MODEL__RUN_STATE__RUN_STOPPED   ? "the run was stopped"
-               : of->state == MODEL__RUN_STATE__RUN_TIMED_OUT ? "the run was too long"
-                                                              : "the run has ended";
+               : of->state == MODEL__RUN_STATE__RUN_TIMED_OUT ? "the run timed out"
+                                                              : "the run finished";
     }
   }
 }

@@ -94,19 +94,19 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
       if (lost && postgres_archive_stanza(revision->spec))
         snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", use.name);
       else if (lost && service->record && service->record->replicas > 1)
-        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl member replace %.130s %u` gives it an empty one", use.name, service->id,
-                 member);
+        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: run `orcactl member replace %.130s %u` to start with an empty one", use.name,
+                 service->id, member);
       else
         volume_why_not_ready(record, why);
       return false;
     }
     const struct sched_service *former = former_user(volume, service, use.name, record);
     if (former) {
-      snprintf(why, VOLUME_TEXT, "%.63s still ends on its volume %.64s", former->name, use.name);
+      snprintf(why, VOLUME_TEXT, "%.63s is still stopping and using its volume %.64s", former->name, use.name);
       return false;
     }
     if (**ret && *node && strcmp(*ret, node) != 0) {
-      snprintf(why, VOLUME_TEXT, "its volumes are on %.63s and on %.63s: `orcactl volume move` brings them together", *ret, node);
+      snprintf(why, VOLUME_TEXT, "its volumes are split between %.63s and %.63s: move them to one node with `orcactl volume move`", *ret, node);
       return false;
     }
     *ret = *node ? node : *ret;
@@ -134,7 +134,7 @@ bool member_constrain(struct placement_constraints *constraints, const struct sc
     return false;
   }
   if (node->record->drain) {
-    snprintf(why, VOLUME_TEXT, "its volume is on %.63s, which is drained until `orcactl node undrain %.63s`", home, home);
+    snprintf(why, VOLUME_TEXT, "its volume is on %.63s, which is drained: run `orcactl node undrain %.63s`", home, home);
     return false;
   }
   constraints->request.has_volumes = constraints->has_volumes = xcalloc(state->nodes.count, sizeof *constraints->has_volumes);

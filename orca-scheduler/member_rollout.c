@@ -106,7 +106,7 @@ static void stop_next(const struct step *s, char wait[ROLLOUT_TEXT]) {
   for (uint32_t member = 1; member <= MEMBERS_MAX && !MUTANT(IGNORE_BUDGET); member++) {
     if (member == next->member || !is_missing(s, member, why))
       continue;
-    snprintf(wait, ROLLOUT_TEXT, "member %u on %.30s waits for member %u, which %.220s", next->member, next->node, member, why);
+    snprintf(wait, ROLLOUT_TEXT, "member %u on %.30s is waiting for member %u, which %.220s", next->member, next->node, member, why);
     return;
   }
   rollout_terminate(next, !next->leaving ? s->target->why_replaced : next->leaving_why ? next->leaving_why : "its node is being drained");
@@ -127,7 +127,7 @@ static void start_missing(const struct step *s) {
   for (size_t k = 0; k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
     if (keeps_running(i) && !i->placed && (all_wait || has_node[i->member])) /* created while the old one was lost, which is back */
-      rollout_terminate(i, "an old instance has to end first");
+      rollout_terminate(i, "an old instance must stop first");
   }
   s->out->create = 0;
   for (uint32_t member = 1; member <= MEMBERS_MAX && !all_wait; member++)

@@ -370,7 +370,7 @@ static void verdict_text(const struct place_node *node, const struct place_reque
   const Model__NodeStatus *status = node->status;
   switch (reason) {
   case PLACE_FITS:
-    snprintf(out, PLACE_TEXT, "fits: %" PRIu32 " %% full with it", place_fullness(node, need) / 10);
+    snprintf(out, PLACE_TEXT, "fits: %" PRIu32 "%% allocated after placement", place_fullness(node, need) / 10);
     return;
   case PLACE_NOT_REGISTERED:
     snprintf(out, PLACE_TEXT, "node: not registered");
@@ -386,15 +386,15 @@ static void verdict_text(const struct place_node *node, const struct place_reque
     return;
   case PLACE_OTHER_NODE:
     assert(request->placement);
-    snprintf(out, PLACE_TEXT, "node: wants %.64s", request->placement->node);
+    snprintf(out, PLACE_TEXT, "node: requires %.64s", request->placement->node);
     return;
   case PLACE_MOVES:
-    snprintf(out, PLACE_TEXT, "node: an instance moves to %.64s", request->only);
+    snprintf(out, PLACE_TEXT, "node: an instance is moving to %.64s", request->only);
     return;
   case PLACE_PROJECT:
     snprintf(out, PLACE_TEXT,
-             node->record->n_excluded_projects ? "node: not for this project, by [[node]] projects or [[project]] nodes"
-                                               : "node: only for projects of its [[node]]");
+             node->record->n_excluded_projects ? "node: this project is excluded by [[node]] projects or [[project]] nodes"
+                                               : "node: reserved for the projects in its [[node]]");
     return;
   case PLACE_ARCHITECTURE: {
     char wanted[ARCHITECTURE_TEXT], has[ARCHITECTURE_TEXT];
@@ -407,12 +407,12 @@ static void verdict_text(const struct place_node *node, const struct place_reque
   case PLACE_LABELS: {
     const Model__Pair *label = label_missing(node, request->placement);
     const char *has = label_of(node, PB_STR(label->key));
-    snprintf(out, PLACE_TEXT, "labels: wants %.40s=%.40s, %s%.40s", PB_STR(label->key), PB_STR(label->value), has ? "has " : "has none",
+    snprintf(out, PLACE_TEXT, "labels: requires %.40s=%.40s, %s%.40s", PB_STR(label->key), PB_STR(label->value), has ? "has " : "has none",
              has ? has : "");
     return;
   }
   case PLACE_SERVICES:
-    snprintf(out, PLACE_TEXT, "labels: a service of " PLACE_SERVICE_LABEL "… does not run here");
+    snprintf(out, PLACE_TEXT, "labels: a service required by " PLACE_SERVICE_LABEL "… is not running here");
     return;
   case PLACE_VOLUME:
     snprintf(out, PLACE_TEXT, "volume: %.140s", PB_STR(request->volume));
@@ -424,15 +424,15 @@ static void verdict_text(const struct place_node *node, const struct place_reque
     snprintf(out, PLACE_TEXT, "avoid: %.130s is here", request->avoid[node->index]);
     return;
   case PLACE_HAS_ONE:
-    snprintf(out, PLACE_TEXT, "has one already");
+    snprintf(out, PLACE_TEXT, "already has an instance");
     return;
   case PLACE_MEMBER:
-    snprintf(out, PLACE_TEXT, "has member %u, and each needs a node of its own", request->members[node->index]);
+    snprintf(out, PLACE_TEXT, "has member %u, and each member needs its own node", request->members[node->index]);
     return;
   case PLACE_PORT: {
     Model__Protocol protocol = MODEL__PROTOCOL__TCP;
     uint32_t port = port_conflict(node, need, &protocol);
-    snprintf(out, PLACE_TEXT, "port: %" PRIu32 "/%s is taken", port, protocol == MODEL__PROTOCOL__UDP ? "udp" : "tcp");
+    snprintf(out, PLACE_TEXT, "port: %" PRIu32 "/%s is in use", port, protocol == MODEL__PROTOCOL__UDP ? "udp" : "tcp");
     return;
   }
   case PLACE_GPU: {
@@ -440,7 +440,7 @@ static void verdict_text(const struct place_node *node, const struct place_reque
     uint32_t most;
     gpu_choose(node, need->gpu, &matches, &most);
     if (!matches)
-      snprintf(out, PLACE_TEXT, "gpu: none that matches");
+      snprintf(out, PLACE_TEXT, "gpu: no matching device");
     else
       snprintf(out, PLACE_TEXT, "gpu: needs %" PRIu32 ", %" PRIu32 " free", PB_GET(need->gpu, count, 1), most);
     return;
@@ -474,15 +474,15 @@ static const char *reason_word(enum place_reason reason) {
                                                         [PLACE_DOCKER] = "docker",
                                                         [PLACE_DRAINING] = "draining",
                                                         [PLACE_OTHER_NODE] = "other node",
-                                                        [PLACE_MOVES] = "not the new node",
+                                                        [PLACE_MOVES] = "not the move target",
                                                         [PLACE_PROJECT] = "for other projects",
                                                         [PLACE_ARCHITECTURE] = "architecture",
                                                         [PLACE_LABELS] = "labels",
-                                                        [PLACE_SERVICES] = "labels of services",
+                                                        [PLACE_SERVICES] = "service labels",
                                                         [PLACE_VOLUME] = "volume",
                                                         [PLACE_ANCHOR] = "anchor",
                                                         [PLACE_AVOID] = "avoid",
-                                                        [PLACE_HAS_ONE] = "has one",
+                                                        [PLACE_HAS_ONE] = "already has an instance",
                                                         [PLACE_MEMBER] = "has another member",
                                                         [PLACE_PORT] = "port",
                                                         [PLACE_GPU] = "gpu",
@@ -496,7 +496,7 @@ static const char *reason_word(enum place_reason reason) {
 /* "no node fits: n1: memory: …" for one node, "none of 5 nodes fits: memory (3), labels (2)" for more. */
 static void pending_text(const struct place_table *table, const struct place_request *request, char out[PLACE_TEXT]) {
   if (table->count == 0) {
-    snprintf(out, PLACE_TEXT, "there is no node yet");
+    snprintf(out, PLACE_TEXT, "the cluster has no nodes yet");
     return;
   }
   if (table->count == 1) {
@@ -509,7 +509,7 @@ static void pending_text(const struct place_table *table, const struct place_req
   for (size_t i = 0; i < table->count; i++)
     counts[check_node(table->nodes[i], request)]++;
   if (counts[PLACE_GPU] == table->count) {
-    snprintf(out, PLACE_TEXT, "no node has a matching GPU that is free");
+    snprintf(out, PLACE_TEXT, "no node has a matching GPU available");
     return;
   }
   int used = snprintf(out, PLACE_TEXT, "none of %zu nodes fits", table->count);
@@ -528,7 +528,7 @@ static void add_verdict(struct place_answer *answer, const struct place_node *no
   verdict->chosen = node == answer->node;
   verdict->fits = reason == PLACE_FITS;
   if (verdict->chosen)
-    snprintf(verdict->reason, sizeof verdict->reason, "best fit: %" PRIu32 " %% full with it", place_fullness(node, request->need) / 10);
+    snprintf(verdict->reason, sizeof verdict->reason, "best fit: %" PRIu32 "%% allocated after placement", place_fullness(node, request->need) / 10);
   else
     verdict_text(node, request, reason, verdict->reason);
 }

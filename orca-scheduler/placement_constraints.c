@@ -62,7 +62,7 @@ static void gather_avoid(struct placement_constraints *constraints, const struct
       const struct sched_instance *instance = other->instances[k];
       if (instance->counted && is_avoided(other, instance->counted_as->spec->placement,
                                           service->id)) /* users of this project see the verdicts, and may have no access to `other` */
-        constraints->avoid[instance->counted->index] = strcmp(other->project, service->project) == 0 ? other->id : "a service of another project";
+        constraints->avoid[instance->counted->index] = strcmp(other->project, service->project) == 0 ? other->id : "a service in another project";
     }
   }
 }

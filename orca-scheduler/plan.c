@@ -203,7 +203,7 @@ static void record_current_state(struct sched_plan *plan) {
 static int set_node(struct sched_plan *plan, const char *name, const Model__NodeStatus *reported, bool up, struct err *err) {
   char key[KEY_MAX];
   if (!*name || strlen(name) > 63 || strchr(name, '/'))
-    return err_set(err, ERR_INVALID, "a node of the plan has no proper name");
+    return err_set(err, ERR_INVALID, "the plan contains an invalid node name");
   const struct place_node *there = place_node_find(&sched_core_state(plan->core)->nodes, name);
   Model__Node record = MODEL__NODE__INIT;
   record.name = (char *)(uintptr_t)name;
@@ -232,7 +232,7 @@ static void add_stranded_steps(struct sched_plan *plan, const char *name) {
     instance_id(id, i->service->project, i->service->name, i->number);
     add_step(plan, "blocked", id, name,
              spec_volumes_bind(i->counted_as->spec) ? "it would be down: its data is on this node"
-                                                    : "it would be down: `placement.node` names this node",
+                                                    : "it would be down: `placement.node` requires this node",
              PB_GET(i->record, revision, 0));
   }
 }
@@ -241,7 +241,7 @@ static int drain_node(struct sched_plan *plan, const char *name, struct err *err
   const struct place_node *node = place_node_find(&sched_core_state(plan->core)->nodes, name);
   char key[KEY_MAX];
   if (!node || !node->record)
-    return err_set(err, ERR_NOT_FOUND, "there is no node %.64s", name);
+    return err_set(err, ERR_NOT_FOUND, "node %.64s does not exist", name);
   Model__Node record = *node->record;
   PB_SET(&record, drain, true);
   key_named(key, KEY_NODES, name);
@@ -253,7 +253,7 @@ static int apply_change(struct sched_plan *plan, const Node__PlannedChange *c, s
   char key[KEY_MAX];
   const char *project = PB_STR(c->project), *name = PB_STR(c->name);
   if (!*project || !*name || strlen(project) > 63 || strlen(name) > 63 || strchr(project, '/') || strchr(name, '/'))
-    return err_set(err, ERR_INVALID, "a change of the plan names no service");
+    return err_set(err, ERR_INVALID, "a change in the plan does not specify a service");
   if (c->revision) {
     key_numbered(key, KEY_REVISIONS, project, name, PB_GET(c->revision, number, 0));
     sched_core_set(plan->core, key, &c->revision->base, plan->now);
@@ -268,7 +268,7 @@ struct sched_plan *sched_plan_new(const struct sched_core *core, const Node__Pla
   node__planned__init(&plan->planned);
   plan->now = plan->started_ms = now_ms;
   if (ask->n_changes + ask->n_nodes + ask->n_nodes_down + ask->n_nodes_drained > PLAN_MAX_CHANGES) {
-    err_set(err, ERR_TOO_LARGE, "a plan of more than %u changes", PLAN_MAX_CHANGES);
+    err_set(err, ERR_TOO_LARGE, "the plan exceeds the limit of %u changes", PLAN_MAX_CHANGES);
     goto failed;
   }
   plan->core = sched_core_copy(core, ask, now_ms);
@@ -348,7 +348,7 @@ static void finish(struct sched_plan *plan, bool cut) {
   join_moves(plan);
   add_blocked_steps(plan);
   if (cut)
-    add_step(plan, "more", "", "", "what follows is left out: it would be too long to show", 0);
+    add_step(plan, "more", "", "", "remaining steps omitted: the plan is too long", 0);
 }
 
 static int run_round(struct sched_plan *plan, struct err *err) {

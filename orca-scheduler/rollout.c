@@ -89,11 +89,11 @@ static void step_instance(struct step *s, struct rollout_instance *i) {
     if (!i->placed)
       set_action(i, ROLLOUT_DELETE, "gone");
     else if (!i->reported || !i->running)
-      set_action(i, ROLLOUT_STOP, "not running any more");
+      set_action(i, ROLLOUT_STOP, "no longer running");
     else if (i->drained || MUTANT(STOP_UNDRAINED))
       set_action(i, ROLLOUT_STOP, "drained");
     else if (limit <= s->now)
-      set_action(i, ROLLOUT_STOP, "still had requests when its time to drain was over");
+      set_action(i, ROLLOUT_STOP, "drain timed out with requests still in progress");
     else
       wake_at(s, limit);
   } else if (i->evicted && !i->lost) {
@@ -138,7 +138,7 @@ static void end_idle(struct step *s) {
     return; /* return_to_idle() decides */
   for (size_t k = 0; k < s->count && r->idle_revision && r->idle_revision != s->in->revision; k++)
     if (s->list[k].revision == r->idle_revision && keeps_running(&s->list[k]))
-      rollout_terminate(&s->list[k], "another revision is wanted");
+      rollout_terminate(&s->list[k], "superseded by another revision");
   r->idle_revision = 0;
   r->kept_until_ms = 0;
 }
@@ -293,7 +293,7 @@ static const struct rollout_instance *first_unavailable(const struct step *s) {
 static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   const char *reason = s->in->release_reason ? s->in->release_reason : "";
   if (s->in->release == ROLLOUT_RELEASE_FAILED) {
-    snprintf(why, ROLLOUT_TEXT, "the release command has failed: %.240s", reason);
+    snprintf(why, ROLLOUT_TEXT, "the release command failed: %.240s", reason);
     return true;
   }
   int64_t last = last_progress(s), since = s->in->release_since_ms < s->now ? s->in->release_since_ms : s->now;
@@ -304,7 +304,7 @@ static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     wake_at(s, limit);
     return false;
   }
-  snprintf(why, ROLLOUT_TEXT, "the release command was not started for %" PRIu64 " s%s%.240s", s->in->policy.timeout_ms / 1000, *reason ? ": " : "",
+  snprintf(why, ROLLOUT_TEXT, "the release command did not start within %" PRIu64 " s%s%.240s", s->in->policy.timeout_ms / 1000, *reason ? ": " : "",
            reason);
   return true;
 }
@@ -325,13 +325,13 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     if (!keeps_running(i) || !is_wanted(s, i))
       continue;
     if (i->ended && !i->was_available) {
-      snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " has ended, and is not started again: %.240s", i->number, i->detail ? i->detail : "");
+      snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " exited and will not be restarted: %.240s", i->number, i->detail ? i->detail : "");
       return true;
     }
     if (!crash_looping(i))
       continue;
-    snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " tries)%s%.240s", i->number,
-             i->cannot_start ? "cannot be started" : "goes on crashing", i->restarts, i->detail && *i->detail ? ": " : "",
+    snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " attempts)%s%.240s", i->number,
+             i->cannot_start ? "cannot be started" : "is crash-looping", i->restarts, i->detail && *i->detail ? ": " : "",
              i->detail ? i->detail : "");
     return true;
   }
@@ -562,7 +562,7 @@ static void replace_instances(struct step *s) {
     uint32_t old = MUTANT(RECREATE_AT_ONCE) ? 0 : t.old_existing; /* old and new instances never run at the same time */
     for (size_t k = 0; old && k < s->count; k++)
       if (keeps_running(&s->list[k]) && !s->list[k].placed) /* created while the old one was lost, which is back */
-        set_action(&s->list[k], ROLLOUT_DELETE, "an old instance has to end first");
+        set_action(&s->list[k], ROLLOUT_DELETE, "an old instance must stop first");
     s->out->create = old ? 0 : subtract(s->wanted, t.existing - (t.old_existing - old));
     return;
   }
@@ -653,7 +653,7 @@ static void update_canary(struct step *s, bool ready) {
   if (ready) {
     r->state = MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
     r->reason[0] = 0;
-    set_phase(s, "canary: gets %" PRIu32 " %% of the requests until it is promoted", r->canary_weight);
+    set_phase(s, "canary: receives %" PRIu32 "%% of traffic until it is promoted", r->canary_weight);
   }
 }
 
@@ -704,7 +704,7 @@ static void update_state(struct step *s) {
     else if (available < s->wanted)
       set_phase(s, "%" PRIu32 " of %" PRIu32 " available", available, s->wanted);
     else
-      set_phase(s, "%" PRIu32 " of %" PRIu32 " available, %" PRIu32 " old to go", available, s->wanted, t.others);
+      set_phase(s, "%" PRIu32 " of %" PRIu32 " available, %" PRIu32 " old remaining", available, s->wanted, t.others);
   }
 }
 

@@ -97,15 +97,15 @@ static void record_rollout_event(struct run *run, const struct sched_service *se
     run_record_event(run, service, 0, "error", "rollout.failed", "revision %" PRIu64 ": %s", revision, rollout->reason);
     break;
   case ROLLOUT_ROLLBACK_STARTED:
-    run_record_event(run, service, 0, "error", "rollout.rolling_back", "revision %" PRIu64 " goes back to %" PRIu64 ": %s", revision,
+    run_record_event(run, service, 0, "error", "rollout.rolling_back", "rolling back from revision %" PRIu64 " to %" PRIu64 ": %s", revision,
                      rollout->stable_revision, rollout->reason);
     break;
   case ROLLOUT_CANARY_READY:
-    run_record_event(run, service, 0, "info", "rollout.canary", "revision %" PRIu64 " gets %" PRIu32 " %% of the requests", revision,
+    run_record_event(run, service, 0, "info", "rollout.canary", "revision %" PRIu64 " receives %" PRIu32 "%% of traffic", revision,
                      rollout->canary_weight);
     break;
   case ROLLOUT_ROLLBACK_DONE:
-    run_record_event(run, service, 0, "warn", "rollout.rolled_back", "revision %" PRIu64 " went back to %" PRIu64 ": %s", revision,
+    run_record_event(run, service, 0, "warn", "rollout.rolled_back", "rolled back from revision %" PRIu64 " to %" PRIu64 ": %s", revision,
                      rollout->stable_revision, rollout->reason);
     break;
   }
@@ -225,11 +225,11 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     by_anchor = ret->leaving_why != NULL;
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
-      ret->leaving_why = is_second_on_node(instance) ? "its node has another instance, and each is to have one" : move_replaces(instance);
+      ret->leaving_why = is_second_on_node(instance) ? "its node already has an instance of this per-node service" : move_replaces(instance);
     if (!ret->leaving_why)
       ret->leaving_why = images_replace(&core->state, instance);
     if (!ret->leaving_why && node_loss_evacuates(&core->state, instance, revision, now, &ret->look_again_ms))
-      ret->leaving_why = "its node has a fault: `orcactl nodes` names it";
+      ret->leaving_why = "its node has a fault: see `orcactl nodes`";
     ret->leaving = ret->leaving_why != NULL;
   }
   int64_t seen_by = ret->desired_since_ms + UNSEEN_MS;

@@ -65,7 +65,7 @@ static void load_rules(struct run *run, struct sched_job *job, const struct sche
     if (ret->scheduled && cron_parse(rules->schedule, &job->cron, &err) < 0)
       snprintf(job->error, sizeof job->error, "schedule: %.140s", err.msg);
     else if (ret->scheduled && strcmp(zone, "UTC") != 0 && !(run->state->load_zone && (job->zone = run->state->load_zone(zone, &err))))
-      snprintf(job->error, sizeof job->error, "the time zone %.100s is not known to this master", zone);
+      snprintf(job->error, sizeof job->error, "unknown time zone %.100s on this master", zone);
   }
   ret->cron = job->cron;
   ret->offset = job->zone ? zone_offset : NULL;

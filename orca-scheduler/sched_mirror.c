@@ -117,7 +117,7 @@ static int parse_key(const char *key, struct parsed_key *ret, struct err *err) {
                  : i == KEY_IS_STORAGE ? !*at
                                        : (parts < 2 || copy_part(&at, ret->project, '/')) && copy_part(&at, ret->name, parts < 3 ? 0 : '/') &&
                                              (parts < 3 || parse_number(at, &ret->number));
-    return valid ? 1 : err_set(err, ERR_INVALID, "%.200s: not a key of this kind", key);
+    return valid ? 1 : err_set(err, ERR_INVALID, "%.200s: invalid key for this record type", key);
   }
   return 0;
 }

@@ -237,7 +237,7 @@ static void open_placing(struct run *run, struct placing *p, const struct sched_
 static void keep_on_hold(struct run *run, struct sched_instance *instance, bool fresh) {
   struct place_answer answer;
   answer.verdict_count = 0;
-  snprintf(answer.reason, sizeof answer.reason, "waits for what still runs of the job");
+  snprintf(answer.reason, sizeof answer.reason, "blocked until the job's running instances stop");
   keep_pending(run, instance, &answer, fresh);
 }
 

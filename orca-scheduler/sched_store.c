@@ -71,7 +71,7 @@ static bool leads(const struct sched_store *s) {
 
 static void stop_leading(struct sched_store *s, const char *why) {
   if (s->announced) {
-    log_warn("does not lead any more", "reason", why);
+    log_warn("lost leadership", "reason", why);
     report_status(s, "standby");
   }
   s->announced = false;
@@ -82,14 +82,14 @@ static void stop_leading(struct sched_store *s, const char *why) {
 static void step_core(struct sched_store *s, const struct sched_event *event) {
   struct err err;
   if (sched_core_step(s->core, event, now_ms(s), &s->actions, &err) < 0)
-    log_warn("a record is not understood", "key", event->key, "error", err.msg);
+    log_warn("failed to decode a record", "key", event->key, "error", err.msg);
 }
 
 static void leader_changed(struct sched_store *s, uint64_t mod_revision, bool this_node) {
   s->leader_mod = mod_revision;
   s->leader_is_this_node = this_node;
   if (s->announced && !leads(s))
-    stop_leading(s, "another one has taken over");
+    stop_leading(s, "another scheduler took over");
   s->due = true;
 }
 
@@ -151,7 +151,7 @@ static void on_synced(void *arg, uint64_t revision) {
 static void on_lost(void *arg, const struct err *why) {
   struct sched_store *s = arg;
   s->synced = false;
-  log_warn("the store is away", "error", why->msg);
+  log_warn("the store is unreachable", "error", why->msg);
 }
 
 /* Replaces core and mirror; the new mirror loads the current state from the store. */
@@ -175,7 +175,7 @@ static void acquire_done(void *arg, bool succeeded, uint64_t revision, const str
   s->in_flight = false;
   s->due = true;
   if (err) {
-    log_warn("the leadership could not be asked for", "error", err->msg);
+    log_warn("failed to request leadership", "error", err->msg);
     s->due = false;
     retry_later(s);
     return;
@@ -207,7 +207,7 @@ static void on_lease_lost(void *arg) {
   struct sched_store *s = arg;
   s->lease_id = 0;
   s->my_mod = 0;
-  stop_leading(s, "the lease has ended");
+  stop_leading(s, "the lease expired");
 }
 
 /* ---- decisions ---- */
@@ -221,10 +221,10 @@ static void commit_done(void *arg, bool succeeded, uint64_t revision, const stru
     return;
   }
   /* The core's state may differ from the store's. Acquiring the leadership again fences the transaction, in case it is still in flight. */
-  log_warn("a decision was not stored", "reason", err ? err->msg : "the leadership has changed, or a lost node is back");
+  log_warn("failed to store a scheduling decision", "reason", err ? err->msg : "the leader changed, or a lost node reconnected");
   s->stale = !MUTANT(KEEP_STALE_CORE);
   s->my_mod = 0;
-  stop_leading(s, "a decision was not stored");
+  stop_leading(s, "failed to store a scheduling decision");
   if (err) {
     s->due = false;
     retry_later(s);

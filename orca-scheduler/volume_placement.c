@@ -129,7 +129,7 @@ bool volumes_block(const struct sched_state *state, const struct sched_service *
   for (const struct sched_volume *volume; (volume = volumes_next(state, service, revision->spec, &at, &use));) {
     const Model__VolumeRecord *own = is_per_node(service) ? NULL : slot_of_service(volume, service), *record = own ? own : volume->itself;
     if (!state->volumes.recorded) {
-      snprintf(why, VOLUME_TEXT, "waiting until the cluster's volumes have records");
+      snprintf(why, VOLUME_TEXT, "waiting for volume discovery to finish");
       return true;
     }
     if (is_of_other_kind(volume, &use, spec_has_members(revision->spec), why))
@@ -221,7 +221,7 @@ static const char *linked_node(const struct sched_state *state, const struct sch
   for (size_t at = 0; at < s.count && !node; at++) {
     const struct sched_volume *volume = s.queue[at];
     if ((node = node_of(volume)) && *node) {
-      snprintf(why, PLACE_TEXT, at < own ? "%.90s is on %.50s" : "%.60s, which another service has with its own, is on %.50s", volume->id, node);
+      snprintf(why, PLACE_TEXT, at < own ? "%.90s is on %.50s" : "%.60s, linked through another service, is on %.50s", volume->id, node);
       break;
     }
     node = NULL;
@@ -235,7 +235,7 @@ static const char *linked_node(const struct sched_state *state, const struct sch
     for (size_t i = 0; i < s.queue[at]->user_count && !node; i++) {
       const Model__ServiceSpec *other = wanted_spec(s.queue[at]->users[i]);
       if (spec_uses_volume(other, name_of(s.queue[at])) && *pinned_node(other))
-        snprintf(why, PLACE_TEXT, "%.60s is also that of a service on %.50s", s.queue[at]->id, node = pinned_node(other));
+        snprintf(why, PLACE_TEXT, "%.60s is shared with a service on %.50s", s.queue[at]->id, node = pinned_node(other));
     }
   for (size_t at = 0; at < s.count && !node && !*pinned_node(spec); at++)
     node = node_with_paths(state, service, s.queue[at], why);
@@ -281,7 +281,7 @@ bool *volumes_allow_nodes(const struct sched_state *state, const struct sched_se
   size_t at = 0;
   why[0] = 0;
   if (loaded) {
-    snprintf(why, PLACE_TEXT, "%.60s/%.30s is restored on %.50s", loaded->project, loaded->name, PB_STR(loaded->operation->node));
+    snprintf(why, PLACE_TEXT, "%.60s/%.30s is being restored on %.50s", loaded->project, loaded->name, PB_STR(loaded->operation->node));
     return only_node(state, PB_STR(loaded->operation->node));
   }
   for (const struct sched_volume *volume; service->volume_count && (volume = volumes_next(state, service, revision->spec, &at, &use));) {
@@ -332,13 +332,14 @@ const char *volumes_evict(const struct sched_state *state, const struct sched_in
   struct volume_use use;
   size_t at = 0;
   if (PB_GET(instance->record, loading, false))
-    return volumes_await_loader(service) ? NULL : "it ran only for the restore of its volumes";
+    return volumes_await_loader(service) ? NULL : "it was only needed to restore its volumes";
   if (!instance->counted || !service->volume_count)
     return NULL;
   for (const struct sched_volume *volume; (volume = volumes_next(state, service, instance->counted_as->spec, &at, &use));) {
     const Model__VolumeRecord *record = record_of(volume, instance);
     if (volume_stops_users(record))
-      return record->operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? "its volume moves to another node" : "its volume gets other content";
+      return record->operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? "its volume is moving to another node"
+                                                                             : "its volume's data is being replaced";
   }
   return volumes_left_node(state, instance) ? "its volume is on another node" : NULL;
 }

@@ -125,7 +125,7 @@ bool api_domains_are_allowed(const struct api_cache *cache, const Model__Cluster
                              char why[API_DOMAIN_WHY]) {
   const char *of_api = api_domain_of_api(cluster, spec), *owner = api_project_origin(cache, PB_STR(spec->project));
   if (of_api) {
-    snprintf(why, API_DOMAIN_WHY, "%.200s is the API's, by [cluster] domain of cluster.toml: choose another name", of_api);
+    snprintf(why, API_DOMAIN_WHY, "%.200s is reserved for the API by [cluster] domain in cluster.toml: choose another domain", of_api);
     return false;
   }
   for (size_t i = 0; i < spec->n_domains; i++) {
@@ -136,9 +136,9 @@ bool api_domains_are_allowed(const struct api_cache *cache, const Model__Cluster
     if (!project || (own && covers(project, &domain)))
       continue;
     if (own)
-      snprintf(why, API_DOMAIN_WHY, "%.200s is not among the domains that [[project]] %.63s of cluster.toml has", spec->domains[i], project->name);
+      snprintf(why, API_DOMAIN_WHY, "%.200s is not an allowed domain for [[project]] %.63s in cluster.toml", spec->domains[i], project->name);
     else
-      snprintf(why, API_DOMAIN_WHY, "%.200s is for project %.63s, by [[project]] of cluster.toml", spec->domains[i], PB_STR(project->name));
+      snprintf(why, API_DOMAIN_WHY, "%.200s is reserved for project %.63s by [[project]] in cluster.toml", spec->domains[i], PB_STR(project->name));
     return false;
   }
   return true;

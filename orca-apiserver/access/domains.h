@@ -14,7 +14,7 @@
  * has. A NULL `sees` sees all projects. During a rollout, the service owns the domains of both revisions, since it may roll back. */
 const char *api_domain_of_others(const struct api_cache *cache, const Model__ServiceSpec *spec, bool (*sees)(void *arg, const char *project),
                                  void *arg);
-#define API_DOMAIN_OF_OTHERS "%s belongs to another project: paths of it are given by a token for both projects"
+#define API_DOMAIN_OF_OTHERS "%s belongs to another project: routing its paths requires a token for both projects"
 
 /* Whether [[project]] gives the name only to projects that the caller can't see. cluster may be NULL. */
 bool api_domain_is_reserved(const Model__ClusterSpec *cluster, const char *name, bool (*sees)(void *arg, const char *project), void *arg);

@@ -55,7 +55,7 @@ int key_change_check(const struct api_cache *cache, const Model__Node *node, con
       if (*change->keys[i] && strcmp(change->keys[i], change->keys[k]) == 0)
         return err_set(err, ERR_INVALID, "%s and %s have the same key: each daemon needs its own", key_change_daemons[k], key_change_daemons[i]);
   const char *other = holder(cache, change, PB_STR(node->name), announce);
-  return other ? err_set(err, ERR_CONFLICT, "%s has one of these keys already: make new ones", other) : 0;
+  return other ? err_set(err, ERR_CONFLICT, "%s already uses one of these keys: generate new keys", other) : 0;
 }
 
 /* ---- the node's record ---- */

@@ -61,7 +61,7 @@ static int read_key(const struct keyring *ring, const char *name, struct keyring
     rc = err_errno(err, errno, "%s", path);
   close(fd);
   if (rc == 0 && from_hex(text, (size_t)n, ret->key) < 0)
-    rc = err_set(err, ERR_INVALID, "%s: not a key: want %d hexadecimal digits", path, HEX_LEN);
+    rc = err_set(err, ERR_INVALID, "%s: invalid key: expected %d hexadecimal digits", path, HEX_LEN);
   crypto_wipe(text, sizeof text);
   if (rc == 0)
     keyring_name_key(ret);
@@ -94,7 +94,7 @@ const struct keyring_key *keyring_current(const struct keyring *ring, const char
   if (!key && *current)
     err_set(err, ERR_UNAVAILABLE, "%s/master.key is not the key that encrypted the secrets (%s): restore that key", ring->dir, current);
   else if (!key)
-    err_set(err, ERR_UNAVAILABLE, "there is no %s/master.key: `orcactl init` creates it", ring->dir);
+    err_set(err, ERR_UNAVAILABLE, "%s/master.key does not exist: run `orcactl init` to create it", ring->dir);
   return key;
 }
 

@@ -72,13 +72,13 @@ static const Model__Node *node_at(const struct api_cache *cache, const struct no
 
 int api_node_join_check_token(const Model__Token *by, bool master, struct err *err) {
   if (!by)
-    return err_set(err, ERR_UNAUTHENTICATED, "the token of this request was deleted");
+    return err_set(err, ERR_UNAUTHENTICATED, "the token used for this request was deleted");
   if (api_role_from_text(PB_STR(by->role)) != API_ROLE_NODE)
     return 0;
   if (master && !PB_GET(by, masters, false))
-    return err_set(err, ERR_DENIED, "this token makes workers: `orcactl token create --join --master` makes one for masters");
+    return err_set(err, ERR_DENIED, "this join token is only valid for workers: create one for masters with `orcactl token create --join --master`");
   if (!PB_GET(by, uses, 1))
-    return err_set(err, ERR_DENIED, "the token %s has been used: make another one with `orcactl token create --join`", PB_STR(by->name));
+    return err_set(err, ERR_DENIED, "join token %s has already been used: create another with `orcactl token create --join`", PB_STR(by->name));
   return 0;
 }
 
@@ -91,23 +91,24 @@ int api_node_join_check(const struct api_cache *cache, const Model__Token *by, c
     return 0;
   if (same && has_all_keys(same, ask))
     return err_set(err, ERR_CONFLICT,
-                   "this machine is node %s already, which has the address %s. To change that, and keep its volumes and labels, run here: `sudo "
-                   "orcactl node address %s`. If it is a copy of that node, delete /etc/orca first",
+                   "this server is already node %s, with the address %s. To change the address and keep its volumes and labels, run `sudo orcactl "
+                   "node address %s` on it. If this server is a clone of that node, delete /etc/orca first",
                    ask->name, PB_STR(same->address), ask->address);
   if (same)
-    return err_set(err, ERR_CONFLICT,
-                   "a node %s exists already, with the address %s: give this one another name (--name), or remove that one: `orcactl node rm %s`",
-                   ask->name, PB_STR(same->address), ask->name);
+    return err_set(
+        err, ERR_CONFLICT,
+        "node %s already exists with the address %s: choose another name with --name, or remove the existing node with `orcactl node rm %s`",
+        ask->name, PB_STR(same->address), ask->name);
   if ((other = other_node_with_key(cache, ask)))
     return err_set(err, ERR_CONFLICT,
-                   "this machine has the keys of node %s (%s): is it a copy of that one? Remove its folder of keys, and join again to make new ones",
+                   "this server has the same keys as node %s (%s). If it is a clone, delete its key directory and join again to generate new keys",
                    PB_STR(other->name), PB_STR(other->address));
   if ((other = node_at(cache, ask)))
-    return err_set(err, ERR_CONFLICT, "node %s has the address %s already: `orcactl node rm %s` if it is gone", PB_STR(other->name), ask->address,
-                   PB_STR(other->name));
+    return err_set(err, ERR_CONFLICT, "node %s already has the address %s: if that server no longer exists, run `orcactl node rm %s`",
+                   PB_STR(other->name), ask->address, PB_STR(other->name));
   if (api_node_join_check_token(by, *ask->store != 0, err) < 0)
     return -1;
   if (api_node_has_overlay(ask->address) && !api_node_free_index(cache))
-    return err_set(err, ERR_CONFLICT, "the cluster has %u nodes already, which is the most that it can have", OVERLAY_NODES - 1);
+    return err_set(err, ERR_CONFLICT, "the cluster has reached the limit of %u nodes", OVERLAY_NODES - 1);
   return 0;
 }

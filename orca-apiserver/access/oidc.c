@@ -115,15 +115,15 @@ int oidc_check(const Model__OidcSettings *settings, const json_t *claims, const 
   json_int_t expires = json_integer_value(json_object_get(claims, "exp"));
   if (strcmp(json_text(claims, "iss"), PB_STR(settings->issuer)) != 0 || !has(json_object_get(claims, "aud"), PB_STR(settings->client_id)) ||
       !*json_text(claims, "sub"))
-    return err_set(err, ERR_UNAUTHENTICATED, "the provider's answer is not for this cluster");
+    return err_set(err, ERR_UNAUTHENTICATED, "the identity provider's response was not issued for this cluster");
   if (expires <= now_ms / 1000 ||
       !crypto_equal(nonce, *json_text(claims, "nonce") && strlen(json_text(claims, "nonce")) == strlen(nonce) ? json_text(claims, "nonce") : login,
                     strlen(nonce)))
-    return err_set(err, ERR_UNAUTHENTICATED, "the provider's answer is not for this login: log in again");
+    return err_set(err, ERR_UNAUTHENTICATED, "the identity provider's response does not match this login: log in again");
   ret->role = role_of(settings, claims);
   make_account(claims, ret->account);
   make_names(claims, ret);
   if (ret->role == API_ROLE_NONE)
-    return err_set(err, ERR_DENIED, "%s is in none of the groups that [oidc] of cluster.toml names", ret->name);
+    return err_set(err, ERR_DENIED, "%s is not a member of any group listed under [oidc] in cluster.toml", ret->name);
   return 0;
 }

@@ -86,7 +86,7 @@ static void add_one(void *arg, const char *project, const char *name, const Mode
   struct err err;
   struct buf plain = BUF_INIT(SECRETS_VALUE_MAX);
   if (secrets_open(a->ring, secret, &plain, &err) < 0) {
-    log_error("a rule's secret is not sent to the proxies", "project", project, "secret", name, "error", err.msg);
+    log_error("failed to send a routing rule's secret to the proxies", "project", project, "secret", name, "error", err.msg);
     buf_free(&plain);
     return;
   }

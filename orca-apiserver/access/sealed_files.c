@@ -76,7 +76,7 @@ int sealed_files_prepare(const struct api_cache *cache, const struct keyring *ri
 static int open_key(const struct api_cache *cache, const struct keyring *ring, const char *name, struct buf *key, struct err *err) {
   if (secrets_open_internal(cache, ring, SEALED_FILES_SCOPE, name, key, err) < 0)
     return err_context(err, "the key for mounted files");
-  return key->len == CRYPTO_KEY_LEN ? 0 : err_set(err, ERR_CORRUPT, "the key for mounted files is damaged");
+  return key->len == CRYPTO_KEY_LEN ? 0 : err_set(err, ERR_CORRUPT, "the key for mounted files is corrupt");
 }
 
 static Model__File plain_record(const struct spec_file *file) {

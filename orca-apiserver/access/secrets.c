@@ -76,9 +76,9 @@ struct secrets_room secrets_room_used(const struct api_cache *cache) {
 
 int secrets_room_check(const struct secrets_room *room, struct err *err) {
   if (room->count > SECRETS_COUNT_MAX)
-    return err_set(err, ERR_TOO_LARGE, "there can be at most %u secrets", SECRETS_COUNT_MAX);
+    return err_set(err, ERR_TOO_LARGE, "the limit of %u secrets has been reached", SECRETS_COUNT_MAX);
   if (room->bytes > SECRETS_BYTES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "all secrets together can have at most %zu KiB", SECRETS_BYTES_MAX >> 10);
+    return err_set(err, ERR_TOO_LARGE, "the total size of all secrets exceeds the limit of %zu KiB", SECRETS_BYTES_MAX >> 10);
   return 0;
 }
 
@@ -95,7 +95,7 @@ int secrets_seal(const struct keyring_key *key, Model__Secret *secret, const voi
   size_t aad_len = aad_of(key->id, secret, aad);
   struct buf sealed = BUF_INIT(SECRETS_VALUE_MAX + SEAL_OVERHEAD);
   if (!aad_len)
-    return err_set(err, ERR_MEMORY, "no memory for a secret");
+    return err_set(err, ERR_MEMORY, "not enough memory for a secret");
   if (crypto_seal(key->key, aad, aad_len, value, len, &sealed, err) < 0) {
     buf_free(&sealed);
     return -1;
@@ -191,7 +191,7 @@ void secrets_delete_internal(const char *scope, const char *name, struct storec_
 int secrets_open_internal(const struct api_cache *cache, const struct keyring *ring, const char *scope, const char *name, struct buf *value,
                           struct err *err) {
   const Model__Secret *secret = secrets_get(cache, scope, name, NULL);
-  return secret ? secrets_open(ring, secret, value, err) : err_set(err, ERR_NOT_FOUND, "its secret is missing in the store");
+  return secret ? secrets_open(ring, secret, value, err) : err_set(err, ERR_NOT_FOUND, "its secret is missing from the store");
 }
 
 /* ---- values of cluster.toml ---- */

@@ -47,7 +47,7 @@ static int make(const char *purpose, const struct api_cache *cache, const struct
                 char out[SESSION_TEXT_MAX], struct err *err) {
   const Model__Token *token = api_auth_token(cache, who);
   if (!token)
-    return err_set(err, ERR_UNAUTHENTICATED, "a token is needed");
+    return err_set(err, ERR_UNAUTHENTICATED, "a token is required");
   const struct keyring_key *key = keyring_current(ring, secrets_current_key(cache, NULL), err);
   if (!key)
     return -1;

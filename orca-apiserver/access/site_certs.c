@@ -180,22 +180,22 @@ bool site_cert_is_by_lego(const struct api_cache *cache, const char *name) {
 const char *site_cert_not_ordered(const struct api_cache *cache, const char *name) {
   const Model__Certificate *cert = site_cert_get(cache, name, NULL);
   if (cert && cert->own)
-    return "its certificate was provided by you: renew it yourself";
+    return "it uses a custom certificate, which must be renewed manually";
   const Model__Acme *acme = api_settings(cache)->acme;
   size_t len = strlen(name);
   uint8_t address[16];
   if (!acme || !*PB_STR(acme->email))
     return "[acme] email is not set in cluster.toml";
   if (site_cert_challenge(cache, name) == MODEL__ACME_CHALLENGE__ACME_DNS_01 && !*PB_STR(acme->dns_hook) && !*PB_STR(acme->dns_provider))
-    return *name == '*' ? "a wildcard needs [acme] dns_provider or dns_hook, or a certificate of your own"
+    return *name == '*' ? "a wildcard domain requires [acme] dns_provider, dns_hook, or a custom certificate"
                         : "neither [acme] dns_provider nor dns_hook is set in cluster.toml";
   if (len >= SITE_NAME_MAX)
     return "the name is too long";
   if (inet_pton(AF_INET, name, address) == 1 || strchr(name, ':'))
-    return "it is an address, not a name";
+    return "it is an IP address, not a hostname";
   /* A private CA may validate any name. */
   if (!*PB_STR(acme->directory) && (!strchr(name, '.') || (len > 10 && strcmp(name + len - 10, ".localhost") == 0)))
-    return "a public CA can't validate a name that only this machine resolves";
+    return "a public CA cannot validate a local hostname";
   return NULL;
 }
 
@@ -346,7 +346,7 @@ int site_cert_open(const struct keyring *ring, const char *name, const Model__Ce
   char aad[SITE_NAME_MAX + 64];
   const struct keyring_key *key = keyring_find(ring, PB_STR(cert->key_id));
   if (!key)
-    return err_set(err, ERR_NOT_FOUND, "certificate of %s: its key is encrypted with a master.key that is missing on this master", name);
+    return err_set(err, ERR_NOT_FOUND, "certificate for %s: its key is encrypted with a master.key that is missing on this master", name);
   return crypto_open(key->key, aad, (size_t)aad_of(key->id, name, aad), cert->sealed_key.data, cert->sealed_key.len, key_pem, err);
 }
 

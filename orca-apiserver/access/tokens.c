@@ -59,18 +59,18 @@ static bool is_full(const struct api_cache *cache, int64_t now_ms) {
 
 int api_token_check_new(const struct api_cache *cache, const Model__Token *by, const Model__Token *new, int64_t now_ms, struct err *err) {
   if (!by)
-    return err_set(err, ERR_UNAUTHENTICATED, "the token of this request was deleted");
+    return err_set(err, ERR_UNAUTHENTICATED, "the token used for this request was deleted");
   if (!api_token_sees(by, new))
     return err_set(err, ERR_DENIED,
-                   "a token can't grant more than its creator has: %s is limited to some projects, so set `projects` to some of them",
+                   "a token cannot have more access than its creator: %s is limited to some projects, so set `projects` to a subset of them",
                    PB_STR(by->name));
   if (by->expires_ms && (!new->expires_ms || new->expires_ms > by->expires_ms))
-    return err_set(err, ERR_DENIED, "a token can't grant more than its creator has: %s expires, so set `expires` to an earlier time",
+    return err_set(err, ERR_DENIED, "a token cannot have more access than its creator: %s expires, so set `expires` to an earlier time",
                    PB_STR(by->name));
   if (new->expires_ms &&new->expires_ms <= now_ms)
     return err_set(err, ERR_INVALID, "expires: this time is in the past");
   if (name_in_use(cache, new->name))
-    return err_set(err, ERR_CONFLICT, "another token has the name %s", new->name);
+    return err_set(err, ERR_CONFLICT, "a token named %s already exists", new->name);
   if (is_full(cache, now_ms))
     return err_set(err, ERR_CONFLICT, "there are already %d tokens: delete unused ones", API_TOKENS_MAX);
   return 0;
@@ -133,7 +133,7 @@ static int check_decl(const struct api_cache *cache, const Model__ClusterSpec *c
   if (d->hash.len != 32)
     return err_set(err, ERR_INVALID, "cluster.token: %s has no hash", name);
   if (!*name || strlen(name) > 63 || api_role_from_text(PB_STR(d->role)) == API_ROLE_NONE || d->n_projects > API_TOKEN_PROJECTS_MAX)
-    return err_set(err, ERR_INVALID, "cluster.token: %.63s is not a token", name);
+    return err_set(err, ERR_INVALID, "cluster.token: %.63s is not a valid token", name);
   for (size_t i = 0; i < at; i++) {
     if (strcmp(PB_STR(cluster->tokens[i]->name), name) == 0)
       return err_set(err, ERR_UNPROCESSABLE, "cluster.token: %s is declared twice", name);
@@ -146,9 +146,9 @@ static int check_decl(const struct api_cache *cache, const Model__ClusterSpec *c
       continue;
     if (strcmp(PB_STR(t->name), name) == 0 || strcmp(PB_STR(t->id), name) == 0)
       return err_set(err, ERR_UNPROCESSABLE,
-                     "cluster.token: a token created with `orcactl token create` has the name %s: delete it, or use another name", name);
+                     "cluster.token: a token named %s was already created with `orcactl token create`: delete it, or use another name", name);
     if (t->hash.len == 32 && memcmp(t->hash.data, d->hash.data, 32) == 0)
-      return err_set(err, ERR_UNPROCESSABLE, "cluster.token: %s has the value of token %s", name, PB_STR(t->name));
+      return err_set(err, ERR_UNPROCESSABLE, "cluster.token: %s has the same value as token %s", name, PB_STR(t->name));
   }
   return 0;
 }
@@ -216,7 +216,7 @@ int api_tokens_declare(const struct api_cache *cache, const Model__ClusterSpec *
                        struct err *err) {
   struct api_records all = api_records(cache, API_TOKENS);
   if (cluster->n_tokens > API_TOKENS_MAX / 2)
-    return err_set(err, ERR_UNPROCESSABLE, "cluster.token: more than %d", API_TOKENS_MAX / 2);
+    return err_set(err, ERR_UNPROCESSABLE, "cluster.token: exceeds the limit of %d tokens", API_TOKENS_MAX / 2);
   for (size_t i = 0; i < cluster->n_tokens; i++)
     if (check_decl(cache, cluster, i, err) < 0)
       return -1;

@@ -26,7 +26,7 @@ static void cut(struct buf *text, size_t max, bool keep_end) {
     return;
   }
   text->len = at;
-  buf_add_str(text, "\n(The rest is left out: ask for less at once.)");
+  buf_add_str(text, "\n(Output truncated: request less data at a time.)");
 }
 
 static void on_answer(void *arg, int status, const json_t *answer) {
@@ -48,9 +48,9 @@ static void on_answer(void *arg, int status, const json_t *answer) {
     text.data[i] = text.data[i] ? text.data[i] : ' ';
   pb_make_utf8((char *)(uintptr_t)buf_str(&text));
   if (buf_failed(&text))
-    run->done(run->arg, false, "no memory for the answer");
+    run->done(run->arg, false, "not enough memory for the response");
   else
-    run->done(run->arg, status < 400, !text.len && is_log ? "(no lines)" : buf_str(&text));
+    run->done(run->arg, status < 400, !text.len && is_log ? "(no output)" : buf_str(&text));
   buf_free(&text);
 }
 

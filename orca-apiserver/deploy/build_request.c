@@ -40,7 +40,7 @@ uint64_t build_request_of_files(struct record_writer *writer, const char *projec
                                 struct storec_txn *txn, struct err *err) {
   const Model__ServiceSpec *spec = build_spec(writer->cache, project, name);
   if (!spec)
-    err_set(err, ERR_UNPROCESSABLE, "%s/%s is not built by the cluster, or is stopped: write [service.build] instead of `image`", project, name);
+    err_set(err, ERR_UNPROCESSABLE, "%s/%s is not built by the cluster, or is stopped: use [service.build] instead of `image`", project, name);
   return spec ? add(writer, spec, by, master, NULL, txn) : 0;
 }
 

@@ -92,7 +92,7 @@ static void range_warning(const struct api_cache *cache, const struct spec_set *
   if (!set->cluster || strcmp(PB_STR(set->cluster->overlay_subnet), PB_STR(api_settings(cache)->overlay_subnet)) == 0 ||
       !api_network_outside(cache, set->cluster, names, sizeof names))
     return;
-  snprintf(text, sizeof text, "[overlay] subnet changes: these services reach no other node until `orcactl restart %s`", names);
+  snprintf(text, sizeof text, "[overlay] subnet is changing: these services cannot reach other nodes until you run `orcactl restart %s`", names);
   api_json_str(json, NULL, text);
 }
 
@@ -112,7 +112,7 @@ static void missing_secret(struct missing *m, const char *project, const char *n
   if (*project)
     snprintf(text, sizeof *m->said, "secret %.64s/%.64s is missing: orcactl secrets set %.64s --project %.64s", project, name, name, project);
   else
-    snprintf(text, sizeof *m->said, "secret %.64s of cluster.toml is missing: orcactl secrets set %.64s --cluster", name, name);
+    snprintf(text, sizeof *m->said, "secret %.64s, used in cluster.toml, is missing: orcactl secrets set %.64s --cluster", name, name);
   for (size_t other = 0; other < m->count; other++)
     if (strcmp(m->said[other], text) == 0)
       return;
@@ -144,7 +144,7 @@ static bool plan_removes(void *arg, const char *project, const char *name) {
 static void warn_of_volume(void *arg, const char *text, bool with_service) {
   char whole[RENAMED_VOLUME_TEXT + 80];
   (void)with_service;
-  snprintf(whole, sizeof whole, "%s. After the deploy, stop the new one's service and add --replace", text);
+  snprintf(whole, sizeof whole, "%s. After the deploy, stop the service that uses the new volume and add --replace", text);
   api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
 }
 
@@ -215,7 +215,7 @@ static void outdated_json(const struct api_plan *plan, bool as_warnings, struct 
     if (!plan->items[i].older_secrets || plan->items[i].replaces)
       continue;
     service_id(id, plan->items[i].project, plan->items[i].name);
-    snprintf(text, sizeof text, "%s runs with an older value of a secret: `orcactl restart %s` applies the new one", id, id);
+    snprintf(text, sizeof text, "%s is running with an outdated secret: run `orcactl restart %s` to apply the new value", id, id);
     api_json_str(json, NULL, as_warnings ? text : id);
   }
 }

@@ -16,7 +16,7 @@ static int read_list(const json_t *request, const char *key, const char *list[LI
   bool good = !texts || (json_is_array(texts) && json_array_size(texts) <= LIST_MAX);
   for (size_t i = 0; good && i < json_array_size(texts); i++)
     good = (list[i] = json_string_value(json_array_get(texts, i))) != NULL;
-  return good ? 0 : err_set(err, ERR_INVALID, "`%s`: want an array of at most %d strings", key, LIST_MAX);
+  return good ? 0 : err_set(err, ERR_INVALID, "`%s`: expected an array of at most %d strings", key, LIST_MAX);
 }
 
 static int check_keys(json_t *request, struct err *err) {
@@ -27,12 +27,12 @@ static int check_keys(json_t *request, struct err *err) {
   for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
     known += json_object_get(request, keys[i]) != NULL;
   if (known != json_object_size(request) || !json_object_size(json_object_get(request, "files")))
-    return err_set(err, ERR_INVALID, "want an object with `project` and `files`, and perhaps `compose_files`, `environment` and `profiles`");
+    return err_set(err, ERR_INVALID, "expected an object with `project` and `files`, and optionally `compose_files`, `environment` and `profiles`");
   if (!spec_name_valid(json_text(request, "project")))
-    return err_set(err, ERR_INVALID, "`project`: want 1 to 63 small letters, digits and -");
+    return err_set(err, ERR_INVALID, "`project`: expected 1 to 63 lowercase letters, digits and hyphens");
   bool good = !environment || json_is_object(environment);
   json_object_foreach(environment, name, value) good &= json_is_string(value);
-  return good ? 0 : err_set(err, ERR_INVALID, "`environment`: want an object of strings");
+  return good ? 0 : err_set(err, ERR_INVALID, "`environment`: expected an object of strings");
 }
 
 struct project {

@@ -556,13 +556,13 @@ int api_plan_make(const struct api_cache *cache, const struct spec_set *set, con
   struct scope scope = {.cache = cache, .who = o->who, .set = set, .node = o->node, .by_commit = o->by_commit, .dry_run = o->dry_run};
   plan_check_scope(&scope, o, faults);
   if (faults->count) /* the other checks would tell of what the caller may not see */
-    return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);
+    return err_set(err, ERR_UNPROCESSABLE, "%zu errors", faults->count);
   struct unsent_list unsent = find_unsent(cache, set, o);
   check(&scope, &unsent, o, faults);
   api_files_check(cache, set, faults);
   if (faults->count) {
     free(unsent.list);
-    return err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count);
+    return err_set(err, ERR_UNPROCESSABLE, "%zu errors", faults->count);
   }
   plan_sent(cache, set, &unsent, o, plan);
   for (size_t i = 0; i < unsent.count; i++)

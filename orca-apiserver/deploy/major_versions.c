@@ -24,15 +24,17 @@ int major_version_check(const struct api_cache *cache, const Model__ServiceSpec 
   unsigned from = postgres_major(old), to = postgres_major(spec);
   const char *data = postgres_shared_data(old, spec);
   if (data && to > from)
-    return err_set(err, ERR_UNPROCESSABLE, "PostgreSQL %u can't open the data of %u in %.64s: `orcactl db upgrade %s/%s --to %u` converts it", to,
-                   from, data, spec->project, spec->name, to);
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "PostgreSQL %u cannot open the version %u data in %.64s: convert it with `orcactl db upgrade %s/%s --to %u`", to, from, data,
+                   spec->project, spec->name, to);
   if (data)
-    return err_set(err, ERR_UNPROCESSABLE, "PostgreSQL %u can't open the data of %u in %.64s, and `orcactl db upgrade` goes only forward: keep %u",
-                   to, from, data, from);
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "PostgreSQL %u cannot open the version %u data in %.64s, and `orcactl db upgrade` cannot downgrade: keep version %u", to, from,
+                   data, from);
   if (to < from && !service->stopped)
     return err_set(err, ERR_UNPROCESSABLE,
-                   "PostgreSQL %u would run on another volume, without what was written since the upgrade to %u. If that is meant, "
-                   "`orcactl stop %s/%s` first",
+                   "PostgreSQL %u would use another volume, without the data written since the upgrade to %u. If this is intended, run `orcactl stop "
+                   "%s/%s` first",
                    to, from, spec->project, spec->name);
   return 0;
 }

@@ -46,8 +46,8 @@ int api_upload_put(const struct api_cache *cache, const struct keyring *ring, co
   Model__File file = MODEL__FILE__INIT;
   char key[KEY_MAX];
   if (count_uploads(cache, project, "") >= API_UPLOADS_MAX)
-    return err_set(err, ERR_BUSY, "project %s has %u files and parts that were sent and not deployed: they are deleted after an hour", project,
-                   API_UPLOADS_MAX);
+    return err_set(err, ERR_BUSY, "project %s has reached the limit of %u uploaded but undeployed files and chunks: they expire after an hour",
+                   project, API_UPLOADS_MAX);
   snprintf(key, sizeof key, KEY_UPLOADS "%.63s/%.64s/%" PRId64, project, part->sha256, now_ms + API_UPLOAD_KEPT_MS);
   storec_put_message(txn, key, &file.base, 0);
   return sealed_files_put(cache, ring, part, txn, err);

@@ -23,7 +23,7 @@ void api_network_check_count(const struct api_cache *cache, const struct spec_se
       continue;
     snprintf(path, sizeof path, "services[%zu].network", i);
     spec_fault_add(faults, "", 0, 0, path,
-                   "the cluster has %u networks already, which is the most: remove a project, or let projects share a [[network]] of cluster.toml",
+                   "the cluster has reached the limit of %u networks: remove a project, or share a [[network]] between projects in cluster.toml",
                    OVERLAY_NETWORKS - 1);
   }
   api_smap_clear(&new, NULL);

@@ -70,8 +70,8 @@ static void check_unshared(const struct warner *w, size_t at, const char *networ
         network, spec->project, spec->name, spec->project);
   else if (other)
     say(w,
-        "network %s is used by the projects %s and %s, and each has a separate one: to share it, write [[network]] with name = \"%s\" and "
-        "projects = [\"%s\", \"%s\"] in cluster.toml",
+        "network %s is separate in projects %s and %s: to share it, add a [[network]] with name = \"%s\" and projects = [\"%s\", \"%s\"] in "
+        "cluster.toml",
         network, spec->project, other, network, spec->project, other);
 }
 
@@ -99,10 +99,9 @@ static void check_dependencies(const struct warner *w, const Model__ServiceSpec 
     spec_networks(spec, w->cluster, &own);
     spec_networks(other, w->cluster, &others);
     if (own.count && others.count && !spec_networks_meet(&own, &others))
-      say(w, "%s/%s depends on %s/%s, but shares no network with it, and so does not reach it by its name: %s", spec->project, spec->name, project,
-          name,
-          strcmp(project, spec->project) == 0 ? "give one of them the other's too, like networks = [\"default\", \"data\"]"
-                                              : "put both on a [[network]] of cluster.toml, or give both internal = true");
+      say(w, "%s/%s depends on %s/%s, but shares no network with it and cannot reach it by hostname: %s", spec->project, spec->name, project, name,
+          strcmp(project, spec->project) == 0 ? "add both to the same network, for example networks = [\"default\", \"data\"]"
+                                              : "add both to a [[network]] in cluster.toml, or set internal = true on both");
   }
 }
 
@@ -116,8 +115,8 @@ void api_network_warnings(const struct api_cache *cache, const struct spec_set *
       check_unshared(&w, i, network);
     check_dependencies(&w, spec, true);
     if (spec->egress && spec->egress->n_allow && spec_egress(spec, w.cluster) != spec->egress)
-      say(&w, "%s/%s is only on networks without a way out, so [service.egress] allows it nothing: add \"default\" to its `networks`", spec->project,
-          spec->name);
+      say(&w, "%s/%s is only on networks without outbound access, so [service.egress] has no effect: add \"default\" to its `networks`",
+          spec->project, spec->name);
   }
   struct api_records services = api_records(cache, API_SERVICES);
   for (const Model__Service *s; (s = api_next(&services));) {

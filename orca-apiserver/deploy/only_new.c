@@ -15,8 +15,8 @@ static int refuse_secret(void *arg, const char *name, bool file) {
   if (!json_object_get(s->names, name))
     return 0;
   s->found = true;
-  return err_set(s->err, ERR_CONFLICT, "%s/%s uses the secret %s, which would get another value: choose another name for it, or another project",
-                 s->project, s->user, name);
+  return err_set(s->err, ERR_CONFLICT, "%s/%s uses the secret %s, which would be overwritten: choose another secret name or project", s->project,
+                 s->user, name);
 }
 
 static void visit(void *arg, const struct spec_value *value) {
@@ -41,7 +41,7 @@ int only_new_check(const struct api_cache *cache, const struct spec_set *set, js
   for (size_t i = 0; i < set->service_count; i++) {
     const Model__ServiceSpec *spec = set->services[i];
     if (api_cache_service(cache, spec->project, spec->name, NULL) || api_cache_job(cache, spec->project, spec->name, NULL))
-      return err_set(err, ERR_CONFLICT, "%s/%s exists already: choose another name, or another project", spec->project, spec->name);
+      return err_set(err, ERR_CONFLICT, "%s/%s already exists: choose another name or project", spec->project, spec->name);
   }
   json_object_foreach(secrets, project, names) if (check_secrets(cache, project, names, err) < 0) return -1;
   return 0;

@@ -68,8 +68,8 @@ static void check_api_domain(const struct spec_set *set, Model__ServiceSpec *con
   for (size_t i = 0; set->cluster && i < count; i++) {
     const char *domain = api_domain_of_api(set->cluster, others[i]);
     if (domain)
-      spec_fault_add(faults, "", 0, 0, "cluster.domain", "the API would be %s, which is a domain of service %s/%s: give that service another name",
-                     domain, others[i]->project, others[i]->name);
+      spec_fault_add(faults, "", 0, 0, "cluster.domain", "the API domain %s is already used by service %s/%s: change that service's domain", domain,
+                     others[i]->project, others[i]->name);
   }
 }
 
@@ -126,7 +126,7 @@ static void check_options(const struct api_cache *cache, const struct spec_set *
     char path[64];
     snprintf(path, sizeof path, "%s[%zu]", job ? "jobs" : "services", places[job]++);
     if (key)
-      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not know `%s`: finish `orcactl update` first",
+      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not support `%s`: finish `orcactl update` first",
                      PB_STR(node->name), key);
   }
 }
@@ -144,7 +144,7 @@ static void check_proxy_ports(const struct scope *scope, Model__ServiceSpec *con
         continue;
       if (map.protocol == MODEL__PROTOCOL__TCP && (has_http || (https >= first && https <= last)))
         spec_fault_add(faults, "", 0, 0, has_http ? "proxy.http_port" : "proxy.https_port",
-                       "%u is the `node_port` of service %s/%s: take another one", has_http ? http : https, others[i]->project, others[i]->name);
+                       "%u is the `node_port` of service %s/%s: choose another port", has_http ? http : https, others[i]->project, others[i]->name);
     }
   }
 }
@@ -191,9 +191,10 @@ void plan_check_scope(const struct scope *scope, const struct api_plan_options *
     }
     snprintf(place + len, sizeof place - (size_t)len, "project");
     if (preview)
-      spec_fault_add(faults, "", 0, 0, place, "%s is a preview of %s: give the project another name, or remove the preview with `orcactl env rm %s`",
-                     spec->project, PB_STR(preview->from), spec->project);
+      spec_fault_add(faults, "", 0, 0, place,
+                     "%s is a preview of %s: choose another project name, or remove the preview with `orcactl preview rm %s`", spec->project,
+                     PB_STR(preview->from), spec->project);
     else
-      spec_fault_add(faults, "", 0, 0, place, "%s is not a preview any more", spec->project);
+      spec_fault_add(faults, "", 0, 0, place, "%s is no longer a preview", spec->project);
   }
 }

@@ -69,7 +69,7 @@ static void ask_done(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Reply *reply = (Node__Reply *)(void *)pb_unpack(&node__reply__descriptor, body, len, &err);
   bool ok = reply && reply->body_case == NODE__REPLY__BODY_PLAN;
-  answer(a->request, a->json, ok ? reply->plan : NULL, reply ? "the scheduler answered something else" : err.msg);
+  answer(a->request, a->json, ok ? reply->plan : NULL, reply ? "unexpected response from the scheduler" : err.msg);
   if (reply)
     node__reply__free_unpacked(reply, NULL);
   api_request_unref(a->request);
@@ -92,7 +92,7 @@ void api_ask_steps(struct api_request *r, struct api_json json, Node__Plan *ask)
   if (!scheduler) {
     answer(r, json, NULL, "no scheduler is connected");
   } else if (protobuf_c_message_get_packed_size(&call.base) + PLAN_ROOM > BUS_MAX_MESSAGE) {
-    answer(r, json, NULL, "the changes are too large to ask the scheduler about at once");
+    answer(r, json, NULL, "the changes are too large for the scheduler to plan in one request");
   } else {
     struct asking *asking = xmalloc(sizeof *asking);
     *asking = (struct asking){api_request_ref(r), json};

@@ -75,19 +75,20 @@ int preview_request(struct record_writer *writer, const struct preview_wish *wis
   if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING)
     return err_set(err, ERR_BUSY, "preview %s is being removed: try again in a moment", wish->name);
   if (old && (!wish->number || old->number != wish->number || strcmp(PB_STR(old->from), wish->from) != 0))
-    return err_set(err, ERR_CONFLICT, "there is a preview %s already: `orcactl env rm %s` removes it", wish->name, wish->name);
+    return err_set(err, ERR_CONFLICT, "preview %s already exists: remove it with `orcactl preview rm %s`", wish->name, wish->name);
   if (!has_services(writer->cache, wish, &repo))
     return err_set(err, ERR_NOT_FOUND, "project not found: %.63s", wish->from);
   if ((wish->branch || wish->repo) && !repo)
-    return err_set(err, ERR_UNPROCESSABLE, "no service of %s is built from %.200s: [service.build] repo", wish->from,
+    return err_set(err, ERR_UNPROCESSABLE, "no service in %s is built from %.200s: check [service.build] repo", wish->from,
                    wish->repo ? wish->repo : "a repository");
   if (preview_get(writer->cache, wish->from, NULL))
-    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: copy its project, %s", wish->from, api_project_origin(writer->cache, wish->from));
+    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: copy its source project, %s, instead", wish->from,
+                   api_project_origin(writer->cache, wish->from));
   if (!old && project_name_is_taken(writer->cache, wish->name))
-    return err_set(err, ERR_CONFLICT, "there is a project %s, which is not a preview: choose another name", wish->name);
+    return err_set(err, ERR_CONFLICT, "a project named %s already exists: choose another name", wish->name);
   api_cache_all(writer->cache, API_PREVIEWS, &count);
   if (!old && count >= PREVIEWS_MAX)
-    return err_set(err, ERR_TOO_LARGE, "there can be at most %u previews", PREVIEWS_MAX);
+    return err_set(err, ERR_TOO_LARGE, "the limit of %u previews has been reached", PREVIEWS_MAX);
   Model__Preview preview = MODEL__PREVIEW__INIT;
   if (old)
     preview = *old; /* shares its texts */
@@ -112,7 +113,7 @@ int preview_request(struct record_writer *writer, const struct preview_wish *wis
   if (old)
     return build_again(writer, wish->name, txn, err);
   project_put_preview(writer->cache, &preview, txn);
-  writer_service_event(writer, txn, NULL, "preview.created", wish->name, "", "a copy of %s, for %s", wish->from, wish->by);
+  writer_service_event(writer, txn, NULL, "preview.created", wish->name, "", "created from %s for %s", wish->from, wish->by);
   return 0;
 }
 
@@ -120,7 +121,7 @@ int preview_end(struct record_writer *writer, const char *name, struct storec_tx
   uint64_t mod;
   const Model__Preview *old = preview_get(writer->cache, name, &mod);
   if (!old)
-    return err_set(err, ERR_NOT_FOUND, "there is no preview %.63s", name);
+    return err_set(err, ERR_NOT_FOUND, "preview not found: %.63s", name);
   Model__Preview preview = *old;
   PB_SET(&preview, state, MODEL__PREVIEW_STATE__PREVIEW_REMOVING);
   PB_SET(&preview, ended_ms, writer_now_ms(writer));

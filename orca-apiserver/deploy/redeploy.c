@@ -17,7 +17,7 @@ int api_revision_allowed(const struct api_cache *cache, const Model__Service *s,
   if (!r || !r->spec)
     return err_set(err, ERR_NOT_FOUND,
                    number > s->last_revision ? "%s/%s has no revision %" PRIu64 ": `orcactl history` lists all revisions"
-                                             : "%s/%s has no revision %" PRIu64 " any more: only the newest are kept, see `orcactl history`",
+                                             : "%s/%s no longer has revision %" PRIu64 ": only recent revisions are kept; see `orcactl history`",
                    s->project, s->name, number);
   return spec_check_all(r->spec, api_cache_cluster(cache, NULL), err);
 }

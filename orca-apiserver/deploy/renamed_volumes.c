@@ -44,7 +44,8 @@ static void report(const struct search *s, const Model__Service *user, const cha
   if (!exists(s->cache, user->project, old) || stays_in_use(s, user->project, old))
     return;
   snprintf(text, sizeof text,
-           "volume %s/%s starts empty, and the data stays in %s/%s. To keep it: `orcactl stop %s/%s`, then `orcactl volume rename %s/%s %s/%s`",
+           "volume %s/%s starts empty, and the data stays in %s/%s. To keep using the data, run `orcactl stop %s/%s`, then `orcactl volume rename "
+           "%s/%s %s/%s`",
            spec->project, fresh, user->project, old, user->project, user->name, user->project, old, spec->project, fresh);
   s->ops->found(s->ops->arg, text, strcmp(user->project, spec->project) != 0);
 }

@@ -19,7 +19,7 @@
 #include "orca-apiserver/gateway/route_rules.h"
 
 #define SERVICE_LABEL "orca.service/"
-#define ASK_AN_ADMIN "or have it deployed once with a token for all projects"
+#define ASK_AN_ADMIN "or deploy it once with a token for all projects"
 
 struct check {
   const struct scope *scope;
@@ -118,7 +118,7 @@ static void check_service(const struct check *c, const char *reference) {
   size_t len = strcspn(reference, "/");
   snprintf(project, sizeof project, "%.*s", (int)len, reference);
   if (reference[len] && !sees(c, project) && !was_given(c))
-    refuse(c, "there is no service %s", reference);
+    refuse(c, "service %s does not exist", reference);
 }
 
 static bool has_port(const Model__ServiceSpec *spec, uint32_t port) {
@@ -137,14 +137,14 @@ static void check_front_port(const struct check *c) {
   const Model__PortMap *map = c->spec->node_ports[strtoul(place + 1, NULL, 10)];
   if (daemon_port_is_front(c->scope->node, api_settings(c->cache), map) &&
       !has_port(service ? api_service_spec(c->cache, service) : NULL, map->host_port))
-    refuse(c, "port %u gets the requests for all names that no service has: write `domain`, " ASK_AN_ADMIN, map->host_port);
+    refuse(c, "port %u receives requests for all unassigned domains: use `domain`, " ASK_AN_ADMIN, map->host_port);
 }
 
 static void check_auth_address(const struct check *c) {
   char project[64], name[64];
   if ((route_asked_service(c->spec, project, name) && spec_name_valid(name) && sees(c, project)) || was_given(c))
     return;
-  refuse(c, "must name a service of the project, like \"http://auth:9000/verify\"; " ASK_AN_ADMIN);
+  refuse(c, "must refer to a service in this project, such as \"http://auth:9000/verify\"; " ASK_AN_ADMIN);
 }
 
 /* Docker also takes the start of an id for a name. */
@@ -162,7 +162,7 @@ static void check_image(const struct check *c) {
     if (strcmp(PB_STR(build->image), image) == 0 && sees(c, PB_STR(build->project)))
       return;
   if (!is_in_sight(c))
-    refuse(c, "%.200s is not an image of the project: write the name and tag of an image in a registry, or use [service.build]", image);
+    refuse(c, "image %.200s does not belong to this project: specify the name and tag of a registry image, or use [service.build]", image);
 }
 
 /* A hash alone must not give access to another project's file. This holds for every caller: the content must be there. */
@@ -177,7 +177,7 @@ static void check_file(const struct check *c) {
   key_named(key, KEY_FILES, c->value->text);
   if (!api_cache_object(c->cache, API_FILES, key) ||
       (c->limited && !api_upload_exists(c->cache, c->spec->project, c->value->text) && !was_given(c) && !is_in_sight(c)))
-    refuse(c, "its content %.64s was not sent", c->value->text);
+    refuse(c, "its content %.64s was not uploaded", c->value->text);
 }
 
 /* The infra repository is deployed as a whole, so a path in it can name any project's files, and cluster.toml. */
@@ -189,7 +189,7 @@ static void check_infra_path(const struct check *c) {
   int len = snprintf(folder, sizeof folder, "services/%s/", c->spec->project);
   const char *below = strncmp(path, "./", 2) == 0 ? path + 2 : path;
   if ((strncmp(below, folder, (size_t)len) != 0 || strstr(below, "..")) && !was_given(c))
-    refuse(c, "%.200s is outside of the project's folder: name a file below ./%s", path, folder);
+    refuse(c, "%.200s is outside the project directory: use a file under ./%s", path, folder);
 }
 
 static bool is_in_project_folder(const struct check *c, const char *path) {
@@ -210,7 +210,7 @@ static void check_infra_build(struct check *c) {
        *dockerfile = path_join(context, build->dockerfile ? build->dockerfile : ".");
   c->value = &(struct spec_value){.path = "build.context"};
   if (!is_in_project_folder(c, context) || !is_in_project_folder(c, dockerfile))
-    refuse(c, "the build reads outside of the project's folder: name a folder and a Dockerfile below services/%s", c->spec->project);
+    refuse(c, "the build reads outside the project directory: use a context and a Dockerfile under services/%s", c->spec->project);
   c->value = NULL;
   free(top);
   free(context);
@@ -224,7 +224,7 @@ static int check_secret(void *arg, const char *name, bool file) {
   (void)file;
   if (!secrets_get(c->cache, c->spec->project, name, NULL) && secrets_cluster_uses(api_settings(c->cache), name) &&
       !service_has(c, (struct search){.secret = name}))
-    refuse(c, "secret %s is the cluster's: use another name, or give the project its own: orcactl secrets set %s --project %s", name, name,
+    refuse(c, "secret %s belongs to the cluster: use another name, or create a project secret with `orcactl secrets set %s --project %s`", name, name,
            c->spec->project);
   return 0;
 }
@@ -237,12 +237,12 @@ static void check_repository(const struct check *c) {
     /* Another branch or context would show other projects' files. A preview, which no caller can write, differs in the branch. */
     bool is_preview = strcmp(c->origin, c->spec->project) != 0;
     if (is_preview ? !was_given(c) : !service_has(c, (struct search){.build = c->spec->build}))
-      refuse(c, "is the infra repository, which has every project's files: build from a repository of the project, " ASK_AN_ADMIN);
+      refuse(c, "is the infra repository, which contains every project's files: build from the project's own repository, " ASK_AN_ADMIN);
     return;
   }
   bool needs_key = strncmp(repo, "https://", 8) != 0 && strncmp(repo, "http://", 7) != 0;
   if (needs_key && !secrets_has_git_key(c->cache, c->origin) && !(record && project_gets_repository(c->cache, c->origin, repo)) && !was_given(c))
-    refuse(c, "project %s has no key for SSH: make one with `orcactl git key --project %s` and add it to the repository, " ASK_AN_ADMIN, c->origin,
+    refuse(c, "project %s has no SSH key: create one with `orcactl git key --project %s` and add it to the repository, " ASK_AN_ADMIN, c->origin,
            c->origin);
 }
 
@@ -260,7 +260,7 @@ static void check_limited(struct check *c) {
     break;
   case REACH_INTERNAL_NETWORK:
     if (c->spec->internal && !was_given(c))
-      refuse(c, "reaches services of other projects: leave it out, " ASK_AN_ADMIN);
+      refuse(c, "allows access to services in other projects: remove it, " ASK_AN_ADMIN);
     break;
   case REACH_IMAGE:
     check_image(c);
@@ -273,7 +273,7 @@ static void check_limited(struct check *c) {
     break;
   case REACH_DOCKER_VOLUME:
     if (!was_given(c))
-      refuse(c, "can read any volume of the node: leave it out and fill the volume with `orcactl cp`, " ASK_AN_ADMIN);
+      refuse(c, "can read any volume on the node: remove it and populate the volume with `orcactl cp`, " ASK_AN_ADMIN);
     break;
   case REACH_SECRET:
   case REACH_BUILD_SECRET:

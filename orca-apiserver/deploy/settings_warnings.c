@@ -19,7 +19,7 @@ static int check_scope(void *arg, const char *name, bool file) {
   const struct warnings *w = arg;
   char text[400];
   (void)file;
-  snprintf(text, sizeof text, "[acme] dns_env takes no secret that projects can read: orcactl secrets set %.64s --cluster", name);
+  snprintf(text, sizeof text, "[acme] dns_env cannot use a secret that projects can read: run `orcactl secrets set %.64s --cluster`", name);
   if (secrets_find_for_cluster(w->cache, name) && !secrets_get(w->cache, SECRETS_OF_CLUSTER, name, NULL))
     w->warn(w->arg, text);
   return 0;

@@ -136,7 +136,8 @@ static void check_modules(const struct spec_set *set, struct spec_faults *faults
     char path[64];
     snprintf(path, sizeof path, "services[%zu].module", i);
     if (spec_is_wasm(set->services[i]) && !spec_wasm_mount(set->services[i]))
-      spec_fault_add(faults, "", 0, 0, path, "its content is not in the request: `orcactl deploy` sends it, as a mount at " SPEC_WASM_TARGET);
+      spec_fault_add(faults, "", 0, 0, path,
+                     "the module is missing from the request: use `orcactl deploy`, which uploads it as a mount at " SPEC_WASM_TARGET);
   }
 }
 
@@ -154,8 +155,8 @@ static void check_agents(const struct api_cache *cache, const struct spec_set *s
     snprintf(path, sizeof path, "%s[%zu].%s", job ? "jobs" : "services", places[job]++, PB_STR(key));
     if (key)
       spec_fault_add(faults, "", 0, 0, path,
-                     "node %s runs an earlier release, which knows no seed, nocopy or subpath, and mounts no large files, links or empty folders: "
-                     "finish `orcactl update` first",
+                     "node %s runs an earlier release, which does not support seed, nocopy, subpath, or mounting large files, symlinks or empty "
+                     "directories: finish `orcactl update` first",
                      PB_STR(node->name));
   }
 }
@@ -172,7 +173,7 @@ static void check_agents_for_standby(const struct api_cache *cache, const struct
     char path[64];
     snprintf(path, sizeof path, "%s[%zu].volumes", job ? "jobs" : "services", places[job]++);
     if (spec_replicates(set->services[i]))
-      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which knows no `replicate`: finish `orcactl update` first",
+      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not support `replicate`: finish `orcactl update` first",
                      PB_STR(node->name));
   }
 }
@@ -194,12 +195,12 @@ void api_files_check(const struct api_cache *cache, const struct spec_set *set, 
       char path[64];
       snprintf(path, sizeof path, "services[%zu].%s", i, is_wasm ? "module" : "mounts");
       list_largest_users(cache, set, project, modules, &users);
-      spec_fault_add(faults, "", 0, 0, path, "the %s of project %s would take %.1f MiB, and %" PRIu64 " MiB is the limit: %s%s",
+      spec_fault_add(faults, "", 0, 0, path, "the %s of project %s would total %.1f MiB, which exceeds the limit of %" PRIu64 " MiB: %s%s",
                      is_wasm   ? "modules"
                      : modules ? "large files"
-                               : "files of all mounts",
+                               : "mounted files",
                      project, (double)(modules ? f.module_bytes : f.bytes) / MIB, (modules ? API_PROJECT_MODULES_MAX : API_PROJECT_FILES_MAX) >> 20,
-                     buf_str(&users), is_wasm ? "" : "; more fits into a volume with `seed`");
+                     buf_str(&users), is_wasm ? "" : "; use a volume with `seed` for more data");
       buf_free(&users);
     }
     api_smap_clear(&f.map, NULL);

@@ -214,7 +214,7 @@ enum engine_verdict engine_checks_advance(struct engine_checks *c, const Model__
 
   int64_t timeout = !c->integrity || c->action == ENGINE_READY ? 2 * startup_timeout_ms(spec) * NS_PER_MS : CHECK_TIMEOUT;
   if (c->call && now - c->since > timeout)
-    conclude(c, spec, ENGINE_UNCHECKED, "the check has timed out");
+    conclude(c, spec, ENGINE_UNCHECKED, "the check timed out");
   else if (!c->call && now >= c->not_before)
     c->ended = start_command(c, spec, instance, &c->failure) < 0;
   return c->verdict;

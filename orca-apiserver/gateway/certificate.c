@@ -112,7 +112,7 @@ void api_certificate_sign(struct api *api, const char *node, struct bus_call *ca
   struct err err;
   int64_t not_after_s;
   if (sign(api, node, ask, &chain, &not_after_s, &err) < 0) {
-    log_warn("no certificate for a proxy", "node", node, "error", err.msg);
+    log_warn("failed to issue a proxy certificate", "node", node, "error", err.msg);
     bus_fail(call, &err);
   } else {
     log_info("signed a certificate for a proxy", "node", node, "days", log_u64((uint64_t)(not_after_s - api_now_ms(api) / 1000) / 86400));

@@ -26,7 +26,7 @@ int cluster_ca_certificate(const struct api *api, char out[API_CA_MAX], struct e
   if (certificate && strlen(certificate) < API_CA_MAX)
     memcpy(out, certificate, strlen(certificate) + 1);
   else if (rc == 0)
-    rc = err_set(err, ERR_INTERNAL, "%.300s/ca.pem is no certificate of a CA", api->config->key_dir);
+    rc = err_set(err, ERR_INTERNAL, "%.300s/ca.pem is not a CA certificate", api->config->key_dir);
   else if (err->code == ERR_NOT_FOUND) /* not the client's mistake */
     err->code = ERR_INTERNAL;
   tls_wipe(&pem);

@@ -44,7 +44,7 @@ static void peer_down(void *arg, struct bus_conn *conn, const struct err *why) {
   if (!p)
     return;
   if (gw_peers_may_log(&g->peers, conn))
-    log_info("peer is gone", "peer", bus_peer_name(conn), "why", why ? why->msg : NULL);
+    log_info("peer disconnected", "peer", bus_peer_name(conn), "why", why ? why->msg : NULL);
   enum gw_role role = p->role;
   char node[sizeof p->node];
   memcpy(node, p->node, sizeof node);
@@ -109,8 +109,8 @@ static void on_lease_lost(void *arg) {
   struct err why;
   if (gw_links_may_take_reports(&g->links))
     return;
-  log_warn("no contact with the store: agents and proxies report to other masters");
-  err_set(&why, ERR_UNAVAILABLE, "this master has no contact with the store");
+  log_warn("the store is unreachable: agents and proxies will report to other masters");
+  err_set(&why, ERR_UNAVAILABLE, "this master cannot reach the store");
   gw_peers_end_reports(&g->peers, &why);
 }
 
@@ -179,7 +179,7 @@ void gateway_close(struct gateway *g) {
   }
   loop_timer_cancel(g->api->loop, &g->timer);
   struct err err;
-  err_set(&err, ERR_UNAVAILABLE, "this apiserver is ending");
+  err_set(&err, ERR_UNAVAILABLE, "this API server is shutting down");
   gw_reports_fini(&g->reports, &err);
   api_report_batch_fini(&g->round);
   route_table_fini(&g->table);

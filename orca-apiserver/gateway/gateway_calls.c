@@ -54,7 +54,7 @@ static void on_status(struct gateway *g, struct gw_peer *p, struct bus_call *cal
     return;
   }
   if (gw_peer_is_replaced(p)) {
-    reject_call(g, call, ERR_CONFLICT, "this connection was replaced by a newer one of the same node: send hello first");
+    reject_call(g, call, ERR_CONFLICT, "this connection was replaced by a newer one from the same node: send hello first");
     return;
   }
   record_stats(g->api, p->node, report);
@@ -79,8 +79,7 @@ static void record_event(struct gateway *g, const struct gw_peer *p, const char 
 }
 
 #define LOST_AFTER (5 * NS_PER_SEC) /* longer than the three heartbeats after which a dead connection ends */
-#define IS_COPY                                                                                                                                      \
-  "another machine is connected with this node's key, so this one is a copy: delete its folder of keys, and let it join under another name"
+#define IS_COPY "another server is already connected with this node's key: delete the key directory on this clone, then join it under another name"
 
 /* After a crash of the machine its old connection refuses it too, until that has ended. */
 static bool refuses_copy(struct gateway *g, struct gw_peer *p, struct bus_call *call, const char *boot) {
@@ -96,8 +95,7 @@ static bool refuses_copy(struct gateway *g, struct gw_peer *p, struct bus_call *
   if (p->role == GW_AGENT && !original->copy_reported && now - original->copied_at > LOST_AFTER + 3 * NS_PER_MS * gw_long_heartbeat_ms(g->api)) {
     char text[200];
     original->copy_reported = true;
-    snprintf(text, sizeof text, "a second machine, at %.47s, tries to connect with this node's key, and is refused; the first one is at %.47s",
-             p->from, original->from);
+    snprintf(text, sizeof text, "rejected a second server at %.47s that uses this node's key; the original is at %.47s", p->from, original->from);
     record_event(g, p, "node.copied", text);
   }
   reject_call(g, call, ERR_CONFLICT, IS_COPY);
@@ -107,7 +105,7 @@ static bool refuses_copy(struct gateway *g, struct gw_peer *p, struct bus_call *
 static bool refuses_reports(struct gateway *g, struct bus_call *call) {
   if (gw_links_may_take_reports(&g->links))
     return false;
-  reject_call(g, call, ERR_UNAVAILABLE, "this master has no contact with the store");
+  reject_call(g, call, ERR_UNAVAILABLE, "this master cannot reach the store");
   return true;
 }
 
@@ -299,10 +297,10 @@ void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const
   Node__Call *said = (Node__Call *)(void *)pb_unpack(&node__call__descriptor, body, len, &err);
   if (!p || !said) {
     bus_conn_refused(conn, p ? err.msg : "is not known");
-    reject_call(g, call, ERR_INVALID, p ? err.msg : "this peer is not known");
+    reject_call(g, call, ERR_INVALID, p ? err.msg : "unknown peer");
   } else if (said->body_case != NODE__CALL__BODY__NOT_SET && !call_allowed(p->role, said->body_case)) {
     bus_conn_refused(conn, "refused a call that its role does not allow");
-    reject_call(g, call, ERR_DENIED, "not a call for this role");
+    reject_call(g, call, ERR_DENIED, "call not allowed for this role");
   } else if (p->is_copy && !is_hello(said->body_case)) {
     reject_call(g, call, ERR_CONFLICT, IS_COPY);
   } else {

@@ -47,7 +47,7 @@ static void file_done(void *arg, const Store__Reply *reply, const struct err *er
   if (f->call && reply && reply->body_case == STORE__REPLY__BODY_RANGE) {
     file_answer(f, reply->range);
   } else if (f->call) {
-    err_set(&other, ERR_INTERNAL, "the store answered something else");
+    err_set(&other, ERR_INTERNAL, "unexpected response from the store");
     bus_fail(f->call, err ? err : &other);
   }
   free(f);
@@ -67,12 +67,12 @@ bool gw_file_is_of(const struct api_cache *cache, const char *node, const char *
 int gw_file_get(struct api *api, const char *node, struct bus_call *call, const Node__GetFile *get, struct err *err) {
   const char *sha = PB_STR(get->sha256);
   if (strlen(sha) != 64 || strspn(sha, "0123456789abcdef") != 64)
-    return err_set(err, ERR_INVALID, "sha256: 64 hex digits");
+    return err_set(err, ERR_INVALID, "sha256: expected 64 hex digits");
   if (!gw_file_is_of(&api->cache, node, sha))
     return err_set(err, ERR_DENIED, "no service on this node uses this file");
   struct gw_file *f = api->store ? xcalloc(1, sizeof *f) : NULL;
   if (!f)
-    return err_set(err, ERR_UNAVAILABLE, "files cannot be read now");
+    return err_set(err, ERR_UNAVAILABLE, "files are temporarily unavailable");
   f->call = call;
   f->api = api;
   memcpy(f->sha256, sha, sizeof f->sha256);

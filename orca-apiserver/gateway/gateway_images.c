@@ -82,7 +82,7 @@ static bool is_needed(const struct api_cache *cache, const char *node, const cha
 static void try_next(struct transfer *t, const char *why);
 
 static void end_transfer(struct transfer *t) {
-  log_info("an image went from node to node", "from", t->from, "to", t->to, "image", t->image);
+  log_info("copied an image between nodes", "from", t->from, "to", t->to, "image", t->image);
   bus_reply(t->call, NULL);
   transfer_free(t);
 }
@@ -93,7 +93,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   t->started |= item && item->body_case == NODE__ITEM__BODY_EXEC && item->exec->out.len;
   if (!item || item->body_case != NODE__ITEM__BODY_EXEC) {
-    err_set(&err, ERR_INTERNAL, "node %s: its answer is not understood", t->from);
+    err_set(&err, ERR_INTERNAL, "node %s: invalid response", t->from);
     bus_fail(t->call, &err);
     transfer_free(t);
   } else if (bus_push(t->call, &item->base) == 1) {
@@ -196,7 +196,8 @@ static void try_next(struct transfer *t, const char *why) {
     return;
 
   struct err err;
-  err_set(&err, ERR_NOT_FOUND, "no connected node has this image: `orcactl deploy` rebuilds it, `orcactl image push` uploads it%s", t->error);
+  err_set(&err, ERR_NOT_FOUND, "no connected node has this image: rebuild it with `orcactl deploy`, or upload it with `orcactl image push`%s",
+          t->error);
   bus_fail(t->call, &err);
   transfer_free(t);
 }
@@ -211,7 +212,7 @@ void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, co
   struct err err;
   struct transfer *t = image_ref_is_id(id) && is_needed(&api->cache, node, id) ? xcalloc(1, sizeof *t) : NULL;
   if (!t) {
-    err_set(&err, ERR_DENIED, "this node runs nothing of that image");
+    err_set(&err, ERR_DENIED, "no instance on this node uses that image");
     bus_fail(call, &err);
     return;
   }

@@ -116,7 +116,7 @@ static void on_written(void *arg, bool succeeded, uint64_t revision, const struc
   l->writing = false;
   if (!err)
     return;
-  log_warn("the other masters were not told of this one's conversations", "error", err->msg);
+  log_warn("failed to publish this master's connections to the other masters", "error", err->msg);
   start_over(l);
   loop_timer_in(l->api->loop, &l->again, RETRY);
 }

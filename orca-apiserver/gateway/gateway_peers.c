@@ -39,8 +39,8 @@ static int send_item(struct gw_peer *p, const Node__Item *item, const char *what
   int rc = bus_push(p->stream, &item->base);
   if (rc < 0) {
     struct err err;
-    err_set(&err, ERR_TOO_LARGE, "the %s of %s does not fit into one message", what, p->node);
-    log_error("not told", "node", p->node, "error", err.msg);
+    err_set(&err, ERR_TOO_LARGE, "the %s of %s exceeds the message size limit", what, p->node);
+    log_error("failed to send an update to a peer", "node", p->node, "error", err.msg);
     bus_fail(p->stream, &err);
     p->stream = NULL;
   }
@@ -117,7 +117,7 @@ static void send_targets(struct gw_peer *p) {
   if (!(item.targets = route_table_targets_since(table, range, same_range ? p->sent_version : 0)))
     return;
   item.targets->has_only_further_names = item.targets->only_further_names = only_further_names;
-  if (send_item(p, &item, "addresses of services") == 0) {
+  if (send_item(p, &item, "service address table") == 0) {
     p->sent_only_further_names = only_further_names;
     p->sent_version = item.targets->version;
     p->sent_range = range;
@@ -220,7 +220,7 @@ static void close_stale_session(struct gw_peer *p) {
   if (!old)
     return;
   if (gw_peers_may_log(p->all, p->conn))
-    log_warn("a second connection of the same daemon: closing the older one", "peer", bus_peer_name(p->conn));
+    log_warn("duplicate connection from a daemon: closing the older one", "peer", bus_peer_name(p->conn));
   bus_conn_cut(old->conn);
 }
 
@@ -312,7 +312,7 @@ bool gw_peers_reports(const struct gw_peers *peers, const char *node) {
 
 void gw_peers_restart_reports(struct gw_peers *peers, const char *node) {
   struct err why;
-  err_set(&why, ERR_CONFLICT, "another master has stored a report of this node: say hello again");
+  err_set(&why, ERR_CONFLICT, "another master has stored a report from this node: send hello again");
   for (struct gw_peer *p = api_smap_get(&peers->nodes, node); p; p = p->next_of_node) {
     if (p->role != GW_AGENT || !p->stream || p->standby)
       continue;

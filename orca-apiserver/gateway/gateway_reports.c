@@ -94,7 +94,7 @@ static void redact_checks(struct api *api, const Model__InstanceStatus *status) 
     if (redactor)
       redact(redactor, PB_STR(check->reason), strlen(PB_STR(check->reason)), &text);
     free(check->reason);
-    check->reason = xstrdup(redactor && !buf_failed(&text) ? buf_str(&text) : "its cause is not shown: secrets could not be removed from it");
+    check->reason = xstrdup(redactor && !buf_failed(&text) ? buf_str(&text) : "cause withheld: failed to redact secrets");
     pb_make_utf8(check->reason);
     buf_free(&text);
   }
@@ -105,7 +105,7 @@ int gw_reports_add(struct gw_reports *r, const char *node, struct bus_call *call
   struct gw_batch *batch = current_batch(r);
   r->reports++;
   if (batch->count >= REPORTS_MAX || api_report_batch_is_full(r->round))
-    return err_set(err, ERR_BUSY, "reports cannot be taken now");
+    return err_set(err, ERR_BUSY, "temporarily unable to accept reports");
   for (size_t i = 0; i < report->n_instances; i++)
     if (report->instances[i]->n_failed_checks &&
         node_runs_service(&r->api->cache, node, PB_STR(report->instances[i]->project), PB_STR(report->instances[i]->service)))
@@ -132,7 +132,7 @@ static void on_batch_visible(void *arg) {
 }
 
 static void fail_batches(struct gw_reports *r, const struct err *err) {
-  log_warn("reports were not stored", "error", err->msg);
+  log_warn("failed to store reports", "error", err->msg);
   answer_reports(r->in_flight, err); /* agents send them again, like the reports that were compared with them */
   r->in_flight = NULL;
   answer_reports(r->gathering, err);
@@ -168,7 +168,7 @@ static void on_conflict_visible(void *arg) {
     return;
   }
   drop_node_events(r);
-  err_set(&err, ERR_CONFLICT, "another master has stored the node's status meanwhile: report again");
+  err_set(&err, ERR_CONFLICT, "another master updated the node's status concurrently: report again");
   if (reported)
     answer(r->in_flight, &err);
   send_batch(r);

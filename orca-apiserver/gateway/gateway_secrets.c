@@ -160,7 +160,7 @@ static void get_target_login(struct api *api, const char *node, struct bus_call 
     if (strcmp(PB_STR(cluster->logs->forward[i]->url), url) == 0)
       found = cluster->logs->forward[i];
   if (found && *PB_STR(found->password) && !(login.password = secrets_fill_in(&api->cache, &api->keyring, found->password, &err))) {
-    log_error("could not send the login of a log target", "node", node, "target", url, "error", err.msg);
+    log_error("could not send log target credentials", "node", node, "target", url, "error", err.msg);
     bus_fail(call, &err);
     return;
   }
@@ -183,7 +183,7 @@ void gw_login_get(struct api *api, const char *node, struct bus_call *call, cons
   Node__RegistryLogin login = NODE__REGISTRY_LOGIN__INIT;
   const Model__Registry *found = login_of(&api->cache, node, PB_STR(get->image));
   if (found && registry_password(&api->cache, &api->keyring, found, &password, &err) < 0) {
-    log_error("could not send the login of a registry", "node", node, "registry", PB_STR(found->host), "error", err.msg);
+    log_error("could not send registry credentials", "node", node, "registry", PB_STR(found->host), "error", err.msg);
     bus_fail(call, &err);
   } else {
     Node__Reply reply = NODE__REPLY__INIT;

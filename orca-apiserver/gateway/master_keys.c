@@ -77,7 +77,7 @@ void master_keys_set_gateway_key(const struct api *api, Model__Master *master, c
     return;
   api_set_text(&master->gateway_key, key);
   if (master->has_sealed_master_key && master_keys_seal(api, master, &err) < 0) {
-    log_warn("the cluster's keys were not sealed for a master's new key", "master", PB_STR(master->name), "error", err.msg);
+    log_warn("failed to encrypt the cluster keys for a master's new key", "master", PB_STR(master->name), "error", err.msg);
     api_set_text(&master->master_key_id, NULL);
   }
 }
@@ -85,7 +85,7 @@ void master_keys_set_gateway_key(const struct api *api, Model__Master *master, c
 /* The caller wipes ret. */
 static int open_master_key(const struct bus_key_pair *pair, const ProtobufCBinaryData *sealed, struct keyring_key *ret, struct err *err) {
   if (sealed->len != sizeof ret->key + KEY_SEAL_OVERHEAD)
-    return err_set(err, ERR_CORRUPT, "the master key in this master's record has another length");
+    return err_set(err, ERR_CORRUPT, "the master key in this master's record has an invalid length");
   if (key_open(pair, sealed->data, sealed->len, ret->key, err) < 0)
     return -1;
   keyring_name_key(ret);

@@ -96,7 +96,8 @@ static bool store_index(struct gw_network_indexes *indexes, Model__Network netwo
   uint32_t index = api_network_free_index(&api->cache, &mod);
   struct storec_txn *txn = index ? storec_txn_new() : NULL;
   if (!txn) {
-    log_error("no more networks: containers on it can't be reached from other nodes", "network", network.name, "most", log_u64(OVERLAY_NETWORKS - 1));
+    log_error("network limit reached: containers on this network are unreachable from other nodes", "network", network.name, "most",
+              log_u64(OVERLAY_NETWORKS - 1));
     return false;
   }
   char key[KEY_MAX];

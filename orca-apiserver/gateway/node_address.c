@@ -49,19 +49,19 @@ static bool changes_declaration(const struct api_cache *cache, const Model__Node
 static int check_address(const struct api_cache *cache, const Model__Node *node, const char *address, struct err *err) {
   const char *name = PB_STR(node->name), *other = other_machine_at(cache, name, address);
   if (!socket_address_is_for_others(address))
-    return err_set(err, ERR_INVALID, "%.80s is not an IP address at which other machines reach this one", address);
+    return err_set(err, ERR_INVALID, "%.80s is not an IP address that other servers can reach", address);
   if (api_node_has_overlay(address) != api_node_has_overlay(PB_STR(node->address)))
-    return err_set(err, ERR_CONFLICT, "the private network needs an IPv4 address: %s can't enter or leave it by changing %s to %s", name,
+    return err_set(err, ERR_CONFLICT, "the private network requires an IPv4 address: %s cannot join or leave it by changing from %s to %s", name,
                    PB_STR(node->address), address);
   if (is_in_private_network(cache, address))
-    return err_set(err, ERR_CONFLICT, "%s is within [overlay] subnet, the range of the containers: change that in cluster.toml first", address);
+    return err_set(err, ERR_CONFLICT, "%s is within [overlay] subnet, the container address range: change the subnet in cluster.toml first", address);
   if (other)
-    return err_set(err, ERR_CONFLICT, "%s has the address %s already: give that one its new address first, or remove it if it is gone", other,
-                   address);
+    return err_set(err, ERR_CONFLICT, "%s already has the address %s: change that node's address first, or remove the node if it no longer exists",
+                   other, address);
   if (changes_declaration(cache, node, address))
     return err_set(err, ERR_DENIED,
-                   "a [[node]] of cluster.toml chooses its node by address, so that %s would get other labels, GPUs or projects with %s. Write "
-                   "`name` in place of `address` there, and deploy it first",
+                   "a [[node]] in cluster.toml matches by address, so %s would get different labels, GPUs or projects at %s. Replace `address` with "
+                   "`name` in that entry and deploy first",
                    name, address);
   return 0;
 }
@@ -128,7 +128,7 @@ static void on_current(void *arg, const struct err *not_current) {
   api_put(txn, API_NODES, c->node, mod, &node.base);
   put_master(c, txn);
   api_serialize_spec_change(c->api, txn); /* with joins, and with deploys of cluster.toml */
-  api_service_event(c->api, txn, NULL, "node.address_changed", "", "", "node %s has the address %s, in place of %s", c->node, c->address,
+  api_service_event(c->api, txn, NULL, "node.address_changed", "", "", "node %s changed its address to %s (was %s)", c->node, c->address,
                     PB_STR(old->address));
   api_commit(c->api, txn, on_committed, c);
 }

@@ -208,7 +208,7 @@ static void keep_last_lines(Model__InstanceStatus *status, const Model__Instance
 
 /* The instance gets no requests, and its status says why. */
 static void refuse_address(struct api_report_batch *r, Model__InstanceStatus *status, char refusal[256]) {
-  snprintf(refusal, 256, "its node reports the address %s, which can't be one of its containers'", status->address);
+  snprintf(refusal, 256, "its node reported the address %s, which is not a valid container address for that node", status->address);
   status->address = NULL;
   status->reason = refusal;
   PB_SET(status, ready, 0);
@@ -446,7 +446,7 @@ void api_report_batch_set_unreachable(struct api_report_batch *r, const char *no
     status = *before;
   PB_SET(&status, machine_answers, machine_answers);
   put_node(r, node, &status, MODEL__NODE_STATE__NODE_UNREACHABLE,
-           machine_answers ? "its agent is not connected, other daemons of it are" : "none of its daemons is connected", now_ms);
+           machine_answers ? "its agent is disconnected, but its other daemons are connected" : "none of its daemons is connected", now_ms);
 }
 
 void api_report_batch_set_suspected(struct api_report_batch *r, const char *node, bool suspected, int64_t now_ms) {
@@ -459,7 +459,7 @@ void api_report_batch_set_suspected(struct api_report_batch *r, const char *node
   note_absence(&status, before, now_ms);
   write_message(r, API_NODE_STATUS, key, &status.base);
   if (suspected)
-    node_event(r, node, "node.suspected", "it answers neither other nodes nor a master: requests go to other instances", "warn", now_ms);
+    node_event(r, node, "node.suspected", "not responding to other nodes or masters: requests are routed to other instances", "warn", now_ms);
 }
 
 bool api_report_batch_is_outdated(const struct api_report_batch *r, const Model__Event *event) {

@@ -19,7 +19,7 @@ static void on_found(void *arg, const uint8_t *body, size_t len) {
   Node__Reply *reply = (Node__Reply *)(void *)pb_unpack(&node__reply__descriptor, body, len, &err);
   bool ok = reply && reply->body_case == NODE__REPLY__BODY_VERSION;
   if (reply && !ok)
-    err_set(&err, ERR_INVALID, "an agent answers something else");
+    err_set(&err, ERR_INVALID, "unexpected response from an agent");
   s->found(s->arg, ok ? reply->version : NULL, &err);
   pb_free(reply);
   free(s);
@@ -40,6 +40,6 @@ void version_search(struct bus_conn *agent, const char *node, const char *channe
     bus_call(agent, NODE_CALL(FIND_VERSION, find_version, &what), SEARCH_TIMEOUT, &ops, xmemdup(&(struct search){found, arg}, sizeof(struct search)));
     return;
   }
-  err_set(&err, ERR_UNAVAILABLE, "the agent of %s is not connected", node);
+  err_set(&err, ERR_UNAVAILABLE, "the agent on %s is not connected", node);
   found(arg, NULL, &err);
 }

@@ -40,21 +40,21 @@ int git_addition_check(json_t *body, struct err *err) {
                   (is_compose ? strcmp(key, "environment") == 0 : strcmp(key, "secrets") == 0 || strcmp(key, "initial_secrets") == 0);
     if (is_map ? !has_only_texts(value) : strcmp(key, "message") != 0 || !json_is_string(value) || json_string_length(value) > 2000)
       return err_set(err, ERR_INVALID,
-                     "`%.64s`: want `files`, `environment` for a Compose file or else `secrets` and `initial_secrets`, all objects of strings, and a "
-                     "`message` of at most 2,000 characters",
+                     "`%.64s`: expected `files`, either `environment` (for a Compose file) or `secrets` and `initial_secrets`, each an object of "
+                     "strings, and a `message` of at most 2,000 characters",
                      key);
   }
   if (!is_compose && !json_object_get(files, "service.toml"))
-    return err_set(err, ERR_INVALID, "`files` must have service.toml or compose.yaml");
+    return err_set(err, ERR_INVALID, "`files` must contain service.toml or compose.yaml");
   json_object_foreach(files, key, value) {
     bytes += json_string_length(value);
     if (!may_write(key, is_compose))
-      return err_set(err, ERR_INVALID, "`files`: %.200s can't be committed: want %s", key,
-                     is_compose ? "compose.override.yaml or .env beside compose.yaml" : "a plain path in a folder beside service.toml");
+      return err_set(err, ERR_INVALID, "`files`: %.200s can't be committed: expected %s", key,
+                     is_compose ? "compose.override.yaml or .env next to compose.yaml" : "a plain path in a directory next to service.toml");
   }
   return json_object_size(files) <= FILES_MAX && bytes <= BYTES_MAX
              ? 0
-             : err_set(err, ERR_INVALID, "`files`: at most %d, with %zu KiB in all", FILES_MAX, BYTES_MAX >> 10);
+             : err_set(err, ERR_INVALID, "`files`: exceeds the limit of %d files or %zu KiB in total", FILES_MAX, BYTES_MAX >> 10);
 }
 
 static json_t *of_project(const char *project, json_t *secrets) {

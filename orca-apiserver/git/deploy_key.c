@@ -62,14 +62,14 @@ static int write_pair(const uint8_t public[KEY_LEN], const uint8_t private[KEY_L
   add_string(&file, blob.data, blob.len);
   add_string(&file, inner.data, inner.len);
   if (rc == 0 && (buf_failed(&blob) || buf_failed(&inner) || buf_failed(&file)))
-    rc = err_set(err, ERR_MEMORY, "no memory for a key");
+    rc = err_set(err, ERR_MEMORY, "not enough memory for a key");
   if (rc == 0) {
     buf_add_str(to, TYPE " ");
     add_base64(to, &blob, DEPLOY_KEY_TEXT_MAX * 2);
     buf_printf(to, " %s\n-----BEGIN OPENSSH PRIVATE KEY-----\n", comment);
     add_base64(to, &file, LINE_LEN);
     buf_add_str(to, "-----END OPENSSH PRIVATE KEY-----\n");
-    rc = buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory for a key") : 0;
+    rc = buf_failed(to) ? err_set(err, ERR_MEMORY, "not enough memory for a key") : 0;
   }
   crypto_wipe(both, sizeof both);
   buf_wipe(&inner);
@@ -83,7 +83,7 @@ int deploy_key_make(const char *comment, struct buf *to, struct err *err) {
   size_t public_len = sizeof public, private_len = sizeof private;
   EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
   bool ok = key && EVP_PKEY_get_raw_public_key(key, public, &public_len) == 1 && EVP_PKEY_get_raw_private_key(key, private, &private_len) == 1;
-  int rc = ok ? write_pair(public, private, comment, to, err) : err_set(err, ERR_INTERNAL, "OpenSSL makes no key");
+  int rc = ok ? write_pair(public, private, comment, to, err) : err_set(err, ERR_INTERNAL, "OpenSSL failed to generate a key");
   EVP_PKEY_free(key);
   crypto_wipe(private, sizeof private);
   return rc;

@@ -55,8 +55,9 @@ static int decrypt(struct decrypting *d, struct err *err) {
   bool has_own = secrets_has_git_key(&api->cache, origin);
   d->with_cluster_key |= !has_own;
   if (d->with_cluster_key && (api_auth_is_limited(&api->cache, &d->request->who) || (has_own && !secrets_has_git_key(&api->cache, ""))))
-    return err_set(err, ERR_DENIED, "it is not encrypted for project %s: encrypt it as text (--armor) for the key of `orcactl git key --project %s`",
-                   origin, origin);
+    return err_set(err, ERR_DENIED,
+                   "the file is not encrypted for project %s: encrypt it with --armor for the key from `orcactl git key --project %s`", origin,
+                   origin);
   if (git_home(api->config, home, err) < 0 || deploy_key_private(&api->cache, &api->keyring, d->with_cluster_key ? "" : origin, &key, err) < 0) {
     buf_wipe(&key);
     return -1;

@@ -110,7 +110,7 @@ void git_changes_by_hand(const struct api_cache *cache, const char *actor, struc
       change_json(state->services[i], what, json);
     }
     if (s && s->replicas != s->spec_replicas && service_replicas_mode(s) == MODEL__REPLICAS_MODE__REPLICAS_FIXED) {
-      snprintf(what, sizeof what, "scaled to %u instances, not %u", s->replicas, s->spec_replicas);
+      snprintf(what, sizeof what, "scaled to %u instances instead of %u", s->replicas, s->spec_replicas);
       change_json(state->services[i], what, json);
     }
     if (s && s->stopped)

@@ -25,7 +25,7 @@ struct git_task {
 
 static void task_free(struct git_task *t) {
   if (t->home && file_remove_tree(t->home) < 0)
-    log_warn("the folder of a task was not removed", "path", t->home, "error", strerror(errno));
+    log_warn("failed to remove a task directory", "path", t->home, "error", strerror(errno));
   free(t->home);
   free(t);
 }
@@ -40,10 +40,10 @@ static int give_home(struct git_task *t, json_t *request, struct err *err) {
   if (!helpers_run_apart()) {
     snprintf(home, sizeof home, "%.4000s/task-XXXXXX", parent);
     if (!mkdtemp(home))
-      return err_set(err, ERR_IO, "%.300s can't be made: %s", home, strerror(errno));
+      return err_set(err, ERR_IO, "failed to create %.300s: %s", home, strerror(errno));
     t->home = xstrdup(home);
   }
-  return json_object_set_new(task, "home", json_string(home)) < 0 ? err_set(err, ERR_MEMORY, "no memory for a task of " PROGRAM) : 0;
+  return json_object_set_new(task, "home", json_string(home)) < 0 ? err_set(err, ERR_MEMORY, "not enough memory to run " PROGRAM) : 0;
 }
 
 static void on_ended(void *arg, const struct child_result *result) {
@@ -53,9 +53,9 @@ static void on_ended(void *arg, const struct child_result *result) {
   if (result->not_started)
     err = *result->not_started;
   else if (result->late)
-    err_set(&err, ERR_TIMEOUT, PROGRAM " did not finish in time");
+    err_set(&err, ERR_TIMEOUT, PROGRAM " timed out");
   else if (!answer)
-    err_set(&err, ERR_INTERNAL, PROGRAM " ended without a result%s", helpers_run_apart() ? ": journalctl -u 'orca-helper-git*'" : "");
+    err_set(&err, ERR_INTERNAL, PROGRAM " exited without a result%s", helpers_run_apart() ? ": journalctl -u 'orca-helper-git*'" : "");
   t->done(t->arg, answer, answer ? NULL : &err);
   json_decref(answer);
   task_free(t);
@@ -73,7 +73,7 @@ struct git_task *git_task_start_with_file(struct loop *loop, json_t *request, in
   else if (program_start_with_file(&program, &t->child, loop, request, file, t, err) == 0)
     return t;
   if (err->sys_errno == ENOENT && subprocess_beside(PROGRAM, path, err) == 0) /* not found would be taken for what was asked about */
-    err_set(err, ERR_INTERNAL, "%.300s is missing: install orca anew", path);
+    err_set(err, ERR_INTERNAL, "%.300s is missing: reinstall orca", path);
   task_free(t);
   return NULL;
 }
@@ -91,5 +91,5 @@ void git_task_cancel(struct git_task *t) {
 
 int git_home(const struct node_config *config, char home[PATH_MAX], struct err *err) {
   snprintf(home, PATH_MAX, "%.3900s/api/git", config->run_dir);
-  return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_set(err, ERR_IO, "%.300s can't be made: %s", home, strerror(errno));
+  return mkdir(home, 0700) == 0 || errno == EEXIST ? 0 : err_set(err, ERR_IO, "failed to create %.300s: %s", home, strerror(errno));
 }

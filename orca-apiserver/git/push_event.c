@@ -65,7 +65,7 @@ static void read_bitbucket(const json_t *body, const json_t *changes, struct pus
   if (!json_is_object(now)) {
     e->other = "the branch was deleted";
   } else if (strcmp(json_text(now, "type"), "branch") != 0) {
-    e->other = "not a push of a branch";
+    e->other = "not a branch push";
   } else {
     api_text_copy(e->branch, sizeof e->branch, json_text(now, "name"));
     api_text_copy(e->sha, sizeof e->sha, json_text(json_object_get(now, "target"), "hash"));
@@ -134,9 +134,9 @@ static void read_push(const json_t *body, struct push_event *e) {
   const char *name = json_text(json_object_get(body, "repository"), "full_name"), *after = json_text(body, "after");
   set_repo(e, *name ? name : json_text(json_object_get(body, "project"), "path_with_namespace"));
   if (*json_text(body, "zen") || (json_object_get(body, "hook_id") && !*after))
-    e->other = "a test of the connection";
+    e->other = "a connection test";
   else if (!*after || !set_branch(e, json_text(body, "ref")))
-    e->other = "not a push of a branch";
+    e->other = "not a branch push";
   else if (strspn(after, "0") == strlen(after))
     e->other = "the branch was deleted";
   else

@@ -11,7 +11,7 @@ static json_t *login_json(const struct api_cache *cache, const struct keyring *r
   if (!login || registry_password(cache, ring, login, &password, err) == 0) {
     json = json_pack("{s:s, s:s}", "username", login ? PB_STR(login->username) : "", "password", buf_str(&password));
     if (!json)
-      err_set(err, ERR_MEMORY, "no memory for a login");
+      err_set(err, ERR_MEMORY, "not enough memory for registry credentials");
   }
   buf_wipe(&password);
   return json;
@@ -28,7 +28,7 @@ json_t *registry_login_all(const struct api_cache *cache, const struct keyring *
     struct err err;
     json_t *login = login_json(cache, ring, one, &err);
     if (!login) {
-      log_error("a login of a registry can't be used", "registry", PB_STR(one->host), "error", err.msg);
+      log_error("failed to load registry credentials", "registry", PB_STR(one->host), "error", err.msg);
       continue;
     }
     json_object_set_new(login, "host", json_string(PB_STR(one->host)));

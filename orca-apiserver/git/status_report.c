@@ -20,8 +20,8 @@ static void on_sent(void *arg, json_t *answer, const struct err *err) {
   const char *why = err ? err->msg : json_text(answer, "error");
   if (*why) {
     struct storec_txn *txn = storec_txn_new();
-    log_warn("a commit's status was not set", "error", why);
-    writer_service_event(all->ctx->writer, txn, NULL, "git.status_failed", "", "", "the git host did not take the commit's status: %s", why);
+    log_warn("failed to set a commit status", "error", why);
+    writer_service_event(all->ctx->writer, txn, NULL, "git.status_failed", "", "", "failed to set the commit status on the git host: %s", why);
     all->ctx->store->commit(all->ctx->host, txn, api_ignore_commit, NULL);
   }
   send_next(all);
@@ -34,7 +34,7 @@ static void send_next(struct status_reports *all) {
     json_array_remove(all->waiting, 0);
     all->task = git_task_start(all->ctx->loop, next, on_sent, all, &err);
     if (!all->task)
-      log_warn("a commit's status was not set", "error", err.msg);
+      log_warn("failed to set a commit status", "error", err.msg);
   }
 }
 
@@ -65,7 +65,7 @@ void status_report_send(struct status_reports *all, const struct status_report *
     all->waiting = json_array();
   drop_older(all->waiting, report);
   if (secrets_resolve(cache, all->ctx->keyring, PB_STR(git->status_token), &token, &err) < 0) {
-    log_warn("the commit's status was not set: [git] status_token", "error", err.msg);
+    log_warn("failed to set a commit status: check [git] status_token", "error", err.msg);
   } else if (json_array_size(all->waiting) < WAITING_MAX) {
     json_array_append_new(all->waiting, json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}}", "status", "host", git->host, "repo", report->repo,
                                                   "commit", report->commit, "token", buf_str(&token), "state", report->state, "description",

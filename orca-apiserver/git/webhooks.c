@@ -42,13 +42,13 @@ static bool has_succeeded(const Model__Webhook *hook, const uint8_t digest[32]) 
 /* Why the delivery is not for this webhook. false: it is. */
 static bool is_ignored(const Model__Webhook *hook, const struct webhook_delivery *d, char why[300]) {
   if (PB_GET(hook, previews, false) ? !d->event.is_pull_request : !d->event.is_push)
-    snprintf(why, 300, "%s", d->event.is_push ? "a push, and this webhook is for pull requests" : d->event.other);
+    snprintf(why, 300, "%s", d->event.is_push ? "a push, but this webhook handles pull requests" : d->event.other);
   else if (strcasecmp(d->event.repo, PB_STR(hook->repo)) != 0)
     snprintf(why, 300, "the repository is %.120s, not %.120s", d->event.repo, PB_STR(hook->repo));
   else if (*PB_STR(hook->branch) && strcmp(d->event.branch, hook->branch) != 0)
     snprintf(why, 300, "the branch is %.120s, not %.120s", d->event.branch, hook->branch);
   else if (!d->is_test && has_succeeded(hook, d->digest))
-    snprintf(why, 300, "this delivery has been carried out before");
+    snprintf(why, 300, "this delivery was already processed");
   else
     return false;
   return true;
@@ -63,10 +63,10 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct stor
   uint64_t mod;
   const Model__Service *old = api_cache_service(&w->api->cache, hook->project, hook->service, &mod);
   if (!old)
-    return err_set(err, ERR_NOT_FOUND, "there is no service %s/%s", hook->project, hook->service);
+    return err_set(err, ERR_NOT_FOUND, "service %s/%s does not exist", hook->project, hook->service);
   if (has_repository(&w->api->cache, old)) {
     uint64_t number = build_request(&w->api->writer, old->project, old->name, "webhook", txn, err);
-    snprintf(done, 300, "%s/%s: build %" PRIu64 " has been started", hook->project, hook->service, number);
+    snprintf(done, 300, "%s/%s: build %" PRIu64 " started", hook->project, hook->service, number);
     return number ? 0 : -1;
   }
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
@@ -82,9 +82,9 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct stor
 
 static int fetch(const struct api *api, struct webhook_delivery *d, char done[300], struct err *err) {
   if (!git_repo(&api->cache))
-    return err_set(err, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+    return err_set(err, ERR_UNPROCESSABLE, "no infra repository is configured: set [git] repo in cluster.toml");
   d->fetches = true;
-  snprintf(done, 300, "the infra repository is fetched: `orcactl git status` shows the result");
+  snprintf(done, 300, "fetching the infra repository: run `orcactl git status` for the result");
   return 0;
 }
 
@@ -107,7 +107,7 @@ static int preview(struct api_write *w, const Model__Webhook *hook, const struct
                                     .number = d->event.number,
                                     .fork = d->event.fork};
   int rc = d->event.closed ? preview_end(&w->api->writer, name, txn, err) : preview_request(&w->api->writer, &wish, txn, err);
-  snprintf(done, 300, d->event.closed ? "%s: its preview is removed" : "%s: preview %s", by, name);
+  snprintf(done, 300, d->event.closed ? "%s: removing its preview" : "%s: preview %s", by, name);
   return rc;
 }
 

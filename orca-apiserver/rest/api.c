@@ -30,7 +30,7 @@ static uint32_t first_sequence(const char *master) {
 void api_init(struct api *api, struct loop *loop, const struct node_config *config) {
   static const struct bus_counters no_bus = {0};
   *api = (struct api){.loop = loop, .config = config, .bus_counters = &no_bus};
-  snprintf(api->not_ready_reason, sizeof api->not_ready_reason, "the store has not answered yet");
+  snprintf(api->not_ready_reason, sizeof api->not_ready_reason, "the store has not responded yet");
   api->waiters_timer = (struct loop_timer){.cb = wake_waiters, .arg = api};
   api->writer = (struct record_writer){.cache = &api->cache, .loop = loop, .event_seq = first_sequence(config->name)};
   api->started_ms = api_now_ms(api);
@@ -39,7 +39,7 @@ void api_init(struct api *api, struct loop *loop, const struct node_config *conf
   api_token_uses_init(&api->uses, api);
   struct err err;
   if (crypto_random(api->throttle.seed, sizeof api->throttle.seed, &err) < 0)
-    log_warn("the throttle's seed is predictable", "error", err.msg);
+    log_warn("the rate limiter's seed is predictable", "error", err.msg);
 }
 
 void api_finish_waits(struct api *api) {
@@ -147,9 +147,9 @@ static void reject_unauthenticated(struct api *api, struct api_request *r, bool 
   api->wrong_tokens += gave_one;
   if (wait > 0) {
     r->retry_after = (unsigned)((wait + 999) / 1000);
-    api_fail_with(r, ERR_BUSY, "too many wrong tokens from this address: wait %u s", r->retry_after);
+    api_fail_with(r, ERR_BUSY, "too many invalid tokens from this address: wait %u s", r->retry_after);
   } else {
-    api_fail_with(r, ERR_UNAUTHENTICATED, gave_one ? "unknown or expired token" : "a token is needed: Authorization: Bearer TOKEN");
+    api_fail_with(r, ERR_UNAUTHENTICATED, gave_one ? "unknown or expired token" : "a token is required: Authorization: Bearer TOKEN");
   }
 }
 
@@ -161,7 +161,7 @@ bool api_request_sees(void *request, const char *project) {
 bool api_requires_all_projects(struct api_request *r) {
   if (!api_auth_is_limited(&r->api->cache, &r->who))
     return true;
-  api_fail_with(r, ERR_DENIED, "token %s is limited to some projects: this needs one for all projects", r->who.name);
+  api_fail_with(r, ERR_DENIED, "token %s is limited to some projects: this requires a token for all projects", r->who.name);
   return false;
 }
 
@@ -211,7 +211,7 @@ static bool wait_for_startup(struct api *api, struct api_request *r) {
 }
 
 static void reject_role(struct api_request *r) {
-  api_fail_with(r, ERR_DENIED, "token %s has the role %s: this needs %s", r->who.name, api_role_text(r->who.role),
+  api_fail_with(r, ERR_DENIED, "token %s has the role %s: this requires %s", r->who.name, api_role_text(r->who.role),
                 api_role_text(api_role_for(r->route->permission)));
 }
 

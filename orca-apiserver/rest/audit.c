@@ -168,7 +168,7 @@ static void on_lines_written(void *arg, bool succeeded, uint64_t revision, const
   int64_t now = api_now_ms(a->api);
   a->flushing = false;
   if (err)
-    log_warn("the audit log was not stored; retrying", "error", err->msg);
+    log_warn("failed to store the audit log; retrying", "error", err->msg);
   for (size_t i = 0; !err && succeeded && i < batch->count; i++)
     audit_fold_written(&a->fold, batch->lines[i].seq, batch->lines[i].count, now);
   set_timer(a, err ? now + AGAIN_MS : 0);
@@ -212,7 +212,7 @@ static void on_single_line_written(void *arg, bool succeeded, uint64_t revision,
   struct audit_line *line = arg;
   (void)revision;
   if (err || !succeeded)
-    log_error("a line of the audit log is not stored", "actor", line->actor, "from", line->from, "target", line->target, "error",
+    log_error("failed to store an audit log entry", "actor", line->actor, "from", line->from, "target", line->target, "error",
               err ? err->msg : "a conflict");
   free(line);
 }
@@ -237,7 +237,7 @@ void api_audit_record(struct api_request *r, int status, const char *result) {
   if (rc > 0)
     rc = write_single_line(r->api, &line);
   if (rc < 0)
-    log_error("no room for a line of the audit log", "actor", line.actor, "from", line.from, "path", line.path, "target", line.target, "result",
+    log_error("audit log queue is full: dropped an entry", "actor", line.actor, "from", line.from, "path", line.path, "target", line.target, "result",
               line.result);
   set_timer(a, 0);
 }

@@ -39,7 +39,7 @@ static void on_cache_advanced(void *arg) {
   if (!round->api->store_connected)
     fail_round(round, ERR_UNAVAILABLE, round->api->not_ready_reason);
   else if (round->api->cache.revision < round->revision)
-    fail_round(round, ERR_UNAVAILABLE, "this master's copy of the state is behind the other masters': try again, or ask another master");
+    fail_round(round, ERR_UNAVAILABLE, "this master is lagging behind the other masters: try again, or use another master");
   else
     end_round(round, NULL);
 }
@@ -57,7 +57,7 @@ static void on_revision(void *arg, bool succeeded, uint64_t revision, const stru
   }
   if (revision < round->seen) {
     struct err why;
-    err_set(&why, ERR_UNAVAILABLE, "the store's state was replaced by an older or an empty one: the apiserver must start again");
+    err_set(&why, ERR_UNAVAILABLE, "the store's state was replaced by an older or empty one: the API server must restart");
     api->barrier.state_lost(&why);
     end_round(round, &why);
     return;
@@ -103,5 +103,5 @@ void api_barrier_cancel(struct api *api) {
   api->barrier.next = NULL;
   loop_timer_cancel(api->loop, &api->barrier.ask);
   if (round)
-    fail_round(round, ERR_UNAVAILABLE, "the apiserver is stopping");
+    fail_round(round, ERR_UNAVAILABLE, "the API server is shutting down");
 }

@@ -17,10 +17,10 @@ static struct build_upload *held;
 
 int build_load_check(struct build_load all, struct build_load own, struct err *err) {
   if (own.count > UPLOADS_MAX / 2 || own.bytes > BYTES_MAX / 2) /* so that one sender leaves room for others */
-    return err_set(err, ERR_BUSY, "one token may have %u uploaded builds waiting, with %u GiB in all: try again when one has ended", UPLOADS_MAX / 2,
+    return err_set(err, ERR_BUSY, "a token can queue at most %u uploaded builds, totaling %u GiB: try again after a build finishes", UPLOADS_MAX / 2,
                    (unsigned)(BYTES_MAX >> 31));
   if (all.count > UPLOADS_MAX || all.bytes > BYTES_MAX)
-    return err_set(err, ERR_BUSY, "a master holds %u uploaded builds, with %u GiB in all: try again when one has ended", UPLOADS_MAX,
+    return err_set(err, ERR_BUSY, "a master can queue at most %u uploaded builds, totaling %u GiB: try again after a build finishes", UPLOADS_MAX,
                    (unsigned)(BYTES_MAX >> 30));
   return 0;
 }
@@ -53,5 +53,5 @@ int build_file_new(struct err *err) {
   int why = errno;
   if (fd >= 0)
     close(fd);
-  return err_set(err, why == ENOSPC ? ERR_NO_SPACE : ERR_IO, "the master can't keep a build's files in " FOLDER ": %s", strerror(why));
+  return err_set(err, why == ENOSPC ? ERR_NO_SPACE : ERR_IO, "the master failed to save the build context in " FOLDER ": %s", strerror(why));
 }

@@ -376,7 +376,7 @@ static enum MHD_Result admit(struct exchange *x) {
   unsigned long long announced = length ? strtoull(length, NULL, 10) : 0;
   if (length && MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_TRANSFER_ENCODING)) {
     r->last = true; /* the end of the body is ambiguous, so the connection can't be reused */
-    api_fail_with(r, ERR_INVALID, "head: Content-Length and Transfer-Encoding");
+    api_fail_with(r, ERR_INVALID, "the Content-Length and Transfer-Encoding headers cannot be combined");
     return queue_answer(x);
   }
   size_t most = body_max(r);
@@ -424,7 +424,7 @@ static int store_archive(struct exchange *x, const char *data, size_t len, struc
   }
   if (build_uploads_fit(r->who.name, all, own, err) < 0 || (r->archive < 0 && (r->archive = build_file_new(err)) < 0))
     return -1;
-  return file_write_all(r->archive, data, len) < 0 ? err_errno(err, errno, "the master can't keep the build's files") : 0;
+  return file_write_all(r->archive, data, len) < 0 ? err_errno(err, errno, "the master failed to save the build context") : 0;
 }
 
 static void take_archive(struct exchange *x, const char *data, size_t len) {
@@ -576,7 +576,7 @@ struct api_http *api_http_open(struct api *api, const char *address, uint16_t po
                             completed, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_STRICT_FOR_CLIENT, 1,
                             MHD_OPTION_UNESCAPE_CALLBACK, unescape, NULL, MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1, MHD_OPTION_END);
   if (!h->mhd) {
-    err_set(err, ERR_INTERNAL, "libmicrohttpd does not start on %s:%u", address, h->port);
+    err_set(err, ERR_INTERNAL, "libmicrohttpd failed to start on %s:%u", address, h->port);
     close(fd);
     free(h);
     return NULL;

@@ -81,7 +81,7 @@ int api_listen_on(const char *text, uint16_t *ret_port, struct err *err) {
   socklen_t len;
   int on = 1;
   if (parse(text, &a, &len) < 0)
-    return err_set(err, ERR_INVALID, "not an address with a port: %s", text);
+    return err_set(err, ERR_INVALID, "expected ADDRESS:PORT: %s", text);
   int fd = socket(a.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0)
     return err_errno(err, errno, "listen on %s", text);
@@ -111,7 +111,7 @@ static void set_paused(struct api_listeners *l, bool paused) {
   l->paused = paused;
   for (struct listener *o = l->list; o; o = o->next)
     if (o->fd >= 0 && loop_io_change(l->api->loop, &o->io, paused ? 0 : EPOLLIN, &err) < 0)
-      log_error("an address of the API was lost", "address", o->address, "error", err.msg);
+      log_error("lost an API listener", "address", o->address, "error", err.msg);
 }
 
 static void on_readable(void *arg, uint32_t events) {
@@ -137,7 +137,7 @@ static void on_readable(void *arg, uint32_t events) {
 /* ---- configuration ---- */
 
 static void record_event(struct api_listeners *l, const struct listener *o) {
-  log_warn("can't listen on an address of the API", "address", o->address, "error", o->why.msg);
+  log_warn("failed to listen on an API address", "address", o->address, "error", o->why.msg);
   if (!l->api->store_connected)
     return;
   struct storec_txn *txn = storec_txn_new();
@@ -165,7 +165,7 @@ static void try_open(struct api_listeners *l, struct listener *o) {
   }
   if (o->fd >= 0) {
     o->why = (struct err){0};
-    log_info("the API listens", "address", o->address);
+    log_info("API listener started", "address", o->address);
     return;
   }
   o->why = err;
@@ -224,7 +224,7 @@ void api_listeners_update(struct api_listeners *l, char *const *addresses, size_
       continue;
     }
     *at = o->next;
-    log_info("the API no longer listens", "address", o->address);
+    log_info("API listener stopped", "address", o->address);
     close_one(l, o);
   }
   for (struct listener *o = l->list; o; o = o->next)
@@ -251,7 +251,7 @@ struct api_listeners *api_listeners_new(struct api *api, const char *own, api_ac
   char path[ADDRESS_MAX];
   struct listener *proxy = node_api_socket(api->config, path, sizeof path) ? add(l, path) : NULL;
   if (!proxy) {
-    err_set(err, ERR_INVALID, "no socket for the proxy: run_dir is too long, or there is no memory");
+    err_set(err, ERR_INVALID, "failed to create the proxy socket: run_dir is too long, or out of memory");
     free(l);
     return NULL;
   }

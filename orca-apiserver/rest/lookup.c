@@ -23,7 +23,7 @@ static const void *find(struct api_request *r, enum api_kind kind, uint64_t *mod
     project = its;
   }
   if (found > 1) {
-    err_set(err, ERR_CONFLICT, "several projects have a %s %s: %s; use PROJECT/%s (in the API ?project=)", word, r->param, projects, r->param);
+    err_set(err, ERR_CONFLICT, "several projects have a %s named %s: %s; use PROJECT/%s (API: ?project=)", word, r->param, projects, r->param);
     return NULL;
   }
   if (!project) {
@@ -83,11 +83,11 @@ bool api_find_scope(struct api_request *r, char project[64]) {
   if (!asked || !*asked) {
     if (!api_auth_is_limited(&r->api->cache, &r->who))
       return true;
-    api_fail_with(r, ERR_NOT_FOUND, "this token is limited to some projects: name one (-p PROJECT, in the API ?project=)");
+    api_fail_with(r, ERR_NOT_FOUND, "this token is limited to some projects: specify one with -p PROJECT (API: ?project=)");
     return false;
   }
   if (!spec_name_valid(asked))
-    api_fail_with(r, ERR_INVALID, "project: not a name of a project");
+    api_fail_with(r, ERR_INVALID, "project: invalid project name");
   else if (!api_auth_sees(&r->api->cache, &r->who, asked))
     api_fail_with(r, ERR_NOT_FOUND, "project not found: %.64s", asked);
   else

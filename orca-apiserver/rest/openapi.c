@@ -274,15 +274,15 @@ static const struct { const char *name, *json; } schemas[] = {
   {"CreatedToken", OBJECT(F("value", STR) "," F("token", REF("Token")))},
 #define WEBHOOK_KEYS "\"additionalProperties\":false,\"properties\":{" F("previews", STR) "," F("repo", STR) "," F("service_name", STR) "," F("project", STR) "," \
       F("branch", STR) "," F("infra", BOOL) "," F("secret", "{\"type\":\"string\",\"minLength\":16,\"maxLength\":256}") "," F("new_secret", BOOL) "}"
-  {"NewWebhook", "{\"type\":\"object\",\"description\":\"Needs secret, or new_secret: the response then has one.\"," WEBHOOK_KEYS "}"},
-  {"WebhookChange", "{\"type\":\"object\",\"description\":\"One of service_name, previews and infra replaces what is deployed; an empty branch stands for each.\"," WEBHOOK_KEYS "}"},
+  {"NewWebhook", "{\"type\":\"object\",\"description\":\"Requires secret, or new_secret to generate one and return it in the response.\"," WEBHOOK_KEYS "}"},
+  {"WebhookChange", "{\"type\":\"object\",\"description\":\"Set service_name, previews or infra to change the target. An empty branch matches all branches.\"," WEBHOOK_KEYS "}"},
   {"WebhookDelivery", OBJECT(F("webhook", STR) "," F("service", STR) "," F("time", TIME) "," F("host", STR) "," F("event", STR) "," F("branch", STR) "," F("sha", STR) ","
       F("result", "{\"type\":\"string\",\"enum\":[\"deployed\",\"ignored\",\"failed\"]}") "," F("message", STR))},
   {"Webhook", OBJECT(F("id", STR) "," F("repo", STR) "," F("service", STR) "," F("infra", BOOL) "," F("previews", "{\"type\":[\"string\",\"null\"]}") "," F("branch", "{\"type\":[\"string\",\"null\"]}") "," F("created", TIME) ","
       F("created_by", STR) "," F("deliveries", LIST(REF("WebhookDelivery"))))},
   {"Webhooks", OBJECT(F("webhooks", LIST(REF("Webhook"))) "," F("url", STR))},
   {"OneWebhook", OBJECT(F("webhook", REF("Webhook")) "," F("url", STR) "," F("secret", STR))},
-  {"Delivery", "{\"type\":\"object\",\"description\":\"As the host sends it; a CI job sends repo, ref and sha.\",\"properties\":{" F("repo", STR) "," F("ref", STR) "," F("sha", STR) "}}"},
+  {"Delivery", "{\"type\":\"object\",\"description\":\"The git host's payload. A CI job sends repo, ref and sha.\",\"properties\":{" F("repo", STR) "," F("ref", STR) "," F("sha", STR) "}}"},
   {"Deliveries", OBJECT(F("deliveries", LIST(REF("WebhookDelivery"))))},
   {"Git", OBJECT(F("repo", "{\"type\":[\"string\",\"null\"]}") "," F("branch", "{\"type\":[\"string\",\"null\"]}") "," F("commit", STR) "," F("subject", STR) ","
       F("result", "{\"type\":\"string\",\"enum\":[\"\",\"deploying\",\"deployed\",\"failed\",\"held\"]}") "," F("message", STR) "," F("time", TIME) ","
@@ -390,7 +390,7 @@ static json_t *reply_content(const struct api_route *route) {
 static json_t *responses(const struct api_route *route) {
   bool later = strcmp(route->method, "POST") == 0 && strcmp(route->gives, "Run") == 0;
   json_t *all = json_pack("{s:{s:s,s:{s:{s:o}}}}", "default", "description", "an error", "content", "application/json", "schema", reference("Error"));
-  json_t *done = json_pack("{s:s,s:o}", "description", later ? "asked for; with wait, ended" : "done", "content", reply_content(route));
+  json_t *done = json_pack("{s:s,s:o}", "description", later ? "accepted; with wait, finished" : "done", "content", reply_content(route));
   if (!all || !done) {
     json_decref(all);
     json_decref(done);
@@ -479,7 +479,7 @@ void api_get_openapi(struct api_request *r) {
   char *text = document ? json_dumps(document, JSON_COMPACT) : NULL;
   json_decref(document);
   if (!text) {
-    api_fail_with(r, ERR_MEMORY, "no memory for the document");
+    api_fail_with(r, ERR_MEMORY, "not enough memory for the document");
     return;
   }
   buf_add_str(&r->out, text);

@@ -118,7 +118,7 @@ struct own_request *own_request_new(struct api *api, const struct api_principal 
   if (ok)
     err_set(err, ERR_DENIED, "%s may not %s %s", who->name, method, path);
   else
-    err_set(err, ERR_MEMORY, "no memory for a request");
+    err_set(err, ERR_MEMORY, "not enough memory for a request");
   api_request_unref(r);
   return NULL;
 }

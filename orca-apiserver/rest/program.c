@@ -19,9 +19,9 @@ int program_start_with_file(const struct program *p, struct child *child, struct
   const struct subprocess_options options = {.helper = p->name, .input = input, .files = {file}, .output_max = p->output_max};
   json_decref(request);
   if (!input)
-    return err_set(err, ERR_MEMORY, "no memory for a task of %s", p->name);
+    return err_set(err, ERR_MEMORY, "not enough memory to run %s", p->name);
   int rc = strlen(input) > INPUT_MAX
-               ? err_set(err, ERR_TOO_LARGE, "a task of %s may have %zu MiB", p->name, INPUT_MAX >> 20)
+               ? err_set(err, ERR_TOO_LARGE, "the input for %s exceeds the limit of %zu MiB", p->name, INPUT_MAX >> 20)
                : child_enqueue(&queue, p->yields ? YIELDING_MAX : WAITING_MAX, child, loop, &options, p->limit, p->done, arg, err);
   secrets_text_free(input);
   return rc;

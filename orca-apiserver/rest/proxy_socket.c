@@ -28,7 +28,8 @@ static int check_folder(const char *path, bool *shared, struct err *err) {
     return err_errno(err, errno, "listen in %s", path);
   if (!S_ISDIR(st.st_mode) || st.st_uid != geteuid() || (st.st_mode & (S_IWGRP | S_IWOTH)))
     return err_set(err, ERR_DENIED,
-                   "listen in %s: others can write there, or it is not the apiserver's: remove it, and run `systemd-tmpfiles --create orca.conf`",
+                   "listen in %s: the directory is writable by other users or not owned by the API server: remove it, and run `systemd-tmpfiles "
+                   "--create orca.conf`",
                    path);
   *shared = st.st_mode & S_ISGID;
   return 0;

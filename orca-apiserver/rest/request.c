@@ -111,9 +111,9 @@ int api_request_check_query(const struct api_request *r, struct err *err) {
     const char *key = r->query[i].key, *type = type_of(r->route->query, key);
     char takes[200] = "";
     for (const char *p = r->route->query; *p; p += strcspn(p, " "), p += strspn(p, " "))
-      snprintf(takes + strlen(takes), sizeof takes - strlen(takes), "%s%.*s", *takes ? ", " : ": it takes ", (int)strcspn(p, ":"), p);
+      snprintf(takes + strlen(takes), sizeof takes - strlen(takes), "%s%.*s", *takes ? ", " : ": valid parameters are ", (int)strcspn(p, ":"), p);
     if (!type)
-      return err_set(err, ERR_INVALID, "query: this path has no parameter %.60s%s", key, takes);
+      return err_set(err, ERR_INVALID, "query: unknown parameter %.60s%s", key, takes);
     if (strncmp(type, "boolean", 7) == 0 && !is_true(r->query[i].value) && !is_false(r->query[i].value))
       return err_set(err, ERR_INVALID, "query: %s: must be true or false", key);
   }
@@ -145,7 +145,7 @@ void api_reply_end(struct api_request *r) {
     buf_free(&r->out);
     r->out.cap = REPLY_MAX;
     r->status = 503;
-    buf_add_str(&r->out, "{\"error\":\"no memory for the answer\",\"code\":\"out_of_memory\"}\n");
+    buf_add_str(&r->out, "{\"error\":\"not enough memory for the response\",\"code\":\"out_of_memory\"}\n");
   }
   finish_reply(r);
 }
@@ -274,7 +274,7 @@ void api_fail_faults(struct api_request *r, enum err_code code, const struct spe
   if (faults->count == 1)
     snprintf(text, sizeof text, "%s%s%s", fault_path(&faults->list[0], path), *faults->list[0].path ? ": " : "", faults->list[0].message);
   else
-    snprintf(text, sizeof text, "%zu faults", faults->count);
+    snprintf(text, sizeof text, "%zu errors", faults->count);
   fail_head(r, &json, code, text);
   api_json_array(&json, "details");
   for (size_t i = 0; i < faults->count && i < FAULTS_MAX; i++) {
@@ -303,7 +303,7 @@ static int check_shape(const uint8_t *data, size_t len, struct err *err) {
     } else if (c == '"') {
       in_string = true;
     } else if ((c == '[' || c == '{') && ++depth > API_BODY_DEPTH) {
-      return err_set(err, ERR_INVALID, "body: nests deeper than %d", API_BODY_DEPTH);
+      return err_set(err, ERR_INVALID, "body: nested deeper than %d levels", API_BODY_DEPTH);
     } else if ((c == ']' || c == '}') && depth) {
       depth--;
     }
@@ -328,7 +328,7 @@ static const char *parse_error_text(const json_error_t *fault) {
   case json_error_premature_end_of_input:
     return "unexpected end";
   case json_error_end_of_input_expected:
-    return "text after the end";
+    return "unexpected trailing data";
   default:
     return "not JSON";
   }
@@ -336,7 +336,7 @@ static const char *parse_error_text(const json_error_t *fault) {
 
 int api_request_parse(struct api_request *r, struct err *err) {
   if (!r->body.len)
-    return err_set(err, ERR_INVALID, "body: a JSON object is needed");
+    return err_set(err, ERR_INVALID, "body: a JSON object is required");
   if (check_shape(r->body.data, r->body.len, err) < 0)
     return -1;
   json_error_t fault;
@@ -344,7 +344,7 @@ int api_request_parse(struct api_request *r, struct err *err) {
   if (!r->json)
     return err_set(err, ERR_INVALID, "body: line %d, column %d: %s", fault.line, fault.column, parse_error_text(&fault));
   if (!json_is_object(r->json))
-    return err_set(err, ERR_INVALID, "body: a JSON object is needed");
+    return err_set(err, ERR_INVALID, "body: a JSON object is required");
   buf_free(&r->body); /* the parsed tree is sufficient */
   return 0;
 }

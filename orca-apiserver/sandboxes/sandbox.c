@@ -50,7 +50,7 @@ int sandbox_check_node(const struct api_cache *cache, const char *node, struct e
   if (record->drain)
     return err_set(err, ERR_CONFLICT, "node %s is being drained", node);
   if (status->disk_percent >= DISK_PERCENT_MAX)
-    return err_set(err, ERR_CONFLICT, "the disk of node %s is %u %% full", node, status->disk_percent);
+    return err_set(err, ERR_CONFLICT, "the disk on node %s is %u%% full", node, status->disk_percent);
   return 0;
 }
 
@@ -74,7 +74,7 @@ static int check_disk_space(const Model__NodeStatus *node, const struct sandbox_
   }
 
   if (node->docker_disk_size && node->disk_percent + needed * 100 / node->docker_disk_size >= DISK_PERCENT_PLANNED)
-    return err_set(err, ERR_NO_SPACE, "a sandbox needs about %llu MiB, which would fill more than %u %% of the disk of node %s",
+    return err_set(err, ERR_NO_SPACE, "a sandbox needs about %llu MiB, which would fill more than %u%% of the disk on node %s",
                    (unsigned long long)(needed >> 20) + 1, DISK_PERCENT_PLANNED, node->name);
   return 0;
 }

@@ -112,7 +112,7 @@ static void add_dependency(struct planner *p, const Model__Service *service) {
     return;
   }
   if (p->visited_count == SANDBOX_SERVICES_MAX) {
-    note_missing(p, service->name, "exceeds the sandbox's limit of services");
+    note_missing(p, service->name, "exceeds the sandbox's service limit");
     return;
   }
 

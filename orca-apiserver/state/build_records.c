@@ -64,9 +64,9 @@ bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec 
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]) {
   const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
   if (!build)
-    snprintf(out, 400, "its image was not built yet: push to its branch, or `orcactl deploy --build DIR`");
+    snprintf(out, 400, "its image has not been built yet: push to its branch, or run `orcactl deploy --build DIR`");
   else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED)
-    snprintf(out, 400, "build %" PRIu64 " has failed: %.300s", build->number, PB_STR(build->error));
+    snprintf(out, 400, "build %" PRIu64 " failed: %.300s", build->number, PB_STR(build->error));
   else
     snprintf(out, 400, "its image is being built: build %" PRIu64 " is %s", build->number, api_build_state_text(build->state));
 }

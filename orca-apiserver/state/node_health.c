@@ -55,8 +55,9 @@ size_t node_problems(const struct api_cache *cache, const Model__NodeStatus *sta
   if (!status || status->state != MODEL__NODE_STATE__NODE_READY)
     return 0;
   if (!status->docker_ok) {
-    ret[count] = (struct node_problem){.check = "docker", .remedy = "`systemctl restart docker` there; `journalctl -u docker` has the reason"};
-    snprintf(ret[count].text, sizeof ret->text, "Docker does not answer%s%.300s", *PB_STR(status->docker_error) ? ": " : "",
+    ret[count] =
+        (struct node_problem){.check = "docker", .remedy = "run `systemctl restart docker` on that node; see `journalctl -u docker` for the cause"};
+    snprintf(ret[count].text, sizeof ret->text, "Docker is not responding%s%.300s", *PB_STR(status->docker_error) ? ": " : "",
              PB_STR(status->docker_error));
     pb_make_utf8(ret[count++].text);
   }
@@ -76,9 +77,9 @@ bool instance_is_lost(const struct api_cache *cache, const Model__Instance *inst
 void instance_lost_reason(const struct api_cache *cache, const Model__Instance *instance, char *out, size_t size) {
   const Model__ServiceSpec *spec = api_spec(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
   const char *bound = !spec                                               ? ""
-                      : spec_volumes_bind(spec)                           ? ": it waits for that node, which has its data"
-                      : spec->placement && *PB_STR(spec->placement->node) ? ": it waits for that node, which `placement.node` names"
-                      : instance->member                                  ? ": it waits for that node, where it may still run"
+                      : spec_volumes_bind(spec)                           ? ": waiting for that node, which has its data"
+                      : spec->placement && *PB_STR(spec->placement->node) ? ": waiting for that node, which `placement.node` requires"
+                      : instance->member                                  ? ": waiting for that node, where it may still be running"
                                                                           : "";
   if (instance->member)
     snprintf(out, size, "member %u: its node %.63s is unreachable%s", instance->member, PB_STR(instance->node), bound);

@@ -35,9 +35,9 @@ const char *update_channel(const struct api_cache *cache) {
 static int check_node(const struct api_cache *cache, const Model__Node *node, struct err *err) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
   if (!status || status->state != MODEL__NODE_STATE__NODE_READY)
-    return err_set(err, ERR_CONFLICT, "%s is not ready: updates need all nodes, so that one at a time can be missing", node->name);
+    return err_set(err, ERR_CONFLICT, "%s is not ready: a rolling update requires all nodes to be ready", node->name);
   if (!*PB_STR(status->packages))
-    return err_set(err, ERR_CONFLICT, "orca was not installed as packages on %s, or has a version before updates: update it by hand", node->name);
+    return err_set(err, ERR_CONFLICT, "orca on %s was not installed from packages, or is too old to update itself: update it manually", node->name);
   if (node->reboot && reboot_under_way(node->reboot->state))
     return err_set(err, ERR_CONFLICT, "%s is being rebooted or updated", node->name);
   return 0;
@@ -63,7 +63,7 @@ int update_request(struct record_writer *writer, const char *actor, const char *
   int64_t now_ms = writer_now_ms(writer); /* read once: nodes with the same time belong to the same update */
   struct api_records all = api_records(writer->cache, API_NODES);
   if (!package_version_valid(version))
-    return err_set(err, ERR_INVALID, "version: want that of a package, like 0.2.0-1");
+    return err_set(err, ERR_INVALID, "version: expected a package version, such as 0.2.0-1");
   for (const Model__Node *node; (node = api_next(&all));) {
     if (check_node(writer->cache, node, err) < 0)
       return -1;
@@ -74,6 +74,6 @@ int update_request(struct record_writer *writer, const char *actor, const char *
   }
   if (!wanted)
     return 1;
-  writer_service_event(writer, txn, actor, "cluster.updating", "", "", "%zu nodes get version %s of orca, one after the other", wanted, version);
+  writer_service_event(writer, txn, actor, "cluster.updating", "", "", "updating %zu nodes to orca %s, one at a time", wanted, version);
   return 0;
 }

@@ -79,7 +79,7 @@ void notice_add(Model__NoticeQueue *q, const struct notice_news *news, int64_t n
   const struct notice_news overflow = {.id = "too-many",
                                        .project = "",
                                        .kind = news->kind,
-                                       .text = "more has happened than can be told: see `orcactl events`",
+                                       .text = "too many notifications; some were dropped: see `orcactl events`",
                                        .ms = news->ms,
                                        .repeats = true};
   remove_old_pauses(q, now_ms);

@@ -53,11 +53,11 @@ size_t rebalance_plan(const struct rebalance_rules *rules, struct rebalance_node
   while (count < rules->max_moves) {
     const struct rebalance_node *from = fullest(rules, nodes, node_count, now_ms), *to = emptiest(rules, nodes, node_count);
     if (!from) {
-      snprintf(why, 160, "no node has been above %" PRIu32 " %% of its memory for `sustained`", rules->threshold_percent);
+      snprintf(why, 160, "no node has exceeded %" PRIu32 "%% memory usage for the `sustained` period", rules->threshold_percent);
       break;
     }
     if (!to || to == from || room_of(rules, to) < room_of(rules, from) + rules->difference) {
-      snprintf(why, 160, "no node has %" PRIu64 " MiB more room than %.60s", rules->difference >> 20, from->name);
+      snprintf(why, 160, "no node has %" PRIu64 " MiB more free memory than %.60s", rules->difference >> 20, from->name);
       break;
     }
     const struct rebalance_instance *best = NULL;
@@ -69,7 +69,7 @@ size_t rebalance_plan(const struct rebalance_rules *rules, struct rebalance_node
         best = one;
     }
     if (!best) {
-      snprintf(why, 160, "nothing on %.55s may move: volumes, ports, its architecture or `placement` keep it there, or it is too large", from->name);
+      snprintf(why, 160, "no instance on %.55s can move: each is too large, or pinned by volumes, ports, architecture or `placement`", from->name);
       break;
     }
     struct rebalance_node *old = &nodes[from - nodes], *new = &nodes[to - nodes];

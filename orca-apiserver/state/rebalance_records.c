@@ -117,6 +117,6 @@ void rebalance_put_move(struct record_writer *writer, const char *actor, const s
   copy.move = &record;
   api_put_service(txn, mod, &copy);
   writer_service_event(writer, txn, actor, "instance.moving", s->project, s->name,
-                       "%s/%s.%" PRIu64 " moves from %s to %s, which has more memory free", s->project, s->name, instance->number, record.from,
+                       "moving %s/%s.%" PRIu64 " from %s to %s, which has more free memory", s->project, s->name, instance->number, record.from,
                        record.to);
 }

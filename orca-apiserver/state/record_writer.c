@@ -54,7 +54,7 @@ void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struc
   (void)arg;
   (void)revision;
   if (err || !succeeded)
-    log_warn("an event was not stored", "error", err ? err->msg : "a conflict");
+    log_warn("failed to store an event", "error", err ? err->msg : "a conflict");
 }
 
 void writer_serialize_spec_change(const struct record_writer *writer, struct storec_txn *txn) {

@@ -82,10 +82,11 @@ static struct startup judge_instance(const Model__ServiceSpec *spec, const Model
   }
 
   if (spec->identity && waited > BLOCKED_MS)
-    return outcome(STARTUP_BLOCKED, "runs, but member %u is not ready yet; it may need the other members", instance->member);
+    return outcome(STARTUP_BLOCKED, "is running, but member %u is not ready yet; it may need the other members", instance->member);
 
-  struct startup unready = outcome(timed_out ? STARTUP_FAILED : STARTUP_PENDING, "is not ready after %lld s (%s)",
-                                   (long long)startup_timeout_ms(spec) / 1000, *PB_STR(status->reason) ? status->reason : "its probe does not pass");
+  struct startup unready =
+      outcome(timed_out ? STARTUP_FAILED : STARTUP_PENDING, "is not ready after %lld s (%s)", (long long)startup_timeout_ms(spec) / 1000,
+              *PB_STR(status->reason) ? status->reason : "its health check is failing");
   unready.running = status->ended_ms ? NULL : instance;
   return unready;
 }

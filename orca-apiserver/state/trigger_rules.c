@@ -57,9 +57,9 @@ int queue_put(const struct api_cache *cache, const Model__QueueMessage *message,
   for (size_t i = 0; i < all_count; i++)
     size += ((const struct api_object *)all[i].value)->size;
   if (count >= QUEUE_MESSAGES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "the queue %s has %u messages, and takes no more", message->queue, QUEUE_MESSAGES_MAX);
+    return err_set(err, ERR_TOO_LARGE, "queue %s is full (%u messages)", message->queue, QUEUE_MESSAGES_MAX);
   if (size > QUEUES_SIZE_MAX)
-    return err_set(err, ERR_TOO_LARGE, "all queues together have %zu MiB, and take no more", QUEUES_SIZE_MAX >> 20);
+    return err_set(err, ERR_TOO_LARGE, "the queues have reached their total size limit of %zu MiB", QUEUES_SIZE_MAX >> 20);
   Model__QueueMessage one = *message;
   key_event(key, prefix, now_ms, seq);
   one.id = key + strlen(prefix);

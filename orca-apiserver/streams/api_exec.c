@@ -32,7 +32,7 @@ static const Model__Instance *choose_instance(const struct api_request *r, const
     return NULL;
   const char *wanted = api_request_query(r, "instance"), *role = api_request_query(r, "role");
   if (role && (member || (wanted && *wanted))) {
-    err_set(err, ERR_INVALID, "name only one of a role, a member and an instance");
+    err_set(err, ERR_INVALID, "specify only one of role, member and instance");
     return NULL;
   }
   if (role)
@@ -42,7 +42,7 @@ static const Model__Instance *choose_instance(const struct api_request *r, const
   const Model__Instance *instance = member_instance(cache, api_cache_service(cache, of->project, of->name, NULL), member);
   if (instance && *PB_STR(instance->node))
     return instance;
-  err_set(err, ERR_CONFLICT, "member %u of %s/%s does not run%s%s", member, of->project, of->name, instance ? ": " : "",
+  err_set(err, ERR_CONFLICT, "member %u of %s/%s is not running%s%s", member, of->project, of->name, instance ? ": " : "",
           instance ? PB_STR(instance->reason) : "");
   return NULL;
 }

@@ -166,7 +166,7 @@ static void write_notes(const struct follow *f, const Model__Deploy *deploy, str
     }
   }
   if (deploy->returning && deploy->cluster_changed && !api_auth_is_limited(&f->api->cache, &f->who))
-    api_json_str(json, NULL, "cluster.toml: its changes stay");
+    api_json_str(json, NULL, "cluster.toml: changes are not rolled back");
   api_json_array_end(json);
 }
 

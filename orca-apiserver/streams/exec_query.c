@@ -21,7 +21,7 @@ struct words { /* a repeated field of the message */
 
 static int words_add(struct words *w, const char *word, struct err *err) {
   if (*w->count == WORDS_MAX)
-    return err_set(err, ERR_TOO_LARGE, "a command has at most %u words, and as many variables", WORDS_MAX);
+    return err_set(err, ERR_TOO_LARGE, "a command is limited to %u arguments and the same number of environment variables", WORDS_MAX);
   if (!pb_utf8_valid(word, strlen(word)))
     return err_set(err, ERR_INVALID, "the command must be UTF-8");
   *w->list = xreallocarray(*w->list, *w->count + 1, sizeof(char *));
@@ -63,7 +63,7 @@ static int number_of(const struct api_request *r, const char *key, uint32_t *ret
   const char *text = api_request_query(r, key);
   uint64_t n = 0;
   if (text && (!api_parse_number(text, &n) || n < 1 || n > EXEC_SIDE_MAX))
-    return err_set(err, ERR_INVALID, "%s: a number from 1 to %u", key, EXEC_SIDE_MAX);
+    return err_set(err, ERR_INVALID, "%s: expected a number from 1 to %u", key, EXEC_SIDE_MAX);
   *ret = (uint32_t)n;
   return 0;
 }
@@ -82,7 +82,7 @@ static int fill_command(const struct api_request *r, Node__StartExec *m, struct 
   if (words_of(r, "cmd", &(struct words){&m->argv, &m->n_argv}, err) < 0 || words_of(r, "env", &(struct words){&m->env, &m->n_env}, err) < 0)
     return -1;
   if (!m->n_argv || !*m->argv[0])
-    return err_set(err, ERR_INVALID, "cmd: a command is needed: ?cmd=sh&cmd=-c&cmd=…, or a JSON array");
+    return err_set(err, ERR_INVALID, "cmd: a command is required: ?cmd=sh&cmd=-c&cmd=…, or a JSON array");
   if (number_of(r, "rows", &m->rows, err) < 0 || number_of(r, "cols", &m->cols, err) < 0 || text_of(r, "user", &m->user, err) < 0 ||
       text_of(r, "workdir", &m->workdir, err) < 0 || text_of(r, "container", &m->container, err) < 0)
     return -1;
@@ -96,7 +96,7 @@ static int fill_port(const struct api_request *r, Node__StartExec *m, struct err
   const char *text = api_request_query(r, "port");
   uint64_t port;
   if (!text || !api_parse_number(text, &port) || !port || port > UINT16_MAX)
-    return err_set(err, ERR_INVALID, "port: a number from 1 to 65535");
+    return err_set(err, ERR_INVALID, "port: expected a number from 1 to 65535");
   PB_SET(m, stdin, true);
   PB_SET(m, port, (uint32_t)port);
   return text_of(r, "container", &m->container, err);
@@ -105,7 +105,7 @@ static int fill_port(const struct api_request *r, Node__StartExec *m, struct err
 static int fill_files(const struct api_request *r, Node__StartExec *m, struct err *err) {
   const char *path = api_request_query(r, "path");
   if (!path || *path != '/' || strlen(path) > EXEC_PATH_MAX)
-    return err_set(err, ERR_INVALID, "path: a path in the container, which begins with / and has at most %u bytes", EXEC_PATH_MAX);
+    return err_set(err, ERR_INVALID, "path: expected an absolute container path of at most %u bytes", EXEC_PATH_MAX);
   PB_SET(m, stdin, true);
   PB_SET(m, write, api_request_flag(r, "write"));
   return text_of(r, "container", &m->container, err) < 0 ? -1 : text_of(r, "path", &m->path, err);
@@ -143,7 +143,7 @@ const Model__Instance *exec_query_instance(const struct api_cache *cache, const 
                                            struct err *err) {
   uint64_t number = 0;
   if (wanted && *wanted && number_wanted(wanted, project, service, &number) < 0) {
-    err_set(err, ERR_INVALID, "instance: its number, or %s/%s.NUMBER", project, service);
+    err_set(err, ERR_INVALID, "instance: expected a number or %s/%s.NUMBER", project, service);
     return NULL;
   }
   struct api_records all = api_records_of(cache, API_INSTANCES, project, service);

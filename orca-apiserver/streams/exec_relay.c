@@ -78,7 +78,7 @@ struct exec_relay *exec_relay_new(struct api_request *r, const char *project, co
   struct exec_relay *x = NULL;
   uint64_t session = 0;
   if (all >= SESSIONS_MAX || same >= SESSIONS_PER_TOKEN)
-    err_set(err, ERR_BUSY, "too many commands are open");
+    err_set(err, ERR_BUSY, "too many exec sessions are open");
   else if (crypto_random(&session, sizeof session, err) == 0)
     x = xcalloc(1, sizeof *x);
   if (!x) {
@@ -127,7 +127,7 @@ static void send_control(struct exec_relay *x, const struct exec_control *contro
   struct buf b = BUF_INIT(4096);
   exec_control_write(control, &b);
   if (buf_failed(&b) || ws_send(x->ws, b.data, b.len) < 0)
-    log_warn("an exec's client was not told its end", "instance", x->instance);
+    log_warn("failed to send the exit status to an exec client", "instance", x->instance);
   buf_free(&b);
 }
 
@@ -150,7 +150,7 @@ static void fail(struct exec_relay *x, enum ws_code close_code, enum err_code co
     return;
   snprintf(control.text, sizeof control.text, "%s", why);
   if (!pb_utf8_valid(control.text, strlen(control.text)))
-    snprintf(control.text, sizeof control.text, "it failed, and the reason is not UTF-8");
+    snprintf(control.text, sizeof control.text, "failed with an error message that is not valid UTF-8");
   snprintf(control.code, sizeof control.code, "%s", err_code_text(code));
   send_control(x, &control);
   finish(x, close_code, err_code_text(code), why);
@@ -165,7 +165,7 @@ static void send_output(struct exec_relay *x, enum exec_channel channel, const u
     message[0] = (uint8_t)channel;
     memcpy(message + 1, data, n);
     if (ws_send(x->ws, message, n + 1) < 0) {
-      fail(x, WS_INTERNAL, ERR_MEMORY, "no memory");
+      fail(x, WS_INTERNAL, ERR_MEMORY, "out of memory");
       return;
     }
     data += n;
@@ -178,7 +178,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Item *item = (Node__Item *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (!item || item->body_case != NODE__ITEM__BODY_EXEC) {
-    fail(x, WS_INTERNAL, ERR_INTERNAL, "the agent sent an invalid answer");
+    fail(x, WS_INTERNAL, ERR_INTERNAL, "the agent sent an invalid response");
   } else {
     const Node__ExecOutput *out = item->exec;
     if (out->started && !x->started) {
@@ -204,7 +204,7 @@ static void on_stream_done(void *arg, const uint8_t *body, size_t len) {
   (void)len;
   struct exec_relay *x = arg;
   x->stream = NULL;
-  fail(x, WS_INTERNAL, ERR_INTERNAL, "the agent did not report how it ended");
+  fail(x, WS_INTERNAL, ERR_INTERNAL, "the agent did not report an exit status");
   update_client_io(x);
 }
 
@@ -213,7 +213,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
   char text[512];
   x->stream = NULL;
   if (why->code == ERR_UNAVAILABLE || why->code == ERR_TIMEOUT)
-    snprintf(text, sizeof text, "the connection to the agent of node %s is lost: %.300s", x->node, why->msg);
+    snprintf(text, sizeof text, "lost the connection to the agent on node %s: %.300s", x->node, why->msg);
   else
     snprintf(text, sizeof text, "%s", why->msg);
   fail(x, why->code == ERR_UNAVAILABLE ? WS_GOING_AWAY : WS_INTERNAL, why->code, text);
@@ -265,7 +265,7 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
   }
   if (!len || data[0] != EXEC_CONTROL || !exec_control_parse(data + 1, len - 1, &control) ||
       (control.kind != EXEC_RESIZE && control.kind != EXEC_EOF)) {
-    fail(x, WS_POLICY, ERR_INVALID, len && data[0] == EXEC_STDIN ? "input needs ?stdin=true" : "not a message of " EXEC_PROTOCOL);
+    fail(x, WS_POLICY, ERR_INVALID, len && data[0] == EXEC_STDIN ? "input requires ?stdin=true" : "invalid message for protocol " EXEC_PROTOCOL);
     return;
   }
   if (control.kind == EXEC_EOF) {
@@ -303,7 +303,7 @@ static void update_client_io(struct exec_relay *x) {
   uint32_t events = EPOLLRDHUP | (ws_wants_read(x->ws) ? (uint32_t)EPOLLIN : 0u) | (ws_wants_write(x->ws) ? (uint32_t)EPOLLOUT : 0u);
   struct err err;
   if (events != x->io.events && loop_io_change(x->api->loop, &x->io, events, &err) < 0)
-    log_error("epoll refuses an exec's client", "error", err.msg);
+    log_error("failed to add an exec client to epoll", "error", err.msg);
 }
 
 static void on_io(void *arg, uint32_t events) {
@@ -351,7 +351,7 @@ static void on_tick(void *arg) {
   bool may = token_still_valid(x);
   if (x->silent > SILENT_TICKS || (x->closing && !may)) {
     if (!x->closing)
-      record_event(x, "exec.ended", "the client does not respond");
+      record_event(x, "exec.ended", "the client is not responding");
     relay_free(x);
     return;
   }
@@ -396,7 +396,7 @@ static void on_open(void *arg, struct api_socket *socket, int fd, const void *ea
   keep_alive(fd);
   if (!(x->ws = ws_new(WS_SERVER, EXEC_MESSAGE_MAX, &ops, x)) || ws_give(x->ws, early, len) < 0 ||
       loop_io_add(x->api->loop, &x->io, fd, EPOLLIN | EPOLLRDHUP, &err) < 0) {
-    log_error("no memory for an exec", "instance", x->instance);
+    log_error("not enough memory for an exec", "instance", x->instance);
     relay_free(x);
     return;
   }
@@ -413,7 +413,7 @@ static void on_open(void *arg, struct api_socket *socket, int fd, const void *ea
 
 static void on_shutdown(void *arg) {
   struct exec_relay *x = arg;
-  fail(x, WS_GOING_AWAY, ERR_UNAVAILABLE, "the apiserver is being stopped");
+  fail(x, WS_GOING_AWAY, ERR_UNAVAILABLE, "the API server is shutting down");
   ws_write(x->ws);
   relay_free(x);
 }

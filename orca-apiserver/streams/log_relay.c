@@ -88,7 +88,7 @@ int log_resume_parse(const char *text, struct log_resume *ret, struct err *err) 
     char *end;
     long long began = strtoll(text + 1, &end, 10);
     if (text[1] < '0' || text[1] > '9' || (*end && *end != ',') || began == INT64_MAX)
-      return err_set(err, ERR_INVALID, "resume: no time");
+      return err_set(err, ERR_INVALID, "resume: missing timestamp");
     ret->began_ns = began;
     text = *end ? end + 1 : end;
   }
@@ -96,14 +96,14 @@ int log_resume_parse(const char *text, struct log_resume *ret, struct err *err) 
   for (const char *p = text; *p; p++)
     most += *p == ',';
   if (most > SOURCES_MAX)
-    return err_set(err, ERR_INVALID, "resume: too many places");
+    return err_set(err, ERR_INVALID, "resume: too many log positions");
   ret->places = xcalloc(most, sizeof *ret->places);
   while (*text) {
     size_t len = strcspn(text, ",");
     if (parse_place(text, len, &ret->places[ret->count]) < 0) {
       free(ret->places);
       *ret = (struct log_resume){0};
-      return err_set(err, ERR_INVALID, "resume: no place in a log");
+      return err_set(err, ERR_INVALID, "resume: invalid log position");
     }
     ret->count++;
     text += len + (text[len] == ',');
@@ -242,7 +242,7 @@ static void wake(void *arg) {
 }
 
 static void refuse(struct source *s, const char *why) {
-  log_warn("an agent's log was refused", "instance", s->id, "error", why);
+  log_warn("rejected log data from an agent", "instance", s->id, "error", why);
   bus_call_cancel(s->call);
   s->call = NULL;
   s->over = true;
@@ -255,13 +255,13 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   Node__Item *item = (Node__Item *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (!item || item->body_case != NODE__ITEM__BODY_LOG) {
     pb_free(item);
-    refuse(s, item ? "not a piece of a log" : err.msg);
+    refuse(s, item ? "invalid log chunk" : err.msg);
     return;
   }
   for (size_t i = 0; i < item->log->n_lines; i++)
     if (PB_GET(item->log->lines[i], ns, 0) <= 0) {
       pb_free(item);
-      refuse(s, "a line has no time");
+      refuse(s, "a log line has no timestamp");
       return;
     }
   s->told_away = false;
@@ -483,7 +483,7 @@ static void open_due_streams(struct relay *r, struct buf *out) {
     s->retry_at = now + RETRY;
     if (!s->told_away && out) {
       char text[160];
-      snprintf(text, sizeof text, "the %s of node %s is not connected", r->requests ? "proxy" : "agent", s->node);
+      snprintf(text, sizeof text, "the %s on node %s is not connected", r->requests ? "proxy" : "agent", s->node);
       write_note(r, out, s->id, text);
     }
     s->told_away = s->told_away || out;
@@ -514,7 +514,7 @@ static void emit(struct source *s, int64_t until, struct buf *out) {
   }
   if (s->lost)
     write_note(s->relay, out, s->id,
-               s->relay->requests ? "lines are missing here: requests came faster than they were read"
+               s->relay->requests ? "lines are missing here: requests arrived faster than they could be read"
                                   : "lines are missing here: they were deleted by log rotation before they were read");
   s->lost = false;
   do
@@ -654,7 +654,7 @@ static int find_subject(struct api_request *request, struct relay *r, struct err
 }
 
 static int parse_number(const char *text, const char *what, uint64_t *ret, struct err *err) {
-  return api_parse_number(text, ret) && strlen(text) <= 18 ? 0 : err_set(err, ERR_INVALID, "%s: a number", what);
+  return api_parse_number(text, ret) && strlen(text) <= 18 ? 0 : err_set(err, ERR_INVALID, "%s: expected a number", what);
 }
 
 static int parse_query(struct api_request *request, struct relay *r, struct err *err) {
@@ -679,14 +679,14 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
     else if (spec_parse_duration(since, &age, NULL) == 0 && age < INT64_MAX / NS_PER_MS)
       r->since_ns = loop_wall(request->api->loop) - (int64_t)age * NS_PER_MS;
     else
-      return err_set(err, ERR_INVALID, "since: a time (2026-01-02T03:04:05Z) or an age (10m)");
+      return err_set(err, ERR_INVALID, "since: expected a timestamp (2026-01-02T03:04:05Z) or a duration (10m)");
   }
   if (run && *run && parse_number(run, "run", &r->run, err) < 0)
     return -1;
   if (api_request_flag(request, "release") && !r->job) {
     const Model__JobRun *newest = api_last_run(&request->api->cache, r->project, r->name, false);
     if (!newest)
-      return err_set(err, ERR_NOT_FOUND, "%s/%s has run no release command", r->project, r->name);
+      return err_set(err, ERR_NOT_FOUND, "%s/%s has not run a release command", r->project, r->name);
     r->run = newest->number;
   }
   r->job |= r->run != 0; /* a release command runs like a job */
@@ -694,11 +694,11 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no run %" PRIu64, r->project, r->name, r->run);
   r->previous = api_request_flag(request, "previous");
   if (r->previous && (r->follow || r->run || resume))
-    return err_set(err, ERR_INVALID, "previous: these logs have ended: leave out follow, run, release and resume");
+    return err_set(err, ERR_INVALID, "previous: cannot be combined with follow, run, release or resume");
   r->requests = api_request_flag(request, "requests");
   if (r->requests && (r->job || r->previous || *r->sidecar || (instance && *instance)))
     return err_set(err, ERR_INVALID,
-                   "requests: they are those of a whole service, not of a job: leave out instance, container, previous, run and release");
+                   "requests: applies only to a whole service, and cannot be combined with instance, container, previous, run or release");
   if (r->requests && r->since_ns < r->created_ms * NS_PER_MS) /* not those of an earlier service of that name */
     r->since_ns = r->created_ms * NS_PER_MS;
   if (instance && *instance) {
@@ -707,8 +707,8 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
       return -1;
     bool there = r->only && api_cache_instance(&request->api->cache, r->project, r->name, r->only);
     if (!there && !(r->only && (r->previous || (r->job && kept_run(r)))))
-      return err_set(err, ERR_NOT_FOUND, "no such instance: %s/%s.%" PRIu64 "; `--previous` reads the logs of removed ones", r->project, r->name,
-                     r->only);
+      return err_set(err, ERR_NOT_FOUND, "no such instance: %s/%s.%" PRIu64 "; use `--previous` for the logs of removed instances", r->project,
+                     r->name, r->only);
   }
   if (!resume && !r->previous)
     resume = request->last_event_id;
@@ -735,7 +735,7 @@ void api_get_logs(struct api_request *request) {
   for (size_t i = 0; i < r->count; i++)
     away += r->sources[i]->away;
   if (!r->follow && r->count && away == r->count) {
-    api_fail_with(request, ERR_UNAVAILABLE, "the %s of node %s is not connected", r->requests ? "proxy" : "agent", r->sources[0]->node);
+    api_fail_with(request, ERR_UNAVAILABLE, "the %s on node %s is not connected", r->requests ? "proxy" : "agent", r->sources[0]->node);
     relay_free(r);
     return;
   }

@@ -10,11 +10,12 @@ int member_query(const struct api_request *r, const char *project, const char *n
   if (!text)
     return 0;
   if (!*ret)
-    return err_set(err, ERR_INVALID, "member: its number, from 1 on");
+    return err_set(err, ERR_INVALID, "member: expected a positive number");
   if (api_request_query(r, "instance") || api_request_flag(r, "previous") || api_request_flag(r, "requests") || api_request_flag(r, "release"))
-    return err_set(err, ERR_INVALID, "member: it stands for that member's instances: leave out instance, previous, requests and release");
+    return err_set(err, ERR_INVALID, "member: cannot be combined with instance, previous, requests or release");
   if (!spec_has_members(api_service_spec(&r->api->cache, service)))
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no members, which need identity = true: name an instance", project, name);
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no members because it is not a stateful service (identity = true): specify an instance",
+                   project, name);
   if (*ret > service->replicas && !member_instance(&r->api->cache, service, *ret))
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no member %u: it has %u", project, name, *ret, service->replicas);
   return 0;

@@ -23,7 +23,7 @@ int sidecar_query(const struct api_request *r, const char *project, const char *
         buf_printf(&known, "%s%s", known.len ? ", " : "", PB_STR(spec->containers[k]->name));
     }
   }
-  err_set(err, ERR_NOT_FOUND, "%s/%s has no container %.64s beside its own%s%.300s", project, service, name, known.len ? ": it has " : "",
+  err_set(err, ERR_NOT_FOUND, "%s/%s has no additional container named %.64s%s%.300s", project, service, name, known.len ? "; available: " : "",
           known.len ? buf_str(&known) : "");
   buf_free(&known);
   return -1;

@@ -50,7 +50,7 @@ static bool review_failures(struct review *r, const struct backup_summary *s, co
 static void name_volumes(const struct backup_subject *subject, const struct backup_part *part, char *out, size_t size) {
   char id[VOLUME_ID_MAX];
   if (!part->count) {
-    snprintf(out, size, "%.63s/%.63s, which backs itself up, has", subject->project, subject->name);
+    snprintf(out, size, "%.63s/%.63s, which uses its own backup command, has", subject->project, subject->name);
     return;
   }
   volume_record_id(id, part->volumes[0]);
@@ -92,17 +92,17 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
     covered = names_contain(s.complete->volumes, s.complete->n_volumes, part->volumes[i]->name) &&
               !backup_predates_volume(r->cache, s.complete, part->volumes[i]);
   if (!s.complete && !*gap && all_volumes_have_backups(r->cache, part))
-    note(r, weight, command, "%s has no backup of its own: its volumes are only in those of other services", what);
+    note(r, weight, command, "%s has no backup of its own: its volumes are only included in other services' backups", what);
   else if (!s.complete)
     note(r, weight, command, "%s no %sbackup%s%s", volumes, *gap ? "complete " : "", *gap ? ": " : "", gap);
   else if (overdue)
-    note(r, weight, command, "%s no complete backup of the last two intervals of the schedule%s%s", volumes, *gap ? ": " : "", gap);
+    note(r, weight, command, "%s no complete backup within the last two backup intervals%s%s", volumes, *gap ? ": " : "", gap);
   else if (!covered)
-    note(r, NOT_YET, command, "%s has a volume that is in no backup yet", what);
+    note(r, NOT_YET, command, "%s has a volume that has not been backed up yet", what);
   else if (*gap)
-    note(r, NOT_YET, command, "the last backup of %s is not complete: %s", what, gap);
+    note(r, NOT_YET, command, "the last backup of %s is incomplete: %s", what, gap);
   else if (s.proven && s.proven->verify->note && s.proven->verify->depth == MODEL__VERIFY_DEPTH__DEPTH_FILES && !part->member)
-    note(r, NOT_YET, "see `orcactl backup list`", "only the files of the backup of %s were verified: %.300s", what, s.proven->verify->note);
+    note(r, NOT_YET, "see `orcactl backup list`", "only the files in the backup of %s were verified: %.300s", what, s.proven->verify->note);
   return s.complete;
 }
 
@@ -111,10 +111,10 @@ static void review_cluster(struct review *r, bool has_backups) {
   backup_summary(r->cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &s);
   if (!backup_has_cluster_key(r->cache)) {
     if (has_backups)
-      note(r, NO_KEY, "`orcactl backup key`", "nobody can open the backups once the masters are lost");
+      note(r, NO_KEY, "run `orcactl backup key`", "no recovery key has been saved, so backups cannot be decrypted if all masters are lost");
   } else if (!review_failures(r, &s, "the cluster's state and keys", "see `orcactl backup list _/cluster`") && s.complete &&
              backup_overdue_ms(r->cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, s.complete->ended_ms) < r->now_ms) {
-    note(r, OVERDUE, "see `orcactl backup list _/cluster`", "the cluster's state and keys have no backup of the last two intervals of the schedule");
+    note(r, OVERDUE, "see `orcactl backup list _/cluster`", "the cluster's state and keys have no backup within the last two backup intervals");
   }
 }
 
@@ -125,7 +125,7 @@ static void review(struct review *r, const char *project) {
   size_t volumes = 0, commands = 0;
   bool has_backups = false, has_targets = backup_has_targets(r->cache);
   if (cluster_is_held(r->cache)) {
-    note(r, HELD, "`orcactl backup restore --all` continues", "the cluster was restored, and is held");
+    note(r, HELD, "run `orcactl backup restore --all` to continue", "the restored cluster is on hold");
     return;
   }
   while (backup_next_subject(&all, &subject)) {
@@ -143,13 +143,13 @@ static void review(struct review *r, const char *project) {
     }
   }
   if (!has_targets && volumes)
-    note(r, NO_TARGET, "add [[backup.targets]] to cluster.toml", "volume %s%s no backup: there is no target", first,
+    note(r, NO_TARGET, "add [[backup.targets]] to cluster.toml", "volume %s%s no backup: no backup target is configured", first,
          volumes > 1 ? " and others have" : " has");
   if (has_targets && !r->sees)
     review_cluster(r, has_backups);
   if (r->report && (volumes || commands) && !r->findings)
     doctor_add(r->report, DOCTOR_WELL, "backups", "", "each %s%s%s has a complete backup", volumes ? "volume" : "",
-               volumes && commands ? ", and each " : "", commands ? "service that backs itself up" : "");
+               volumes && commands ? " and each " : "", commands ? "service with a backup command" : "");
 }
 
 void backup_health_summary(struct health_summary *h, const struct api_cache *cache, int64_t now_ms, bool (*sees)(void *arg, const char *project),

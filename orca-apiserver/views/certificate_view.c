@@ -33,25 +33,26 @@ static const char *certificate_view_advice(const char *error) {
   static const struct {
     const char *part, *advice;
   } known[] = {
-      {"acme:error:caa", "Name the authority in the domain's CAA record, or remove that record."},
-      {"acme:error:rateLimited", "The authority's limit is reached. Wait for the next try, or set another authority with [acme] directory."},
-      {"lego: ", "Check [acme] dns_provider and dns_env against `lego dnshelp -c PROVIDER` on a master; then `orcactl cert retry`."},
+      {"acme:error:caa", "Add the certificate authority to the domain's CAA record, or remove that record."},
+      {"acme:error:rateLimited",
+       "The certificate authority's rate limit was reached. Wait for the next attempt, or choose another CA with [acme] directory."},
+      {"lego: ", "Check [acme] dns_provider and dns_env against `lego dnshelp -c PROVIDER` on a master, then run `orcactl cert retry`."},
       {"acme:error:connection",
-       "Open the port that the authority asks (80, or 443 with tls-alpn-01) from everywhere, in firewalls and routers, for every "
-       "address that the name resolves to."},
-      {"acme:error:dns", "Create a DNS record for the name that points to a node."},
-      {"acme:error:unauthorized", "Another server answers for the name: point every DNS record of the name (A and AAAA) to this cluster."},
-      {"acme:error:incorrectResponse", "Another server answers for the name: point every DNS record of the name (A and AAAA) to this cluster."},
-      {"acme:error:tls", "Port 443 of the name's address has to reach the nodes without a proxy that ends TLS; else use the challenge http-01."},
-      {"acme:error:rejectedIdentifier", "The authority issues nothing for this name: use another name, or a certificate of your own (tls_cert)."},
-      {"acme:error:externalAccountRequired", "The authority wants an account that you have with it: see [acme] eab_key_id."},
+       "Open port 80 (443 for tls-alpn-01) to the internet in your firewall and router, for every IP address that the domain resolves to."},
+      {"acme:error:dns", "Create a DNS record that points the domain to a node."},
+      {"acme:error:unauthorized", "Another server is responding for this domain. Point all of its DNS records (A and AAAA) to this cluster."},
+      {"acme:error:incorrectResponse", "Another server is responding for this domain. Point all of its DNS records (A and AAAA) to this cluster."},
+      {"acme:error:tls", "Port 443 must reach the nodes without a proxy that terminates TLS. Otherwise, use the http-01 challenge."},
+      {"acme:error:rejectedIdentifier",
+       "The certificate authority does not issue certificates for this domain. Use another domain or a custom certificate (tls_cert)."},
+      {"acme:error:externalAccountRequired", "The certificate authority requires external account binding. Set [acme] eab_key_id."},
       {"acme:error:invalidContact", "Correct [acme] email in cluster.toml."},
       {"acme:error:unsupportedContact", "Correct [acme] email in cluster.toml."},
-      {"eab_hmac_key", "Set the secret that [acme] eab_hmac_key names: `orcactl secrets set NAME --cluster`."},
-      {"dns_hook", "Run the program of [acme] dns_hook on the master as user orca-apiserver, with the same arguments, and correct what it reports."},
+      {"eab_hmac_key", "Set the secret referenced by [acme] eab_hmac_key with `orcactl secrets set NAME --cluster`."},
+      {"dns_hook", "Run the [acme] dns_hook program on the master as user orca-acme, with the same arguments, and fix the errors that it reports."},
       {"not the directory of an ACME server", "Correct [acme] directory in cluster.toml."},
       {"SSL certificate problem", "Set [acme] ca_file to the root certificate of the ACME server."},
-      {"resolve host", "The master can't resolve the name of the ACME server: check its DNS settings."},
+      {"resolve host", "The master cannot resolve the ACME server's hostname. Check its DNS settings."},
   };
   for (size_t i = 0; i < sizeof known / sizeof *known; i++)
     if (strstr(error, known[i].part))
@@ -61,20 +62,21 @@ static const char *certificate_view_advice(const char *error) {
 
 static const char *advice(const struct api_cache *cache, int64_t now_ms, const char *name, const Model__Certificate *cert) {
   if (cert && cert->held_back_ms && !cert->failures)
-    return "Change what the check says; it is repeated twice a minute.";
+    return "Correct the DNS record or port reported by the check. The check runs every 30 seconds.";
   const char *known = cert && *PB_STR(cert->last_error) ? certificate_view_advice(cert->last_error) : NULL;
   if (known)
     return known;
   if (cert && *PB_STR(cert->last_error))
-    return "It is tried again by itself; `orcactl cert retry` does it now.";
+    return "The order is retried automatically. To retry now, run `orcactl cert retry`.";
   if (cert && cert->own)
-    return cert->not_after_ms <= now_ms ? "Replace its files and run `orcactl deploy`."
-                                        : "Replace its files before it expires, and run `orcactl deploy`.";
+    return cert->not_after_ms <= now_ms ? "Replace the certificate files and run `orcactl deploy`."
+                                        : "Before the certificate expires, replace its files and run `orcactl deploy`.";
   char served_by[SITE_NAME_MAX];
   const Model__Certificate *serving = site_cert_serving(cache, name, served_by);
   if (serving && (serving == cert || serving->not_after_ms > now_ms))
     return "";
-  return site_cert_not_ordered(cache, name) ? "See docs/services/https.md for the ways to a certificate." : "Nothing: it is being ordered.";
+  return site_cert_not_ordered(cache, name) ? "See docs/services/https.md for how to obtain a certificate."
+                                            : "No action is needed: the certificate is being ordered.";
 }
 
 void certificate_view_detail(const struct api_cache *cache, int64_t now_ms, const char *name, struct api_json *json) {

@@ -103,9 +103,9 @@ static void judge_overtaken(const struct api_cache *cache, const Model__Deployed
   bool is_stable = r && r->stable_revision == entry->revision && r->stable_generation == entry->generation;
   char reason[100];
   if (service->revision == entry->revision)
-    snprintf(reason, sizeof reason, "it was %s before this deploy had ended", service->generation == entry->generation ? "stopped" : "restarted");
+    snprintf(reason, sizeof reason, "it was %s before this deploy finished", service->generation == entry->generation ? "stopped" : "restarted");
   else
-    snprintf(reason, sizeof reason, "revision %" PRIu64 " was deployed before this deploy had ended", service->revision);
+    snprintf(reason, sizeof reason, "revision %" PRIu64 " was deployed before this deploy finished", service->revision);
   if (is_target ? r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE : is_stable && !entry->was_stable)
     decide(v, SUCCEEDED, service->stopped ? "stopped" : "running", "");
   else if (is_target && r->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING)
@@ -202,7 +202,7 @@ static void set_last_result(Model__DeployedService *entry, const struct verdict 
   } else if (v->held) {
     set_result(entry, BLOCKED, v->status, v->reason);
   } else {
-    set_result(entry, FAILED, "timeout", *v->reason ? v->reason : "its rollout makes no progress");
+    set_result(entry, FAILED, "timeout", *v->reason ? v->reason : "the rollout is stalled");
   }
 }
 
@@ -250,7 +250,7 @@ static enum deploy_step advance_returning(const struct api_cache *cache, const s
     if (!v.busy && v.result == SUCCEEDED)
       continue;
     PB_SET(entry, returned, false);
-    deploy_add_note(entry, "its return to revision %" PRIu64 " has not succeeded%s%s", service->revision, *v.reason ? ": " : "", v.reason);
+    deploy_add_note(entry, "the rollback to revision %" PRIu64 " did not succeed%s%s", service->revision, *v.reason ? ": " : "", v.reason);
     if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_RETURNED)
       set_result(entry, FAILED, v.decided || v.held ? v.status : "timeout", v.reason);
   }

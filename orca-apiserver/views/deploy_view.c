@@ -61,7 +61,7 @@ void deploy_json(const struct api_cache *cache, const struct api_principal *who,
   api_json_bool(json, "cluster_changed", sees_all && deploy->cluster_changed);
   api_json_str(json, "state", !open ? "ended" : deploy->returning ? "returning" : "running");
   api_json_str(json, "result", open ? NULL : deploy_result_text(deploy_result(cache, who, deploy)));
-  api_json_str(json, "reason", !open && deploy->partial ? "only a part of it was stored: deploy again" : "");
+  api_json_str(json, "reason", !open && deploy->partial ? "the deploy was only partially stored: deploy again" : "");
   api_json_time(json, "started", deploy->started_ms);
   api_json_time(json, "ended", deploy->ended_ms);
   api_json_array(json, "services");

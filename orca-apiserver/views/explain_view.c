@@ -111,7 +111,7 @@ static void list_draining_proxies(const struct route_table *table, const char *i
     const struct api_proxy *p = table->proxies.list[i].value;
     size_t used = strlen(out);
     if (p && route_table_proxy_drains(p, id) && used < 100)
-      snprintf(out + used, 128 - used, "%s%.24s", used ? ", " : "; still draining on the proxy of ", p->name);
+      snprintf(out + used, 128 - used, "%s%.24s", used ? ", " : "; still draining in the proxy on ", p->name);
   }
 }
 
@@ -128,24 +128,24 @@ static bool not_running(const Model__InstanceStatus *status, char why[API_WHY_MA
   case MODEL__PHASE__PHASE_RUNNING:
     return not_routed(why, "not ready%s%s", colon, reason);
   case MODEL__PHASE__PHASE_WAITING:
-    return not_routed(why, "it waits%s%s", colon, reason);
+    return not_routed(why, "it is waiting%s%s", colon, reason);
   case MODEL__PHASE__PHASE_PULLING:
     return not_routed(why, "its image is being pulled%s%s", *PB_STR(status->progress) ? ": " : "", PB_STR(status->progress));
   case MODEL__PHASE__PHASE_CREATING:
   case MODEL__PHASE__PHASE_STARTING:
     return not_routed(why, "it is being started%s%s", colon, reason);
   case MODEL__PHASE__PHASE_BACKOFF:
-    return not_routed(why, "it has ended and will be restarted%s%s", colon, reason);
+    return not_routed(why, "it exited and will be restarted%s%s", colon, reason);
   case MODEL__PHASE__PHASE_STOPPING:
     return not_routed(why, "it is being stopped%s%s", colon, reason);
   case MODEL__PHASE__PHASE_EXITED:
-    return not_routed(why, "it has ended%s%s", colon, reason);
+    return not_routed(why, "it exited%s%s", colon, reason);
   case MODEL__PHASE__PHASE_FAILED:
     return not_routed(why, "it can't be started%s%s", colon, reason);
   case _MODEL__PHASE_IS_INT_SIZE:
     break;
   }
-  return not_routed(why, "its state is not known");
+  return not_routed(why, "its state is unknown");
 }
 
 bool api_explain_receives(const struct api_cache *cache, const struct route_table *table, const Model__Instance *instance, char why[API_WHY_MAX]) {
@@ -166,19 +166,19 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
     return not_routed(why, "it is not assigned to a node yet%s%s", *reason ? ": " : "", reason);
   if (instance->desired != MODEL__DESIRED__DESIRED_RUN) {
     list_draining_proxies(table, id, proxies);
-    return not_routed(why, "%s%s%s%s", instance->desired == MODEL__DESIRED__DESIRED_DRAIN ? "it drains" : "it is being stopped", *reason ? ": " : "",
-                      reason, proxies);
+    return not_routed(why, "%s%s%s%s", instance->desired == MODEL__DESIRED__DESIRED_DRAIN ? "it is draining" : "it is being stopped",
+                      *reason ? ": " : "", reason, proxies);
   }
   if (instance_is_lost(cache, instance)) {
     instance_lost_reason(cache, instance, why, API_WHY_MAX);
     return false;
   }
   if (!status)
-    return not_routed(why, "the agent of %s has not reported it yet", instance->node);
+    return not_routed(why, "the agent on %s has not reported it yet", instance->node);
   if (status->phase != MODEL__PHASE__PHASE_RUNNING || !status->ready)
     return not_running(status, why);
   if (instance->release)
-    return not_routed(why, "it runs the release command");
+    return not_routed(why, "it is running the release command");
   if (!*PB_STR(status->address))
     return not_routed(why, "it has no address");
   if (!route)
@@ -203,8 +203,8 @@ static void route_json(const struct route_table *table, const char *service, con
     api_json_null(json, "route");
     api_json_str(json, "no_route",
                  !table             ? "the gateway is not open yet"
-                 : !spec            ? "the record of its revision is missing"
-                 : !spec->n_domains ? "it has no domain: other services reach it by its name"
+                 : !spec            ? "its revision record is missing"
+                 : !spec->n_domains ? "it has no domain: other services reach it by hostname"
                  : !spec->port      ? "it has a domain, but no port"
                                     : "it is not in the route table yet");
     return;
@@ -265,7 +265,7 @@ static void why_job_is_awaited(const struct api_cache *cache, const Model__Job *
   if (by_start ? state && state->created_ms == job->created_ms && state->has_started : outcome == JOB_OUTCOME_SUCCEEDED)
     return;
   if (outcome == JOB_OUTCOME_FAILED)
-    snprintf(why, API_WHY_MAX, "the job has failed%s%.150s", is_own ? ": " : "", is_own ? job_outcome_reason(job, run) : "");
+    snprintf(why, API_WHY_MAX, "the job failed%s%.150s", is_own ? ": " : "", is_own ? job_outcome_reason(job, run) : "");
   else
     snprintf(why, API_WHY_MAX, "the job %s", run && run->state == MODEL__RUN_STATE__RUN_RUNNING ? "is running" : "has not run yet");
 }
@@ -290,7 +290,7 @@ static void dependency_json(const struct api_cache *cache, const struct api_stat
   else if (job)
     why_job_is_awaited(cache, job, by_start, strcmp(in, project) == 0, why);
   else if (!other)
-    snprintf(why, sizeof why, "there is no such service");
+    snprintf(why, sizeof why, "service not found");
   else if (by_start && !has_started(cache, &v))
     snprintf(why, sizeof why, "%s: not started yet", v.status);
   else if (!by_start && v.ready + v.completed < wanted)

@@ -58,7 +58,7 @@ void health_summary_service(struct health_summary *h, const struct api_view *v) 
   if (strcmp(v->status, "deploying") == 0)
     health_summary_add(h, 20, "%s/%s is being deployed%s%s", project, name, *v->last_error ? ": " : "", v->last_error);
   else if (v->secrets_newer)
-    health_summary_add(h, 10, "%s/%s runs with outdated secrets", project, name);
+    health_summary_add(h, 10, "%s/%s is running with outdated secrets", project, name);
 }
 
 void health_summary_roles(struct health_summary *h, const struct api_cache *cache, const Model__Service *service, int64_t now_ms) {
@@ -82,11 +82,11 @@ void health_summary_certificates(struct health_summary *h, const struct api_cach
     if (!cert->chain_pem.len)
       health_summary_add(h, 64, "%s has no certificate%s%s", spec->domains[i], colon, error);
     else if (cert->not_after_ms <= now_ms)
-      health_summary_add(h, 65, "the certificate of %s has expired%s%s", spec->domains[i], colon, error);
+      health_summary_add(h, 65, "the certificate for %s has expired%s%s", spec->domains[i], colon, error);
     else if (days < EXPIRY_WRONG_DAYS)
-      health_summary_add(h, 62, "the certificate of %s expires in %d days%s%s", spec->domains[i], (int)days, colon, error);
+      health_summary_add(h, 62, "the certificate for %s expires in %d days%s%s", spec->domains[i], (int)days, colon, error);
     else if (days < EXPIRY_NOTE_DAYS && (cert->own || *error))
-      health_summary_add(h, 30, "the certificate of %s expires in %d days%s%s", spec->domains[i], (int)days, colon, error);
+      health_summary_add(h, 30, "the certificate for %s expires in %d days%s%s", spec->domains[i], (int)days, colon, error);
   }
 }
 
@@ -99,8 +99,8 @@ void headline_job(struct health_summary *h, const Model__Job *job, const Model__
   } else if (instance && !*PB_STR(instance->node)) {
     health_summary_add(h, 73, "job %s/%s is pending%s%s", project, name, *PB_STR(instance->reason) ? ": " : "", PB_STR(instance->reason));
   } else if (last && (last->state == MODEL__RUN_STATE__RUN_FAILED || last->state == MODEL__RUN_STATE__RUN_TIMED_OUT)) {
-    health_summary_add(h, 58, "the last run of job %s/%s has %s%s%s", project, name,
-                       last->state == MODEL__RUN_STATE__RUN_FAILED ? "failed" : "timed out", *PB_STR(last->reason) ? ": " : "", PB_STR(last->reason));
+    health_summary_add(h, 58, "the last run of job %s/%s %s%s%s", project, name, last->state == MODEL__RUN_STATE__RUN_FAILED ? "failed" : "timed out",
+                       *PB_STR(last->reason) ? ": " : "", PB_STR(last->reason));
   }
 }
 
@@ -142,7 +142,7 @@ void health_summary_cluster(struct health_summary *h, const struct api_cache *ca
   for (const Model__Node *node; (node = api_next(&nodes));)
     of_node(h, cache, PB_STR(node->name));
   if (!api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER))
-    health_summary_add(h, 92, "no scheduler leads: nothing new is placed");
+    health_summary_add(h, 92, "no scheduler is active: new instances cannot be scheduled");
   if (table)
     of_proxies(h, cache, table);
 }

@@ -47,7 +47,7 @@ static bool review(const struct api_cache *cache, const struct kept_image *image
       return false;
     if (!backup && revision_manual_image_id(cache, image->revision, image->container)) /* its owner knows where it is, and expects no backup */
       return false;
-    remedy = "add a node, or back up the cluster: `orcactl backup key` once, later `orcactl backup create _/cluster`";
+    remedy = "add a node, or back up the cluster with `orcactl backup key` (the first time) or `orcactl backup create _/cluster`";
   } else if (copies->copying_to) {
     remedy = "wait for the copy that is in progress";
   } else if (copies->n_converted_on) {

@@ -71,11 +71,11 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
     if (volume && volume->state == MODEL__VOLUME_STATE__VOLUME_LOST)
       snprintf(cause, sizeof cause, "has lost its volume %.64s: %.100s.", volume->name, PB_STR(volume->reason));
     else if (*node && node_is_gone(cache, node))
-      snprintf(cause, sizeof cause, "waits for %.63s, which does not answer. If that node is lost for good:", node);
+      snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding. If that node is permanently lost, replace the member.", node);
     else
       continue;
-    snprintf(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` lets it begin anew%s.", member, project, name,
-             cause, project, name, member, volume ? ", with empty volumes" : "");
+    snprintf(text, sizeof text, "member %u of %.63s/%.63s %s Run `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member, project, name,
+             cause, project, name, member, volume ? " with empty volumes" : "");
     api_json_str(problems, NULL, text);
   }
 }

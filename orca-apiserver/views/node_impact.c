@@ -86,7 +86,7 @@ static struct impact impact_on_volume(const struct question *q, const Model__Vol
     snprintf(i.loses, sizeof i.loses, "the last %s of %s", standby_age_text(i.loses_ms, age), id);
     snprintf(i.command, sizeof i.command, "orcactl backup restore %s", backup_name);
   } else if (local) {
-    snprintf(i.loses, sizeof i.loses, "all of %s; the last %s if its backups' folder is another machine's disk", id,
+    snprintf(i.loses, sizeof i.loses, "all of %s; the last %s if its backup directory is on another server", id,
              standby_age_text(q->now_ms - local->requested_ms, age));
   } else {
     snprintf(i.loses, sizeof i.loses, "all of %s", id);
@@ -114,15 +114,16 @@ static bool impact_on_data(const struct question *q, const Model__ServiceSpec *s
 
 static struct impact impact_on_members(const struct question *q, const Model__ServiceSpec *spec, struct presence p) {
   if (postgres_has_members(spec) && p.elsewhere < 2)
-    return (struct impact){"members", "until two members are ready", EVERYTHING, "commits that only it and the absent members have", ""};
+    return (struct impact){"members", "until two members are ready", EVERYTHING, "commits stored only on this member and the unavailable members",
+                           ""};
   if (postgres_has_members(spec))
     return (struct impact){"members",
-                           !p.has_role ? "no: the primary goes on"
+                           !p.has_role ? "no: the primary keeps running"
                            : q->quorum ? "up to 30 seconds"
                                        : "until the masters are back",
-                           0, "no acknowledged commit", ""};
-  const char *away = spec_own_role(spec) && p.has_role ? "until another member takes its role" : "no: the other members go on";
-  return (struct impact){"members", away, EVERYTHING, "what its program has not copied to other members", ""};
+                           0, "no acknowledged commits", ""};
+  const char *away = spec_own_role(spec) && p.has_role ? "until another member takes over its role" : "no: the other members keep running";
+  return (struct impact){"members", away, EVERYTHING, "data not yet replicated to other members", ""};
 }
 
 static void note_own_backups(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec, struct impact *i) {
@@ -132,11 +133,11 @@ static void note_own_backups(const struct question *q, const Model__Service *ser
   if (!backups.complete || !backups.complete->by_command)
     return;
   *i = (struct impact){"backup", "until a restore", q->now_ms - backups.complete->requested_ms, "", ""};
-  snprintf(i->loses, sizeof i->loses, "the last %s, if its command keeps its backups on another machine", standby_age_text(i->loses_ms, age));
+  snprintf(i->loses, sizeof i->loses, "the last %s, if its backup command saves to another server", standby_age_text(i->loses_ms, age));
   if (!postgres_has_members(spec))
     return;
   i->loses_ms = i->loses_ms < WAL_ARCHIVED_WITHIN_MS ? i->loses_ms : WAL_ARCHIVED_WITHIN_MS;
-  snprintf(i->loses, sizeof i->loses, "about the last minute, if its archive works and is on another machine");
+  snprintf(i->loses, sizeof i->loses, "about the last minute, if its archive is working and on another server");
   snprintf(i->command, sizeof i->command, "orcactl db restore %.63s/%.63s --to latest", service->project, service->name);
 }
 
@@ -164,10 +165,10 @@ static struct impact impact_on(const struct question *q, const Model__Service *s
   if (has_data && i.loses_ms == EVERYTHING && spec->backup && spec->backup->n_command)
     note_own_backups(q, service, spec, &i);
   if (p.here && p.elsewhere)
-    i.away = "no: other instances go on";
+    i.away = "no: other instances keep running";
   else if (p.here && !has_data)
     i.away = pinned || q->cache->tables[API_NODES].count == 1 ? UNTIL_BACK
-             : q->quorum                                      ? "seconds, if another node has room"
+             : q->quorum                                      ? "seconds, if another node has capacity"
                                                               : "until the masters are back";
   if (p.here && !p.elsewhere && !pinned && q->cache->tables[API_NODES].count > 1)
     note_only_image_copy(q, service, has_data, &i);
@@ -199,6 +200,6 @@ void node_impact_json(const struct api_cache *cache, const char *node, int64_t n
   api_json_array_end(json);
   api_json_str(json, "impact_note",
                q.quorum ? ""
-                        : "Without this node the masters have no majority: what runs on other nodes goes on, but nothing is replaced, failed over "
-                          "or restored until it is back or the cluster is recovered.");
+                        : "Without this node, the masters lose quorum. Instances on other nodes keep running, but nothing is replaced, failed over "
+                          "or restored until the node returns or the cluster is recovered.");
 }

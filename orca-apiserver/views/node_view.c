@@ -20,11 +20,11 @@ static void node_reason(const Model__NodeStatus *status, const struct node_probl
   if (!status)
     snprintf(out, 256, "it has not reported yet");
   else if (status->state == MODEL__NODE_STATE__NODE_READY && status->suspected)
-    snprintf(out, 256, "suspected: it answers neither other nodes nor a master");
+    snprintf(out, 256, "suspected: not responding to other nodes or masters");
   else if (problem)
     api_text_copy(out, 256, problem->text);
   else if (status->state == MODEL__NODE_STATE__NODE_READY && (status->offered_cpu_milli || status->offered_memory))
-    snprintf(out, 256, "it shows more CPUs or memory than when it joined: to use them, `orcactl node accept %.63s`", PB_STR(status->name));
+    snprintf(out, 256, "it reports more CPUs or memory than when it joined: to use them, run `orcactl node accept %.63s`", PB_STR(status->name));
   else
     snprintf(out, 256, "%.250s", PB_STR(status->reason));
 }

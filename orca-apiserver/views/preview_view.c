@@ -41,7 +41,7 @@ void preview_state(const struct api_cache *cache, const struct api_stats *stats,
     snprintf(ret->text, sizeof ret->text, "%.290s",
              preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "is being removed"
              : *PB_STR(preview->error)                                ? preview->error
-                                                                      : "is being made");
+                                                                      : "is being created");
     return;
   }
   for (const Model__Service *s; (s = api_next(&all));) {

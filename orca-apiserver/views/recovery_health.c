@@ -19,14 +19,14 @@ void database_archive_problem(const struct api_cache *cache, const Model__Servic
   buf_printf(&text, "database %s/%s ", service->project, service->name);
   const Model__Operation *recovery = recovery_unfinished(cache);
   if (cluster_is_held(cache))
-    buf_printf(&text, "is to be restored from its archive %s: `orcactl backup restore --all` continues the recovery and shows its progress.",
+    buf_printf(&text, "must be restored from its archive %s: run `orcactl backup restore --all` to continue the recovery and follow its progress.",
                archive);
   else if (recovery && recovery_restores_database(cache, service))
-    buf_printf(&text, "is to be restored from its archive %s: run `orcactl operations %s %s`", archive,
+    buf_printf(&text, "must be restored from its archive %s: run `orcactl operations %s %s`", archive,
                recovery->state == OPERATION(RUNNING) ? "follow" : "retry", recovery->id);
   else
     buf_printf(&text,
-               "has no reachable member. If their nodes are lost for good, restore its archive %s: `orcactl db restore %s/%s --to latest --name NEW "
+               "has no reachable member. If its nodes are permanently lost, restore its archive %s: `orcactl db restore %s/%s --to latest --name NEW "
                "--replicas %u`",
                archive, service->project, service->name, service->replicas);
   api_json_str(problems, NULL, buf_str(&text));
@@ -40,6 +40,6 @@ void recovery_health_summary(struct health_summary *summary, const struct api_ca
   if (operation->state == OPERATION(RUNNING))
     health_summary_add(summary, RUNNING, "the cluster is being recovered: `orcactl operations follow %s`", operation->id);
   else
-    health_summary_add(summary, STOPPED, "the cluster's recovery is not finished: `orcactl operations retry %s`, or `cancel` to close it",
+    health_summary_add(summary, STOPPED, "the cluster's recovery is not finished: run `orcactl operations retry %s`, or `cancel` to abandon it",
                        operation->id);
 }

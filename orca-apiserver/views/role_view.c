@@ -78,7 +78,7 @@ size_t failed_checks_of(const struct api_cache *cache, const Model__Service *ser
       one->instances = 1 + count_failures(all, cache, one->name);
       if (one->instances > 1)
         snprintf(more, sizeof more, " and %zu more", one->instances - 1);
-      snprintf(one->text, sizeof one->text, "the check %.63s fails on %.63s/%.63s.%" PRIu64 "%s: %.200s", one->name, service->project, service->name,
+      snprintf(one->text, sizeof one->text, "check %.63s is failing on %.63s/%.63s.%" PRIu64 "%s: %.200s", one->name, service->project, service->name,
                instance->number, more, PB_STR(check->reason));
     }
   }

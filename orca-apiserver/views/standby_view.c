@@ -93,8 +93,8 @@ void standby_warnings(const struct spec_set *set, struct api_json *warnings) {
     for (size_t at = 0; spec_replicates(spec) && spec_next_volume(spec, &at, &use);) {
       if (use.storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED || is_replicated(set, PB_STR(spec->project), use.name))
         continue;
-      snprintf(text, sizeof text, "%.63s/%.63s: %s %s has no `replicate`, as others of its volumes have: after a failover it begins empty",
-               PB_STR(spec->project), PB_STR(spec->name), use.volume ? "its volume" : "the host's path", use.name);
+      snprintf(text, sizeof text, "%.63s/%.63s: %s %s has no `replicate`, unlike the service's other volumes: it will be empty after a failover",
+               PB_STR(spec->project), PB_STR(spec->name), use.volume ? "its volume" : "the host path", use.name);
       api_json_str(warnings, NULL, text);
     }
   }

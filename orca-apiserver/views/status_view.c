@@ -292,7 +292,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   if (v->waits_for_secret)
     error = missing;
   if (!*error && service->leaving)
-    error = "removed by a deploy: it runs until that no longer needs it";
+    error = "removed by a deploy: it keeps running until its replacement is ready";
   v->last_error = current && has_given_up(v->rollout) && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
   if (v->spec && v->replicas && spec_awaits_build(v->spec)) {
     v->build_failed = api_build_is_stuck(cache, v->spec);
@@ -430,7 +430,7 @@ static void changes_since(const Model__Revision *r, const Model__Revision *befor
     changed_keys(buf_str(&diff), out);
   buf_free(&diff);
   if (before && !*out)
-    snprintf(out, 200, r->force_pull ? "the image was pulled again" : r->image_rebuilt ? "the image was built again" : "nothing");
+    snprintf(out, 200, r->force_pull ? "the image was pulled again" : r->image_rebuilt ? "the image was rebuilt" : "nothing");
 }
 
 void api_view_revisions_json(const struct api_cache *cache, const Model__Service *service, bool changes, struct api_json *json) {
@@ -481,7 +481,7 @@ static void instance_json(const struct api_cache *cache, const struct one *one, 
                        : status                                                                                   ? PB_STR(status->reason)
                                                                                                                   : "";
   if (instance->release && !*reason)
-    reason = "runs the release command";
+    reason = "running the release command";
   char why_lost[160];
   bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = api_instance_is_missed(cache, instance);
   if (lost) {

@@ -22,7 +22,7 @@ char *verification_summary(const Model__Backup *backup) {
   if (!has_passed(backup))
     return xstrdup("");
   if (backup->by_command)
-    return xstrdup("its verify_command has succeeded");
+    return xstrdup("its verify_command succeeded");
 
   const Model__BackupUse *use = backup->verify;
   AUTO_BUF struct buf text = BUF_INIT(8192);
@@ -56,6 +56,5 @@ char *verification_warning(const struct api_cache *cache, const Model__Backup *b
   if (summary.proven)
     backup_id(summary.proven, passed);
 
-  return xasprintf("this backup has failed its verification (%s)%s%s", backup->verify->error, *passed ? ". The last verified backup is " : "",
-                   passed);
+  return xasprintf("this backup failed verification (%s)%s%s", backup->verify->error, *passed ? ". The last verified backup is " : "", passed);
 }

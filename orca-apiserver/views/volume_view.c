@@ -292,14 +292,14 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
   const Model__VolumeCopy *standby = volume_standby(record);
   if (standby) {
     standby_failover_command(cache, record, command);
-    buf_printf(text, " `%s` takes the standby copy on %s%s, which is %s old.", command, standby->node,
-               node_can_work(cache, PB_STR(standby->node)) ? "" : " once that is ready", standby_age_text(now_ms - standby->moment_ms, time));
+    buf_printf(text, " `%s` activates the standby copy on %s%s, which is %s old.", command, standby->node,
+               node_can_work(cache, PB_STR(standby->node)) ? "" : " (once that node is ready)", standby_age_text(now_ms - standby->moment_ms, time));
   }
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     minute_text(copy->since_ms, time);
     if (copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node)))
-      buf_printf(text, " `orcactl volume revert %s %u` takes the copy on %s, which is old since %s.", id, copy->number, copy->node, time);
+      buf_printf(text, " `orcactl volume revert %s %u` activates the copy on %s, inactive since %s.", id, copy->number, copy->node, time);
   }
   const char *kind = backup ? "backup" : "partial backup";
   if (!backup)
@@ -307,14 +307,14 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
   if (backup) {
     backup_id(backup, backup_name);
     minute_text(backup->ended_ms, time);
-    buf_printf(text, " `orcactl backup restore %s` restores the %s of %s.", backup_name, kind, time);
+    buf_printf(text, " `orcactl backup restore %s` restores the %s from %s.", backup_name, kind, time);
   } else if (backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
-    buf_printf(text, " Its service backs itself up, and restores itself.");
+    buf_printf(text, " Its service uses its own backup command: restore it with the service's tools.");
   } else {
     buf_printf(text, " It has no backup.");
     suggest_former_name(cache, record, text);
   }
-  buf_printf(text, " `orcactl volume reset %s` starts it empty.", id);
+  buf_printf(text, " `orcactl volume reset %s` replaces it with an empty volume.", id);
 }
 
 void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, struct health_summary *h,
@@ -329,7 +329,8 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
   seed_note(cache, record, note);
   volume_record_id(id, record);
   if (*note) {
-    health_summary_add(h, 30, "volume %s %s its directory", id, record->state == STATE(FILLING) ? "waits for the files of" : "is not in sync with");
+    health_summary_add(h, 30, "volume %s %s its directory", id,
+                       record->state == STATE(FILLING) ? "is waiting for files from" : "is not in sync with");
     api_json_str(problems, NULL, note);
   }
 
@@ -345,13 +346,13 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
     return;
   if (!*volume_first_user(cache, record) || volume_has_outlived_node(cache, record)) {
     if (lost && !record->renamed_to)
-      health_summary_add(h, 12, "volume %s, which nothing uses, is lost: `orcactl volume rm %s` forgets it", id, id);
+      health_summary_add(h, 12, "unused volume %s is lost: remove it with `orcactl volume rm %s`", id, id);
     return;
   }
   if (lost)
     snprintf(why, sizeof why, "volume %s is lost: %.100s", id, PB_STR(record->reason));
   else
-    snprintf(why, sizeof why, "volume %s is on %.63s, which does not answer", id, volume_home(record));
+    snprintf(why, sizeof why, "volume %s is on %.63s, which is not responding", id, volume_home(record));
   health_summary_add(h, lost ? 95 : 89, "%s", why);
   if (recovery_restores_volume(cache, record))
     return; /* the recovery reports its own progress */
@@ -363,7 +364,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
       members_wanted(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)) > 1)
     return; /* member_health() has the only way back */
   struct buf text = BUF_INIT(8192);
-  buf_printf(&text, "%s.%s", why, away ? " If that node is lost for good:" : "");
+  buf_printf(&text, "%s.%s", why, away ? " If that node is permanently lost:" : "");
   way_back(cache, record, id, now_ms, &text);
   api_json_str(problems, NULL, buf_str(&text));
   buf_free(&text);
@@ -403,14 +404,14 @@ int volumes_check_node_removal(const struct api_cache *cache, const char *node, 
     volume_record_id(id, record);
     if (backup)
       minute_text(backup->ended_ms, time);
-    buf_printf(&list, "%s%.60s (%s%s%s)", count > 1 ? ", " : "", id, volume_standby(record) ? "but for a standby copy; " : "",
+    buf_printf(&list, "%s%.60s (%s%s%s)", count > 1 ? ", " : "", id, volume_standby(record) ? "except for a standby copy; " : "",
                backup ? "last backup " : "no backup", backup ? time : "");
   }
   if (count > NAMED_IN_REFUSAL)
     buf_printf(&list, " and %zu more (`orcactl volume list`)", count - NAMED_IN_REFUSAL);
   if (count)
-    err_set(err, ERR_CONFLICT, "%s has the only copy of %s: %s, or give %s up with --force", node, buf_str(&list),
-            node_is_gone(cache, node) ? "`orcactl status` shows how to restore on another node" : "first `orcactl volume move VOLUME NODE`",
+    err_set(err, ERR_CONFLICT, "%s has the only copy of %s: %s, or discard %s with --force", node, buf_str(&list),
+            node_is_gone(cache, node) ? "run `orcactl status` to see how to restore on another node" : "run `orcactl volume move VOLUME NODE` first",
             count > 1 ? "them" : "it");
   buf_free(&list);
   return count ? -1 : 0;

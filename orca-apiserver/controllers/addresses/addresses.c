@@ -42,7 +42,8 @@ static void run(void *arg) {
   if (address_plan_make(ctx->cache, ctx->config->local_dns, ctx->started_ms, &plan))
     store(a, &plan);
   if (plan.exhausted && !a->exhausted)
-    log_warn("no more addresses for services: the names of further ones lead to their instances", "most", log_u64(OVERLAY_SERVICES - 1));
+    log_warn("service IP addresses are exhausted: additional service names resolve directly to their instances", "most",
+             log_u64(OVERLAY_SERVICES - 1));
   a->exhausted = plan.exhausted;
 }
 
@@ -74,6 +75,6 @@ const struct controller_ops addresses_controller = {
     .stored = stored,
     .changed = changed,
     .synced = run_now,
-    .not_stored = "addresses of services are not stored yet",
+    .not_stored = "failed to store service IP addresses",
     .after_error = AFTER_ERROR,
 };

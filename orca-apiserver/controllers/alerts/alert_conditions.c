@@ -51,8 +51,7 @@ static void look_at_backups(const struct search *s, const char *project, const c
     report(s, "backup-unproven", project, name, 0, "the backup of %s can't be restored: %.350s", what, PB_STR(b.unproven->verify->error));
   if (limit <= s->now)
     report(s, "backup-old", project, name, 60 * MINUTE_MS,
-           /* the first backup after a new schedule needs its time */ "the last complete backup of %s is older than two intervals of its schedule",
-           what);
+           /* the first backup after a new schedule needs its time */ "the last complete backup of %s is more than two backup intervals old", what);
 }
 
 static void look_at_backups_of_jobs(const struct search *s) {
@@ -84,15 +83,15 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
     api_view(s->cache, stats, service, &v);
     snprintf(full, sizeof full, "%s/%s", project, name);
     if (v.replicas > v.completed && !v.ready)
-      report(s, "service-down", project, name, MINUTE_MS, "%s is down: none of %" PRIu32 " instances is ready%s%.300s", full, v.replicas,
+      report(s, "service-down", project, name, MINUTE_MS, "%s is down: 0 of %" PRIu32 " instances are ready%s%.300s", full, v.replicas,
              *v.last_error ? ": " : "", v.last_error);
     else if (role_vacant_since(s->cache, service))
       report(s, "service-down", project, name, MINUTE_MS, "%s is down: no instance has the role %s", full, name);
     look_at_checks(s, service);
     uint32_t down = v.ready && v.replicas > 1 ? member_find_other(s->cache, service, 0, false) : 0;
     if (down)
-      report(s, "member-down", project, name, 10 * MINUTE_MS, "%s has %" PRIu32 " of its %" PRIu32 " members: member %" PRIu32 " is not ready", full,
-             v.ready, v.replicas, down);
+      report(s, "member-down", project, name, 10 * MINUTE_MS, "%s has %" PRIu32 " of %" PRIu32 " members ready: member %" PRIu32 " is not ready",
+             full, v.ready, v.replicas, down);
     look_at_backups(s, project, name, service->created_ms, full);
   }
 }
@@ -105,7 +104,7 @@ static void look_at_volumes(const struct search *s) {
       continue;
     snprintf(name, sizeof name, "%.64s%s%.8s", v->name, v->slot ? "." : "", PB_STR(v->slot));
     volume_record_id(id, v);
-    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %.200s; `orcactl status` shows the way back", id, PB_STR(v->reason));
+    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %.200s; run `orcactl status` for recovery options", id, PB_STR(v->reason));
   }
 }
 
@@ -124,9 +123,9 @@ static void look_at_nodes(const struct search *s) {
     if (!api_cache_node(s->cache, name, NULL))
       continue;
     if (status->state != MODEL__NODE_STATE__NODE_READY)
-      report(s, "node-gone", "", name, NODE_GONE_MS, "node %s is gone: %.300s", name, PB_STR(status->reason));
+      report(s, "node-gone", "", name, NODE_GONE_MS, "node %s is unreachable: %.300s", name, PB_STR(status->reason));
     else if (PB_GET(status, disk_percent, 0) > DISK_LIMIT)
-      report(s, "disk-full", "", name, MINUTE_MS, "a disk of node %s is %u %% full", name, status->disk_percent);
+      report(s, "disk-full", "", name, MINUTE_MS, "a disk on node %s is %u%% full", name, status->disk_percent);
     struct node_problem problems[NODE_PROBLEMS_MAX];
     for (size_t i = 0, count = node_problems(s->cache, status, problems); i < count; i++) {
       char kind[32];
@@ -144,7 +143,7 @@ static void look_at_certificates(const struct search *s) {
     const char *name = all.key + strlen(KEY_CERTIFICATES);
     if (!cert->chain_pem.len || cert->unused_ms || left > CERTIFICATE_MS || (cert->issued_ms && left > lifetime / 4))
       continue;
-    report(s, "certificate-ends", "", name, 0, "the certificate of %s %s%s%.300s", name, left > 0 ? "ends in less than 14 days" : "has ended",
+    report(s, "certificate-ends", "", name, 0, "the certificate for %s %s%s%.300s", name, left > 0 ? "expires in less than 14 days" : "has expired",
            *PB_STR(cert->last_error) ? ": " : "", PB_STR(cert->last_error));
   }
 }

@@ -120,7 +120,7 @@ static void store_result(struct alerts *a) {
 static void on_sent(void *arg, const char *error) {
   struct alerts *a = arg;
   if (*error)
-    log_warn("an alert was not sent to everyone", "id", a->id, "error", error);
+    log_warn("failed to send an alert to some notification channels", "id", a->id, "error", error);
   a->has_result = true;
   store_result(a);
 }
@@ -210,10 +210,11 @@ static void on_tested(void *arg, const char *error) {
 int alerts_test(const struct controller_set *set, alerts_sent_fn *done, void *arg, struct err *err) {
   struct alerts *a = controllers_find(set, &alerts_controller);
   if (!a)
-    return err_set(err, ERR_UNAVAILABLE, "this apiserver sends no alerts");
+    return err_set(err, ERR_UNAVAILABLE, "this API server does not send alerts");
   if (!notifier_has_targets(a->ctx))
-    return err_set(err, ERR_UNPROCESSABLE,
-                   "nobody is named: set webhook, email or apprise under [observability.alerts] in cluster.toml, and deploy it");
+    return err_set(
+        err, ERR_UNPROCESSABLE,
+        "no notification channels are configured: set webhook, email or apprise under [observability.alerts] in cluster.toml, then deploy");
   if (a->tester.running)
     return err_set(err, ERR_BUSY, "a test message is being sent: try again in a moment");
   const struct notifier_message message = {
@@ -230,7 +231,7 @@ static void stop(void *arg) {
   notifier_fini(&a->tester);
   conversation_free(a->diagnosis.conversation);
   if (a->tested)
-    on_tested(a, "the apiserver ends");
+    on_tested(a, "the API server is shutting down");
 }
 
 static void start(void *arg) {
@@ -245,5 +246,5 @@ const struct controller_ops alerts_controller = {
     .run = on_timer,
     .stored = on_stored,
     .stop = stop,
-    .not_stored = "alerts were not stored",
+    .not_stored = "failed to store alerts",
 };

@@ -8,11 +8,9 @@
 
 #define DEFAULT_INTERVAL_SECS 60
 
-static const char task[] = "You watch over orca, which runs containers and WebAssembly on the servers of a small team. An alert has begun. Find out "
-                           "why with the tools, then write "
-                           "the cause and what to do, in at most 60 words. If you have a tool that repairs it, and what you found says that it will "
-                           "help, use it once, with the "
-                           "reason.";
+static const char task[] = "You monitor orca, which runs containers and WebAssembly on a small team's servers. An alert has fired. Investigate with "
+                           "the tools, then state the cause and the fix in at most 60 words. If you have a tool that repairs the problem, and your "
+                           "findings show that it will help, use it once and give the reason.";
 
 static const Model__Alert *alert_of(const struct diagnosis *d) {
   return api_record(d->ctx->cache, API_ALERTS, d->id, NULL);
@@ -28,7 +26,7 @@ static int check(void *arg, const struct tool *tool, json_t *arguments, struct e
   const struct diagnosis *d = arg;
   const Model__Alert *alert = alert_of(d);
   return alert ? remediation_check(d->ctx->cache, alert, tool->name, arguments, controller_now_ms(d->ctx), err)
-               : err_set(err, ERR_NOT_FOUND, "the alert has ended");
+               : err_set(err, ERR_NOT_FOUND, "the alert is resolved");
 }
 
 static void on_event(void *arg, enum conversation_event event, const char *text, const json_t *arguments) {
@@ -39,7 +37,7 @@ static void on_event(void *arg, enum conversation_event event, const char *text,
   if (event == CONVERSATION_END)
     api_text_copy(d->text, sizeof d->text, text);
   else
-    log_warn("an alert has no diagnosis", "id", d->id, "error", text);
+    log_warn("failed to diagnose an alert", "id", d->id, "error", text);
   d->over = true;
   conversation_free(d->conversation);
   d->conversation = NULL;

@@ -55,7 +55,7 @@ static void add_receivers(struct notifier *n, const char *type, char *const *add
 
 static void add_mail_receiver(struct notifier *n, const Model__AlertTargets *t) {
   json_array_append_new(n->receivers, json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:s}", "type", "email", "address", t->email, "label",
-                                                json_sprintf("e-mail by %s", PB_STR(t->smtp)), "from", PB_STR(t->from), "smtp", PB_STR(t->smtp),
+                                                json_sprintf("email via %s", PB_STR(t->smtp)), "from", PB_STR(t->from), "smtp", PB_STR(t->smtp),
                                                 "smtp_user", PB_STR(t->smtp_user), "smtp_password", PB_STR(t->smtp_password)));
 }
 
@@ -78,7 +78,7 @@ static json_t *request_for(const struct notifier *n, json_t *setting, struct err
   }
   json_t *request = json_pack("{s:O*, s:o, s:s}", "alert", n->message, "receiver", receiver, "apprise", program);
   if (!request)
-    err_set(err, ERR_MEMORY, "no memory for a message");
+    err_set(err, ERR_MEMORY, "not enough memory for a message");
   return request;
 }
 
@@ -105,7 +105,7 @@ static void on_ended(void *arg, const struct child_result *result) {
   if (result->not_started)
     end_receiver(arg, result->not_started->msg);
   else if (!result->len && (result->late || result->status != 0)) /* silence is success only from a program that has done its work */
-    end_receiver(arg, result->late ? "the message was not sent within a minute" : "orca-notify ended without a result");
+    end_receiver(arg, result->late ? "the message was not sent within a minute" : "orca-notify exited without a result");
   else
     end_receiver(arg, result->output);
 }
@@ -148,7 +148,7 @@ static void begin(struct notifier *n, notifier_fn *done, void *arg) {
 /* The figure of a rule's alert is of the time before its end. */
 static json_t *text_of(const struct notifier_message *m) {
   const char *text = PB_STR(m->text), *figure = strncmp(PB_STR(m->id), "rule-", 5) == 0 ? strstr(text, ALERT_RULE_FIGURE) : NULL;
-  return m->state == NOTIFY_ENDED ? json_sprintf("Ended: %.*s", (int)(figure ? (size_t)(figure - text) : strlen(text)), text) : json_string(text);
+  return m->state == NOTIFY_ENDED ? json_sprintf("Resolved: %.*s", (int)(figure ? (size_t)(figure - text) : strlen(text)), text) : json_string(text);
 }
 
 void notifier_send(struct notifier *n, const struct notifier_message *m, notifier_fn *done, void *arg) {

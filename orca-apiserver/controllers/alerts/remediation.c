@@ -64,5 +64,5 @@ int remediation_check(const struct api_cache *cache, const Model__Alert *alert, 
   json_object_del(arguments, "to");
   if (!json_object_get(arguments, "reason"))
     rc |= json_object_set_new(arguments, "reason", json_string(PB_STR(alert->text)));
-  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a change");
+  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "not enough memory for a change");
 }

@@ -63,7 +63,8 @@ static void set_copy(Model__Backup *b, const Node__RepositoryState *opened, cons
 
   if (!s->damaged || !b->found)
     return;
-  AUTO_FREE char *error = xasprintf("%.100s: it was saved into a repository that had failed its check, and may reuse damaged data", opened->target);
+  AUTO_FREE char *error =
+      xasprintf("%.100s: the backup was saved to a repository that had failed its integrity check, and may reuse corrupt data", opened->target);
   api_set_text(&copy->error, error);
   api_set_text(&b->error, error);
 }

@@ -85,9 +85,9 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   run->call = NULL;
   quote(c, output);
   if (!c->has_exit_code)
-    snprintf(error, sizeof error, "its %s has ended without an exit code", key_of(run));
+    snprintf(error, sizeof error, "its %s terminated without an exit code", key_of(run));
   else if (c->exit_code)
-    snprintf(error, sizeof error, "its %s has ended with exit code %d%s%s", key_of(run), c->exit_code, *output ? ": " : "", output);
+    snprintf(error, sizeof error, "its %s failed with exit code %d%s%s", key_of(run), c->exit_code, *output ? ": " : "", output);
   backup_run_end(run, error);
 }
 
@@ -129,7 +129,7 @@ static void call(const Model__Backup *b, struct backup_run *run, const Model__Se
   run->command->timeout_ms = PB_GET(rules, hook_timeout_ms, TIMEOUT_MS);
   run->command->until = loop_now(ctx->loop) + (int64_t)run->command->timeout_ms * NS_PER_MS;
   run->interrupted = false;
-  snprintf(run->step, sizeof run->step, "its %s runs in %.200s", key_of(run), id);
+  snprintf(run->step, sizeof run->step, "running %s in %.200s", key_of(run), id);
   run->call = bus_call(ctx->nodes->agent(ctx->host, instance->node), NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, run);
 }
 
@@ -140,9 +140,9 @@ void backup_command_advance(const Model__Backup *b, struct backup_run *run) {
   backup_subject_find(cache, b->project, b->service, &subject);
   const Model__Instance *instance = backup_command_instance(cache, &subject);
   if (!backup_is_by_command(subject.spec) || (run->kind == NODE__BACKUP_WORK__WORK_VERIFY && !subject.spec->backup->n_verify_command))
-    backup_run_end(run, "the service is gone, or no longer has that command");
+    backup_run_end(run, "the service was removed or no longer defines that command");
   else if (!instance && (subject.service->stopped || !subject.service->replicas))
-    backup_run_end(run, "the service is stopped, and its command needs an instance");
+    backup_run_end(run, "the service is stopped, and its command requires a running instance");
   else if (!instance)
     backup_run_wait(run, spec_own_role(subject.spec) ? "no instance has the role %s" : "no instance of %s is ready", subject.name);
   else if (backup_run_may_call(run, instance->node))
@@ -153,7 +153,7 @@ void backup_command_check_time(struct backup_run *run) {
   char error[200];
   if (!run->call || !run->command || loop_now(run->all->controller->ctx->loop) < run->command->until)
     return;
-  snprintf(error, sizeof error, "its %s was ended after %" PRIu64 " s: raise hook_timeout if it needs longer", key_of(run),
+  snprintf(error, sizeof error, "its %s timed out after %" PRIu64 " s: increase hook_timeout if it needs longer", key_of(run),
            run->command->timeout_ms / 1000);
   backup_run_reset(run);
   backup_run_end(run, error);

@@ -40,7 +40,7 @@ void backup_announce_restore(const struct controller_context *ctx, const Model__
   if (b->restore->error)
     add_event(ctx, txn, b, "backup.restore_failed", "error", "was not restored", b->restore->error);
   else if (b->restore->start_error)
-    add_event(ctx, txn, b, "backup.restore_failed", "error", "was restored, but its service does not work", b->restore->start_error);
+    add_event(ctx, txn, b, "backup.restore_failed", "error", "was restored, but its service is not healthy", b->restore->start_error);
   else
     add_event(ctx, txn, b, "backup.restored", b->restore->note ? "warn" : "info", "was restored", PB_STR(b->restore->note));
 }
@@ -52,7 +52,7 @@ void backup_announce_verification(const struct controller_context *ctx, const Mo
   }
 
   AUTO_FREE char *summary = verification_summary(b);
-  add_event(ctx, txn, b, "backup.proven", b->verify->note ? "warn" : "info", "was checked", summary);
+  add_event(ctx, txn, b, "backup.proven", b->verify->note ? "warn" : "info", "was verified", summary);
 }
 
 /* ---- what a node says is taken only for the targets of its task ---- */
@@ -104,7 +104,7 @@ static void take_gap(const struct backup_run *run, Model__Backup *b) {
   else if (result->gap)
     PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_FILES);
   else if (backup_method_needs_snapshot(run->task->label->method, run->task->n_volumes) && !result->has_method)
-    set_inconsistent(b, MODEL__BACKUP_GAP__GAP_INCONSISTENT, run->node, "an earlier release takes no snapshots: finish `orcactl update`");
+    set_inconsistent(b, MODEL__BACKUP_GAP__GAP_INCONSISTENT, run->node, "the installed release does not support snapshots: finish `orcactl update`");
   else if (!run->task->label->gap && *PB_STR(result->unchecked))
     set_lossy(b, result->unchecked);
   else
@@ -157,14 +157,14 @@ static void end_backup(const struct controller_context *ctx, const struct backup
     PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
   if (b->by_command && !run->error[0])
     backup_command_take_result(run, b);
-  api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node names no snapshot");
+  api_set_text(&b->error, run->error[0] ? run->error : backup_is_restorable(b) ? NULL : "the node did not report a snapshot");
   backup_operation_id(b, b->requested_ms, 0, operation);
   if (volume_group_find(ctx->cache, b->project, operation, &group))
     volume_operation_advance(edit, &group);
   if (b->error)
     add_event(ctx, edit->txn, b, "backup.failed", "error", "failed", b->error);
   else if (b->gap)
-    add_event(ctx, edit->txn, b, "backup.incomplete", "warn", "is not complete", backup_gap_reason(b));
+    add_event(ctx, edit->txn, b, "backup.incomplete", "warn", "is incomplete", backup_gap_reason(b));
   else if (run->result && b->method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT && *PB_STR(run->result->gap_detail))
     add_event(ctx, edit->txn, b, "backup.completed", "warn", "is complete, with a warning", run->result->gap_detail);
   else

@@ -132,13 +132,13 @@ bool backup_run_may_call(struct backup_run *run, const char *node) {
     return false;
   }
   if (node_has_earlier_release(ctx->cache, node)) {
-    backup_run_wait(run, "node %s or a master has an earlier release: finish `orcactl update`", node);
+    backup_run_wait(run, "node %s or a master runs an earlier release: finish `orcactl update`", node);
     return false;
   }
   for (struct backup_run *other = run->all->list; other; other = other->next)
     if (other != run && is_in_the_way(other, run, node)) {
       /* The other task may belong to a project that the reader cannot see. */
-      snprintf(run->step, sizeof run->step, "waiting: another backup, restore or verification runs on %s", other->node);
+      snprintf(run->step, sizeof run->step, "waiting: another backup, restore or verification is running on %s", other->node);
       run->waits_since_ms = 0;
       return false;
     }
@@ -168,7 +168,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
   run->call = NULL;
-  backup_run_end(run, run->result ? PB_STR(run->result->error) : "the agent gave no result");
+  backup_run_end(run, run->result ? PB_STR(run->result->error) : "the agent returned no result");
 }
 
 /* After ERR_BUSY, and after ERR_UNSUPPORTED of an earlier release's agent, nothing has begun. */

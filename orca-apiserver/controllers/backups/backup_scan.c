@@ -156,7 +156,7 @@ void backup_scan_advance(struct backup_scan *s, struct backup_runs *runs, struct
     return;
   if (run->ended) {
     if (s->commits > COMMITS_MAX)
-      add_problem(s, "what a repository lists could not be stored");
+      add_problem(s, "failed to store a repository's backup list");
     note_result(s, run);
     backup_run_reset(run);
     s->commits = run->interruptions = 0;

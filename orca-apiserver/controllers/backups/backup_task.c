@@ -107,7 +107,7 @@ static int add_repositories(const struct api_cache *cache, const struct keyring 
       return err_context(err, "%s", name);
   }
   if (!task->n_repositories && o->work != WORK(SCAN))
-    return err_set(err, ERR_CONFLICT, "none of the [[backup.targets]] in cluster.toml has it");
+    return err_set(err, ERR_CONFLICT, "the backup is not in any of the [[backup.targets]] in cluster.toml");
   return 0;
 }
 

@@ -89,7 +89,7 @@ static bool create_sandbox(const struct verification *v, struct backup_run *run,
   if (!backup_node_may_read(v->ctx->cache, v->record, node))
     return finish_with_note(v, "no node that has access to the backup can run the project now");
   if (sandbox_is_on(v->ctx->cache, node)) {
-    snprintf(run->step, sizeof run->step, "waiting: another sandbox runs on %s", node);
+    snprintf(run->step, sizeof run->step, "waiting: another sandbox is running on %s", node);
     return false;
   }
   if (sandbox_plan_for_backup(v->ctx->cache, v->ctx->keyring, v->record, &plan, &err) < 0)

@@ -100,7 +100,7 @@ static int choose_node(const struct api_cache *cache, const Model__Backup *b, co
   }
   if (!**ret && b->n_volumes)
     *ret = backup_volume_node(cache, subject, volume_get(cache, b->project, b->volumes[0], b->slot, NULL));
-  return **ret ? 0 : err_set(err, ERR_BUSY, "no node that works has the volumes");
+  return **ret ? 0 : err_set(err, ERR_BUSY, "the volumes are not on any available node");
 }
 
 static bool awaits_instance(const struct controller_context *ctx, const Model__Backup *b, const struct backup_subject *s,
@@ -160,7 +160,7 @@ static struct storec_txn *advance_backup(const struct controller_context *ctx, c
   if (!backup_run_may_call(run, node))
     return NULL;
   if (awaits_instance(ctx, b, &subject, run))
-    backup_run_wait(run, "no instance of the service runs, and the backup needs one");
+    backup_run_wait(run, "the backup requires a running instance of the service");
   else if (cluster || held)
     call(run, WORK(BACKUP), b, held ? &group : NULL);
   else
@@ -228,7 +228,7 @@ static struct storec_txn *advance_restore(const struct controller_context *ctx, 
   static const char *const phases[] = {[PHASE(STOP)] = "stopping the services",
                                        [PHASE(FINISH)] = "preparing the other volumes",
                                        [PHASE(UNLOAD)] = "stopping the instance that loaded the dump",
-                                       [PHASE(WRITE_BACK)] = "writing into the volumes' own storage"};
+                                       [PHASE(WRITE_BACK)] = "writing to the volumes' backing storage"};
   struct volume_group group;
   if (!b->restore->operation)
     return begin_restore(ctx, b, run);

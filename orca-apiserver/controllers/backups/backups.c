@@ -129,7 +129,7 @@ static bool end_abandoned_operation(struct backups *b) {
       continue;
     struct storec_txn *txn = storec_txn_new();
     struct volume_edit edit = volume_edit_begin(b->ctx->writer, txn, "apiserver");
-    volume_operation_fail(&edit, &group, "its backup's record is gone, or has ended");
+    volume_operation_fail(&edit, &group, "the backup was deleted or has already finished");
     volume_edit_end(&edit);
     return commit(b, txn);
   }
@@ -164,7 +164,7 @@ static bool make_password(struct backups *b) {
     controller_commit_secrets(&b->controller, txn);
     return true;
   }
-  log_warn("the password of backups can't be made", "error", err.msg);
+  log_warn("failed to generate the backup password", "error", err.msg);
   storec_txn_free(txn);
   return false;
 }
@@ -177,7 +177,7 @@ static bool adopt_repositories(struct backups *b) {
     return false;
   if (backup_has_cluster_key(ctx->cache) &&
       backup_repository_path(ctx->cache, ctx->keyring, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, cluster_path, &err) < 0)
-    log_warn("the key of the cluster's backups can't be read", "error", err.msg);
+    log_warn("failed to read the cluster backup key", "error", err.msg);
   struct storec_txn *txn = storec_txn_new();
   backup_targets_adopt(ctx->cache, cluster_path, txn);
   b->adopted = !commit(b, txn);
@@ -301,7 +301,7 @@ const struct controller_ops backups_controller = {
     .run = run_round,
     .stop = stop,
     .changed = on_changed,
-    .not_stored = "a backup's record was not stored",
+    .not_stored = "failed to store a backup record",
     .after_commit = SOON,
     .after_error = AFTER_ERROR,
 };

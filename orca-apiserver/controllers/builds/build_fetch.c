@@ -73,7 +73,7 @@ json_t *build_fetch_request(const struct controller_context *ctx, const Model__S
   json_t *request = NULL;
   if (git_home(ctx->config, home, err) == 0 && deploy_key_for_build(ctx->cache, ctx->keyring, spec, &key, err) == 0 &&
       !(request = json_pack("{s:o}", "build", task_new(ctx->cache, spec, record, home, buf_str(&key)))))
-    err_set(err, ERR_MEMORY, "no memory for a build");
+    err_set(err, ERR_MEMORY, "not enough memory for a build");
   buf_wipe(&key);
   if (request && add_submodule_key(ctx, spec, json_object_get(request, "build"), err) < 0) {
     json_decref(request);

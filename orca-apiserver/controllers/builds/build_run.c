@@ -35,7 +35,7 @@
 #define STORE_EVERY (500 * NS_PER_MS)
 #define AGAIN NS_PER_SEC
 #define KEPT 10u /* builds of a service */
-#define SKIPPED "not built: no file of [service.build] watch has changed"
+#define SKIPPED "skipped: no files matching [service.build] watch have changed"
 #define SHORT 10 /* characters of a commit in texts */
 
 enum stage { FETCHING, WAITING, BUILDING, OVER };
@@ -158,7 +158,7 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   }
   run->new = run->new && (err || !succeeded);
   if (err)
-    log_warn("a build's record was not stored", "project", run->project, "service", run->name, "error", err->msg);
+    log_warn("failed to store a build record", "project", run->project, "service", run->name, "error", err->msg);
   if (err || !succeeded) { /* the service has changed meanwhile: once more, with what the cache has then */
     run->changed = true;
     store_soon(run, AGAIN / 5);
@@ -202,7 +202,7 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
   if (spec->job)
     api_deploy_job_image(ctx->cache, spec, run->record->image, PB_STR(run->record->by), controller_now_ms(ctx), txn);
   else if (api_deploy_image(ctx->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
-    log_error("a built image was not deployed", "project", run->project, "service", run->name, "error", err.msg);
+    log_error("failed to deploy a built image", "project", run->project, "service", run->name, "error", err.msg);
 }
 
 static void add_end(struct build_run *run, struct storec_txn *txn) {
@@ -253,7 +253,7 @@ static void finish(struct build_run *run, const char *image, const char *why) {
   run->stage = OVER;
   cancel_calls(run);
   if (!b) { /* nothing has begun, and the next look may succeed */
-    log_warn("a repository was not looked at", "project", run->project, "service", run->name, "error", why);
+    log_warn("failed to poll a repository", "project", run->project, "service", run->name, "error", why);
     end_run(run);
     return;
   }
@@ -265,7 +265,7 @@ static void finish(struct build_run *run, const char *image, const char *why) {
     snprintf(text, sizeof text, "%.290s", *why ? why : SKIPPED);
   else
     snprintf(text, sizeof text, "built in %" PRId64 " s", (b->ended_ms - PB_GET(b, started_ms, b->ended_ms)) / 1000);
-  log_info("a build has ended", "project", run->project, "service", run->name, "error", *why ? why : NULL);
+  log_info("build finished", "project", run->project, "service", run->name, "error", *why ? why : NULL);
   report_status(run, *why ? "failure" : "success", text);
   loop_timer_cancel(run->ctx->loop, &run->timer);
   change(run);
@@ -287,7 +287,7 @@ static void wait_for_node(struct build_run *run) {
 static void skip(struct build_run *run, const Model__ServiceSpec *spec) {
   const Model__Build *before = build_fetch_baseline(run->ctx->cache, spec, run->record);
   if (!before || strcmp(before->watched, PB_STR(run->record->watched)) != 0) {
-    finish(run, "", "[service.build] or the build before has changed meanwhile: build it again with `orcactl build`");
+    finish(run, "", "[service.build] or the previous build changed during this build: run `orcactl build` again");
     return;
   }
   run->skipped = true;
@@ -319,14 +319,14 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     api_set_text(&run->record->watched, json_text(answer, "watched"));
   }
   if (*error || !(packed || skipped) || !spec || !run->record) {
-    finish(run, "", *error ? error : spec ? "its files can't be read" : "the service has gone");
+    finish(run, "", *error ? error : spec ? "failed to read the build context" : "the service was removed");
     return;
   }
   if (skipped) {
     skip(run, spec);
     return;
   }
-  report_status(run, "pending", "waits for a node that builds it");
+  report_status(run, "pending", "waiting for a build node");
   wait_for_node(run);
 }
 
@@ -364,7 +364,7 @@ static bool prerequisites_are_pending(const struct build_run *run, const Model__
     if (build_runs_has(run->all, other->project, other->name, 0) || (last && !api_build_is_over(last)) || build_is_due(cache, other))
       return true;
     if (last && last->state == MODEL__BUILD_STATE__BUILD_FAILED)
-      snprintf(failed, 300, "build %" PRIu64 " of %s %.63s, which it waits for, has failed", last->number, other->job ? "job" : "service",
+      snprintf(failed, 300, "this build depends on build %" PRIu64 " of %s %.63s, which failed", last->number, other->job ? "job" : "service",
                other->name);
   }
   return false;
@@ -434,7 +434,7 @@ static void send_more(struct build_run *run) {
   Node__ExecInput input = NODE__EXEC_INPUT__INIT;
   ProtobufCBinaryData data = {n > 0 ? (size_t)n : 0, piece};
   if (n < 0) {
-    finish(run, "", "its files can't be read");
+    finish(run, "", "failed to read the build context");
     return;
   }
   PB_SET(&input, session, run->session);
@@ -470,7 +470,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   const Node__ExecOutput *out = item && item->body_case == NODE__ITEM__BODY_EXEC ? item->exec : NULL;
   if (!out) {
-    finish(run, "", "the agent's answer is not understood");
+    finish(run, "", "invalid response from the agent");
   } else {
     add_output(run, &out->out);
     if (PB_GET(out, started, false))
@@ -483,7 +483,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       const Model__ServiceSpec *deployed = run->spec && ok ? build_spec(run->ctx->cache, run->project, run->name) : NULL;
       if (deployed && image_ref_is_built(PB_STR(deployed->image)) && strcmp(strchr(deployed->image, '@') + 1, out->image) == 0)
         snprintf(image, sizeof image, "%.299s", deployed->image); /* only files that it does not use have changed: no new revision */
-      finish(run, ok ? image : "", ok ? "" : *failure ? failure : "the node has built no image");
+      finish(run, ok ? image : "", ok ? "" : *failure ? failure : "the build produced no image");
     }
   }
   pb_free(item);
@@ -494,7 +494,7 @@ static void on_stream_done(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
   run->stream = NULL;
-  finish(run, "", "the node did not say how it has ended");
+  finish(run, "", "the node did not report the build result");
 }
 
 static void on_stream_failed(void *arg, const struct err *why) {
@@ -526,7 +526,7 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   Node__StartExec start = NODE__START_EXEC__INIT;
   char name[200];
   if (!conn)
-    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", run->node);
+    return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", run->node);
   if (crypto_random(&run->session, sizeof run->session, err) < 0)
     return -1;
   run->session |= 1;
@@ -579,7 +579,7 @@ void build_run_begin(struct build_run *run, const char *node) {
   char text[200];
   snprintf(run->node, sizeof run->node, "%s", node);
   if (!spec || lseek(run->context, run->offset, SEEK_SET) < 0) {
-    finish(run, "", spec ? "its files can't be read" : "the service has gone");
+    finish(run, "", spec ? "failed to read the build context" : "the service was removed");
     return;
   }
   run->stage = BUILDING;
@@ -591,7 +591,7 @@ void build_run_begin(struct build_run *run, const char *node) {
     finish(run, "", err.msg);
     return;
   }
-  snprintf(text, sizeof text, "is being built on %s", node);
+  snprintf(text, sizeof text, "building on %s", node);
   report_status(run, "running", text);
   change(run);
 

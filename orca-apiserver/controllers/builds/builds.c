@@ -40,12 +40,11 @@ static void use_free_nodes(struct builds *b) {
     bool any;
     const char *node = spec ? build_choose_node(b->ctx->cache, spec, may_use, b, &any) : NULL;
     if (!spec)
-      build_run_fail(run, "the service has gone");
+      build_run_fail(run, "the service was removed");
     else if (node)
       build_run_begin(run, node);
     else if (!any)
-      build_run_fail(
-          run, "no node may build it: none that is ready has the labels of [service.build] node and an architecture on which the service may run");
+      build_run_fail(run, "no build node is available: no ready node matches both the labels in [service.build] node and the service's architecture");
     else
       return;
   }
@@ -62,7 +61,7 @@ static bool is_lost(const struct builds *b, const Model__Build *build) {
 /* Changes the record with this master's name in it, or as failed. */
 static bool put_record(struct builds *b, const struct api_smap_entry *entry, bool lost) {
   Model__Build record = *API_MSG(entry, Model__Build); /* shares its texts */
-  char why[] = "the master that led it was restarted";
+  char why[] = "the master coordinating the build was restarted";
   struct storec_txn *txn = storec_txn_new();
   record.master = b->ctx->config->name;
   if (lost) {
@@ -89,7 +88,7 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   if (!spec || build_run_fetch(&b->runs, spec, &record, &err) < 0) {
     if (spec && err.code == ERR_BUSY)
       return false; /* it stays queued */
-    log_warn("a build can't begin", "project", build->project, "service", build->service, "error", spec ? err.msg : "the service has gone");
+    log_warn("failed to start a build", "project", build->project, "service", build->service, "error", spec ? err.msg : "the service was removed");
     return put_record(b, entry, true);
   }
   return put_record(b, entry, false);
@@ -121,7 +120,7 @@ static bool look_at(struct builds *b, const char *project, const char *name) {
   }
   storec_txn_free(txn);
   if (!txn && look_due(b, spec) && build_runs_count(&b->runs, spec) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
-    log_warn("a repository was not looked at", "project", project, "service", name, "error", err.msg);
+    log_warn("failed to poll a repository", "project", project, "service", name, "error", err.msg);
   return false;
 }
 
@@ -164,7 +163,7 @@ int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec
   struct builds *b = controllers_find(set, &builds_controller);
   if (!b) {
     close(archive);
-    return err_set(err, ERR_UNAVAILABLE, "the apiserver is stopping");
+    return err_set(err, ERR_UNAVAILABLE, "the API server is shutting down");
   }
   const Model__Build *record = spec ? api_build_get(b->ctx->cache, spec->project, spec->name, number, NULL) : NULL;
   off_t size = lseek(archive, 0, SEEK_END);
@@ -173,7 +172,7 @@ int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec
     return 0;
   }
   close(archive);
-  return size > 0 ? err_set(err, ERR_NOT_FOUND, "the service has gone") : err_set(err, ERR_IO, "the build's files can't be read");
+  return size > 0 ? err_set(err, ERR_NOT_FOUND, "the service was removed") : err_set(err, ERR_IO, "failed to read the build context");
 }
 
 const char *builds_find_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms) {

@@ -35,7 +35,7 @@ int preview_build_check(const Model__ServiceSpec *spec, const Node__BuildImage *
     const Node__SecretValue *secret = build->secrets[i];
     AUTO(buf_wipe) struct buf text = BUF_INIT(secret->value.len + 1);
     if (buf_add(&text, secret->value.data, secret->value.len) < 0)
-      return err_set(err, ERR_MEMORY, "no memory for a build secret");
+      return err_set(err, ERR_MEMORY, "not enough memory for a build secret");
 
     if (points_to_denied_server(spec->egress, secret->name, buf_str(&text)))
       return err_set(err, ERR_DENIED,

@@ -69,7 +69,7 @@ static void on_challenge_stored(void *arg, bool succeeded, uint64_t revision, co
   (void)succeeded;
   (void)revision;
   if (err)
-    log_warn("the challenge was not stored", "error", err->msg); /* the order's time limit ends it */
+    log_warn("failed to store the ACME challenge", "error", err->msg); /* the order's time limit ends it */
 }
 
 /* Proxies get it with the next change of the cache. */
@@ -104,7 +104,7 @@ static void end_process(struct acme *a) {
 static void on_record_stored(void *arg, bool succeeded, const struct err *err) {
   const struct acme *a = arg;
   if (err || !succeeded)
-    log_warn("a certificate was not stored", "name", a->name, "error", err ? err->msg : "another master stored one first");
+    log_warn("failed to store a certificate", "name", a->name, "error", err ? err->msg : "another master stored one first");
 }
 
 /* Writes the record of the order's domain, with an event; kind NULL: without. Takes cert. */
@@ -140,7 +140,7 @@ static void store_renewal(struct acme *a, const json_t *renewal);
 /* held_back: the preflight found something wrong, and nothing was ordered. */
 static void store_failure(struct acme *a, const char *why, int64_t retry_after_ms, bool held_back) {
   if (a->task == SITE_ASK_RENEWAL) {
-    log_warn("the authority was not asked when to renew", "name", a->name, "error", why);
+    log_warn("failed to get renewal information from the CA", "name", a->name, "error", why);
     store_renewal(a, NULL);
     return;
   }
@@ -150,7 +150,7 @@ static void store_failure(struct acme *a, const char *why, int64_t retry_after_m
   end_process(a);
   bool is_new = strcmp(PB_STR(cert->last_error), why) != 0;
   if (is_new || !held_back)
-    log_warn("no certificate", "name", a->name, "error", why);
+    log_warn("certificate order failed", "name", a->name, "error", why);
   api_set_text(&cert->last_error, why);
   int64_t now = controller_now_ms(a->ctx), wait = SITE_PREFLIGHT_AGAIN_MS;
   if (!held_back) {
@@ -161,7 +161,7 @@ static void store_failure(struct acme *a, const char *why, int64_t retry_after_m
   }
   PB_SET(cert, next_try_ms, now + (wait > retry_after_ms ? wait : retry_after_ms));
   char message[600];
-  snprintf(message, sizeof message, "%s has no new certificate: %.300s", a->name, why);
+  snprintf(message, sizeof message, "failed to obtain a certificate for %s: %.300s", a->name, why);
   store_record(a, cert, is_new || !held_back ? "certificate.failed" : NULL, "warn", message);
 }
 
@@ -178,7 +178,7 @@ static void set_renewal(struct acme *a, Model__Certificate *cert, const json_t *
   uint32_t random = 0;
   struct err err;
   if (crypto_random(&random, sizeof random, &err) < 0)
-    log_warn("no random time for the renewal", "name", a->name, "error", err.msg);
+    log_warn("failed to randomize the renewal time", "name", a->name, "error", err.msg);
   site_cert_set_renewal(cert, renewal, controller_now_ms(a->ctx), random);
 }
 
@@ -221,7 +221,7 @@ static void finish_order(struct acme *a, const char *chain, const char *key_pem,
   end_process(a);
   log_info("certificate issued", "name", a->name);
   char message[300];
-  snprintf(message, sizeof message, "%s has a certificate", a->name);
+  snprintf(message, sizeof message, "certificate issued for %s", a->name);
   store_record(a, cert, "certificate.issued", "info", message);
 }
 
@@ -240,7 +240,7 @@ static void on_proxies(void *arg) {
     else
       loop_timer_in(a->ctx->loop, &a->proxies, PROXIES_AGAIN);
   } else if (write(a->in, "ready\n", 6) != 6) {
-    fail_order(a, "orca-acme does not listen");
+    fail_order(a, "failed to write to orca-acme");
   }
 }
 
@@ -248,7 +248,7 @@ static void on_account_stored(void *arg, bool succeeded, uint64_t revision, cons
   (void)arg;
   (void)revision;
   if (err || !succeeded)
-    log_warn("the ACME account's key was not stored: the next order creates another account");
+    log_warn("failed to store the ACME account key: the next order will create another account");
 }
 
 static void store_account(struct acme *a, const char *key_pem) {
@@ -256,7 +256,7 @@ static void store_account(struct acme *a, const char *key_pem) {
   Model__Certificate account = MODEL__CERTIFICATE__INIT;
   const struct keyring_key *key = current_key(a, &err);
   if (!key || site_cert_seal(key, SITE_ACCOUNT, &account, key_pem, strlen(key_pem), &err) < 0) {
-    log_warn("the ACME account's key was not stored: the next order creates another account");
+    log_warn("failed to store the ACME account key: the next order will create another account");
     return;
   }
   struct storec_txn *txn = storec_txn_new();
@@ -273,7 +273,7 @@ static void give_binding_key(struct acme *a) {
   struct buf line = BUF_INIT(BINDING_LINE_MAX);
   int rc = acme_request_binding_key(a->ctx, &line, &err);
   if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len)
-    rc = err_set(&err, ERR_INTERNAL, "%s does not take the key", PROGRAM);
+    rc = err_set(&err, ERR_INTERNAL, "failed to send the key to %s", PROGRAM);
   buf_wipe(&line);
   if (rc < 0)
     fail_order(a, err.msg);
@@ -315,7 +315,7 @@ static void on_output(void *arg, uint32_t events) {
   if (n < 0 && (errno == EAGAIN || errno == EINTR))
     return;
   if (n <= 0 || buf_add(&a->lines, piece, (size_t)n) < 0) {
-    fail_order(a, "orca-acme ended without a result");
+    fail_order(a, "orca-acme exited without a result");
     return;
   }
   crypto_wipe(piece, sizeof piece);
@@ -337,9 +337,9 @@ static void on_limit(void *arg) {
 static int spawn(struct acme *a, struct err *err) {
   int in[2];
   if (pipe2(in, O_CLOEXEC) < 0)
-    return err_errno(err, errno, "a pipe to %s", PROGRAM);
+    return err_errno(err, errno, "create a pipe to %s", PROGRAM);
   if (fcntl(in[1], F_SETFL, O_NONBLOCK) < 0) { /* a program that does not read must not hold up the loop */
-    err_errno(err, errno, "a pipe to %s", PROGRAM);
+    err_errno(err, errno, "create a pipe to %s", PROGRAM);
     close(in[0]);
     close(in[1]);
     return -1;
@@ -361,7 +361,7 @@ static int send_request(struct acme *a, struct err *err) {
   struct buf line = BUF_INIT(LINE_MAX_BYTES);
   int rc = acme_request(a->ctx, a->task, a->name, &line, err);
   if (rc == 0 && write(a->in, line.data, line.len) != (ssize_t)line.len) /* less than a pipe holds */
-    rc = err_set(err, ERR_INTERNAL, "%s does not accept its order", PROGRAM);
+    rc = err_set(err, ERR_INTERNAL, "failed to send the order to %s", PROGRAM);
   buf_wipe(&line);
   return rc;
 }
@@ -369,7 +369,7 @@ static int send_request(struct acme *a, struct err *err) {
 static void start_order(struct acme *a) {
   struct err err;
   if (spawn(a, &err) < 0) {
-    log_error("no certificates can be ordered", "error", err.msg);
+    log_error("cannot order certificates", "error", err.msg);
     controller_run_in(&a->controller, 60 * NS_PER_SEC);
     return;
   }
@@ -394,12 +394,12 @@ static void change_state(struct acme *a) {
   if (a->task == SITE_REPORT_EXPIRY) {
     PB_SET(cert, expiry_reported, 1);
     kind = "certificate.expiring";
-    snprintf(message, sizeof message, "the certificate of %s expires in %d days%s", a->name, (int)((cert->not_after_ms - now) / (24 * 3600 * 1000)),
+    snprintf(message, sizeof message, "the certificate for %s expires in %d days%s", a->name, (int)((cert->not_after_ms - now) / (24 * 3600 * 1000)),
              cert->own ? ": provide a new one" : "");
   }
   if (a->task == SITE_REMOVE) {
     kind = "certificate.removed";
-    snprintf(message, sizeof message, "%s: no service has had this domain for 30 days", a->name);
+    snprintf(message, sizeof message, "%s: no service has used this domain for 30 days", a->name);
   }
   store_record(a, cert, kind, "warn", message);
 }
@@ -434,7 +434,7 @@ static void on_order_timer(void *arg) {
 static void on_lock(void *arg) {
   struct acme *a = arg;
   if (a->running && !acme_lock_is_held(a->lock)) {
-    log_warn("gave up an order: another apiserver may repeat it", "name", a->name);
+    log_warn("abandoned a certificate order: another API server may retry it", "name", a->name);
     end_process(a);
     a->token[0] = 0;
   }

@@ -82,7 +82,7 @@ static void on_granted(void *arg, uint64_t id) {
 
 static void on_lost(void *arg) {
   struct acme_lock *lock = arg;
-  log_warn("lost the right to order certificates: the store was not reachable in time");
+  log_warn("lost the certificate ordering lock: the store did not respond in time");
   acme_lock_release(lock);
   lock->changed(lock->arg);
 }

@@ -70,7 +70,7 @@ static bool open_credential(void *arg, const char *name, const uint8_t **value, 
   const Model__Secret *secret = secrets_get(c->ctx->cache, SECRETS_OF_CLUSTER, name, NULL);
   buf_reset(&c->value);
   if (!secret)
-    err_set(&c->err, ERR_UNPROCESSABLE, "the cluster has no secret %s of its own: `orcactl secrets set %s --cluster`", name, name);
+    err_set(&c->err, ERR_UNPROCESSABLE, "cluster secret %s is not set: run `orcactl secrets set %s --cluster`", name, name);
   if (!secret || secrets_open(c->ctx->keyring, secret, &c->value, &c->err) < 0)
     return false;
   json_array_append_new(c->secrets, json_string(buf_str(&c->value)));
@@ -102,7 +102,7 @@ static int add_lego(const struct controller_context *ctx, json_t *request, struc
       json_object_set_new(request, "lego",
                           json_pack("{s:s, s:s, s:O, s:O, s:s, s:b}", "program", program, "provider", acme->dns_provider, "env", env, "secrets",
                                     c.secrets, "resolver", PB_STR(acme->resolver), "check_propagation", PB_GET(acme, dns_propagation_check, 1))) < 0)
-    rc = err_set(err, ERR_MEMORY, "no memory for an order");
+    rc = err_set(err, ERR_MEMORY, "not enough memory for an order");
   json_decref(env);
   json_decref(c.secrets);
   buf_wipe(&c.value);
@@ -125,7 +125,7 @@ int acme_request(const struct controller_context *ctx, enum site_task task, cons
   char *text = request ? json_dumps(request, JSON_COMPACT) : NULL;
   json_decref(request);
   size_t len = text ? strlen(text) : 0;
-  int rc = text && buf_add(line, text, len) == 0 && buf_add_byte(line, '\n') == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for an order");
+  int rc = text && buf_add(line, text, len) == 0 && buf_add_byte(line, '\n') == 0 ? 0 : err_set(err, ERR_MEMORY, "not enough memory for an order");
   if (text)
     crypto_wipe(text, len);
   free(text);

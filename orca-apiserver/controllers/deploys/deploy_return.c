@@ -43,13 +43,14 @@ static bool may_return(const struct way_back *w, Model__DeployedService *entry) 
   if (strcmp(PB_STR(entry->action), "none") == 0)
     return false;
   if (entry->job)
-    deploy_add_note(entry, "a job is not returned");
+    deploy_add_note(entry, "jobs are not rolled back");
   else if (!service && deploy_removes(entry))
-    deploy_add_note(entry, "it had to stop for its successor, and is deleted: `orcactl undo %s/%s` brings it back", entry->project, entry->name);
+    deploy_add_note(entry, "it was stopped and deleted so that its replacement could start: restore it with `orcactl undelete %s/%s`", entry->project,
+                    entry->name);
   else if (!service || service->revision != entry->revision || service->generation != entry->generation || !service->leaving == deploy_removes(entry))
-    deploy_add_note(entry, "not returned: it has been changed since");
+    deploy_add_note(entry, "not rolled back: it was changed after this deploy");
   else if (entry->before && !deploy_removes(entry) && api_revision_allowed(w->cache, service, entry->before->revision, &err) < 0)
-    deploy_add_note(entry, "not returned: %s", err.msg);
+    deploy_add_note(entry, "not rolled back: %s", err.msg);
   else
     return true;
   return false;
@@ -111,9 +112,9 @@ static void choose_services(const struct way_back *w) {
         continue;
       PB_SET(entry, returned, false);
       if (domain)
-        deploy_add_note(entry, "not returned: %s belongs to another service now", domain);
+        deploy_add_note(entry, "not rolled back: %s now belongs to another service", domain);
       else
-        deploy_add_note(entry, "not returned: no service would have %s", route);
+        deploy_add_note(entry, "not rolled back: no service would serve %s", route);
       again = true;
     }
   }
@@ -128,7 +129,7 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
   if (!entry->rolls)
     return;
   if (release && release->revision == entry->revision)
-    deploy_add_note(entry, "what the release command of revision %" PRIu64 " has done is not undone", entry->revision);
+    deploy_add_note(entry, "changes made by the release command of revision %" PRIu64 " are not reverted", entry->revision);
   for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
     deploy_add_note(entry, "volume %s keeps any data that containers of revision %" PRIu64 " wrote", use.name, entry->revision);
 }
@@ -158,7 +159,7 @@ static void restore(const struct way_back *w, const Model__DeployedService *entr
     storec_put_message(w->txn, key, &entry->rules_before->base, 0);
   }
   writer_service_event(w->writer, w->txn, PB_STR(w->deploy->by), "service.rollback", entry->project, entry->name,
-                       "to revision %" PRIu64 ", since the atomic deploy %s has failed", before->revision, w->deploy->id);
+                       "to revision %" PRIu64 ", because atomic deploy %s failed", before->revision, w->deploy->id);
 }
 
 static void set_result(Model__DeployedService *entry) {
@@ -170,7 +171,7 @@ static void set_result(Model__DeployedService *entry) {
   }
   PB_SET(entry, result, entry->returned ? MODEL__DEPLOY_RESULT__DEPLOY_RETURNED : MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED);
   api_set_text(&entry->status, entry->returned ? "returned" : "not_returned");
-  api_set_text(&entry->reason, "another service of this atomic deploy has failed");
+  api_set_text(&entry->reason, "another service in this atomic deploy failed");
 }
 
 void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct storec_txn *txn) {
@@ -199,7 +200,7 @@ void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct s
       restore(&w, entry, service, mod);
     else
       removal_put(writer, service, mod, removal_waits(w.cache, service, handovers, changes, count, false), now_ms, PB_STR(deploy->by),
-                  "the atomic deploy that had created it has failed", txn);
+                  "the atomic deploy that created it failed", txn);
   }
   PB_SET(deploy, returning, true);
   writer_serialize_spec_change(writer, txn);

@@ -120,11 +120,11 @@ static void add_event(struct round *r, const Model__Deploy *deploy, const Model_
 static void add_failure(struct round *r, const Model__Deploy *deploy, const Model__DeployedService *entry) {
   const Model__Rollout *rollout = api_cache_rollout(r->cache, entry->project, entry->name);
   bool rolls_back = strcmp(PB_STR(entry->status), "rolling_back") == 0 || strcmp(PB_STR(entry->status), "rolled_back") == 0;
-  const char *others = deploy->returning ? "; the deploy is atomic, and is returned" : "";
+  const char *others = deploy->returning ? "; rolling back the entire atomic deploy" : "";
   if (rolls_back && rollout)
-    add_event(
-        r, deploy, entry, "deploy.rolled_back", "error",
-        xasprintf("revision %" PRIu64 " goes back to %" PRIu64 ": %s%s", entry->revision, rollout->stable_revision, PB_STR(entry->reason), others));
+    add_event(r, deploy, entry, "deploy.rolled_back", "error",
+              xasprintf("rolling back from revision %" PRIu64 " to %" PRIu64 ": %s%s", entry->revision, rollout->stable_revision,
+                        PB_STR(entry->reason), others));
   else
     add_event(r, deploy, entry, "deploy.failed", "error", xasprintf("revision %" PRIu64 ": %s%s", entry->revision, PB_STR(entry->reason), others));
 }
@@ -165,13 +165,13 @@ static void note_routes(const struct round *r, Model__DeployedService *entry) {
       continue;
     const char *route = route_covers(h->route, h->former_route) ? h->former_route : h->route;
     size_t len = strcmp(route + strcspn(route, "/"), "/*") == 0 ? strcspn(route, "/") : strlen(route);
-    deploy_add_note(entry, "%.*s stays with %s until this service serves it", (int)len, route,
-                    strncmp(h->from, id, project_len + 1) == 0 ? h->from : "its former service");
+    deploy_add_note(entry, "%.*s is routed to %s until this service is ready", (int)len, route,
+                    strncmp(h->from, id, project_len + 1) == 0 ? h->from : "its previous service");
     notes++;
   }
   if (deploy_removes(entry) && !entry->returned && handovers_need(r->handovers, entry->project, entry->name) && service_by_id(r->cache, id)) {
     api_set_text(&entry->status, "leaving");
-    deploy_add_note(entry, "it runs on until its domains are served; `orcactl rm --purge %s` removes it now", id);
+    deploy_add_note(entry, "it keeps running until another service serves its domains; to remove it now, run `orcactl rm --purge %s`", id);
   }
 }
 
@@ -257,7 +257,7 @@ static bool revert_canaries(struct round *r, const Model__Deploy *stored, uint64
       deploy = api_copy_or_new(stored, &model__deploy__descriptor);
     PB_SET(deploy->services[i], result, MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
     api_set_text(&deploy->services[i]->status, "rolled_back");
-    api_set_text(&deploy->services[i]->reason, "its canary was withdrawn");
+    api_set_text(&deploy->services[i]->reason, "its canary was aborted");
   }
   if (!deploy || !secret_changes_need_revert(r->cache, deploy))
     return false;
@@ -297,7 +297,7 @@ static size_t remove_leaving(struct round *r) {
       staying.has_leaving = staying.leaving = false;
       api_put_service(r->txn, all.mod, &staying);
     } else if (storec_txn_ops(r->txn) < 2 * ROUND_OPS) {
-      removal_put(r->writer, service, all.mod, false, service->updated_ms, NULL, "a deploy has removed it, and no longer needs it", r->txn);
+      removal_put(r->writer, service, all.mod, false, service->updated_ms, NULL, "removed by a deploy", r->txn);
     }
   }
   if (storec_txn_ops(r->txn) != ops) {

@@ -78,5 +78,5 @@ const struct controller_ops deploys_controller = {
     .stop = stop,
     .changed = on_changed,
     .synced = on_synced,
-    .not_stored = "the result of a deploy was not stored",
+    .not_stored = "failed to store a deploy result",
 };

@@ -192,7 +192,7 @@ static void explain_failure(int status, const json_t *answer, char out[400]) {
       continue;
     char *text =
         xasprintf("%s is %s%s%.220s%s%s%s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"),
-                  json_flag(answer, "returned") ? "; the push is atomic, and was returned" : "", *note ? "; " : "", note);
+                  json_flag(answer, "returned") ? "; the entire atomic deploy was rolled back" : "", *note ? "; " : "", note);
     api_text_copy(out, 400, text);
     free(text);
     return;
@@ -208,8 +208,7 @@ static bool has_earlier_failure(const struct api_cache *cache, char out[400]) {
     if (!wanted || service->stopped || strcmp(PB_STR(wanted->created_by), GIT_ACTOR) != 0 ||
         !api_revision_failed(cache, service->project, service->name, service->revision))
       continue;
-    snprintf(out, 400, "%.130s has failed with an earlier commit, and this one does not change it: `orcactl git deploy` tries again",
-             state->unchanged[i]);
+    snprintf(out, 400, "%.130s failed in an earlier commit and is unchanged in this one: run `orcactl git deploy` to retry", state->unchanged[i]);
     return true;
   }
   return false;
@@ -246,7 +245,7 @@ static void on_repaired(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   bool unreadable = status == 403 || status == 422;
   if (unreadable)
-    log_warn("unchanged secrets were not compared", "project", s->secrets_of, "error", json_text(answer, "error"));
+    log_warn("failed to compare unchanged secrets", "project", s->secrets_of, "error", json_text(answer, "error"));
 
   on_secrets(s, unreadable ? 200 : status, answer);
 }
@@ -303,7 +302,7 @@ static void list_removed(const json_t *removed, size_t before, char out[400]) {
   int used = snprintf(out, 400, "it removes %zu of %zu services (", json_array_size(removed), before);
   json_array_foreach(removed, i, one) if (used < 250) used +=
       snprintf(out + used, 400 - (size_t)used, "%s%.60s", i ? ", " : "", json_string_value(one));
-  snprintf(out + used, 400 - (size_t)used, "): `orcactl deploy --confirm` lets it through");
+  snprintf(out + used, 400 - (size_t)used, "): run `orcactl deploy --confirm` to proceed");
 }
 
 struct volume_check {
@@ -320,7 +319,7 @@ static bool push_removes(void *arg, const char *project, const char *name) {
 
 static void hold_for_volume(void *arg, const char *text, bool with_service) {
   if (with_service)
-    snprintf(((struct volume_check *)arg)->text, 400, "%.350s. `orcactl deploy --confirm` lets it through", text);
+    snprintf(((struct volume_check *)arg)->text, 400, "%.350s. Run `orcactl deploy --confirm` to proceed", text);
 }
 
 /* A body that can't be read is refused by the deploy itself. */
@@ -380,11 +379,11 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
     s->checked = false;
     bool forced = json_is_true(json_object_get(answer, "forced"));
-    snprintf(text, sizeof text, "the branch was pushed by force: commit %.*s is no longer in it", SHORT, old ? PB_STR(old->commit) : "");
+    snprintf(text, sizeof text, "the branch was force-pushed and no longer contains commit %.*s", SHORT, old ? PB_STR(old->commit) : "");
     const char *differs = json_text_or_null(answer, "differs");
     store(s, state, forced ? "git.forced" : differs ? "git.differs" : NULL, forced || !differs ? text : differs);
   } else {
-    store_result(s, "failed", NULL, "no memory for the deploy");
+    store_result(s, "failed", NULL, "not enough memory for the deploy");
   }
   json_decref(names);
   json_decref(removed);
@@ -480,7 +479,7 @@ static void store_fetch(struct infra_sync *s, const char *error) {
   Model__GitState *state = edit(s);
   api_set_text(&state->fetch_error, error);
   if (*error)
-    log_warn("the infra repository was not fetched", "error", error);
+    log_warn("failed to fetch the infra repository", "error", error);
   store(s, state, *error ? "git.fetch_failed" : NULL, error);
 }
 
@@ -537,7 +536,7 @@ static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, stru
                   "again", anew, "key", buf_str(&key), "known_hosts", state && !s->forget_host ? PB_STR(state->known_hosts) : "", "env", env,
                   "require_signed", repo->require_signed, "signers", signers, "registries", registries);
     if (!request)
-      err_set(err, ERR_MEMORY, "no memory for a fetch");
+      err_set(err, ERR_MEMORY, "not enough memory for a fetch");
     else
       json_object_set_new(request, "stored_parts", api_stored_parts(s->ctx->cache, STORED_PARTS_MAX));
   }
@@ -553,7 +552,7 @@ static void start_fetch(struct infra_sync *s) {
   const Model__GitRepo *repo = git_repo(s->ctx->cache);
   s->again = false;
   if (!repo && s->drift) {
-    err_set(&err, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+    err_set(&err, ERR_UNPROCESSABLE, "no infra repository is configured: set [git] repo in cluster.toml");
     finish_drift(s, NULL, &err);
     return;
   }
@@ -719,5 +718,5 @@ const struct controller_ops git_controller = {
     .stop = stop,
     .changed = on_changed,
     .synced = follow_settings,
-    .not_stored = "the state of the infra repository was not stored",
+    .not_stored = "failed to store the infra repository state",
 };

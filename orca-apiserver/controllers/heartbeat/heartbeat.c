@@ -34,7 +34,7 @@ static void store_result(struct heartbeat *h) {
   Model__Heartbeat beat = *record(h, &mod);
   char *error = h->notifier.error;
   if (*error && strcmp(error, PB_STR(beat.error)) != 0)
-    log_warn("the heartbeat was not sent", "error", error);
+    log_warn("failed to send the heartbeat", "error", error);
   beat.error = *error ? error : NULL;
   if (!*error)
     PB_SET(&beat, sent_ms, controller_now_ms(h->ctx));
@@ -128,5 +128,5 @@ const struct controller_ops heartbeat_controller = {
     .run = on_timer,
     .stored = on_stored,
     .stop = stop,
-    .not_stored = "no heartbeat is sent: the store takes no writes",
+    .not_stored = "heartbeat skipped: the store is not accepting writes",
 };

@@ -44,9 +44,9 @@ static void on_done(void *arg, int status, const char *why) {
   bool taken = status >= 200 && status < 300;
   snprintf(text, sizeof text, "%d", status);
   if (!taken && !o->failed)
-    log_warn("metrics and spans can't be sent to [observability] otlp_endpoint", "status", status ? text : NULL, "error", why);
+    log_warn("failed to send metrics and spans to [observability] otlp_endpoint", "status", status ? text : NULL, "error", why);
   else if (taken && o->failed)
-    log_info("metrics and spans are sent to [observability] otlp_endpoint again");
+    log_info("resumed sending metrics and spans to [observability] otlp_endpoint");
   o->failed = !taken;
   buf_free(&o->body);
   send_next(o);
@@ -64,7 +64,7 @@ static bool follow_settings(struct otlp_sender *o) {
     snprintf(o->url, sizeof o->url, "%s", url);
   }
   if (*url && !o->link && !(o->link = post_link_new(o->ctx->loop, url, &ops, o)))
-    log_error("no memory to send metrics and spans");
+    log_error("not enough memory to send metrics and spans");
   return o->link != NULL;
 }
 
@@ -90,7 +90,7 @@ void otlp_sender_metrics(struct otlp_sender *o, const struct history *history) {
   buf_free(&o->metrics); /* older values that still wait */
   otlp_format_metrics(history, PB_STR(api_settings(o->ctx->cache)->name), controller_now_ms(o->ctx), &o->metrics);
   if (buf_failed(&o->metrics)) {
-    log_error("no memory to send metrics");
+    log_error("not enough memory to send metrics");
     buf_free(&o->metrics);
   }
   send_next(o);

@@ -40,7 +40,7 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
   struct image_updates *u = arg;
   (void)succeeded; /* somebody changed the service meanwhile: the next look decides again */
   if (err)
-    log_warn("an image was not updated", "project", u->project, "service", u->name, "error", err->msg);
+    log_warn("failed to update an image", "project", u->project, "service", u->name, "error", err->msg);
   controller_run_in(&u->controller, 0);
 }
 
@@ -75,8 +75,8 @@ static void record_failure(struct image_updates *u, const char *why) {
   *last = *why ? xstrdup(why) : NULL;
   struct storec_txn *txn = *why ? storec_txn_new() : NULL;
   if (txn) {
-    writer_service_event(u->ctx->writer, txn, NULL, "service.update_failed", u->project, u->name, "its registry was not asked for newer versions: %s",
-                         why);
+    writer_service_event(u->ctx->writer, txn, NULL, "service.update_failed", u->project, u->name,
+                         "failed to check the registry for newer versions: %s", why);
     u->ctx->store->commit(u->ctx->host, txn, api_ignore_commit, NULL);
   }
 }
@@ -114,7 +114,7 @@ static void on_tags(void *arg, json_t *answer, const struct err *err) {
 static json_t *request_for(const struct controller_context *ctx, const Model__ServiceSpec *spec, struct err *err) {
   struct image_ref ref;
   if (image_ref_parse(PB_STR(spec->image), &ref) < 0) {
-    err_set(err, ERR_INVALID, "%.200s is not the name of an image", PB_STR(spec->image));
+    err_set(err, ERR_INVALID, "%.200s is not a valid image name", PB_STR(spec->image));
     return NULL;
   }
   json_t *tags = registry_login_for(ctx->cache, ctx->keyring, PB_STR(spec->project), ref.registry, err);

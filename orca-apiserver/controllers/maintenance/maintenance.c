@@ -54,7 +54,8 @@ static size_t members_on(const struct api_cache *cache, const char *node, char w
     count++;
     uint32_t down = instance->desired == MODEL__DESIRED__DESIRED_RUN ? member_find_other(cache, service, instance->member, false) : 0;
     if (down)
-      snprintf(wait, WAIT_TEXT, "member %u of %.63s/%.63s waits until member %u is ready", instance->member, service->project, service->name, down);
+      snprintf(wait, WAIT_TEXT, "member %u of %.63s/%.63s is waiting for member %u to become ready", instance->member, service->project,
+               service->name, down);
   }
   return count;
 }
@@ -151,14 +152,13 @@ static void add_event(const struct controller_context *ctx, const Model__Node *n
   const char *version = PB_STR(node->reboot->version);
   bool update = node->reboot->work == MODEL__NODE_WORK__WORK_ORCA, packages = node->reboot->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING;
   if (update && *why)
-    writer_service_event(ctx->writer, txn, NULL, "node.update_failed", "", "", "node %s does not have version %s of orca: %s", node->name, version,
-                         why);
+    writer_service_event(ctx->writer, txn, NULL, "node.update_failed", "", "", "failed to update node %s to orca %s: %s", node->name, version, why);
   else if (update)
-    writer_service_event(ctx->writer, txn, NULL, "node.updated", "", "", "node %s has version %s of orca", node->name, version);
+    writer_service_event(ctx->writer, txn, NULL, "node.updated", "", "", "node %s was updated to orca %s", node->name, version);
   else if (*why)
     writer_service_event(ctx->writer, txn, NULL, "node.reboot_failed", "", "", "node %s: %s", node->name, why);
   else
-    writer_service_event(ctx->writer, txn, NULL, "node.rebooted", "", "", "node %s has %s and takes instances again", node->name,
+    writer_service_event(ctx->writer, txn, NULL, "node.rebooted", "", "", "node %s has %s and is schedulable again", node->name,
                          packages ? "updated its packages" : "rebooted");
 }
 
@@ -224,8 +224,8 @@ static void begin_next(const struct controller_context *ctx) {
   if (name && !(members_on(ctx->cache, name, wait) && *wait)) { /* else its drain might end long after the window */
     struct storec_txn *txn = storec_txn_new();
     reboot_request(ctx->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
-    writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "node %s is drained, then %s: [maintenance]", name,
-                         packages ? "its packages are updated" : "reboots");
+    writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "draining node %s for %s scheduled by [maintenance]", name,
+                         packages ? "a package update" : "reboots");
     ctx->store->commit(ctx->host, txn, api_ignore_commit, NULL);
   }
   free(list);

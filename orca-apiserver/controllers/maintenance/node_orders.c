@@ -16,7 +16,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
 
 static void on_reboot_failed(void *arg, const struct err *why) {
   (void)arg; /* the node goes down, or it will be found not to have rebooted */
-  log_info("the order to reboot has ended", "reason", why->msg);
+  log_info("the reboot request ended", "reason", why->msg);
 }
 
 static void on_item(void *arg, const uint8_t *body, size_t len) {
@@ -24,7 +24,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   (void)arg;
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (item && item->body_case == NODE__ITEM__BODY_BACKUP && item->backup->result && *PB_STR(item->backup->result->error))
-    log_warn("a node can't reboot", "error", item->backup->result->error);
+    log_warn("failed to reboot a node", "error", item->backup->result->error);
   pb_free(item);
 }
 
@@ -36,14 +36,14 @@ void order_reboot(const struct controller_context *ctx, const char *node) {
   if (conn)
     bus_call(conn, NODE_CALL(RUN_BACKUP, run_backup, &task), 0, &ops, NULL);
   else
-    log_warn("a node was not told to reboot", "node", node);
+    log_warn("failed to send a reboot request to a node", "node", node);
 }
 
 /* ---- packages ---- */
 
 static void on_packages_failed(void *arg, const struct err *why) {
   (void)arg; /* the order is repeated */
-  log_info("an order about packages was not taken", "reason", why->msg);
+  log_info("a package update request was not accepted", "reason", why->msg);
 }
 
 void order_packages(const struct controller_context *ctx, const Model__Node *node, bool confirm) {

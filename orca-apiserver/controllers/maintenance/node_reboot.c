@@ -13,8 +13,8 @@
 
 static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
   if (f->members && (f->undrained || now_ms - f->since_ms >= MEMBERS_MS)) {
-    snprintf(why, 400, "not begun, since %s",
-             f->undrained ? "it was undrained" : "a member on it has waited for the others for an hour: see `orcactl status`");
+    snprintf(why, 400, "not begun because %s",
+             f->undrained ? "the node was undrained" : "a member on the node waited an hour for the other members: see `orcactl status`");
     return MODEL__REBOOT_STATE__REBOOT_FAILED;
   }
   if (f->members || (f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
@@ -34,7 +34,7 @@ static Model__RebootState after_packages(const struct reboot_facts *f, int64_t n
     return MODEL__REBOOT_STATE__REBOOT_DONE;
   if (now_ms - f->since_ms < INSTALL_MS)
     return f->state;
-  snprintf(why, 400, "its packages were not installed within an hour");
+  snprintf(why, 400, "package installation timed out after an hour");
   return MODEL__REBOOT_STATE__REBOOT_FAILED;
 }
 
@@ -43,7 +43,7 @@ static Model__RebootState after_boot(const struct reboot_facts *f, int64_t now_m
     return MODEL__REBOOT_STATE__REBOOT_DONE;
   if (now_ms - f->since_ms < REBOOT_MS)
     return f->state;
-  snprintf(why, 400, f->ready ? "it has not rebooted within 15 minutes" : "it has not come back within 15 minutes");
+  snprintf(why, 400, f->ready ? "the node did not reboot within 15 minutes" : "the node did not come back online within 15 minutes");
   return MODEL__REBOOT_STATE__REBOOT_FAILED;
 }
 
@@ -52,7 +52,7 @@ Model__RebootState reboot_next(const struct reboot_facts *f, int64_t now_ms, cha
   switch (f->state) {
   case MODEL__REBOOT_STATE__REBOOT_WAITING:
     if (*PB_STR(f->stopped_by)) {
-      snprintf(why, 400, "not begun, since the update of %s has failed", f->stopped_by);
+      snprintf(why, 400, "not begun because the update of %s failed", f->stopped_by);
       return MODEL__REBOOT_STATE__REBOOT_FAILED;
     }
     return f->turn ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : f->state;

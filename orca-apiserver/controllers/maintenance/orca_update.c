@@ -25,7 +25,7 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
   const struct controller_context *ctx = ((struct auto_update *)arg)->ctx;
   struct err err;
   if (!version) {
-    log_warn("[update] found no version", "error", why->msg);
+    log_warn("automatic update found no version", "error", why->msg);
     return;
   }
   if (!PB_GET(version, newer, false) || has_failed(ctx, PB_STR(version->newest)))
@@ -33,7 +33,7 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
   struct storec_txn *txn = storec_txn_new();
   int rc = update_request(ctx->writer, NULL, PB_STR(version->newest), "[update]", txn, &err);
   if (rc < 0)
-    log_warn("[update] was not begun", "version", PB_STR(version->newest), "error", err.msg);
+    log_warn("failed to start the automatic update", "version", PB_STR(version->newest), "error", err.msg);
   if (rc == 0)
     ctx->store->commit(ctx->host, txn, api_ignore_commit, NULL);
   else

@@ -28,7 +28,7 @@ static void run(void *arg) {
     struct err err;
     Model__Master *master = (Model__Master *)(void *)pb_clone(&stored->base);
     if (master_keys_renew(ctx->cache, ctx->keyring, master, &err) < 0)
-      log_error("the master key could not be passed on", "master", PB_STR(master->name), "error", err.msg);
+      log_error("failed to distribute the master key", "master", PB_STR(master->name), "error", err.msg);
     api_addresses_remember(ctx->cache, master);
     if (!pb_equal(&master->base, &stored->base))
       api_put_at(txn, all.key, all.mod, &master->base);
@@ -60,7 +60,7 @@ const struct controller_ops masters_controller = {
     .run = run,
     .changed = on_changed,
     .synced = run_soon,
-    .not_stored = "the masters' records were not brought up to date",
+    .not_stored = "failed to update the master records",
     .after_commit = AGAIN,
     .after_error = AGAIN,
 };

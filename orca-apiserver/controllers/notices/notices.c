@@ -49,7 +49,7 @@ static void store_result(struct notices *n) {
 static void on_sent(void *arg, const char *error) {
   struct notices *n = arg;
   if (*error)
-    log_warn("a notice was not sent to everyone", "id", PB_STR(n->current->id), "error", error);
+    log_warn("failed to send a notification to some channels", "id", PB_STR(n->current->id), "error", error);
   n->phase = ENDING;
   controller_run_in(&n->controller, 0);
 }
@@ -142,6 +142,6 @@ const struct controller_ops notices_controller = {
     .run = on_timer,
     .stored = on_stored,
     .stop = stop,
-    .not_stored = "notices were not stored",
+    .not_stored = "failed to store notifications",
     .after_commit = SOON,
 };

@@ -111,7 +111,7 @@ const struct controller_ops operations_controller = {
     .run = run,
     .stop = stop,
     .changed = on_changed,
-    .not_stored = "an operation's progress was not stored",
+    .not_stored = "failed to store an operation's progress",
     .after_commit = SOON,
     .after_error = POLL,
 };

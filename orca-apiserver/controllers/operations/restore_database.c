@@ -137,7 +137,7 @@ void restore_database_advance(const struct operation_round *round, Model__Operat
   if (!place_members(round, service, spec, step))
     return;
   if (service->stopped) {
-    operation_set_step(step, OPERATION(SUCCEEDED), "it is stopped, and restores its archive when it is started");
+    operation_set_step(step, OPERATION(SUCCEEDED), "the database is stopped, and will be restored from its archive when started");
     return;
   }
 

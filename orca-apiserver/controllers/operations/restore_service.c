@@ -48,7 +48,7 @@ static bool lacks_volume(const struct api_view *view, Model__OperationStep *step
 
     char id[VOLUME_ID_MAX];
     volume_record_id(id, volume);
-    operation_set_step(step, OPERATION(RUNNING), "no reachable node has its volume %s: `orcactl status` shows the options", id);
+    operation_set_step(step, OPERATION(RUNNING), "no reachable node has its volume %s: run `orcactl status` for recovery options", id);
     return true;
   }
   return false;

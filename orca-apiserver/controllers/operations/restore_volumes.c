@@ -78,7 +78,8 @@ static void fail(const struct api_cache *cache, const Model__Backup *failed, Mod
 
   char id[BACKUP_ID_MAX];
   backup_id(other, id);
-  operation_set_step(step, OPERATION(FAILED), "%.300s. If that target is lost, run `orcactl backup restore %s`, an older backup in another target",
+  operation_set_step(step, OPERATION(FAILED),
+                     "%.300s. If that target is lost, run `orcactl backup restore %s` to use an older backup from another target",
                      failed->restore->error, id);
 }
 
@@ -179,8 +180,8 @@ void restore_volumes_advance(const struct operation_round *round, Model__Operati
   else if (has_run && all_removed(cache, backup, step))
     operation_set_step(step, OPERATION(SUCCEEDED), "skipped: its volumes were removed");
   else if (all_present(cache, backup, step, INT64_MAX))
-    operation_set_step(step, OPERATION(SUCCEEDED), "not restored: a node has these volumes again. `orcactl backup restore %s` replaces them",
-                       step->subject);
+    operation_set_step(step, OPERATION(SUCCEEDED),
+                       "not restored: these volumes are available on a node again. To replace them, run `orcactl backup restore %s`", step->subject);
   else if (has_unreachable_new_volume(round, backup, step))
     operation_set_step(
         step, OPERATION(FAILED),

@@ -97,7 +97,7 @@ const struct controller_ops paths_controller = {
     .run = run,
     .changed = on_changed,
     .synced = on_synced,
-    .not_stored = "the locations of host paths were not stored",
+    .not_stored = "failed to store host path locations",
     .after_commit = AFTER_CHANGE,
     .after_error = INTERVAL,
 };

@@ -54,7 +54,7 @@ Model__ImagePlatforms *image_findings_platforms(const struct image_finding *list
     /* Copies on nodes do not show which other variants a registry has. */
     bool is_complete = hosts && (one->in_registry || image_ref_is_id(is_local ? one->local : one->name));
     if (!is_complete && !platforms->error)
-      platforms->error = xasprintf("%.100s: %s", one->name, *one->error ? one->error : "no connected node describes it");
+      platforms->error = xasprintf("%.100s: %s", one->name, *one->error ? one->error : "no connected node has metadata for this image");
   }
   PB_SET(platforms, known, all != ARCHITECTURE_ALL);
   platforms->architectures = xcalloc(ARCHITECTURE_COUNT, sizeof *platforms->architectures);

@@ -96,7 +96,7 @@ static void add_login(const struct image_lookup *l, const char *image, Node__Loo
     login->username = xstrdup(PB_STR(registry->username));
     login->password = xstrdup(buf_str(&password));
   } else {
-    log_warn("a registry is asked without its login", "host", ref.registry, "error", err.msg);
+    log_warn("querying a registry without its credentials", "host", ref.registry, "error", err.msg);
   }
   buf_wipe(&password);
 }

@@ -72,7 +72,7 @@ static void find_previous_image(const struct controller_context *ctx, const Mode
   api_text_copy(finding->local, sizeof finding->local, revision_resolved_image(status, container_name(previous->spec, container)));
   api_text_copy(finding->local_node, sizeof finding->local_node, PB_STR(status->node));
   writer_service_event(ctx->writer, txn, NULL, "image.not_pulled", revision->project, revision->name,
-                       "no registry or connected node has the tag %.200s, so the image of revision %llu stays", finding->name,
+                       "no registry or connected node has the tag %.200s, so the image of revision %llu is kept", finding->name,
                        (unsigned long long)previous->number);
 }
 
@@ -263,5 +263,5 @@ const struct controller_ops platforms_controller = {
     .run = run,
     .stop = stop,
     .changed = on_changed,
-    .not_stored = "the origins of a revision's images were not stored",
+    .not_stored = "failed to store a revision's image origins",
 };

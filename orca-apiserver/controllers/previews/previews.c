@@ -169,7 +169,7 @@ static bool has_any(const struct api_cache *cache, enum api_kind kind, const cha
 static void on_removed(void *arg, int status, const json_t *answer) {
   struct previews *p = arg;
   if (status >= 400)
-    log_warn("the services of a preview were not removed", "preview", p->name, "error", json_text(answer, "error"));
+    log_warn("failed to remove a preview's services", "preview", p->name, "error", json_text(answer, "error"));
   own_request_free(p->request);
   p->request = NULL;
   controller_run_within(&p->controller, status >= 400 ? AGAIN : SOON);
@@ -183,7 +183,7 @@ static bool remove_volumes(struct previews *p, const char *project) {
   struct err err;
   for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(&edit);)
     if (volume_exists(record) && volume_remove(&edit, record, 0, &err) < 0)
-      log_warn("a volume of a preview was not removed", "preview", project, "error", err.msg);
+      log_warn("failed to remove a preview volume", "preview", project, "error", err.msg);
   if (!volume_edit_end(&edit)) {
     storec_txn_free(txn);
     return false;
@@ -215,7 +215,7 @@ static void forget(struct previews *p, const Model__Preview *preview) {
   storec_delete(txn, key);
   key_named(key, KEY_PROJECTS, preview->name);
   storec_delete(txn, key);
-  writer_service_event(p->ctx->writer, txn, NULL, "preview.removed", preview->name, "", "with its secrets and volumes");
+  writer_service_event(p->ctx->writer, txn, NULL, "preview.removed", preview->name, "", "removed with its secrets and volumes");
   controller_commit(&p->controller, txn);
 }
 
@@ -233,7 +233,7 @@ static bool remove_step(struct previews *p, const Model__Preview *preview) {
         .who = &who, .method = "DELETE", .path = path, .body = json_object(), .query = query, .done = on_removed, .arg = p};
     p->request = p->ctx->requests->start(p->ctx->host, &request, &err);
     if (!p->request)
-      log_warn("the services of a preview were not removed", "preview", p->name, "error", err.msg);
+      log_warn("failed to remove a preview's services", "preview", p->name, "error", err.msg);
     return p->request != NULL;
   }
   if (has_any(cache, API_INSTANCES, preview->name) || has_any(cache, API_INSTANCE_STATUS, preview->name))
@@ -298,7 +298,7 @@ static void give_record(struct previews *p, const Model__Preview *preview) {
   if (!preview->number && was_deployed_into(cache, preview)) {
     api_put(txn, API_PREVIEWS, preview->name, mod, NULL);
     writer_service_event(p->ctx->writer, txn, NULL, "preview.kept", preview->name, "",
-                         "services were deployed into it: it is an ordinary project now, and stays");
+                         "converted to a regular project because services were deployed to it; it will not expire");
   } else {
     put(p, preview, txn);
     project_put_preview(cache, preview, txn);

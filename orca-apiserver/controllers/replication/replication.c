@@ -73,7 +73,7 @@ static void on_copied(void *arg, const uint8_t *body, size_t len) {
 
 static void on_copy_failed(void *arg, const struct err *why) {
   struct replication *r = arg;
-  log_warn("an image was not copied", "image", r->image, "node", r->target, "error", why->msg);
+  log_warn("failed to copy an image", "image", r->image, "node", r->target, "error", why->msg);
   end_copy(r, xasprintf("copying it to %s failed: %.300s", r->target, why->msg));
 }
 
@@ -246,7 +246,7 @@ const struct controller_ops replication_controller = {
     .run = run,
     .stop = stop,
     .changed = on_changed,
-    .not_stored = "the locations of images were not stored",
+    .not_stored = "failed to store image locations",
     .after_commit = SOON,
     .after_error = RETRY,
 };

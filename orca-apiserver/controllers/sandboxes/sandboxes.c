@@ -114,7 +114,7 @@ static void advance_start(const struct step *s) {
   const Model__SandboxService *entry = s->sandbox->services[s->sandbox->ready];
   const Model__Service *service = api_cache_service(cache, s->project->name, entry->name, &mod);
   if (!service) {
-    fail(s, NULL, "a service of the sandbox was removed");
+    fail(s, NULL, "a sandbox service was removed");
     return;
   }
   if (entry->backup && !advance_restore(s, entry, service))
@@ -173,7 +173,7 @@ static bool remove_volumes(const struct step *s) {
 
     struct err err;
     if (volume_remove(&edit, volume, 0, &err) < 0)
-      log_warn("a sandbox volume was not removed", "sandbox", s->project->name, "error", err.msg);
+      log_warn("failed to remove a sandbox volume", "sandbox", s->project->name, "error", err.msg);
   }
 
   volume_edit_end(&edit);
@@ -198,7 +198,7 @@ static int check_viable(const struct step *s, struct err *err) {
   const char *node = s->sandbox->node;
 
   if (s->now_ms > s->sandbox->deadline_ms)
-    return err_set(err, ERR_TIMEOUT, "the sandbox has reached its deadline");
+    return err_set(err, ERR_TIMEOUT, "the sandbox timed out");
   if (sandbox_check_node(s->ctx->cache, node, err) < 0)
     return -1;
   if (node_is_gone(s->ctx->cache, node) && s->now_ms - api_cache_node_status(s->ctx->cache, node)->since_ms > NODE_TIMEOUT_MS)
@@ -265,7 +265,7 @@ const struct controller_ops sandboxes_controller = {
     .run = run_round,
     .changed = on_changed,
     .synced = on_synced,
-    .not_stored = "a sandbox's record was not stored",
+    .not_stored = "failed to store a sandbox record",
     .after_commit = SOON,
     .after_error = NS_PER_SEC,
 };

@@ -18,16 +18,16 @@ static const double absurd[AUTOSCALE_FIGURES] = {
 static void describe(enum autoscale_figure which, double value, uint32_t target, char reason[AUTOSCALE_REASON]) {
   switch (which) {
   case AUTOSCALE_CPU:
-    snprintf(reason, AUTOSCALE_REASON, "cpu at %.0f %% of the limit, above %u %%", value, target);
+    snprintf(reason, AUTOSCALE_REASON, "cpu at %.0f%% of the limit, above %u%%", value, target);
     return;
   case AUTOSCALE_NODE_CPU:
-    snprintf(reason, AUTOSCALE_REASON, "cpu of the nodes at %.0f %%, above %u %%", value, target);
+    snprintf(reason, AUTOSCALE_REASON, "node cpu at %.0f%%, above %u%%", value, target);
     return;
   case AUTOSCALE_MEMORY:
-    snprintf(reason, AUTOSCALE_REASON, "memory at %.0f %% of the limit, above %u %%", value, target);
+    snprintf(reason, AUTOSCALE_REASON, "memory at %.0f%% of the limit, above %u%%", value, target);
     return;
   case AUTOSCALE_RPS:
-    snprintf(reason, AUTOSCALE_REASON, "%.0f requests/s for each instance, above %u", value, target);
+    snprintf(reason, AUTOSCALE_REASON, "%.0f requests/s per instance, above %u", value, target);
     return;
   case AUTOSCALE_LATENCY:
     snprintf(reason, AUTOSCALE_REASON, "95 %% of requests within %.0f ms, above %u ms", value, target);
@@ -103,7 +103,7 @@ static uint32_t shrink(const struct autoscale_input *in, struct autoscale_memory
   if (now < memory->low_since_ms + cooldown || in->current <= (in->min ? in->min : 1))
     return in->current;
   memory->low_since_ms = now;
-  snprintf(reason, AUTOSCALE_REASON, "every figure has been below half of its target for %lld s", (long long)(cooldown / 1000));
+  snprintf(reason, AUTOSCALE_REASON, "all metrics have been below half their targets for %lld s", (long long)(cooldown / 1000));
   return in->current - 1;
 }
 
@@ -122,16 +122,16 @@ uint32_t autoscale_decide(const struct autoscale_input *in, struct autoscale_mem
     memory->grown_ms = now; /* this master counts requests from now on */
   if (want < min) {
     want = min;
-    snprintf(reason, AUTOSCALE_REASON, "at least %u are wanted", min);
+    snprintf(reason, AUTOSCALE_REASON, "the minimum is %u", min);
   } else if (want > max) {
     want = max;
-    snprintf(reason, AUTOSCALE_REASON, "at most %u are allowed", max);
+    snprintf(reason, AUTOSCALE_REASON, "the maximum is %u", max);
   } else if (want == 0) {
     want = in->waiting ? 1 : 0;
-    snprintf(reason, AUTOSCALE_REASON, "a request waits for an instance");
+    snprintf(reason, AUTOSCALE_REASON, "a request is waiting for an instance");
   } else if (may_sleep(in, memory, now)) {
     want = 0;
-    snprintf(reason, AUTOSCALE_REASON, "no request came for the cooldown");
+    snprintf(reason, AUTOSCALE_REASON, "no requests during the cooldown period");
   } else {
     want = grow(in, memory, now, reason);
     want = want > max ? max : want;

@@ -19,13 +19,13 @@ enum canary_verdict canary_judge(const Model__CanaryAnalysis *rules, const struc
   uint64_t p95_ms = PB_GET(rules, p95_ms, 0);
   reason[0] = 0;
   if (canary->requests < CANARY_REQUESTS_MIN) {
-    snprintf(reason, CANARY_REASON, "%" PRIu64 " of %u requests that the analysis needs", canary->requests, CANARY_REQUESTS_MIN);
+    snprintf(reason, CANARY_REASON, "%" PRIu64 " of %u requests required for analysis", canary->requests, CANARY_REQUESTS_MIN);
     return CANARY_WAITS;
   }
   /* An old revision that fails as often shows that the cause is elsewhere. */
   if (canary->errors_5xx + canary->failed >= FAILURES_MIN && errors > limit && errors > 2 * old) {
-    snprintf(reason, CANARY_REASON, "%.1f %% of its %" PRIu64 " requests failed, above %g %%; %.1f %% of the old revision's", errors,
-             canary->requests, limit, old);
+    snprintf(reason, CANARY_REASON, "%.1f%% of its %" PRIu64 " requests failed, above %g%% (previous revision: %.1f%%)", errors, canary->requests,
+             limit, old);
     return CANARY_BAD;
   }
   int64_t after = (int64_t)PB_GET(rules, after_ms, AFTER_MS);

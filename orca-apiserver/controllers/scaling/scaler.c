@@ -200,11 +200,11 @@ static void promote(struct round *r, const Model__Service *old, uint64_t mod, co
     PB_SET(&changed, stepped_revision, old->revision);
     PB_SET(&changed, canary_step, next);
     writer_service_event(r->scaler->ctx->writer, r->txn, NULL, "service.promoted", old->project, old->name,
-                         "revision %" PRIu64 " gets %" PRIu32 " %% of the requests: its analysis is good", old->revision, deploy->steps[next]);
+                         "revision %" PRIu64 " receives %" PRIu32 "%% of traffic: canary analysis passed", old->revision, deploy->steps[next]);
   } else {
     PB_SET(&changed, promoted_revision, old->revision);
     writer_service_event(r->scaler->ctx->writer, r->txn, NULL, "service.promoted", old->project, old->name,
-                         "revision %" PRIu64 " replaces the old one: its analysis is good", old->revision);
+                         "revision %" PRIu64 " was promoted: canary analysis passed", old->revision);
   }
   put(r, &changed, mod);
 }
@@ -370,5 +370,5 @@ const struct controller_ops scaling_controller = {
     .run = on_timer,
     .stop = stop,
     .requests_wait = run,
-    .not_stored = "the number of instances was not changed",
+    .not_stored = "failed to change the replica count",
 };

@@ -75,7 +75,7 @@ static void on_result_stored(void *arg, bool succeeded, uint64_t revision, const
   struct delivery *d = arg;
   (void)succeeded; /* else somebody has deleted the message meanwhile */
   if (err)
-    log_warn("the result of a message was not stored: it may be delivered again", "key", d->key, "error", err->msg);
+    log_warn("failed to store a delivery result: the message may be delivered again", "key", d->key, "error", err->msg);
   if (err || d->t->controller.stopped)
     on_result_seen(d);
   else
@@ -113,7 +113,7 @@ static void on_answer(void *arg, const struct http_answer *answer, const struct 
   d->counts->delivered++;
   d->counts->failed += err || answer->status != 200;
   d->counts->us += (uint64_t)(loop_now(d->t->ctx->loop) - d->started) / 1000;
-  store_result(d, err ? err->msg : answer->status == 200 ? "" : answer->len ? (const char *)answer->body : "the instance refused it");
+  store_result(d, err ? err->msg : answer->status == 200 ? "" : answer->len ? (const char *)answer->body : "the instance rejected the message");
 }
 
 /* False: no instance can take it now. */
@@ -149,7 +149,7 @@ static bool deliver(struct triggers *t, const char *key, const Model__QueueMessa
                           &err);
   if (d->request)
     return true;
-  log_warn("a message can't be delivered", "key", key, "error", err.msg);
+  log_warn("failed to deliver a message", "key", key, "error", err.msg);
   delivery_free(d);
   return false;
 }

@@ -52,7 +52,7 @@ static Model__VolumeRecord *create_record(struct volume_edit *edit, const struct
   volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_READY);
   add_copy(edit, record, c, MODEL__COPY_ROLE__COPY_CURRENT);
 
-  volume_edit_event(edit, record, "info", "volume.adopted", "keeps the data that %s has written to its image's VOLUME %.200s, on %s",
+  volume_edit_event(edit, record, "info", "volume.adopted", "preserves the data that %s wrote to its image's VOLUME %.200s, on %s",
                     c->volume->service, c->volume->path, c->node);
   return record;
 }

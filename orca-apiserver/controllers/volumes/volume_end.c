@@ -47,7 +47,7 @@ static void on_holder_item(void *arg, const uint8_t *body, size_t len) {
   if (end->ready)
     end->changed(end->arg);
   else
-    fail(end, "its answer is not understood");
+    fail(end, "invalid response");
   pb_free(item);
 }
 
@@ -56,7 +56,7 @@ static void on_holder_done(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
   end->holder = NULL;
-  fail(end, "the container with the volumes has ended");
+  fail(end, "the volume helper container exited");
 }
 
 static void on_holder_failed(void *arg, const struct err *why) {
@@ -73,7 +73,7 @@ int volume_end_open(struct volume_end *end, struct err *err) {
   struct bus_conn *conn = end->ctx->nodes->agent(end->ctx->host, end->node);
   Node__HoldVolumes hold = NODE__HOLD_VOLUMES__INIT;
   if (!conn)
-    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
+    return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", end->node);
   hold.operation = PB_BORROW(end->operation);
   end->holder = bus_call(conn, NODE_CALL(HOLD_VOLUMES, hold_volumes, &hold), 0, &ops, end);
   return 0;
@@ -98,7 +98,7 @@ int volume_end_pause(struct volume_end *end, bool resume, struct err *err) {
   struct bus_conn *conn = end->ctx->nodes->agent(end->ctx->host, end->node);
   Node__PauseVolumes pause = NODE__PAUSE_VOLUMES__INIT;
   if (!conn)
-    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
+    return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", end->node);
   pause.operation = PB_BORROW(end->operation);
   PB_SET(&pause, resume, resume);
   end->pause = bus_call(conn, NODE_CALL(PAUSE_VOLUMES, pause_volumes, &pause), PAUSE_LIMIT, &ops, end);
@@ -182,7 +182,7 @@ static void on_run_item(void *arg, const uint8_t *body, size_t len) {
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   const Node__ExecOutput *out = item && item->body_case == NODE__ITEM__BODY_EXEC ? item->exec : NULL;
   if (!out) {
-    fail(end, "its answer is not understood");
+    fail(end, "invalid response");
   } else {
     end->bytes += out->out.len;
     if (out->err.len)
@@ -208,7 +208,7 @@ static void on_run_done(void *arg, const uint8_t *body, size_t len) {
   (void)len;
   end->run = NULL;
   if (end->running)
-    fail(end, "a program has ended without a result");
+    fail(end, "a helper process exited without a result");
 }
 
 static void on_run_failed(void *arg, const struct err *why) {
@@ -222,7 +222,7 @@ int volume_end_run(struct volume_end *end, const char *const *argv, bool with_in
   struct bus_conn *conn = end->ctx->nodes->agent(end->ctx->host, end->node);
   Node__StartExec start = NODE__START_EXEC__INIT;
   if (!conn)
-    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", end->node);
+    return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", end->node);
   bus_call_cancel(end->run);
   end->run = NULL;
   while (argv[start.n_argv] && start.n_argv < VOLUME_END_WORDS_MAX)

@@ -63,7 +63,7 @@ static struct volume_transfer *step_move(struct volume_moves *moves, struct volu
   if (!op->runner) {
     note(edit, group, moves->runner, NULL);
   } else if (strcmp(op->runner, moves->runner) != 0 || (!transfer && op->phase != PHASE(FILL))) {
-    volume_operation_fail(edit, group, "the master that copied it has stopped, or does not lead any more");
+    volume_operation_fail(edit, group, "the master coordinating the copy stopped or lost leadership");
   } else {
     transfer = transfer ? transfer : volume_transfer_start(moves->ctx, group, moves->changed, moves->arg);
     follow_transfer(edit, group, transfer);

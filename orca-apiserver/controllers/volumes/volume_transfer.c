@@ -116,8 +116,9 @@ static void check_room(struct volume_transfer *t) {
   uint64_t size = t->status.size = strtoull(buf_str(&t->source.text), NULL, 10), there = strtoull(buf_str(&t->target.text), &rest, 10);
   uint64_t room = strtoull(rest, NULL, 10);
   check_exit(t, &t->source, "measuring the volumes");
-  check_exit(t, &t->target, "measuring the room");
-  snprintf(why, sizeof why, "it does not fit: %" PRIu64 " MiB, and %s has %" PRIu64 " MiB free", size >> 20, t->target.node, room >> 20);
+  check_exit(t, &t->target, "checking free disk space");
+  snprintf(why, sizeof why, "not enough disk space: %" PRIu64 " MiB required, but %s has %" PRIu64 " MiB free", size >> 20, t->target.node,
+           room >> 20);
   t->status.no_room = !t->status.error[0] && room + there < size + size / 20;
   if (t->status.no_room)
     fail(t, why);
@@ -131,13 +132,13 @@ static void check_round(struct volume_transfer *t) {
   /* When one side fails, so does the other. The sender's rsync prints the errors of both. */
   if (t->status.no_room) {
     char why[120];
-    snprintf(why, sizeof why, "it does not fit: the disk of %s is full", b->node);
+    snprintf(why, sizeof why, "not enough disk space: the disk on %s is full", b->node);
     fail(t, why);
   }
   check_exit(t, a, "copying the volumes");
   check_exit(t, b, "writing the volumes");
   if (reports && !reported)
-    fail(t, "the sender has not reported on its round");
+    fail(t, "the source node did not report the result of its copy pass");
   t->course.still &= !a->exit_code && !b->exit_code;
 }
 
@@ -174,17 +175,17 @@ static void check_result(struct volume_transfer *t) {
     break;
   case STEP_RESUME: /* the node's own reason for an early end comes first */
     if (!t->course.still && !t->course.hooks)
-      fail(t, "files have changed during the pause: a container has started meanwhile, or something else writes to the volumes");
+      fail(t, "files changed while the containers were paused: a container was started, or another process is writing to the volumes");
     break;
   case STEP_COMPARE:
     check_exit(t, a, "comparing the volumes");
     check_exit(t, b, "comparing the volumes");
     if (a->lines != b->lines || memcmp(a->digest, b->digest, sizeof a->digest) != 0)
-      fail(t, "the copy is not the same");
+      fail(t, "the copy does not match the source");
     break;
   case STEP_FLUSH:
   case STEP_SYNC:
-    check_exit(t, b, "writing the volumes to the disk");
+    check_exit(t, b, "flushing the volumes to disk");
     snprintf(t->status.mark, sizeof t->status.mark, "%s", t->course.mark);
     break;
   case STEP_OPEN:
@@ -200,7 +201,7 @@ static bool has_ended(struct volume_transfer *t) {
   const struct volume_end *a = &t->source, *b = &t->target;
   if (t->step == STEP_OPEN && (!a->holder || !b->holder)) {
     if (loop_now(t->ctx->loop) > t->open_until)
-      fail(t, "a node has not learned of the copying");
+      fail(t, "a node did not acknowledge the transfer");
     t->started = false;
     loop_timer_in(t->ctx->loop, &t->timer, OPEN_EVERY);
   }

@@ -120,6 +120,6 @@ const struct controller_ops volumes_controller = {
     .stored = on_stored,
     .stop = stop,
     .changed = on_changed,
-    .not_stored = "a volume's record was not stored",
+    .not_stored = "failed to store a volume record",
     .after_error = BUSY,
 };

@@ -15,7 +15,7 @@ static int check_single_user(const Model__Service *service, const Model__Service
   const Model__DeployPolicy *deploy = spec->deploy;
   if (deploy && (deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY || deploy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN))
     return err_set(err, ERR_UNPROCESSABLE,
-                   "volume %s/%s keeps the data of the image's VOLUME, so two revisions cannot run side by side: remove `strategy`, or set "
+                   "volume %s/%s holds the data of the image's VOLUME, so two revisions cannot run side by side: remove `strategy`, or set "
                    "`keep_image_volumes = false` to run without the data",
                    record->project, record->name);
 
@@ -49,8 +49,10 @@ static int check_amended(const struct api_cache *cache, const Model__ServiceSpec
     return 0;
 
   if (spec_check_all(amended, cluster, &cause) < 0)
-    return err_set(err, ERR_UNPROCESSABLE,
-                   "invalid with the volume for the image's VOLUME (%.250s): change that, or set `keep_image_volumes = false`", cause.msg);
+    return err_set(
+        err, ERR_UNPROCESSABLE,
+        "the spec conflicts with the volume created for the image's VOLUME (%.250s): change that setting, or set `keep_image_volumes = false`",
+        cause.msg);
   return 0;
 }
 

@@ -15,13 +15,12 @@
 static int check_count(const struct api_cache *cache, const Model__Service *old, uint32_t members, struct err *err) {
   size_t nodes = api_records(cache, API_NODES).count;
   if (members > MEMBERS_MAX)
-    return err_set(err, ERR_UNPROCESSABLE, "a service has at most %u members", MEMBERS_MAX);
+    return err_set(err, ERR_UNPROCESSABLE, "a service can have at most %u members", MEMBERS_MAX);
   if (members <= nodes || members == 1 || (spec_has_members(api_service_spec(cache, old)) && members <= old->replicas))
     return 0;
-  return err_set(
-      err, ERR_UNPROCESSABLE,
-      "%u members need %u nodes, and the cluster has %zu: add servers (`orcactl token create --join` prints the command), or ask for fewer", members,
-      members, nodes);
+  return err_set(err, ERR_UNPROCESSABLE,
+                 "%u members need %u nodes, but the cluster has %zu: add servers with `orcactl token create --join`, or reduce the replica count",
+                 members, members, nodes);
 }
 
 /* ---- names ---- */
@@ -54,10 +53,10 @@ static int check_names(const Model__ServiceSpec *spec, uint32_t members, const M
     if (!member || member > members || !share_names(spec, other, cluster))
       continue;
     if (strcmp(spec->project, other->project) != 0)
-      return err_set(err, ERR_UNPROCESSABLE, "%s is the name of a member, and of a service of another project on the same network: rename yours",
-                     name);
-    return err_set(err, ERR_UNPROCESSABLE, "%s is the name of member %u of %s, and a name of the service %s: rename one of them", name, member,
-                   spec->name, other->name);
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "hostname %s is used by both a member and a service in different projects on the same network: rename your service", name);
+    return err_set(err, ERR_UNPROCESSABLE, "hostname %s is used by both member %u of %s and service %s: rename one of them", name, member, spec->name,
+                   other->name);
   }
   return 0;
 }
@@ -72,8 +71,9 @@ static int check_users(const Model__ServiceSpec *spec, const Model__ServiceSpec 
   for (size_t i = 0; i < spec->n_volumes && strcmp(spec->project, other->project) == 0; i++) {
     const Model__Volume *same = api_spec_volume(other, spec->volumes[i]->source);
     if (same && has_slots(spec, spec->volumes[i]) && !has_slots(other, same))
-      return err_set(err, ERR_UNPROCESSABLE, "each member of %s has a volume %s of its own, so %s can't have it too: give one of them another volume",
-                     spec->name, same->source, other->name);
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "each member of %s has its own volume %s, so %s cannot share it: use a different volume for one of the services", spec->name,
+                     same->source, other->name);
   }
   return 0;
 }
@@ -94,11 +94,11 @@ static int check_data(const struct api_cache *cache, const Model__ServiceSpec *s
   volume_id(id, spec->project, volume->source, "");
   if (wants_slots && !volume_exists(itself))
     return err_set(err, ERR_UNPROCESSABLE,
-                   "nodes have volumes %s of their own, and members would begin with empty ones: stop its service, and give "
-                   "one to member 1 with `orcactl volume rename %s@%s %s@1`",
+                   "%s is a per-node volume, so members would start with empty volumes: stop its service, then assign one to member 1 with `orcactl "
+                   "volume rename %s@%s %s@1`",
                    id, id, of_node->slot, id);
   volume_why_other_kind(id, wants_slots, why);
-  return err_set(err, ERR_UNPROCESSABLE, "%s; or name another volume", why);
+  return err_set(err, ERR_UNPROCESSABLE, "%s; or use another volume", why);
 }
 
 /* ---- a deploy ---- */
@@ -107,7 +107,7 @@ static int check_release(const struct api_cache *cache, const Model__ServiceSpec
   struct api_records all = api_records(cache, API_NODE_STATUS);
   for (const Model__NodeStatus *node; (spec->identity || (spec->backup && spec->backup->n_command)) && (node = api_next(&all));)
     if (node->version && !node->takes_members)
-      return err_set(err, ERR_UNPROCESSABLE, "node %s runs an earlier release, which does not know `%s`: finish `orcactl update` first",
+      return err_set(err, ERR_UNPROCESSABLE, "node %s runs an earlier release, which does not support `%s`: finish `orcactl update` first",
                      PB_STR(node->name), spec->identity ? "identity" : "backup.command");
   return 0;
 }
@@ -179,7 +179,7 @@ int api_members_check_scale(const struct api_cache *cache, const Model__Service 
   if (!spec_has_members(spec) || replicas <= service->replicas)
     return 0;
   if (replicas > 1 && spec->placement && *PB_STR(spec->placement->node))
-    return err_set(err, ERR_UNPROCESSABLE, "its [service.placement] names one node, and each member needs another");
+    return err_set(err, ERR_UNPROCESSABLE, "[service.placement] specifies a single node, but each member needs its own node");
   for (const Model__Service *other; (other = api_next(&all));)
     if (api_service_spec(cache, other) && check_names(spec, replicas, api_service_spec(cache, other), api_cache_cluster(cache, NULL), err) < 0)
       return -1;

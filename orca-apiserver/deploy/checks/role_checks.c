@@ -22,8 +22,8 @@ static const char *why_docker_answers(const struct api_cache *cache, const struc
   if (cluster_has_overlay(cache))
     return NULL;
   if (!local_dns)
-    return "on a cluster with loopback addresses Docker answers for names, and knows no roles: set local_dns = true in node.toml (`make up` does as "
-           "root), or give the nodes real addresses";
+    return "a cluster with loopback addresses uses Docker's DNS, which does not support roles: set local_dns = true in node.toml (`make up` does "
+           "this when run as root), or give the nodes routable addresses";
   spec_networks(spec, set->cluster ? set->cluster : api_cache_cluster(cache, NULL), &networks);
   return networks.count > 1 ? "on a cluster with loopback addresses, a service with roles can be on one network only" : NULL;
 }
@@ -38,7 +38,7 @@ void api_roles_check_deploy(const struct api_cache *cache, const struct spec_set
     if (why)
       spec_fault_add(faults, "", 0, 0, path, "%s", why);
     else if (earlier && (spec->n_roles || spec->n_checks))
-      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not know `%s`: finish `orcactl update` first", earlier,
+      spec_fault_add(faults, "", 0, 0, path, "node %s runs an earlier release, which does not support `%s`: finish `orcactl update` first", earlier,
                      key);
   }
 }

@@ -173,7 +173,7 @@ int preview_check_isolated(const struct api_cache *cache, const struct keyring *
   int rc = preview_find_servers(cache, keyring, preview->from, &servers, err);
   if (rc == 0 && servers.count)
     rc = err_set(err, ERR_DENIED,
-                 "an earlier release created this preview without isolation from production's servers: run `orcactl env rm %s` and recreate it",
+                 "an earlier release created this preview without isolation from production's servers: run `orcactl preview rm %s` and recreate it",
                  preview->name);
 
   api_smap_clear(&servers, NULL);

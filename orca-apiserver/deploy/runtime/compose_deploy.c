@@ -83,7 +83,7 @@ static void warn_of_orphans(const struct api_cache *cache, const struct spec_set
     if (temporary || is_sent(set, project, walk.name) || compose_deploy_is_inactive(set, project, walk.name))
       continue;
 
-    const char *advice = "`orcactl deploy --prune` removes it";
+    const char *advice = "remove it with `orcactl deploy --prune`";
     if (was_created_in_web_ui(walk.service ? walk.service->origins : job->origins))
       advice = "it was created in the web UI";
 

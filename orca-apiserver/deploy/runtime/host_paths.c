@@ -215,7 +215,7 @@ static char *warning_of(const struct api_cache *cache, const struct path_user *u
   }
 
   if (!path->n_present_on && !path->n_empty_on)
-    return xstrdup("exists on no node. A new path is created as an empty directory");
+    return xstrdup("does not exist on any node, and will be created as an empty directory");
   return NULL;
 }
 

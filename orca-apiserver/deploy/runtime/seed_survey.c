@@ -67,7 +67,7 @@ static void on_reply(void *arg, const uint8_t *body, size_t len) {
 
 static void on_failed(void *arg, const struct err *why) {
   AUTO_FREE struct question *question = arg;
-  log_warn("a synced directory was not checked", "volume", question->volume, "error", why->msg);
+  log_warn("failed to check a synced directory", "volume", question->volume, "error", why->msg);
 
   struct seed_findings *findings = &question->survey->findings;
   api_text_copy(findings->unchecked, sizeof findings->unchecked, question->volume);

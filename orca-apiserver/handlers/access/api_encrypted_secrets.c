@@ -33,7 +33,7 @@ static void on_changed(void *arg, int status, const json_t *answer) {
     buf_add_str(&d->request->out, text);
     api_reply_text(d->request, status, "application/json");
   } else {
-    api_fail_with(d->request, ERR_INTERNAL, "the secrets were not set");
+    api_fail_with(d->request, ERR_INTERNAL, "failed to set the secrets");
   }
   free(text);
   finish(d);
@@ -221,7 +221,7 @@ void api_post_encrypted_secrets(struct api_request *r) {
     return;
   }
   if (!*project || !file || json_object_size(r->json) != 1) {
-    api_fail_with(r, ERR_INVALID, *project ? "want `file`, the text of a secrets.enc.toml, and nothing else" : "project: name one");
+    api_fail_with(r, ERR_INVALID, *project ? "expected only `file`, the contents of a secrets.enc.toml" : "project: is required");
     return;
   }
   struct decrypting *d = xmalloc(sizeof *d);

@@ -12,8 +12,9 @@
 
 static const char policy[] = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
                              "form-action 'none'; frame-ancestors 'none'";
-static const char missing[] = "This build of orca has no web page, since npm was missing. `make web` builds it, and the Debian packages contain it.\n"
-                              "The API is below /api/v1/, and orcactl works.\n";
+static const char missing[] = "This build of orca does not include the web UI because npm was not installed. Run `make web`, or install the "
+                              "Debian packages.\n"
+                              "You can still use orcactl and the API at /api/v1/.\n";
 
 /* Name and value in turn. The first two are left out for files that are not compressed. */
 static const char *const page_headers[] = {"Content-Encoding",
@@ -103,5 +104,5 @@ void api_get_page(struct api_request *r) {
 void api_get_page_file(struct api_request *r) {
   bool named = r->param[0] != '.' && strspn(r->param, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") == strlen(r->param);
   if (!named || !reply_file(r, r->param, asset_headers))
-    api_fail_with(r, ERR_NOT_FOUND, "the web page has no file %.100s", r->param);
+    api_fail_with(r, ERR_NOT_FOUND, "web UI file not found: %.100s", r->param);
 }

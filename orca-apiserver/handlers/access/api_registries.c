@@ -55,10 +55,10 @@ static void read_body(const json_t *body, struct login *l, struct spec_faults *f
   json_object_foreach((json_t *)(uintptr_t)body, key, value) {
     const char *text = json_string_value(value);
     if (!text || !*text) {
-      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "must be a text");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "must be a string");
     } else if (strcmp(key, "host") == 0) {
       if (!image_ref_registry_host(text, l->host))
-        api_fault(faults, key, "must be the registry's host as in names of images: registry.example.com, localhost:5000");
+        api_fault(faults, key, "must be the registry host as it appears in image names, such as registry.example.com or localhost:5000");
     } else if (strcmp(key, "username") == 0) {
       if ((size_t)snprintf(l->username, sizeof l->username, "%s", text) >= sizeof l->username)
         api_fault(faults, key, "is too long");
@@ -67,7 +67,7 @@ static void read_body(const json_t *body, struct login *l, struct spec_faults *f
         api_fault(faults, key, "is too long");
       buf_add_str(&l->password, text);
     } else {
-      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: host, username and password are known");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: expected host, username or password");
     }
   }
   if (!faults->count && !l->host[0])
@@ -84,13 +84,13 @@ static int build_login(struct api_write *w, struct storec_txn *txn, struct err *
   char id[KEY_MAX];
   const Model__Registry *old = registry_get(&w->api->cache, l->project, l->host, &mod);
   if (!old && api_records(&w->api->cache, API_REGISTRIES).count >= REGISTRIES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "there can be at most %u logins", REGISTRIES_MAX);
+    return err_set(err, ERR_TOO_LARGE, "the limit of %u registry credentials has been reached", REGISTRIES_MAX);
   PB_SET(&l->registry, updated_ms, api_now_ms(w->api));
   registry_id(l->project, l->host, id);
   if (secrets_put_internal(&w->api->cache, l->ring, SECRETS_OF_REGISTRIES, id, &l->password, l->registry.updated_ms, txn, err) < 0)
     return -1;
   api_put(txn, API_REGISTRIES, id, mod, &l->registry.base);
-  api_service_event(w->api, txn, w->request, "registry.login", l->project, "", "login of %s as %s", l->host, l->username);
+  api_service_event(w->api, txn, w->request, "registry.login", l->project, "", "credentials for %s set (user %s)", l->host, l->username);
   return 0;
 }
 
@@ -134,11 +134,11 @@ static int build_logout(struct api_write *w, struct storec_txn *txn, struct err 
   char host[REGISTRY_HOST_MAX], id[KEY_MAX];
   uint64_t mod;
   if (!image_ref_registry_host(w->request->param, host) || !registry_get(&w->api->cache, project, host, &mod))
-    return err_set(err, ERR_NOT_FOUND, "no login of %.100s for %s", w->request->param, *project ? project : "all projects");
+    return err_set(err, ERR_NOT_FOUND, "no %.100s credentials found for %s", w->request->param, *project ? project : "all projects");
   registry_id(project, host, id);
   api_put(txn, API_REGISTRIES, id, mod, NULL);
   secrets_delete_internal(SECRETS_OF_REGISTRIES, id, txn);
-  api_service_event(w->api, txn, w->request, "registry.logout", project, "", "the login of %s was deleted", host);
+  api_service_event(w->api, txn, w->request, "registry.logout", project, "", "credentials for %s were deleted", host);
   return 0;
 }
 

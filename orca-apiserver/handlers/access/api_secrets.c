@@ -23,7 +23,8 @@
 static bool name_is_good(struct api_request *r, const char *name) {
   if (spec_secret_name_valid(name, strlen(name)))
     return true;
-  api_fail_with(r, ERR_INVALID, "a secret's name is a letter or _, then letters, digits, _ . - (%d at most)", SPEC_SECRET_NAME_MAX);
+  api_fail_with(r, ERR_INVALID, "a secret name must start with a letter or _ and contain only letters, digits, _, . and - (at most %d characters)",
+                SPEC_SECRET_NAME_MAX);
   return false;
 }
 
@@ -41,7 +42,7 @@ static bool find_scope(struct api_request *r, char scope[64]) {
   if (!api_request_flag(r, "cluster"))
     return api_find_scope(r, scope);
   if (api_request_query(r, "project")) {
-    api_fail_with(r, ERR_INVALID, "project and cluster: want one of them");
+    api_fail_with(r, ERR_INVALID, "project and cluster are mutually exclusive");
     return false;
   }
   snprintf(scope, 64, SECRETS_OF_CLUSTER);
@@ -365,7 +366,7 @@ static void target(struct api_request *r, const char *project, const char *name)
 static int copy_value(struct value *v, const char *name, const void *data, size_t len, struct err *err) {
   api_text_copy(v->name, sizeof v->name, name); /* its length was checked */
   if (len > SECRETS_VALUE_MAX)
-    return err_set(err, ERR_TOO_LARGE, "%s: a value has at most %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
+    return err_set(err, ERR_TOO_LARGE, "%s: the value exceeds the limit of %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
   v->data = xmemdup(data, len);
   v->len = len;
   return 0;
@@ -375,13 +376,14 @@ static int take_base64(struct value *v, const char *name, const char *base64, si
   static const size_t most = CRYPTO_BASE64_LEN(SECRETS_VALUE_MAX);
   api_text_copy(v->name, sizeof v->name, name); /* its length was checked */
   if (len > most)
-    return err_set(err, ERR_TOO_LARGE, "%s: a value has at most %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
+    return err_set(err, ERR_TOO_LARGE, "%s: the value exceeds the limit of %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
   v->data = xmalloc(len + 1);
   if (crypto_from_base64(base64, len, v->data, len, &v->len) < 0) {
     v->len = 0;
-    return err_set(err, ERR_INVALID, "value_base64: not base64");
+    return err_set(err, ERR_INVALID, "value_base64: invalid base64");
   }
-  return v->len <= SECRETS_VALUE_MAX ? 0 : err_set(err, ERR_TOO_LARGE, "%s: a value has at most %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
+  return v->len <= SECRETS_VALUE_MAX ? 0
+                                     : err_set(err, ERR_TOO_LARGE, "%s: the value exceeds the limit of %zu KiB", v->name, SECRETS_VALUE_MAX >> 10);
 }
 
 void api_put_secret(struct api_request *r) {
@@ -391,7 +393,7 @@ void api_put_secret(struct api_request *r) {
   target(r, project, r->param);
   const json_t *plain = json_object_get(r->json, "value"), *base64 = json_object_get(r->json, "value_base64");
   if (json_object_size(r->json) != 1 || !(json_is_string(plain) || json_is_string(base64))) {
-    api_fail_with(r, ERR_INVALID, "want one of `value`, a string, and `value_base64`");
+    api_fail_with(r, ERR_INVALID, "expected either `value` (a string) or `value_base64`");
     return;
   }
   struct change *c = change_new(r, project, 1);
@@ -416,11 +418,11 @@ void api_post_secrets(struct api_request *r) {
   size_t count = json_object_size(all);
   api_audit_target(r, project_of(project), "%zu secrets of %s", count, is_of_cluster(project) ? "the cluster" : *project ? project : "all");
   if (!json_is_object(all) || json_object_size(r->json) != 1) {
-    api_fail_with(r, ERR_INVALID, "want `secrets`, an object of names and values, and nothing else");
+    api_fail_with(r, ERR_INVALID, "expected only `secrets`, an object of names and values");
     return;
   }
   if (!count || count > IMPORT_MAX) {
-    api_fail_with(r, ERR_INVALID, "secrets: from 1 to %d at once", IMPORT_MAX);
+    api_fail_with(r, ERR_INVALID, "secrets: expected 1 to %d entries", IMPORT_MAX);
     return;
   }
   struct change *c = change_new(r, project, count);
@@ -428,7 +430,9 @@ void api_post_secrets(struct api_request *r) {
   int rc = 0;
   json_object_foreach(all, name, value) {
     if (!spec_secret_name_valid(name, strlen(name)))
-      rc = err_set(&err, ERR_INVALID, "secrets: a name is a letter or _, then letters, digits, _ . - (%d at most)", SPEC_SECRET_NAME_MAX);
+      rc = err_set(&err, ERR_INVALID,
+                   "secrets: a name must start with a letter or _ and contain only letters, digits, _, . and - (at most %d characters)",
+                   SPEC_SECRET_NAME_MAX);
     else if (!json_is_string(value))
       rc = err_set(&err, ERR_INVALID, "secrets.%s: must be a string", name);
     else
@@ -538,7 +542,7 @@ static int build_rotation(struct api_write *w, struct storec_txn *txn, struct er
     return -1;
   memcpy(t->id, t->ring->next.id, sizeof t->id);
   put_current(txn, t->id, mod);
-  api_service_event(w->api, txn, w->request, "secret.key_rotated", "", "", "%" PRIu64 " secrets are encrypted with key %s", t->resealed, t->id);
+  api_service_event(w->api, txn, w->request, "secret.key_rotated", "", "", "%" PRIu64 " secrets were re-encrypted with key %s", t->resealed, t->id);
   return 0;
 }
 

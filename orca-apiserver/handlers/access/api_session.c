@@ -35,7 +35,7 @@ void api_post_session(struct api_request *r) {
     return;
   }
   page_session_set_cookie(r, text, (expires_ms - now) / 1000);
-  api_audit_target(r, "", "session of the web page");
+  api_audit_target(r, "", "web UI session");
   api_audit_record(r, 200, "ok");
   api_get_session(r);
 }
@@ -69,7 +69,7 @@ static void answer_end(struct api_write *w) {
 /* After a failure the browser keeps the cookie, with which it can try again. */
 void api_delete_session(struct api_request *r) {
   if (r->who.session) {
-    api_audit_target(r, "", "session of the web page");
+    api_audit_target(r, "", "web UI session");
     api_write_start(r, build_end, answer_end, NULL, NULL);
   } else if (!r->api->synced) {
     api_fail_with(r, ERR_UNAVAILABLE, "not ready: %s", r->api->not_ready_reason);
@@ -99,9 +99,9 @@ void api_post_session_link(struct api_request *r) {
   struct err err;
   const Model__Token *token = api_auth_token(&r->api->cache, &r->who);
   int64_t now = api_now_ms(r->api), expires_ms = now + SESSION_LINK_MS;
-  api_audit_target(r, "", "link to the web page");
+  api_audit_target(r, "", "web UI login link");
   if (r->who.session) { /* the new login would outlive this one, and its Log out */
-    api_fail_with(r, ERR_DENIED, "a link needs the token itself: `orcactl web` prints one");
+    api_fail_with(r, ERR_DENIED, "creating a login link requires an API token: run `orcactl web`");
     return;
   }
   if (session_link_make(&r->api->cache, &r->api->keyring, &r->who, now, code, &err) < 0) {
@@ -122,7 +122,7 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   struct api_principal who = {0};
   w->request->who = who;
   if (!session_link_check(&w->api->cache, &w->api->keyring, w->ctx, api_now_ms(w->api), &who))
-    return err_set(err, ERR_UNAUTHENTICATED, "this link has been used, or has expired: `orcactl web` prints a new one");
+    return err_set(err, ERR_UNAUTHENTICATED, "this link has expired or was already used: run `orcactl web` to get a new one");
   w->request->who = who;
   return build_end(w, txn, err);
 }
@@ -148,9 +148,9 @@ static void free_code(void *code) {
 /* The code is in a header, which pages of other hosts can't send and no log has. */
 void api_post_session_by_link(struct api_request *r) {
   const char *code = api_request_header(r, "Orca-Link");
-  api_audit_target(r, "", "session of the web page");
+  api_audit_target(r, "", "web UI session");
   if (!code || strlen(code) >= SESSION_TEXT_MAX)
-    api_fail_with(r, ERR_INVALID, "the header Orca-Link must have the code of a link");
+    api_fail_with(r, ERR_INVALID, "the Orca-Link header must contain a login link code");
   else if (!r->api->synced)
     api_fail_with(r, ERR_UNAVAILABLE, "not ready: %s", r->api->not_ready_reason);
   else

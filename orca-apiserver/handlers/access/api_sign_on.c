@@ -76,7 +76,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   int64_t now = api_now_ms(w->api);
   Model__Token token = MODEL__TOKEN__INIT;
   if (!name)
-    return err_set(err, ERR_CONFLICT, "there is another token named %s", s->user.long_name);
+    return err_set(err, ERR_CONFLICT, "a token named %s already exists", s->user.long_name);
   api_audit_target(w->request, "", "session of %s", name);
   snprintf(role, sizeof role, "%s", api_role_text(s->user.role));
   if (old && old->hash.len == sizeof s->hash) /* sessions on other devices go on */
@@ -95,7 +95,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   PB_SET(&token, expires_ms, now + OIDC_TOKEN_MS);
   api_put(txn, API_TOKENS, name, mod, &token.base);
   if (!old)
-    api_service_event(w->api, txn, w->request, "token.created", "", "", "token %s: %s of all projects, by single sign-on", name, role);
+    api_service_event(w->api, txn, w->request, "token.created", "", "", "token %s: %s for all projects, via single sign-on", name, role);
   return 0;
 }
 
@@ -109,7 +109,7 @@ static void answer(struct api_write *w) {
   r->who.session = 0; /* the request may have had the cookie of an earlier login */
   if (!token || !api_auth_principal(token, api_now_ms(r->api), &r->who) ||
       session_make(&r->api->cache, &r->api->keyring, &r->who, api_now_ms(r->api) + OIDC_TOKEN_MS, text, &err) < 0) {
-    api_fail_with(r, ERR_UNAVAILABLE, "the session can't be made: log in again");
+    api_fail_with(r, ERR_UNAVAILABLE, "failed to create the session: log in again");
     return;
   }
   page_session_set_cookie(r, text, OIDC_TOKEN_MS / 1000);
@@ -153,7 +153,7 @@ static void on_ended(void *arg, const struct child_result *result) {
   } else if (settings_of(r->api) && !s->returns && endpoint) {
     go_there(s, said);
   } else {
-    api_fail_with(r, ERR_UNAVAILABLE, "single sign-on does not work: %.300s", why ? why : "the provider did not answer in time");
+    api_fail_with(r, ERR_UNAVAILABLE, "single sign-on failed: %.300s", why ? why : "the identity provider timed out");
     sign_on_free(s);
   }
   json_decref(said);
@@ -180,7 +180,7 @@ static int find_address(struct api_request *r, char out[400], struct err *err) {
   const char *host = api_request_header(r, "Host"), *proto = api_request_header(r, "X-Forwarded-Proto");
   bool plain = host && *host && strlen(host) < 300 && !host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-[]")];
   if (!plain)
-    return err_set(err, ERR_INVALID, "the request has no valid Host");
+    return err_set(err, ERR_INVALID, "the request has no valid Host header");
   snprintf(out, 400, "%s://%s/api/v1/session/callback", proto && strcmp(proto, "https") == 0 ? "https" : "http", host);
   return 0;
 }
@@ -191,7 +191,7 @@ static void start(struct api_request *r, const char *login, const char *code) {
   struct err err;
   uint8_t number[32];
   if (!s) {
-    api_fail_with(r, ERR_BUSY, "too many people log in: try again in a moment");
+    api_fail_with(r, ERR_BUSY, "too many logins are in progress: try again in a moment");
     return;
   }
   s->request = api_request_ref(r);
@@ -210,7 +210,7 @@ static void start(struct api_request *r, const char *login, const char *code) {
 
 static bool is_on(struct api_request *r) {
   if (!settings_of(r->api))
-    api_fail_with(r, ERR_NOT_FOUND, "there is no single sign-on: [oidc] of cluster.toml");
+    api_fail_with(r, ERR_NOT_FOUND, "single sign-on is not configured: add [oidc] to cluster.toml");
   return settings_of(r->api);
 }
 
@@ -230,9 +230,9 @@ void api_get_callback(struct api_request *r) {
   if (!is_on(r))
     return;
   if (error)
-    api_fail_with(r, ERR_DENIED, "the provider says: %.200s", error);
+    api_fail_with(r, ERR_DENIED, "identity provider error: %.200s", error);
   else if (!*login || !state || !code || strlen(state) != strlen(expected) || !crypto_equal(state, expected, strlen(expected)))
-    api_fail_with(r, ERR_UNAUTHENTICATED, "this login has expired, or began in another browser: log in again");
+    api_fail_with(r, ERR_UNAUTHENTICATED, "this login has expired or was started in another browser: log in again");
   else
     start(r, login, code);
 }

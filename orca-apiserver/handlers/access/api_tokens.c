@@ -95,14 +95,14 @@ static void read_projects(const json_t *value, struct making *m, struct spec_fau
   size_t i, count = json_array_size(value);
   json_t *one;
   if (!json_is_array(value) || count > API_TOKEN_PROJECTS_MAX) {
-    api_fault(faults, "projects", "must be a list of at most 64 names of projects");
+    api_fault(faults, "projects", "must be a list of at most 64 project names");
     return;
   }
   m->token.projects = xcalloc(count + 1, sizeof(char *));
   json_array_foreach(value, i, one) {
     const char *name = json_string_value(one);
     if (!name || !spec_name_valid(name))
-      api_fault(faults, "projects", "must be names of projects");
+      api_fault(faults, "projects", "must contain valid project names");
     else
       m->token.projects[m->token.n_projects++] = xstrdup(name);
   }
@@ -133,12 +133,12 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     const char *text = json_string_value(value);
     if (strcmp(key, "name") == 0) {
       if (!text || !spec_name_valid(text))
-        api_fault(faults, key, "must be a name: lower-case letters, digits and -, at most 63");
+        api_fault(faults, key, "must be 1 to 63 lowercase letters, digits and hyphens");
       else
         m->token.name = xstrdup(text);
     } else if (strcmp(key, "role") == 0) {
       if (!text || api_role_from_text(text) == API_ROLE_NONE)
-        api_fault(faults, key, "must be admin, deployer, viewer, or node (for machines that join)");
+        api_fault(faults, key, "must be admin, deployer, viewer, or node (for a join token)");
       else
         m->token.role = xstrdup(text);
     } else if (strcmp(key, "projects") == 0) {
@@ -147,7 +147,7 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
       read_expires(r, value, m, faults);
     } else if (strcmp(key, "uses") == 0) {
       if (!json_is_integer(value) || json_integer_value(value) < 1 || json_integer_value(value) > NODE_JOIN_USES_MAX)
-        api_fault(faults, key, "must be how many nodes may join with it: 1 to 100");
+        api_fault(faults, key, "must be the number of nodes that can join, from 1 to 100");
       else
         PB_SET(&m->token, uses, (uint32_t)json_integer_value(value));
     } else if (strcmp(key, "masters") == 0) {
@@ -156,7 +156,7 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
       else
         PB_SET(&m->token, masters, json_is_true(value));
     } else {
-      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: name, role, projects, expires, uses and masters are known");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: expected name, role, projects, expires, uses or masters");
     }
   }
   if (!faults->count && !m->token.name)
@@ -165,11 +165,11 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     api_fault(faults, "role", "is missing");
   bool joins = m->token.role && api_role_from_text(m->token.role) == API_ROLE_NODE;
   if (!faults->count && !joins && m->token.has_uses)
-    api_fault(faults, "uses", "only tokens of the role node have a number of uses");
+    api_fault(faults, "uses", "only join tokens (role node) can have a use limit");
   if (!faults->count && !joins && PB_GET(&m->token, masters, false))
-    api_fault(faults, "masters", "only tokens of the role node are for machines that join");
+    api_fault(faults, "masters", "only join tokens (role node) can add servers");
   if (!faults->count && joins && m->token.n_projects)
-    api_fault(faults, "projects", "a node runs what cluster.toml allows it: [[node]] projects");
+    api_fault(faults, "projects", "does not apply to join tokens: restrict a node with [[node]] projects in cluster.toml");
   if (joins && !m->token.has_uses)
     PB_SET(&m->token, uses, 1);
 }
@@ -188,10 +188,10 @@ static void drop_expired(const struct api_cache *cache, int64_t now_ms, struct s
 
 static void scope_text(const Model__Token *t, char out[200]) {
   if (api_role_from_text(t->role) == API_ROLE_NODE) {
-    snprintf(out, 200, "lets servers join");
+    snprintf(out, 200, "join token");
     return;
   }
-  size_t used = (size_t)snprintf(out, 200, "%s of %s", t->role, t->n_projects ? "" : "all projects");
+  size_t used = (size_t)snprintf(out, 200, "%s for %s", t->role, t->n_projects ? "" : "all projects");
   for (size_t i = 0; i < t->n_projects && used < 180; i++)
     used += (size_t)snprintf(out + used, 200 - used, "%s%s", i ? ", " : "", t->projects[i]);
 }

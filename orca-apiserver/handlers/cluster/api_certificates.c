@@ -69,7 +69,7 @@ static void wanting_service(void *arg, const char *name, const Model__Service *s
 bool api_find_domain(struct api_request *r, char name[SPEC_DOMAIN_MAX]) {
   const struct api_cache *cache = &r->api->cache;
   if (!spec_domain_ascii(r->param, name)) {
-    api_fail_with(r, ERR_INVALID, "not a domain: %.100s", r->param);
+    api_fail_with(r, ERR_INVALID, "invalid domain: %.100s", r->param);
     return false;
   }
   for (char *c = name; *c; c++) /* stored names are in lower case */
@@ -117,14 +117,13 @@ static int build_change(struct api_write *w, struct storec_txn *txn, struct err 
   uint64_t mod;
   const Model__Certificate *before = site_cert_get(&w->api->cache, c->name, &mod);
   if (!c->cert && !(before && before->own))
-    return err_set(err, ERR_NOT_FOUND, "%s has no certificate that was provided by you", c->name);
+    return err_set(err, ERR_NOT_FOUND, "%s has no custom certificate", c->name);
   const char *current = secrets_current_key(&w->api->cache, NULL);
   if (c->cert && *current && strcmp(current, PB_STR(c->cert->key_id)) != 0)
-    return err_set(err, ERR_BUSY, "the master key was rotated meanwhile: try again");
+    return err_set(err, ERR_BUSY, "the master key was rotated during the request: try again");
   secrets_if_key_stays(&w->api->cache, txn);
   site_cert_write(txn, c->name, mod, c->cert);
-  api_service_event(w->api, txn, w->request, c->cert ? "certificate.set" : "certificate.removed", "", "", "%s: a certificate provided by you",
-                    c->name);
+  api_service_event(w->api, txn, w->request, c->cert ? "certificate.set" : "certificate.removed", "", "", "%s: custom certificate", c->name);
   return 0;
 }
 
@@ -139,7 +138,7 @@ static struct change *change_new(struct api_request *r) {
   Model__ServiceSpec claim = MODEL__SERVICE_SPEC__INIT;
   api_audit_target(r, "", "certificate of %s", r->param);
   if (!spec_domain_ascii(r->param, ascii) || strlen(ascii) >= SITE_NAME_MAX) {
-    api_fail_with(r, ERR_INVALID, "not a domain: %.100s", r->param);
+    api_fail_with(r, ERR_INVALID, "invalid domain: %.100s", r->param);
     return NULL;
   }
   claim.project = claim.name = nobody;
@@ -151,7 +150,7 @@ static struct change *change_new(struct api_request *r) {
     return NULL;
   }
   if (api_domain_of_api(api_cache_cluster(&r->api->cache, NULL), &claim) && !api_auth_is_cluster_admin(&r->api->cache, &r->who)) {
-    api_fail_with(r, ERR_DENIED, "%s is the API's own name: this needs an admin token for all projects", ascii);
+    api_fail_with(r, ERR_DENIED, "%s is the API domain: this requires an admin token for all projects", ascii);
     return NULL;
   }
   struct change *c = xcalloc(1, sizeof *c);
@@ -178,7 +177,7 @@ void api_put_certificate(struct api_request *r) {
   if (!c)
     return;
   if (!chain || !key || json_object_size(r->json) != 2)
-    err_set(&err, ERR_INVALID, "want `chain` and `key`, PEM texts, and nothing else");
+    err_set(&err, ERR_INVALID, "expected only `chain` and `key`, in PEM format");
   else if (fill(r, c, chain, key, &err) == 0) {
     api_write_start(r, build_change, answer_change, c, change_free);
     return;
@@ -196,7 +195,7 @@ static int build_retry(struct api_write *w, struct storec_txn *txn, struct err *
   if (!before)
     return err_set(err, ERR_NOT_FOUND, "no certificate was ordered for %s", c->name);
   if (!*PB_STR(before->last_error))
-    return err_set(err, ERR_CONFLICT, "%s has no failed order to repeat; `orcactl cert renew` replaces a valid certificate", c->name);
+    return err_set(err, ERR_CONFLICT, "%s has no failed order to retry; to replace a valid certificate, run `orcactl cert renew`", c->name);
   Model__Certificate cert = *before; /* shares its texts */
   PB_SET(&cert, next_try_ms, 0);
   site_cert_write(txn, c->name, mod, &cert);
@@ -221,11 +220,11 @@ static int build_renew(struct api_write *w, struct storec_txn *txn, struct err *
   if (!who.found)
     return err_set(err, ERR_NOT_FOUND, "no service has the domain %s", c->name);
   if (why_not)
-    return err_set(err, ERR_CONFLICT, "no certificate is ordered for %s: %s", c->name, why_not);
+    return err_set(err, ERR_CONFLICT, "cannot order a certificate for %s: %s", c->name, why_not);
   if (!before && site_cert_serving(cache, c->name, served_by))
-    return err_set(err, ERR_CONFLICT, "%s is served by the certificate of %s: renew that one", c->name, served_by);
+    return err_set(err, ERR_CONFLICT, "%s uses the certificate for %s: renew that certificate instead", c->name, served_by);
   if (!before)
-    return err_set(err, ERR_CONFLICT, "the first certificate of %s is being ordered", c->name);
+    return err_set(err, ERR_CONFLICT, "the first certificate for %s is being ordered", c->name);
   Model__Certificate cert = *before; /* shares its texts */
   PB_SET(&cert, renewal_requested, 1);
   PB_SET(&cert, next_try_ms, 0);

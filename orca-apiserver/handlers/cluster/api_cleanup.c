@@ -70,7 +70,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
   if (n->reply && n->reply->body_case != NODE__REPLY__BODY_CLEANED) {
     pb_free(n->reply);
     n->reply = NULL;
-    err_set(&err, ERR_INVALID, "its agent answers something else");
+    err_set(&err, ERR_INVALID, "unexpected response from its agent");
   }
   if (!n->reply)
     snprintf(n->error, sizeof n->error, "%.290s", err.msg);
@@ -80,7 +80,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
 static void agent_failed(void *arg, const struct err *why) {
   struct cleaned_node *n = arg;
   if (why->code == ERR_TIMEOUT)
-    snprintf(n->error, sizeof n->error, "its agent is still at it, and goes on: `orcactl events --kind node` says when it is done");
+    snprintf(n->error, sizeof n->error, "cleanup is still running in the background: check `orcactl events --kind node` for the result");
   else
     snprintf(n->error, sizeof n->error, "%.290s", why->msg);
   finish_one(n->all);

@@ -94,7 +94,7 @@ static void info_json(struct api *api, struct api_request *r, const Store__Statu
 static void info_done(void *arg, const Store__Reply *reply, const struct err *err) {
   struct api_request *r = arg;
   bool ok = reply && reply->body_case == STORE__REPLY__BODY_STATUS;
-  info_json(r->api, r, ok ? reply->status : NULL, err ? err->msg : "it answered something else");
+  info_json(r->api, r, ok ? reply->status : NULL, err ? err->msg : "unexpected response");
   api_request_unref(r);
 }
 

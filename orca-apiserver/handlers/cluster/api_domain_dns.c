@@ -37,8 +37,8 @@ static void on_done(void *arg, const struct child_result *result) {
   json_t *answer = json_loadb(result->output ? result->output : "", result->len, 0, NULL), *found = json_object_get(answer, "addresses");
   const char *error = result->not_started           ? result->not_started->msg
                       : *json_text(answer, "error") ? json_text(answer, "error")
-                      : result->late                ? "the DNS server has not answered in time"
-                                                    : "orca-acme has ended without an answer";
+                      : result->late                ? "the DNS server timed out"
+                                                    : "orca-acme exited without a result";
   reply(r, json_is_array(found) ? found : NULL, error);
   json_decref(answer);
   api_request_unref(r);
@@ -56,7 +56,7 @@ void api_get_domain_dns(struct api_request *r) {
   char *input = json_dumps(task, JSON_COMPACT);
   json_decref(task);
   if (!input) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a lookup");
+    api_fail_with(r, ERR_MEMORY, "not enough memory for a lookup");
     return;
   }
   const struct subprocess_options options = {.helper = "orca-acme", .input = input, .output_max = OUTPUT_MAX};

@@ -71,12 +71,12 @@ void api_post_address_drill(struct api_request *r) {
     return;
   const char *node = holder_of(&r->api->cache, r->param);
   if (!node) {
-    api_fail_with(r, ERR_UNPROCESSABLE, "no node has the address %.60s: see [[address]] in cluster.toml", r->param);
+    api_fail_with(r, ERR_UNPROCESSABLE, "no node holds the floating IP %.60s: see [[address]] in cluster.toml", r->param);
     return;
   }
   struct bus_conn *agent = r->api->gateway ? gateway_agent(r->api->gateway, node) : NULL;
   if (!agent) {
-    api_fail_with(r, ERR_UNAVAILABLE, "the agent of node %s is not connected", node);
+    api_fail_with(r, ERR_UNAVAILABLE, "the agent on node %s is not connected", node);
     return;
   }
   api_audit_target(r, "", "address %s", r->param);

@@ -129,7 +129,7 @@ void api_get_install(struct api_request *r) {
   } else if (!packages_list(&packages)) {
     api_fail_with(
         r, ERR_NOT_FOUND,
-        "this master has no packages in /usr/share/orca/packages: install orca-worker and orcactl on the new machine, then run `orcactl join`");
+        "this master has no packages in /usr/share/orca/packages: install orca-worker and orcactl on the new server, then run `orcactl join`");
   } else {
     buf_add_str(&r->out, script_begin);
     buf_add_str(&r->out, pem);
@@ -166,7 +166,7 @@ void api_get_package(struct api_request *r) {
   if (n < 0)
     api_fail_with(r, ERR_IO, "%s: %s", path, strerror(why));
   else if (buf_failed(&r->out))
-    api_fail_with(r, ERR_MEMORY, "no memory for %s", r->param);
+    api_fail_with(r, ERR_MEMORY, "not enough memory for %s", r->param);
   else
     api_reply_text(r, 200, "application/vnd.debian.binary-package");
 }

@@ -43,7 +43,7 @@ static void read_ask(const json_t *body, struct node_join *ask, struct spec_faul
   const char *name = json_string_value(json_object_get(body, "name")), *address = json_string_value(json_object_get(body, "address"));
   struct in6_addr any;
   if (!name || !spec_name_valid(name))
-    api_fault(faults, "name", "must be a name: lower-case letters, digits and -, at most 63");
+    api_fault(faults, "name", "must be 1 to 63 lowercase letters, digits and hyphens");
   else
     snprintf(ask->name, sizeof ask->name, "%s", name);
   if (!address || (inet_pton(AF_INET, address, &any) != 1 && inet_pton(AF_INET6, address, &any) != 1))
@@ -51,10 +51,10 @@ static void read_ask(const json_t *body, struct node_join *ask, struct spec_faul
   else
     snprintf(ask->address, sizeof ask->address, "%s", address);
   read_keys(body, api_node_key_roles, (char *[]){ask->keys[0], ask->keys[1], ask->keys[2]},
-            "must have the CURVE public keys of agent, proxy and keeper: 40 characters each (Z85)", faults);
+            "must contain the CURVE public keys of the agent, proxy and keeper: 40 characters each (Z85)", faults);
   if (json_is_true(json_object_get(body, "master")))
     read_keys(body, (const char *[]){"scheduler", "apiserver", "store"}, (char *[]){ask->scheduler, ask->gateway, ask->store},
-              "a master also has the CURVE public keys of scheduler, apiserver and store", faults);
+              "a master also requires the CURVE public keys of scheduler, apiserver and store", faults);
 }
 
 /* ---- the transaction ---- */
@@ -104,7 +104,7 @@ static int use_token(struct api *api, const struct api_request *r, const char *n
   uint64_t mod;
   const Model__Token *old = api_record(&api->cache, API_TOKENS, r->who.token_id, &mod);
   if (!old)
-    return err_set(err, ERR_UNAUTHENTICATED, "this token is not stored: make one with `orcactl token create --join`");
+    return err_set(err, ERR_UNAUTHENTICATED, "join token not found: create one with `orcactl token create --join`");
   Model__Token *token = (Model__Token *)(void *)pb_clone(&old->base);
   if (api_role_from_text(PB_STR(token->role)) != API_ROLE_ADMIN) { /* which sees all nodes */
     token->joined = xreallocarray(token->joined, token->n_joined + 1, sizeof *token->joined);

@@ -127,7 +127,7 @@ static int build_announcement(struct api_write *w, struct storec_txn *txn, struc
   put_if_changed(txn, API_NODES, node->name, mod, node, key_change_announced(node, w->ctx));
   if (!storec_txn_ops(txn))
     return 1;
-  api_service_event(w->api, txn, w->request, "node.keys_announced", "", "", "node %s is getting new keys; its old ones are still accepted",
+  api_service_event(w->api, txn, w->request, "node.keys_announced", "", "", "node %s is rotating its keys; the old keys are still accepted",
                     node->name);
   return 0;
 }
@@ -148,7 +148,7 @@ static int build_replacement(struct api_write *w, struct storec_txn *txn, struct
   }
   if (!storec_txn_ops(txn))
     return 1;
-  api_service_event(w->api, txn, w->request, "node.keys_replaced", "", "", "node %s has new keys; its old ones are refused", node->name);
+  api_service_event(w->api, txn, w->request, "node.keys_replaced", "", "", "node %s has new keys; the old keys are revoked", node->name);
   return 0;
 }
 
@@ -222,7 +222,7 @@ static void change_keys(struct api_request *r, api_build_fn *build, api_answer_f
   if (!api_requires_all_projects(r))
     return;
   if (api_record(&r->api->cache, API_WITNESSES, r->param, NULL)) {
-    api_fail_with(r, ERR_CONFLICT, "%s is a witness, which gets a new key by joining again: `orcactl master rm %s` first", r->param, r->param);
+    api_fail_with(r, ERR_CONFLICT, "%s is a witness: to rotate its key, run `orcactl master rm %s`, then join it again", r->param, r->param);
     return;
   }
   size_t count = api_record(&r->api->cache, API_MASTERS, r->param, NULL) ? KEY_OF_COUNT : KEY_OF_SCHEDULER;

@@ -68,7 +68,7 @@ static void listed(void *arg, const Store__Reply *reply, const struct err *err) 
   else if (reply->body_case == STORE__REPLY__BODY_MEMBERS)
     masters_json(r, reply->members);
   else
-    api_fail_with(r, ERR_INTERNAL, "the store answered something else");
+    api_fail_with(r, ERR_INTERNAL, "unexpected response from the store");
   api_request_unref(r);
 }
 
@@ -115,7 +115,7 @@ void api_post_promote_master(struct api_request *r) {
     return;
   if (r->api->config->store_backend == STORE_ETCD) {
     if (find_master(r))
-      api_fail_with(r, ERR_CONFLICT, "the cluster's state is in etcd, where masters have no votes");
+      api_fail_with(r, ERR_CONFLICT, "masters do not vote when the cluster state is stored in etcd");
     return;
   }
   promote.name = r->param;
@@ -177,7 +177,7 @@ void api_delete_master(struct api_request *r) {
   if (!api_requires_all_projects(r) || !find_master(r))
     return;
   if (strcmp(r->param, r->api->config->name) == 0)
-    api_fail_with(r, ERR_CONFLICT, "%s answers this request: ask another master to remove it, and if there is none, it is the cluster", r->param);
+    api_fail_with(r, ERR_CONFLICT, "%s cannot remove itself: send the request to another master. The last master cannot be removed", r->param);
   else if (r->api->config->store_backend == STORE_ETCD)
     api_write_start(r, build_removal, remove_member, NULL, NULL);
   else

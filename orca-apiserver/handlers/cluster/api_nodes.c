@@ -65,7 +65,8 @@ static int build_drain(struct api_write *w, struct storec_txn *txn, struct err *
     return -1;
   if (PB_GET(node, drain, false) != drain)
     api_service_event(w->api, txn, w->request, drain ? "node.drained" : "node.undrained", "", "",
-                      drain ? "node %s gets no more instances; those on it move away" : "node %s takes instances again", w->request->param);
+                      drain ? "node %s is draining; its instances are being moved to other nodes" : "node %s is schedulable again",
+                      w->request->param);
   PB_SET(node, drain, drain);
   return put_node(w->request, node, mod, txn);
 }
@@ -87,13 +88,14 @@ static int build_reboot(struct api_write *w, struct storec_txn *txn, struct err 
   if (!node)
     return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
   if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
-    return err_set(err, ERR_CONFLICT, "%s has the address %s: other nodes may share its machine, so it is not rebooted", r->param, node->address);
+    return err_set(err, ERR_CONFLICT, "cannot reboot %s: its address is %s, so other nodes may share its server", r->param, node->address);
   if (!api_node_is_ready(&r->api->cache, node->name))
     return err_set(err, ERR_CONFLICT, "%s is not ready", r->param);
   if (node->reboot && reboot_under_way(node->reboot->state))
-    return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s gets another version of orca", r->param) : 1;
+    return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s is being updated to another orca version", r->param)
+                                                             : 1;
   reboot_request(&r->api->writer, r->param, r->who.name, MODEL__NODE_WORK__WORK_NONE, txn);
-  api_service_event(r->api, txn, r, "node.rebooting", "", "", "node %s is drained, then reboots", r->param);
+  api_service_event(r->api, txn, r, "node.rebooting", "", "", "draining node %s for a reboot", r->param);
   return 0;
 }
 
@@ -153,11 +155,11 @@ static void remove_label(Model__Node *node, const char *key) {
 /* value NULL: removes the label. */
 static int set_label(Model__Node *node, const char *key, const char *value, struct err *err) {
   if (spec_check_label_name(key) || (value && strlen(value) > 253))
-    return err_set(err, ERR_INVALID, "not a label: %.80s=%.80s", key, value ? value : "");
+    return err_set(err, ERR_INVALID, "invalid label: %.80s=%.80s", key, value ? value : "");
   remove_label(node, key);
   if (value)
     spec_pairs_add(&node->base, "own_labels", key, value);
-  return node->n_own_labels <= 64 ? 0 : err_set(err, ERR_INVALID, "a node has at most 64 labels of its own");
+  return node->n_own_labels <= 64 ? 0 : err_set(err, ERR_INVALID, "a node can have at most 64 custom labels");
 }
 
 static int build_labels(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -165,14 +167,14 @@ static int build_labels(struct api_write *w, struct storec_txn *txn, struct err 
   const char *key;
   json_t *value, *labels = json_object_get(w->ctx, "labels");
   if (!json_is_object(labels))
-    return err_set(err, ERR_INVALID, "want {\"labels\": {\"zone\": \"eu-1\"}}; null removes a label");
+    return err_set(err, ERR_INVALID, "expected {\"labels\": {\"zone\": \"eu-1\"}}; null removes a label");
   Model__Node *node = node_to_change(w->request, &mod, err);
   if (!node)
     return -1;
   int rc = 0;
   json_object_foreach(labels, key, value) {
     if (rc == 0 && !json_is_string(value) && !json_is_null(value))
-      rc = err_set(err, ERR_INVALID, "labels.%.80s: must be a text, or null to remove it", key);
+      rc = err_set(err, ERR_INVALID, "labels.%.80s: must be a string, or null to remove the label", key);
     const char *declared = json_is_null(value) ? api_declared_label(node, api_cache_cluster(&w->api->cache, NULL), key) : NULL;
     if (rc == 0 && declared)
       rc = err_set(err, ERR_CONFLICT, "cluster.toml sets the label %.80s of %s to %.80s: remove it from that [[node]], and deploy", key, node->name,
@@ -214,7 +216,7 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   size_t left = api_instances_on(r, r->param);
   if (left && api_node_is_ready(&w->api->cache, r->param) && !api_request_flag(r, "force"))
     return err_set(err, ERR_CONFLICT,
-                   "%zu instances still run on %s: move them away first, `orcactl node drain %s`, or remove it in spite of them with --force", left,
+                   "%zu instances are still running on %s: run `orcactl node drain %s` first, or use --force to remove the node anyway", left,
                    r->param, r->param);
   api_put(txn, API_NODES, r->param, mod, NULL);
   key_named(key, KEY_NODE_STATUS, r->param);

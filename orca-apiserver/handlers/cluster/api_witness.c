@@ -24,7 +24,7 @@ static int read_ask(const json_t *body, struct joining *j, struct err *err) {
              *key = json_string_value(json_object_get(body, "store_key"));
   if (!name || !spec_name_valid(name) || !address || spec_check_host(address) || strlen(address) >= sizeof j->address || !key || !*key ||
       spec_check_curve_key(key))
-    return err_set(err, ERR_INVALID, "want name, address and store_key, the CURVE public key of the machine's store");
+    return err_set(err, ERR_INVALID, "expected name, address and store_key (the CURVE public key of the server's store)");
   snprintf(j->name, sizeof j->name, "%s", name);
   snprintf(j->address, sizeof j->address, "%s", address);
   snprintf(j->store_key, sizeof j->store_key, "%s", key);
@@ -40,12 +40,14 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (there && strcmp(PB_STR(there->store_key), j->store_key) == 0)
     return 1;
   if (there || api_cache_node(cache, j->name, NULL))
-    return err_set(err, ERR_CONFLICT, "there is a machine %s already: give this one another name (--name)", j->name);
+    return err_set(err, ERR_CONFLICT, "a server named %s already exists: choose another name with --name", j->name);
   bool joins = by && api_role_from_text(PB_STR(by->role)) == API_ROLE_NODE;
   if (!by || (joins && !PB_GET(by, masters, false)))
-    return err_set(err, ERR_DENIED, "this token makes workers: `orcactl token create --join --master` makes one for witnesses, too");
+    return err_set(err, ERR_DENIED,
+                   "this join token is only valid for workers: create one for witnesses with `orcactl token create --join --master`");
   if (joins && !PB_GET(by, uses, 1))
-    return err_set(err, ERR_DENIED, "the token %s has been used: make another one with `orcactl token create --join --master`", PB_STR(by->name));
+    return err_set(err, ERR_DENIED, "join token %s has already been used: create another with `orcactl token create --join --master`",
+                   PB_STR(by->name));
   if (joins) {
     Model__Token used = *by;
     PB_SET(&used, uses, PB_GET(by, uses, 1) - 1);
@@ -71,7 +73,7 @@ static void listed(void *arg, const Store__Reply *reply, const struct err *err) 
   struct answering *a = arg;
   bool connected = false;
   if (err || reply->body_case != STORE__REPLY__BODY_MEMBERS) {
-    api_fail_with(a->request, ERR_UNAVAILABLE, "%s", err ? err->msg : "the store answered something else");
+    api_fail_with(a->request, ERR_UNAVAILABLE, "%s", err ? err->msg : "unexpected response from the store");
   } else {
     for (size_t i = 0; i < reply->members->n_members; i++)
       connected |= strcmp(PB_STR(reply->members->members[i]->name), a->joining.name) == 0 && PB_GET(reply->members->members[i], connected, false);
@@ -104,7 +106,7 @@ void api_post_witness(struct api_request *r) {
   if (read_ask(r->json, &j, &err) < 0 || cluster_ca_certificate(r->api, j.ca_pem, &err) < 0) {
     api_fail(r, &err);
   } else if (r->api->config->store_backend == STORE_ETCD) {
-    api_fail_with(r, ERR_CONFLICT, "the cluster's state is in etcd, where a witness has no vote: add a member to etcd instead");
+    api_fail_with(r, ERR_CONFLICT, "witnesses are not supported when the cluster state is stored in etcd: add a member to etcd instead");
   } else {
     api_audit_target(r, "", "witness %s", j.name);
     api_write_start(r, build, answer, xmemdup(&j, sizeof j), free);

@@ -26,7 +26,7 @@ static bool take_name(struct api_request *r, const char *key, char out[64], size
   api_text_copy(out, 64, json_as_text(value));
   if (!value || spec_name_valid(json_as_text(value)))
     return true;
-  api_fail_with(r, ERR_INVALID, "%s: not a name", key);
+  api_fail_with(r, ERR_INVALID, "%s: invalid name", key);
   return false;
 }
 
@@ -64,7 +64,7 @@ void api_get_backup_scan(struct api_request *r) {
 static int build_scan(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const struct change *c = w->ctx;
   if (!backup_has_targets(&w->api->cache))
-    return err_set(err, ERR_UNPROCESSABLE, "there is nowhere to look for backups: add [[backup.targets]] to cluster.toml, and deploy it");
+    return err_set(err, ERR_UNPROCESSABLE, "no backup target is configured: add [[backup.targets]] to cluster.toml, then deploy");
   backup_add_scan(&w->api->cache, *c->project ? c->project : NULL, *c->service ? c->service : NULL, api_now_ms(w->api), txn);
   return 0;
 }
@@ -79,10 +79,10 @@ void api_post_backup_scan(struct api_request *r) {
   if (!api_requires_all_projects(r) || !take_name(r, "project", c.project, &known) || !take_name(r, "service", c.service, &known))
     return;
   if (known == 1 || json_object_size(r->json) > known) {
-    api_fail_with(r, ERR_INVALID, "expected project and service, or no key");
+    api_fail_with(r, ERR_INVALID, "expected project and service, or an empty object");
     return;
   }
-  api_audit_target(r, "", "repositories of backups");
+  api_audit_target(r, "", "backup repositories");
   api_write_start(r, build_scan, answer_scan, xmemdup(&c, sizeof c), free);
 }
 
@@ -106,7 +106,8 @@ static int find_target(const struct api_cache *cache, char name[BACKUP_TARGET_MA
       return 0;
     }
   }
-  return err_set(err, ERR_UNPROCESSABLE, "target: %.200s is none of the [[backup.targets]] in cluster.toml: name its path, or ENDPOINT/BUCKET", name);
+  return err_set(err, ERR_UNPROCESSABLE, "target: %.200s does not match any [[backup.targets]] in cluster.toml: specify its path or ENDPOINT/BUCKET",
+                 name);
 }
 
 static int build_init(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -115,12 +116,12 @@ static int build_init(struct api_write *w, struct storec_txn *txn, struct err *e
   if (find_target(cache, c->target, err) < 0)
     return -1;
   if (*c->node && !backup_target_is_folder(c->target))
-    return err_set(err, ERR_UNPROCESSABLE, "node: a bucket is the same for all nodes");
+    return err_set(err, ERR_UNPROCESSABLE, "node: does not apply to a bucket, which all nodes share");
   if (*c->node && !api_cache_node(cache, c->node, NULL))
-    return err_set(err, ERR_UNPROCESSABLE, "node: there is no node %s", c->node);
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s does not exist", c->node);
   c->missing = backup_target_declare_new(cache, c->target, c->node, txn);
   backup_add_scan(cache, NULL, NULL, api_now_ms(w->api), txn); /* for the backups that are there after all */
-  api_service_event(w->api, txn, w->request, "backup.target_new", "", "", "%.300s was declared new%s%s", c->target, *c->node ? " on " : "", c->node);
+  api_service_event(w->api, txn, w->request, "backup.target_new", "", "", "%.300s was marked as new%s%s", c->target, *c->node ? " on " : "", c->node);
   return 0;
 }
 
@@ -139,7 +140,7 @@ void api_post_backup_init(struct api_request *r) {
   if (!api_requires_all_projects(r) || !take_name(r, "node", c.node, &known))
     return;
   if (!*target || strlen(target) >= sizeof c.target || json_object_size(r->json) > known) {
-    api_fail_with(r, ERR_INVALID, "target: a folder or ENDPOINT/BUCKET is missing, or there is more than it and node");
+    api_fail_with(r, ERR_INVALID, "target: a directory or ENDPOINT/BUCKET is required, and the only other allowed key is node");
     return;
   }
   api_text_copy(c.target, sizeof c.target, target);

@@ -128,7 +128,7 @@ static int build_key(struct api_write *w, struct storec_txn *txn, struct err *er
     return -1;
   forget_earlier_keys(&w->api->cache, txn);
   snprintf(c->id, sizeof c->id, BACKUP_CLUSTER_PROJECT "." BACKUP_CLUSTER_NAME ".%llu", (unsigned long long)number);
-  api_service_event(w->api, txn, w->request, "backup.key_made", "", "", "a new key for backups of the cluster's state and keys");
+  api_service_event(w->api, txn, w->request, "backup.key_made", "", "", "a new recovery key was created");
   return 0;
 }
 
@@ -146,7 +146,7 @@ void api_post_backup_key(struct api_request *r) {
   struct change *c = xcalloc(1, sizeof *c);
   c->ring = &r->api->keyring;
   c->ring->sealing++;
-  api_audit_target(r, "", "key of the cluster's backups");
+  api_audit_target(r, "", "recovery key");
   api_write_start(r, build_key, answer_key, c, free_change);
 }
 
@@ -175,7 +175,7 @@ static int build_cluster_backup(struct api_write *w, struct storec_txn *txn, str
   uint64_t number;
   api_audit_target(w->request, "", "backup of the cluster");
   if (!backup_has_cluster_key(&w->api->cache))
-    return err_set(err, ERR_CONFLICT, "the cluster has no recovery key: `orcactl backup key` creates one, and the first backup");
+    return err_set(err, ERR_CONFLICT, "the cluster has no recovery key: run `orcactl backup key` to create one and take the first backup");
   if (backup_add_cluster_record(&w->api->cache, w->request->who.name, api_now_ms(w->api), txn, &number, err) < 0)
     return -1;
 
@@ -192,11 +192,11 @@ void api_post_backup(struct api_request *r) {
   const char *service = json_text_or_null(r->json, "service");
   const json_t *exclude = json_object_get(r->json, "exclude");
   if (!service || json_object_size(r->json) != (exclude ? 2u : 1u)) {
-    api_fail_with(r, ERR_INVALID, "service: the name of a service or job is missing, or there is more than it and exclude");
+    api_fail_with(r, ERR_INVALID, "service: a service or job name is required, and the only other allowed key is exclude");
     return;
   }
   if (exclude && !is_list_of_volumes(exclude)) {
-    api_fail_with(r, ERR_INVALID, "exclude: not a list of volumes' names");
+    api_fail_with(r, ERR_INVALID, "exclude: expected a list of volume names");
     return;
   }
   if (!exclude && strcmp(PB_STR(api_request_query(r, "project")), BACKUP_CLUSTER_PROJECT) == 0 && strcmp(service, BACKUP_CLUSTER_NAME) == 0) {
@@ -218,11 +218,11 @@ static int check_use(const Model__Backup *b, const struct change *c, struct err 
     return err_set(err, ERR_CONFLICT, "backup %s is in use: it is still being %s. `orcactl backup list` shows the progress", c->id,
                    b->ended_ms ? "restored" : "created");
   if (!backup_is_restorable(b) && *PB_STR(b->error))
-    return err_set(err, ERR_CONFLICT, "backup %s has failed: %.300s", c->id, b->error);
+    return err_set(err, ERR_CONFLICT, "backup %s failed: %.300s", c->id, b->error);
   if (!backup_is_restorable(b))
-    return err_set(err, ERR_CONFLICT, "backup %s is in no target any more: `orcactl backup scan` finds it if it is there again", c->id);
+    return err_set(err, ERR_CONFLICT, "backup %s is no longer in any target: if it becomes available again, run `orcactl backup scan`", c->id);
   if (c->restore && backup_is_cluster(b))
-    return err_set(err, ERR_CONFLICT, "the cluster's own backups are restored on an empty machine: `orcactl restore-cluster`");
+    return err_set(err, ERR_CONFLICT, "cluster backups must be restored on a fresh server with `orcactl restore-cluster`");
   return 0;
 }
 
@@ -230,13 +230,15 @@ static int check_command(const struct api_cache *cache, const Model__Backup *b, 
   const Model__Service *service = api_cache_service(cache, b->project, b->service, NULL);
   const Model__ServiceSpec *spec = api_service_spec(cache, service);
   if (c->restore)
-    return err_set(err, ERR_UNPROCESSABLE,
-                   "%s/%s has made this backup itself, and restores itself with its own tools; for PostgreSQL: `orcactl db restore`", b->project,
-                   b->service);
+    return err_set(
+        err, ERR_UNPROCESSABLE,
+        "%s/%s created this backup with its own backup command: restore it with the service's tools (for PostgreSQL, `orcactl db restore`)",
+        b->project, b->service);
   if (!backup_is_by_command(spec) || !spec->backup->n_verify_command)
-    return err_set(err, ERR_UNPROCESSABLE, "nothing proves backup %s: %s/%s needs a `verify_command` in [service.backup]", c->id, b->project,
+    return err_set(err, ERR_UNPROCESSABLE, "cannot verify backup %s: %s/%s needs a `verify_command` in [service.backup]", c->id, b->project,
                    b->service);
-  return service->stopped || !service->replicas ? err_set(err, ERR_CONFLICT, "its verify_command needs an instance: start the service first") : 0;
+  return service->stopped || !service->replicas ? err_set(err, ERR_CONFLICT, "verify_command requires a running instance: start the service first")
+                                                : 0;
 }
 
 static int build_use(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -250,8 +252,8 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   if (!c->restore && backup_use_is_open(b->verify)) {
     backup_key(b, key);
     storec_if_mod_revision(txn, key, mod);
-    api_service_event(w->api, txn, w->request, "backup.proof_requested", b->project, b->service, "of backup %s, which is already being verified",
-                      c->id);
+    api_service_event(w->api, txn, w->request, "backup.proof_requested", b->project, b->service,
+                      "requested for backup %s, which is already being verified", c->id);
     return 0;
   }
 
@@ -276,7 +278,7 @@ static int build_use(struct api_write *w, struct storec_txn *txn, struct err *er
   pb_free(record);
   if (rc == 0)
     api_service_event(w->api, txn, w->request, c->restore ? "backup.restore_requested" : "backup.proof_requested", b->project, b->service,
-                      "of backup %s", c->id);
+                      "requested for backup %s", c->id);
   return rc;
 }
 
@@ -298,7 +300,7 @@ static bool take_name(struct api_request *r, const char *key, bool of_node, char
     api_text_copy(out, size, text);
     return true;
   }
-  api_fail_with(r, ERR_INVALID, "%s: not a %s's name", key, of_node ? "node" : "volume");
+  api_fail_with(r, ERR_INVALID, "%s: invalid %s name", key, of_node ? "node" : "volume");
   return false;
 }
 
@@ -310,7 +312,7 @@ void api_post_backup_restore(struct api_request *r) {
   for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
     known += json_object_get(r->json, keys[i]) != NULL;
   if (json_object_size(r->json) > known)
-    api_fail_with(r, ERR_INVALID, "unknown key: volume, to, node and stop are known");
+    api_fail_with(r, ERR_INVALID, "unknown key: expected volume, to, node or stop");
   else if (stop && !json_is_boolean(stop))
     api_fail_with(r, ERR_INVALID, "stop: expected true or false");
   else if (take_name(r, "volume", false, c.volume, sizeof c.volume) && take_name(r, "to", false, c.to, sizeof c.to) &&

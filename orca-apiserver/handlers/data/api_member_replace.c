@@ -27,13 +27,15 @@ struct replacement {
 static int check_member(const struct api_cache *cache, const Model__Service *service, const struct replacement *c, struct err *err) {
   uint32_t members = members_wanted(cache, service);
   if (!spec_has_members(api_service_spec(cache, service)))
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no members, which need identity = true; `orcactl volume reset` empties a volume",
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "%s/%s has no members because it is not a stateful service (identity = true); to empty a volume, run `orcactl volume reset`",
                    service->project, service->name);
   if (c->member > members)
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no member %u: it has %u", service->project, service->name, c->member, members);
   if (!c->force && !member_find_other(cache, service, c->member, true))
     return err_set(err, ERR_CONFLICT,
-                   "no other member of %s/%s is ready, so member %u may have the only data: wait until one is, or give it up with --force",
+                   "no other member of %s/%s is ready, so member %u may have the only copy of the data: wait for another member, or discard the data "
+                   "with --force",
                    service->project, service->name, c->member);
   return 0;
 }
@@ -70,7 +72,7 @@ static int plan(struct api_write *w, const Model__Service *service, struct store
   snprintf(c->from, sizeof c->from, "%s", reset.count ? volume_home(reset.records[0]) : instance ? PB_STR(instance->node) : "");
   snprintf(c->to, sizeof c->to, "%s", reset.node);
   if (!reset.count && !*c->from)
-    return err_set(err, ERR_CONFLICT, "member %u has neither volumes nor a node, so there is nothing to replace: `orcactl explain` says why",
+    return err_set(err, ERR_CONFLICT, "member %u has no volumes or node, so there is nothing to replace: run `orcactl explain` for details",
                    c->member);
   if (!reset.count)
     give_up_instance(cache, service, instance, txn);
@@ -91,7 +93,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (c->dry_run)
     return 1;
   api_serialize_spec_change(w->api, txn); /* two replacements never each count on the other's member */
-  api_service_event(w->api, txn, w->request, "member.replaced", of.project, of.name, "member %u begins anew%s%s", c->member, *c->to ? " on " : "",
+  api_service_event(w->api, txn, w->request, "member.replaced", of.project, of.name, "recreating member %u%s%s", c->member, *c->to ? " on " : "",
                     c->to);
   return 0;
 }
@@ -125,7 +127,7 @@ void api_post_member_replace(struct api_request *r) {
     return;
   if (member < 1 || member > MEMBERS_MAX || (has_node && !spec_name_valid(json_text(r->json, "node"))) ||
       !read_flag(r->json, "force", &force, &known) || !read_flag(r->json, "dry_run", &dry_run, &known) || json_object_size(r->json) != known) {
-    api_fail_with(r, ERR_INVALID, "want {\"member\": 2}, and perhaps \"node\": \"n4\", \"force\": true, \"dry_run\": true");
+    api_fail_with(r, ERR_INVALID, "expected {\"member\": 2}, and optionally \"node\": \"n4\", \"force\": true, \"dry_run\": true");
     return;
   }
   struct replacement *c = xcalloc(1, sizeof *c);

@@ -52,12 +52,12 @@ static const char *waits_for(const struct api *api) {
   struct api_records nodes = api_records(&api->cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));)
     if (waits_for_node(api, PB_STR(node->name)))
-      return "nodes that may still run";
+      return "nodes that may still be running";
   if (!state->recorded_ms)
-    return "the records of the volumes";
+    return "volume records";
   if (waits_for_images(api, state->held_ms))
-    return "the locations of images";
-  return scan && scan->held_ms == state->held_ms && scan->ended_ms ? "" : "the lists of backups in the targets";
+    return "image locations";
+  return scan && scan->held_ms == state->held_ms && scan->ended_ms ? "" : "the backup target scan";
 }
 
 static void volume_json(const struct api_cache *cache, const char *id, const struct recovery_volume *v, struct api_json *json) {
@@ -111,9 +111,9 @@ static int64_t state_saved_ms(const struct api_cache *cache) {
 static const char *why_unused(const struct recovery_plan *plan, const char *volume, const Model__Backup *backup) {
   const struct recovery_volume *v = api_smap_get(&plan->volumes, volume);
   if (!v)
-    return "the saved state does not know this volume, so deploy its service first";
+    return "the restored cluster state has no record of this volume, so deploy its service first";
   if (v->action != RECOVERY_RESTORE)
-    return "the saved state does not back up this host path, so deploy its service first";
+    return "the restored cluster state has no backup settings for this host path, so deploy its service first";
   return backup->gap ? backup_gap_reason(backup) : "the volume is restored together with a database's dump";
 }
 
@@ -254,9 +254,9 @@ static int build_release(struct api_write *w, struct storec_txn *txn, struct err
   struct release *release = w->ctx;
   struct recovery_plan plan;
   if (!cluster_is_held(&w->api->cache))
-    return err_set(err, ERR_CONFLICT, "the cluster is not held");
+    return err_set(err, ERR_CONFLICT, "the cluster is not on hold");
   if (*waits_for(w->api))
-    return err_set(err, ERR_CONFLICT, "the plan is not final: it waits for %s", waits_for(w->api));
+    return err_set(err, ERR_CONFLICT, "the plan is not final: waiting for %s", waits_for(w->api));
   recovery_plan(&w->api->cache, &plan);
   api_smap_clear(&release->restores, NULL);
   recovery_backups(&plan, &release->restores);
@@ -265,11 +265,13 @@ static int build_release(struct api_write *w, struct storec_txn *txn, struct err
     struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
     recovery_release(&edit, &plan);
     volume_edit_end(&edit);
-    api_service_event(w->api, txn, w->request, "cluster.released", "", "", "the restored cluster runs again; %zu backups are restored",
+    api_service_event(w->api, txn, w->request, "cluster.released", "", "", "the restored cluster has resumed; restoring %zu backups",
                       release->restores.count);
   }
   recovery_plan_fini(&plan);
-  return confirmed ? 0 : err_set(err, ERR_CONFLICT, "the plan has changed, and nothing was done: `orcactl backup restore --all` shows the new one");
+  return confirmed
+             ? 0
+             : err_set(err, ERR_CONFLICT, "the plan has changed, so nothing was restored: run `orcactl backup restore --all` to review the new plan");
 }
 
 static void answer_release(struct api_write *w) {
@@ -288,12 +290,12 @@ void api_post_recovery(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   if (json_object_size(r->json) != (confirmed ? 1u : 0u) || (confirmed && !json_is_array(confirmed))) {
-    api_fail_with(r, ERR_INVALID, "expected restores, a list of backups' ids, or no key");
+    api_fail_with(r, ERR_INVALID, "expected restores (a list of backup IDs), or an empty object");
     return;
   }
   struct release *release = xcalloc(1, sizeof *release);
   release->confirmed = json_incref(confirmed);
-  api_audit_target(r, "", "hold of the restored cluster");
+  api_audit_target(r, "", "cluster recovery hold");
   api_write_start(r, build_release, answer_release, release, free_release);
 }
 
@@ -304,7 +306,7 @@ static int build_lost_path(struct api_write *w, struct storec_txn *txn, struct e
   if (!*id || json_object_size(w->ctx) != 1)
     return err_set(err, ERR_INVALID, "expected one key, volume");
   if (!cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "the cluster is not held");
+    return err_set(err, ERR_CONFLICT, "the cluster is not on hold");
 
   const Model__VolumeRecord *record = api_record(cache, API_VOLUMES, id, NULL);
   if (!recovery_host_path(cache, record))

@@ -147,7 +147,7 @@ void api_post_volume_move(struct api_request *r) {
   if (read_node(r->json, &c))
     start(r, &c);
   else
-    api_fail_with(r, ERR_INVALID, "want {\"node\": \"n2\"}: where the volume is to be");
+    api_fail_with(r, ERR_INVALID, "expected the destination node, such as {\"node\": \"n2\"}");
 }
 
 void api_post_volume_reset(struct api_request *r) {
@@ -157,7 +157,7 @@ void api_post_volume_reset(struct api_request *r) {
   if (has_only(r->json, "node", "") && (!json_object_size(r->json) || read_node(r->json, &c)))
     start(r, &c);
   else
-    api_fail_with(r, ERR_INVALID, "want {}, or {\"node\": \"n2\"}: where the empty volume is to be");
+    api_fail_with(r, ERR_INVALID, "expected {}, or the node for the empty volume, such as {\"node\": \"n2\"}");
 }
 
 void api_post_volume_revert(struct api_request *r) {
@@ -168,7 +168,7 @@ void api_post_volume_revert(struct api_request *r) {
   if (has_only(r->json, "copy", "") && (!json_object_size(r->json) || (copy > 0 && copy <= UINT32_MAX)))
     start(r, &c);
   else
-    api_fail_with(r, ERR_INVALID, "want {} for the newest old copy, or {\"copy\": 2}");
+    api_fail_with(r, ERR_INVALID, "expected {} for the newest old copy, or {\"copy\": 2}");
 }
 
 static void check_only(struct api_request *r, struct change *c) {
@@ -193,7 +193,7 @@ void api_post_volume_failover(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   if (!has_only(r->json, "allow_empty", "dry_run") || !is_flag(r->json, "allow_empty") || !is_flag(r->json, "dry_run"))
-    api_fail_with(r, ERR_INVALID, "want {}, and perhaps \"allow_empty\": true or \"dry_run\": true");
+    api_fail_with(r, ERR_INVALID, "expected an object, optionally with \"allow_empty\": true or \"dry_run\": true");
   else if (json_flag(r->json, "dry_run"))
     check_only(r, &c);
   else
@@ -210,7 +210,7 @@ void api_post_volume_rename(struct api_request *r) {
       spec_volume_name_valid(c.to.name))
     start(r, &c);
   else
-    api_fail_with(r, ERR_INVALID, "want {\"to\": \"PROJECT/NAME\"} or, for a member, PROJECT/NAME@NUMBER, and perhaps \"replace\": true");
+    api_fail_with(r, ERR_INVALID, "expected {\"to\": \"PROJECT/NAME\"} or, for a member, PROJECT/NAME@NUMBER, and optionally \"replace\": true");
 }
 
 void api_delete_volume(struct api_request *r) {
@@ -219,7 +219,7 @@ void api_delete_volume(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   if (text && (!api_parse_number(text, &copy) || !copy || copy > UINT32_MAX))
-    api_fail_with(r, ERR_INVALID, "copy: the number of an old copy, as `orcactl volume inspect` shows it");
+    api_fail_with(r, ERR_INVALID, "copy: expected the number of an old copy from `orcactl volume inspect`");
   else
     start(r, &(struct change){.verb = REMOVE, .copy = (uint32_t)copy});
 }

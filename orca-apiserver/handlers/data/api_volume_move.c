@@ -12,7 +12,8 @@
 #define CANCEL_TRIES 5
 #define PING (200 * NS_PER_MS) /* only a write shows that the client has disconnected */
 
-static const char *const steps[] = {"preparing", "measuring", "copying while the services run", "stopping the services", "copying the rest"};
+static const char *const steps[] = {"preparing", "measuring", "copying while the services run", "stopping the services",
+                                    "copying the remaining changes"};
 #define STEPS (sizeof steps / sizeof *steps)
 
 struct follower {
@@ -33,7 +34,7 @@ static size_t steps_begun(const Model__VolumeOperation *op) {
 }
 
 static void write_end(const struct follower *f, const Model__VolumeOperation *op, struct buf *out) {
-  const char *error = op ? PB_STR(op->error) : "its result is not known any more: `orcactl volume inspect` shows where the volume is";
+  const char *error = op ? PB_STR(op->error) : "the result is no longer available: run `orcactl volume inspect` to see where the volume is";
   struct api_json json = api_event_begin(out, *error ? "failed" : "done");
   if (*error) {
     api_json_str(&json, "error", error);
@@ -84,7 +85,7 @@ static void on_request_over(void *arg);
 static void on_cancel_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
   struct follower *f = arg;
   if (err)
-    log_warn("a move goes on without its client", "operation", f->operation, "error", err->msg);
+    log_warn("continuing a volume move after the client disconnected", "operation", f->operation, "error", err->msg);
   f->tries = err || succeeded ? CANCEL_TRIES : f->tries + 1;
   api_wait_for_revision(f->api, err ? 0 : revision, NS_PER_SEC, on_request_over, f);
 }
@@ -98,7 +99,7 @@ static void on_request_over(void *arg) {
       group.operation->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL) {
     struct storec_txn *txn = storec_txn_new();
     struct volume_edit edit = volume_edit_begin(&f->api->writer, txn, "apiserver");
-    volume_operation_fail(&edit, &group, "the client has disconnected");
+    volume_operation_fail(&edit, &group, "the client disconnected");
     volume_edit_end(&edit);
     api_commit(f->api, txn, on_cancel_stored, f);
     return;

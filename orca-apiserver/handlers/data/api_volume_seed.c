@@ -32,7 +32,7 @@ static void relay_free(struct relay *relay) {
 
 static void on_put_failed(void *arg, const struct err *why) {
   struct relay *relay = arg;
-  api_fail_with(relay->request, why->code, "its node: %.400s", why->msg);
+  api_fail_with(relay->request, why->code, "volume node: %.400s", why->msg);
   relay_free(relay);
 }
 
@@ -43,7 +43,7 @@ static int check_volume(const struct relay *relay, const Model__VolumeRecord *re
 
   if (!relay->is_sync) {
     if (!volume_awaits_seed(cache, record) || !volume_current(record))
-      return err_set(err, ERR_CONFLICT, "volume %s/%s does not wait for the files of a seed", record->project, record->name);
+      return err_set(err, ERR_CONFLICT, "volume %s/%s is not waiting for seed files", record->project, record->name);
     return 0;
   }
 
@@ -91,12 +91,12 @@ static int send_piece(struct relay *relay, struct err *err) {
 
   struct bus_conn *agent = r->api->gateway ? gateway_agent(r->api->gateway, volume_home(record)) : NULL;
   if (!agent)
-    return err_set(err, ERR_UNAVAILABLE, "the agent of node %s is not connected", volume_home(record));
+    return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", volume_home(record));
 
   AUTO_FREE uint8_t *piece = xmalloc(PIECE);
   ssize_t n = pread(r->archive, piece, PIECE, relay->sent);
   if (n <= 0)
-    return err_set(err, ERR_IO, "the master can't read what it has received");
+    return err_set(err, ERR_IO, "the master failed to read the upload");
 
   call_agent(relay, agent, volume_current(record)->name, (ProtobufCBinaryData){(size_t)n, piece});
   return 0;
@@ -151,11 +151,11 @@ static bool read_relay(struct api_request *r, struct relay *relay) {
   api_audit_target(r, relay->volume.project, "the seed of volume %s/%s", relay->volume.project, relay->volume.name);
   if (!api_request_query(r, "upload") || !read_number(r, "upload", UINT64_MAX, &relay->upload) ||
       !read_number(r, "offset", INT64_MAX, &relay->offset)) {
-    api_fail_with(r, ERR_INVALID, "upload, offset: must be numbers: a random one for the archive, and how many of its bytes were sent before");
+    api_fail_with(r, ERR_INVALID, "upload, offset: must be numbers: a random upload ID and the byte offset in the archive");
   } else if (!read_number(r, "uid", UINT32_MAX - 1, &uid) || !read_number(r, "gid", UINT32_MAX - 1, &gid) || !read_number(r, "mode", 07777, &mode)) {
-    api_fail_with(r, ERR_INVALID, "uid, gid, mode: must be decimal numbers: the owner and the permission bits of the folder");
+    api_fail_with(r, ERR_INVALID, "uid, gid, mode: must be decimal numbers: the directory's owner and permission bits");
   } else if (r->archive < 0 || (relay->size = lseek(r->archive, 0, SEEK_END)) <= 0) {
-    api_fail_with(r, ERR_INVALID, "body: a part of %s is needed", relay->is_sync ? "a sync request" : "a tar archive");
+    api_fail_with(r, ERR_INVALID, "body: a chunk of %s is required", relay->is_sync ? "a sync request" : "a tar archive");
   } else {
     PB_SET(&relay->top, uid, (uint32_t)uid);
     PB_SET(&relay->top, gid, (uint32_t)gid);

@@ -21,7 +21,7 @@ bool api_volume_name(struct api_request *r, struct volume_name *ret) {
   const char *project = api_request_query(r, "project");
   snprintf(id, sizeof id, "%.63s/%s", project ? project : "", r->param);
   if (!project || !spec_name_valid(project))
-    api_fail_with(r, ERR_INVALID, "project: the project of the volume");
+    api_fail_with(r, ERR_INVALID, "project: is required");
   else if (!api_request_sees(r, project) || !volume_id_parse(id, ret->project, ret->name, ret->slot))
     api_fail_with(r, ERR_NOT_FOUND, "no node has the volume %s", id);
   else
@@ -39,8 +39,8 @@ const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const 
   err_set(err, ERR_NOT_FOUND, "no node has the volume %s", id);
   while (!*of->slot && (record = api_next(&slots)))
     if (volume_exists(record))
-      err_set(err, ERR_UNPROCESSABLE, "%s: each %s has a volume of its own under this name%s: name one, like %s@%s", id,
-              record->member ? "member" : "node", record->member ? "" : ", as for replicas = \"per-node\"", id, record->slot);
+      err_set(err, ERR_UNPROCESSABLE, "%s: each %s has its own volume with this name%s: specify one, such as %s@%s", id,
+              record->member ? "member" : "node", record->member ? "" : " (replicas = \"per-node\")", id, record->slot);
   return NULL;
 }
 

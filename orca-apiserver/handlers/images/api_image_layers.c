@@ -78,7 +78,7 @@ static void on_missing(void *arg, const uint8_t *body, size_t len) {
     api_json_strings(&json, "missing", reply->missing_layers->layers, reply->missing_layers->n_layers);
     api_reply_end(c->request);
   } else {
-    api_fail_with(c->request, ERR_INTERNAL, "node %s: its answer is not understood", c->node);
+    api_fail_with(c->request, ERR_INTERNAL, "node %s: invalid response", c->node);
   }
   pb_free(reply);
   check_free(c);
@@ -87,15 +87,14 @@ static void on_missing(void *arg, const uint8_t *body, size_t len) {
 static void refuse(const struct check *c, uint32_t present, const struct err *last) {
   char text[ARCHITECTURE_TEXT];
   if (last && last->code == ERR_UNSUPPORTED)
-    api_fail_with(c->request, ERR_UNPROCESSABLE, "node %s can't receive images yet: `orcactl update` updates it", c->node);
+    api_fail_with(c->request, ERR_UNPROCESSABLE, "node %s is too old to receive images: run `orcactl update`", c->node);
   else if (last)
     image_request_fail(c->request, c->node, last);
   else if (present && !(present & architecture_hosts_of_one(c->config.architecture)))
-    api_fail_with(c->request, ERR_UNPROCESSABLE, "the image is for %s, and the project's nodes are %s: build it with `--platform linux/%s`",
+    api_fail_with(c->request, ERR_UNPROCESSABLE, "the image is for %s, but the project's nodes are %s: build it with `--platform linux/%s`",
                   c->config.architecture, architecture_text(present, text), architecture_name((unsigned)__builtin_ctz(present)));
   else
-    api_fail_with(c->request, ERR_UNAVAILABLE, "no node of the project with the architecture %s is ready: see `orcactl nodes`",
-                  c->config.architecture);
+    api_fail_with(c->request, ERR_UNAVAILABLE, "no %s node is ready for this project: see `orcactl nodes`", c->config.architecture);
 }
 
 /* last: why the node before has failed; NULL: there was none. */
@@ -161,7 +160,7 @@ static void send_piece(struct relay *relay) {
   uint8_t *piece = xmalloc(PIECE);
   ssize_t n = agent ? pread(r->archive, piece, PIECE, relay->sent) : 0;
   if (agent && n <= 0)
-    api_fail_with(r, ERR_IO, "the master can't read what it has received");
+    api_fail_with(r, ERR_IO, "the master failed to read the upload");
   if (n > 0) {
     put.project = relay->project;
     put.layer = relay->layer;
@@ -198,11 +197,11 @@ static bool read_relay(struct api_request *r, struct relay *relay) {
   if (!image_request_project(r, relay->project))
     return false;
   if (!image_ref_is_id(relay->layer))
-    api_fail_with(r, ERR_INVALID, "a layer is named by the 64 digits of the SHA-256 of its uncompressed content");
+    api_fail_with(r, ERR_INVALID, "a layer ID must be the SHA-256 of its uncompressed content (64 hex digits)");
   else if (!upload || !api_parse_number(upload, &relay->upload) || (offset && !api_parse_number(offset, &relay->offset)))
-    api_fail_with(r, ERR_INVALID, "upload, offset: must be numbers: a random one for the layer, and how many of its bytes were sent before");
+    api_fail_with(r, ERR_INVALID, "upload, offset: must be numbers: a random upload ID and the byte offset in the layer");
   else if (r->archive < 0 || (relay->size = lseek(r->archive, 0, SEEK_END)) <= 0)
-    api_fail_with(r, ERR_INVALID, "body: a part of the layer in gzip is needed");
+    api_fail_with(r, ERR_INVALID, "body: a chunk of the gzip-compressed layer is required");
   else
     return true;
   return false;

@@ -70,7 +70,7 @@ static int build_push(struct api_write *w, struct storec_txn *txn, struct err *e
   PB_SET(p->record, pushed_ms, api_now_ms(w->api));
   api_put_at(txn, p->key, mod, &p->record->base);
   api_serialize_spec_change(w->api, txn); /* a deploy that is planned meanwhile may name one of these */
-  api_service_event(w->api, txn, w->request, "image.pushed", p->record->project, "", "%s, to %s", p->record->name, p->record->node);
+  api_service_event(w->api, txn, w->request, "image.pushed", p->record->project, "", "%s pushed to %s", p->record->name, p->record->node);
   return 0;
 }
 
@@ -100,7 +100,7 @@ static void on_loaded(void *arg, const uint8_t *body, size_t len) {
     api_write_start(r, build_push, answer_push, p, push_free);
     api_request_unref(r);
   } else {
-    err_set(&err, ERR_INTERNAL, "its answer is not understood");
+    err_set(&err, ERR_INTERNAL, "invalid response");
     on_load_failed(p, &err);
   }
   pb_free(reply);
@@ -157,7 +157,7 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   uint64_t mod;
   const Model__PushedImage *image = pushed_image_key(project, name, key) ? api_record_at(&w->api->cache, API_IMAGES, key, &mod) : NULL;
   if (!image)
-    return err_set(err, ERR_NOT_FOUND, "project %s has no such pushed image: `orcactl image list` shows them", project);
+    return err_set(err, ERR_NOT_FOUND, "project %s has no such pushed image: see `orcactl image list`", project);
   api_audit_target(w->request, project, "image %.140s", name);
   const char *user = pushed_image_user(&w->api->cache, image, false);
   if (user) /* its next revision would pull whatever a registry has under this name */

@@ -55,7 +55,7 @@ static void heartbeat_json(const struct api_request *r, const Model__AlertTarget
   api_json_time(json, "sent", beat ? beat->sent_ms : 0);
   api_json_str(json, "error",
                !beat                                   ? ""
-               : api_now_ms(r->api) > beat->overdue_ms ? "no master leads with a quorum: see `orcactl status`"
+               : api_now_ms(r->api) > beat->overdue_ms ? "the cluster has no leader with a quorum: see `orcactl status`"
                                                        : PB_STR(beat->error));
   api_json_object_end(json);
 }
@@ -119,7 +119,7 @@ void api_post_alert_silence(struct api_request *r) {
 static void on_tested(void *arg, const char *error) {
   struct api_request *r = arg;
   if (*error) {
-    api_fail_with(r, ERR_IO, "not everyone got the message: %.400s", error);
+    api_fail_with(r, ERR_IO, "failed to notify some channels: %.400s", error);
   } else {
     struct api_json json = api_reply_json(r, 200);
     api_json_bool(&json, "sent", true);

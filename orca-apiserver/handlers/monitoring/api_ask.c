@@ -12,10 +12,9 @@
 #define CORRECTIONS_MAX 4u
 #define PLAN_MAX ((size_t)64 << 10)
 
-static const char ask_task[] = "You are the assistant of orca, which runs containers and WebAssembly on the servers of a small team. Find out with "
-                               "the tools what is going on before "
-                               "you answer: `status` first, then `explain`, `logs`, `events` and `changes` of what is not well. You can change "
-                               "nothing; the user can, with orcactl.";
+static const char ask_task[] =
+    "You are the assistant for orca, which runs containers and WebAssembly on a small team's servers. Investigate with the tools before you answer: "
+    "`status` first, then `explain`, `logs`, `events` and `changes` for anything unhealthy. You cannot make changes; the user can, with orcactl.";
 
 static const char generate_task[] =
     "You write files for orca, which runs containers on the servers of a small team. Answer with one service.toml in a code block, and nothing else. "
@@ -92,7 +91,7 @@ static void correct(struct answer *a, const char *why) {
   char text[2000];
   struct err err;
   if (++a->corrections > CORRECTIONS_MAX) {
-    snprintf(text, sizeof text, "the model wrote no file that can be deployed: %.1500s", why);
+    snprintf(text, sizeof text, "the model did not produce a deployable file: %.1500s", why);
     add_error(a, text);
     return;
   }
@@ -162,7 +161,7 @@ static void start(struct api_request *r, bool is_file) {
   struct err err;
   api_audit_skip(r); /* nothing changes */
   if (!question || !*question) {
-    api_fail_with(r, ERR_INVALID, "question: a text is needed");
+    api_fail_with(r, ERR_INVALID, "question: a string is required");
     return;
   }
   if (!conversation_settings(&r->api->cache)) {

@@ -151,7 +151,7 @@ static void add_revisions(struct search *s) {
     struct change *c = now->created_ms >= s->from_ms ? add(s, now->created_ms, "spec", project, name, PB_STR(now->created_by)) : NULL;
     if (c) {
       snprintf(c->text, sizeof c->text, "%s %" PRIu64 "%s", before ? "revision" : "first revision,", now->number,
-               now->image_rebuilt ? ": its image was built again"
+               now->image_rebuilt ? ": its image was rebuilt"
                : now->force_pull  ? ": its image was pulled again"
                                   : "");
       c->diff = diff_of(before, now);
@@ -189,7 +189,8 @@ void api_get_changes(struct api_request *r) {
   uint64_t after;
   struct err err;
   struct search s = {.request = r, .cache = &r->api->cache, .project = api_request_query(r, "project")};
-  if (api_parse_since(r, &after, &s.from_ms, &err) < 0 || (after && err_set(&err, ERR_INVALID, "since: must be an age like 2h, or a time") < 0)) {
+  if (api_parse_since(r, &after, &s.from_ms, &err) < 0 ||
+      (after && err_set(&err, ERR_INVALID, "since: must be a duration such as 2h, or a timestamp") < 0)) {
     api_fail(r, &err);
     return;
   }

@@ -45,7 +45,7 @@ static void check_apiserver(struct api *api, struct doctor_report *r) {
   static const char *const keys[] = {"apiserver.key", "apiserver/master.key", "apiserver/ca.key"};
   char path[4200];
   int64_t now_s = api_now_ms(api) / 1000;
-  doctor_probe_files(r, "the apiserver");
+  doctor_probe_files(r, "the API server");
   doctor_probe_keys(r, api->config->key_dir, keys, sizeof keys / sizeof *keys);
   snprintf(path, sizeof path, "%.4000s/ca.pem", api->config->key_dir);
   doctor_probe_pem(r, "the cluster's CA", path, now_s);
@@ -55,12 +55,12 @@ static void check_proxy(struct api *api, const struct route_table *table, const 
   const struct api_proxy *p = api_smap_get(&table->proxies, node);
   char what[120];
   if (!p || !p->connected)
-    doctor_add(r, DOCTOR_WRONG, "proxy", "`systemctl status orca-proxy` there", "the proxy of %s is not connected", node);
+    doctor_add(r, DOCTOR_WRONG, "proxy", "run `systemctl status orca-proxy` on that node", "the proxy on %s is not connected", node);
   else if (*p->fault)
-    doctor_add(r, DOCTOR_WRONG, "proxy", "free the port, or choose another: in the service, or in [proxy] of cluster.toml",
-               "the proxy of %s can't %.200s", node, p->fault);
+    doctor_add(r, DOCTOR_WRONG, "proxy", "free the port, or choose another in the service or under [proxy] in cluster.toml",
+               "the proxy on %s can't %.200s", node, p->fault);
   else if (p->acked < table->version)
-    doctor_add(r, DOCTOR_WARNING, "proxy", "wait a moment, then check its log", "the proxy of %s has not loaded the newest routes", node);
+    doctor_add(r, DOCTOR_WARNING, "proxy", "wait a moment, then check its log", "the proxy on %s has not loaded the latest routes", node);
   if (!p || !p->certificate_ends_ms)
     return;
   snprintf(what, sizeof what, "the API's certificate on %s", node);
@@ -70,12 +70,13 @@ static void check_proxy(struct api *api, const struct route_table *table, const 
 static void check_daemons(struct api *api, struct doctor_report *r) {
   const struct api_object *leader = api_cache_object(&api->cache, API_LEADER, KEY_SCHEDULER_LEADER);
   if (!leader)
-    doctor_add(r, DOCTOR_WRONG, "scheduler", "`systemctl status orca-scheduler` on the masters", "no scheduler leads: nothing new is placed");
+    doctor_add(r, DOCTOR_WRONG, "scheduler", "run `systemctl status orca-scheduler` on the masters",
+               "no scheduler is active: new instances cannot be scheduled");
   else if (!api->gateway || !gateway_scheduler(api->gateway))
     doctor_add(r, DOCTOR_WARNING, "scheduler", "check its log; `orcactl plan` shows no steps until it is connected",
-               "the scheduler leads, but is not connected to this apiserver");
+               "the scheduler is active, but is not connected to this API server");
   else
-    doctor_add(r, DOCTOR_WELL, "scheduler", "", "a scheduler leads and is connected");
+    doctor_add(r, DOCTOR_WELL, "scheduler", "", "a scheduler is active and connected");
   struct api_records nodes = api_records(&api->cache, API_NODES);
   const struct route_table *table = api->gateway ? gateway_routes(api->gateway) : NULL;
   for (const Model__Node *node; table && (node = api_next(&nodes));)
@@ -116,8 +117,8 @@ static void node_json(struct examined *n, unsigned counts[3], struct api_json *j
   api_json_str(json, "node", n->name);
   api_json_array(json, "findings");
   if (!n->found)
-    doctor_add(&skew, DOCTOR_WRONG, "agent", "check `systemctl status orca-agent` there, and the network", "the agent of %s can't report: %.200s",
-               n->name, n->error);
+    doctor_add(&skew, DOCTOR_WRONG, "agent", "run `systemctl status orca-agent` on that node, and check the network",
+               "no report from the agent on %s: %.200s", n->name, n->error);
   else if (n->found->has_now_ms)
     doctor_check_skew(&skew, n->name, n->ahead_ms, n->rtt_ms);
   report_json(&skew, counts, json);
@@ -196,7 +197,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
     n->rtt_ms = (loop_now(api->loop) - n->asked_at) / NS_PER_MS;
     n->ahead_ms = PB_GET(n->found, now_ms, 0) - api_now_ms(api);
   } else {
-    snprintf(n->error, sizeof n->error, "%.250s", reply ? "it answers something else" : err.msg);
+    snprintf(n->error, sizeof n->error, "%.250s", reply ? "unexpected response" : err.msg);
   }
   pb_free(reply);
   finish_one(n->all);
@@ -226,7 +227,7 @@ static void ask_agent(struct examination *e, struct examined *n) {
 static void store_done(void *arg, const Store__Reply *reply, const struct err *err) {
   struct examination *e = arg;
   const Store__StatusReply *s = reply && reply->body_case == STORE__REPLY__BODY_STATUS ? reply->status : NULL;
-  struct doctor_store store = {.error = err ? err->msg : "it answers something else"};
+  struct doctor_store store = {.error = err ? err->msg : "unexpected response"};
   if (s)
     store = (struct doctor_store){.reachable = true,
                                   .fault = PB_STR(s->fault),

@@ -120,14 +120,14 @@ int api_parse_since(struct api_request *r, uint64_t *after, int64_t *from_ms, st
     *from_ms = api_now_ms(r->api) - (int64_t)age;
     return 0;
   }
-  return err_set(err, ERR_INVALID, "since: a time (2026-01-02T03:04:05Z), an age (10m) or a revision of the store");
+  return err_set(err, ERR_INVALID, "since: expected a timestamp (2026-01-02T03:04:05Z), a duration (10m) or a store revision");
 }
 
 int api_parse_limit(struct api_request *r, size_t *ret, struct err *err) {
   const char *limit = api_request_query(r, "limit");
   uint64_t number = LIMIT_DEFAULT;
   if (limit && (!api_parse_number(limit, &number) || number > LIMIT_MAX))
-    return err_set(err, ERR_INVALID, "limit: a number up to %d", LIMIT_MAX);
+    return err_set(err, ERR_INVALID, "limit: expected a number up to %d", LIMIT_MAX);
   *ret = number;
   return 0;
 }

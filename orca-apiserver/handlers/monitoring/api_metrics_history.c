@@ -64,7 +64,7 @@ void api_get_metrics_history(struct api_request *r) {
     return;
   }
   if (after) {
-    api_fail_with(r, ERR_INVALID, "since: must be an age like 2h, or a time");
+    api_fail_with(r, ERR_INVALID, "since: must be a duration such as 2h, or a timestamp");
     return;
   }
   struct history_range range = history_range(h, from_ms ? from_ms : api_now_ms(r->api) - HOUR_MS);

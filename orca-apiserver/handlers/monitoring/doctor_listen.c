@@ -50,7 +50,7 @@ void doctor_listen_check(struct doctor_report *r, const struct api_cache *cache,
     if (!spec_listen_host(listen, host, sizeof host) || spec_listen_is_loopback(listen) || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 ||
         is_a_nodes(cache, host) || is_here(host))
       continue;
-    doctor_add(r, DOCTOR_WRONG, "ports", "use a node's own address (`orcactl nodes -o wide`), or add this address to the machine",
-               "[api] listen of cluster.toml names %.80s, which is not an address of any node: the API doesn't listen there", listen);
+    doctor_add(r, DOCTOR_WRONG, "ports", "use a node's own address (`orcactl nodes -o wide`), or add this address to the server",
+               "[api] listen in cluster.toml contains %.80s, which is not an address of any node: the API is not listening on it", listen);
   }
 }

@@ -36,12 +36,12 @@ void doctor_network_check(struct doctor_report *r, const struct api_cache *cache
   for (const Model__Service *service; (service = api_next(&all));) {
     const Model__Revision *revision = api_cache_revision(cache, PB_STR(service->project), PB_STR(service->name), service->revision);
     if (revision && revision->spec && takes_dns_port(revision->spec) && is_on_network(cache, service))
-      doctor_add(r, DOCTOR_WRONG, "ports", "publish it on the node's own address: leave the address out of `extra_ports`",
-                 "%s/%s publishes port 53 on all addresses of its node, where the resolver of the node's containers listens", service->project,
+      doctor_add(r, DOCTOR_WRONG, "ports", "publish it on the node's own address: omit the address from `host_ports`",
+                 "%s/%s publishes port 53 on all addresses of its node, which conflicts with the container DNS resolver", service->project,
                  service->name);
   }
   size_t outside = api_network_outside(cache, api_cache_cluster(cache, NULL), names, sizeof names);
   if (outside)
-    doctor_add(r, DOCTOR_WARNING, "network", "`orcactl restart` them",
-               "%zu services have addresses of an earlier [overlay] subnet, and reach no other node: %s", outside, names);
+    doctor_add(r, DOCTOR_WARNING, "network", "restart them with `orcactl restart`",
+               "%zu services have addresses from a previous [overlay] subnet and cannot reach other nodes: %s", outside, names);
 }

@@ -47,11 +47,11 @@ void doctor_secrets_check(struct doctor_report *report, const struct api_cache *
       continue;
     const Model__Revision *user = find_user(cache, secret);
     if (user)
-      snprintf(who, sizeof who, "%.63s/%.63s gets it, and needs a secret of its own", PB_STR(user->project), PB_STR(user->name));
+      snprintf(who, sizeof who, "%.63s/%.63s uses it and needs its own secret", PB_STR(user->project), PB_STR(user->name));
     if (secrets_get(cache, SECRETS_OF_CLUSTER, secret->name, NULL))
       snprintf(advice, sizeof advice, "`orcactl secrets rm %s --all-projects`", secret->name);
     else
       snprintf(advice, sizeof advice, "`orcactl secrets set %s --cluster`, then `orcactl secrets rm %s --all-projects`", secret->name, secret->name);
-    doctor_add(report, DOCTOR_WARNING, "secrets", advice, "cluster.toml names %s, which is a secret for all projects: %s", secret->name, who);
+    doctor_add(report, DOCTOR_WARNING, "secrets", advice, "cluster.toml uses %s, which is a secret for all projects: %s", secret->name, who);
   }
 }

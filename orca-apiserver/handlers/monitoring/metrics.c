@@ -82,7 +82,7 @@ static void checks(struct api_request *r, struct buf *out) {
 static void services(struct api_request *r, struct buf *out) {
   struct api *api = r->api;
   static const struct metric gauges[] = {{"orca_service_replicas", "Desired replicas."},
-                                         {"orca_service_running_replicas", "Replicas whose container runs."},
+                                         {"orca_service_running_replicas", "Running replicas."},
                                          {"orca_service_ready_replicas", "Replicas that receive requests."},
                                          {"orca_service_memory_bytes", "Memory in use, without page cache."},
                                          {"orca_service_cpu_cores", "CPU cores in use, over the last sampling interval."},
@@ -117,9 +117,9 @@ static void services(struct api_request *r, struct buf *out) {
 
 static void triggers(struct api_request *r, struct buf *out) {
   static const struct metric counters[] = {
-      {"orca_trigger_deliveries_total", "Messages, events and scheduled calls that this master gave to a WebAssembly service."},
-      {"orca_trigger_failures_total", "Those that failed."},
-      {"orca_trigger_duration_seconds_total", "Time that they took."}};
+      {"orca_trigger_deliveries_total", "Messages, events and scheduled calls delivered by this master to a WebAssembly service."},
+      {"orca_trigger_failures_total", "Failed trigger deliveries."},
+      {"orca_trigger_duration_seconds_total", "Time spent on trigger deliveries."}};
   for (size_t c = 0; c < sizeof counters / sizeof counters[0]; c++) {
     metrics_head(out, counters[c].name, "counter", counters[c].help);
     struct api_records all = api_records(&r->api->cache, API_SERVICES);
@@ -181,10 +181,11 @@ static void jobs(struct api_request *r, struct buf *out) {
 /* ---- backups ---- */
 
 static void backups(struct api_request *r, struct buf *out) {
-  static const struct metric gauges[] = {{"orca_backup_last_success_timestamp_seconds", "End of the last complete backup; absent if there is none."},
-                                         {"orca_backup_last_proof_timestamp_seconds", "Time when a restore was last proven; absent if none was."},
-                                         {"orca_backup_size_bytes", "Size of the last complete backup."},
-                                         {"orca_backup_failed", "1 if the last backup has failed."}};
+  static const struct metric gauges[] = {
+      {"orca_backup_last_success_timestamp_seconds", "Completion time of the last complete backup; absent if there is none."},
+      {"orca_backup_last_proof_timestamp_seconds", "Time of the last successful backup verification; absent if there is none."},
+      {"orca_backup_size_bytes", "Size of the last complete backup."},
+      {"orca_backup_failed", "1 if the last backup failed."}};
   for (size_t g = 0; g < sizeof gauges / sizeof gauges[0]; g++) {
     metrics_head(out, gauges[g].name, "gauge", gauges[g].help);
     struct api_records all = api_records(&r->api->cache, API_SERVICES);
@@ -205,8 +206,8 @@ static void backups(struct api_request *r, struct buf *out) {
 /* ---- standby copies ---- */
 
 static void standby_copies(struct api_request *r, struct buf *out) {
-  static const struct metric gauges[] = {{"orca_volume_standby_timestamp_seconds", "Moment of a volume's standby copy; 0 if it has none yet."},
-                                         {"orca_volume_standby_pause_seconds", "How long its containers were paused for that copy."}};
+  static const struct metric gauges[] = {{"orca_volume_standby_timestamp_seconds", "Timestamp of a volume's standby copy; 0 if it has none yet."},
+                                         {"orca_volume_standby_pause_seconds", "Time that containers were paused to create the standby copy."}};
   for (size_t g = 0; g < sizeof gauges / sizeof gauges[0]; g++) {
     metrics_head(out, gauges[g].name, "gauge", gauges[g].help);
     struct api_records all = api_records(&r->api->cache, API_VOLUMES);
@@ -244,8 +245,7 @@ static void of_certificate(void *arg, const char *name, const Model__Service *se
 
 static void certificates(struct api_request *r, struct buf *out) {
   struct certificates c = {.request = r, .out = out};
-  metrics_head(out, "orca_certificate_expiry_timestamp_seconds", "gauge",
-               "Time at which the certificate of a domain expires; absent if there is none.");
+  metrics_head(out, "orca_certificate_expiry_timestamp_seconds", "gauge", "Certificate expiration time; absent if the domain has no certificate.");
   site_certs_each(&r->api->cache, of_certificate, &c);
   c.failures = true;
   metrics_head(out, "orca_certificate_failures", "gauge", "Failed orders since the domain's last certificate.");
@@ -280,13 +280,12 @@ static void latency(struct buf *out, const char *node, const Node__ServiceStats 
 }
 
 static void proxies(struct api_request *r, struct buf *out) {
-  static const struct metric counters[] = {
-      {"orca_proxy_requests_total", "Requests answered for a service."},
-      {"orca_proxy_errors_4xx_total", "Answers 400 to 499."},
-      {"orca_proxy_errors_5xx_total", "Answers 500 to 599."},
-      {"orca_proxy_bytes_in_total", "Bytes of requests."},
-      {"orca_proxy_bytes_out_total", "Bytes of responses."},
-      {"orca_proxy_port_connections_total", "Connections to the node_port and node_ports of a service, and clients of UDP."}};
+  static const struct metric counters[] = {{"orca_proxy_requests_total", "Requests served, by service."},
+                                           {"orca_proxy_errors_4xx_total", "Responses with a 4xx status."},
+                                           {"orca_proxy_errors_5xx_total", "Responses with a 5xx status."},
+                                           {"orca_proxy_bytes_in_total", "Request bytes."},
+                                           {"orca_proxy_bytes_out_total", "Response bytes."},
+                                           {"orca_proxy_port_connections_total", "TCP connections and UDP clients on a service's node ports."}};
   const struct api_smap *all = &r->api->stats.proxies;
   for (size_t c = 0; c <= sizeof counters / sizeof counters[0]; c++) {
     bool histogram = c == sizeof counters / sizeof counters[0];
@@ -322,8 +321,8 @@ static void proxies(struct api_request *r, struct buf *out) {
 /* ---- nodes ---- */
 
 static void nodes(struct api *api, struct buf *out) {
-  static const struct metric gauges[] = {{"orca_node_ready", "1 if its agent is connected and reports."},
-                                         {"orca_node_docker_ok", "1 if its Docker Engine responds."},
+  static const struct metric gauges[] = {{"orca_node_ready", "1 if the node's agent is connected and reporting."},
+                                         {"orca_node_docker_ok", "1 if the node's Docker Engine is responding."},
                                          {"orca_node_cpu_cores", "CPU cores of the node."},
                                          {"orca_node_memory_bytes", "Memory of the node."},
                                          {"orca_node_cpu_used_cores", "Cores in use."},
@@ -367,12 +366,12 @@ static void process(struct api *api, struct buf *out) {
     number(out, "process_resident_memory_bytes", "gauge", "Resident memory.", (double)resident * (double)sysconf(_SC_PAGESIZE));
   if (f)
     fclose(f);
-  metrics_head(out, "orca_api_requests_total", "counter", "Requests to the API, by class of status.");
+  metrics_head(out, "orca_api_requests_total", "counter", "API requests, by status class.");
   for (size_t i = 2; i < 6; i++)
     buf_printf(out, "orca_api_requests_total{class=\"%zuxx\"} %" PRIu64 "\n", i, api->requests[i]);
   number(out, "orca_api_wrong_tokens_total", "counter", "Requests with an unknown token.", (double)api->wrong_tokens);
   number(out, "orca_api_streams", "gauge", "Open streams.", (double)api->stream_count);
-  number(out, "orca_api_cache_revision", "gauge", "Revision of the store that the cache has reached.", (double)api->cache.revision);
+  number(out, "orca_api_cache_revision", "gauge", "Latest store revision in the cache.", (double)api->cache.revision);
   number(out, "orca_api_cache_refused_total", "counter", "Stored values that could not be decoded.", (double)api->cache.refused);
   number(out, "orca_api_store_up", "gauge", "1 while connected to the store.", api->store_connected);
 }
@@ -383,9 +382,9 @@ static void gateway_and_bus(struct api *api, struct buf *out) {
     gateway_counters(api->gateway, &c);
     number(out, "orca_gateway_agents", "gauge", "Connected agents.", (double)c.agents);
     number(out, "orca_gateway_proxies", "gauge", "Connected proxies.", (double)c.proxies);
-    number(out, "orca_gateway_reports_total", "counter", "Reports of agents.", (double)c.reports);
+    number(out, "orca_gateway_reports_total", "counter", "Agent reports received.", (double)c.reports);
     number(out, "orca_gateway_rounds_total", "counter", "Transactions that stored reports.", (double)c.rounds);
-    number(out, "orca_gateway_refused_total", "counter", "Refused calls of agents and proxies.", (double)c.refused);
+    number(out, "orca_gateway_refused_total", "counter", "Rejected calls from agents and proxies.", (double)c.refused);
     number(out, "orca_gateway_routes", "gauge", "Services in the route table.", (double)c.routes);
   }
   const struct bus_counters *b = api->bus_counters;
@@ -394,13 +393,13 @@ static void gateway_and_bus(struct api *api, struct buf *out) {
   number(out, "orca_bus_refused_malformed_total", "counter", "Malformed messages refused.", (double)b->refused_malformed);
   number(out, "orca_bus_refused_too_large_total", "counter", "Oversized messages refused.", (double)b->refused_too_large);
   number(out, "orca_bus_refused_unauthorized_total", "counter", "Peers refused.", (double)b->refused_unauthorized);
-  number(out, "orca_bus_cut_slow_total", "counter", "Peers disconnected because they did not read.", (double)b->cut_slow);
+  number(out, "orca_bus_cut_slow_total", "counter", "Peers disconnected for reading too slowly.", (double)b->cut_slow);
   number(out, "orca_bus_reconnects_total", "counter", "Reconnections.", (double)b->reconnects);
 }
 
 void api_get_metrics(struct api_request *r) {
   struct buf *out = &r->out;
-  metrics_head(out, "orca_build_info", "gauge", "1; the version is a label.");
+  metrics_head(out, "orca_build_info", "gauge", "Always 1, labeled with the version.");
   buf_add_str(out, "orca_build_info");
   metrics_label(out, "version", ORCA_VERSION, true);
   buf_add_str(out, "} 1\n");
@@ -416,7 +415,7 @@ void api_get_metrics(struct api_request *r) {
     gateway_and_bus(r->api, out);
   process(r->api, out);
   if (buf_failed(out))
-    api_fail_with(r, ERR_MEMORY, "no memory for the metrics");
+    api_fail_with(r, ERR_MEMORY, "not enough memory for the metrics");
   else
     api_reply_text(r, 200, "text/plain; version=0.0.4; charset=utf-8");
 }

@@ -102,14 +102,14 @@ static void nodes(const struct api *api, struct buf *out) {
              {"node_load1", "gauge", "1m load average.", load, 0},
              {"node_load5", "gauge", "5m load average.", load, 1},
              {"node_load15", "gauge", "15m load average.", load, 2},
-             {"node_memory_MemTotal_bytes", "gauge", "Memory of the machine.", memory, 0},
+             {"node_memory_MemTotal_bytes", "gauge", "Total memory.", memory, 0},
              {"node_memory_MemFree_bytes", "gauge", "Unused memory.", memory, 1},
-             {"node_memory_MemAvailable_bytes", "gauge", "Memory that programs can get without swapping.", memory, 2},
-             {"node_memory_Buffers_bytes", "gauge", "Buffers of block devices.", memory, 3},
+             {"node_memory_MemAvailable_bytes", "gauge", "Memory available without swapping.", memory, 2},
+             {"node_memory_Buffers_bytes", "gauge", "Block device buffers.", memory, 3},
              {"node_memory_Cached_bytes", "gauge", "Page cache.", memory, 4},
              {"node_memory_SwapTotal_bytes", "gauge", "Swap space.", memory, 5},
              {"node_memory_SwapFree_bytes", "gauge", "Unused swap space.", memory, 6},
-             {"node_boot_time_seconds", "gauge", "When the machine started.", memory, 7},
+             {"node_boot_time_seconds", "gauge", "Boot time.", memory, 7},
              {"node_filesystem_size_bytes", "gauge", "Size of the filesystem.", filesystems, 0},
              {"node_filesystem_free_bytes", "gauge", "Free space.", filesystems, 1},
              {"node_filesystem_avail_bytes", "gauge", "Free space for users other than root.", filesystems, 2},
@@ -156,13 +156,13 @@ static void containers(struct api_request *r, struct buf *out) {
     const char *name, *type, *help;
   } all[] = {{"container_cpu_usage_seconds_total", "counter", "CPU time."},
              {"container_memory_working_set_bytes", "gauge", "Memory in use, without page cache that can be freed."},
-             {"container_spec_memory_limit_bytes", "gauge", "Memory limit; 0: none."},
+             {"container_spec_memory_limit_bytes", "gauge", "Memory limit; 0 if unlimited."},
              {"container_processes", "gauge", "Processes and threads."},
              {"container_network_receive_bytes_total", "counter", "Bytes received."},
              {"container_network_transmit_bytes_total", "counter", "Bytes sent."},
              {"container_fs_reads_bytes_total", "counter", "Bytes read from disks."},
              {"container_fs_writes_bytes_total", "counter", "Bytes written to disks."},
-             {"container_last_seen", "gauge", "Time of these figures."}};
+             {"container_last_seen", "gauge", "Time of the last sample."}};
   const struct api *api = r->api;
   for (size_t m = 0; m < sizeof all / sizeof *all; m++) {
     metrics_head(out, all[m].name, all[m].type, all[m].help);
@@ -188,7 +188,7 @@ void api_get_metrics_nodes(struct api_request *r) {
   nodes(r->api, &r->out);
   containers(r, &r->out);
   if (buf_failed(&r->out))
-    api_fail_with(r, ERR_MEMORY, "no memory for the metrics");
+    api_fail_with(r, ERR_MEMORY, "not enough memory for the metrics");
   else
     api_reply_text(r, 200, "text/plain; version=0.0.4; charset=utf-8");
 }

@@ -175,7 +175,7 @@ void api_post_build_files(struct api_request *r) {
   if (archive >= 0)
     start(r, archive);
   else
-    api_fail_with(r, ERR_INVALID, "body: a tar archive is needed");
+    api_fail_with(r, ERR_INVALID, "body: a tar archive is required");
 }
 
 /* ---- for a deploy to come ---- */
@@ -195,8 +195,7 @@ static int read_head(struct asked *a, struct spec_faults *faults, struct err *er
   json_object_update(a->secrets, json_object_get(head, "secrets"));
   if (strspn(json_text(head, "sources"), "0123456789abcdef") != 64 || spec_set_from_json(json_object_get(head, "deploy"), &a->set, faults) < 0 ||
       a->set.service_count != 1 || !a->set.services[0]->build)
-    rc = err_set(err, ERR_INVALID,
-                 "body: must begin with a line of JSON with `sources`, a SHA-256, and `deploy`, with one service or job that is built");
+    rc = err_set(err, ERR_INVALID, "body: must start with a JSON line containing `sources` (a SHA-256) and `deploy` (one service or job to build)");
   json_decref(head);
 
   /* The line has secret values, and the file stays open until the build ends. */
@@ -216,14 +215,14 @@ static int check_rights(struct api_request *r, const struct spec_set *set, struc
   if (!api_request_sees(r, spec->project))
     return err_set(err, ERR_DENIED, "token %s has no access to project %s", r->who.name, spec->project);
   if (preview_get(&r->api->cache, spec->project, NULL))
-    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview: nothing is deployed into it", spec->project);
+    return err_set(err, ERR_UNPROCESSABLE, "%s is a preview and cannot be deployed to directly", spec->project);
   build.repo = NULL;
   used.project = spec->project;
   used.name = spec->name;
   used.build = &build;
   used.anchor = spec->anchor;
   scope_check(&(struct scope){.cache = &r->api->cache, .who = &r->who, .set = set}, &used, "", faults);
-  return faults->count ? err_set(err, ERR_UNPROCESSABLE, "%zu faults", faults->count) : 0;
+  return faults->count ? err_set(err, ERR_UNPROCESSABLE, "%zu errors", faults->count) : 0;
 }
 
 /* Returns a record with `sources` and `bases`, or NULL. */
@@ -357,7 +356,7 @@ void api_get_build_output(struct api_request *r) {
     return;
   const Model__Build *b = api_build_get(&r->api->cache, s->project, s->name, wanted ? strtoull(wanted, NULL, 10) : 0, NULL);
   if (!b) {
-    api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no such build: `orcactl build %s/%s --list` shows them", s->project, s->name, s->project, s->name);
+    api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no such build: see `orcactl build %s/%s --list`", s->project, s->name, s->project, s->name);
     return;
   }
   struct follower *f = xmalloc(sizeof *f);

@@ -92,10 +92,10 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
   switch (c->verb) {
   case VERB_SCALE:
     if (service_replicas_mode(old) == MODEL__REPLICAS_MODE__REPLICAS_AUTO)
-      return err_set(err, ERR_UNPROCESSABLE, "%s/%s scales by itself: change `min` and `max` of its [service.scale], or write a number as `replicas`",
-                     p, n);
+      return err_set(err, ERR_UNPROCESSABLE, "%s/%s uses autoscaling: change `min` and `max` in [service.scale], or set `replicas` to a number", p,
+                     n);
     if (service_replicas_mode(old) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
-      return err_set(err, ERR_UNPROCESSABLE, "%s/%s has one instance on every node: write a number as `replicas` in its file", p, n);
+      return err_set(err, ERR_UNPROCESSABLE, "%s/%s runs one instance on every node: to scale it, set `replicas` to a number in its file", p, n);
     if (old->replicas == c->replicas)
       return 1;
     if (c->replicas > old->replicas && api_revision_allowed(&api->cache, old, old->revision, err) < 0)
@@ -138,7 +138,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       api_service_event(api, txn, w->request, "service.restarted", p, n, "replacing all instances");
     else
       api_service_event(api, txn, w->request, "service.restarted", p, n,
-                        "replacing all instances with revision %" PRIu64 ", which runs: %" PRIu64 " had failed", runs, old->revision);
+                        "replacing all instances with the running revision %" PRIu64 ", because revision %" PRIu64 " failed", runs, old->revision);
     return 0;
   }
   case VERB_REDEPLOY:
@@ -148,14 +148,14 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     if (old->promoted_revision == old->revision)
       return 1;
     if (!rollout || rollout->revision != old->revision || !PB_GET(rollout, canary_weight, 0))
-      return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no canary: a deploy with [service.deploy] strategy = \"canary\" starts one", p, n);
+      return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no canary: to start one, deploy with [service.deploy] strategy = \"canary\"", p, n);
     const Model__Revision *canary = api_cache_revision(&api->cache, p, n, old->revision);
     const Model__DeployPolicy *deploy = canary && canary->spec ? canary->spec->deploy : NULL;
     uint32_t next = PB_GET(old, stepped_revision, 0) == old->revision ? PB_GET(old, canary_step, 0) + 1 : 1;
     if (deploy && next < deploy->n_steps && !c->fully) {
       PB_SET(s, stepped_revision, old->revision);
       PB_SET(s, canary_step, next);
-      api_service_event(api, txn, w->request, "service.promoted", p, n, "revision %" PRIu64 " gets %" PRIu32 " %% of the requests", old->revision,
+      api_service_event(api, txn, w->request, "service.promoted", p, n, "revision %" PRIu64 " receives %" PRIu32 "%% of traffic", old->revision,
                         deploy->steps[next]);
       return 0;
     }
@@ -169,7 +169,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     if (!to)
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no earlier revision", p, n);
     if (to == old->revision)
-      return err_set(err, ERR_UNPROCESSABLE, "%s/%s is at revision %" PRIu64 " already", p, n, to);
+      return err_set(err, ERR_UNPROCESSABLE, "%s/%s is already at revision %" PRIu64 "", p, n, to);
     if (revision_awaits_build(api_cache_revision(&api->cache, p, n, to)))
       return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s never had an image: choose another from `orcactl history %s/%s`", to, p,
                      n, p, n);
@@ -219,8 +219,9 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return 0;
   }
   if (old->leaving && (c->verb == VERB_RESTART || c->verb == VERB_REDEPLOY || c->verb == VERB_ROLLBACK))
-    return err_set(err, ERR_CONFLICT, "a deploy has removed %s/%s, which runs only until its domains are served: deploy it again to keep it",
-                   old->project, old->name);
+    return err_set(err, ERR_CONFLICT,
+                   "%s/%s was removed by a deploy and runs only until another service serves its domains: deploy it again to keep it", old->project,
+                   old->name);
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = apply(w, old, s, txn, err);
@@ -253,7 +254,7 @@ static void answer(struct api_write *w) {
   if (*c->note)
     api_json_str(&json, "note", c->note);
   if (c->verb == VERB_SCALE && c->stopped)
-    api_json_str(&json, "note", "it is stopped: `orcactl start` starts its instances");
+    api_json_str(&json, "note", "the service is stopped: run `orcactl start` to start it");
   api_reply_end(w->request);
 }
 
@@ -327,7 +328,7 @@ void api_post_rollback(struct api_request *r) {
   const char *to = api_request_query(r, "to");
   uint64_t number = 0;
   if (to && (!api_parse_number(to, &number) || !number))
-    api_fail_with(r, ERR_INVALID, "to: the number of a revision");
+    api_fail_with(r, ERR_INVALID, "to: expected a revision number");
   else
     start_rollback(r, number);
 }
@@ -393,7 +394,7 @@ static int build_jobs(struct api_write *w, struct storec_txn *txn, size_t *meant
       api_service_event(w->api, txn, w->request, "job.removed", job->project, job->name, "deleted with its runs");
     } else {
       api_job_suspend(job, mod, api_now_ms(w->api), txn);
-      api_service_event(w->api, txn, w->request, "job.suspended", job->project, job->name, "its runs are stopped and its schedule is suspended");
+      api_service_event(w->api, txn, w->request, "job.suspended", job->project, job->name, "runs stopped and schedule suspended");
     }
   }
   return 0;

@@ -36,7 +36,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   c->failed = c->delivery.fetches = false;
   for (size_t i = 0; i < c->count; i++)
     webhook_deliver(w, c->ids[i], &c->delivery, txn, &json, &c->failed);
-  return buf_failed(&c->results) ? err_set(err, ERR_MEMORY, "no memory for an answer") : 0;
+  return buf_failed(&c->results) ? err_set(err, ERR_MEMORY, "not enough memory for the response") : 0;
 }
 
 static void answer(struct api_write *w) {
@@ -84,14 +84,14 @@ static void find_proven(struct api_request *r, const struct push_proof *proof, c
 
 static void refuse(struct api_request *r, const char *host, const struct push_proof *proof) {
   struct api *api = r->api;
-  const char *why = proof->signature || proof->token ? "no webhook has the secret that it is signed with" : "it has no signature";
+  const char *why = proof->signature || proof->token ? "the signature does not match any webhook secret" : "the signature is missing";
   struct storec_txn *txn = api_now_ms(api) - api->refused_delivery_ms >= REFUSALS_EVERY_MS ? storec_txn_new() : NULL;
   if (txn) {
     api->refused_delivery_ms = api_now_ms(api);
     api_service_event(api, txn, NULL, "webhook.refused", "", "", "a delivery (%s) from %s: %s", host, r->from.text, why);
     api_commit(api, txn, api_ignore_commit, NULL);
   }
-  api_fail_with(r, ERR_UNAUTHENTICATED, "the delivery is refused: %s; `orcactl webhooks list` shows the webhooks", why);
+  api_fail_with(r, ERR_UNAUTHENTICATED, "delivery rejected: %s; see `orcactl webhooks list`", why);
 }
 
 static void deliver(struct api_request *r, const char *host, bool with_token) {

@@ -282,17 +282,17 @@ static void put_removal(struct api_write *w, const struct api_plan *plan, const 
   const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
   bool waits = removal_waits(cache, service, p->handovers, p->changes, p->count, p->record->atomic) && !gives_name_to_job(plan, item);
   deploy_add_service(p->record, cache, api_change_text(item->change), service, NULL);
-  removal_put(&w->api->writer, service, item->service_mod, waits, w->began_ms, w->request->who.name, "not in the infra directory any more", txn);
+  removal_put(&w->api->writer, service, item->service_mod, waits, w->began_ms, w->request->who.name, "no longer in the infra directory", txn);
 }
 
 static void put_job(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {
   api_plan_put_job(&w->api->cache, item, txn);
   if (item->change == API_CHANGE_REMOVE)
-    api_service_event(w->api, txn, w->request, "job.removed", item->project, item->name, "not in the infra directory any more");
+    api_service_event(w->api, txn, w->request, "job.removed", item->project, item->name, "no longer in the infra directory");
   else if (item->change == API_CHANGE_RETRY)
-    api_service_event(w->api, txn, w->request, "job.deployed", item->project, item->name, "revision %" PRIu64 " is tried again", item->job->revision);
+    api_service_event(w->api, txn, w->request, "job.deployed", item->project, item->name, "retrying revision %" PRIu64 "", item->job->revision);
   else if (!item->revision)
-    api_service_event(w->api, txn, w->request, "job.resumed", item->project, item->name, "its schedule is active again");
+    api_service_event(w->api, txn, w->request, "job.resumed", item->project, item->name, "schedule resumed");
   else
     api_service_event(w->api, txn, w->request, "job.deployed", item->project, item->name, "revision %" PRIu64 ": %s", item->job->revision,
                       PB_STR(item->revision->spec->image));
@@ -335,12 +335,12 @@ static void put_item(struct api_write *w, const struct api_plan *plan, const str
     api_service_event(w->api, txn, w->request, "service.started", item->project, item->name, "started again");
     break;
   case API_CHANGE_RETRY:
-    api_service_event(w->api, txn, w->request, "service.deployed", item->project, item->name, "revision %" PRIu64 " is tried again",
+    api_service_event(w->api, txn, w->request, "service.deployed", item->project, item->name, "retrying revision %" PRIu64 "",
                       item->service->revision);
     break;
   default:
     api_service_event(w->api, txn, w->request, "service.deployed", item->project, item->name, "revision %" PRIu64 ": %s", item->service->revision,
-                      item->revision ? PB_STR(item->revision->spec->image) : "it stays as it runs");
+                      item->revision ? PB_STR(item->revision->spec->image) : "running instances are unchanged");
   }
 }
 
@@ -486,7 +486,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return -1;
   if (plan.cluster_changes && !may_change_cluster(w->request)) {
     api_plan_free(&plan);
-    return err_set(err, ERR_DENIED, "cluster.toml has changed: this needs an admin token for all projects");
+    return err_set(err, ERR_DENIED, "cluster.toml has changed: this requires an admin token for all projects");
   }
   bool all = true;
   size_t changes = plan.cluster_changes;
@@ -528,7 +528,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     }
     if (d->atomic && (!all || changes > DEPLOY_ATOMIC_MAX)) {
       api_plan_free(&plan);
-      return err_set(err, ERR_UNPROCESSABLE, "an atomic deploy changes at most %u services, with 2 MiB of specs: deploy some of them first",
+      return err_set(err, ERR_UNPROCESSABLE, "an atomic deploy is limited to %u services and 2 MiB of specs: deploy some services first",
                      DEPLOY_ATOMIC_MAX);
     }
     if (plan.cluster_changes && put_cluster(w, &plan, d->set.cluster, txn, err) < 0) {
@@ -548,7 +548,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   bool refreshed = refresh_host_paths(&w->api->cache, d, &plan, txn);
   api_plan_free(&plan);
   if (buf_failed(&d->plan))
-    return err_set(err, ERR_MEMORY, "no memory for a plan");
+    return err_set(err, ERR_MEMORY, "not enough memory for a plan");
   if (!changes && !has_origins && !refreshed && !json_object_size(d->new_secrets))
     return 1;
   return all ? 0 : 2;
@@ -711,11 +711,11 @@ void api_post_deploy(struct api_request *r) {
     if (faults.count)
       api_fail_faults(r, ERR_INVALID, &faults);
     else
-      api_fail_with(r, ERR_INVALID, "body: not a deploy");
+      api_fail_with(r, ERR_INVALID, "body: invalid deploy request");
   } else if (!may_touch(r, &d->set)) {
     /* answered */
   } else if (d->prune && !d->set.service_count && !api_request_flag(r, "allow_empty")) {
-    api_fail_with(r, ERR_UNPROCESSABLE, "the deploy has no services or jobs, so prune would remove all: to remove all, add allow_empty=true");
+    api_fail_with(r, ERR_UNPROCESSABLE, "the deploy has no services or jobs, so prune would remove everything: add allow_empty=true to confirm");
   } else {
     start_deploy(r, d);
     d = NULL;

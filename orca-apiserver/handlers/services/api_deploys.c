@@ -14,7 +14,7 @@ void api_get_deploys(struct api_request *r) {
   uint64_t limit = DEFAULT_LIMIT;
   size_t count;
   if (text && (!api_parse_number(text, &limit) || !limit)) {
-    api_fail_with(r, ERR_INVALID, "limit: a number above 0");
+    api_fail_with(r, ERR_INVALID, "limit: expected a positive number");
     return;
   }
   const Model__Deploy **list = deploys_by_age(cache, &count);

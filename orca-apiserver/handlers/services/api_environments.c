@@ -58,7 +58,7 @@ static int find_from(const struct api_request *r, struct making *m, struct err *
     if (!api_auth_sees(&r->api->cache, &r->who, project) || preview_get(&r->api->cache, project, NULL) || strcmp(project, m->from) == 0)
       continue;
     if (m->from[0])
-      return err_set(err, ERR_INVALID, "from: there are several projects: name the one to copy");
+      return err_set(err, ERR_INVALID, "from: there are several projects: specify the one to copy");
     snprintf(m->from, sizeof m->from, "%s", project);
   }
   return m->from[0] ? 0 : err_set(err, ERR_NOT_FOUND, "there is no project to copy");
@@ -82,7 +82,7 @@ static int read_body(const struct api_request *r, struct making *m, struct err *
     else if (strcmp(key, "ttl") == 0 && spec_parse_duration(text, &ms, &unused) == 0 && ms >= 60000)
       m->ttl_ms = (int64_t)ms;
     else
-      return err_set(err, ERR_INVALID, "%.60s: want name, from, branch and ttl, a duration like 3d", key);
+      return err_set(err, ERR_INVALID, "%.60s: expected name, from, branch or ttl (a duration such as 3d)", key);
   }
   return m->name[0] ? 0 : err_set(err, ERR_INVALID, "name: is missing");
 }
@@ -104,7 +104,7 @@ void api_post_environment(struct api_request *r) {
 static int build_end(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const Model__Preview *preview = preview_get(&w->api->cache, w->request->param, NULL);
   if (!preview || !api_auth_sees(&w->api->cache, &w->request->who, preview->from))
-    return err_set(err, ERR_NOT_FOUND, "there is no preview %.63s", w->request->param);
+    return err_set(err, ERR_NOT_FOUND, "preview not found: %.63s", w->request->param);
   api_audit_target(w->request, preview->from, "preview %s", preview->name);
   return preview_end(&w->api->writer, preview->name, txn, err);
 }

@@ -38,7 +38,7 @@ void api_post_git_deploy(struct api_request *r) {
   if (!api_requires_all_projects(r))
     return;
   if (!git_repo(&r->api->cache)) {
-    api_fail_with(r, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+    api_fail_with(r, ERR_UNPROCESSABLE, "no infra repository is configured: set [git] repo in cluster.toml");
     return;
   }
   infra_sync_again(&r->api->controllers, api_request_flag(r, "confirm"));

@@ -48,8 +48,9 @@ static int resolve_variables(struct api_request *r, const Model__GitRepo *repo, 
   variables = api_auth_is_cluster_admin(&r->api->cache, &r->who) ? repo : &none; /* [git] env may hold tokens */
   if (spec_resolve_env(set, find_variable, faults) == 0)
     return 0;
-  return variables == repo ? spec_faults_err(faults, err)
-                           : err_set(err, ERR_DENIED, "${env.X} reads [git] env, which needs an admin token for all projects: write the value");
+  return variables == repo
+             ? spec_faults_err(faults, err)
+             : err_set(err, ERR_DENIED, "${env.X} reads [git] env, which requires an admin token for all projects: use a literal value");
 }
 
 /* files: {PATH: TEXT}. Each can be mounted as a template, service.toml itself too, comments included. false: the request was answered. */
@@ -78,9 +79,9 @@ static bool plan_as_caller(struct api_request *r, const struct spec_set *set, js
 static const Model__GitRepo *writable_repo(struct api_request *r) {
   const Model__GitRepo *repo = git_repo(&r->api->cache);
   if (!repo)
-    api_fail_with(r, ERR_UNPROCESSABLE, "cluster.toml has no infra repository: [git] repo");
+    api_fail_with(r, ERR_UNPROCESSABLE, "no infra repository is configured: set [git] repo in cluster.toml");
   else if (repo->require_signed)
-    api_fail_with(r, ERR_UNPROCESSABLE, "[git] require_signed: commits need a person's signature, which the page can't make");
+    api_fail_with(r, ERR_UNPROCESSABLE, "[git] require_signed is set, and the web UI cannot sign commits: push a signed commit instead");
   else if (r->api->changes_git)
     api_fail_with(r, ERR_BUSY, "another change is being committed: try again in a moment");
   return r->answered ? NULL : repo;
@@ -200,7 +201,7 @@ static void on_pushed(void *arg, json_t *answer, const struct err *err) {
     infra_sync_now(&r->api->controllers);
     api_fail_precondition(r, error);
   } else {
-    api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has no result");
+    api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git returned no result");
   }
   commit_free(commit);
 }
@@ -249,7 +250,7 @@ static bool may_change(struct api_request *r, const Model__GitRepo *repo, const 
   json_t *files = allocated(json_pack("{s:s}", "toml", toml));
   int rc = spec_parse_services("service.toml", toml, strlen(toml), project, &set, &faults) < 0 ? spec_faults_err(&faults, &err) : 0;
   if (rc == 0 && (set.service_count != 1 || strcmp(set.services[0]->name, r->param) != 0 || strcmp(set.services[0]->project, project) != 0))
-    rc = err_set(&err, ERR_INVALID, "the text must be the service %s/%s, and nothing else", project, r->param);
+    rc = err_set(&err, ERR_INVALID, "the file must define only the service %s/%s", project, r->param);
   if (rc < 0 || resolve_variables(r, repo, &set, &faults, &err) < 0)
     api_fail_with(r, ERR_UNPROCESSABLE, "%s", err.msg);
   const bool may = !r->answered && plan_as_caller(r, &set, files);
@@ -303,7 +304,7 @@ static bool may_set_secrets(struct api_request *r) {
   if (!valid)
     api_fail_with(r, ERR_INVALID, "`secrets` must map secret names to strings of at most %zu KiB", SECRETS_VALUE_MAX >> 10);
   else if (json_object_size(secrets) && r->who.role != API_ROLE_ADMIN)
-    api_fail_with(r, ERR_DENIED, "setting secrets needs an admin token");
+    api_fail_with(r, ERR_DENIED, "setting secrets requires an admin token");
   return !r->answered;
 }
 
@@ -328,7 +329,7 @@ void api_post_git_service(struct api_request *r) {
   api_audit_target(r, project, "%s/%s in the infra repository", project, r->param);
   const Model__GitRepo *repo = writable_repo(r);
   if (repo && (!toml || strlen(toml) > TEXT_MAX || strlen(message) > 2000))
-    api_fail_with(r, ERR_INVALID, "`toml` must be the service's text, at most 256 KiB; `message` may have 2,000 characters");
+    api_fail_with(r, ERR_INVALID, "`toml` must be the service definition (at most 256 KiB); `message` is limited to 2,000 characters");
   else if (repo && may_set_secrets(r) && may_change(r, repo, project, toml))
     start_commit(r, "change", change_task(r, repo, service));
 }
@@ -338,7 +339,7 @@ void api_post_git_service(struct api_request *r) {
 /* false: the request was answered. */
 static bool sees_project(struct api_request *r) {
   if (!spec_name_valid(r->param))
-    api_fail_with(r, ERR_INVALID, "a project's name has 1 to 63 small letters, digits and -");
+    api_fail_with(r, ERR_INVALID, "a project name must be 1 to 63 lowercase letters, digits and hyphens");
   else if (!api_request_sees(r, r->param))
     api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, r->param);
   return !r->answered;
@@ -386,8 +387,8 @@ static int read_addition(struct api_request *r, const Model__GitRepo *repo, stru
   }
   for (size_t i = 0; rc == 0 && i < set->service_count; i++)
     if (strcmp(set->services[i]->project, r->param) != 0)
-      rc = err_set(err, ERR_INVALID, "%s is of another project than %s", set->services[i]->name, r->param);
-  return rc == 0 && !set->service_count ? err_set(err, ERR_INVALID, "the files have no service or job") : rc;
+      rc = err_set(err, ERR_INVALID, "%s does not belong to project %s", set->services[i]->name, r->param);
+  return rc == 0 && !set->service_count ? err_set(err, ERR_INVALID, "the files define no service or job") : rc;
 }
 
 static json_t *addition_task(struct api_request *r, const Model__GitRepo *repo, const struct spec_set *set) {
@@ -413,7 +414,7 @@ static void on_secrets_set(void *arg, int status, const json_t *answer) {
   if (status < 400)
     start_commit(s->request, "addition", json_incref(s->task));
   else
-    api_fail_with(s->request, status >= 500 ? ERR_UNAVAILABLE : ERR_UNPROCESSABLE, "the secrets were not set: %s", why);
+    api_fail_with(s->request, status >= 500 ? ERR_UNAVAILABLE : ERR_UNPROCESSABLE, "failed to set the secrets: %s", why);
   own_request_free(s->own);
   api_request_unref(s->request);
   json_decref(s->task);
@@ -529,5 +530,5 @@ void api_post_git_backup_target(struct api_request *r) {
   api_audit_target(r, "", "cluster.toml in the infra repository");
   json_t *section = api_requires_all_projects(r) && writable_repo(r) ? section_with_target(r) : NULL;
   if (section)
-    start_commit(r, "target", allocated(json_pack("{s:o, s:s}", "backup", section, "message", "Add a target of backups")));
+    start_commit(r, "target", allocated(json_pack("{s:o, s:s}", "backup", section, "message", "Add a backup target")));
 }

@@ -60,7 +60,7 @@ void api_post_git_outline(struct api_request *r) {
   struct spec_faults faults = {0};
   struct err err;
   int rc = *json_text(json_object_get(r->json, "build"), "repo") ? spec_set_from_json(body, &set, &faults)
-                                                                 : err_set(&err, ERR_INVALID, "want `project`, and `build` with `repo`");
+                                                                 : err_set(&err, ERR_INVALID, "expected `project`, and `build` with `repo`");
   if (rc == 0 && !api_request_sees(r, project))
     rc = err_set(&err, ERR_DENIED, "token %s has no access to project %s", r->who.name, project);
   if (rc == 0) {

@@ -69,7 +69,7 @@ static int apply(struct api_write *w, Model__Job *job, struct storec_txn *txn, s
     if (job->suspended)
       return 1;
     PB_SET(job, suspended, 1);
-    api_service_event(api, txn, w->request, "job.suspended", job->project, job->name, "its runs are stopped and its schedule is suspended");
+    api_service_event(api, txn, w->request, "job.suspended", job->project, job->name, "runs stopped and schedule suspended");
     return 0;
   case VERB_START:
     if (!job->suspended)
@@ -77,7 +77,7 @@ static int apply(struct api_write *w, Model__Job *job, struct storec_txn *txn, s
     if (still_allowed(&api->cache, job, err) < 0)
       return -1;
     PB_SET(job, suspended, 0);
-    api_service_event(api, txn, w->request, "job.resumed", job->project, job->name, "its schedule is active again");
+    api_service_event(api, txn, w->request, "job.resumed", job->project, job->name, "schedule resumed");
     return 0;
   case VERB_REMOVE:
     break;
@@ -197,10 +197,10 @@ static int add_ports(Model__ServiceSpec *spec, const json_t *bindings, struct er
     Model__PortMap *map = pb_new(&model__port_map__descriptor);
     spec->extra_ports[spec->n_extra_ports++] = map;
     if (!port_binding(inside, outside, map))
-      return err_set(err, ERR_INVALID, "must be like {\"80/tcp\": \"8080\"}, ports between 1 and 65535");
+      return err_set(err, ERR_INVALID, "must have the form {\"80/tcp\": \"8080\"}, with ports between 1 and 65535");
     for (size_t i = 0; i + 1 < spec->n_extra_ports; i++)
       if (spec->extra_ports[i]->host_port == map->host_port && spec->extra_ports[i]->protocol == map->protocol)
-        return err_set(err, ERR_INVALID, "port %u of the node is named twice", map->host_port);
+        return err_set(err, ERR_INVALID, "host port %u is specified twice", map->host_port);
   }
   return 0;
 }
@@ -225,12 +225,11 @@ static json_t *service_to_job(const struct api_request *r, struct spec_faults *f
     } else if (strcmp(key, "restartPolicy") == 0) {
       const char *text = json_is_string(value) ? json_string_value(value) : "";
       if (strcmp(text, "no") != 0 && strcmp(text, "never") != 0)
-        spec_fault_add(faults, "", 0, 0, "restartPolicy", "must be \"no\": a task runs once; `retries` sets how often a failed one is tried again");
+        spec_fault_add(faults, "", 0, 0, "restartPolicy", "must be \"no\": a task runs once; use `retries` to retry a failed task");
     } else if (strcmp(key, "portBindings") != 0) {
-      spec_fault_add(
-          faults, "", 0, 0, pb_utf8_valid(key, strlen(key)) ? key : "?",
-          "unknown key: known are image, name, project, command, entrypoint, env, memory, cpu, portBindings, nodeSelectors, restartPolicy, "
-          "retries, reschedule, timeout, user, workdir, labels");
+      spec_fault_add(faults, "", 0, 0, pb_utf8_valid(key, strlen(key)) ? key : "?",
+                     "unknown key: valid keys are image, name, project, command, entrypoint, env, memory, cpu, portBindings, nodeSelectors, "
+                     "restartPolicy, retries, reschedule, timeout, user, workdir, labels");
     }
   }
   if (json_object_size(resources))
@@ -288,11 +287,11 @@ static int build_task(struct api_write *w, struct storec_txn *txn, struct err *e
   const struct api_cache *cache = &w->api->cache;
   const Model__ServiceSpec *spec = t->set.services[0];
   if (api_cache_job(cache, spec->project, spec->name, NULL) || api_cache_service(cache, spec->project, spec->name, NULL))
-    return err_set(err, ERR_CONFLICT, "a %s %s/%s exists: delete it first, or use another name",
+    return err_set(err, ERR_CONFLICT, "%s %s/%s already exists: delete it first, or use another name",
                    api_cache_job(cache, spec->project, spec->name, NULL) ? "job" : "service", spec->project, spec->name);
   scope_check(&(struct scope){.cache = cache, .who = &w->request->who, .set = &t->set}, spec, "", &w->faults);
   if (w->faults.count)
-    return err_set(err, ERR_UNPROCESSABLE, "%zu faults", w->faults.count);
+    return err_set(err, ERR_UNPROCESSABLE, "%zu errors", w->faults.count);
   const char *key;
   if (daemon_ports_check(w->api->config, api_cache_cluster(cache, NULL), spec, &key, err) < 0)
     return err_context(err, "%s", key);
@@ -334,7 +333,7 @@ void api_post_task(struct api_request *r) {
     api_audit_target(r, spec->project, "task %s/%s", spec->project, spec->name);
   }
   if (!set) {
-    api_fail_with(r, ERR_MEMORY, "no memory for a task");
+    api_fail_with(r, ERR_MEMORY, "not enough memory for a task");
   } else if (faults.count) {
     api_fail_faults(r, ERR_INVALID, &faults);
   } else if (!api_auth_sees(&r->api->cache, &r->who, t->set.services[0]->project)) {

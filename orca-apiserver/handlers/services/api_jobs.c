@@ -47,7 +47,7 @@ void api_get_job(struct api_request *r) {
   if (number) {
     uint64_t wanted;
     if (!api_parse_number(number, &wanted) || !wanted)
-      api_fail_with(r, ERR_INVALID, "run: the number of a run");
+      api_fail_with(r, ERR_INVALID, "run: expected a run number");
     else if (!api_run_by_number(&r->api->cache, job->project, job->name, wanted))
       api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no run %.20s; old runs are deleted", job->project, job->name, number);
     else

@@ -33,7 +33,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   } else if (module) {
     reply_module(r, module);
   } else {
-    api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git has sent no module");
+    api_fail_with(r, ERR_UNPROCESSABLE, "%s", error ? error : "orca-git returned no module");
   }
   api_request_unref(r);
 }
@@ -53,7 +53,7 @@ void api_get_module(struct api_request *r) {
   if (task) {
     json_object_set_new(task, "image", json_string(image));
     task = json_pack("{s:o}", "module", task);
-    err_set(&err, ERR_MEMORY, "no memory for a module");
+    err_set(&err, ERR_MEMORY, "not enough memory for a module");
   }
   if (task && git_task_start(r->api->loop, task, on_fetched, r, &err))
     api_request_ref(r);
@@ -95,7 +95,7 @@ static int read_upload(const json_t *body, struct upload *u, struct err *err) {
   crypto_sha256(u->part.content, u->part.len, hash);
   crypto_hex(hash, sizeof hash, u->part.sha256);
   json_each(one, wanted) if (strcmp(json_as_text(one), u->part.sha256) == 0) return 0;
-  return err_set(err, ERR_INVALID, "content: its SHA-256 is none of `parts`");
+  return err_set(err, ERR_INVALID, "content: its SHA-256 is not listed in `parts`");
 }
 
 static int build_upload(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -134,11 +134,11 @@ void api_post_module_parts(struct api_request *r) {
   if (!api_find_scope(r, u->project)) {
     /* answered */
   } else if (!*u->project) {
-    api_fail_with(r, ERR_INVALID, "project: is needed");
+    api_fail_with(r, ERR_INVALID, "project: is required");
   } else if (read_upload(r->json, u, &err) < 0) {
     api_fail(r, &err);
   } else {
-    api_audit_target(r, u->project, "a part of a module of %s", u->project);
+    api_audit_target(r, u->project, "module chunk for %s", u->project);
     api_write_start(r, build_upload, answer_upload, u, upload_free);
     return;
   }

@@ -50,7 +50,7 @@ static void change(struct api_write *w, const Model__Service *old, uint64_t mod,
   PB_SET(&s, updated_ms, api_now_ms(w->api));
   api_put_service(txn, mod, &s);
   api_service_event(w->api, txn, w->request, p->resume ? "service.resumed" : "service.paused", s.project, s.name, "%s%s",
-                    p->resume ? "runs again" : "stopped for maintenance", s.paused_with ? ", with the service that it depends on" : "");
+                    p->resume ? "resumed" : "stopped for maintenance", s.paused_with ? ", together with its dependency" : "");
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -64,7 +64,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return -1;
   snprintf(subject, sizeof subject, "%s/%s", named->project, named->name);
   if (!p->resume && named->stopped && !named->paused)
-    return err_set(err, ERR_CONFLICT, "%s is stopped already: `orcactl start` starts it", subject);
+    return err_set(err, ERR_CONFLICT, "%s is already stopped: run `orcactl start` to start it", subject);
   if (p->resume && !named->paused)
     return err_set(err, ERR_CONFLICT, "%s is not paused", subject);
   change(w, named, mod, subject, txn);

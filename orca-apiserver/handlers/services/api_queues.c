@@ -22,14 +22,14 @@ static int find_project(const struct api_request *r, char project[64], struct er
   struct api_records all = api_records(cache, API_SERVICES);
   project[0] = 0;
   if (!spec_name_valid(r->param))
-    return err_set(err, ERR_INVALID, "a queue's name has small letters, digits and -");
+    return err_set(err, ERR_INVALID, "a queue name must contain only lowercase letters, digits and hyphens");
   for (const Model__Service *service; (service = api_next(&all));) {
     const char *one = PB_STR(service->project);
     if ((asked && strcmp(asked, one) != 0) || strcmp(project, one) == 0 || !api_auth_sees(cache, &r->who, one) ||
         !trigger_consumer(cache, one, r->param))
       continue;
     if (*project)
-      return err_set(err, ERR_CONFLICT, "%s and %s both have a queue %s: use PROJECT/%s (in the API ?project=)", project, one, r->param, r->param);
+      return err_set(err, ERR_CONFLICT, "%s and %s both have a queue named %s: use PROJECT/%s (API: ?project=)", project, one, r->param, r->param);
     snprintf(project, 64, "%s", one);
   }
   return *project ? 0 : err_set(err, ERR_NOT_FOUND, "queue not found: no service has the trigger \"queue:%s\"", r->param);
@@ -113,11 +113,11 @@ static void answer_push(struct api_write *w) {
 void api_post_queue(struct api_request *r) {
   const char *body = json_string_value(json_object_get(r->json, "body"));
   if (!body || json_object_size(r->json) != 1) {
-    api_fail_with(r, ERR_INVALID, "body: must be the message, a string, and the only key");
+    api_fail_with(r, ERR_INVALID, "body: must be a string containing the message; no other keys are allowed");
     return;
   }
   if (strlen(body) > QUEUE_BODY_MAX) {
-    api_fail_with(r, ERR_TOO_LARGE, "a message has at most %zu KiB", QUEUE_BODY_MAX >> 10);
+    api_fail_with(r, ERR_TOO_LARGE, "the message exceeds the limit of %zu KiB", QUEUE_BODY_MAX >> 10);
     return;
   }
   struct push *p = xcalloc(1, sizeof *p + strlen(body) + 1);

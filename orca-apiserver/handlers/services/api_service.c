@@ -31,7 +31,7 @@ static void summary_json(const struct api *api, struct health_summary *h, struct
   if (!api->store_connected)
     health_summary_add(h, 100, "the store is not reachable; this is the last known state: %s", api->not_ready_reason);
   else if (api->store && storec_has_no_leader(api->store))
-    health_summary_add(h, 99, "most masters can't be reached: changes are refused until they are back");
+    health_summary_add(h, 99, "the masters have lost quorum: changes are rejected until a majority is reachable");
   else if (api->disk_full)
     health_summary_add(h, 98, "the store's disk is full: changes are refused");
   health_summary_cluster(h, &api->cache, api->gateway ? gateway_routes(api->gateway) : NULL);
@@ -172,7 +172,7 @@ void api_get_history(struct api_request *r) {
   const Model__Revision *revision =
       asked && api_parse_number(asked, &number) ? api_cache_revision(&r->api->cache, of.project, of.name, number) : NULL;
   if (asked && !revision) {
-    api_fail_with(r, ERR_NOT_FOUND, "%s/%s keeps no revision %.20s", of.project, of.name, asked);
+    api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no revision %.20s", of.project, of.name, asked);
     return;
   }
   struct api_json json = api_reply_json(r, 200);

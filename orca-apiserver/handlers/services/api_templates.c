@@ -51,7 +51,7 @@ struct use {
 
 static int add_text(json_t *files, const char *path, const struct buf *text, struct err *err) {
   return json_object_set_new(files, path, json_stringn(text->len ? (const char *)text->data : "", text->len)) < 0
-             ? err_set(err, ERR_CORRUPT, "%.200s of the template is not UTF-8", path)
+             ? err_set(err, ERR_CORRUPT, "template file %.200s is not valid UTF-8", path)
              : 0;
 }
 
@@ -128,10 +128,10 @@ static int check_body(struct api_request *r, const char *keys, struct err *err) 
     bool known = !strpbrk(key, " #") && strstr(keys, word) && (json_is_integer(value) || json_is_string(value));
     free(word);
     if (!known)
-      return err_set(err, ERR_INVALID, "`%.64s`: unknown key, or a value of another type: see /api/v1/openapi.json", key);
+      return err_set(err, ERR_INVALID, "`%.64s`: unknown key or wrong value type: see /api/v1/openapi.json", key);
   }
   if (!spec_name_valid(project))
-    return err_set(err, ERR_INVALID, "`project`: want 1 to 63 small letters, digits and -");
+    return err_set(err, ERR_INVALID, "`project`: expected 1 to 63 lowercase letters, digits and hyphens");
   return api_request_sees(r, project) ? 0 : err_set(err, ERR_DENIED, "token %s has no access to project %s", r->who.name, project);
 }
 
@@ -173,7 +173,7 @@ static void write_local_address(const struct api *api, const char *domain, struc
 static int write_application(struct api_request *r, struct use *use, struct err *err) {
   const char *domain = json_text(r->json, "domain");
   if (!template_takes_domain(domain))
-    return err_set(err, ERR_INVALID, "`domain`: want a domain, like blog.example.com");
+    return err_set(err, ERR_INVALID, "`domain`: expected a domain, like blog.example.com");
   if (template_read("", r->param, &use->text, err) < 0)
     return -1;
   write_local_address(r->api, domain, &use->text);
@@ -201,7 +201,8 @@ static int write_database(struct api_request *r, struct use *use, struct err *er
   if (!wish.archive && !json_object_get(r->json, "replicas") && !json_object_get(r->json, "major"))
     return database_text(r->param, wish.name, &use->text, err);
   if (strcmp(r->param, "postgres") != 0)
-    return err_set(err, ERR_INVALID, "`replicas`, `archive` and `major` are for postgres; `replicate` keeps a standby copy of any volume");
+    return err_set(err, ERR_INVALID,
+                   "`replicas`, `archive` and `major` apply only to postgres; use `replicate` to keep a standby copy of any volume");
   if (postgres_check_wish(&wish, err) == 0 && postgres_text(&wish, &use->text, use->given, err) == 0)
     return add_image_files(wish.name, use->files, err);
   if (strncmp(err->msg, "--", 2) == 0) /* the keys are named like the options */

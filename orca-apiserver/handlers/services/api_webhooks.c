@@ -105,7 +105,7 @@ static void read_text(struct making *m, const char *key, const char *text, struc
     if (spec_name_valid(text))
       m->sent->project = xstrdup(text);
     else
-      api_fault(faults, key, "must be the project that pull requests get a preview of");
+      api_fault(faults, key, "must be the project to create pull request previews from");
     PB_SET(m->sent, previews, 1);
   } else if (strcmp(key, "branch") == 0) {
     if (strlen(text) < PUSH_TEXT_MAX)
@@ -114,7 +114,7 @@ static void read_text(struct making *m, const char *key, const char *text, struc
       api_fault(faults, key, "is too long");
   } else if (strcmp(key, "secret") == 0) {
     if (strlen(text) < WEBHOOK_SECRET_MIN || strlen(text) > WEBHOOK_SECRET_MAX)
-      api_fault(faults, key, "must have from 16 to 256 characters");
+      api_fault(faults, key, "must be 16 to 256 characters long");
     buf_add_str(&m->secret, text);
   }
 }
@@ -129,7 +129,7 @@ static void read_keys(json_t *body, struct making *m, struct spec_faults *faults
       is_text |= strcmp(key, texts[i]) == 0;
     if (!is_text && !is_flag)
       api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?",
-                "unknown key: repo, service_name, project, branch, infra, previews, secret and new_secret are known");
+                "unknown key: expected repo, service_name, project, branch, infra, previews, secret or new_secret");
     else if (is_flag ? !json_is_boolean(value) : !json_is_string(value))
       api_fault(faults, key, is_flag ? "must be true or false" : "must be a string");
     else if (is_text)
@@ -147,15 +147,15 @@ static void read_target(struct api_request *r, struct making *m, struct spec_fau
   if (repo && !m->sent->repo && git_address_name(repo->repo, name))
     m->sent->repo = xstrdup(name);
   if (!m->sent->repo && (m->is_new || infra))
-    api_fault(faults, "repo", infra ? "is missing, and cluster.toml has no infra repository: [git] repo" : "is missing");
+    api_fault(faults, "repo", infra ? "is required unless [git] repo is set in cluster.toml" : "is missing");
   else if (!m->is_new && (*service && !names_infra) + infra + (m->sent->previews != 0) > 1)
-    api_fault(faults, "service_name", "a webhook has only one of service_name, previews and infra");
+    api_fault(faults, "service_name", "service_name, previews and infra are mutually exclusive");
   else if (infra || m->sent->previews)
     return;
   else if (!*service)
     api_fault(faults, "service_name", "is missing");
   else if (set_service(r, service, json_text(r->json, "project"), faults) < 0)
-    api_fault(faults, "project", "no memory for it");
+    api_fault(faults, "project", "out of memory");
 }
 
 static void read_body(struct api_request *r, struct making *m, struct spec_faults *faults) {
@@ -166,9 +166,9 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
   if (!faults->count && m->has_target)
     read_target(r, m, faults);
   if (!faults->count && m->made_secret && m->secret.len)
-    api_fault(faults, "secret", "can't be given with new_secret, which makes one");
+    api_fault(faults, "secret", "cannot be combined with new_secret, which generates a secret");
   if (!faults->count && m->is_new && !m->made_secret && !m->secret.len)
-    api_fault(faults, "secret", "is missing: the deliveries are signed with it");
+    api_fault(faults, "secret", "is required to verify delivery signatures");
 }
 
 static int set_target(struct api_write *w, const Model__Webhook *sent, Model__Webhook *hook, struct err *err) {
@@ -178,7 +178,8 @@ static int set_target(struct api_write *w, const Model__Webhook *sent, Model__We
   if (sent->previews && !api_auth_sees(&w->api->cache, &w->request->who, sent->project))
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", sent->project);
   if (sent->infra && api_auth_is_limited(&w->api->cache, &w->request->who))
-    return err_set(err, ERR_DENIED, "token %s is limited to some projects: the infra repository needs one for all projects", w->request->who.name);
+    return err_set(err, ERR_DENIED, "token %s is limited to some projects: the infra repository requires a token for all projects",
+                   w->request->who.name);
   hook->has_infra = hook->infra = sent->infra;
   hook->has_previews = hook->previews = sent->previews;
   api_set_text(&hook->project, sent->previews ? sent->project : s ? s->project : "");
@@ -206,14 +207,14 @@ static int put_webhook(struct api_write *w, const Model__Webhook *old, uint64_t 
     return -1;
   api_put(txn, API_WEBHOOKS, m->id, mod, &hook->base);
   api_service_event(w->api, txn, w->request, old ? "webhook.changed" : "webhook.created", PB_STR(hook->project), PB_STR(hook->service),
-                    hook->previews ? "pull requests of %s get previews%s" : "pushes to %s deploy it%s", hook->repo,
-                    old && m->secret.len ? "; the secret is new" : "");
+                    hook->previews ? "pull requests in %s create previews%s" : "pushes to %s trigger a deploy%s", hook->repo,
+                    old && m->secret.len ? "; the secret was changed" : "");
   return 0;
 }
 
 static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (api_records(&w->api->cache, API_WEBHOOKS).count >= WEBHOOKS_MAX)
-    return err_set(err, ERR_TOO_LARGE, "there can be at most %u webhooks", WEBHOOKS_MAX);
+    return err_set(err, ERR_TOO_LARGE, "the limit of %u webhooks has been reached", WEBHOOKS_MAX);
   return put_webhook(w, NULL, 0, txn, err);
 }
 
@@ -252,7 +253,7 @@ static int make_secret(struct buf *secret, struct err *err) {
     return -1;
   int rc = buf_add_str(secret, text);
   crypto_wipe(text, sizeof text);
-  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a secret");
+  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "not enough memory for a secret");
 }
 
 /* id: NULL for a new one. */
@@ -298,8 +299,8 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   api_audit_target(w->request, PB_STR(hook->project), "webhook %s", hook->id);
   api_put(txn, API_WEBHOOKS, hook->id, mod, NULL);
   secrets_delete_internal(SECRETS_OF_WEBHOOKS, hook->id, txn);
-  api_service_event(w->api, txn, w->request, "webhook.removed", PB_STR(hook->project), PB_STR(hook->service), "pushes to %s no longer deploy it",
-                    hook->repo);
+  api_service_event(w->api, txn, w->request, "webhook.removed", PB_STR(hook->project), PB_STR(hook->service),
+                    "pushes to %s no longer trigger a deploy", hook->repo);
   return 0;
 }
 

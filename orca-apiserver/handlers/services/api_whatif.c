@@ -46,11 +46,11 @@ void api_get_whatif(struct api_request *r) {
   Model__NodeStatus node = MODEL__NODE_STATUS__INIT, *list[] = {&node};
   char *name = PB_BORROW(named), new_name[] = "new-node";
   if (!down + !drained + !added != 2) {
-    api_fail_with(r, ERR_INVALID, "exactly one of node_down=NODE, drain=NODE and node_add=true");
+    api_fail_with(r, ERR_INVALID, "specify exactly one of node_down=NODE, drain=NODE and node_add=true");
     return;
   }
   if (named && !api_cache_node(cache, named, NULL)) {
-    api_fail_with(r, ERR_NOT_FOUND, "there is no node of that name");
+    api_fail_with(r, ERR_NOT_FOUND, "node not found");
     return;
   }
   if (down) {
@@ -84,7 +84,7 @@ void api_get_service_whatif(struct api_request *r) {
   if (!service)
     return;
   if (!text || !api_parse_number(text, &replicas) || replicas > REPLICAS_MAX) {
-    api_fail_with(r, ERR_INVALID, "replicas: a number from 0 to 10000");
+    api_fail_with(r, ERR_INVALID, "replicas: expected a number from 0 to 10000");
     return;
   }
   Model__Service scaled = *service; /* borrows from the cache */

@@ -41,7 +41,7 @@ struct dns *dns_open(const char *server, struct err *err) {
   struct dns *dns = xcalloc(1, sizeof *dns);
   if (res_ninit(&dns->state) < 0) {
     free(dns);
-    err_set(err, ERR_MEMORY, "DNS can't be used on this master");
+    err_set(err, ERR_MEMORY, "failed to initialize the DNS resolver on this master");
     return NULL;
   }
   dns->state.retrans = TRY_SECONDS;
@@ -65,11 +65,11 @@ static int ask(struct dns *dns, const char *name, int type, struct err *err) {
     return len < (int)sizeof dns->answer ? len : (int)sizeof dns->answer;
   if (dns->state.res_h_errno == HOST_NOT_FOUND || dns->state.res_h_errno == NO_DATA)
     return 0;
-  return err_set(err, ERR_UNAVAILABLE, "%.200s: the DNS server does not answer", name);
+  return err_set(err, ERR_UNAVAILABLE, "%.200s: the DNS server is not responding", name);
 }
 
 static int malformed(const char *name, struct err *err) {
-  return err_set(err, ERR_UNAVAILABLE, "%.200s: the DNS server's answer is malformed", name);
+  return err_set(err, ERR_UNAVAILABLE, "%.200s: malformed response from the DNS server", name);
 }
 
 int dns_addresses(struct dns *dns, const char *name, uint8_t (*list)[16], struct err *err) {

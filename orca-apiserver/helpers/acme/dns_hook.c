@@ -21,7 +21,7 @@ static int copy_hook(const char *hook, struct err *err) {
   int why = errno;
   if (to >= 0)
     close(to);
-  return n == 0 ? 0 : err_errno(err, why, "dns_hook %s: let the user orca-acme run it", hook);
+  return n == 0 ? 0 : err_errno(err, why, "dns_hook %s must be executable by the user orca-acme", hook);
 }
 
 int dns_hook_run(const char *hook, bool present, const char *name, const char *value, struct err *err) {
@@ -48,6 +48,6 @@ int dns_hook_run(const char *hook, bool present, const char *name, const char *v
     ;
   if (WIFEXITED(status) && !WEXITSTATUS(status))
     return 0;
-  return err_set(err, ERR_UNPROCESSABLE, "dns_hook %s %s %s ended with exit code %d; under systemd it runs as the user orca-acme, in the group orca",
+  return err_set(err, ERR_UNPROCESSABLE, "dns_hook %s %s %s failed with exit code %d; under systemd it runs as the user orca-acme, in the group orca",
                  hook, argv[1], name, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
 }

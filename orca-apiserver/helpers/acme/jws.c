@@ -64,7 +64,7 @@ struct jws_key *jws_key_open(const char *pem, struct err *err) {
     return k;
   jws_key_free(k);
   ERR_clear_error();
-  err_set(err, ERR_INVALID, "the account's key is not a P-256 key");
+  err_set(err, ERR_INVALID, "the account key is not a P-256 key");
   return NULL;
 }
 
@@ -82,7 +82,7 @@ static int write_pem(const struct jws_key *k, bool traditional, struct buf *pem,
   long len = ok ? BIO_get_mem_data(bio, &text) : 0;
   ok = len > 0 && buf_add(pem, text, (size_t)len) == 0;
   BIO_free(bio);
-  return ok ? 0 : err_set(err, ERR_INTERNAL, "the account's key can't be written");
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "failed to encode the account key");
 }
 
 int jws_key_pem(const struct jws_key *k, struct buf *pem, struct err *err) {
@@ -135,7 +135,7 @@ static json_t *sign_message(const struct jws_key *k, const struct buf *hmac_key,
   buf_free(&both);
   buf_free(&signature);
   if (!signed_json)
-    err_set(err, ERR_INTERNAL, "a request can't be signed");
+    err_set(err, ERR_INTERNAL, "failed to sign a request");
   return signed_json;
 }
 
@@ -172,9 +172,9 @@ json_t *jws_bind_account(const struct jws_key *k, const char *url, const char *i
   json_t *jwk = public_key(k), *binding = NULL;
   char *payload = jwk ? json_dumps(jwk, JSON_COMPACT) : NULL;
   if (from_base64url(key, &hmac_key) < 0)
-    err_set(err, ERR_INVALID, "the secret of [acme] eab_hmac_key is not a key in base64url");
+    err_set(err, ERR_INVALID, "the secret in [acme] eab_hmac_key is not a base64url-encoded key");
   else if (!payload)
-    err_set(err, ERR_MEMORY, "no memory");
+    err_set(err, ERR_MEMORY, "out of memory");
   else
     binding = sign_message(k, &hmac_key, json_pack("{s:s, s:s, s:s}", "alg", "HS256", "kid", id, "url", url), payload, err);
   buf_wipe(&hmac_key);

@@ -37,7 +37,7 @@ static int is_version_4(const char *program, bool *ret, struct err *err) {
   struct buf help = BUF_INIT(OUTPUT_MAX);
   int status, rc = run((const char *const[]){program, "--help", NULL}, HELP_LIMIT_MS, &help, &status, err);
   if (rc == 0 && status != 0)
-    rc = err_set(err, ERR_INTERNAL, "`%s --help` fails: %.*s", program, (int)strcspn(buf_str(&help), "\n"), buf_str(&help));
+    rc = err_set(err, ERR_INTERNAL, "`%s --help` failed: %.*s", program, (int)strcspn(buf_str(&help), "\n"), buf_str(&help));
   *ret = strstr(buf_str(&help), "--dns.resolvers") != NULL;
   buf_free(&help);
   return rc;
@@ -72,7 +72,7 @@ static int write_account(const struct lego_order *o, bool version_4, struct err 
                                    : json_pack("{s:s, s:s}", "status", "valid", "accountURL", o->account_url);
   json_t *account = json_pack("{s:s, s:s, s:o}", "id", ACCOUNT, "email", ACCOUNT, "registration", registration);
   char *text = account ? json_dumps(account, JSON_COMPACT) : NULL;
-  int rc = text ? write_in(folder, "account.json", text, err) : err_set(err, ERR_UNPROCESSABLE, "account: its address is not UTF-8");
+  int rc = text ? write_in(folder, "account.json", text, err) : err_set(err, ERR_UNPROCESSABLE, "account: the address is not valid UTF-8");
   free(text);
   json_decref(account);
   return rc == 0 ? write_account_key(o->account, keys, err) : -1;
@@ -94,7 +94,7 @@ static int read_chain(struct buf *chain_pem, struct err *err) {
   for (size_t i = 0; has_files && i < found.gl_pathc; i++) /* beside NAME.crt there is NAME.issuer.crt */
     if (!path || strlen(found.gl_pathv[i]) < strlen(path))
       path = found.gl_pathv[i];
-  int rc = path ? file_read(path, 0, chain_pem, err) : err_set(err, ERR_INTERNAL, "lego has ended without a certificate");
+  int rc = path ? file_read(path, 0, chain_pem, err) : err_set(err, ERR_INTERNAL, "lego exited without a certificate");
   globfree(&found);
   return rc;
 }
@@ -108,7 +108,7 @@ static int set_environment(const struct lego_order *o, const char *folder, struc
   failed |= setenv("GOMAXPROCS", "2", 1) < 0; /* a thread for each core could exceed the unit's TasksMax */
   failed |= *o->ca_file && setenv("LEGO_CA_CERTIFICATES", o->ca_file, 1) < 0;
   json_object_foreach(json_object_get(o->settings, "env"), name, value) failed |= setenv(name, json_as_text(value), 1) < 0;
-  return failed ? err_errno(err, errno, "the environment of lego") : 0;
+  return failed ? err_errno(err, errno, "set the environment for lego") : 0;
 }
 
 static void make_arguments(const struct lego_order *o, bool version_4, const char *argv[ARGUMENTS_MAX]) {
@@ -139,9 +139,10 @@ static int run_order(const struct lego_order *o, bool version_4, struct err *err
   make_arguments(o, version_4, argv);
   int status, rc = run(argv, LIMIT_MS, &output, &status, err);
   if (rc == 0 && status < 0)
-    rc = err_set(err, ERR_TIMEOUT, "lego did not finish within %d minutes: the record may not have reached all name servers", LIMIT_MS / 60000);
+    rc = err_set(err, ERR_TIMEOUT, "lego did not finish within %d minutes: the DNS record may not have propagated to all name servers",
+                 LIMIT_MS / 60000);
   else if (rc == 0 && !WIFEXITED(status))
-    rc = err_set(err, ERR_INTERNAL, "lego was ended by signal %d", WTERMSIG(status));
+    rc = err_set(err, ERR_INTERNAL, "lego was killed by signal %d", WTERMSIG(status));
   else if (rc == 0 && status != 0)
     rc = lego_error(buf_str(&output), json_text(o->settings, "provider"), json_object_get(o->settings, "secrets"), err);
   buf_wipe(&output);
@@ -163,9 +164,9 @@ int lego_order(const struct lego_order *o, struct acme_certificate *ret, struct 
   char in_memory[] = HELPER_HOME "/lego-XXXXXX", elsewhere[] = "/tmp/orca-lego-XXXXXX";
   const char *folder = mkdtemp(in_memory) ? in_memory : mkdtemp(elsewhere);
   if (!folder)
-    return err_errno(err, errno, "a folder for lego");
+    return err_errno(err, errno, "create a directory for lego");
   int rc = order_in(folder, o, ret, err);
   if (file_remove_tree(folder) < 0)
-    fprintf(stderr, "%s was not removed, and has the key of the ACME account: %s\n", folder, strerror(errno));
+    fprintf(stderr, "failed to remove %s, which contains the ACME account key: %s\n", folder, strerror(errno));
   return rc;
 }

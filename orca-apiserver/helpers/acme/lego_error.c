@@ -81,8 +81,8 @@ int lego_error(const char *output, const char *provider, const json_t *secrets, 
       "Could not obtain certificates: ", "obtain certificate: ", "error: ", "resolver: ", "one or more domains had a problem: "};
   if (strstr(output, "unrecognized DNS provider"))
     return err_set(err, ERR_UNSUPPORTED,
-                   "the installed lego has no DNS provider %s. Check the name; Debian's build lacks some, like cloudflare: for these, put lego's own "
-                   "release into /usr/local/bin on every master",
+                   "the installed lego has no DNS provider %s. Check the name. Debian's build omits some providers, such as cloudflare: for those, "
+                   "install the upstream lego release in /usr/local/bin on every master",
                    provider);
   char *text = xstrdup(output);
   struct buf line = BUF_INIT(TEXT_MAX);
@@ -93,7 +93,7 @@ int lego_error(const char *output, const char *provider, const json_t *secrets, 
   for (size_t i = 0; i < sizeof openings / sizeof *openings; i++)
     if (strncmp(why, openings[i], strlen(openings[i])) == 0)
       why += strlen(openings[i]);
-  err_set(err, ERR_UNPROCESSABLE, "lego: %.400s", *why ? why : "it has failed without a reason");
+  err_set(err, ERR_UNPROCESSABLE, "lego: %.400s", *why ? why : "failed without an error message");
   buf_free(&line);
   free(text);
   return -1;

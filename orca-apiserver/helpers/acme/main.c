@@ -118,7 +118,7 @@ static int publish(void *arg, const char *name, const char *token, const char *k
   char line[64];
   json_t *challenge = json_pack("{s:{s:s, s:s, s:s}}", "challenge", "name", name, "token", token, "key_authorization", key_authorization);
   if (say(challenge) < 0 || !fgets(line, sizeof line, stdin) || strcmp(line, "ready\n") != 0)
-    return err_set(err, ERR_CANCELLED, "the order was given up");
+    return err_set(err, ERR_CANCELLED, "the order was aborted");
   return 0;
 }
 
@@ -142,7 +142,7 @@ static int check_first(struct client *c, const json_t *directory, struct err *er
   if (c->held_back)
     err_set(err, ERR_UNPROCESSABLE, "%s", wrong);
   if (say(json_pack("{s:o}", "checks", checks)) < 0)
-    return err_set(err, ERR_CANCELLED, "the order was given up");
+    return err_set(err, ERR_CANCELLED, "the order was aborted");
   return c->held_back ? -1 : 0;
 }
 
@@ -155,9 +155,9 @@ static int binding_key(void *arg, struct buf *key, struct err *err) {
   (void)arg;
   char line[4096] = "";
   if (say(json_pack("{s:b}", "binding", 1)) < 0 || !fgets(line, sizeof line, stdin))
-    return err_set(err, ERR_CANCELLED, "the order was given up");
+    return err_set(err, ERR_CANCELLED, "the order was aborted");
   line[strcspn(line, "\n")] = 0;
-  int rc = buf_add_str(key, line) < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  int rc = buf_add_str(key, line) < 0 ? err_set(err, ERR_MEMORY, "out of memory") : 0;
   crypto_wipe(line, sizeof line);
   return rc;
 }
@@ -177,7 +177,7 @@ static struct jws_key *open_account(const json_t *request, struct err *err) {
   struct buf made = BUF_INIT(TLS_PEM_MAX);
   int rc = jws_key_pem(key, &made, err);
   if (rc == 0 && say(json_pack("{s:s}", "account_key", buf_str(&made))) < 0)
-    rc = err_set(err, ERR_CANCELLED, "the order was given up");
+    rc = err_set(err, ERR_CANCELLED, "the order was aborted");
   buf_wipe(&made);
   if (rc == 0)
     return key;
@@ -245,7 +245,7 @@ static int carry_out(const json_t *request) {
   json_t *directory = client.curl ? acme_directory(&io, json_text(request, "directory"), &err) : NULL;
   int rc = directory ? 0 : -1;
   if (!client.curl)
-    err_set(&err, ERR_MEMORY, "no memory");
+    err_set(&err, ERR_MEMORY, "out of memory");
   if (rc == 0 && !json_object_get(request, "names")) {
     rc = say(json_pack("{s:o}", "renewal", ask_renewal(&io, directory, json_text(request, "renews"))));
   } else if (rc == 0 && (rc = order(&io, &client, directory, &certificate, &err)) == 0) {
@@ -282,7 +282,7 @@ static int look_up(const json_t *request) {
 int main(int argc, char **argv) {
   if (argc > 1) {
     bool version = strcmp(argv[1], "--version") == 0;
-    puts(version ? "orca-acme " ORCA_VERSION : "orca-acme orders one certificate for orca-apiserver, which starts it: man orca-acme");
+    puts(version ? "orca-acme " ORCA_VERSION : "orca-acme is started by orca-apiserver to order a certificate: see man orca-acme");
     return version ? 0 : 2;
   }
   char *line = NULL;

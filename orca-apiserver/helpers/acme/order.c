@@ -28,9 +28,9 @@ static int refused(struct session *s, const char *what, const struct acme_answer
   const char *detail = json_text(problem, "detail"), *type = json_text(problem, "type");
   s->retry_after_s = answer->retry_after_s;
   if (*detail || *type)
-    err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server says: %.300s%s%.100s%s", what, detail, *type ? " (" : "", type, *type ? ")" : "");
+    err_set(err, ERR_UNPROCESSABLE, "%s: ACME server error: %.300s%s%.100s%s", what, detail, *type ? " (" : "", type, *type ? ")" : "");
   else
-    err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server answered with status %ld and no reason", what, answer->status);
+    err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server returned status %ld without details", what, answer->status);
   json_decref(problem);
   return -1;
 }
@@ -78,7 +78,7 @@ static int post(struct session *s, const char *what, const char *url, const char
   if (!ret)
     return 0;
   *ret = json_loadb((const char *)answer->body.data, answer->body.len, 0, NULL);
-  return json_is_object(*ret) ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server's answer is not JSON", what);
+  return json_is_object(*ret) ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server's response is not JSON", what);
 }
 
 /* A new account, or the existing one of this key. binding: the externalAccountBinding, or NULL; taken. */
@@ -90,7 +90,8 @@ static int post_account(struct session *s, bool existing, json_t *binding, struc
     json_object_set_new(payload, "externalAccountBinding", binding);
   char *text = payload ? json_dumps(payload, JSON_COMPACT) : NULL;
   json_decref(payload);
-  int rc = text ? post(s, "account", json_text(s->request->directory, "newAccount"), text, answer, NULL, err) : err_set(err, ERR_MEMORY, "no memory");
+  int rc =
+      text ? post(s, "account", json_text(s->request->directory, "newAccount"), text, answer, NULL, err) : err_set(err, ERR_MEMORY, "out of memory");
   free(text);
   return rc;
 }
@@ -113,7 +114,7 @@ static int open_account(struct session *s, struct acme_answer *answer, struct er
   if (rc < 0)
     return -1;
   if (!answer->location[0])
-    return err_set(err, ERR_UNPROCESSABLE, "account: the ACME server did not say its address");
+    return err_set(err, ERR_UNPROCESSABLE, "account: the ACME server did not return an account URL");
   memcpy(s->kid, answer->location, sizeof s->kid);
   return 0;
 }
@@ -131,7 +132,7 @@ static int poll_status(struct session *s, const char *what, const char *url, str
     unsigned ms = answer->retry_after_s ? answer->retry_after_s * 1000 : POLL_FIRST_MS << (polls < 6 ? polls : 6);
     s->io->wait(s->io->arg, ms < POLL_MS_MAX ? ms : POLL_MS_MAX);
   }
-  return err_set(err, ERR_TIMEOUT, "%s: the ACME server does not come to an end", what);
+  return err_set(err, ERR_TIMEOUT, "%s: timed out waiting for the ACME server", what);
 }
 
 static const json_t *challenge_of(const json_t *authorization, const char *type) {
@@ -169,7 +170,7 @@ static int answer_challenge(struct session *s, const char *name, const json_t *c
                             json_t **ret, struct err *err) {
   const char *token = json_text(challenge, "token");
   struct buf key_authorization = BUF_INIT(1024);
-  int rc = jws_key_authorization(s->account, token, &key_authorization) < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  int rc = jws_key_authorization(s->account, token, &key_authorization) < 0 ? err_set(err, ERR_MEMORY, "out of memory") : 0;
   if (rc == 0)
     rc = by_dns(s) ? set_record(s, true, name, &key_authorization, err) : s->io->publish(s->io->arg, name, token, buf_str(&key_authorization), err);
   if (rc == 0) {
@@ -200,15 +201,15 @@ static int authorize(struct session *s, const char *url, struct acme_answer *ans
   const json_t *challenge = challenge_of(authorization, type);
   if (rc == 0 && strcmp(json_text(authorization, "status"), "valid") != 0) {
     if (!is_ordered(s->request, name))
-      rc = err_set(err, ERR_UNPROCESSABLE, "the ACME server wants proof for %.200s, which was not ordered", name);
+      rc = err_set(err, ERR_UNPROCESSABLE, "the ACME server requested validation of %.200s, which was not ordered", name);
     else if (!challenge || !is_token(json_text(challenge, "token")))
       rc = err_set(err, ERR_UNPROCESSABLE, "%s: the ACME server offers no %s challenge", name, type);
     if (rc == 0)
       rc = answer_challenge(s, name, challenge, url, answer, &after, err);
     if (rc == 0 && strcmp(json_text(after, "status"), "valid") != 0) {
       const json_t *why = json_object_get(challenge_of(after, type), "error");
-      rc = err_set(err, ERR_UNPROCESSABLE, "%s was not validated: %.300s (%.100s)", name,
-                   *json_text(why, "detail") ? json_text(why, "detail") : "the ACME server gives no reason",
+      rc = err_set(err, ERR_UNPROCESSABLE, "validation of %s failed: %.300s (%.100s)", name,
+                   *json_text(why, "detail") ? json_text(why, "detail") : "the ACME server gave no reason",
                    *json_text(why, "type") ? json_text(why, "type") : "no type");
     }
   }
@@ -238,7 +239,7 @@ static char *finalize_payload(const struct acme_request *request, struct buf *ke
     text = payload ? json_dumps(payload, JSON_COMPACT) : NULL;
     json_decref(payload);
     if (!text)
-      err_set(err, ERR_MEMORY, "no memory");
+      err_set(err, ERR_MEMORY, "out of memory");
   }
   buf_free(&der);
   buf_free(&csr);
@@ -251,7 +252,8 @@ static int post_order(struct session *s, struct acme_answer *answer, json_t **re
   bool replaces = *s->request->replaces && *json_text(s->request->directory, "renewalInfo");
   for (;;) {
     char *text = order_payload(s->request, replaces);
-    int rc = text ? post(s, "order", json_text(s->request->directory, "newOrder"), text, answer, ret, err) : err_set(err, ERR_MEMORY, "no memory");
+    int rc =
+        text ? post(s, "order", json_text(s->request->directory, "newOrder"), text, answer, ret, err) : err_set(err, ERR_MEMORY, "out of memory");
     free(text);
     if (rc == 0 || !replaces || answer->status < 400 || answer->status > 499 || is_problem(answer, "rateLimited"))
       return rc;
@@ -278,12 +280,12 @@ static int certify(struct session *s, struct acme_answer *answer, struct acme_ce
   if (rc == 0)
     rc = poll_status(s, "order", at, answer, &done, err);
   if (rc == 0 && strcmp(json_text(done, "status"), "valid") != 0)
-    rc =
-        err_set(err, ERR_UNPROCESSABLE, "order: it is %.20s: %.300s", json_text(done, "status"), json_text(json_object_get(done, "error"), "detail"));
+    rc = err_set(err, ERR_UNPROCESSABLE, "order: status is %.20s: %.300s", json_text(done, "status"),
+                 json_text(json_object_get(done, "error"), "detail"));
   if (rc == 0)
     rc = post(s, "certificate", json_text(done, "certificate"), "", answer, NULL, err);
   if (rc == 0 && buf_add(&ret->chain_pem, answer->body.data, answer->body.len) < 0)
-    rc = err_set(err, ERR_MEMORY, "no memory");
+    rc = err_set(err, ERR_MEMORY, "out of memory");
   json_decref(order);
   json_decref(done);
   return rc;

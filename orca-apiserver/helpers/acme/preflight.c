@@ -25,46 +25,47 @@ static void __attribute__((format(printf, 4, 5))) add(struct findings *f, enum p
 static void judge_closed(struct findings *f, const struct preflight_facts *facts, const struct preflight_address *a) {
   if (!a->of_node)
     add(f, PREFLIGHT_WARNING, "port",
-        "port %u of %s can't be reached from the cluster; from outside it may be: if not, open it in firewalls and routers", facts->port, a->text);
+        "port %u on %s is unreachable from the cluster: if it is also unreachable from the internet, open it in your firewall and router",
+        facts->port, a->text);
   else if (facts->proxy_port != facts->port)
     add(f, PREFLIGHT_WRONG, "port",
-        "port %u of node %s is closed, and the authority asks there: the proxies listen on port %u (see [proxy] in cluster.toml)", facts->port,
+        "port %u on node %s is closed, but the CA needs it for validation: the proxies listen on port %u (see [proxy] in cluster.toml)", facts->port,
         a->text, facts->proxy_port);
   else
-    add(f, PREFLIGHT_WRONG, "port", "port %u of node %s does not answer: see whether its proxy runs (orcactl status) and its firewall", facts->port,
-        a->text);
+    add(f, PREFLIGHT_WRONG, "port", "port %u on node %s is not responding: check its proxy (orcactl status) and its firewall", facts->port, a->text);
 }
 
 static void judge_other(struct findings *f, const struct preflight_facts *facts, const struct preflight_address *a) {
   if (a->of_proxy && facts->port == 443)
-    add(f, PREFLIGHT_WARNING, "port", "%s, a proxy in front of the cluster, ends TLS itself: set [acme] challenge = \"http-01\"", a->text);
+    add(f, PREFLIGHT_WARNING, "port", "%s, a proxy in front of the cluster, terminates TLS: set [acme] challenge = \"http-01\"", a->text);
   else if (a->of_proxy)
-    add(f, PREFLIGHT_WARNING, "port", "%s, a proxy in front of the cluster, does not pass on requests for /.well-known/acme-challenge/: let it do so",
-        a->text);
+    add(f, PREFLIGHT_WARNING, "port",
+        "%s, a proxy in front of the cluster, does not forward requests for /.well-known/acme-challenge/: configure it to forward them", a->text);
   else if (a->of_node)
-    add(f, PREFLIGHT_WRONG, "port", "another server has port %u of node %s: stop it, so that orca-proxy can have the port", facts->port, a->text);
+    add(f, PREFLIGHT_WRONG, "port", "another process is listening on port %u on node %s: stop it so that orca-proxy can use the port", facts->port,
+        a->text);
   else
-    add(f, PREFLIGHT_WRONG, "port", "%s leads to %s, where another server answers: change its DNS record to the address of a node", facts->name,
+    add(f, PREFLIGHT_WRONG, "port", "%s resolves to %s, which is not this cluster: point its DNS record to a node's IP address", facts->name,
         a->text);
 }
 
 static void judge_address(struct findings *f, const struct preflight_facts *facts, const struct preflight_address *a) {
   switch (a->answer) {
   case PREFLIGHT_TOKEN:
-    add(f, PREFLIGHT_WELL, "port", "port %u of %s leads to this cluster", facts->port, a->text);
+    add(f, PREFLIGHT_WELL, "port", "port %u on %s reaches this cluster", facts->port, a->text);
     break;
   case PREFLIGHT_OTHER:
     judge_other(f, facts, a);
     break;
   case PREFLIGHT_REDIRECT:
-    add(f, PREFLIGHT_WARNING, "port", "%s redirects the authority's request to another address", a->text);
+    add(f, PREFLIGHT_WARNING, "port", "%s redirects the CA's validation request to another URL", a->text);
     break;
   case PREFLIGHT_CLOSED:
     judge_closed(f, facts, a);
     break;
   case PREFLIGHT_UNREACHABLE:
-    add(f, PREFLIGHT_WRONG, "dns", "%s leads to %s, which no other machine can reach: change its DNS record to the address of a node", facts->name,
-        a->text);
+    add(f, PREFLIGHT_WRONG, "dns", "%s resolves to %s, which is unreachable from other hosts: point its DNS record to a node's IP address",
+        facts->name, a->text);
     break;
   }
 }
@@ -74,21 +75,21 @@ size_t preflight_judge(const struct preflight_facts *facts, struct preflight_fin
   if (facts->by_dns) {
     /* The authority reads a TXT record and needs no address. */
   } else if (facts->dns_failed) {
-    add(&f, PREFLIGHT_WARNING, "dns", "the DNS server of this master does not say where %s leads: see /etc/resolv.conf, or set [acme] resolver",
-        facts->name);
+    add(&f, PREFLIGHT_WARNING, "dns", "this master's DNS server failed to resolve %s: check /etc/resolv.conf, or set [acme] resolver", facts->name);
   } else if (!facts->address_count) {
     add(&f, PREFLIGHT_WRONG, "dns",
-        "%s has no DNS record: create an A or AAAA record with the address of a node. If other DNS servers have one, name one of them in [acme] "
-        "resolver",
+        "%s has no DNS record: create an A or AAAA record with a node's IP address. If another DNS server has the record, set [acme] resolver to "
+        "that server",
         facts->name);
   }
   for (size_t i = 0; i < facts->address_count; i++)
     judge_address(&f, facts, &facts->addresses[i]);
   if (facts->caa == PREFLIGHT_CAA_REFUSES)
-    add(&f, PREFLIGHT_WRONG, "caa", "the CAA record of %s does not allow this authority: add one with the value 0 issue \"%s\", or remove it",
+    add(&f, PREFLIGHT_WRONG, "caa", "the CAA record for %s does not allow this CA: add one with the value 0 issue \"%s\", or remove it",
         facts->caa_name, facts->authority);
   else if (facts->caa == PREFLIGHT_CAA_UNKNOWN)
-    add(&f, PREFLIGHT_WARNING, "caa", "the CAA record of %s can't be read: the authority refuses the name if it can't either", facts->caa_name);
+    add(&f, PREFLIGHT_WARNING, "caa", "failed to look up the CAA record for %s: the CA will reject the domain if its lookup also fails",
+        facts->caa_name);
   return f.count;
 }
 

@@ -88,7 +88,7 @@ static int random_text(struct buf *out, struct err *err) {
   if (crypto_random(bytes, sizeof bytes, err) < 0)
     return -1;
   jws_base64url(bytes, sizeof bytes, out);
-  return buf_failed(out) ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  return buf_failed(out) ? err_set(err, ERR_MEMORY, "out of memory") : 0;
 }
 
 static int ask_addresses(const struct preflight_run *run, const uint8_t (*list)[16], struct preflight_address *addresses, size_t count,

@@ -60,7 +60,7 @@ int renewal_ask(const struct acme_io *io, const json_t *directory, const char *c
   json_t *info = rc == 0 && answer.status == 200 ? json_loadb((const char *)answer.body.data, answer.body.len, 0, NULL) : NULL;
   const json_t *window = json_object_get(info, "suggestedWindow");
   if (rc == 0 && (!*json_text(window, "start") || !*json_text(window, "end")))
-    rc = err_set(err, ERR_UNPROCESSABLE, "renewal information: the ACME server answered with status %ld and no window", answer.status);
+    rc = err_set(err, ERR_UNPROCESSABLE, "renewal information: the ACME server returned status %ld without a renewal window", answer.status);
   if (rc == 0) {
     *ret = (struct renewal_window){.retry_after_s = answer.retry_after_s};
     snprintf(ret->start, sizeof ret->start, "%s", json_text(window, "start"));

@@ -61,7 +61,7 @@ static void add_call(struct answer *a, json_t *piece) {
   json_t *function = json_object_get(piece, "function");
   size_t i = index_of_call(a, piece);
   if (i >= ANSWER_CALLS_MAX) {
-    snprintf(a->error, sizeof a->error, "the model calls more than %d tools at once", ANSWER_CALLS_MAX);
+    snprintf(a->error, sizeof a->error, "the model called more than %d tools at once", ANSWER_CALLS_MAX);
     return;
   }
   struct answer_call *call = &a->calls[i];
@@ -129,13 +129,13 @@ json_t *answer_end(struct answer *a, long status) {
   for (size_t i = 0; i < a->call_count; i++)
     too_large |= buf_failed(&a->calls[i].arguments);
   if (too_large && !*a->error)
-    snprintf(a->error, sizeof a->error, "the model's answer is larger than %zu MiB", TEXT_MAX >> 20);
+    snprintf(a->error, sizeof a->error, "the model's response is larger than %zu MiB", TEXT_MAX >> 20);
   if (status / 100 != 2)
     return json_pack("{s:o}", "error", json_sprintf("HTTP status %ld%s%s", status, *a->error ? ": " : "", a->error));
   if (*a->error)
     return json_pack("{s:s}", "error", a->error);
   if (!a->text.len && !a->call_count)
-    return json_pack("{s:s}", "error", "the model answered nothing");
+    return json_pack("{s:s}", "error", "the model returned an empty response");
   json_t *message = json_pack("{s:s, s:s}", "role", "assistant", "content", buf_str(&a->text));
   if (a->call_count)
     json_object_set_new(message, "tool_calls", calls_json(a));

@@ -41,7 +41,7 @@ static json_t *send_request(const json_t *input, struct transfer *t) {
   size_t len = strlen(endpoint);
   struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
   if (!body || !headers)
-    return json_pack("{s:s}", "error", "no memory for a request");
+    return json_pack("{s:s}", "error", "not enough memory for a request");
   while (len && endpoint[len - 1] == '/')
     len--;
   snprintf(url, sizeof url, "%.*s/chat/completions", (int)len, endpoint);
@@ -71,7 +71,7 @@ int main(void) {
   json_t *input = json_loadf(stdin, 0, &fault);
   struct transfer t = {0};
   if (!json_is_object(input) || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || !(t.curl = curl_easy_init())) {
-    print_line(json_pack("{s:s}", "error", "orca-chat got no valid request"));
+    print_line(json_pack("{s:s}", "error", "orca-chat received an invalid request"));
     return 1;
   }
   answer_init(&t.answer, on_text, NULL);

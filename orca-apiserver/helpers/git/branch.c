@@ -38,14 +38,16 @@ int git_explain(const char *repo, const char *branch, struct buf *output, struct
   static const struct {
     const char *printed, *cause;
   } known[] = {
-      {"couldn't find remote ref", "it has no such branch"},
-      {"could not read Username", "it asks for a password: use its SSH address, and add the key of `orcactl git key` there as a deploy key"},
-      {"Authentication failed", "it asks for a password: use its SSH address, and add the key of `orcactl git key` there as a deploy key"},
-      {"Host key verification failed", "the host's SSH key has changed: `orcactl git key --forget-host` accepts the new one"},
-      {"HOST IDENTIFICATION HAS CHANGED", "the host's SSH key has changed: `orcactl git key --forget-host` accepts the new one"},
-      {"Permission denied", "it refuses the key: add that of `orcactl git key` there as a deploy key"},
-      {"not found", "there is no such repository, or it is private: `orcactl git key` has a key for it"},
-      {"Could not resolve host", "the master can't resolve the host's name"},
+      {"couldn't find remote ref", "branch not found"},
+      {"could not read Username",
+       "authentication is required: use the repository's SSH address, and add the key from `orcactl git key` as a deploy key"},
+      {"Authentication failed",
+       "authentication is required: use the repository's SSH address, and add the key from `orcactl git key` as a deploy key"},
+      {"Host key verification failed", "the SSH host key has changed: run `orcactl git key --forget-host` to accept the new key"},
+      {"HOST IDENTIFICATION HAS CHANGED", "the SSH host key has changed: run `orcactl git key --forget-host` to accept the new key"},
+      {"Permission denied", "the SSH key was rejected: add the key from `orcactl git key` to the repository as a deploy key"},
+      {"not found", "the repository does not exist or is private: run `orcactl git key` to get a deploy key"},
+      {"Could not resolve host", "the master cannot resolve the hostname"},
   };
   const char *text = buf_str(output), *last = text;
   for (size_t i = 0; i < sizeof known / sizeof *known; i++)
@@ -144,7 +146,7 @@ int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char c
   if (rc < 0)
     return -1;
   if (git_line(parse, commit, GIT_COMMIT_MAX) < 0)
-    return err_set(err, ERR_INTERNAL, "the branch has no commit");
+    return err_set(err, ERR_INTERNAL, "the branch has no commits");
   json_object_set_new(answer, "commit", json_string(commit));
   return 0;
 }
@@ -170,7 +172,7 @@ static int check_size(const char *commit, uint64_t *bytes, struct err *err) {
   }
   buf_free(&list);
   if (rc > 0 || *bytes > GIT_FILES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "the repository has more than %zu MiB of files, or too many", GIT_FILES_MAX >> 20);
+    return err_set(err, ERR_TOO_LARGE, "the repository exceeds %zu MiB or has too many files", GIT_FILES_MAX >> 20);
   return rc;
 }
 
@@ -185,7 +187,7 @@ int commit_write_into(const char *commit, const char *folder, bool links, uint64
   if (rc == 0)
     rc = git_run(write, true, &output, err);
   if (rc > 0)
-    rc = err_set(err, ERR_IO, "the files can't be written: %.300s", buf_str(&output));
+    rc = err_set(err, ERR_IO, "failed to check out the files: %.300s", buf_str(&output));
   buf_free(&output);
   return rc;
 }
@@ -202,7 +204,7 @@ static int declare_links(const char *commit, const char *folder, struct err *err
       buf_add(&links, tab + 1, strlen(tab));
   }
   if (rc > 0)
-    rc = err_set(err, ERR_IO, "git can't list the files of the commit");
+    rc = err_set(err, ERR_IO, "failed to list the files in the commit");
   if (rc == 0)
     rc = folder_source_declare_checkout(folder, buf_str(&links), links.len, err);
   buf_free(&list);

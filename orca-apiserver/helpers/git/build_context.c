@@ -26,7 +26,7 @@ static int pack(const json_t *request, struct err *err) {
   struct context_filter filter;
   struct build_files files;
   if (!checkout_resolve(context, folder))
-    return err_set(err, ERR_NOT_FOUND, "the repository has no folder %.200s, which [service.build] context names", context);
+    return err_set(err, ERR_NOT_FOUND, "the repository has no directory %.200s: check [service.build] context", context);
   int rc = context_filter_read(&filter, &source, err);
   if (rc == 0 && !filter.has_dockerfile)
     rc = links_check("files", err);
@@ -42,7 +42,7 @@ static int compare_watched(const json_t *request, const char *commit, json_t *an
     return 0;
   int rc = git_run((const char *const[]){"ls-tree", "-r", "-z", "--full-tree", commit, NULL}, false, &tree, err);
   if (rc > 0 || buf_failed(&tree)) {
-    rc = err_set(err, ERR_TOO_LARGE, "git can't list the repository's files: they may be too many");
+    rc = err_set(err, ERR_TOO_LARGE, "failed to list the repository's files: there may be too many");
   } else if (rc == 0) {
     watched_files_digest(request, buf_str(&tree), tree.len, digest);
     json_object_set_new(answer, "watched", json_string(digest));
@@ -55,7 +55,7 @@ static int compare_watched(const json_t *request, const char *commit, json_t *an
 static int read_context(const json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX];
   if (fcntl(HELPER_FIRST_FILE, F_SETFD, FD_CLOEXEC) < 0) /* of the programs that are started, only tar gets it */
-    return err_set(err, ERR_INTERNAL, "orca-git got no file for the build's context: restart orca-apiserver");
+    return err_set(err, ERR_INTERNAL, "orca-git received no file for the build context: restart orca-apiserver");
   if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
     return -1;
   int unchanged = branch_is_at(request, json_text(request, "last"), answer, err);

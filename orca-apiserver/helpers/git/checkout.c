@@ -57,7 +57,7 @@ const char *checkout_resolve(const char *path, char real[PATH_MAX]) {
 static int check_no_links(const char *path, struct err *err) {
   char real[PATH_MAX];
   const char *found = checkout_resolve(path, real);
-  return found && strcmp(found, path) == 0 ? 0 : err_set(err, ERR_UNPROCESSABLE, "%.200s is behind a symbolic link", path);
+  return found && strcmp(found, path) == 0 ? 0 : err_set(err, ERR_UNPROCESSABLE, "the path %.200s contains a symbolic link", path);
 }
 
 /* ---- what the build needs ---- */
@@ -99,7 +99,7 @@ static int list_index(const struct repository *r, const char *pathspec, struct b
   char *folder = xasprintf("files/%s", r->path);
   int rc = git_run((const char *const[]){"-C", folder, "--work-tree=.", "ls-files", "--stage", "-z", "--", pathspec, NULL}, false, to, err);
   free(folder);
-  return rc > 0 || buf_failed(to) ? err_set(err, ERR_TOO_LARGE, "git can't list the repository's files: they may be too many") : rc;
+  return rc > 0 || buf_failed(to) ? err_set(err, ERR_TOO_LARGE, "failed to list the repository's files: there may be too many") : rc;
 }
 
 /* Records are "MODE OBJECT STAGE\tNAME\0". Returns false after the last. */
@@ -141,7 +141,7 @@ static int write_large_files(struct checkout *c, const struct repository *r, str
     ARRAY_PUSH(files, count, capacity) = file;
     c->bytes += file.pointer.size;
     if (c->bytes > GIT_FILES_MAX)
-      rc = err_set(err, ERR_TOO_LARGE, "with %.200s from Git LFS, the files have more than %zu MiB: leave some out with .dockerignore", e.path,
+      rc = err_set(err, ERR_TOO_LARGE, "with %.200s from Git LFS, the build context exceeds %zu MiB: exclude some files with .dockerignore", e.path,
                    GIT_FILES_MAX >> 20);
   }
   if (rc == 0 && count)
@@ -162,9 +162,9 @@ static int add_submodule(struct checkout *c, const struct repository *parent, co
   if (update && strcmp(update, "none") == 0)
     return 0;
   if (!url)
-    return err_set(err, ERR_UNPROCESSABLE, ".gitmodules has no url for it: add one, or leave it out with .dockerignore");
+    return err_set(err, ERR_UNPROCESSABLE, ".gitmodules has no url for it: add one, or exclude the submodule with .dockerignore");
   if (c->count == REPOSITORIES_MAX)
-    return err_set(err, ERR_TOO_LARGE, "a build has at most %u submodules", REPOSITORIES_MAX - 1);
+    return err_set(err, ERR_TOO_LARGE, "a build can have at most %u submodules", REPOSITORIES_MAX - 1);
   if (submodule_source(c->request, parent->address, url, &source, err) < 0)
     return -1;
   struct repository *r = &c->list[c->count++];
@@ -205,13 +205,13 @@ static int fetch_submodule(const struct repository *r, struct err *err) {
   snprintf(commit, sizeof commit, "%s^{commit}", r->commit);
   if (rc > 0 && !*r->key && (strstr(buf_str(&output), "could not read Username") || strstr(buf_str(&output), "not found")))
     rc = err_set(err, ERR_DENIED,
-                 "%.200s is not public: a private submodule needs an SSH address on the host of [service.build] repo, and the key of "
+                 "%.200s is not public: a private submodule requires an SSH address on the same host as [service.build] repo, and the key from "
                  "`orcactl git key -p PROJECT`",
                  r->address);
   else if (rc > 0)
     rc = git_explain(r->address, "", &output, err);
   else if (rc == 0 && git_line((const char *const[]){"rev-parse", "--verify", commit, NULL}, found, sizeof found) < 0)
-    rc = err_set(err, ERR_NOT_FOUND, "%.200s has no commit %.10s: push it there", r->address, r->commit);
+    rc = err_set(err, ERR_NOT_FOUND, "%.200s has no commit %.10s: push the commit first", r->address, r->commit);
   buf_free(&output);
   return rc;
 }

@@ -19,7 +19,7 @@ int commit_status_url(const char *host, const char *repo, const char *commit, ch
   char web[GIT_NAME_MAX], name[GIT_NAME_MAX], escaped[3 * GIT_NAME_MAX];
   int n = COMMIT_STATUS_URL_MAX;
   if (!git_address_web(repo, web) || !git_address_name(repo, name))
-    return err_set(err, ERR_INVALID, "[git] repo has no host and name");
+    return err_set(err, ERR_INVALID, "[git] repo must include a host and a repository name");
   if (strcmp(host, "gitlab") == 0 && http_escape(name, escaped, sizeof escaped) == 0)
     n = snprintf(out, COMMIT_STATUS_URL_MAX, "%s/api/v4/projects/%s/statuses/%s", web, escaped, commit);
   else if (strcmp(host, "gitea") == 0)
@@ -76,7 +76,7 @@ static int send_status(CURL *curl, const char *url, const char *body, struct cur
   if (rc != CURLE_OK)
     return err_set(err, ERR_UNAVAILABLE, "%.200s: %.200s", url, *why ? why : curl_easy_strerror(rc));
   if (status == 401 || status == 403 || status == 404)
-    return err_set(err, ERR_DENIED, "%.200s: %ld: may the token of [git] status_token set commit statuses there?", url, status);
+    return err_set(err, ERR_DENIED, "%.200s: %ld: check that [git] status_token has permission to set commit statuses", url, status);
   return status / 100 == 2 || in_progress ? 0 : err_set(err, ERR_UNAVAILABLE, "%.200s: %ld", url, status);
 }
 
@@ -92,7 +92,7 @@ static int post(const json_t *request, struct err *err) {
   crypto_wipe(authorization, sizeof authorization);
   char *body = body_of(request);
   CURL *curl = curl_easy_init();
-  int rc = all && body && curl ? send_status(curl, url, body, all, err) : err_set(err, ERR_MEMORY, "no memory for a request");
+  int rc = all && body && curl ? send_status(curl, url, body, all, err) : err_set(err, ERR_MEMORY, "not enough memory for a request");
   curl_easy_cleanup(curl);
   curl_slist_free_all(headers);
   free(body);

@@ -7,9 +7,8 @@
 static int name_repo(Model__ServiceSpec *spec, const json_t *request, struct err *err) {
   Model__ServiceBuild *build = spec->build;
   if (json_flag(request, "require_signed"))
-    return err_set(err, ERR_DENIED,
-                   "%s/%s: a build checks no signatures, and [git] require_signed asks for them: name an image, or another repository", spec->project,
-                   spec->name);
+    return err_set(err, ERR_DENIED, "%s/%s: [git] require_signed is set, but builds do not verify signatures: specify an image or another repository",
+                   spec->project, spec->name);
   char *folder = build->in_infra ? xstrdup(".") : path_join("services", spec->project),
        *context = path_join(folder, build->context ? build->context : ".");
   free(folder);

@@ -33,7 +33,7 @@ int git_open(const char *home, int seconds, struct err *err) {
   ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
   char here[PATH_MAX];
   if (len <= 0 || chdir(home) < 0 || !getcwd(here, sizeof here))
-    return err_set(err, ERR_INTERNAL, "the folder %.300s can't be used", home);
+    return err_set(err, ERR_INTERNAL, "cannot use the directory %.300s", home);
   snprintf(git_dir, sizeof git_dir, "--git-dir=%s/repo.git", here);
   const char *const variables[][2] = {
       {"PATH", "/usr/local/bin:/usr/bin:/bin"},
@@ -50,7 +50,7 @@ int git_open(const char *home, int seconds, struct err *err) {
   clearenv();
   for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
     if (setenv(variables[i][0], variables[i][1], 1) < 0)
-      return err_set(err, ERR_MEMORY, "no memory for git's environment");
+      return err_set(err, ERR_MEMORY, "not enough memory for git's environment");
   until = now() + seconds;
   return 0;
 }
@@ -91,10 +91,10 @@ int program_run(const char *const *argv, const char *input, bool errors, struct 
   }
   int status = subprocess_finish(&process, output);
   if (late)
-    return err_set(err, ERR_TIMEOUT, "%s did not finish in time: is the host reachable from the master?", argv[0]);
+    return err_set(err, ERR_TIMEOUT, "%s timed out: check that the host is reachable from the master", argv[0]);
   if (large)
-    return err_set(err, ERR_TOO_LARGE, "the last commits of the repository have more than %zu MiB", GIT_FETCH_MAX >> 20);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_INTERNAL, "%s was ended by signal %d", argv[0], WTERMSIG(status));
+    return err_set(err, ERR_TOO_LARGE, "the repository's latest commits exceed %zu MiB", GIT_FETCH_MAX >> 20);
+  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_INTERNAL, "%s was killed by signal %d", argv[0], WTERMSIG(status));
 }
 
 int git_run(const char *const *args, bool errors, struct buf *output, struct err *err) {

@@ -17,9 +17,9 @@ static int run(const char *const *args, const char *what, struct err *err) {
   struct buf output = BUF_INIT(TEXT_MAX);
   int rc = git_run(args, true, &output, err);
   if (rc > 0 && (strstr(buf_str(&output), "fetch first") || strstr(buf_str(&output), "non-fast-forward")))
-    rc = err_set(err, ERR_CONFLICT, "the branch has changed meanwhile: try again");
+    rc = err_set(err, ERR_CONFLICT, "the branch was updated concurrently: try again");
   else if (rc > 0 && (strcasestr(buf_str(&output), "denied") || strcasestr(buf_str(&output), "read only") || strcasestr(buf_str(&output), "403")))
-    rc = err_set(err, ERR_DENIED, "the host refuses the change: give the key of `orcactl git key` write access there");
+    rc = err_set(err, ERR_DENIED, "the git host rejected the push: grant write access to the key from `orcactl git key`");
   else if (rc > 0)
     rc = err_set(err, ERR_UNAVAILABLE, "%s: %.300s", what, buf_str(&output));
   buf_free(&output);
@@ -36,10 +36,10 @@ static int commit(const json_t *change, const char *parent, const json_t *paths,
   }
   const char *const write[] = {"write-tree", NULL};
   if (git_line(write, tree, sizeof tree) < 0)
-    return err_set(err, ERR_INTERNAL, "git makes no tree");
+    return err_set(err, ERR_INTERNAL, "git failed to create a tree");
   const char *const make[] = {"-c", author, "-c", "user.email=orca@localhost", "commit-tree", "-p", parent, "-m", json_text(change, "message"),
                               tree, NULL};
-  return git_line(make, hash, GIT_COMMIT_MAX) < 0 ? err_set(err, ERR_INTERNAL, "git makes no commit") : 0;
+  return git_line(make, hash, GIT_COMMIT_MAX) < 0 ? err_set(err, ERR_INTERNAL, "git failed to create a commit") : 0;
 }
 
 static int push(const json_t *change, infra_edit_fn *edit, json_t *paths, json_t *answer, struct err *err) {

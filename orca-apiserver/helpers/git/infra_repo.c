@@ -41,7 +41,7 @@ static int check_signature(const json_t *request, const char *commit, struct err
   const char *const args[] = {"-c", "gpg.ssh.allowedSignersFile=signers", "verify-commit", commit, NULL};
   int rc = home_write("signers", buf_str(&signers), err);
   if (rc == 0 && (rc = git_run(args, true, &output, err)) > 0)
-    rc = err_set(err, ERR_DENIED, "[git] require_signed: none of `signers` has signed the commit");
+    rc = err_set(err, ERR_DENIED, "[git] require_signed: the commit is not signed by any key in `signers`");
   buf_free(&signers);
   buf_free(&output);
   return rc;
@@ -120,8 +120,9 @@ static int drop_stored_parts(struct spec_set *set, const json_t *stored, struct 
   json_decref(parts);
   return bytes <= NEW_MODULES_MAX
              ? 0
-             : err_set(err, ERR_TOO_LARGE, "the commit has %zu MiB of new modules and large files, and %zu MiB is the limit: push them one by one",
-                       bytes >> 20, NEW_MODULES_MAX >> 20);
+             : err_set(err, ERR_TOO_LARGE,
+                       "the commit adds %zu MiB of modules and large files, which exceeds the limit of %zu MiB: push them separately", bytes >> 20,
+                       NEW_MODULES_MAX >> 20);
 }
 
 static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
@@ -140,14 +141,14 @@ static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
     rc = err_set(err, ERR_INVALID, "%.*s", (int)strcspn(buf_str(&unread), "\n"), buf_str(&unread));
   if (rc == 0 && spec_resolve_env(&set, from_environment, &faults) < 0) {
     rc = spec_faults_err(&faults, err);
-    err_context(err, "[git] env has the values of ${env.X}");
+    err_context(err, "${env.X} values come from [git] env");
   }
   if (rc == 0)
     rc = spec_get_modules(&set, get_module, registries, err);
   if (rc == 0)
     rc = drop_stored_parts(&set, json_object_get(request, "stored_parts"), err);
   if (rc == 0 && !(deploy = spec_set_to_json(&set)))
-    rc = err_set(err, ERR_MEMORY, "no memory for a deploy");
+    rc = err_set(err, ERR_MEMORY, "not enough memory for a deploy");
   json_t *encrypted = rc == 0 ? spec_read_encrypted("files", &set, err) : NULL;
   if (rc == 0 && !encrypted)
     rc = -1;

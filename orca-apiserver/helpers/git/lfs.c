@@ -57,7 +57,7 @@ static int explain(const char *output, struct err *err) {
   if (!cause)
     cause = output + strcspn(output, "\n") + (strchr(output, '\n') != NULL); /* the first line names the commit */
   /* Addresses of objects have tokens in their queries. */
-  return err_set(err, ERR_UNAVAILABLE, "git-lfs has failed: %.*s", (int)strcspn(cause, "?\n"), cause);
+  return err_set(err, ERR_UNAVAILABLE, "git-lfs failed: %.*s", (int)strcspn(cause, "?\n"), cause);
 }
 
 static int fetch(const char *repo, const char *commit, struct err *err) {
@@ -84,7 +84,7 @@ static int copy_object(const struct lfs_file *file, struct err *err) {
   while (to >= 0 && from >= 0 && left && (n = sendfile(to, from, NULL, left)) > 0)
     left -= (uint64_t)n;
   int rc = to < 0 || n < 0 ? err_errno(err, errno, "%s", file->path)
-           : left          ? err_set(err, ERR_NOT_FOUND, "git-lfs has not fetched %.200s", file->path)
+           : left          ? err_set(err, ERR_NOT_FOUND, "git-lfs did not fetch %.200s", file->path)
                            : 0;
   if (from >= 0)
     close(from);

@@ -35,7 +35,8 @@ static int check_one(const FTSENT *e, size_t skip, struct err *err) {
   if (link_stays_inside(target, (unsigned)e->fts_level - 1))
     return 0;
   return err_set(err, ERR_UNPROCESSABLE,
-                 "the link %.200s may lead out of the repository, where nixpacks must not read: remove it, or add a Dockerfile", e->fts_path + skip);
+                 "the symlink %.200s may point outside the repository, which is not allowed with nixpacks: remove it, or add a Dockerfile",
+                 e->fts_path + skip);
 }
 
 int links_check(const char *folder, struct err *err) {

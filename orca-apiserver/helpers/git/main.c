@@ -80,7 +80,7 @@ int main(int argc, char **argv) {
                *build = json_object_get(request, "build"), *change = json_object_get(request, "change"),
                *addition = json_object_get(request, "addition"), *target = json_object_get(request, "target"),
                *outline = json_object_get(request, "outline");
-  json_t *answer = !request    ? json_pack("{s:s}", "error", "orca-git got no request")
+  json_t *answer = !request    ? json_pack("{s:s}", "error", "orca-git received no request")
                    : status    ? commit_status_post(status)
                    : tags      ? registry_tags_read(tags)
                    : module    ? registry_module_read(module)

@@ -54,9 +54,9 @@ const char *module_layer_find(const json_t *manifest, bool *is_index, struct err
   if (found && modules <= 1)
     return json_text(found, "digest");
   if (modules)
-    err_set(err, ERR_UNPROCESSABLE, "has %zu WebAssembly modules, and it can't be told which is meant: push each under its own name", modules);
+    err_set(err, ERR_UNPROCESSABLE, "contains %zu WebAssembly modules instead of one: push each under its own name", modules);
   else
-    err_set(err, ERR_UNPROCESSABLE, "has %zu layers, and none of type application/wasm: " REMEDY, count);
+    err_set(err, ERR_UNPROCESSABLE, "has %zu layers, but none of type application/wasm: " REMEDY, count);
   return NULL;
 }
 
@@ -72,7 +72,7 @@ static int gunzip(const struct buf *from, struct buf *to, struct err *err) {
   uint8_t piece[16384];
   int rc = inflateInit2(&z, 16 + MAX_WBITS);
   if (rc != Z_OK)
-    return err_set(err, ERR_MEMORY, "no memory for a module");
+    return err_set(err, ERR_MEMORY, "not enough memory for a module");
   while (rc == Z_OK && !buf_failed(to)) {
     z.next_out = piece;
     z.avail_out = sizeof piece;
@@ -84,8 +84,8 @@ static int gunzip(const struct buf *from, struct buf *to, struct err *err) {
   }
   inflateEnd(&z);
   if (buf_failed(to))
-    return err_set(err, ERR_TOO_LARGE, "has more than %zu MiB in its layer", to->cap >> 20);
-  return rc == Z_STREAM_END ? 0 : err_set(err, ERR_UNPROCESSABLE, "has a damaged layer: it can't be decompressed");
+    return err_set(err, ERR_TOO_LARGE, "has a layer larger than %zu MiB", to->cap >> 20);
+  return rc == Z_STREAM_END ? 0 : err_set(err, ERR_UNPROCESSABLE, "has a corrupt layer: decompression failed");
 }
 
 /* An octal number, as headers of tar have them. Larger ones have another form and are refused. */
@@ -104,7 +104,7 @@ static int find_in_tar(const struct buf *tar, struct buf *to, struct err *err) {
     const uint8_t *header = tar->data + at;
     at += TAR_BLOCK;
     if (memcmp(header + 257, "ustar", 5) != 0 || !tar_size(header + 124, &size) || size > tar->len - at)
-      return err_set(err, ERR_UNPROCESSABLE, "has a damaged layer: it is no complete tar archive");
+      return err_set(err, ERR_UNPROCESSABLE, "has a corrupt layer: incomplete tar archive");
     if ((header[156] == '0' || header[156] == 0) && is_module(tar->data + at, size)) {
       module = tar->data + at;
       module_len = size;
@@ -126,7 +126,7 @@ int module_layer_unpack(const struct buf *layer, struct buf *to, struct err *err
   else if (rc == 0 && content->len >= TAR_BLOCK && memcmp(content->data + 257, "ustar", 5) == 0)
     rc = find_in_tar(content, to, err);
   else if (rc == 0)
-    rc = err_set(err, ERR_UNPROCESSABLE, "has a layer that is no WebAssembly module, and no tar archive with one: " REMEDY);
+    rc = err_set(err, ERR_UNPROCESSABLE, "has a layer that is neither a WebAssembly module nor a tar archive containing one: " REMEDY);
   buf_free(&unpacked);
   return rc;
 }

@@ -25,12 +25,12 @@ static int get_by_digest(struct registry *r, const char *path, const char *diges
   uint8_t hash[32];
   char hex[65];
   if (!image_ref_is_id(digest))
-    return err_set(err, ERR_UNPROCESSABLE, "has a digest that is no SHA-256");
+    return err_set(err, ERR_UNPROCESSABLE, "has a digest that is not SHA-256");
   if (registry_fetch(r, path, want, a, err) < 0)
     return -1;
   crypto_sha256(buf_str(&a->body), a->body.len, hash);
   crypto_hex(hash, sizeof hash, hex);
-  return strcmp(hex, digest + 7) == 0 ? 0 : err_set(err, ERR_CORRUPT, "the registry has sent other content than that of %s: try again", digest);
+  return strcmp(hex, digest + 7) == 0 ? 0 : err_set(err, ERR_CORRUPT, "the registry returned content that does not match %s: try again", digest);
 }
 
 /* tag: or a digest. */
@@ -42,9 +42,9 @@ static json_t *get_manifest(struct registry *r, const char *name, const char *ta
   int rc = image_ref_is_id(tag) ? get_by_digest(r, path, tag, &want, &a, err) : registry_fetch(r, path, &want, &a, err);
   json_t *manifest = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
   if (rc == 0 && !manifest)
-    err_set(err, ERR_UNPROCESSABLE, "the registry has sent no manifest");
+    err_set(err, ERR_UNPROCESSABLE, "the registry returned no manifest");
   else if (rc < 0 && err->code == ERR_NOT_FOUND)
-    err_set(err, ERR_NOT_FOUND, "the registry doesn't have it: is it pushed, and are name and tag right?");
+    err_set(err, ERR_NOT_FOUND, "not found in the registry: check the name and tag, and that it has been pushed");
   buf_free(&a.body);
   return manifest;
 }
@@ -78,7 +78,7 @@ int registry_module_get(const char *image, const json_t *login, struct buf *to, 
     json_decref(index);
     digest = manifest ? module_layer_find(manifest, &is_index, err) : NULL;
     if (digest && is_index) {
-      err_set(err, ERR_UNPROCESSABLE, "is an index of indexes");
+      err_set(err, ERR_UNPROCESSABLE, "is a nested image index, which is not supported");
       digest = NULL;
     }
   }

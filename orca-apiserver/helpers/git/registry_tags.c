@@ -24,7 +24,7 @@ static int read_tags(const json_t *request, json_t *tags, struct err *err) {
     int rc = registry_fetch(&registry, path, &want, &a, err);
     json_t *body = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
     if (rc == 0 && !json_is_object(body))
-      rc = err_set(err, ERR_INVALID, "%s: the answer is not a list of tags", registry.url);
+      rc = err_set(err, ERR_INVALID, "%s: the response is not a list of tags", registry.url);
     if (rc == 0 && json_is_array(json_object_get(body, "tags")))
       json_array_extend(tags, json_object_get(body, "tags"));
     json_decref(body);
@@ -42,5 +42,5 @@ json_t *registry_tags_read(const json_t *request) {
   if (tags && read_tags(request, tags, &err) == 0)
     return json_pack("{s:o}", "tags", tags);
   json_decref(tags);
-  return json_pack("{s:s}", "error", tags ? err.msg : "no memory for a list of tags");
+  return json_pack("{s:s}", "error", tags ? err.msg : "not enough memory for a list of tags");
 }

@@ -49,7 +49,7 @@ static int describe(const char *context, json_t *answer, struct err *err) {
   char *folder = path_join("files", context), *path = path_join(folder, "Dockerfile");
   struct buf text = BUF_INIT(DOCKERFILE_MAX);
   bool has_dockerfile = access(path, F_OK) == 0;
-  int rc = access(folder, F_OK) < 0 ? err_set(err, ERR_NOT_FOUND, "the repository has no folder %.200s", context)
+  int rc = access(folder, F_OK) < 0 ? err_set(err, ERR_NOT_FOUND, "the repository has no directory %.200s", context)
            : has_dockerfile         ? file_read(path, 0, &text, err)
                                     : 0;
   json_object_set_new(answer, "builder", json_string(has_dockerfile ? "dockerfile" : context_plan_is_static(folder) ? "static" : "nixpacks"));

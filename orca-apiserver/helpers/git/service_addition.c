@@ -40,10 +40,10 @@ static json_t *read_checkout(const json_t *addition, struct err *err) {
 /* A file in a folder needs a new folder, and a Compose file a new project. */
 static int check_free(const char *folder, const char *name, bool is_compose, struct err *err) {
   char *path = is_compose ? xstrdup(folder) : xasprintf("%s/%.*s", folder, (int)strcspn(name, "/"), name);
-  int rc =
-      (is_compose || strcmp(name, "service.toml") != 0) && access(path, F_OK) == 0
-          ? err_set(err, ERR_CONFLICT, "the repository has %s already: choose another %s", strchr(path, '/') + 1, is_compose ? "project" : "name")
-          : 0;
+  int rc = (is_compose || strcmp(name, "service.toml") != 0) && access(path, F_OK) == 0
+               ? err_set(err, ERR_CONFLICT, "the repository already contains %s: choose another %s", strchr(path, '/') + 1,
+                         is_compose ? "project" : "name")
+               : 0;
   free(path);
   return rc;
 }
@@ -86,7 +86,7 @@ static int check_names(const json_t *addition, const json_t *before, struct err 
   const char *id;
   json_t *spec;
   json_object_foreach(json_object_get(addition, "services"), id, spec) if (json_object_get(json_object_get(before, "services"), id)) {
-    return err_set(err, ERR_CONFLICT, "the repository has %s already: choose another name, or another project", id);
+    return err_set(err, ERR_CONFLICT, "the repository already contains %s: choose another name or project", id);
   }
   return 0;
 }
@@ -102,21 +102,19 @@ static int check_result(const json_t *addition, const json_t *before, const json
                    json_object_get(now, id) ? "" : ", or add the line `x-orca: {}` to its Compose file");
   }
   json_object_foreach(now, id, one) if (!json_object_get(old, id) && !json_object_get(planned, id)) {
-    return err_set(err, ERR_CONFLICT, "the new files would also bring %s, which the plan does not have", id);
+    return err_set(err, ERR_CONFLICT, "the new files would also add %s, which is not in the plan", id);
   }
   json_object_foreach(planned, id, one) {
     if (!json_object_get(now, id) || (json_flag(addition, "compose") && !json_equal(one, json_object_get(now, id))))
-      return err_set(
-          err, ERR_UNPROCESSABLE,
-          "from the repository, %s would not be as planned. Secrets are not committed, so a variable that holds one must be named like it, "
-          "such as DB_PASSWORD, and have no default; and [git] env must set no variable of the file",
-          id);
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "%s would differ from the plan when deployed from the repository. Secrets are not committed, so secret variables need a "
+                     "recognizable name (such as DB_PASSWORD) and no default, and [git] env must not set any of the file's variables",
+                     id);
   }
   json_object_foreach(json_object_get(after, "secrets"), id, one) {
     if (!json_equal(one, json_object_get(json_object_get(before, "secrets"), id)) &&
         !json_equal(one, json_object_get(json_object_get(addition, "secrets"), id)))
-      return err_set(err, ERR_UNPROCESSABLE,
-                     "each push would give the secret %s another value than the plan: by a default in the file, or by [git] env", id);
+      return err_set(err, ERR_UNPROCESSABLE, "each push would overwrite the secret %s with a default from the file or a value from [git] env", id);
   }
   return 0;
 }
@@ -124,7 +122,7 @@ static int check_result(const json_t *addition, const json_t *before, const json
 static int edit(const json_t *addition, json_t *paths, struct err *err) {
   json_t *before = read_checkout(addition, err), *after = NULL;
   if (!before)
-    return err_context(err, "the repository has a fault as it is");
+    return err_context(err, "the repository already contains an error");
   int rc = check_names(addition, before, err) < 0 || write_files(addition, paths, err) < 0 || !(after = read_checkout(addition, err))
                ? -1
                : check_result(addition, before, after, err);

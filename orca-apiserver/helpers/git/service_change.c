@@ -135,7 +135,7 @@ static int edit(const json_t *change, json_t *paths, struct err *err) {
   if (!result)
     return -1;
   if (wanted && !json_equal(wanted, result))
-    return err_set(err, ERR_UNPROCESSABLE, "%s: the environment's file overrides this change: make it in the repository", file);
+    return err_set(err, ERR_UNPROCESSABLE, "%s: the environment overlay overrides this change: edit it in the repository", file);
 
   json_array_append_new(paths, json_string(file));
   return 0;

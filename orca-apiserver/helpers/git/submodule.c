@@ -104,11 +104,11 @@ static bool gets_key(const json_t *request, const char *address) {
 
 int submodule_source(const json_t *request, const char *parent, const char *url, struct submodule_source *ret, struct err *err) {
   char web[GIT_NAME_MAX], name[GIT_NAME_MAX], own[GIT_NAME_MAX];
-  const char *fault = resolve(parent, url, ret->address) ? spec_check_git_url(ret->address) : "leads to no repository";
+  const char *fault = resolve(parent, url, ret->address) ? spec_check_git_url(ret->address) : "does not point to a repository";
   if (fault) /* it is not repeated, since it may have a password */
     return err_set(err, ERR_UNPROCESSABLE, "its url in .gitmodules %s", fault);
   if (!git_address_web(ret->address, web) || !git_address_name(ret->address, name))
-    return err_set(err, ERR_UNPROCESSABLE, "its url in .gitmodules has no host or no name");
+    return err_set(err, ERR_UNPROCESSABLE, "its url in .gitmodules must include a host and a repository name");
   ret->with_key = !is_http(ret->address) && gets_key(request, ret->address);
   if (!is_http(ret->address) && !ret->with_key)
     snprintf(ret->address, sizeof ret->address, "%s/%s.git", web, name);

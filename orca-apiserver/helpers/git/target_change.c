@@ -22,7 +22,7 @@ static json_t *parse(const char *text, struct err *err) {
   if (spec_parse_cluster("cluster.toml", text, strlen(text), &cluster, &faults) < 0)
     spec_faults_err(&faults, err);
   else if (!(settings = spec_cluster_to_json(cluster)))
-    err_set(err, ERR_MEMORY, "no memory for a change");
+    err_set(err, ERR_MEMORY, "not enough memory for a change");
   pb_free(cluster);
   spec_faults_free(&faults);
   return settings;
@@ -32,7 +32,8 @@ static int append(const json_t *present, const json_t *section, struct buf *to, 
   const json_t *targets = json_object_get(section, "targets"), *target = json_array_get(targets, json_array_size(targets) - 1);
   json_each(one, json_object_get(present, "targets")) {
     if (json_equal(one, target))
-      return err_set(err, ERR_CONFLICT, "cluster.toml in the repository has this target already: `orcactl git status` shows whether it is deployed");
+      return err_set(err, ERR_CONFLICT,
+                     "cluster.toml in the repository already has this target: run `orcactl git status` to see whether it is deployed");
   }
   bool is_all = json_object_size(section) == 1 && json_array_size(targets) == 1;
   json_t *whole = present || is_all ? NULL : json_pack("{s:o}", "backup", json_deep_copy(section));
@@ -40,7 +41,7 @@ static int append(const json_t *present, const json_t *section, struct buf *to, 
     buf_printf(to, "%s[[backup.targets]]\n", to->len ? "\n" : "");
   int rc = spec_json_to_toml(whole ? whole : target, to);
   json_decref(whole);
-  return rc < 0 || buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory for a change") : 0;
+  return rc < 0 || buf_failed(to) ? err_set(err, ERR_MEMORY, "not enough memory for a change") : 0;
 }
 
 int target_change_text(const char *file, const json_t *section, struct buf *to, struct err *err) {
@@ -50,7 +51,7 @@ int target_change_text(const char *file, const json_t *section, struct buf *to, 
   buf_printf(to, "%s%s", file, !*file || file[strlen(file) - 1] == '\n' ? "" : "\n");
   int rc = append(json_object_get(before, "backup"), section, to, err);
   if (rc == 0 && !(after = parse(buf_str(to), err)))
-    rc = err_context(err, "[[backup.targets]] can't be appended to cluster.toml as it is written; add the target in the repository");
+    rc = err_context(err, "cannot append [[backup.targets]] to cluster.toml automatically; add the target in the repository");
   json_decref(before);
   json_decref(after);
   return rc;
@@ -64,7 +65,7 @@ static int edit(const json_t *task, json_t *paths, struct err *err) {
   if (rc == 0)
     rc = home_write(PATH, buf_str(&new), err);
   if (rc == 0 && json_array_append_new(paths, json_string("cluster.toml")) < 0)
-    rc = err_set(err, ERR_MEMORY, "no memory for a change");
+    rc = err_set(err, ERR_MEMORY, "not enough memory for a change");
   buf_free(&old);
   buf_free(&new);
   return rc;

@@ -63,7 +63,7 @@ static json_t *request(const char *url, const char *form, const char *user, cons
     answer = json_pack("{s:o}", "error",
                        json_sprintf("%s: status %ld, %s", url, status, *json_text(json, "error") ? json_text(json, "error") : "no reason"));
   else if (!json)
-    answer = fail(url, "the answer is no JSON");
+    answer = fail(url, "the response is not JSON");
   if (answer)
     json_decref(json);
   buf_free(&body);
@@ -115,7 +115,7 @@ static json_t *with_user_info(json_t *claims, const char *groups, const char *en
     if (!json_object_get(claims, names[i]) && json_object_get(info, names[i]))
       json_object_set(claims, names[i], json_object_get(info, names[i]));
   json_decref(info);
-  return same ? json_pack("{s:O}", "claims", claims) : fail(endpoint, "the answer is about another person");
+  return same ? json_pack("{s:O}", "claims", claims) : fail(endpoint, "the response is for a different user");
 }
 
 static json_t *ask_who(const json_t *input, const json_t *provider) {
@@ -133,7 +133,7 @@ static json_t *ask_who(const json_t *input, const json_t *provider) {
   if (json_object_get(answer, "error"))
     result = json_incref(answer);
   else if (!claims)
-    result = fail(endpoint, "the answer has no ID token");
+    result = fail(endpoint, "the response has no ID token");
   else if (!json_object_get(claims, groups) && *user_info && *token && !strpbrk(token, "\r\n"))
     result = with_user_info(claims, groups, user_info, token);
   else
@@ -154,7 +154,7 @@ static json_t *answer(const json_t *input) {
   if (json_object_get(about, "error"))
     result = json_incref(about);
   else if (strcmp(json_text(about, "issuer"), issuer) != 0)
-    result = fail(url, "it names another issuer: write `issuer` exactly as there");
+    result = fail(url, "issuer mismatch: set `issuer` to the exact value that the provider reports");
   else if (*json_text(input, "code"))
     result = ask_who(input, about);
   else

@@ -26,14 +26,14 @@ static int explain_failure(int status, const char *output, struct err *err) {
   if (status < 0)
     return err_set(err, ERR_TIMEOUT, "apprise did not finish within %d s", LIMIT_MS / 1000);
   if (!WIFEXITED(status))
-    return err_set(err, ERR_INTERNAL, "apprise was ended by signal %d", WTERMSIG(status));
+    return err_set(err, ERR_INTERNAL, "apprise was killed by signal %d", WTERMSIG(status));
   if (strstr(output, "at least one server URL"))
-    return err_set(err, ERR_INVALID, "the installed apprise does not accept this URL: `apprise --details` lists the forms that it knows");
+    return err_set(err, ERR_INVALID, "the installed apprise does not accept this URL: run `apprise --details` to list the supported formats");
   if (http_status >= 100 && http_status <= 599)
     return err_set(err, ERR_UNAVAILABLE, "HTTP status %ld", http_status);
   if (strcasestr(output, "connection error"))
     return err_set(err, ERR_UNAVAILABLE, "apprise could not connect to the service");
-  return err_set(err, ERR_UNAVAILABLE, "apprise ended with exit code %d: try the URL with `apprise -vv -b test` on a master", WEXITSTATUS(status));
+  return err_set(err, ERR_UNAVAILABLE, "apprise failed with exit code %d: test the URL with `apprise -vv -b test` on a master", WEXITSTATUS(status));
 }
 
 int apprise_send(const char *program, const char *url, const json_t *alert, struct err *err) {
@@ -42,8 +42,8 @@ int apprise_send(const char *program, const char *url, const json_t *alert, stru
   if (!url[strspn(url, " \t\r\n")]) /* apprise would turn to its own configuration files */
     return err_set(err, ERR_INVALID, "its secret is empty");
   if (setenv("APPRISE_URLS", url, 1) < 0 || setenv("HOME", "/nonexistent", 1) < 0 || setenv("LC_ALL", "C.UTF-8", 1) < 0)
-    return err_errno(err, errno, "the environment of apprise");
-  int rc = message_body(MESSAGE_APPRISE, alert, &body) < 0 ? err_set(err, ERR_MEMORY, "no memory for the message") : 0;
+    return err_errno(err, errno, "set the environment for apprise");
+  int rc = message_body(MESSAGE_APPRISE, alert, &body) < 0 ? err_set(err, ERR_MEMORY, "not enough memory for the message") : 0;
   const char *const argv[] = {program, "--verbose", "--disable-async", "--notification-type", type_of(alert), "--title", "orca", NULL};
   const struct subprocess_options options = {.argv = argv, .input = buf_str(&body), .output_max = TEXT_MAX - 1, .errors_too = true};
   if (rc == 0)

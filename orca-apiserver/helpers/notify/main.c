@@ -63,7 +63,7 @@ static void send_webhook(const char *webhook, const json_t *alert) {
     curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long)body.len);
     request_url(curl, url);
   } else {
-    puts("no memory for the message");
+    puts("not enough memory for the message");
   }
   curl_slist_free_all(headers);
   curl_easy_cleanup(curl);
@@ -139,7 +139,7 @@ int main(void) {
   json_t *request = json_loadf(stdin, 0, NULL);
   int rc = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? carry_out(request) : -1;
   if (rc < 0)
-    puts("orca-notify got no valid message");
+    puts("orca-notify received an invalid message");
   json_decref(request);
   curl_global_cleanup();
   return rc == 0 ? 0 : 1;

@@ -7,15 +7,15 @@
 int backup_check_cluster(const struct api_cache *cache, struct err *err) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   if (cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "the cluster was restored, and is held: `orcactl backup restore --all` continues");
+    return err_set(err, ERR_CONFLICT, "the restored cluster is on hold: run `orcactl backup restore --all` to continue");
   if (node_has_earlier_release(cache, ""))
-    return err_set(err, ERR_CONFLICT, "a master still has an earlier release: finish `orcactl update` first");
-  return state && state->recorded_ms ? 0 : err_set(err, ERR_UNAVAILABLE, "the volumes are being recorded: try again");
+    return err_set(err, ERR_CONFLICT, "a master still runs an earlier release: finish `orcactl update` first");
+  return state && state->recorded_ms ? 0 : err_set(err, ERR_UNAVAILABLE, "volume discovery is in progress: try again");
 }
 
 static int check_possible(const struct api_cache *cache, struct err *err) {
   if (!backup_has_targets(cache))
-    return err_set(err, ERR_UNPROCESSABLE, "there is nowhere to save backups: add [[backup.targets]] to cluster.toml, and deploy it");
+    return err_set(err, ERR_UNPROCESSABLE, "no backup target is configured: add [[backup.targets]] to cluster.toml, then deploy");
   return backup_check_cluster(cache, err);
 }
 
@@ -50,13 +50,13 @@ static int add_command_record(const struct api_cache *cache, const struct backup
                               struct storec_txn *txn, struct backup_numbers *ret, struct err *err) {
   Model__Backup b = next_record(cache, s->project, s->name, request->by, request->now_ms);
   if (request->exclude_count)
-    return err_set(err, ERR_UNPROCESSABLE, "exclude: %s/%s backs itself up, and no volume is read", s->project, s->name);
+    return err_set(err, ERR_UNPROCESSABLE, "exclude: does not apply to %s/%s, which uses its own backup command", s->project, s->name);
   if (s->service->stopped || !s->service->replicas)
-    return err_set(err, ERR_CONFLICT, "%s/%s backs itself up, and has no instance to do so: start it first", s->project, s->name);
+    return err_set(err, ERR_CONFLICT, "%s/%s uses its own backup command, which requires a running instance: start it first", s->project, s->name);
   if (backup_check_cluster(cache, err) < 0)
     return -1;
   if (is_under_way(cache, s->project, s->name, ""))
-    return err_set(err, ERR_CONFLICT, "a backup of %s/%s is under way", s->project, s->name);
+    return err_set(err, ERR_CONFLICT, "a backup of %s/%s is already in progress", s->project, s->name);
   PB_SET(&b, by_command, true);
   put_new(&b, txn);
   *ret = (struct backup_numbers){b.number, 1};
@@ -87,7 +87,7 @@ int backup_add_records(const struct api_cache *cache, const struct backup_subjec
     if (!b.n_volumes || (request->slot && strcmp(request->slot, part.slot) != 0))
       continue;
     if (is_under_way(cache, s->project, s->name, part.slot))
-      return err_set(err, ERR_CONFLICT, "a backup of %s/%s is under way", s->project, s->name);
+      return err_set(err, ERR_CONFLICT, "a backup of %s/%s is already in progress", s->project, s->name);
     b.slot = *part.slot ? PB_BORROW(part.slot) : NULL;
     b.has_gap = b.n_volumes < part.count;
     b.gap = b.has_gap ? MODEL__BACKUP_GAP__GAP_EXCLUDED : MODEL__BACKUP_GAP__GAP_NONE;
@@ -96,7 +96,7 @@ int backup_add_records(const struct api_cache *cache, const struct backup_subjec
   }
   if (b.number == first)
     return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no volumes to back up%s", s->project, s->name,
-                   has_volumes ? " besides the excluded ones" : ": mount a named volume where it keeps its data");
+                   has_volumes ? " besides the excluded ones" : ": mount a named volume at its data directory");
   *ret = (struct backup_numbers){first, b.number - first};
   return 0;
 }
@@ -108,7 +108,7 @@ int backup_add_cluster_record(const struct api_cache *cache, const char *by, int
   if (check_possible(cache, err) < 0)
     return -1;
   if (is_under_way(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, ""))
-    return err_set(err, ERR_CONFLICT, "a backup of the cluster is under way");
+    return err_set(err, ERR_CONFLICT, "a cluster backup is already in progress");
   b.volumes = (char *[]){name};
   b.n_volumes = 1;
   put_new(&b, txn);

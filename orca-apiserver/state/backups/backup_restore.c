@@ -36,7 +36,7 @@ static bool is_living(const struct api_cache *cache, const Model__Backup *b, con
 static int check_still_lost(const struct api_cache *cache, const Model__Backup *b, struct err *err) {
   for (size_t i = 0; i < b->restore->n_lost_volumes; i++)
     if (is_living(cache, b, b->restore->lost_volumes[i]))
-      return err_set(err, ERR_UNPROCESSABLE, "the node of volume %s/%s answers again, so the volume is kept", b->project,
+      return err_set(err, ERR_UNPROCESSABLE, "the node with volume %s/%s is reachable again, so the volume is kept", b->project,
                      b->restore->lost_volumes[i]);
   return 0;
 }
@@ -105,7 +105,7 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
   }
 
   if (*to && count > 1)
-    return err_set(err, ERR_INVALID, "backup %s has %zu volumes: name the one that goes to %s", id, count, to);
+    return err_set(err, ERR_INVALID, "backup %s has %zu volumes: specify which one to restore to %s", id, count, to);
   backup_operation_id(b, use->requested_ms, use->attempts + 1, operation);
   /* A volume of another name goes to the node that is sure to see the backup's folder. */
   bool beside = *to && !*PB_STR(use->node) && !volume_exists(volume_get(edit->cache, b->project, to, "", NULL)) &&
@@ -177,7 +177,7 @@ bool backup_restore_conclude(const struct api_cache *cache, Model__Backup *b, in
   if (result && *PB_STR(result->error))
     api_set_text(&use->error, result->error);
   else if (!result && !use->error)
-    api_set_text(&use->error, "how it has ended is not known any more: see `orcactl events`");
+    api_set_text(&use->error, "the result is no longer available: see `orcactl events`");
   if (result)
     api_set_text(&use->done_on, result->node);
   if (!use->error) {
@@ -209,6 +209,6 @@ int backup_restore_check_loader(const struct api_cache *cache, const Model__Back
   if (project_is_sandbox(b->project) && status && !status->ended_ms && status->phase != MODEL__PHASE__PHASE_RUNNING)
     return err_set(err, ERR_BUSY, "the sandbox cannot start an instance yet"); /* it reports that as its own failure */
   if (now_ms - op->since_ms > LOADER_LIMIT_MS || (status && (status->restarts >= LOADER_RESTARTS_MAX || status->phase == MODEL__PHASE__PHASE_FAILED)))
-    return err_set(err, ERR_TIMEOUT, "the instance that loads the dump does not become ready%s%.300s", *why ? ": " : "", why);
+    return err_set(err, ERR_TIMEOUT, "the instance that loads the dump did not become ready%s%.300s", *why ? ": " : "", why);
   return err_set(err, ERR_BUSY, "starting an instance to load the dump");
 }

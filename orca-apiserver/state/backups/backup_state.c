@@ -107,17 +107,17 @@ void backup_use_add_note(Model__BackupUse *use, const char *note) {
 const char *backup_gap_text(Model__BackupGap gap) {
   static const char *const texts[] = {
       [MODEL__BACKUP_GAP__GAP_NONE] = "",
-      [MODEL__BACKUP_GAP__GAP_PARTIAL] = "it is a partial dump by an earlier template, and may lack databases, users or routines",
+      [MODEL__BACKUP_GAP__GAP_PARTIAL] = "it is a partial dump from an earlier template, and may lack databases, users or routines",
       [MODEL__BACKUP_GAP__GAP_IMAGES] = "built or pushed images are missing",
-      [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped, since no instance of the service ran",
-      [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were left out on request",
+      [MODEL__BACKUP_GAP__GAP_HOOK] = "its pre_hook was skipped because no instance was running",
+      [MODEL__BACKUP_GAP__GAP_EXCLUDED] = "volumes were excluded on request",
       [MODEL__BACKUP_GAP__GAP_VOLUMES] = "some of the volumes are on another node",
       [MODEL__BACKUP_GAP__GAP_INCONSISTENT] = "inconsistent, since files were read while in use",
       [MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME] =
           "data in a VOLUME of the image is not backed up: mount a named volume there, or set `keep_image_volumes = false`",
       [MODEL__BACKUP_GAP__GAP_LOSSY] = "it lacks the rows of unlogged tables (PostgreSQL), or invalid views or exact FLOAT values (MySQL, MariaDB)",
       [MODEL__BACKUP_GAP__GAP_FILES] = "some files could not be read"};
-  return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "something is missing in it";
+  return (size_t)gap < sizeof texts / sizeof *texts ? texts[gap] : "some data is missing";
 }
 
 const char *backup_gap_reason(const Model__Backup *backup) {

@@ -7,8 +7,9 @@
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define OLD_COPIES_MAX 64u /* of one volume: reports can't make its record grow without a limit */
-#define UNDECIDED "several nodes have a copy, and none is in use: `orcactl volume inspect` lists them, `orcactl volume revert` chooses one"
-#define UNCONFIRMED "a node has a copy that the cluster has no record of: `orcactl volume revert` takes it"
+#define UNDECIDED                                                                                                                                    \
+  "several nodes have a copy, and none is in use: list them with `orcactl volume inspect`, then choose one with `orcactl volume revert`"
+#define UNCONFIRMED "a node has an untracked copy: activate it with `orcactl volume revert`"
 
 static Model__VolumeStorage storage_by_specs(const struct api_cache *cache, const char *project, const char *name) {
   const Model__Volume *definition = volume_definition(cache, project, name);
@@ -220,8 +221,8 @@ static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const c
                       "found on its node");
   if (trusted || shared)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
-  volume_edit_event(edit, record, trusted ? "info" : "warn", "volume.copy_found", "has a copy on %s that was not recorded: %s %u", node,
-                    trusted || shared ? "it counts, as copy" : "it is kept as old copy", copy->number);
+  volume_edit_event(edit, record, trusted ? "info" : "warn", "volume.copy_found", "has an untracked copy on %s: %s %u", node,
+                    trusted || shared ? "adopted as active copy" : "kept as old copy", copy->number);
 }
 
 void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *status) {
@@ -304,7 +305,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
   record->standby = NULL;
   for (size_t i = 0; i < record->n_copies; i++) /* they may have changed roles any number of times */
     if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_STANDBY || record->copies[i]->role == MODEL__COPY_ROLE__COPY_SPARE)
-      api_set_text(&record->copies[i]->origin, "replicated, perhaps only in part");
+      api_set_text(&record->copies[i]->origin, "replicated, possibly incomplete");
   /* Any of them may have come into use after the state was saved, on a node that does not answer now: none is deleted by itself. */
   for (size_t i = 0; i < cached->n_copies; i++)
     if (cached->copies[i] != current || undecided || (counts && counts != current))
@@ -314,7 +315,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
   } else if (counts && counts != current) {
     volume_set_role(edit, record, counts->number, MODEL__COPY_ROLE__COPY_CURRENT, false);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
-    volume_edit_event(edit, record, "warn", "volume.kept", "keeps its copy %u on %s, which is in use there", counts->number, counts->node);
+    volume_edit_event(edit, record, "warn", "volume.kept", "keeps copy %u on %s active, because it is in use", counts->number, counts->node);
   } else if (!volume_exists(record) && record->n_copies) {
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNCONFIRMED);
   }

@@ -20,7 +20,8 @@ static int add(const struct api_cache *cache, struct volume_links *links, const 
   if (find(links, name))
     return 0;
   if (links->count == VOLUME_GROUP_MAX)
-    return err_set(err, ERR_UNPROCESSABLE, "services link more than %d volumes with %s/%s", VOLUME_GROUP_MAX, links->project, links->volumes[0].name);
+    return err_set(err, ERR_UNPROCESSABLE, "more than %d volumes are linked to %s/%s through shared services", VOLUME_GROUP_MAX, links->project,
+                   links->volumes[0].name);
   struct linked_volume *v = &links->volumes[links->count++];
   const Model__VolumeRecord *itself = volume_get(cache, links->project, name, "", NULL);
   *v = (struct linked_volume){.record = itself};
@@ -107,7 +108,7 @@ int volume_check_release(const struct api_cache *cache, const char *node, struct
 int volume_check_copying(const struct api_cache *cache, const char *node, struct err *err) {
   const Model__NodeStatus *status = api_cache_node_status(cache, node);
   if (!status || !status->storage || !status->storage->has_rsync)
-    return err_set(err, ERR_CONFLICT, "node %s runs an earlier release of orca, which does not copy with rsync: finish `orcactl update` first", node);
+    return err_set(err, ERR_CONFLICT, "node %s runs an earlier release, which does not support rsync transfers: finish `orcactl update` first", node);
   return volume_check_release(cache, node, err);
 }
 
@@ -118,14 +119,14 @@ static int check_users(const struct api_cache *cache, const struct volume_links 
     if (!is_user(links, spec))
       continue;
     if (!architecture_fits(service_architectures(cache, links->project, walk.name), api_cache_node_status(cache, node->name)))
-      return err_set(err, ERR_UNPROCESSABLE, "%s: its image is not for the architecture of %s", walk.name, node->name);
+      return err_set(err, ERR_UNPROCESSABLE, "%s: its image does not support the architecture of %s", walk.name, node->name);
     if (!placement)
       continue;
     if (is_pinned(spec) && strcmp(placement->node, node->name) != 0)
-      return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] wants node %s", walk.name, placement->node);
+      return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] requires node %s", walk.name, placement->node);
     for (size_t i = 0; i < placement->n_labels; i++) /* labels orca.service/NAME are about what runs there, and are left to the scheduler */
       if (strncmp(PB_STR(placement->labels[i]->key), "orca.service/", 13) != 0 && !node_has_labels(node, &placement->labels[i], 1))
-        return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] wants the label %s, which %s lacks", walk.name,
+        return err_set(err, ERR_UNPROCESSABLE, "%s: its [service.placement] requires the label %s, which %s lacks", walk.name,
                        PB_STR(placement->labels[i]->key), node->name);
   }
   return 0;
@@ -150,7 +151,7 @@ static uint32_t other_member_on(const struct api_cache *cache, const struct volu
 
 static int check_works(const struct api_cache *cache, const char *node, struct err *err) {
   if (!api_cache_node(cache, node, NULL))
-    return err_set(err, ERR_UNPROCESSABLE, "node: there is no node %s", node);
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s does not exist", node);
   return node_can_work(cache, node) ? volume_check_release(cache, node, err) : err_set(err, ERR_UNPROCESSABLE, "node: %s is not ready", node);
 }
 
@@ -161,13 +162,13 @@ int volume_links_check_node(const struct api_cache *cache, const struct volume_l
   if (PB_GET(node, drain, false))
     return err_set(err, ERR_UNPROCESSABLE, "node: %s is being drained", name);
   if (!node_takes_project(node, links->project))
-    return err_set(err, ERR_UNPROCESSABLE, "node: %s is not for project %s", name, links->project);
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s is not available to project %s", name, links->project);
   uint32_t other = links->member ? other_member_on(cache, links, name) : 0;
   if (other)
-    return err_set(err, ERR_UNPROCESSABLE, "node: %s has member %u or its volumes, and each member needs a node of its own", name, other);
+    return err_set(err, ERR_UNPROCESSABLE, "node: %s has member %u or its volumes, and each member needs its own node", name, other);
   for (size_t i = 0; i < links->count; i++)
     if (!*links->volumes[i].slot && volume_exists(volume_get(cache, links->project, links->volumes[i].name, name, NULL)))
-      return err_set(err, ERR_UNPROCESSABLE, "node: %s has a volume %s/%s of its own", name, links->project, links->volumes[i].name);
+      return err_set(err, ERR_UNPROCESSABLE, "node: %s already has its own volume %s/%s", name, links->project, links->volumes[i].name);
   return check_users(cache, links, node, err);
 }
 
@@ -192,7 +193,7 @@ static const char *present_node(const struct api_cache *cache, const struct volu
 
 static int choose_emptiest(const struct api_cache *cache, const struct volume_links *links, char out[64], struct err *err) {
   struct api_records nodes = api_records(cache, API_NODES);
-  struct err why = {.msg = "there is none"};
+  struct err why = {.msg = "no nodes are available"};
   uint32_t least = UINT32_MAX;
   for (const Model__Node *node; (node = api_next(&nodes));) {
     if (!node_can_work(cache, node->name) || volume_links_check_node(cache, links, node->name, &why) < 0)
@@ -202,7 +203,7 @@ static int choose_emptiest(const struct api_cache *cache, const struct volume_li
       snprintf(out, 64, "%s", node->name);
     least = used < least ? used : least;
   }
-  return least != UINT32_MAX ? 0 : err_set(err, ERR_UNPROCESSABLE, "no node can take the volume: %s", why.msg);
+  return least != UINT32_MAX ? 0 : err_set(err, ERR_UNPROCESSABLE, "no node can host the volume: %s", why.msg);
 }
 
 int volume_links_choose_node(const struct api_cache *cache, const struct volume_links *links, const char *wanted, char out[64], struct err *err) {
@@ -212,9 +213,9 @@ int volume_links_choose_node(const struct api_cache *cache, const struct volume_
   if (links->member && *present && !*wanted && !*fixed && links->leaves_drained && api_cache_node(cache, present, NULL)->drain)
     present = "";
   if (of_node && *wanted && strcmp(wanted, fixed) != 0)
-    return err_set(err, ERR_UNPROCESSABLE, "node: this volume is %s's own", fixed);
+    return err_set(err, ERR_UNPROCESSABLE, "node: this per-node volume belongs to %s", fixed);
   if (*fixed && *wanted && strcmp(wanted, fixed) != 0)
-    return err_set(err, ERR_UNPROCESSABLE, "node: its services also have the volume %s, which is on %s: `orcactl volume move` moves them all",
+    return err_set(err, ERR_UNPROCESSABLE, "node: its services also use volume %s, which is on %s: move them together with `orcactl volume move`",
                    anchor->name, fixed);
   const char *node = *fixed ? fixed : *wanted ? wanted : present;
   if (!*node)

@@ -59,7 +59,7 @@ int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *
   char why[VOLUME_TEXT];
   Model__VolumeRecord *held = volume_edit_record(edit, record);
   if (held->operation && !volume_replacement(held))
-    return err_set(err, ERR_BUSY, "backup %s reads volume %s/%s", PB_STR(held->operation->backup), held->project, held->name);
+    return err_set(err, ERR_BUSY, "backup %s is reading volume %s/%s", PB_STR(held->operation->backup), held->project, held->name);
   if (held->state != MODEL__VOLUME_STATE__VOLUME_READY) {
     volume_why_not_ready(held, why);
     return err_set(err, held->operation ? ERR_BUSY : ERR_CONFLICT, "%s", why);
@@ -106,7 +106,7 @@ void volume_operation_fail(struct volume_edit *edit, const struct volume_group *
     if (volume_replacement(record)) {
       discard_new_copies(edit, record);
       PB_SET(record, state, record->operation->state_before);
-      volume_edit_event(edit, record, "error", "volume.unchanged", "stays as it was: its %s has failed: %s", work_name(record->operation), error);
+      volume_edit_event(edit, record, "error", "volume.unchanged", "is unchanged: the %s failed: %s", work_name(record->operation), error);
     }
     end(edit, record, error);
   }
@@ -120,19 +120,19 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
   const Model__VolumeOperation *op = record->operation;
   bool is_reset = volume_copy(before, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
   if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER)
-    volume_edit_event(edit, record, "info", "volume.moved", "is on %s now, not on %s", op->node, volume_home(before));
+    volume_edit_event(edit, record, "info", "volume.moved", "was moved to %s from %s", op->node, volume_home(before));
   else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE)
     volume_edit_event(edit, record, "warn", "volume.restored", "%s backup %s, on %s",
-                      op->fill == MODEL__VOLUME_FILL__FILL_BACKUP  ? "has the content of"
-                      : op->fill == MODEL__VOLUME_FILL__FILL_CLONE ? "was changed by the restore of"
-                                                                   : "began anew, for the restore of",
+                      op->fill == MODEL__VOLUME_FILL__FILL_BACKUP  ? "was restored from"
+                      : op->fill == MODEL__VOLUME_FILL__FILL_CLONE ? "was modified by restoring"
+                                                                   : "was reset to restore",
                       PB_STR(op->backup), op->node);
   else if (is_failover(before))
-    volume_edit_event(edit, record, "warn", "volume.failed_over", "has its standby copy on %s now, as %s has asked", op->node, PB_STR(op->by));
+    volume_edit_event(edit, record, "warn", "volume.failed_over", "failed over to its standby copy on %s, requested by %s", op->node, PB_STR(op->by));
   else if (is_reset)
     volume_edit_event(edit, record, "warn", "volume.reset", "was reset on %s by %s", op->node, PB_STR(op->by));
   else
-    volume_edit_event(edit, record, "warn", "volume.reverted", "has its copy %u on %s now, as %s has asked", op->copy, op->node, PB_STR(op->by));
+    volume_edit_event(edit, record, "warn", "volume.reverted", "was reverted to copy %u on %s by %s", op->copy, op->node, PB_STR(op->by));
 }
 
 /* A replaced copy that nobody could look at may have the newest data: it stays until somebody removes it. */
@@ -221,7 +221,7 @@ static void check_task(void *arg, const char *node, const Node__VolumeTask *task
   const char *result = node_task_result(p->edit->cache, node, task->id);
   if (!result)
     snprintf(p->waits_for, sizeof p->waits_for, "node %.63s has not %s %.130s", node,
-             task->kind == NODE__VOLUME_TASK_KIND__TASK_RELEASE ? "ended the containers with" : "made the copy of", task->volume);
+             task->kind == NODE__VOLUME_TASK_KIND__TASK_RELEASE ? "stopped the containers using" : "created the copy of", task->volume);
   else if (*result)
     snprintf(p->error, sizeof p->error, "node %.63s: %.400s", node, result);
 }
@@ -233,7 +233,7 @@ static void check_users(struct progress *p, const Model__VolumeRecord *record) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     bool waiting_job = instance->job && (!status || status->phase == MODEL__PHASE__PHASE_WAITING); /* it starts when the operation is over */
     if (!waiting_job && !is_left_behind(p, instance->node))
-      snprintf(p->waits_for, sizeof p->waits_for, "%.63s/%.63s still runs on %.63s", instance->project, instance->service, instance->node);
+      snprintf(p->waits_for, sizeof p->waits_for, "%.63s/%.63s is still running on %.63s", instance->project, instance->service, instance->node);
   }
 }
 
@@ -268,10 +268,10 @@ static void check_limits(struct progress *p) {
   if (!api_cache_node(cache, PB_STR(op->node), NULL))
     snprintf(p->error, sizeof p->error, "node %.63s was removed", op->node);
   else if (node_is_gone(cache, op->node) && now - (status ? status->since_ms : op->since_ms) > NODE_LIMIT_MS)
-    snprintf(p->error, sizeof p->error, "node %.63s does not answer", op->node);
+    snprintf(p->error, sizeof p->error, "node %.63s is not responding", op->node);
   else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && op->stopped_ms && now - op->stopped_ms > MOVE_STOP_LIMIT_MS)
-    snprintf(p->error, sizeof p->error, "the services would have been stopped for too long: %s",
-             op->phase == PHASE(STOP) ? p->waits_for : "so much changes in the volumes");
+    snprintf(p->error, sizeof p->error, "the downtime would have been too long: %s",
+             op->phase == PHASE(STOP) ? p->waits_for : "the volumes are changing too quickly");
   else if ((op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD)) && p->waits_for[0] && now - op->since_ms > STOP_LIMIT_MS)
     snprintf(p->error, sizeof p->error, "%s after %d minutes", p->waits_for, (int)(STOP_LIMIT_MS / 60000));
 }

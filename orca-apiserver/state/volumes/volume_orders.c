@@ -21,7 +21,7 @@ static void bind_loader(const Model__VolumeRecord *record, const Model__Instance
   if (copy && strcmp(PB_STR(copy->node), instance->node) == 0)
     b->copy = xstrdup(copy->name);
   if (!b->copy || !volume_awaits_loader(record, PB_STR(instance->service)))
-    b->wait = xstrdup("the restore that this instance was for is over");
+    b->wait = xstrdup("the restore that used this instance has finished");
 }
 
 static void bind_current(const Model__VolumeRecord *record, const Model__Instance *instance, Node__VolumeBinding *b) {

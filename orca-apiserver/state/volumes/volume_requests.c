@@ -19,8 +19,8 @@
 static int check_cluster(const struct api_cache *cache, struct err *err) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   if (cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "the cluster was restored, and is held: `orcactl backup restore --all` continues");
-  return state && state->recorded_ms ? 0 : err_set(err, ERR_UNAVAILABLE, "the volumes are being recorded: try again");
+    return err_set(err, ERR_CONFLICT, "the restored cluster is on hold: run `orcactl backup restore --all` to continue");
+  return state && state->recorded_ms ? 0 : err_set(err, ERR_UNAVAILABLE, "volume discovery is in progress: try again");
 }
 
 /* A backup on a node that is gone holds nothing: it would keep people from the way back. */
@@ -30,10 +30,10 @@ static int check_free(const struct api_cache *cache, const Model__VolumeRecord *
     return 0;
   if (volume_replacement(record) || record->state == MODEL__VOLUME_STATE__VOLUME_FILLING) {
     volume_why_not_ready(record, why);
-    return err_set(err, ERR_CONFLICT, "%s: wait until that has ended", why);
+    return err_set(err, ERR_CONFLICT, "%s: wait for it to finish", why);
   }
   if (record->operation && !node_is_gone(cache, record->operation->node))
-    return err_set(err, ERR_BUSY, "backup %s reads volume %s/%s: wait until that has ended", PB_STR(record->operation->backup), record->project,
+    return err_set(err, ERR_BUSY, "backup %s is reading volume %s/%s: wait for it to finish", PB_STR(record->operation->backup), record->project,
                    record->name);
   return 0;
 }
@@ -42,8 +42,7 @@ static int check_unused(const struct api_cache *cache, const Model__VolumeRecord
   struct api_records all = volume_instances(cache, record);
   for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
     if (instance->job && !node_is_gone(cache, instance->node))
-      return err_set(err, ERR_CONFLICT, "job %s/%s runs with the volume %s: wait until it has ended", instance->project, instance->service,
-                     record->name);
+      return err_set(err, ERR_CONFLICT, "job %s/%s is using volume %s: wait for it to finish", instance->project, instance->service, record->name);
     if (!instance->job && !jobs_only && instance->desired != MODEL__DESIRED__DESIRED_RUN)
       return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s, and is still stopping: retry in a moment", instance->project, instance->service,
                      record->name);
@@ -161,8 +160,9 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   else if (exists && volume_is_reachable(edit->cache, v->record))
     join_filled(edit, open_or_create(edit, links, at), shared, is_emptied(request, v->name) ? FILL(EMPTY) : FILL(CLONE), origin);
   else if (v->storage != STORAGE(DOCKER) && loaders)
-    return err_set(err, ERR_CONFLICT, "volume %s/%s has a driver, and is not there: first `orcactl volume reset %s/%s`, or deploy the service",
-                   links->project, v->name, links->project, v->name);
+    return err_set(err, ERR_CONFLICT,
+                   "volume %s/%s uses a driver and does not exist yet: run `orcactl volume reset %s/%s` or deploy the service first", links->project,
+                   v->name, links->project, v->name);
   else
     join_empty(edit, open_or_create(edit, links, at), shared);
   return 0;
@@ -202,10 +202,10 @@ static int check_movable(const struct api_cache *cache, const Model__VolumeRecor
   if (check_free(cache, record, err) < 0 || check_unused(cache, record, true, err) < 0)
     return -1;
   if (record->storage == STORAGE(HOST_PATH))
-    return err_set(err, ERR_UNPROCESSABLE,
-                   "%s is a path of the host, which can't be moved: copy it to %s yourself, and give its mount `shared = true`", record->name, to);
+    return err_set(err, ERR_UNPROCESSABLE, "%s is a bind mount and cannot be moved: copy it to %s manually, and set `shared = true` on the mount",
+                   record->name, to);
   if (record->storage != STORAGE(DOCKER))
-    return err_set(err, ERR_UNPROCESSABLE, "%s: a volume with a driver or options of its own can't be moved", record->name);
+    return err_set(err, ERR_UNPROCESSABLE, "%s: a volume with a custom driver or options cannot be moved", record->name);
   if (record->state != MODEL__VOLUME_STATE__VOLUME_READY) {
     volume_why_not_ready(record, why);
     return err_set(err, ERR_CONFLICT, "%s", why);
@@ -222,8 +222,8 @@ static int check_other_members(const struct api_cache *cache, const Model__Volum
     bool runs = spec_uses_volume(spec, record->name) && member_is_ready(cache, walk.service, record->member);
     uint32_t down = runs ? member_find_other(cache, walk.service, record->member, false) : 0;
     if (down)
-      return err_set(err, ERR_CONFLICT, "member %u of %s is not ready, and the move would stop member %u too: wait until it is", down, walk.name,
-                     record->member);
+      return err_set(err, ERR_CONFLICT, "member %u of %s is not ready, and the move would also stop member %u: retry when both are ready", down,
+                     walk.name, record->member);
   }
   return 0;
 }
@@ -234,12 +234,12 @@ int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *recor
   if (find_links(edit->cache, record, &links, err) < 0)
     return -1;
   if (*links.per_node || (record->slot && !record->member))
-    return err_set(err, ERR_UNPROCESSABLE, "%s: each node has a volume of its own under this name%s%s: there is nothing to move", record->name,
+    return err_set(err, ERR_UNPROCESSABLE, "%s: each node has its own volume with this name%s%s: there is nothing to move", record->name,
                    *links.per_node ? ", for " : "", links.per_node);
   if (strcmp(volume_home(record), node) == 0 && !MUTANT(MOVE_EMPTIES))
-    return err_set(err, ERR_UNPROCESSABLE, "node: the volume is on %s already", node);
+    return err_set(err, ERR_UNPROCESSABLE, "node: the volume is already on %s", node);
   if (record->storage == STORAGE(SHARED))
-    return err_set(err, ERR_UNPROCESSABLE, "%s is shared: every node reaches it, and there is nothing to move", record->name);
+    return err_set(err, ERR_UNPROCESSABLE, "%s is shared by all nodes: there is nothing to move", record->name);
   if (volume_links_check_node(edit->cache, &links, node, err) < 0 || check_other_members(edit->cache, record, err) < 0)
     return -1;
   const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, node);
@@ -250,7 +250,7 @@ int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *recor
     if (check_movable(edit->cache, linked, node, err) < 0)
       return -1;
     if (strcmp(volume_home(linked), volume_home(record)) != 0)
-      return err_set(err, ERR_UNPROCESSABLE, "%s is on %s, and %s on %s: move one of them to the other's node", record->name, volume_home(record),
+      return err_set(err, ERR_UNPROCESSABLE, "%s is on %s, but %s is on %s: move them to the same node first", record->name, volume_home(record),
                      linked->name, volume_home(linked));
     snprintf(origin, sizeof origin, "moved from %s", volume_home(linked));
     Model__VolumeRecord *moved = volume_edit_record(edit, linked);
@@ -270,7 +270,7 @@ int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *reco
     return -1;
   bool elsewhere = record->storage != STORAGE(SHARED) && *node && strcmp(node, volume_home(record)) != 0;
   if (record->storage != STORAGE(DOCKER) && volume_is_reachable(edit->cache, record) && !elsewhere)
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s is not in Docker's own folder: orca does not empty it", record->project, record->name);
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s is outside Docker's data directory, so orca cannot empty it", record->project, record->name);
   links.volumes[0].replaced = true;
   if (volume_links_choose_node(edit->cache, &links, node, chosen, err) < 0)
     return -1;
@@ -285,7 +285,7 @@ static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord
   if (stays && record->storage == STORAGE(HOST_PATH))
     return 0;
   if (stays && record->storage != STORAGE(DOCKER))
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s is not in Docker's own folder, so orca does not empty it: name another node", record->project,
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s is outside Docker's data directory, so orca cannot empty it: specify another node", record->project,
                    record->name);
   if (check_free(edit->cache, record, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
     return -1;
@@ -309,7 +309,7 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
       first = record;
   }
   if (!first)
-    return *node ? err_set(err, ERR_UNPROCESSABLE, "node: member %u has no volume that would keep it there: leave the node out", member) : 0;
+    return *node ? err_set(err, ERR_UNPROCESSABLE, "node: member %u has no volume to pin it to a node: omit the node", member) : 0;
   if (find_links(edit->cache, first, &links, err) < 0)
     return -1;
   links.leaves_drained = true;
@@ -371,7 +371,7 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
     return -1;
   if (!copies[0] || copies[0]->role != MODEL__COPY_ROLE__COPY_OLD)
     return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no %s: `orcactl volume inspect` lists its copies", record->project, record->name,
-                   number ? "old copy of that number" : "old copy");
+                   number ? "old copy with that number" : "old copy");
   for (size_t i = 0; i < links.count; i++) {
     if (i && copies[0]->replaced_by)
       copies[i] = newest_old_copy(links.volumes[i].record, copies[0]->replaced_by);
@@ -396,16 +396,15 @@ static int check_failover(const struct api_cache *cache, const Model__VolumeReco
   const char *home = volume_home(record);
   volume_record_id(id, record);
   if (volume_is_reachable(cache, record) && node_can_work(cache, home))
-    return err_set(err, ERR_CONFLICT, "volume %s is on %s, which answers: `orcactl volume move %s %s` moves it, and loses nothing", id, home, id,
-                   standby ? standby->node : "NODE");
+    return err_set(err, ERR_CONFLICT, "volume %s is on %s, which is reachable: run `orcactl volume move %s %s` to move it without data loss", id,
+                   home, id, standby ? standby->node : "NODE");
   if (!standby)
-    return err_set(err, ERR_NOT_FOUND, "volume %s has no standby copy: `orcactl status` shows other ways back", id);
+    return err_set(err, ERR_NOT_FOUND, "volume %s has no standby copy: run `orcactl status` for other recovery options", id);
   if (volume_is_reachable(cache, record))
-    return err_set(
-        err, ERR_CONFLICT,
-        "volume %s is on %s, which is not ready but still answers, so containers may write there: repair it and use `orcactl volume move`, "
-        "or switch it off first",
-        id, home);
+    return err_set(err, ERR_CONFLICT,
+                   "volume %s is on %s, which is not ready but still reachable, so containers may be writing to it: repair the node and use `orcactl "
+                   "volume move`, or power it off first",
+                   id, home);
   if (!node_can_work(cache, standby->node) || !node_found_copy(cache, standby->node, standby->name))
     return err_set(err, ERR_CONFLICT, "the standby copy of volume %s is on %s, which is not ready", id, standby->node);
   return 0;
@@ -436,7 +435,7 @@ int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *r
     if (!empty && !links.volumes[i].replaced)
       continue;
     if (empty && !allow_empty)
-      return err_set(err, ERR_CONFLICT, "its services also have %s/%s, which has no standby copy on %s: with --allow-empty that begins empty",
+      return err_set(err, ERR_CONFLICT, "its services also use %s/%s, which has no standby copy on %s: add --allow-empty to start that volume empty",
                      linked->project, linked->name, node);
     if (check_free(edit->cache, linked, err) < 0 || check_unused(edit->cache, linked, true, err) < 0)
       return -1;
@@ -464,7 +463,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
   /* A node's own volume outlives its node for nobody. */
   if (!number && *user && !volume_has_outlived_node(edit->cache, record))
     return err_set(err, ERR_CONFLICT,
-                   "%s/%s has the volume %s: remove it first with `orcactl rm --purge`, or empty the volume with `orcactl volume reset`",
+                   "%s/%s uses the volume %s: remove the service first with `orcactl rm --purge`, or empty the volume with `orcactl volume reset`",
                    record->project, user, record->name);
   if (!number && check_unused(edit->cache, record, false, err) < 0)
     return -1;
@@ -476,7 +475,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
       volume_set_role(edit, changed, record->copies[i]->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
   }
   if (number) {
-    volume_edit_event(edit, record, "info", "volume.copy_removed", "no longer has its old copy %u on %s", number, PB_STR(copy->node));
+    volume_edit_event(edit, record, "info", "volume.copy_removed", "had its old copy %u on %s deleted", number, PB_STR(copy->node));
     return 0;
   }
   volume_edit_event(edit, record, "warn", "volume.removed", "was removed with all its copies");
@@ -491,17 +490,18 @@ static int check_rename(const struct api_cache *cache, const Model__VolumeRecord
                         bool replace, struct err *err) {
   const Model__Node *node = api_cache_node(cache, volume_home(from), NULL);
   if (from == to)
-    return err_set(err, ERR_UNPROCESSABLE, "the volume has this name already");
+    return err_set(err, ERR_UNPROCESSABLE, "the volume already has this name");
   if (from->storage == STORAGE(HOST_PATH) || !volume_current(from))
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no copy that could be renamed", from->project, from->name);
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no copy to rename", from->project, from->name);
   if (check_free(cache, from, err) < 0 || check_unused(cache, from, false, err) < 0 || volume_check_release(cache, volume_home(from), err) < 0)
     return -1;
   if (node && !node_takes_project(node, project))
-    return err_set(err, ERR_UNPROCESSABLE, "the volume is on %s, which is not for project %s", node->name, project);
+    return err_set(err, ERR_UNPROCESSABLE, "the volume is on %s, which is not available to project %s", node->name, project);
   if (!volume_exists(to))
     return 0;
   if (volume_current(to) && !replace)
-    return err_set(err, ERR_CONFLICT, "there is a volume %s/%s already: with --replace its content becomes an old copy", to->project, to->name);
+    return err_set(err, ERR_CONFLICT, "volume %s/%s already exists: add --replace to replace it and keep its data as an old copy", to->project,
+                   to->name);
   return check_free(cache, to, err) < 0 ? -1 : check_unused(cache, to, false, err);
 }
 
@@ -514,9 +514,9 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   if (check_cluster(edit->cache, err) < 0 || check_rename(edit->cache, record, there, project, replace, err) < 0)
     return -1;
   if (member && record->storage == STORAGE(SHARED))
-    return err_set(err, ERR_UNPROCESSABLE, "%s is shared, so it can't be one member's", record->name);
+    return err_set(err, ERR_UNPROCESSABLE, "%s is shared, so it cannot be assigned to a single member", record->name);
   if (volume_exists(there) && there->member != member)
-    return err_set(err, ERR_CONFLICT, "%s/%s@%s is the volume of %s %s: take another name", project, name, slot, member ? "node" : "member", slot);
+    return err_set(err, ERR_CONFLICT, "%s/%s@%s belongs to %s %s: choose another name", project, name, slot, member ? "node" : "member", slot);
   Model__VolumeRecord *from = volume_edit_record(edit, record), *to = volume_edit_open(edit, project, name, slot);
   standby_discard(edit, to);
   pb_free(from->standby);
@@ -551,6 +551,6 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   }
   pb_free(from->operation);
   from->operation = NULL;
-  volume_edit_event(edit, to, "info", "volume.renamed", "was %s", was);
+  volume_edit_event(edit, to, "info", "volume.renamed", "was renamed from %s", was);
   return 0;
 }

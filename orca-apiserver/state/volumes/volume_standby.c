@@ -60,7 +60,7 @@ int standby_set_find(const struct api_cache *cache, const Model__VolumeRecord *r
     ret->hooks |= has_hooks(cache, linked);
   }
   qsort(ret->records, ret->count, sizeof(const Model__VolumeRecord *), by_name);
-  return ret->count ? 0 : err_set(err, ERR_NOT_FOUND, "it has no `replicate`");
+  return ret->count ? 0 : err_set(err, ERR_NOT_FOUND, "`replicate` is not set");
 }
 
 bool standby_set_is_ready(const struct api_cache *cache, const struct standby_set *set) {
@@ -97,7 +97,7 @@ static int check_node(const struct api_cache *cache, const struct standby_set *s
   if (volume_links_check_node(cache, &set->links, node, err) < 0 || volume_check_copying(cache, node, err) < 0)
     return -1;
   if (!api_cache_node_status(cache, node)->storage->rsync)
-    return err_set(err, ERR_UNPROCESSABLE, "rsync is not installed on %s: run `apt-get install rsync` there", node);
+    return err_set(err, ERR_UNPROCESSABLE, "rsync is not installed on %s: run `apt-get install rsync` on that node", node);
   return 0;
 }
 
@@ -117,7 +117,7 @@ int standby_choose_node(const struct api_cache *cache, const struct standby_set 
   if (volume_check_copying(cache, home, err) < 0)
     return -1;
   if (may_return(cache, set, last, now_ms))
-    return err_set(err, ERR_UNAVAILABLE, "its node %s does not answer", last);
+    return err_set(err, ERR_UNAVAILABLE, "its node %s is not responding", last);
   for (const Model__Node *node; (node = api_next(&nodes));) {
     if (strcmp(node->name, home) == 0 || check_node(cache, set, node->name, &why) < 0)
       continue;
@@ -128,7 +128,7 @@ int standby_choose_node(const struct api_cache *cache, const struct standby_set 
       snprintf(out, 64, "%s", node->name);
     best = rank < best ? rank : best;
   }
-  return best != UINT32_MAX ? 0 : err_set(err, ERR_UNPROCESSABLE, "no node can take it: %s", why.msg + (strncmp(why.msg, "node: ", 6) == 0 ? 6 : 0));
+  return best != UINT32_MAX ? 0 : err_set(err, ERR_UNPROCESSABLE, "no node can host it: %s", why.msg + (strncmp(why.msg, "node: ", 6) == 0 ? 6 : 0));
 }
 
 static int64_t due_ms(const Model__VolumeRecord *record, int64_t interval_ms, const char *node, int64_t now_ms) {
@@ -218,7 +218,7 @@ void standby_end_pass(struct volume_edit *edit, const struct standby_set *set, c
     if (*result->error) {
       forget_mark(volume_spare(record));
       if (state->failures + 1 == FAILURES_TOLD)
-        volume_edit_event(edit, record, "warn", "volume.standby_failed", "is not copied to %s: %s", volume_spare(record)->node, result->error);
+        volume_edit_event(edit, record, "warn", "volume.standby_failed", "failed to replicate to %s: %s", volume_spare(record)->node, result->error);
       if (result->no_room) /* the node's own services need the room more */
         discard(edit, record, volume_spare(record));
     } else {
@@ -312,10 +312,10 @@ bool standby_problem(const struct api_cache *cache, const Model__VolumeRecord *r
     return false;
   const char *why = !placed                      ? err.msg
                     : state->error               ? state->error
-                    : away                       ? "its node does not answer, and a new one is being made"
-                    : state->pass                ? "a pass is still running"
+                    : away                       ? "its node is not responding, and a new standby copy is being created"
+                    : state->pass                ? "replication is still in progress"
                     : volume_replacement(record) ? "the volume is being moved or restored"
-                                                 : "its node, or another volume of its services, is not ready";
+                                                 : "its node, or another volume used by its services, is not ready";
   volume_record_id(id, record);
   if (standby)
     snprintf(out, STANDBY_PROBLEM_MAX, "the standby copy of volume %.130s on %.63s is %s old: %.500s", id, standby->node,
