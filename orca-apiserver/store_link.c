@@ -1,6 +1,7 @@
 #include "common/alloc.h"
 #include "common/daemon/masters.h"
 #include "common/file.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/store_link.h"
 
@@ -350,7 +351,7 @@ static void on_synced(void *arg, uint64_t revision) {
 
 static void on_lost(void *arg, const struct err *why) {
   struct api *api = ((struct store_link *)arg)->api;
-  snprintf(api->not_ready_reason, sizeof api->not_ready_reason, "the store is not reachable: %.200s", why->msg);
+  text_format_elided(api->not_ready_reason, sizeof api->not_ready_reason, "the store is not reachable: %s", why->msg);
   if (api->store_connected)
     log_warn("lost the connection to the store", "why", why->msg);
   api->store_connected = false;

@@ -7,6 +7,7 @@
 #include "common/mutant.h"
 #include "common/spec/job_outcome.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/job_core.h"
 
 #define CHAIN_MAX 64u           /* jobs that wait for one another; stored records may have a circle */
@@ -183,7 +184,7 @@ void dependencies_check(const struct sched_state *state, const struct sched_serv
     if (prospect == DEPENDENCY_FAILED && strcmp(other->project, service->project) != 0) /* whoever reads this may have no access to it */
       snprintf(ret->why, sizeof ret->why, "job %.130s failed", name);
     else if (prospect == DEPENDENCY_FAILED)
-      snprintf(ret->why, sizeof ret->why, "job %.100s failed: %.200s", name, job_outcome_reason(job_of(other), newest_run(other)));
+      text_format_elided(ret->why, sizeof ret->why, "job %.100s failed: %s", name, job_outcome_reason(job_of(other), newest_run(other)));
     else if (!*ret->why)
       snprintf(ret->why, sizeof ret->why, "waiting for %.130s%s", name, !exists ? ": service not found" : by_start ? " to start" : "");
     ret->for_job |= job_of(other) && !by_start;

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/node_loss.h"
 
 static const Model__Revision *wanted_revision(const struct sched_service *service) {
@@ -60,7 +61,8 @@ bool images_block(const struct sched_state *state, const struct sched_service *s
   }
   if (!volumes.any || !platforms || platforms->known || !platforms->error)
     return false;
-  snprintf(why, ROLLOUT_TEXT, "cannot choose a node for its new volume because the image's architectures are unknown: %.160s", platforms->error);
+  text_format_elided(why, ROLLOUT_TEXT, "cannot choose a node for its new volume because the image's architectures are unknown: %s",
+                     platforms->error);
   return true;
 }
 

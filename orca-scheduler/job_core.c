@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text_elide.h"
+
 struct step {
   const struct job_input *in;
   struct job_state *state;
@@ -44,7 +46,7 @@ static void set_reason(struct job_run *run, const char *fmt, ...) {
   char text[JOB_TEXT];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   if (strcmp(text, run->reason) == 0)
     return;
@@ -140,7 +142,7 @@ static void update_run(struct step *s, struct job_run *run) {
       return;
     }
     if (i->detail && *i->detail)
-      set_reason(run, "%.255s", i->detail);
+      set_reason(run, "%s", i->detail);
     else
       set_reason(run, "exit code %" PRId32, i->exit_code);
     attempt_failed(s, run, false);
@@ -149,7 +151,7 @@ static void update_run(struct step *s, struct job_run *run) {
     run->rescheduled += s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
     attempt_failed(s, run, false);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
-    set_reason(run, "cannot be started: %.255s", i->detail ? i->detail : "");
+    set_reason(run, "cannot be started: %s", i->detail ? i->detail : "");
     attempt_failed(s, run, false);
   } else if (i->placed && timeout && add_delay(i->since_ms, timeout) <= s->now) {
     set_reason(run, "timed out after %" PRIu64 " s", timeout / 1000);
@@ -163,7 +165,7 @@ static void update_run(struct step *s, struct job_run *run) {
       set_reason(run, "%s", "");
       record_event(s, JOB_STARTED, run->number);
     } else if (!i->running && run->state == MODEL__RUN_STATE__RUN_PENDING) {
-      set_reason(run, "%.255s", i->detail ? i->detail : "");
+      set_reason(run, "%s", i->detail ? i->detail : "");
     }
     if (i->placed && timeout)
       wake_at(s, add_delay(i->since_ms, timeout));
@@ -211,7 +213,7 @@ static void skip_tick(struct step *s, struct job_run *run, bool again, const cha
 static void skip_tick(struct step *s, struct job_run *run, bool again, const char *fmt, ...) {
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(run->reason, sizeof run->reason, fmt, ap);
+  text_vformat_elided(run->reason, sizeof run->reason, fmt, ap);
   va_end(ap);
   set_ended(s, run, MODEL__RUN_STATE__RUN_SKIPPED);
   if (!again)
@@ -281,7 +283,7 @@ static void begin_schedule(struct step *s) {
 static void set_error(struct step *s, const char *error) {
   if (strcmp(s->state->error, error) == 0)
     return;
-  snprintf(s->state->error, sizeof s->state->error, "%s", error);
+  text_format_elided(s->state->error, sizeof s->state->error, "%s", error);
   s->out->state_changed = true;
 }
 

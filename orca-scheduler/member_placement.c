@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/postgres_version.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/volume_placement.h"
 
 bool member_node_answers(const struct place_node *node) {
@@ -92,21 +93,22 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
     if (!loads && record->state != MODEL__VOLUME_STATE__VOLUME_READY && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING) {
       bool lost = record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to;
       if (lost && postgres_archive_stanza(revision->spec))
-        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", use.name);
+        text_format_elided(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", use.name);
       else if (lost && service->record && service->record->replicas > 1)
-        snprintf(why, VOLUME_TEXT, "its volume %.64s is lost: run `orcactl member replace %.130s %u` to start with an empty one", use.name,
-                 service->id, member);
+        text_format_elided(why, VOLUME_TEXT, "its volume %.64s is lost: run `orcactl member replace %.130s %u` to start with an empty one", use.name,
+                           service->id, member);
       else
         volume_why_not_ready(record, why);
       return false;
     }
     const struct sched_service *former = former_user(volume, service, use.name, record);
     if (former) {
-      snprintf(why, VOLUME_TEXT, "%.63s is still stopping and using its volume %.64s", former->name, use.name);
+      text_format_elided(why, VOLUME_TEXT, "%.63s is still stopping and using its volume %.64s", former->name, use.name);
       return false;
     }
     if (**ret && *node && strcmp(*ret, node) != 0) {
-      snprintf(why, VOLUME_TEXT, "its volumes are split between %.63s and %.63s: move them to one node with `orcactl volume move`", *ret, node);
+      text_format_elided(why, VOLUME_TEXT, "its volumes are split between %.63s and %.63s: move them to one node with `orcactl volume move`", *ret,
+                         node);
       return false;
     }
     *ret = *node ? node : *ret;
@@ -130,11 +132,11 @@ bool member_constrain(struct placement_constraints *constraints, const struct sc
   }
   const struct place_node *node = place_node_find(&state->nodes, home);
   if (!member_node_answers(node) || !node->record) {
-    snprintf(why, VOLUME_TEXT, "its volume is on %.63s, which is not ready", home);
+    text_format_elided(why, VOLUME_TEXT, "its volume is on %.63s, which is not ready", home);
     return false;
   }
   if (node->record->drain) {
-    snprintf(why, VOLUME_TEXT, "its volume is on %.63s, which is drained: run `orcactl node undrain %.63s`", home, home);
+    text_format_elided(why, VOLUME_TEXT, "its volume is on %.63s, which is drained: run `orcactl node undrain %.63s`", home, home);
     return false;
   }
   constraints->request.has_volumes = constraints->has_volumes = xcalloc(state->nodes.count, sizeof *constraints->has_volumes);

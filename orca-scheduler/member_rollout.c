@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/mutant.h"
+#include "common/text_elide.h"
 
 struct step {
   const struct member_target *target;
@@ -84,7 +85,7 @@ static bool is_missing(const struct step *s, uint32_t member, char why[ROLLOUT_T
   else if (i && !keeps_running(i))
     snprintf(why, ROLLOUT_TEXT, "is being stopped");
   else if (!i || !i->placed)
-    snprintf(why, ROLLOUT_TEXT, "is pending%s%.200s", i && i->detail && *i->detail ? ": " : "", i && i->detail ? i->detail : "");
+    text_format_elided(why, ROLLOUT_TEXT, "is pending%s%s", i && i->detail && *i->detail ? ": " : "", i && i->detail ? i->detail : "");
   else if (i->awaits_volume)
     snprintf(why, ROLLOUT_TEXT, "has a volume that is being moved or restored");
   else if (!rollout_available(i, s->now))
@@ -106,7 +107,7 @@ static void stop_next(const struct step *s, char wait[ROLLOUT_TEXT]) {
   for (uint32_t member = 1; member <= MEMBERS_MAX && !MUTANT(IGNORE_BUDGET); member++) {
     if (member == next->member || !is_missing(s, member, why))
       continue;
-    snprintf(wait, ROLLOUT_TEXT, "member %u on %.30s is waiting for member %u, which %.220s", next->member, next->node, member, why);
+    text_format_elided(wait, ROLLOUT_TEXT, "member %u on %.30s is waiting for member %u, which %s", next->member, next->node, member, why);
     return;
   }
   rollout_terminate(next, !next->leaving ? s->target->why_replaced : next->leaving_why ? next->leaving_why : "its node is being drained");

@@ -11,6 +11,7 @@
 #include "common/spec/architecture.h"
 #include "common/spec/sandbox_name.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/place_index.h"
 #include "orca-scheduler/sched_map.h"
 
@@ -376,10 +377,10 @@ static void verdict_text(const struct place_node *node, const struct place_reque
     snprintf(out, PLACE_TEXT, "node: not registered");
     return;
   case PLACE_NOT_READY:
-    snprintf(out, PLACE_TEXT, "node: not ready%s%.100s", status && *PB_STR(status->reason) ? ": " : "", status ? PB_STR(status->reason) : "");
+    text_format_elided(out, PLACE_TEXT, "node: not ready%s%s", status && *PB_STR(status->reason) ? ": " : "", status ? PB_STR(status->reason) : "");
     return;
   case PLACE_DOCKER:
-    snprintf(out, PLACE_TEXT, "docker: not working%s%.100s", *PB_STR(status->docker_error) ? ": " : "", PB_STR(status->docker_error));
+    text_format_elided(out, PLACE_TEXT, "docker: not working%s%s", *PB_STR(status->docker_error) ? ": " : "", PB_STR(status->docker_error));
     return;
   case PLACE_DRAINING:
     snprintf(out, PLACE_TEXT, "node: draining");
@@ -459,7 +460,7 @@ static void verdict_text(const struct place_node *node, const struct place_reque
     snprintf(out, PLACE_TEXT, "pids: needs %" PRIu32 ", %" PRIu64 " free", need->pids, room(PB_GET(status, pids, 0), node->pids_used));
     return;
   case PLACE_FAULT:
-    snprintf(out, PLACE_TEXT, "fault: %.140s", PB_STR(node->fault->text));
+    text_format_elided(out, PLACE_TEXT, "fault: %s", PB_STR(node->fault->text));
     return;
   case PLACE_REASON_COUNT:
     break;
@@ -502,7 +503,7 @@ static void pending_text(const struct place_table *table, const struct place_req
   if (table->count == 1) {
     char why[PLACE_TEXT];
     verdict_text(table->nodes[0], request, check_node(table->nodes[0], request), why);
-    snprintf(out, PLACE_TEXT, "no node fits: %.40s: %.100s", table->nodes[0]->name, why);
+    text_format_elided(out, PLACE_TEXT, "no node fits: %.40s: %s", table->nodes[0]->name, why);
     return;
   }
   size_t counts[PLACE_REASON_COUNT] = {0};

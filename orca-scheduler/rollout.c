@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/member_rollout.h"
 
 struct step {
@@ -293,7 +294,7 @@ static const struct rollout_instance *first_unavailable(const struct step *s) {
 static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   const char *reason = s->in->release_reason ? s->in->release_reason : "";
   if (s->in->release == ROLLOUT_RELEASE_FAILED) {
-    snprintf(why, ROLLOUT_TEXT, "the release command failed: %.240s", reason);
+    text_format_elided(why, ROLLOUT_TEXT, "the release command failed: %s", reason);
     return true;
   }
   int64_t last = last_progress(s), since = s->in->release_since_ms < s->now ? s->in->release_since_ms : s->now;
@@ -304,20 +305,20 @@ static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     wake_at(s, limit);
     return false;
   }
-  snprintf(why, ROLLOUT_TEXT, "the release command did not start within %" PRIu64 " s%s%.240s", s->in->policy.timeout_ms / 1000, *reason ? ": " : "",
-           reason);
+  text_format_elided(why, ROLLOUT_TEXT, "the release command did not start within %" PRIu64 " s%s%s", s->in->policy.timeout_ms / 1000,
+                     *reason ? ": " : "", reason);
   return true;
 }
 
 static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   if (s->in->dependency_failed && has_to_start(s)) {
-    snprintf(why, ROLLOUT_TEXT, "%s", s->in->waiting);
+    text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->waiting);
     return true;
   }
   if (!is_released(s))
     return release_has_failed(s, why);
   if (s->in->withdrawn && s->rollout->canary_weight) {
-    snprintf(why, ROLLOUT_TEXT, "%s", s->in->withdrawn);
+    text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->withdrawn);
     return true;
   }
   for (size_t k = 0; k < s->count && may_start_target(s); k++) {
@@ -325,14 +326,14 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     if (!keeps_running(i) || !is_wanted(s, i))
       continue;
     if (i->ended && !i->was_available) {
-      snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " exited and will not be restarted: %.240s", i->number, i->detail ? i->detail : "");
+      text_format_elided(why, ROLLOUT_TEXT, "instance %" PRIu64 " exited and will not be restarted: %s", i->number, i->detail ? i->detail : "");
       return true;
     }
     if (!crash_looping(i))
       continue;
-    snprintf(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " attempts)%s%.240s", i->number,
-             i->cannot_start ? "cannot be started" : "is crash-looping", i->restarts, i->detail && *i->detail ? ": " : "",
-             i->detail ? i->detail : "");
+    text_format_elided(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " attempts)%s%s", i->number,
+                       i->cannot_start ? "cannot be started" : "is crash-looping", i->restarts, i->detail && *i->detail ? ": " : "",
+                       i->detail ? i->detail : "");
     return true;
   }
   if (s->count == 0 || s->rollout->held || s->rollout->awaits_dependency || s->rollout->canary_ready)
@@ -344,17 +345,18 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   }
   const struct rollout_instance *i = first_unavailable(s);
   if (s->in->waiting)
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %.240s", s->in->policy.timeout_ms / 1000, s->in->waiting);
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->in->waiting);
   else if (i && i->detail && *i->detail)
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 ": %.240s", s->in->policy.timeout_ms / 1000, i->number, i->detail);
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 ": %s", s->in->policy.timeout_ms / 1000, i->number,
+                       i->detail);
   else if (i)
     snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 " is not %s", s->in->policy.timeout_ms / 1000, i->number,
              !i->placed   ? "placed"
              : i->running ? "ready"
                           : "running");
   else
-    snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s%s%.240s", s->in->policy.timeout_ms / 1000, *s->rollout->member_wait ? ": " : "",
-             s->rollout->member_wait);
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s%s%s", s->in->policy.timeout_ms / 1000, *s->rollout->member_wait ? ": " : "",
+                       s->rollout->member_wait);
   return true;
 }
 
@@ -362,7 +364,7 @@ static void fail(struct step *s, const char *why) {
   struct rollout *r = s->rollout;
   bool back = (s->in->policy.auto_rollback || s->in->withdrawn) && r->stable_revision && r->stable_revision != r->revision && s->in->stable_known;
   r->state = back ? MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
-  snprintf(r->reason, sizeof r->reason, "%s", why);
+  text_format_elided(r->reason, sizeof r->reason, "%s", why);
   s->out->changed = true;
   record_event(s, back ? ROLLOUT_ROLLBACK_STARTED : ROLLOUT_FAILED_EVENT);
   choose_wanted(s);
@@ -631,7 +633,7 @@ static void set_phase(struct step *s, const char *fmt, ...) {
   char text[ROLLOUT_TEXT];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   if (strcmp(text, s->rollout->phase) == 0)
     return;
@@ -668,7 +670,7 @@ static void update_state(struct step *s) {
     if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && is_released(s))
       set_phase(s, "%s", s->in->stopped ? stopped_phase : s->in->waiting);
     else if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING)
-      set_phase(s, "%s%s%.240s", release_phase, *reason ? ": " : "", reason);
+      set_phase(s, "%s%s%s", release_phase, *reason ? ": " : "", reason);
     return;
   }
   bool is_switch = is_blue_green(s); /* while its old revision is complete, too */
@@ -700,7 +702,7 @@ static void update_state(struct step *s) {
   } else {
     uint32_t available = t.current - t.current_unavailable;
     if (*r->member_wait)
-      set_phase(s, "%" PRIu32 " of %" PRIu32 " available; %.240s", available, s->wanted, r->member_wait);
+      set_phase(s, "%" PRIu32 " of %" PRIu32 " available; %s", available, s->wanted, r->member_wait);
     else if (available < s->wanted)
       set_phase(s, "%" PRIu32 " of %" PRIu32 " available", available, s->wanted);
     else

@@ -10,6 +10,7 @@
 #include "common/mutant.h"
 #include "common/spec/roles.h"
 #include "common/spec/postgres_version.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/member_placement.h"
@@ -260,7 +261,7 @@ static size_t describe_all(struct sched_core *core, const struct sched_service *
 }
 
 static void copy_text(char out[ROLLOUT_TEXT], const char *text) {
-  snprintf(out, ROLLOUT_TEXT, "%s", PB_STR(text));
+  text_format_elided(out, ROLLOUT_TEXT, "%s", PB_STR(text));
 }
 
 static void read_rollout(const struct sched_service *service, struct rollout *ret) {

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/dependencies.h"
 #include "orca-scheduler/job_core.h"
 #include "orca-scheduler/release.h"
@@ -63,7 +64,7 @@ static void load_rules(struct run *run, struct sched_job *job, const struct sche
     job->error[0] = 0;
     job->rules_of = revision->record;
     if (ret->scheduled && cron_parse(rules->schedule, &job->cron, &err) < 0)
-      snprintf(job->error, sizeof job->error, "schedule: %.140s", err.msg);
+      text_format_elided(job->error, sizeof job->error, "schedule: %s", err.msg);
     else if (ret->scheduled && strcmp(zone, "UTC") != 0 && !(run->state->load_zone && (job->zone = run->state->load_zone(zone, &err))))
       snprintf(job->error, sizeof job->error, "unknown time zone %.100s on this master", zone);
   }
@@ -132,7 +133,7 @@ static void fill_state(const Model__JobState *from, struct job_state *ret) {
                             .has_started = PB_GET(from, has_started, false)};
   for (size_t i = 0; i < from->n_ended && i < JOB_STATES; i++)
     ret->ended[i] = from->ended[i];
-  snprintf(ret->error, sizeof ret->error, "%s", PB_STR(from->error));
+  text_format_elided(ret->error, sizeof ret->error, "%s", PB_STR(from->error));
 }
 
 static void fill_run(const struct sched_service *service, const Model__JobRun *from, struct job_run *ret) {
@@ -152,7 +153,7 @@ static void fill_run(const struct sched_service *service, const Model__JobRun *f
                           .request = PB_GET(from, request, 0),
                           .generation = PB_GET(from, generation, 0),
                           .revision_gone = !revision || revision->gone};
-  snprintf(ret->reason, sizeof ret->reason, "%s", PB_STR(from->reason));
+  text_format_elided(ret->reason, sizeof ret->reason, "%s", PB_STR(from->reason));
 }
 
 static bool is_of_job(const struct sched_instance *instance) {

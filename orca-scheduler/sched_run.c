@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/sandbox_name.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/member_placement.h"
 #include "orca-scheduler/placement_constraints.h"
@@ -74,7 +75,7 @@ void run_record_event(struct run *run, const struct sched_service *service, uint
   char message[2 * ROLLOUT_TEXT];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
+  text_vformat_elided(message, sizeof message, fmt, ap);
   va_end(ap);
   Model__Event event = MODEL__EVENT__INIT;
   PB_SET(&event, ms, run->now);
@@ -231,7 +232,7 @@ static void open_placing(struct run *run, struct placing *p, const struct sched_
     return;
   p->blocked = true;
   p->answer.verdict_count = 0;
-  snprintf(p->answer.reason, sizeof p->answer.reason, "%s", wait.why);
+  text_format_elided(p->answer.reason, sizeof p->answer.reason, "%s", wait.why);
 }
 
 static void keep_on_hold(struct run *run, struct sched_instance *instance, bool fresh) {

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
+#include "common/text_elide.h"
 #include "orca-scheduler/path_placement.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
@@ -260,7 +261,7 @@ static bool allows(const struct sched_volume *volume, const struct sched_service
   }
   if (!is_usable(record)) {
     volume_why_not_ready(record, text);
-    snprintf(why, PLACE_TEXT, "%.150s", text + strlen("volume "));
+    text_format_elided(why, PLACE_TEXT, "%s", text + strlen("volume "));
   }
   return is_usable(record);
 }

@@ -10,6 +10,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/subprocess.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/assistant/tool_run.h"
 #include "orca-apiserver/rest/api.h"
@@ -208,7 +209,7 @@ static void on_message(struct conversation *c, const json_t *line) {
     c->options.api->ai_tokens += (uint64_t)counted - c->estimated;
   if (!message) {
     char why[600];
-    snprintf(why, sizeof why, "model server: %.500s", error ? error : "no response");
+    text_format_elided(why, sizeof why, "model server: %s", error ? error : "no response");
     fail(c, why);
     return;
   }

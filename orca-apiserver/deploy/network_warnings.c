@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec_networks.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/records.h"
 
 struct warner {
@@ -22,7 +23,7 @@ __attribute__((format(printf, 2, 3))) static void say(const struct warner *w, co
   char text[600];
   va_list args;
   va_start(args, format);
-  vsnprintf(text, sizeof text, format, args);
+  text_vformat_elided(text, sizeof text, format, args);
   va_end(args);
   w->warn(w->warn_arg, text);
 }

@@ -13,6 +13,7 @@
 #include "common/spec/git_address.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
@@ -41,7 +42,7 @@ static void refuse(const struct check *c, const char *fmt, ...) {
   char path[200], message[600];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
+  text_vformat_elided(message, sizeof message, fmt, ap);
   va_end(ap);
   snprintf(path, sizeof path, "%s%s", c->place, c->value->path);
   pb_make_utf8(path);

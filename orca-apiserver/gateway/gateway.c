@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/gateway/gateway_internal.h"
 #include "orca-apiserver/rest/api.h"
@@ -247,7 +248,7 @@ void gateway_problems(const struct gateway *g, struct api_json *json) {
     char text[sizeof p->name + sizeof p->fault + 32];
     if (!p || !p->connected || !*p->fault)
       continue;
-    snprintf(text, sizeof text, "%s: the proxy can't %s", p->name, p->fault);
+    text_format_elided(text, sizeof text, "%s: the proxy can't %s", p->name, p->fault);
     api_json_str(json, NULL, text);
   }
 }

@@ -66,7 +66,7 @@ static void record_event(struct gateway *g, const struct gw_peer *p, const char 
   char kind[64], message[256], severity[] = "warn", actor[80], node[64];
   snprintf(kind, sizeof kind, "%s", what);
   snprintf(node, sizeof node, "%s", p->node);
-  api_text_copy(message, sizeof message, text);
+  api_message_copy(message, sizeof message, text);
   snprintf(actor, sizeof actor, "%s@%s", p->role == GW_PROXY ? "proxy" : "agent", p->node);
   Model__Event event = MODEL__EVENT__INIT;
   PB_SET(&event, ms, api_now_ms(g->api));

@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/image_copies.h"
@@ -191,7 +192,7 @@ static bool ask_next_cache(struct transfer *t) {
 
 static void try_next(struct transfer *t, const char *why) {
   if (*why)
-    snprintf(t->error, sizeof t->error, "; node %s: %.120s", t->from, why);
+    text_format_elided(t->error, sizeof t->error, "; node %s: %s", t->from, why);
   if ((!t->from_cache && ask_next_docker(t)) || ask_next_cache(t))
     return;
 

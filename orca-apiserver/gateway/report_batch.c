@@ -355,7 +355,7 @@ static void take_image(struct api_report_batch *r, const char *node, const Node_
   PB_SET(&status, resolved_ms, now_ms);
 
   char pull_error[200];
-  api_text_copy(pull_error, sizeof pull_error, PB_STR(image->pull_error));
+  api_message_copy(pull_error, sizeof pull_error, PB_STR(image->pull_error));
   if (*pull_error)
     status.pull_error = pull_error;
 
@@ -385,7 +385,7 @@ static void node_event(struct api_report_batch *r, const char *node, const char 
   char copies[4][256];
   api_text_copy(copies[0], sizeof copies[0], kind);
   api_text_copy(copies[1], sizeof copies[1], node);
-  api_text_copy(copies[2], sizeof copies[2], message);
+  api_message_copy(copies[2], sizeof copies[2], message);
   api_text_copy(copies[3], sizeof copies[3], severity);
   char actor[] = "apiserver";
   Model__Event event = MODEL__EVENT__INIT;
@@ -424,7 +424,7 @@ static void put_node(struct api_report_batch *r, const char *node, const Model__
     status.has_machine_answers = status.has_suspected = 0;
   bool same_state = before && before->state == state;
   snprintf(own, sizeof own, "%s", node);
-  api_text_copy(why, sizeof why, reason);
+  api_message_copy(why, sizeof why, reason);
   status.name = own;
   status.reason = why;
   PB_SET(&status, state, state);
@@ -492,7 +492,7 @@ static void take_event(struct api_report_batch *r, const char *node, const Model
   char own[64], message[512], info[] = "info", actor[80];
   snprintf(own, sizeof own, "%s", node);
   snprintf(actor, sizeof actor, "agent@%s", own);
-  api_text_copy(message, sizeof message, PB_STR(said->message));
+  api_message_copy(message, sizeof message, PB_STR(said->message));
   sanitize_text(message, sizeof message);
   Model__Event event = *said;
   event.node = own;

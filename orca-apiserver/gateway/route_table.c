@@ -647,7 +647,7 @@ void route_table_proxy_ack(struct route_table *t, const char *node, uint64_t ver
 bool route_table_proxy_fault(struct route_table *t, const char *node, const char *fault) {
   struct api_proxy *p = proxy_of(t, node);
   char text[sizeof p->fault];
-  api_text_copy(text, sizeof text, fault);
+  api_message_copy(text, sizeof text, fault);
   if (strcmp(p->fault, text) == 0)
     return false;
   memcpy(p->fault, text, sizeof text);

@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
@@ -161,7 +162,7 @@ void webhook_deliver(struct api_write *w, const char *id, struct webhook_deliver
                                               : redeploy(w, old, txn, message, &why)) == 0;
     result = ok ? "deployed" : "failed";
     if (!ok) {
-      snprintf(message, sizeof message, "%.290s", why.msg);
+      text_format_elided(message, sizeof message, "%s", why.msg);
       api_service_event(w->api, txn, w->request, "webhook.failed", PB_STR(old->project), PB_STR(old->service), "a delivery for %s: %s", old->repo,
                         why.msg);
     }

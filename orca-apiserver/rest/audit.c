@@ -237,7 +237,7 @@ void api_audit_record(struct api_request *r, int status, const char *result) {
   if (rc > 0)
     rc = write_single_line(r->api, &line);
   if (rc < 0)
-    log_error("audit log queue is full: dropped an entry", "actor", line.actor, "from", line.from, "path", line.path, "target", line.target, "result",
+    log_error("failed to queue an audit log entry", "actor", line.actor, "from", line.from, "path", line.path, "target", line.target, "result",
               line.result);
   set_timer(a, 0);
 }

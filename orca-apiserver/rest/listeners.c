@@ -13,6 +13,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/proxy_socket.h"
 
@@ -237,7 +238,7 @@ void api_listeners_problems(const struct api_listeners *l, struct api_json *json
     char text[TEXT_MAX + 80];
     if (o->why.code == ERR_NONE)
       continue;
-    snprintf(text, sizeof text, "%s: the API can't %s", l->api->config->name, o->why.msg);
+    text_format_elided(text, sizeof text, "%s: the API can't %s", l->api->config->name, o->why.msg);
     api_json_str(json, NULL, text);
   }
 }

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -132,9 +133,9 @@ const char *own_request_text(struct own_request *own, size_t *ret_len) {
 void own_request_refusal(const json_t *answer, char out[400]) {
   const json_t *detail = json_array_get(json_object_get(answer, "details"), 0);
   if (detail)
-    snprintf(out, 400, "%.150s: %.240s", json_text(detail, "path"), json_text(detail, "message"));
+    text_format_elided(out, 400, "%.150s: %s", json_text(detail, "path"), json_text(detail, "message"));
   else
-    snprintf(out, 400, "%.390s", json_text(answer, "error"));
+    text_format_elided(out, 400, "%s", json_text(answer, "error"));
 }
 
 struct api_request *own_request_of(struct own_request *own) {

@@ -9,6 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -248,7 +249,7 @@ void api_fail_with(struct api_request *r, enum err_code code, const char *fmt, .
   char text[512];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   struct err err;
   err_set(&err, code, "%s", text);
@@ -272,7 +273,7 @@ void api_fail_faults(struct api_request *r, enum err_code code, const struct spe
   struct api_json json;
   char text[512], path[400];
   if (faults->count == 1)
-    snprintf(text, sizeof text, "%s%s%s", fault_path(&faults->list[0], path), *faults->list[0].path ? ": " : "", faults->list[0].message);
+    text_format_elided(text, sizeof text, "%s%s%s", fault_path(&faults->list[0], path), *faults->list[0].path ? ": " : "", faults->list[0].message);
   else
     snprintf(text, sizeof text, "%zu errors", faults->count);
   fail_head(r, &json, code, text);

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
@@ -66,7 +67,9 @@ void api_build_explain(const struct api_cache *cache, const char *project, const
   if (!build)
     snprintf(out, 400, "its image has not been built yet: push to its branch, or run `orcactl deploy --build DIR`");
   else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED)
-    snprintf(out, 400, "build %" PRIu64 " failed: %.300s", build->number, PB_STR(build->error));
+    text_format_elided(out, 400, "build %" PRIu64 " failed: %s", build->number, PB_STR(build->error));
+  else if (api_build_is_over(build))
+    snprintf(out, 400, "build %" PRIu64 " finished, but this revision has no image: run `orcactl build` or deploy again", build->number);
   else
     snprintf(out, 400, "its image is being built: build %" PRIu64 " is %s", build->number, api_build_state_text(build->state));
 }

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -166,7 +167,7 @@ void deploy_add_note(Model__DeployedService *service, const char *fmt, ...) {
   char text[600];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   pb_make_utf8(text);
   service->notes = xreallocarray(service->notes, service->n_notes + 1, sizeof *service->notes);

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 
 /* The length of the prefix that needs no escapes in JSON. Ends at NUL. */
 static const bool is_special[256] = {[0 ... 0x1f] = true, ['"'] = true, ['\\'] = true, [0x7f] = true};
@@ -185,6 +186,11 @@ void api_text_copy(char *to, size_t size, const char *from) {
       len--;
   memcpy(to, from, len);
   to[len] = 0;
+  pb_make_utf8(to);
+}
+
+void api_message_copy(char *to, size_t size, const char *from) {
+  text_format_elided(to, size, "%s", from);
   pb_make_utf8(to);
 }
 

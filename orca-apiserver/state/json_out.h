@@ -40,4 +40,7 @@ int api_time_parse(const char *text, int64_t *ret_ms); /* RFC 3339 with Z or an 
 /* Copies text and cuts it to the buffer; invalid UTF-8 is replaced, since it would make the record or response unreadable. */
 void api_text_copy(char *to, size_t size, const char *from);
 
+/* Like api_text_copy(), but shortens the middle of a long message, so that the remedy at its end is kept. */
+void api_message_copy(char *to, size_t size, const char *from);
+
 #endif

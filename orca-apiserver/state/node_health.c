@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/records.h"
 
 static const Model__NodeStatus *status_of(const void *cache, const char *name) {
@@ -43,9 +44,9 @@ static bool problem_of_check(const Model__NodeStatus *status, const struct node_
     return false;
   *ret = (struct node_problem){.check = checks[check].check, .remedy = PB_STR(first->remedy)};
   if (more)
-    snprintf(ret->text, sizeof ret->text, "%.300s (and %zu more node%s)", PB_STR(first->text), more, more == 1 ? "" : "s");
+    text_format_elided(ret->text, sizeof ret->text, "%s (and %zu more node%s)", PB_STR(first->text), more, more == 1 ? "" : "s");
   else
-    snprintf(ret->text, sizeof ret->text, "%.300s", PB_STR(first->text));
+    text_format_elided(ret->text, sizeof ret->text, "%s", PB_STR(first->text));
   return true;
 }
 
@@ -57,8 +58,8 @@ size_t node_problems(const struct api_cache *cache, const Model__NodeStatus *sta
   if (!status->docker_ok) {
     ret[count] =
         (struct node_problem){.check = "docker", .remedy = "run `systemctl restart docker` on that node; see `journalctl -u docker` for the cause"};
-    snprintf(ret[count].text, sizeof ret->text, "Docker is not responding%s%.300s", *PB_STR(status->docker_error) ? ": " : "",
-             PB_STR(status->docker_error));
+    text_format_elided(ret[count].text, sizeof ret->text, "Docker is not responding%s%s", *PB_STR(status->docker_error) ? ": " : "",
+                       PB_STR(status->docker_error));
     pb_make_utf8(ret[count++].text);
   }
   for (size_t check = 0; status->n_faults && check < CHECKS; check++)
@@ -82,7 +83,7 @@ void instance_lost_reason(const struct api_cache *cache, const Model__Instance *
                       : instance->member                                  ? ": waiting for that node, where it may still be running"
                                                                           : "";
   if (instance->member)
-    snprintf(out, size, "member %u: its node %.63s is unreachable%s", instance->member, PB_STR(instance->node), bound);
+    text_format_elided(out, size, "member %u: its node %.63s is unreachable%s", instance->member, PB_STR(instance->node), bound);
   else
-    snprintf(out, size, "its node %.63s is unreachable%s", PB_STR(instance->node), bound);
+    text_format_elided(out, size, "its node %.63s is unreachable%s", PB_STR(instance->node), bound);
 }

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 
@@ -139,9 +140,9 @@ void notice_text(const Model__Notice *notice, char out[NOTICE_TEXT_MAX]) {
   char since[32];
   api_time_text(notice->since_ms, since);
   if (notice->count > 1)
-    snprintf(out, NOTICE_TEXT_MAX, "%.600s; %" PRIu32 " times since %.10s %.5s UTC", PB_STR(notice->text), notice->count, since, since + 11);
+    text_format_elided(out, NOTICE_TEXT_MAX, "%s; %" PRIu32 " times since %.10s %.5s UTC", PB_STR(notice->text), notice->count, since, since + 11);
   else
-    snprintf(out, NOTICE_TEXT_MAX, "%.600s", PB_STR(notice->text));
+    text_format_elided(out, NOTICE_TEXT_MAX, "%s", PB_STR(notice->text));
 }
 
 int64_t notice_retry_ms(uint32_t failures) {

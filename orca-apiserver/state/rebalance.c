@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/text_elide.h"
+
 static uint64_t load_of(const struct rebalance_rules *rules, const struct rebalance_node *n) {
   return !rules->asked && n->used > n->reserved ? n->used : n->reserved;
 }
@@ -47,17 +49,17 @@ size_t rebalance_plan(const struct rebalance_rules *rules, struct rebalance_node
   size_t count = 0;
   why[0] = 0;
   if (!rules->asked && last_move_ms && now_ms - last_move_ms < (int64_t)rules->cooldown_ms) {
-    snprintf(why, 160, "the last move was less than `cooldown` ago");
+    text_format_elided(why, 160, "the last move was less than `cooldown` ago");
     return 0;
   }
   while (count < rules->max_moves) {
     const struct rebalance_node *from = fullest(rules, nodes, node_count, now_ms), *to = emptiest(rules, nodes, node_count);
     if (!from) {
-      snprintf(why, 160, "no node has exceeded %" PRIu32 "%% memory usage for the `sustained` period", rules->threshold_percent);
+      text_format_elided(why, 160, "no node has exceeded %" PRIu32 "%% memory usage for the `sustained` period", rules->threshold_percent);
       break;
     }
     if (!to || to == from || room_of(rules, to) < room_of(rules, from) + rules->difference) {
-      snprintf(why, 160, "no node has %" PRIu64 " MiB more free memory than %.60s", rules->difference >> 20, from->name);
+      text_format_elided(why, 160, "no node has %" PRIu64 " MiB more free memory than %.60s", rules->difference >> 20, from->name);
       break;
     }
     const struct rebalance_instance *best = NULL;
@@ -69,7 +71,8 @@ size_t rebalance_plan(const struct rebalance_rules *rules, struct rebalance_node
         best = one;
     }
     if (!best) {
-      snprintf(why, 160, "no instance on %.55s can move: each is too large, or pinned by volumes, ports, architecture or `placement`", from->name);
+      text_format_elided(why, 160, "no instance on %.55s can move: each is too large, or pinned by volumes, ports, architecture or `placement`",
+                         from->name);
       break;
     }
     struct rebalance_node *old = &nodes[from - nodes], *new = &nodes[to - nodes];

@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/sandbox_name.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/json_out.h"
 
 #define TRIM_AT_ONCE 64
@@ -29,8 +30,8 @@ void writer_event(struct record_writer *writer, struct storec_txn *txn, const Mo
 void writer_service_event_v(struct record_writer *writer, struct storec_txn *txn, const char *actor, const char *kind, const char *project,
                             const char *service, const char *fmt, va_list args) {
   char whole[1024], text[512];
-  vsnprintf(whole, sizeof whole, fmt, args);
-  api_text_copy(text, sizeof text, whole);
+  text_vformat_elided(whole, sizeof whole, fmt, args);
+  api_message_copy(text, sizeof text, whole);
   Model__Event event = MODEL__EVENT__INIT;
   PB_SET(&event, ms, writer_now_ms(writer));
   event.kind = PB_BORROW(kind);

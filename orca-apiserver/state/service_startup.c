@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 
 #define PHASE(name) MODEL__PHASE__PHASE_##name
 #define DEFAULT_TIMEOUT_MS 300000
@@ -18,7 +19,7 @@ __attribute__((format(printf, 2, 3))) static struct startup outcome(enum startup
   va_list args;
 
   va_start(args, fmt);
-  vsnprintf(startup.reason, sizeof startup.reason, fmt, args);
+  text_vformat_elided(startup.reason, sizeof startup.reason, fmt, args);
   va_end(args);
 
   pb_make_utf8(startup.reason);

@@ -66,8 +66,8 @@ static bool has_begun(const struct api_cache *cache, const Model__JobRun *run) {
 static void write_progress(struct followed *one, const struct api_view *v, struct buf *out) {
   const char *phase = v->rollout ? PB_STR(v->rollout->phase) : "";
   char short_phase[sizeof one->phase], error[sizeof one->error];
-  api_text_copy(short_phase, sizeof short_phase, phase);
-  api_text_copy(error, sizeof error, v->last_error);
+  api_message_copy(short_phase, sizeof short_phase, phase);
+  api_message_copy(error, sizeof error, v->last_error);
   uint32_t old_ready = v->ready + v->completed - v->target_ready;
   old_ready = old_ready < v->ready ? old_ready : v->ready;
   const Model__JobRun *run = v->rollout && v->rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE ? api_release_run(v->cache, v->service) : NULL;

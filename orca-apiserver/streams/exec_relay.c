@@ -17,6 +17,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "common/ws/exec_wire.h"
 #include "common/ws/ws.h"
 #include "orca-apiserver/gateway/gateway.h"
@@ -148,7 +149,7 @@ static void fail(struct exec_relay *x, enum ws_code close_code, enum err_code co
   struct exec_control control = {.kind = EXEC_ERROR};
   if (x->closing)
     return;
-  snprintf(control.text, sizeof control.text, "%s", why);
+  text_format_elided(control.text, sizeof control.text, "%s", why);
   if (!pb_utf8_valid(control.text, strlen(control.text)))
     snprintf(control.text, sizeof control.text, "failed with an error message that is not valid UTF-8");
   snprintf(control.code, sizeof control.code, "%s", err_code_text(code));
@@ -213,9 +214,9 @@ static void on_stream_failed(void *arg, const struct err *why) {
   char text[512];
   x->stream = NULL;
   if (why->code == ERR_UNAVAILABLE || why->code == ERR_TIMEOUT)
-    snprintf(text, sizeof text, "lost the connection to the agent on node %s: %.300s", x->node, why->msg);
+    text_format_elided(text, sizeof text, "lost the connection to the agent on node %s: %s", x->node, why->msg);
   else
-    snprintf(text, sizeof text, "%s", why->msg);
+    text_format_elided(text, sizeof text, "%s", why->msg);
   fail(x, why->code == ERR_UNAVAILABLE ? WS_GOING_AWAY : WS_INTERNAL, why->code, text);
   update_client_io(x);
 }

@@ -297,7 +297,7 @@ static void on_failed(void *arg, const struct err *why) {
   s->retry_at = loop_now(s->relay->request->api->loop) + RETRY;
   s->over = !s->relay->follow;
   if (why->code != ERR_NOT_FOUND && (s->over || !s->told_away)) {
-    api_text_copy(s->note, sizeof s->note, why->msg);
+    api_message_copy(s->note, sizeof s->note, why->msg);
     for (char *p = s->note; *p; p++)
       if ((unsigned char)*p < 0x20 || *p == 0x7f)
         *p = ' ';

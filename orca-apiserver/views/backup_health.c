@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/backup_keys.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/backups/backup_targets.h"
@@ -26,7 +27,7 @@ __attribute__((format(printf, 4, 5))) static void note(struct review *r, enum we
   char text[600];
   va_list list;
   va_start(list, fmt);
-  vsnprintf(text, sizeof text, fmt, list);
+  text_vformat_elided(text, sizeof text, fmt, list);
   va_end(list);
   r->findings++;
   if (r->report)
@@ -41,9 +42,9 @@ __attribute__((format(printf, 4, 5))) static void note(struct review *r, enum we
 static bool review_failures(struct review *r, const struct backup_summary *s, const char *what, const char *command) {
   bool failed = s->newest && *PB_STR(s->newest->error);
   if (failed)
-    note(r, FAILED, command, "the last backup of %s failed: %.400s", what, s->newest->error);
+    note(r, FAILED, command, "the last backup of %s failed: %s", what, s->newest->error);
   if (s->unproven)
-    note(r, UNPROVEN, command, "the backup of %s can't be restored: %.400s", what, PB_STR(s->unproven->verify->error));
+    note(r, UNPROVEN, command, "the backup of %s can't be restored: %s", what, PB_STR(s->unproven->verify->error));
   return failed || s->unproven;
 }
 
@@ -102,7 +103,7 @@ static bool review_part(struct review *r, const struct backup_subject *subject, 
   else if (*gap)
     note(r, NOT_YET, command, "the last backup of %s is incomplete: %s", what, gap);
   else if (s.proven && s.proven->verify->note && s.proven->verify->depth == MODEL__VERIFY_DEPTH__DEPTH_FILES && !part->member)
-    note(r, NOT_YET, "see `orcactl backup list`", "only the files in the backup of %s were verified: %.300s", what, s.proven->verify->note);
+    note(r, NOT_YET, "see `orcactl backup list`", "only the files in the backup of %s were verified: %s", what, s.proven->verify->note);
   return s.complete;
 }
 

@@ -41,7 +41,7 @@ static void decide(struct verdict *v, Model__DeployResult result, const char *st
   v->decided = v->final = true;
   v->result = result;
   v->status = status;
-  api_text_copy(v->reason, sizeof v->reason, reason);
+  api_message_copy(v->reason, sizeof v->reason, reason);
 }
 
 static bool has_lost_volume(const struct api_cache *cache, const Model__ServiceSpec *spec) {
@@ -67,7 +67,7 @@ static void judge_rollout(const struct api_cache *cache, const struct api_stats 
   v->pending = strcmp(view.status, "pending") == 0;
   v->held = v->decided ? v->final && !v->busy && !view.ready
                        : view.waits_for_secret || view.build_failed || view.has_ended || (v->pending && has_lost_volume(cache, view.spec));
-  api_text_copy(v->reason, sizeof v->reason, view.last_error);
+  api_message_copy(v->reason, sizeof v->reason, view.last_error);
 }
 
 static void judge_job(const struct api_cache *cache, const Model__DeployedService *entry, struct verdict *v) {
@@ -88,7 +88,7 @@ static void judge_job(const struct api_cache *cache, const Model__DeployedServic
     v->status = "pending";
     v->pending = !instance || !*PB_STR(instance->node);
     v->held = (status && secrets_is_waiting(status)) || (v->pending && has_lost_volume(cache, v->spec));
-    api_text_copy(v->reason, sizeof v->reason, run ? PB_STR(run->reason) : "");
+    api_message_copy(v->reason, sizeof v->reason, run ? PB_STR(run->reason) : "");
     if (v->spec && spec_awaits_build(v->spec)) {
       v->held = api_build_is_stuck(cache, v->spec);
       api_build_explain(cache, job->project, job->name, v->reason);

@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -98,9 +99,9 @@ static bool not_routed(char why[API_WHY_MAX], const char *fmt, ...) {
   char whole[2 * API_WHY_MAX];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(whole, sizeof whole, fmt, ap);
+  text_vformat_elided(whole, sizeof whole, fmt, ap);
   va_end(ap);
-  api_text_copy(why, API_WHY_MAX, whole);
+  api_message_copy(why, API_WHY_MAX, whole);
   return false;
 }
 
@@ -265,7 +266,7 @@ static void why_job_is_awaited(const struct api_cache *cache, const Model__Job *
   if (by_start ? state && state->created_ms == job->created_ms && state->has_started : outcome == JOB_OUTCOME_SUCCEEDED)
     return;
   if (outcome == JOB_OUTCOME_FAILED)
-    snprintf(why, API_WHY_MAX, "the job failed%s%.150s", is_own ? ": " : "", is_own ? job_outcome_reason(job, run) : "");
+    text_format_elided(why, API_WHY_MAX, "the job failed%s%s", is_own ? ": " : "", is_own ? job_outcome_reason(job, run) : "");
   else
     snprintf(why, API_WHY_MAX, "the job %s", run && run->state == MODEL__RUN_STATE__RUN_RUNNING ? "is running" : "has not run yet");
 }

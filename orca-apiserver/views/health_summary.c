@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/roles.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
@@ -30,10 +31,10 @@ void health_summary_add(struct health_summary *h, int weight, const char *fmt, .
     h->count++;
   memmove(&h->reasons[at + 1], &h->reasons[at], (h->count - at - 1) * sizeof h->reasons[0]);
   va_start(ap, fmt);
-  vsnprintf(whole, sizeof whole, fmt, ap);
+  text_vformat_elided(whole, sizeof whole, fmt, ap);
   va_end(ap);
   h->reasons[at].weight = weight;
-  api_text_copy(h->reasons[at].text, sizeof h->reasons[at].text, whole);
+  api_message_copy(h->reasons[at].text, sizeof h->reasons[at].text, whole);
 }
 
 void health_summary_service(struct health_summary *h, const struct api_view *v) {
@@ -121,7 +122,7 @@ void health_summary_remedies(const struct api_cache *cache, struct api_json *jso
     struct node_problem problems[NODE_PROBLEMS_MAX];
     for (size_t i = 0, count = node_problems(cache, api_cache_node_status(cache, PB_STR(node->name)), problems); i < count; i++) {
       char text[1024];
-      snprintf(text, sizeof text, "node %.63s: %s; %.400s", PB_STR(node->name), problems[i].text, problems[i].remedy);
+      text_format_elided(text, sizeof text, "node %.63s: %s; %s", PB_STR(node->name), problems[i].text, problems[i].remedy);
       api_json_str(json, NULL, text);
     }
   }
@@ -182,5 +183,5 @@ void health_summary_text(const struct health_summary *h, char *out, size_t size)
   } else {
     snprintf(whole, sizeof whole, "Healthy: %s", counts);
   }
-  api_text_copy(out, size, whole);
+  api_message_copy(out, size, whole);
 }

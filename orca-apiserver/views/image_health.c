@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/kept_images.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 
@@ -55,9 +56,9 @@ static bool review(const struct api_cache *cache, const struct kept_image *image
   }
 
   ret->weight = ONE_COPY;
-  snprintf(ret->text, sizeof ret->text, "the %simage of %.63s/%.63s has one copy, on %.63s%s%.340s", image->in_use ? "" : "rollback ",
-           image->revision->project, image->revision->name, source, copies->error ? ": " : "", PB_STR(copies->error));
-  snprintf(ret->remedy, sizeof ret->remedy, "%s", remedy);
+  text_format_elided(ret->text, sizeof ret->text, "the %simage of %.63s/%.63s has one copy, on %.63s%s%s", image->in_use ? "" : "rollback ",
+                     image->revision->project, image->revision->name, source, copies->error ? ": " : "", PB_STR(copies->error));
+  text_format_elided(ret->remedy, sizeof ret->remedy, "%s", remedy);
   return true;
 }
 

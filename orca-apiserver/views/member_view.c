@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -60,7 +61,7 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
   }
   if (rollout && *PB_STR(rollout->member_wait)) {
     health_summary_add(h, 22, "%s/%s: %s", project, name, rollout->member_wait);
-    snprintf(text, sizeof text, "%.63s/%.63s: %.400s", project, name, rollout->member_wait);
+    text_format_elided(text, sizeof text, "%.63s/%.63s: %s", project, name, rollout->member_wait);
     api_json_str(problems, NULL, text);
   }
   for (uint32_t member = 1; member <= count; member++) {
@@ -69,13 +70,13 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
     if (volume && (count == 1 || volume_replacement(volume) || volume->renamed_to || recovery_restores_volume(cache, volume)))
       continue; /* volume_health() says it */
     if (volume && volume->state == MODEL__VOLUME_STATE__VOLUME_LOST)
-      snprintf(cause, sizeof cause, "has lost its volume %.64s: %.100s.", volume->name, PB_STR(volume->reason));
+      text_format_elided(cause, sizeof cause, "has lost its volume %.64s: %s.", volume->name, PB_STR(volume->reason));
     else if (*node && node_is_gone(cache, node))
       snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding. If that node is permanently lost, replace the member.", node);
     else
       continue;
-    snprintf(text, sizeof text, "member %u of %.63s/%.63s %s Run `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member, project, name,
-             cause, project, name, member, volume ? " with empty volumes" : "");
+    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s Run `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member,
+                       project, name, cause, project, name, member, volume ? " with empty volumes" : "");
     api_json_str(problems, NULL, text);
   }
 }

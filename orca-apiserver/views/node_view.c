@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/state/node_health.h"
 
@@ -22,11 +23,11 @@ static void node_reason(const Model__NodeStatus *status, const struct node_probl
   else if (status->state == MODEL__NODE_STATE__NODE_READY && status->suspected)
     snprintf(out, 256, "suspected: not responding to other nodes or masters");
   else if (problem)
-    api_text_copy(out, 256, problem->text);
+    api_message_copy(out, 256, problem->text);
   else if (status->state == MODEL__NODE_STATE__NODE_READY && (status->offered_cpu_milli || status->offered_memory))
     snprintf(out, 256, "it reports more CPUs or memory than when it joined: to use them, run `orcactl node accept %.63s`", PB_STR(status->name));
   else
-    snprintf(out, 256, "%.250s", PB_STR(status->reason));
+    text_format_elided(out, 256, "%s", PB_STR(status->reason));
 }
 
 size_t api_instances_on(const struct api_request *r, const char *node) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/addresses.h"
@@ -29,7 +30,7 @@ static void set_url(const struct api_cache *cache, const struct node_config *con
 
 static void fail(struct preview_state *ret, const Model__Service *s, const char *why) {
   ret->word = "failure";
-  snprintf(ret->text, sizeof ret->text, "%.63s: %.230s", s->name, why);
+  text_format_elided(ret->text, sizeof ret->text, "%.63s: %s", s->name, why);
 }
 
 void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
@@ -38,10 +39,10 @@ void preview_state(const struct api_cache *cache, const struct api_stats *stats,
   *ret = (struct preview_state){.word = "success", .text = "runs"};
   if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
     ret->word = preview->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED ? "failure" : "pending";
-    snprintf(ret->text, sizeof ret->text, "%.290s",
-             preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "is being removed"
-             : *PB_STR(preview->error)                                ? preview->error
-                                                                      : "is being created");
+    text_format_elided(ret->text, sizeof ret->text, "%s",
+                       preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "is being removed"
+                       : *PB_STR(preview->error)                                ? preview->error
+                                                                                : "is being created");
     return;
   }
   for (const Model__Service *s; (s = api_next(&all));) {

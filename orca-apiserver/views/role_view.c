@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/role_holders.h"
 
 void role_view_json(const struct api_cache *cache, const Model__Instance *instance, const Model__InstanceStatus *status, struct api_json *json) {
@@ -78,8 +79,8 @@ size_t failed_checks_of(const struct api_cache *cache, const Model__Service *ser
       one->instances = 1 + count_failures(all, cache, one->name);
       if (one->instances > 1)
         snprintf(more, sizeof more, " and %zu more", one->instances - 1);
-      snprintf(one->text, sizeof one->text, "check %.63s is failing on %.63s/%.63s.%" PRIu64 "%s: %.200s", one->name, service->project, service->name,
-               instance->number, more, PB_STR(check->reason));
+      text_format_elided(one->text, sizeof one->text, "check %.63s is failing on %.63s/%.63s.%" PRIu64 "%s: %s", one->name, service->project,
+                         service->name, instance->number, more, PB_STR(check->reason));
     }
   }
   return count;

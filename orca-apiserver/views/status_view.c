@@ -8,6 +8,7 @@
 #include "common/spec/members.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/node_health.h"
@@ -202,7 +203,7 @@ static const char *role_problem(struct api_view *v, bool checks_fail) {
   if (v->spec && v->spec->n_roles && role_vacant_since(v->cache, v->service))
     snprintf(v->role_problem, sizeof v->role_problem, "no instance has the role %.63s", PB_STR(v->service->name));
   else if (checks_fail && failed_checks_of(v->cache, v->service, &first, 1))
-    api_text_copy(v->role_problem, sizeof v->role_problem, first.text);
+    api_message_copy(v->role_problem, sizeof v->role_problem, first.text);
   return v->role_problem;
 }
 
@@ -277,7 +278,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       continue;
     *said = instance_problem(instance, status);
     if (instance->member && **said && said == &error) {
-      snprintf(v->member_error, sizeof v->member_error, "member %u: %.400s", instance->member, error);
+      text_format_elided(v->member_error, sizeof v->member_error, "member %u: %s", instance->member, error);
       pb_make_utf8(v->member_error);
       error = v->member_error;
     }

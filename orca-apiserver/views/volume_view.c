@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "common/spec/rules/spec_image_volumes.h"
@@ -101,8 +102,8 @@ static void seed_note(const struct api_cache *cache, const Model__VolumeRecord *
   if (volume_awaits_seed(cache, record))
     volume_why_awaits_seed(record, out);
   else if (conflict)
-    snprintf(out, SEED_NOTE_MAX, "volume %.130s is not in sync with its directory: %.300s. Nothing was overwritten. %s", id, conflict,
-             spec_seed_remedy(conflict));
+    text_format_elided(out, SEED_NOTE_MAX, "volume %.130s is not in sync with its directory: %s. Nothing was overwritten. %s", id, conflict,
+                       spec_seed_remedy(conflict));
 }
 
 /* Returns the files that the seed no longer has, or "". */
@@ -350,7 +351,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
     return;
   }
   if (lost)
-    snprintf(why, sizeof why, "volume %s is lost: %.100s", id, PB_STR(record->reason));
+    text_format_elided(why, sizeof why, "volume %s is lost: %s", id, PB_STR(record->reason));
   else
     snprintf(why, sizeof why, "volume %s is on %.63s, which is not responding", id, volume_home(record));
   health_summary_add(h, lost ? 95 : 89, "%s", why);

@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/roles.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/node_health.h"
@@ -35,7 +36,7 @@ report(const struct search *s, const char *kind, const char *project, const char
   va_list args;
   snprintf(c.id, sizeof c.id, "%s.%.63s%s%.100s", kind, project, *project ? "." : "", name);
   va_start(args, fmt);
-  vsnprintf(c.text, sizeof c.text, fmt, args);
+  text_vformat_elided(c.text, sizeof c.text, fmt, args);
   va_end(args);
   pb_make_utf8(c.text);
   s->each(s->arg, &c);
@@ -46,9 +47,9 @@ static void look_at_backups(const struct search *s, const char *project, const c
   backup_summary(s->cache, project, name, &b);
   int64_t limit = backup_overdue_ms(s->cache, project, name, b.complete ? b.complete->ended_ms : created_ms);
   if (b.newest && *PB_STR(b.newest->error))
-    report(s, "backup-failed", project, name, 0, "the last backup of %s failed: %.350s", what, b.newest->error);
+    report(s, "backup-failed", project, name, 0, "the last backup of %s failed: %s", what, b.newest->error);
   if (b.unproven)
-    report(s, "backup-unproven", project, name, 0, "the backup of %s can't be restored: %.350s", what, PB_STR(b.unproven->verify->error));
+    report(s, "backup-unproven", project, name, 0, "the backup of %s can't be restored: %s", what, PB_STR(b.unproven->verify->error));
   if (limit <= s->now)
     report(s, "backup-old", project, name, 60 * MINUTE_MS,
            /* the first backup after a new schedule needs its time */ "the last complete backup of %s is more than two backup intervals old", what);
@@ -83,7 +84,7 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
     api_view(s->cache, stats, service, &v);
     snprintf(full, sizeof full, "%s/%s", project, name);
     if (v.replicas > v.completed && !v.ready)
-      report(s, "service-down", project, name, MINUTE_MS, "%s is down: 0 of %" PRIu32 " instances are ready%s%.300s", full, v.replicas,
+      report(s, "service-down", project, name, MINUTE_MS, "%s is down: 0 of %" PRIu32 " instances are ready%s%s", full, v.replicas,
              *v.last_error ? ": " : "", v.last_error);
     else if (role_vacant_since(s->cache, service))
       report(s, "service-down", project, name, MINUTE_MS, "%s is down: no instance has the role %s", full, name);
@@ -104,7 +105,7 @@ static void look_at_volumes(const struct search *s) {
       continue;
     snprintf(name, sizeof name, "%.64s%s%.8s", v->name, v->slot ? "." : "", PB_STR(v->slot));
     volume_record_id(id, v);
-    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %.200s; run `orcactl status` for recovery options", id, PB_STR(v->reason));
+    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %s; run `orcactl status` for recovery options", id, PB_STR(v->reason));
   }
 }
 
@@ -123,7 +124,7 @@ static void look_at_nodes(const struct search *s) {
     if (!api_cache_node(s->cache, name, NULL))
       continue;
     if (status->state != MODEL__NODE_STATE__NODE_READY)
-      report(s, "node-gone", "", name, NODE_GONE_MS, "node %s is unreachable: %.300s", name, PB_STR(status->reason));
+      report(s, "node-gone", "", name, NODE_GONE_MS, "node %s is unreachable: %s", name, PB_STR(status->reason));
     else if (PB_GET(status, disk_percent, 0) > DISK_LIMIT)
       report(s, "disk-full", "", name, MINUTE_MS, "a disk on node %s is %u%% full", name, status->disk_percent);
     struct node_problem problems[NODE_PROBLEMS_MAX];
@@ -143,7 +144,7 @@ static void look_at_certificates(const struct search *s) {
     const char *name = all.key + strlen(KEY_CERTIFICATES);
     if (!cert->chain_pem.len || cert->unused_ms || left > CERTIFICATE_MS || (cert->issued_ms && left > lifetime / 4))
       continue;
-    report(s, "certificate-ends", "", name, 0, "the certificate for %s %s%s%.300s", name, left > 0 ? "expires in less than 14 days" : "has expired",
+    report(s, "certificate-ends", "", name, 0, "the certificate for %s %s%s%s", name, left > 0 ? "expires in less than 14 days" : "has expired",
            *PB_STR(cert->last_error) ? ": " : "", PB_STR(cert->last_error));
   }
 }

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/alerts/alert_rules.h"
 #include "orca-apiserver/rest/program.h"
@@ -90,8 +91,8 @@ static void end_receiver(struct notifier *n, const char *error) {
   size_t used = strlen(n->error);
   const char *label = json_text(receiver, "label");
   if (*error) {
-    snprintf(n->error + used, sizeof n->error - used, "%s%.150s%s%.*s", used ? "; " : "", label, *label ? ": " : "", (int)strcspn(error, "\n"),
-             error);
+    text_format_elided(n->error + used, sizeof n->error - used, "%s%.150s%s%.*s", used ? "; " : "", label, *label ? ": " : "",
+                       (int)strcspn(error, "\n"), error);
     pb_make_utf8(n->error);
   } else {
     n->delivered = xreallocarray(n->delivered, n->delivered_count + 1, sizeof *n->delivered);

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/backup_method.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/controllers/backups/backup_catalog.h"
 #include "orca-apiserver/controllers/backups/backup_command.h"
 #include "orca-apiserver/controllers/backups/backup_images.h"
@@ -23,8 +24,8 @@ static void add_event(const struct controller_context *ctx, struct storec_txn *t
                       const char *what, const char *why) {
   char whole[800], text[700];
   Model__Event event = MODEL__EVENT__INIT;
-  snprintf(whole, sizeof whole, "backup %" PRIu64 " %s%s%.600s", b->number, what, *why ? ": " : "", why);
-  api_text_copy(text, sizeof text, whole);
+  text_format_elided(whole, sizeof whole, "backup %" PRIu64 " %s%s%s", b->number, what, *why ? ": " : "", why);
+  api_message_copy(text, sizeof text, whole);
   PB_SET(&event, ms, controller_now_ms(ctx));
   event.kind = PB_BORROW(kind);
   event.project = b->project;
@@ -81,7 +82,7 @@ static void take_method(const struct backup_run *run, Model__Backup *b) {
 static void set_inconsistent(Model__Backup *b, Model__BackupGap gap, const char *node, const char *cause) {
   char text[600];
   AUTO_FREE char *whole = xasprintf("inconsistent%s: on %s, %s", gap == MODEL__BACKUP_GAP__GAP_HOOK ? " and without a new dump" : "", node, cause);
-  api_text_copy(text, sizeof text, whole);
+  api_message_copy(text, sizeof text, whole);
 
   PB_SET(b, gap, gap);
   api_set_text(&b->gap_detail, text);
@@ -89,7 +90,7 @@ static void set_inconsistent(Model__Backup *b, Model__BackupGap gap, const char 
 
 static void set_lossy(Model__Backup *b, const char *warning) {
   char detail[600];
-  api_text_copy(detail, sizeof detail, warning);
+  api_message_copy(detail, sizeof detail, warning);
 
   PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_LOSSY);
   api_set_text(&b->gap_detail, detail);
@@ -119,7 +120,7 @@ static void take_copies(const struct backup_run *run, Model__Backup *b) {
     char error[600];
     Model__BackupCopy *copy = b->copies[b->n_copies++] = pb_new(&model__backup_copy__descriptor);
     copy->target = xstrdup(run->task->repositories[i]->target);
-    api_text_copy(error, sizeof error, PB_STR(said->error));
+    api_message_copy(error, sizeof error, PB_STR(said->error));
     copy->error = *error ? xstrdup(error) : NULL;
     if (is_hex(said->snapshot, 8) && is_hex(said->repository, 64)) {
       copy->snapshot = xstrdup(said->snapshot);

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/list.h"
 #include "common/spec/engines/engine_hook.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -65,7 +66,7 @@ void backup_run_free(struct backup_run *run) {
 void backup_run_end(struct backup_run *run, const char *error) {
   run->ended = true;
   run->waits_since_ms = run->not_before_ms = 0;
-  api_text_copy(run->error, sizeof run->error, error);
+  api_message_copy(run->error, sizeof run->error, error);
   controller_run_within(run->all->controller, 0);
 }
 
@@ -79,7 +80,7 @@ void backup_run_wait(struct backup_run *run, const char *fmt, ...) {
   int64_t now = now_of(run);
   va_list list;
   va_start(list, fmt);
-  vsnprintf(why, sizeof why, fmt, list);
+  text_vformat_elided(why, sizeof why, fmt, list);
   va_end(list);
   if (!run->waits_since_ms || run->waits_since_ms > now)
     run->waits_since_ms = now;
@@ -88,8 +89,8 @@ void backup_run_wait(struct backup_run *run, const char *fmt, ...) {
     backup_run_end(run, why);
     return;
   }
-  snprintf(text, sizeof text, "waiting: %s", why);
-  api_text_copy(run->step, sizeof run->step, text);
+  text_format_elided(text, sizeof text, "waiting: %s", why);
+  api_message_copy(run->step, sizeof run->step, text);
   controller_run_within(run->all->controller, (pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS) * NS_PER_MS);
 }
 
@@ -152,7 +153,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (item && item->body_case == NODE__ITEM__BODY_BACKUP) {
-    api_text_copy(run->step, sizeof run->step, PB_STR(item->backup->step));
+    api_message_copy(run->step, sizeof run->step, PB_STR(item->backup->step));
     run->percent = PB_GET(item->backup, percent, 0);
     run->waits_since_ms = 0;
     if (item->backup->result && !run->result) {
@@ -180,7 +181,7 @@ void backup_run_on_failed(void *arg, const struct err *why) {
     on_done(run, NULL, 0);
     return;
   }
-  snprintf(text, sizeof text, "node %s: %.500s", run->node, why->msg);
+  text_format_elided(text, sizeof text, "node %s: %s", run->node, why->msg);
   run->interrupted = why->code == ERR_UNAVAILABLE;
   if (why->code != ERR_BUSY && why->code != ERR_UNSUPPORTED && !run->interrupted) {
     backup_run_end(run, text);

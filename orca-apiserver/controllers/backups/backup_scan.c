@@ -115,7 +115,7 @@ static void call(const struct backup_scan *s, const struct controller_context *c
 
 static void add_problem(struct backup_scan *s, const char *text) {
   char clean[512];
-  api_text_copy(clean, sizeof clean, text);
+  api_message_copy(clean, sizeof clean, text);
   if (*clean && s->problems.count < PROBLEMS_MAX)
     api_smap_slot(&s->problems, clean);
 }

@@ -191,7 +191,7 @@ static struct storec_txn *advance_load(const struct controller_context *ctx, con
     return change_end(&c);
   }
   if (backup_restore_check_loader(ctx->cache, b, group, controller_now_ms(ctx), &err) < 0) {
-    api_text_copy(run->step, sizeof run->step, err.msg);
+    api_message_copy(run->step, sizeof run->step, err.msg);
     controller_run_within(run->all->controller, LOADER_POLL);
     if (err.code != ERR_BUSY)
       backup_run_end(run, err.msg);

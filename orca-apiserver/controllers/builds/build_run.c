@@ -17,6 +17,7 @@
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/build_secrets.h"
 #include "orca-apiserver/controllers/builds/preview_build.h"
 #include "orca-apiserver/deploy/previews/preview_egress.h"
@@ -262,7 +263,7 @@ static void finish(struct build_run *run, const char *image, const char *why) {
   api_set_text(&b->error, why);
   api_set_text(&b->image, image);
   if (*why || run->skipped)
-    snprintf(text, sizeof text, "%.290s", *why ? why : SKIPPED);
+    text_format_elided(text, sizeof text, "%s", *why ? why : SKIPPED);
   else
     snprintf(text, sizeof text, "built in %" PRId64 " s", (b->ended_ms - PB_GET(b, started_ms, b->ended_ms)) / 1000);
   log_info("build finished", "project", run->project, "service", run->name, "error", *why ? why : NULL);
@@ -505,7 +506,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
     again(run, AGAIN);
     return;
   }
-  snprintf(text, sizeof text, "node %s: %.300s", run->node, why->msg);
+  text_format_elided(text, sizeof text, "node %s: %s", run->node, why->msg);
   finish(run, "", text);
 }
 

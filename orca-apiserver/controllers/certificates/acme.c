@@ -16,6 +16,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/subprocess.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/controllers/certificates/acme_lock.h"
@@ -161,7 +162,7 @@ static void store_failure(struct acme *a, const char *why, int64_t retry_after_m
   }
   PB_SET(cert, next_try_ms, now + (wait > retry_after_ms ? wait : retry_after_ms));
   char message[600];
-  snprintf(message, sizeof message, "failed to obtain a certificate for %s: %.300s", a->name, why);
+  text_format_elided(message, sizeof message, "failed to obtain a certificate for %s: %s", a->name, why);
   store_record(a, cert, is_new || !held_back ? "certificate.failed" : NULL, "warn", message);
 }
 

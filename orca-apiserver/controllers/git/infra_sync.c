@@ -11,6 +11,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/module_uploads.h"
@@ -156,7 +157,7 @@ static void store_result(struct infra_sync *s, const char *result, const json_t 
   char message[600], kind[32];
   Model__GitState *state = edit_commit(s, result, services);
   snprintf(kind, sizeof kind, "git.%s", result);
-  snprintf(message, sizeof message, "commit %.*s (%.100s)%s%s", SHORT, s->commit, s->subject, *text ? ": " : "", text);
+  text_format_elided(message, sizeof message, "commit %.*s (%.100s)%s%s", SHORT, s->commit, s->subject, *text ? ": " : "", text);
   if (s->stays)
     push_remember(state, s->hashes);
   s->stays = false;
@@ -190,10 +191,9 @@ static void explain_failure(int status, const json_t *answer, char out[400]) {
     const char *state = json_text(one, "state"), *note = json_as_text(json_array_get(json_object_get(answer, "notes"), 0));
     if (json_flag(one, "ok") || strcmp(state, "returned") == 0 || strcmp(state, "not_returned") == 0)
       continue;
-    char *text =
-        xasprintf("%s is %s%s%.220s%s%s%s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"),
-                  json_flag(answer, "returned") ? "; the entire atomic deploy was rolled back" : "", *note ? "; " : "", note);
-    api_text_copy(out, 400, text);
+    char *text = xasprintf("%s is %s%s%s%s%s%s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"),
+                           json_flag(answer, "returned") ? "; the entire atomic deploy was rolled back" : "", *note ? "; " : "", note);
+    api_message_copy(out, 400, text);
     free(text);
     return;
   }
@@ -231,7 +231,7 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
 static void on_secrets(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   char why[500];
-  snprintf(why, sizeof why, "services/%s/" SPEC_ENCRYPTED_SECRETS ": %.400s", s->secrets_of, json_text(answer, "error"));
+  text_format_elided(why, sizeof why, "services/%s/" SPEC_ENCRYPTED_SECRETS ": %s", s->secrets_of, json_text(answer, "error"));
   own_request_free(s->deploy);
   s->deploy = NULL;
   if (status < 400)
@@ -319,7 +319,7 @@ static bool push_removes(void *arg, const char *project, const char *name) {
 
 static void hold_for_volume(void *arg, const char *text, bool with_service) {
   if (with_service)
-    snprintf(((struct volume_check *)arg)->text, 400, "%.350s. Run `orcactl deploy --confirm` to proceed", text);
+    text_format_elided(((struct volume_check *)arg)->text, 400, "%s. Run `orcactl deploy --confirm` to proceed", text);
 }
 
 /* A body that can't be read is refused by the deploy itself. */

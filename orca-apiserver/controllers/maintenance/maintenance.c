@@ -225,7 +225,7 @@ static void begin_next(const struct controller_context *ctx) {
     struct storec_txn *txn = storec_txn_new();
     reboot_request(ctx->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
     writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "draining node %s for %s scheduled by [maintenance]", name,
-                         packages ? "a package update" : "reboots");
+                         packages ? "a package update" : "a reboot");
     ctx->store->commit(ctx->host, txn, api_ignore_commit, NULL);
   }
   free(list);

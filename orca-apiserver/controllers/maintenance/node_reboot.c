@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/cron/cron.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/node_maintenance.h"
 
 #define DRAIN_MS (INT64_C(600) * 1000)
@@ -25,7 +26,7 @@ static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_
 static Model__RebootState after_packages(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
   Model__PackageState state = f->packages ? f->packages->state : MODEL__PACKAGE_STATE__PACKAGES_INSTALLING;
   if (state == MODEL__PACKAGE_STATE__PACKAGES_FAILED) {
-    snprintf(why, 400, "%.390s", PB_STR(f->packages->error));
+    text_format_elided(why, 400, "%s", PB_STR(f->packages->error));
     return MODEL__REBOOT_STATE__REBOOT_FAILED;
   }
   if (state == MODEL__PACKAGE_STATE__PACKAGES_DONE && f->must_reboot)

@@ -79,8 +79,8 @@ static void fail(const struct api_cache *cache, const Model__Backup *failed, Mod
   char id[BACKUP_ID_MAX];
   backup_id(other, id);
   operation_set_step(step, OPERATION(FAILED),
-                     "%.300s. If that target is lost, run `orcactl backup restore %s` to use an older backup from another target",
-                     failed->restore->error, id);
+                     "%s. If that target is lost, run `orcactl backup restore %s` to use an older backup from another target", failed->restore->error,
+                     id);
 }
 
 static bool all_removed(const struct api_cache *cache, const Model__Backup *backup, const Model__OperationStep *step) {

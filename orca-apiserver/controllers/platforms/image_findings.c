@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/spec/architecture.h"
+#include "common/text_elide.h"
 
 static uint32_t hosts_of(const Node__ImageFound *found) {
   return found->n_architectures ? architecture_hosts(found->architectures, found->n_architectures) : 0;
@@ -27,7 +28,7 @@ void image_finding_add_node(struct image_finding *finding, const char *node, con
 void image_finding_add_registry(struct image_finding *finding, const Node__ImageFound *found) {
   if (finding->in_registry)
     return;
-  snprintf(finding->error, sizeof finding->error, "%.199s", PB_STR(found->error));
+  text_format_elided(finding->error, sizeof finding->error, "%s", PB_STR(found->error));
   pb_make_utf8(finding->error);
   if ((finding->in_registry = !found->error && found->n_architectures))
     finding->hosts = hosts_of(found);

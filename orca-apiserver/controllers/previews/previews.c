@@ -48,7 +48,7 @@ static void put(const struct previews *p, const Model__Preview *preview, struct 
 static void store_state(struct previews *p, const Model__Preview *preview, Model__PreviewState state, const char *error) {
   Model__Preview changed = *preview;
   char text[400];
-  api_text_copy(text, sizeof text, error);
+  api_message_copy(text, sizeof text, error);
   PB_SET(&changed, state, state);
   changed.error = text;
   struct storec_txn *txn = storec_txn_new();

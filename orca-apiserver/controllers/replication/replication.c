@@ -74,7 +74,7 @@ static void on_copied(void *arg, const uint8_t *body, size_t len) {
 static void on_copy_failed(void *arg, const struct err *why) {
   struct replication *r = arg;
   log_warn("failed to copy an image", "image", r->image, "node", r->target, "error", why->msg);
-  end_copy(r, xasprintf("copying it to %s failed: %.300s", r->target, why->msg));
+  end_copy(r, xasprintf("copying it to %s failed: %s", r->target, why->msg));
 }
 
 static void start_copy(struct replication *r) {

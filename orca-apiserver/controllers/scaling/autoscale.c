@@ -30,7 +30,7 @@ static void describe(enum autoscale_figure which, double value, uint32_t target,
     snprintf(reason, AUTOSCALE_REASON, "%.0f requests/s per instance, above %u", value, target);
     return;
   case AUTOSCALE_LATENCY:
-    snprintf(reason, AUTOSCALE_REASON, "95 %% of requests within %.0f ms, above %u ms", value, target);
+    snprintf(reason, AUTOSCALE_REASON, "p95 latency at %.0f ms, above %u ms", value, target);
     return;
   case AUTOSCALE_FIGURES:
     return;

@@ -32,8 +32,8 @@ enum canary_verdict canary_judge(const Model__CanaryAnalysis *rules, const struc
   int64_t p95 = api_stats_quantile(canary->latency, 0.95), p95_old = api_stats_quantile(stable->latency, 0.95);
   /* Buckets double in size: only a difference of more than one is sure. Slow first requests are left out by waiting for half of the time. */
   if (p95_ms && elapsed_ms >= after / 2 && p95 / 1000 > (int64_t)p95_ms && p95 > 2 * p95_old) {
-    snprintf(reason, CANARY_REASON, "95 %% of its requests take up to %" PRId64 " ms, above %" PRIu64 " ms; %" PRId64 " ms with the old revision",
-             p95 / 1000, p95_ms, p95_old < 0 ? 0 : p95_old / 1000);
+    snprintf(reason, CANARY_REASON, "p95 latency is %" PRId64 " ms, above %" PRIu64 " ms; %" PRId64 " ms for the previous revision", p95 / 1000,
+             p95_ms, p95_old < 0 ? 0 : p95_old / 1000);
     return CANARY_BAD;
   }
   return elapsed_ms >= after ? CANARY_GOOD : CANARY_WAITS;

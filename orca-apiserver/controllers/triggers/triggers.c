@@ -93,7 +93,7 @@ static void store_result(struct delivery *d, const char *error) {
   Model__QueueMessage message = *(const Model__QueueMessage *)(const void *)object->msg;
   storec_if_mod_revision(txn, d->key, object->mod);
   if (*error) {
-    api_text_copy(text, sizeof text, error);
+    api_message_copy(text, sizeof text, error);
     message.error = text;
     queue_failed(&message, controller_now_ms(d->t->ctx));
     storec_put_message(txn, d->key, &message.base, 0);

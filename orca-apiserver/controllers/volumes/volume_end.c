@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/calls.h"
 
 #define PAUSE_LIMIT (600 * NS_PER_SEC) /* for hooks, which have shorter limits of their own */
@@ -32,7 +33,7 @@ void volume_end_fini(struct volume_end *end) {
 
 static void fail(struct volume_end *end, const char *why) {
   if (!end->failure[0])
-    snprintf(end->failure, sizeof end->failure, "node %s: %.300s", end->node, why);
+    text_format_elided(end->failure, sizeof end->failure, "node %s: %s", end->node, why);
   end->running = false;
   end->changed(end->arg);
 }

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/controllers/volumes/transfer_steps.h"
 #include "orca-apiserver/controllers/volumes/volume_end.h"
 
@@ -31,7 +32,7 @@ struct volume_transfer {
 
 static void fail(struct volume_transfer *t, const char *why) {
   if (!t->status.error[0])
-    snprintf(t->status.error, sizeof t->status.error, "%s", why);
+    text_format_elided(t->status.error, sizeof t->status.error, "%s", why);
 }
 
 /* ---- the programs on both nodes ---- */
@@ -106,7 +107,7 @@ static void begin(struct volume_transfer *t) {
 
 static void check_exit(struct volume_transfer *t, const struct volume_end *end, const char *what) {
   char why[500];
-  snprintf(why, sizeof why, "%s on node %s: exit code %d: %.299s", what, end->node, end->exit_code, end->errors);
+  text_format_elided(why, sizeof why, "%s on node %s: exit code %d: %s", what, end->node, end->exit_code, end->errors);
   if (!transfer_accepts_exit(&t->course, t->step, end->exit_code))
     fail(t, why);
 }

@@ -49,10 +49,9 @@ static int check_amended(const struct api_cache *cache, const Model__ServiceSpec
     return 0;
 
   if (spec_check_all(amended, cluster, &cause) < 0)
-    return err_set(
-        err, ERR_UNPROCESSABLE,
-        "the spec conflicts with the volume created for the image's VOLUME (%.250s): change that setting, or set `keep_image_volumes = false`",
-        cause.msg);
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "the spec conflicts with the volume created for the image's VOLUME (%s): change that setting, or set `keep_image_volumes = false`",
+                   cause.msg);
   return 0;
 }
 

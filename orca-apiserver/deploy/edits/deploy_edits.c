@@ -111,7 +111,7 @@ static int merge_spec(const struct api_cache *cache, Model__ServiceSpec *spec, s
   AUTO(spec_faults_free) struct spec_faults faults = {0};
   if (spec_set_from_json(body, &merged, &faults) < 0) {
     const char *key = strchr(faults.list[0].path, '.');
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s: the file conflicts with edits in the web UI (%s: %.150s): " REMEDY, spec->project, spec->name,
+    return err_set(err, ERR_UNPROCESSABLE, "%s/%s: the file conflicts with edits in the web UI (%s: %s): " REMEDY, spec->project, spec->name,
                    key ? key + 1 : spec->name, faults.list[0].message);
   }
 

@@ -58,7 +58,7 @@ static void on_reply(void *arg, const uint8_t *body, size_t len) {
 
   if (*json_text(report, "conflict")) {
     AUTO_FREE char *text = xasprintf("volume %s: %s", question->volume, json_text(report, "conflict"));
-    api_text_copy(findings->conflict, sizeof findings->conflict, text);
+    api_message_copy(findings->conflict, sizeof findings->conflict, text);
   }
   if (json_flag(report, "skipped"))
     api_text_copy(findings->skipped, sizeof findings->skipped, question->volume);

@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
@@ -73,7 +74,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
     err_set(&err, ERR_INVALID, "unexpected response from its agent");
   }
   if (!n->reply)
-    snprintf(n->error, sizeof n->error, "%.290s", err.msg);
+    text_format_elided(n->error, sizeof n->error, "%s", err.msg);
   finish_one(n->all);
 }
 
@@ -82,7 +83,7 @@ static void agent_failed(void *arg, const struct err *why) {
   if (why->code == ERR_TIMEOUT)
     snprintf(n->error, sizeof n->error, "cleanup is still running in the background: check `orcactl events --kind node` for the result");
   else
-    snprintf(n->error, sizeof n->error, "%.290s", why->msg);
+    text_format_elided(n->error, sizeof n->error, "%s", why->msg);
   finish_one(n->all);
 }
 

@@ -59,7 +59,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
 
 static void on_failed(void *arg, const struct err *why) {
   struct drill *d = arg;
-  api_fail_with(d->request, why->code, "node %s: %.300s", d->node, why->msg);
+  api_fail_with(d->request, why->code, "node %s: %s", d->node, why->msg);
   api_request_unref(d->request);
   free(d);
 }

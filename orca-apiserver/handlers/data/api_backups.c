@@ -218,7 +218,7 @@ static int check_use(const Model__Backup *b, const struct change *c, struct err 
     return err_set(err, ERR_CONFLICT, "backup %s is in use: it is still being %s. `orcactl backup list` shows the progress", c->id,
                    b->ended_ms ? "restored" : "created");
   if (!backup_is_restorable(b) && *PB_STR(b->error))
-    return err_set(err, ERR_CONFLICT, "backup %s failed: %.300s", c->id, b->error);
+    return err_set(err, ERR_CONFLICT, "backup %s failed: %s", c->id, b->error);
   if (!backup_is_restorable(b))
     return err_set(err, ERR_CONFLICT, "backup %s is no longer in any target: if it becomes available again, run `orcactl backup scan`", c->id);
   if (c->restore && backup_is_cluster(b))

@@ -32,7 +32,7 @@ static void relay_free(struct relay *relay) {
 
 static void on_put_failed(void *arg, const struct err *why) {
   struct relay *relay = arg;
-  api_fail_with(relay->request, why->code, "volume node: %.400s", why->msg);
+  api_fail_with(relay->request, why->code, "volume node: %s", why->msg);
   relay_free(relay);
 }
 

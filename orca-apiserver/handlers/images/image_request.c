@@ -59,5 +59,5 @@ struct bus_conn *image_request_agent(struct api_request *r, const char *project)
 }
 
 void image_request_fail(struct api_request *r, const char *node, const struct err *why) {
-  api_fail_with(r, why->code, "node %s: %.400s", node, why->msg);
+  api_fail_with(r, why->code, "node %s: %s", node, why->msg);
 }

@@ -119,7 +119,7 @@ void api_post_alert_silence(struct api_request *r) {
 static void on_tested(void *arg, const char *error) {
   struct api_request *r = arg;
   if (*error) {
-    api_fail_with(r, ERR_IO, "failed to notify some channels: %.400s", error);
+    api_fail_with(r, ERR_IO, "failed to notify some channels: %s", error);
   } else {
     struct api_json json = api_reply_json(r, 200);
     api_json_bool(&json, "sent", true);

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -108,9 +109,9 @@ static void add_event(struct search *s, const Model__Event *e) {
   if (strcmp(PB_STR(e->kind), "instance.started") == 0)
     snprintf(text, sizeof text, "instance %" PRIu64 " started on %.64s", e->instance, PB_STR(e->node));
   else
-    snprintf(text, sizeof text, "%.64s%s%.300s", *c->service ? "" : PB_STR(e->node), *c->service || !*PB_STR(e->node) ? "" : ": ",
-             *PB_STR(e->message) ? e->message : PB_STR(e->kind));
-  api_text_copy(c->text, sizeof c->text, text);
+    text_format_elided(text, sizeof text, "%.64s%s%s", *c->service ? "" : PB_STR(e->node), *c->service || !*PB_STR(e->node) ? "" : ": ",
+                       *PB_STR(e->message) ? e->message : PB_STR(e->kind));
+  api_message_copy(c->text, sizeof c->text, text);
   if (strcmp(what, "error") == 0)
     fold_last(s);
 }

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/doctor/probe.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/gateway/certificate.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/gateway/route_table.h"
@@ -58,7 +59,7 @@ static void check_proxy(struct api *api, const struct route_table *table, const 
     doctor_add(r, DOCTOR_WRONG, "proxy", "run `systemctl status orca-proxy` on that node", "the proxy on %s is not connected", node);
   else if (*p->fault)
     doctor_add(r, DOCTOR_WRONG, "proxy", "free the port, or choose another in the service or under [proxy] in cluster.toml",
-               "the proxy on %s can't %.200s", node, p->fault);
+               "the proxy on %s can't %s", node, p->fault);
   else if (p->acked < table->version)
     doctor_add(r, DOCTOR_WARNING, "proxy", "wait a moment, then check its log", "the proxy on %s has not loaded the latest routes", node);
   if (!p || !p->certificate_ends_ms)
@@ -118,7 +119,7 @@ static void node_json(struct examined *n, unsigned counts[3], struct api_json *j
   api_json_array(json, "findings");
   if (!n->found)
     doctor_add(&skew, DOCTOR_WRONG, "agent", "run `systemctl status orca-agent` on that node, and check the network",
-               "no report from the agent on %s: %.200s", n->name, n->error);
+               "no report from the agent on %s: %s", n->name, n->error);
   else if (n->found->has_now_ms)
     doctor_check_skew(&skew, n->name, n->ahead_ms, n->rtt_ms);
   report_json(&skew, counts, json);
@@ -197,7 +198,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
     n->rtt_ms = (loop_now(api->loop) - n->asked_at) / NS_PER_MS;
     n->ahead_ms = PB_GET(n->found, now_ms, 0) - api_now_ms(api);
   } else {
-    snprintf(n->error, sizeof n->error, "%.250s", reply ? "unexpected response" : err.msg);
+    text_format_elided(n->error, sizeof n->error, "%s", reply ? "unexpected response" : err.msg);
   }
   pb_free(reply);
   finish_one(n->all);
@@ -205,7 +206,7 @@ static void agent_done(void *arg, const uint8_t *body, size_t len) {
 
 static void agent_failed(void *arg, const struct err *why) {
   struct examined *n = arg;
-  snprintf(n->error, sizeof n->error, "%.250s", why->msg);
+  text_format_elided(n->error, sizeof n->error, "%s", why->msg);
   finish_one(n->all);
 }
 

@@ -262,7 +262,7 @@ static void on_decrypted(struct api_request *r, void *arg, json_t *values, struc
   api_write_start(r, build_for_deploy, answer, a, asked_free);
 }
 
-/* Takes a. build_for_deploy() refuses a token without access to the project. */
+/* Takes ownership of `a`. build_for_deploy() refuses a token without access to the project. */
 static void start_for_deploy(struct api_request *r, struct asked *a) {
   const char *project = a->set.services[0]->project;
   if (json_is_string(a->encrypted) && api_request_sees(r, project))

@@ -80,7 +80,7 @@ static int roll_back_secrets(struct api_write *w, const Model__Service *service,
   if (*c->directories.unchecked)
     buf_printf(&note, "%svolume %s could not be checked, so its files may not be restored: see `orcactl status`", note.len ? "; " : "",
                c->directories.unchecked);
-  api_text_copy(c->note, sizeof c->note, buf_str(&note));
+  api_message_copy(c->note, sizeof c->note, buf_str(&note));
   return 0;
 }
 

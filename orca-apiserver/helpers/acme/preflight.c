@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/text_elide.h"
+
 struct findings {
   struct preflight_finding *list;
   size_t count;
@@ -18,7 +20,7 @@ static void __attribute__((format(printf, 4, 5))) add(struct findings *f, enum p
   one->level = level;
   snprintf(one->check, sizeof one->check, "%s", check);
   va_start(ap, fmt);
-  vsnprintf(one->text, sizeof one->text, fmt, ap);
+  text_vformat_elided(one->text, sizeof one->text, fmt, ap);
   va_end(ap);
 }
 

@@ -209,6 +209,6 @@ int backup_restore_check_loader(const struct api_cache *cache, const Model__Back
   if (project_is_sandbox(b->project) && status && !status->ended_ms && status->phase != MODEL__PHASE__PHASE_RUNNING)
     return err_set(err, ERR_BUSY, "the sandbox cannot start an instance yet"); /* it reports that as its own failure */
   if (now_ms - op->since_ms > LOADER_LIMIT_MS || (status && (status->restarts >= LOADER_RESTARTS_MAX || status->phase == MODEL__PHASE__PHASE_FAILED)))
-    return err_set(err, ERR_TIMEOUT, "the instance that loads the dump did not become ready%s%.300s", *why ? ": " : "", why);
+    return err_set(err, ERR_TIMEOUT, "the instance that loads the dump did not become ready%s%s", *why ? ": " : "", why);
   return err_set(err, ERR_BUSY, "starting an instance to load the dump");
 }

@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 
 #define DETAIL_MAX 600
 
@@ -127,7 +128,7 @@ void operation_set_step(Model__OperationStep *step, Model__OperationState state,
   char detail[DETAIL_MAX];
   va_list args;
   va_start(args, fmt);
-  vsnprintf(detail, sizeof detail, fmt, args);
+  text_vformat_elided(detail, sizeof detail, fmt, args);
   va_end(args);
 
   PB_SET(step, state, state);

@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/json_out.h"
 
 #define RECORDS_AT_ONCE 200u
@@ -73,9 +74,9 @@ void volume_edit_event(struct volume_edit *edit, const Model__VolumeRecord *reco
   volume_record_id(id, record);
   int used = snprintf(whole, sizeof whole, "volume %s ", id);
   va_start(ap, fmt);
-  vsnprintf(whole + used, sizeof whole - (size_t)used, fmt, ap);
+  text_vformat_elided(whole + used, sizeof whole - (size_t)used, fmt, ap);
   va_end(ap);
-  api_text_copy(text, sizeof text, whole);
+  api_message_copy(text, sizeof text, whole);
   Model__Event event = MODEL__EVENT__INIT;
   PB_SET(&event, ms, edit->now_ms);
   event.kind = PB_BORROW(kind);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
@@ -223,7 +224,7 @@ static void check_task(void *arg, const char *node, const Node__VolumeTask *task
     snprintf(p->waits_for, sizeof p->waits_for, "node %.63s has not %s %.130s", node,
              task->kind == NODE__VOLUME_TASK_KIND__TASK_RELEASE ? "stopped the containers using" : "created the copy of", task->volume);
   else if (*result)
-    snprintf(p->error, sizeof p->error, "node %.63s: %.400s", node, result);
+    text_format_elided(p->error, sizeof p->error, "node %.63s: %s", node, result);
 }
 
 static void check_users(struct progress *p, const Model__VolumeRecord *record) {

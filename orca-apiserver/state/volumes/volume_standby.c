@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define NODE_INTERVALS 2  /* that the standby copy's node may be away, as for a reboot, before everything is sent to another */
@@ -318,9 +319,9 @@ bool standby_problem(const struct api_cache *cache, const Model__VolumeRecord *r
                                                  : "its node, or another volume used by its services, is not ready";
   volume_record_id(id, record);
   if (standby)
-    snprintf(out, STANDBY_PROBLEM_MAX, "the standby copy of volume %.130s on %.63s is %s old: %.500s", id, standby->node,
-             standby_age_text(age_ms, age), why);
+    text_format_elided(out, STANDBY_PROBLEM_MAX, "the standby copy of volume %.130s on %.63s is %s old: %s", id, standby->node,
+                       standby_age_text(age_ms, age), why);
   else
-    snprintf(out, STANDBY_PROBLEM_MAX, "volume %.130s has no standby copy: %.500s", id, why);
+    text_format_elided(out, STANDBY_PROBLEM_MAX, "volume %.130s has no standby copy: %s", id, why);
   return true;
 }
