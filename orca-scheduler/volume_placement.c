@@ -282,7 +282,7 @@ bool *volumes_allow_nodes(const struct sched_state *state, const struct sched_se
   size_t at = 0;
   why[0] = 0;
   if (loaded) {
-    snprintf(why, PLACE_TEXT, "%.60s/%.30s is being restored on %.50s", loaded->project, loaded->name, PB_STR(loaded->operation->node));
+    text_format_elided(why, PLACE_TEXT, "%.60s/%.30s is being restored on %.50s", loaded->project, loaded->name, PB_STR(loaded->operation->node));
     return only_node(state, PB_STR(loaded->operation->node));
   }
   for (const struct sched_volume *volume; service->volume_count && (volume = volumes_next(state, service, revision->spec, &at, &use));) {

@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/import.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/network_limits.h"
@@ -144,7 +145,7 @@ static bool plan_removes(void *arg, const char *project, const char *name) {
 static void warn_of_volume(void *arg, const char *text, bool with_service) {
   char whole[RENAMED_VOLUME_TEXT + 80];
   (void)with_service;
-  snprintf(whole, sizeof whole, "%s. After the deploy, stop the service that uses the new volume and add --replace", text);
+  text_format_elided(whole, sizeof whole, "%s. After the deploy, stop the service that uses the new volume and add --replace", text);
   api_json_str(((struct volume_warnings *)arg)->json, NULL, whole);
 }
 

@@ -54,7 +54,7 @@ def with_daemons() -> Figures:
                     load.kill()
             for name, pid in pids.items():
                 figures |= {f"{name}_s": cpu_seconds(pid) - before[name], f"{name}_mb": pss_bytes(pid) / 1e6}
-            assert "does not lead" not in c.log("scheduler")
+            assert "lost leadership" not in c.log("scheduler")
             os.kill(scheduler, signal.SIGKILL)
             os.waitid(os.P_PID, scheduler, os.WEXITED | os.WNOWAIT)
             began = time.monotonic()

@@ -60,13 +60,13 @@ def stopped(unit, cause, on=("n2", "n3")):
 
 OURS = "$(docker ps -aq --filter label=orca.cluster)"
 THINGS = [
-    stopped("docker.socket docker", "node NODE: Docker does not answer"),
-    Thing("Docker hangs", "pkill -STOP dockerd", "pkill -CONT dockerd", "node NODE: Docker does not answer"),
-    stopped("orca-agent", "node NODE is unreachable: its agent is not connected"),
+    stopped("docker.socket docker", "node NODE: Docker is not responding"),
+    Thing("Docker hangs", "pkill -STOP dockerd", "pkill -CONT dockerd", "node NODE: Docker is not responding"),
+    stopped("orca-agent", "node NODE is unreachable: its agent is disconnected"),
     stopped("orca-proxy", "proxy on node NODE"),
     stopped("orca-keeper", "node NODE: its keeper is not connected"),
     stopped("orca-store", "the store is not reachable", ("n1",)),
-    stopped("orca-scheduler", "no scheduler leads", ("n1",)),
+    stopped("orca-scheduler", "no scheduler is active", ("n1",)),
     dropped("VXLAN port closed", "udp dport 6885", "node NODE: no packets pass"),
     dropped("large packets lost", "udp dport 6885 meta length > 1200", "node NODE: only small packets pass"),
     dropped("DNS port closed", "ip daddr 10.64.0.0/11 udp dport 53", "node NODE: its containers can't resolve names"),

@@ -86,7 +86,7 @@ def test_five_seconds_without_network_end_no_healthy_instance(m):
 
 
 @pytest.mark.parametrize("harm, repair, check, cause", [
-    ("systemctl stop docker.socket docker", "systemctl start docker", "docker", "Docker does not answer"),
+    ("systemctl stop docker.socket docker", "systemctl start docker", "docker", "Docker is not responding"),
     ("cat /dev/zero >/srv/docker/ballast; truncate -s -256K /srv/docker/ballast", "rm /srv/docker/ballast", "disk", "/srv/docker is full")], ids=["docker", "disk"])
 def test_a_node_that_cannot_run_containers_gives_them_up(m, harm, repair, check, cause):
     deploy_on(m, m.n3)
@@ -180,7 +180,7 @@ def test_a_dead_node_has_no_running_service_and_its_task_runs_elsewhere(m):
     try:
         wait_until_told(m, "node-gone.n2", "n2", time.monotonic())
         said = orcactl(m, "status", check=False)
-        assert "0/1" in said and "shop/web: its node n2 is unreachable: it waits for that node, which has its data" in said, said
+        assert "0/1" in said and "shop/web: its node n2 is unreachable: waiting for that node, which has its data" in said, said
         assert "receives requests" not in orcactl(m, "explain shop/web")
         wait_for(lambda: run()["state"] == "running" and run()["node"] != "n2", 90, every=0.5, message="the task runs elsewhere")
         wait_for(lambda: "service-down.shop.web" in orcactl(m, "alerts"), 90, every=1, message="the service's alert")

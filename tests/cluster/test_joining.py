@@ -62,10 +62,10 @@ WALL = "nft 'add table ip wall; add chain ip wall in { type filter hook input pr
     ("n2", "ip route add blackhole 10.0.0.0/8", "ip route del 10.0.0.0/8", "", "overlaps the route 10.0.0.0/8"),
     ("n2", "ip link add orcavx-earlier0 type vxlan id 7 dstport 6885 && ip address add 10.66.0.1/32 dev orcavx-earlier0", "ip link delete orcavx-earlier0", "",
      "ip link delete orcavx-earlier0"),
-    ("n2", "true", "true", "--name n1", "a node n1 exists already"),
+    ("n2", "true", "true", "--name n1", "node n1 already exists"),
     ("n2", "true", "true", "--address 192.0.2.1", "add --behind-nat"),
     ("n2", "true", "true", "--network 10.200.0.0/24", "no address in 10.200.0.0/24"),
-    ("n2", "true", "true", "--master", "this token makes workers"),
+    ("n2", "true", "true", "--master", "only valid for workers"),
 ], ids=["port", "docker", "address", "route", "device", "name", "foreign", "network", "role"])
 def test_join_names_what_is_wrong_and_leaves_nothing(c, where, damage, repair, options, words):
     if not c.n2.sh("command -v orcactl", check=False):
@@ -82,9 +82,9 @@ def test_join_names_what_is_wrong_and_leaves_nothing(c, where, damage, repair, o
 def test_a_used_token_installs_nothing_and_makes_no_keys(c):
     made = token(c)
     c.n2.sh(f"orcactl join {made['join']} 2>&1")
-    assert "has been used" in refused(c.n3, made["install"].replace("sudo ", ""))
+    assert "has already been used" in refused(c.n3, made["install"].replace("sudo ", ""))
     assert not c.n3.sh("ls /usr/bin/orcactl /etc/orca", check=False)
-    assert "has been used" in refused(c.n1, f"orcactl join {made['join']} --root /root/other --name other")
+    assert "has already been used" in refused(c.n1, f"orcactl join {made['join']} --root /root/other --name other")
     assert not c.n1.sh("find /root/other -mindepth 1")
 
 
@@ -99,8 +99,8 @@ def test_a_worker_gets_another_address(c):
     renumber(n2)
     for options in ("", f"--address {n2.address}"):
         assert f"orcactl node address {n2.address}" in refused(n2, f"orcactl join {token(c)['join']} {options}")
-    assert "n1 has the address" in refused(n2, f"orcactl node address {n1.address} --behind-nat")
-    assert "other labels, GPUs or projects" in refused(n2, f"orcactl node address {n2.address}"), "it would leave its projects"
+    assert "n1 already has the address" in refused(n2, f"orcactl node address {n1.address} --behind-nat")
+    assert "different labels, GPUs or projects" in refused(n2, f"orcactl node address {n2.address}"), "it would leave its projects"
     assert n2.sh("cat /etc/orca/node.toml") == before
 
     n1.write("/root/infra/cluster.toml", '[[node]]\nname = "n2"\nprojects = ["shop"]\n')
@@ -132,11 +132,11 @@ def test_a_copy_of_a_worker_is_refused(c):
     since = n1.sh("date +%s")
     copy.sh("systemctl start orca-worker.target")
     try:
-        wait_for(lambda: f"a second machine, at {copy.address}," in n1.sh("orcactl events --kind node.copied -o json"), 90, every=0.5, message="the event")
+        wait_for(lambda: f"a second server at {copy.address} that" in n1.sh("orcactl events --kind node.copied -o json"), 90, every=0.5, message="the event")
         for daemon in ("agent", "proxy"):
-            assert "this one is a copy" in copy.sh(f"journalctl -u orca-{daemon}")
+            assert "already connected with this node's key" in copy.sh(f"journalctl -u orca-{daemon}")
         assert "closing the older one" not in n1.sh(f"journalctl -u orca-apiserver --since @{since}")
-        assert "this one is a copy" in refused(copy, f"orcactl node address {copy.address}")
+        assert "already connected with this node's key" in refused(copy, f"orcactl node address {copy.address}")
         assert is_ready_at(c, "n2", n2.address)
     finally:
         copy.sh("dpkg --purge orca-worker orca-common orcactl")

@@ -87,7 +87,7 @@ def test_a_version_that_does_not_work_is_taken_back(cluster, tmp_path):
     cluster.repo.publish(tmp_path / "broken")
     said = cluster.n1.sh(f"orcactl update --to {BROKEN} 2>&1; echo exit $?", timeout=400)
     assert said.endswith("exit 1") and "a daemon does not start" in said and "The version before is back" in said, said
-    assert said.count("not begun, since the update of") == 2, said
+    assert said.count("not begun because the update of") == 2, said
     assert versions(cluster) == version
     assert containers(cluster) == before
     wait_for(lambda: answers(cluster), 20, every=0.2, message="all nodes answer")

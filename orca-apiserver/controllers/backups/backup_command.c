@@ -10,6 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/roles.h"
+#include "common/text_elide.h"
 #include "orca-apiserver/exec/command_output.h"
 #include "orca-apiserver/rest/calls.h"
 
@@ -87,7 +88,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   if (!c->has_exit_code)
     snprintf(error, sizeof error, "its %s terminated without an exit code", key_of(run));
   else if (c->exit_code)
-    snprintf(error, sizeof error, "its %s failed with exit code %d%s%s", key_of(run), c->exit_code, *output ? ": " : "", output);
+    text_format_elided(error, sizeof error, "its %s failed with exit code %d%s%s", key_of(run), c->exit_code, *output ? ": " : "", output);
   backup_run_end(run, error);
 }
 

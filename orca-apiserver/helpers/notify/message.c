@@ -30,7 +30,7 @@ enum message_form message_form(const char *webhook, const char **ret_url) {
   return MESSAGE_JSON;
 }
 
-/* "[production] Ended: shop/db is down" */
+/* "[production] Resolved: shop/db is down" */
 static int add_line(const json_t *alert, struct buf *to) {
   buf_printf(to, "[%s] %s", json_text(alert, "cluster"), json_text(alert, "text"));
   return buf_failed(to) ? -1 : 0;

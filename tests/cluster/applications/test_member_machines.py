@@ -112,7 +112,7 @@ def test_the_second_reboot_waits_for_the_first_member(c):
     wait_for(n2.is_off, 120, every=0.2, message="n2 goes down")
     assert c.now()[first]["state"] == "pending"
     c.n1.sh("orcactl node reboot n3 >/root/also 2>&1 &")
-    wait_for(lambda: f"member {second} of shop/db waits until member {first} is ready" in c.n1.sh("cat /root/also"), 60, every=0.3, message="n3 waits")
+    wait_for(lambda: f"member {second} of shop/db is waiting for member {first} to become ready" in c.n1.sh("cat /root/also"), 60, every=0.3, message="n3 waits")
     assert c.get(f"db-{second}") == f"db-{second}"
     n2.power_on()
     wait_for(n3.is_off, 180, every=0.2, message="n3 goes down")

@@ -112,7 +112,7 @@ def test_an_upgrade_fills_a_new_volume_and_keeps_the_old_one(databases):
     assert databases.ctl("exec shop/old -e PGPASSWORD=of-the-clerk -- psql -XAt -h old -U clerk stock -c 'select 1'") == "1"
     assert "old-data-17:" in databases.first.sh(f"cat {FILE}") and "Nothing to change" in databases.ctl("deploy shop/old 2>&1")
     assert all(f"shop/old-data-15@{number}" in databases.ctl("volume list") for number in (1, 2, 3))
-    assert "without what was written since the upgrade" in databases.ctl("rollback shop/old 2>&1", check=False)
+    assert "without the data written since the upgrade" in databases.ctl("rollback shop/old 2>&1", check=False)
     databases.ctl("stop shop/old")
 
 

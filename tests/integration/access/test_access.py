@@ -42,7 +42,7 @@ def test_a_tokens_life(cluster):
     assert value.startswith("orca_") and len(value) == 57
     assert cluster.api("GET", "/api/v1/status", token=value).status == 200
     refused = cluster.api("GET", "/api/v1/tokens", token=value)
-    assert refused.status == 403 and refused.json()["error"] == "token ci has the role deployer: this needs admin"
+    assert refused.status == 403 and refused.json()["error"] == "token ci has the role deployer: this requires admin"
     listed = {t["name"]: t for t in json.loads(cluster.ctl("-o", "json", "token", "list").stdout)["tokens"]}
     assert listed["ci"]["projects"] == ["shop", "blog"] and listed["ci"]["created_by"] == "admin" and listed["admin"]["yours"]
     assert "shop,blog" in cluster.ctl("token", "list").stdout
@@ -94,7 +94,7 @@ def test_tokens_of_cluster_toml_come_and_go_with_it(cluster):
         done = deploy(declared, check=False)
         assert done.returncode != 0 and weak not in done.stderr + done.stdout
     done = deploy(declared.replace('"ci"', '"admin"').replace("${env.ORCA_CI_TOKEN}", second), check=False)
-    assert done.returncode != 0 and "has the name" in done.stderr
+    assert done.returncode != 0 and "a token named" in done.stderr
     # Neither text ever left orcactl.
     body = {"services": [], "cluster": {"cluster": {"name": "test"}, "token": [{"name": "x", "role": "viewer", "value": second}]}}
     assert cluster.api("POST", "/api/v1/deploy", body).status in (400, 422)

@@ -75,7 +75,7 @@ def test_a_session_of_the_web_page(c):
 def test_no_service_can_have_the_name(c):
     service = f'[[service]]\nname = "thief"\nimage = "x"\nport = 80\ndomain = "{NAME}"\n'
     done = c.deploy("shop", service, check=False)
-    assert done.returncode != 0 and f"{NAME} is the API's" in done.stderr + done.stdout
+    assert done.returncode != 0 and f"{NAME} is reserved for the API" in done.stderr + done.stdout
     shutil.rmtree(c.infra / "services/shop")
     # A name that a service has can't become the API's.
     c.deploy("shop", service.replace(NAME, "orca.other.test"), "--no-wait")

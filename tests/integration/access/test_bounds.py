@@ -46,12 +46,12 @@ def test_uploads_wait_on_disk_up_to_a_bound(cluster):
     c.ctl("-C", str(c.infra), "deploy", "--no-wait")
     (c.run / "keys/agent.key").unlink()  # it does not start again, so that builds wait
     c.kill("agent")
-    wait_for(lambda: 'msg="peer is gone" peer=agent@n1' in c.log("apiserver"))
+    wait_for(lambda: 'msg="peer disconnected" peer=agent@n1' in c.log("apiserver"))
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         tar.addfile(tarfile.TarInfo("Dockerfile"))
     answers = [c.api("POST", "/api/v1/services/web/build-files", archive.getvalue()) for _ in range(9)]
-    assert [one.status for one in answers] == [200] * 8 + [429] and "when one has ended" in answers[-1].text
+    assert [one.status for one in answers] == [200] * 8 + [429] and "after a build finishes" in answers[-1].text
     assert len(c.api("GET", "/api/v1/services/web/builds").json()["builds"]) == 8
     if os.geteuid() == 0:  # nobody else may look into the apiserver
         files = [os.path.realpath(fd) for fd in pathlib.Path(f"/proc/{c.pid('apiserver')}/fd").iterdir()]
@@ -81,7 +81,7 @@ def test_links_do_not_lead_nixpacks_out_of_a_checkout(cluster, tmp_path):
         (repo.path / "package.json").symlink_to(tmp_path / "outside")
         repo.push({})
         said = c.deploy("shop", BUILT + f'repo = "{url}"\n', check=False)
-        assert "the link package.json may lead out of the repository" in said.stdout + said.stderr
+        assert "the symlink package.json may point outside the repository" in said.stdout + said.stderr
         assert not list(c.run.glob("run/api/git/*"))
 
 

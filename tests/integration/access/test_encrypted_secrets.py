@@ -29,7 +29,7 @@ def test_secrets_come_with_the_files(cluster, tmp_path):
     c.ctl("-C", str(c.infra), "deploy")
     assert has(c, "postgres://first")
     # Faults are told by their place, without a value.
-    for text, cause in (("not encrypted", "age can't decrypt it"), (encrypt(c, 'DB_URL = "x"\nOTHER = 7\n', tmp_path), "line 2: OTHER must be a string"),
+    for text, cause in (("not encrypted", "age failed to decrypt the file"), (encrypt(c, 'DB_URL = "x"\nOTHER = 7\n', tmp_path), "line 2: OTHER must be a string"),
                         (encrypt(c, "geheim\n", tmp_path), "not TOML")):
         file.write_text(text)
         refused = c.ctl("-C", str(c.infra), "deploy", check=False)
@@ -50,7 +50,7 @@ def test_secrets_come_with_the_files(cluster, tmp_path):
         wrong = repo.push({"services/shop/secrets.enc.toml": "broken"})
         c.ctl("git", "deploy", check=False)
         state = c.api("GET", "/api/v1/git").json()
-        assert state["commit"] == wrong and state["result"] == "failed" and state["message"].startswith("services/shop/secrets.enc.toml: age can't decrypt it")
+        assert state["commit"] == wrong and state["result"] == "failed" and state["message"].startswith("services/shop/secrets.enc.toml: age failed to decrypt the file")
     assert "postgres://" not in c.logs() + c.api("GET", "/api/v1/events?since=0").text + c.api("GET", "/api/v1/audit").text
 
 

@@ -68,11 +68,11 @@ def test_node_ttl_says_when_a_silent_node_is_unreachable(cluster):
     assert (node(cluster)["state"], node(cluster)["since"]) == ("ready", before["since"])
     agent = wait_for(lambda: cluster.kill("agent", signal.SIGSTOP))  # its number is written a moment after its start
     try:
-        wait_for(lambda: "peer is gone" in cluster.log("apiserver").split("agent connected")[-1])
+        wait_for(lambda: "peer disconnected" in cluster.log("apiserver").split("agent connected")[-1])
         assert node(cluster)["state"] == "ready"
         settings(cluster, cluster_keys='node_ttl = "200ms"')
         wait_for(lambda: node(cluster)["state"] == "unreachable", 2)
-        assert "its agent is not connected" in node(cluster)["reason"]
+        assert "its agent is disconnected" in node(cluster)["reason"]
     finally:
         os.kill(agent, signal.SIGCONT)
     wait_for(lambda: node(cluster)["state"] == "ready")
@@ -292,11 +292,11 @@ def test_placement_keys_decide(cluster):
                    "--no-wait")
     wait_for(lambda: len(cluster.running("shop/near")) == 1)
     wait_for(lambda: "avoid: shop/near is here" in reason(cluster, "apart"))
-    assert "node: wants n2" in reason(cluster, "far")
-    assert "labels: wants zone=us, has eu" in reason(cluster, "us")
+    assert "node: requires n2" in reason(cluster, "far")
+    assert "labels: requires zone=us, has eu" in reason(cluster, "us")
     assert "gpu: needs 3, 2 free" in reason(cluster, "three")
-    assert "gpu: none that matches" in reason(cluster, "other")
-    assert "gpu: none that matches" in reason(cluster, "big")
+    assert "gpu: no matching device" in reason(cluster, "other")
+    assert "gpu: no matching device" in reason(cluster, "big")
 
 
 def test_pull_never_and_always(cluster):

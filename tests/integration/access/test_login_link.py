@@ -26,7 +26,7 @@ def test_a_link_logs_in_once_with_the_rights_of_its_token():
         first = use(c, code_of(link))
         assert first.status == 200 and session(c, first).json()["role"] == "admin"
         again = use(c, code_of(link))
-        assert again.status == 401 and "has been used" in again.text and "Set-Cookie" not in again.headers
+        assert again.status == 401 and "was already used" in again.text and "Set-Cookie" not in again.headers
         assert session(c, first).status == 200
         assert set(json.loads(c.ctl("web", "-o", "json").stdout)) == {"url", "expires"}
 
@@ -39,7 +39,7 @@ def test_a_link_logs_in_once_with_the_rights_of_its_token():
         c.api("DELETE", "/api/v1/tokens/anna")
         assert session(c, login).status == 401 and use(c, unused).status == 401
 
-        wait_for(lambda: "link to the web page" in c.ctl("audit", "--actor", "anna").stdout)
+        wait_for(lambda: "web UI login link" in c.ctl("audit", "--actor", "anna").stdout)
         audit = c.api("GET", "/api/v1/audit").text
         assert not any(code.split(".")[1] in audit + c.logs() + c.ctl("events").stdout for code in (code_of(link), used, unused))
 

@@ -65,14 +65,14 @@ def works(c, replicas):
 
 
 def is_connected(c, node):
-    return node.state() == "ready" and f"the proxy of {node.name} is not connected" not in c.ctl("doctor", check=False).stdout
+    return node.state() == "ready" and f"the proxy on {node.name} is not connected" not in c.ctl("doctor", check=False).stdout
 
 
 def test_a_master_gets_new_keys_and_its_worker_follows(cluster):
     c = cluster
     n2 = c.join("n2")
     before = public_keys(c)
-    assert "its old ones are refused" in rotate(c, c).stdout
+    assert "the old keys are revoked" in rotate(c, c).stdout
     after = public_keys(c)
     assert sorted(after) == sorted(OF_A_MASTER) and not set(after.values()) & set(before.values())
     assert not any(key in (c.run / "node.toml").read_text() for key in before.values())
@@ -80,7 +80,7 @@ def test_a_master_gets_new_keys_and_its_worker_follows(cluster):
     assert len(events(c, "node.keys_replaced")) == 1 and "node n1" in c.ctl("audit").stdout and not shown(c)["unfinished"]
     assert {path.stat().st_mode & 0o777 for path in (c.run / "keys").glob("*.key")} == {0o400}
     refused = c.api("PUT", "/api/v1/cluster/nodes/n2/next-keys", {"keys": after})
-    assert refused.status == 409 and "n1 has one of these keys" in refused.text
+    assert refused.status == 409 and "n1 already uses one of these keys" in refused.text
     assert c.api("PUT", "/api/v1/cluster/nodes/n2/keys", {"keys": {"agent": "short"}}).status == 400
 
 

@@ -113,12 +113,12 @@ def test_groups_decide_what_a_person_may(cluster):
 
 def test_who_is_refused(cluster):
     status, _, text = log_in(cluster, "eve")
-    assert status == 403 and "in none of the groups" in text
+    assert status == 403 and "not a member of any group" in text
     assert log_in(cluster, "ann", cookie="")[0] == 401, "a login that began in another browser"
     assert log_in(cluster, "ann", cookie="orca-login=" + "0" * 64)[0] == 401
     for change in ({"aud": "another"}, {"nonce": "0" * 64}, {"exp": 1}, {"iss": "https://example.com"}):
         status, _, text = log_in(cluster, "ann", lambda claims, change=change: {**claims, **change})
-        assert status == 401 and "not for this" in text, text
+        assert status == 401 and "the identity provider's response" in text, text
 
 
 def session_url(cluster):

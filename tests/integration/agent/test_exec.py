@@ -409,7 +409,7 @@ def test_an_agent_that_dies_is_told(cluster):
     orca.wait_for(lambda: "cat" in processes(cluster), 5)
     cluster.kill("agent")
     _, err = process.communicate(timeout=15)
-    assert process.returncode == 255 and b"agent of node n1" in err
+    assert process.returncode == 255 and b"agent on node n1" in err
     orca.wait_for(lambda: run(cluster, "box", "--", "true").returncode == 0, 30, message="it works again")
 
 

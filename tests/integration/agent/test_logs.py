@@ -211,7 +211,7 @@ def test_an_agent_that_is_away_is_said_and_escapes_stay_out_of_terminals(cluster
     try:
         wait_for(lambda: cluster.api("GET", "/api/v1/nodes").json()["nodes"][0]["state"] != "ready")
         answer = cluster.api("GET", "/api/v1/services/web/logs")
-        assert answer.status == 503 and "agent of node n1 is not connected" in answer.text
+        assert answer.status == 503 and "agent on node n1 is not connected" in answer.text
         with Follower(cluster, "web") as follower:
             time.sleep(1)
             os.kill(cluster.pid("agent"), signal.SIGCONT)

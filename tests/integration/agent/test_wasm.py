@@ -108,7 +108,7 @@ def test_what_is_no_module_is_refused_with_the_reason(shared, module):
     assert "no WebAssembly module" in said(b"#!/bin/sh\n")
     assert "image: has no effect" in said(module, 'image = "x"')
     named = {"name": "bad", "project": "bad", "runtime": "wasm", "module": "oci://registry.test/hello:1", "domains": ["bad.test"]}
-    assert "its content is not in the request" in shared.api("POST", "/api/v1/deploy", {"services": [named]}).text
+    assert "the module is missing from the request" in shared.api("POST", "/api/v1/deploy", {"services": [named]}).text
     assert "must be between" in said(module, tables='[service.wasm]\nmemory = "1Ki"\n')
     shutil.rmtree(shared.infra / "services/bad")
 
@@ -194,8 +194,8 @@ def test_a_module_of_a_registry_is_fetched_by_the_clusters_login(shared, module)
         registry.push_artifact("fn/stored:1", [("text/plain", b"a text"), ("application/wasm", module)])
         assert "Nothing to change" in deploy_from(first).stdout
         assert "not that of module_sha256" in refused(first, f'module_sha256 = "{"0" * 64}"')
-        assert "the registry doesn't have it" in refused(first + "2")
-        assert "has 2 layers, and none of type application/wasm" in refused(registry.push_artifact("fn/other:1", [("text/plain", b"a")] * 2))
+        assert "not found in the registry" in refused(first + "2")
+        assert "has 2 layers, but none of type application/wasm" in refused(registry.push_artifact("fn/other:1", [("text/plain", b"a")] * 2))
     shutil.rmtree(shared.infra / "services/stored")
 
 

@@ -37,12 +37,12 @@ def test_parts_belong_to_the_project_that_sent_them(shared, module):  # noqa: F8
         spec = {"name": "sent", "project": project, "runtime": "wasm", "module": "oci://registry.test/x:1", "replicas": 0, "mounts": [mount]}
         return shared.api("POST", "/api/v1/deploy" + query, {"services": [spec]}, token=tokens[project])
 
-    assert deploy("one", "?dry_run=true").status == 200 and "was not sent" in deploy("one").text
+    assert deploy("one", "?dry_run=true").status == 200 and "was not uploaded" in deploy("one").text
     for content in (binary[1:], binary + b"x"):
         assert parts("one", content=base64.b64encode(content).decode()).status == 400
     assert parts("one", content=base64.b64encode(binary).decode()).json() == {"missing": []}
     assert parts("one", token="two").status == 404
-    assert parts("two").json() == {"missing": [sha256]} and "was not sent" in deploy("two").text
+    assert parts("two").json() == {"missing": [sha256]} and "was not uploaded" in deploy("two").text
     assert deploy("one").status == 200 and parts("one").json() == {"missing": []}
 
 

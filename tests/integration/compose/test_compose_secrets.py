@@ -112,7 +112,7 @@ def test_a_failed_deploy_restores_the_previous_value(c, tmp_path, mode):
     project.variables(API_TOKEN="2")
     failed = project.ctl("deploy", *["--atomic"] * atomic, check=False)
     output = failed.stdout + failed.stderr
-    assert failed.returncode == 1 and "has not succeeded" not in output
+    assert failed.returncode == 1 and "did not succeed" not in output
     if mode == "plain":
         wait_for(lambda: any("EXIT_AFTER_MS=900000" in one["Config"]["Env"] for one in c.containers("plain/api", everything=False)), message="the previous value")
     assert project.environment("api")["EXIT_AFTER_MS"] == "900000"

@@ -38,21 +38,21 @@ def test_the_first_backup_comes_by_itself_and_failures_are_seen(cluster):
     assert "ago, its own" in c.ctl("volume", "list").stdout
     assert c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_backup"] == {"id": "shop.db.1", "time": first["ended"], "by_command": True, "only_on_node": False}
     status = c.ctl("status").stdout
-    assert "last proven restore: " in status and "no target" not in status and "Not healthy" not in status
+    assert "last proven restore: " in status and "no backup target" not in status and "Not healthy" not in status
     assert 'orca_backup_size_bytes{project="shop",service="db"} 2048' in c.api("GET", "/metrics").text
     assert "shop/db: the backup of" in c.ctl("drill", "backup").stdout
     for name in ("shop.db.1", "shop/db"):
-        assert "restores itself" in c.ctl("backup", "restore", name, check=False).stderr
+        assert "restore it with the service's tools" in c.ctl("backup", "restore", name, check=False).stderr
 
     backups.write(c, "the bucket is full", "/data/fail")
-    assert "its command has ended with exit code 3: the bucket is full" in c.ctl("backup", "create", "db", check=False).stderr
+    assert "its command failed with exit code 3: the bucket is full" in c.ctl("backup", "create", "db", check=False).stderr
     assert "Not healthy: the last backup of shop/db failed" in c.ctl("status").stdout
     assert "the bucket is full" in c.ctl("doctor", check=False).stdout
     backups.inside(c, "rm", "/data/fail")
     c.ctl("backup", "create", "db")
     assert "Not healthy" not in c.ctl("status").stdout
     backups.inside(c, "touch", "/data/broken")
-    assert "its verify_command has ended with exit code 1" in c.ctl("backup", "verify", "shop.db.3", check=False).stderr
+    assert "its verify_command failed with exit code 1" in c.ctl("backup", "verify", "shop.db.3", check=False).stderr
     assert "can't be restored" in c.ctl("status").stdout
     c.ctl("stop", "db")
     assert "start it first" in c.ctl("backup", "create", "db", check=False).stderr
@@ -74,4 +74,4 @@ def test_a_long_command_holds_up_no_other_backup_and_has_a_time_limit(cluster, t
     wait_for(lambda: listed(c)[0]["state"] == "complete", 60, every=0.2, message="the next apiserver has run it again")
     backups.deploy(c, settings, backups.service(IMAGE, more=rules("1s")) + files)
     backups.inside(c, "touch", "/data/slow")
-    assert "was ended after 1 s" in c.ctl("backup", "create", "db", check=False).stderr
+    assert "timed out after 1 s" in c.ctl("backup", "create", "db", check=False).stderr

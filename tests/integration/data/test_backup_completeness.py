@@ -24,11 +24,11 @@ def test_a_backup_without_its_hook_or_a_volume_is_not_complete(cluster):
     c = cluster
     db = service(IMAGE, volumes=["data", "dump", "logs"], more='[service.backup]\npre_hook = "touch /dump/all"\nexclude = ["data"]')
     c.deploy("shop", db)
-    assert summary(c).startswith("Healthy") and "no backup: there is no target" in summary(c)
+    assert summary(c).startswith("Healthy") and "no backup: no backup target is configured" in summary(c)
     deploy(c, settings(local(c.dir / "disk")), db)
     assert "volume shop/dump and 1 more have no backup" in summary(c)
     assert "has no volume other" in c.ctl("backup", "create", "shop/db", "--exclude", "other", check=False).stderr
-    assert "left out on request" in c.ctl("backup", "create", "shop/db", "--exclude", "logs").stdout
+    assert "excluded on request" in c.ctl("backup", "create", "shop/db", "--exclude", "logs").stdout
     c.ctl("stop", "shop/db")
     wait_for(lambda: not c.instances("db"))
     skipped = c.ctl("backup", "create", "shop/db", check=False)

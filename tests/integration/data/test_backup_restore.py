@@ -108,7 +108,7 @@ def test_a_backup_does_not_stand_for_the_volume_that_replaced_its_own(cluster):
     c.ctl("volume", "rm", "shop/data", "--yes")
     wait_for(lambda: c.api("GET", "/api/v1/volumes/data?project=shop").status == 404, 60)
     c.deploy("shop", service(IMAGE, more=quick))
-    assert not is_backed_up() and "in no backup yet" in c.ctl("doctor", check=False).stdout
+    assert not is_backed_up() and "not been backed up yet" in c.ctl("doctor", check=False).stdout
 
     assert "Warning" not in c.ctl("backup", "restore", "shop/db", "--yes").stderr
-    assert is_backed_up() and "in no backup yet" not in c.ctl("doctor", check=False).stdout
+    assert is_backed_up() and "not been backed up yet" not in c.ctl("doctor", check=False).stdout

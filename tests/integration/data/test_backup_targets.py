@@ -60,7 +60,7 @@ def test_another_repository_is_refused_and_an_earlier_one_is_found_again(cluster
     c.ctl("backup", "create", "shop/db")
     disk.rename(c.dir / "away")
     assert c.ctl("backup", "init", str(disk), check=False).returncode == 2, "it asks"
-    assert "none of the [[backup.targets]]" in c.ctl("backup", "init", "/elsewhere", "--yes", check=False).stderr
+    assert "does not match any [[backup.targets]]" in c.ctl("backup", "init", "/elsewhere", "--yes", check=False).stderr
     c.ctl("backup", "init", f"{disk}/", "--yes")
     write(c, "second")
     c.ctl("backup", "create", "shop/db")
@@ -159,9 +159,9 @@ def test_restic_alone_opens_a_backup():
         write(c, "precious")
         c.ctl("backup", "create", "shop/db")
         for said in (c.ctl("status").stdout.splitlines()[0], c.ctl("doctor", check=False).stdout):
-            assert "nobody can open the backups" in " ".join(said.split())
+            assert "no recovery key has been saved" in " ".join(said.split())
         key = c.ctl("backup", "key").stdout.split()[0]
-        assert "nobody can open" not in c.ctl("status").stdout
+        assert "no recovery key has been saved" not in c.ctl("status").stdout
         assert not list(c.run.rglob("backup-secret"))
         c.stop()
         script, = command_blocks("cluster/recovery.md", "Open a backup with restic alone", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})

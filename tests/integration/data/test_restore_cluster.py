@@ -369,5 +369,5 @@ def test_a_backup_in_a_damaged_repository_is_not_complete_when_a_scan_finds_it(c
 
     said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stdout
     assert backups(c)[1]["state"] == before != "complete"
-    assert "saved into a repository that had failed its check" in said, said
-    assert "may reuse damaged data" in c.ctl("backup", "create", "shop/db", check=False, timeout=200).stderr
+    assert "saved to a repository that had failed its integrity check" in said, said
+    assert "may reuse corrupt data" in c.ctl("backup", "create", "shop/db", check=False, timeout=200).stderr

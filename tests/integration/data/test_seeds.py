@@ -186,7 +186,7 @@ def test_data_stays_out_of_the_store(c):
     deploy(c, "data", text.replace("stop_grace", 'env.A = "1"\nstop_grace'))
     assert revision(c, "data") == 2 and sh(c, "data/db", "cat /pg/PG_VERSION; stat -c ' %u %a' /pg") == "15 999 700"
     refused = c.api("POST", "/api/v1/volumes/pg/seed?project=data&upload=1&last=true", bytes(1024))
-    assert refused.status == 409 and "does not wait" in refused.text
+    assert refused.status == 409 and "is not waiting for seed files" in refused.text
 
 
 @long

@@ -64,7 +64,7 @@ def status(c):
 
 def lose(c, worker, name):
     worker.cut_power()
-    wait_for(lambda: f"is on {name}, which does not answer" in status(c), 60, every=0.1, message=f"{name} is gone")
+    wait_for(lambda: f"is on {name}, which is not responding" in status(c), 60, every=0.1, message=f"{name} is gone")
 
 
 def impact(c, node):
@@ -101,7 +101,7 @@ def test_a_full_disk_leaves_the_standby_copy_whole():
         c.join("n2", docker_socket=small.socket)
         copied(c, "n2")
         shell(c, "dd if=/dev/urandom of=/data/large bs=1M count=32 2>/dev/null")
-        wait_for(lambda: "it does not fit" in status(c) and "Not healthy" in status(c), 60, every=0.2, message="status says that there is no room")
+        wait_for(lambda: "not enough disk space" in status(c) and "Not healthy" in status(c), 60, every=0.2, message="status says that there is no room")
         name = next(copy["docker_name"] for copy in inspect(c)["copies"] if copy["role"] == "standby")
         assert (small.dir / "data/volumes" / name / "_data/file").read_text() == "kept\n"
         c.join("n3")
@@ -120,7 +120,7 @@ def test_a_service_goes_on_with_its_standby_copy():
         assert re.search(r"shop/db +until a failover +the last \d+ s of shop/data +orcactl volume failover shop/data", c.ctl("whatif", "node-down", "n2").stdout)
         assert "`orcactl volume move shop/data n1`" in c.ctl("volume", "failover", "shop/data", "-y", check=False).stderr
         lose(c, n2, "n2")
-        assert re.search(r"`orcactl volume failover shop/data` takes the standby copy on n1, which is \d+ s old", status(c))
+        assert re.search(r"`orcactl volume failover shop/data` activates the standby copy on n1, which is \d+ s old", status(c))
         assert "is given up" in c.ctl("volume", "failover", "shop/data", "-y").stderr
         runs_on(c, "n1")
         assert read(c) == "kept"
@@ -236,7 +236,7 @@ def test_standby_copies_follow_nodes_restores_and_the_spec(tmp_path):
     with orca.Cluster() as c:
         backups.deploy(c, backups.settings(backups.local(tmp_path)), service(f'{BUSY}\nbackup = {{ pre_hook = "true" }}'))
         write(c, "backed up")
-        wait_for(lambda: "has no standby copy: no node can take it" in status(c), message="status misses the second node")
+        wait_for(lambda: "has no standby copy: no node can host it" in status(c), message="status misses the second node")
         assert "Not healthy" in status(c)
         wait_for(lambda: "standby-old.shop.data" in c.ctl("alerts", "list", check=False).stdout, 90, every=1, message="an alert")
         c.join("n2")

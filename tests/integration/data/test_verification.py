@@ -116,7 +116,7 @@ def test_data_that_crashes_the_service_fails_verification_and_restore(cluster):
 
     done = c.ctl("backup", "restore", "shop.db.1", "--yes", check=False, timeout=120)
     assert done.returncode == 1 and "shop/db crashes" in done.stderr and "orcactl volume revert shop/data" in done.stdout, done.stdout + done.stderr
-    assert "this backup has failed its verification" in done.stderr
+    assert "this backup failed verification" in done.stderr
     c.ctl("volume", "revert", "shop/data", "--yes")
     assert read(c) == "good"
 

@@ -72,13 +72,13 @@ def move(size_mb, engine):
         database.sql("vacuum (freeze, analyze) ballast", 300)  # else autovacuum rewrites all of it during the move
         database.sql("checkpoint", 60)
         refused = c.ctl("volume", "move", "shop/data", "n1", check=False)
-        assert "the volume is on n1 already" in refused.stderr
+        assert "the volume is already on n1" in refused.stderr
         command = [str(orca.BIN / "orcactl"), "volume", "move", "shop/data", "n2"]
         with c.workers[0].frozen("agent"), subprocess.Popen(command, env=c.env, stdout=subprocess.PIPE, text=True) as interrupted:
             assert "measuring" in [interrupted.stdout.readline().strip() for _ in range(2)]
             interrupted.kill()
             ended = orca.wait_for(lambda: c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_operation"], message="the move has ended")
-        assert ended["error"] == "the client has disconnected"
+        assert ended["error"] == "the client disconnected"
         assert re.search(r"shop/data +n1 +in use +db", c.ctl("volume", "list").stdout) and c.instances("db")[0]["ready"]
         orca.wait_for(lambda: len(inspect(c)["copies"]) == 1, message="n2 has ended what was interrupted")
         writer = Writer(database)

@@ -74,7 +74,7 @@ def test_a_pruned_volume_is_lost(cluster):
     c.api("POST", "/api/v1/services/db/start")
     wait_for(lambda: is_pending_for_its_volume(c), 45, message="the service waits")
     assert not docker_volumes(c)
-    assert "no longer has it" in c.ctl("events", "--kind", "volume.lost").stdout
+    assert "no longer exists on node" in c.ctl("events", "--kind", "volume.lost").stdout
 
 
 @pytest.mark.long
@@ -91,7 +91,7 @@ def test_reset_revert_rename_and_rm(cluster):
     runs_on(c, "n1")
     assert read(c) == "kept"
     [old] = [copy for copy in inspect(c)["copies"] if copy["role"] == "old"]
-    assert "shop/db has the volume data" in c.ctl("volume", "rm", "shop/data", "--yes", check=False).stderr
+    assert "shop/db uses the volume data" in c.ctl("volume", "rm", "shop/data", "--yes", check=False).stderr
     assert "stop it first" in c.ctl("volume", "rename", "shop/data", "files", check=False).stderr
     c.ctl("volume", "rm", "shop/data", "--copy", str(old["number"]), "--yes")
     wait_for(lambda: old["docker_name"] not in docker_volumes(c), message="the old copy is deleted")
@@ -196,7 +196,7 @@ def test_a_move_never_touches_a_copy_that_is_in_use():
         c.api("POST", "/api/v1/jobs/report/run?project=shop", {})
         wait_for(lambda: c.running("shop/report"), message="the job runs")
         refused = c.api("POST", "/api/v1/volumes/data/move?project=shop", {"node": "n1"})
-        assert refused.status == 409 and "job shop/report runs" in refused.text, refused.text
+        assert refused.status == 409 and "job shop/report is using volume" in refused.text, refused.text
         assert read(c) == "kept" and ready_nodes(c, "each") == ["n1", "n2"]
 
 

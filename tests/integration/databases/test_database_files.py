@@ -28,7 +28,7 @@ def test_the_keys_of_a_bucket_are_the_projects_and_are_not_made_up(c):
 
 
 @pytest.mark.parametrize("options, remedy", [
-    (("--replicas", "3"), "3 members need 3 nodes, and the cluster has 1"),
+    (("--replicas", "3"), "3 members need 3 nodes, but the cluster has 1"),
     (("--replicas", "2"), "want 1, or 3 to 9"),
     (("--archive", "http://s3.example.com/bucket"), "over TLS only"),
     (("--archive", "https://key:secret@s3.example.com/bucket"), "without a login"),

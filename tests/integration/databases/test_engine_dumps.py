@@ -155,7 +155,7 @@ def test_without_a_snapshot_the_dump_of_the_template_is_restored(cluster, engine
     lose_volumes(db)
     db.restore(f"shop.{name}.1")
     assert db.orders() >= set(range(10))
-    assert "began anew" in cluster.api("GET", "/api/v1/events").text, "the torn data files were not restored"
+    assert "was reset to restore" in cluster.api("GET", "/api/v1/events").text, "the torn data files were not restored"
 
 
 @pytest.mark.long

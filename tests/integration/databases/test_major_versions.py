@@ -39,7 +39,7 @@ def test_another_major_version_on_the_same_volume_is_refused():
             refused = c.deploy("shop", service % names[2], check=False)
             assert refused.returncode == 1 and "service.toml:3" in refused.stderr and "`orcactl db upgrade shop/db --to 17`" in refused.stderr
             c.deploy("shop", service.replace('"data:', '"data-17:') % names[2])
-            assert "without what was written since" in c.deploy("shop", service % names[1], check=False).stderr
+            assert "without the data written since" in c.deploy("shop", service % names[1], check=False).stderr
             c.ctl("stop", "shop/db")
             c.deploy("shop", service % names[1])
     finally:

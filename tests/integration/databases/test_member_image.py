@@ -52,7 +52,7 @@ def test_a_nearly_full_volume_is_reported_while_writes_still_work(cluster, image
     inside(c, "fallocate", "-l", str(free - (40 << 20)), "/var/lib/postgresql/filler")
     status = c.ctl("db", "status", "shop/db", check=False)
     assert status.returncode == 1 and "db-1: its volume is nearly full" in status.stdout, status.stdout
-    wait_for(lambda: "the check disk fails" in c.ctl("status", check=False).stdout, 150, every=2)
+    wait_for(lambda: "check disk is failing" in c.ctl("status", check=False).stdout, 150, every=2)
     sql(c, "create table still_works ()")
 
     inside(c, "rm", "/var/lib/postgresql/filler")
@@ -132,7 +132,7 @@ def test_a_backup_restores_if_patroni_rewrote_the_configuration_during_it(cluste
 
     inside(c, "truncate", "--size=-10", sql(c, "show config_file"))
     c.ctl("backup", "create", "shop/db", timeout=300)
-    assert "has succeeded" in c.ctl("backup", "verify", "shop.db.1", timeout=300).stdout
+    assert "verify_command succeeded" in c.ctl("backup", "verify", "shop.db.1", timeout=300).stdout
 
 
 @pytest.fixture

@@ -93,7 +93,7 @@ def test_every_kind_of_instance(mixed, images, architecture, node):
     events = mixed.api("GET", f"/api/v1/events?project={project}").json()["events"]
     assert {e["node"] for e in events if e["kind"].startswith("instance.") and e["node"]} == {node}
     other = "arm" if node == "n1" else "n1"
-    assert "not for the architecture" in mixed.ctl("volume", "move", f"{project}/data", other, "--yes", check=False).stderr
+    assert "does not support the architecture" in mixed.ctl("volume", "move", f"{project}/data", other, "--yes", check=False).stderr
 
 
 def test_an_index(mixed, images):
@@ -114,7 +114,7 @@ def test_no_node_fits(mixed, images):
 
 def test_a_new_volume_waits_for_a_registry_that_does_not_answer(mixed, registry):
     mixed.deploy("late", service("late", f"{registry.name}/app:late", 'volumes = ["data:/data"]'), "-p", "late", "--no-wait")
-    wait_for(lambda: "architectures are not known" in mixed.ctl("explain", "late/late").stdout)
+    wait_for(lambda: "architectures are unknown" in mixed.ctl("explain", "late/late").stdout)
     image = Image(architecture="arm64")
     publish(registry, "app:late", image)
     wait_for(lambda: [i["node"] for i in mixed.instances("late") if i["ready"]] == ["arm"], 60)

@@ -73,7 +73,7 @@ def test_a_build_cannot_read_another_projects_image(c, tmp_path):
                        f"{start}RUN --mount=from={tag},target=/m cat /m/version", f"FROM ${{TARGETOS:+{tag}}}\nRUN cat /version"):
         write_compose(tmp_path / "guest", web=inline(dockerfile))
         refused = c.ctl("deploy", cwd=tmp_path / "guest", check=False, timeout=200)
-        assert refused.returncode == 1 and "is not an image of the project" in refused.stderr, refused.stderr
+        assert refused.returncode == 1 and "does not belong to this project" in refused.stderr, refused.stderr
         assert "private-text" not in refused.stdout + refused.stderr
     assert tag not in built.stdout
     assert not docker("images", "-q", f"{repository}:1") and not docker("images", "-q", f"{repository}:7")

@@ -170,7 +170,7 @@ def test_a_push_is_built_only_if_it_changes_watched_files(c, host, tmp_path):
         return next(s["image"] for s in c.api("GET", "/api/v1/status").json()["services"] if s["project"] == "watching")
 
     assert pushed({"api/main": "2", "web/README.md": "2"})["image"] == first["image"]
-    assert "no file of [service.build] watch has changed" in c.ctl("build", "watching/web", "--logs").stdout
+    assert "no files matching [service.build] watch have changed" in c.ctl("build", "watching/web", "--logs").stdout
     second = pushed({"web/page": "2"})
     assert contents(second)["web/page"] == b"2" and running_image() == second["image"]
     wait_for(lambda: c.ctl("rollback", "watching/web", check=False).returncode == 0, 60, every=0.5)

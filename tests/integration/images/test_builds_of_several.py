@@ -117,4 +117,4 @@ def test_a_migration_is_built_from_the_repository_before_its_service(c, tmp_path
         wait_for(lambda: "app 2 on 2" in c.ctl("logs", "copy/app").stdout)
         repo.push({"docker/Dockerfile": "NONSENSE\n"}, "broken")
         failed = c.ctl("build", "repo/app", check=False, timeout=200)
-        assert failed.returncode == 1 and "job migrate, which it waits for, has failed" in failed.stderr, failed.stderr
+        assert failed.returncode == 1 and "job migrate, which failed" in failed.stderr, failed.stderr

@@ -224,7 +224,7 @@ def test_a_manually_loaded_image_is_copied_and_backed_up(site):
     assert "n3" in site.holders(image.id)
 
     c.deploy("shop", f'[[service]]\nname = "manual"\nimage = "{name}"\nenv = {{ CHANGED = "1" }}\n{COMMON}', timeout=120)
-    assert "the image of revision 1 stays" in c.api("GET", "/api/v1/events").text
+    assert "the image of revision 1 is kept" in c.api("GET", "/api/v1/events").text
 
 
 class ContainerdEngine(FakeEngine):

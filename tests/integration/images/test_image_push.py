@@ -120,7 +120,7 @@ def test_projects_are_apart(c, tokens):
     assert "was not sent" in c.api("POST", "/api/v1/images?project=other&node=n1", body, token=other).text
     for name in (private.id, docker("image", "inspect", "-f", "{{index .RepoTags 0}}", private.id)):
         c.write("other", service(name))
-        assert "is not an image of the project" in ctl_as(c, other, "deploy", "other/web").stderr
+        assert "does not belong to this project" in ctl_as(c, other, "deploy", "other/web").stderr
     c.write("other", service("private:1", 'pull = "never"'))
     ctl_as(c, other, "deploy", "other/web", "--no-wait")
     wait_for(lambda: any("the image is not on this node" in i["reason"] for i in c.instances("web?project=other")))

@@ -38,7 +38,7 @@ def test_a_rebuilt_image_is_deployed(cluster):
         cluster.deploy("shop", SPEC)
         assert [c["Image"] for c in cluster.running("shop/web")] == [now] != [before]
         assert {i["revision"] for i in cluster.instances("other")} == {1} and {i["revision"] for i in cluster.instances("web")} == {2}
-        assert "the image was built again" in cluster.ctl("history", "web").stdout
+        assert "the image was rebuilt" in cluster.ctl("history", "web").stdout
         wait_for(lambda: runs(cluster) == [1, 2])
         # Nothing has changed since.
         cluster.deploy("shop", SPEC)

@@ -52,7 +52,7 @@ def test_a_login_is_for_its_project(cluster):
         c.ctl("registry", "logout", registry.name)
         assert not json.loads(c.ctl("-o", "json", "registry", "list").stdout)["registries"]
         again = c.ctl("registry", "logout", registry.name, check=False)
-        assert again.returncode == 1 and "no login of" in again.stderr
+        assert again.returncode == 1 and "credentials found for" in again.stderr
         fourth = registry.push("shop/api:3", APP)
         assert c.deploy("shop", SERVICE.format("api", fourth), "shop/api", check=False).returncode == 1
 

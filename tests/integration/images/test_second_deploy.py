@@ -124,7 +124,7 @@ def test_an_unisolated_preview_of_the_release_gets_no_new_code(tmp_path):
         repo.push({"Dockerfile": dockerfile("second")})
 
         refused = c.ctl("build", "old/web", check=False)
-        assert refused.returncode == 1 and "orcactl env rm old" in refused.stdout + refused.stderr, refused.stdout + refused.stderr
+        assert refused.returncode == 1 and "orcactl preview rm old" in refused.stdout + refused.stderr, refused.stdout + refused.stderr
         assert c.get("old.shop.example.com").text == "first none\n"
 
 

@@ -104,15 +104,15 @@ enabled = true
         begun = json.loads(hooks.of("/json")[1])
         assert begun["id"] == "backup-failed.shop.db" and begun["state"] == "begun" and "pre_hook" in begun["text"]
         assert begun["diagnosis"] == "The command false in pre_hook\nalways fails." and begun["diagnosis"] in json.loads(hooks.of("/slack")[1])["text"]
-        assert model.results() == ["there is no tool restart here"]
+        assert model.results() == ["tool restart is not available"]
         wait_for(lambda: len(mails.got) == 3)
         assert "Subject: [test] the last backup of shop/db failed" in mails.got[2] and "To: <ops@example.com>" in mails.got[2] and "always fails.\r\n" in mails.got[2]
         assert "backup-failed.shop.db: The command false" in c.ctl("alerts", "list").stdout
         c.deploy("shop", SERVICE % "true")
         c.ctl("backup", "create", "shop/db")
         ended = json.loads(wait_for(lambda: hooks.of("/json")[2:], 90, message="its end")[0])
-        assert ended["id"] == begun["id"] and ended["state"] == "ended" and ended["text"].startswith("Ended: ")
+        assert ended["id"] == begun["id"] and ended["state"] == "ended" and ended["text"].startswith("Resolved: ")
         wait_for(lambda: "No alerts" in c.ctl("alerts", "list").stdout)
         wait_for(lambda: hooks.of("/slack")[2:] and hooks.of("/discord")[2:], message="the other receivers")
-        assert "Ended: " in json.loads(hooks.of("/slack")[2])["text"] and json.loads(hooks.of("/discord")[2])["allowed_mentions"] == {"parse": []}
+        assert "Resolved: " in json.loads(hooks.of("/slack")[2])["text"] and json.loads(hooks.of("/discord")[2])["allowed_mentions"] == {"parse": []}
         assert len(hooks.of("/json")) == 3 and hooks.url not in c.logs()

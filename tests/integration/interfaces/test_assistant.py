@@ -109,7 +109,7 @@ def test_ask_looks_things_up_and_tells_no_secret(cluster, model):
     assert done.stdout == "It waits for the database of orca_" + "a" * 52 + "\n"
     assert done.stderr.splitlines() == ["  looks at logs service=shop/api", "  looks at explain service=shop/api", "  looks at scale service=shop/api replicas=0"]
     assert INJECTED in model.results()[0] and "[redacted]" in model.results()[0]
-    assert model.results()[2] == "there is no tool scale here"
+    assert model.results()[2] == "tool scale is not available"
     offered = {tool["function"]["name"] for tool in json.loads(model.seen[0])["tools"]}
     assert "logs" in offered and not offered & {"scale", "deploy", "restart", "rollback"}
     for request in model.seen:
@@ -131,7 +131,7 @@ def test_calls_go_back_with_their_unknown_fields(cluster, model):
 
 
 def test_a_model_that_fails(cluster, model):
-    for turn, message in ((500, "HTTP status 500: the model is out of order"), ("hang", "timeout"), ([], "answered nothing")):
+    for turn, message in ((500, "HTTP status 500: the model is out of order"), ("hang", "timeout"), ([], "empty response")):
         model.answer(turn)
         done = cluster.ctl("ask", "is all well?", check=False)
         assert done.returncode != 0 and message in done.stderr, (turn, done.stderr)
@@ -148,7 +148,7 @@ def test_generate_gives_only_what_can_be_deployed(cluster, model):
     assert "did you mean `port`" in json.loads(model.seen[1])["messages"][-1]["content"]
     assert cluster.api("GET", "/api/v1/services/git").status == 404
     model.answer(*[text("I can't.")] * 5)
-    assert "the model wrote no file that can be deployed" in cluster.ctl("generate", "a git server", check=False).stderr
+    assert "the model did not produce a deployable file" in cluster.ctl("generate", "a git server", check=False).stderr
 
 
 def test_without_a_model_the_cluster_answers(cluster):
@@ -183,4 +183,4 @@ max_actions = 1
         wait_for(lambda: "It was restarted." in c.ctl("alerts", "list").stdout, 150, every=1)
         entries = [e for e in c.api("GET", "/api/v1/audit").json()["entries"] if e["actor"] == "[assistant]"]
         assert [(e["target"], e["reason"], e["from"], e["result"]) for e in entries] == [("shop/bad", "it hangs", "service-down.shop.bad", "ok")]
-        assert model.results()[1].startswith('{"service":"shop/bad"') and all("there is no tool" in r for r in model.results()[2:])
+        assert model.results()[1].startswith('{"service":"shop/bad"') and all("is not available" in r for r in model.results()[2:])

@@ -42,9 +42,9 @@ def test_failures_are_told_once(cluster, tmp_path):
             return wait_for(lambda: next((one for one in hooks.json_of("/a") if one["id"] == what), None), 60, message=what)
         set_alerts(c, f'webhook = "{hooks.url}/a"', "successful_deploys = true")
         c.deploy("shop", service())
-        assert wait_until_told("deployed.shop.api")["text"] == "shop/api is deployed: revision 1"
+        assert wait_until_told("deployed.shop.api")["text"] == "shop/api was deployed: revision 1"
         assert c.deploy("shop", service(FAILS), check=False).returncode == 1
-        assert "revision 2 goes back to 1" in wait_until_told("rollback.shop.api")["text"]
+        assert "rolling back from revision 2 to 1" in wait_until_told("rollback.shop.api")["text"]
 
         c.deploy("shop", service() + job("report"), "shop/report")
         failed = wait_until_told("job-failed.shop.report")

@@ -20,7 +20,7 @@ def test_tls_alpn_01_needs_no_port_for_http():
         (c.infra / "cluster.toml").write_text(acme.settings('challenge = "tls-alpn-01"'))
         c.deploy("shop", service("a", "a.test") + service("b", "b.test"))
         wait_for(lambda: states(c) == {"a.test": "valid", "b.test": "valid"}, 30, message="two certificates")
-        assert explained(c, "a.test")["checks"] == [{"check": "port", "level": "ok", "text": f"port 443 of {c.address} leads to this cluster"}]
+        assert explained(c, "a.test")["checks"] == [{"check": "port", "level": "ok", "text": f"port 443 on {c.address} reaches this cluster"}]
         context = ssl.create_default_context(cadata=acme.root())
         context.set_alpn_protocols(["acme-tls/1"])  # no order is open: it is a protocol like any other unknown one
 
@@ -44,10 +44,10 @@ def test_what_would_fail_is_found_before_an_order():
         (c.infra / "cluster.toml").write_text(acme.settings())
         c.deploy("shop", service("a", "gone.test") + service("b", "there.test") + service("c", "other.test"))
         wait_for(lambda: states(c) == {"gone.test": "failed", "there.test": "valid", "other.test": "failed"}, 30, message="one certificate, two reasons")
-        assert explained(c, "there.test")["checks"] == [{"check": "port", "level": "ok", "text": f"port 80 of {c.address} leads to this cluster"}]
+        assert explained(c, "there.test")["checks"] == [{"check": "port", "level": "ok", "text": f"port 80 on {c.address} reaches this cluster"}]
         gone, other = explained(c, "gone.test"), explained(c, "other.test")
         assert "no DNS record" in gone["error"] and gone["failures"] == 0 and gone["checks"][0]["level"] == "wrong"
-        assert "which no other machine can reach" in other["error"]
+        assert "unreachable from other hosts" in other["error"]
         shown = c.ctl("cert", "explain", "gone.test").stdout
         assert "create an A or AAAA record" in shown and "next try     in " in shown, shown
         acme.dns("add-a", host="gone.test.", addresses=[c.address])

@@ -37,7 +37,7 @@ def test_a_wildcard_is_ordered_and_renewed():
         (c.infra / "cluster.toml").write_text(settings)
         c.ctl("secrets", "set", "TSIG", dns.secret, "--all-projects")
         assert "secrets set TSIG --cluster" in c.deploy("shop", service("web", WILDCARD)).stderr
-        error_has("no secret TSIG of its own")
+        error_has("cluster secret TSIG is not set")
 
         wrong = base64.b64encode(os.urandom(32)).decode()
         c.ctl("secrets", "set", "TSIG", wrong, "--cluster")
@@ -58,11 +58,11 @@ def test_a_wildcard_is_ordered_and_renewed():
         c.deploy("shop", service("web", WILDCARD) + service("preview", "pr-1.shop.test"))
         assert (explained(c, "pr-1.shop.test")["state"], explained(c, "pr-1.shop.test")["served_by"]) == ("valid", WILDCARD)
         assert c.get("pr-1.shop.test").headers["Location"] == "https://pr-1.shop.test/"
-        assert "renew that one" in c.ctl("cert", "renew", "pr-1.shop.test", check=False).stderr
+        assert "renew that certificate" in c.ctl("cert", "renew", "pr-1.shop.test", check=False).stderr
         c.ctl("cert", "renew", WILDCARD)
         wait_for(lambda: served(c, acme, "pr-1.shop.test")["serialNumber"] != first["serialNumber"], 60, every=0.2, message="its renewal")
         issued = [e["message"] for e in c.api("GET", "/api/v1/events?since=0&kind=certificate.issued").json()["events"]]
-        assert issued == [f"{WILDCARD} has a certificate"] * 2
+        assert issued == [f"certificate issued for {WILDCARD}"] * 2
         assert dns.secret not in c.logs() and not glob.glob(f"/tmp/orca-lego-*/accounts/{c.address}*")
 
 

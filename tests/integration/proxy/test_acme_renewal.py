@@ -86,5 +86,5 @@ def test_a_caa_record_of_another_authority(world):
     dns.records["b.test", CAA] = [caa("issue", "other.example"), caa("issue", "ca.test; validationmethods=http-01")]
     c.deploy("shop", service("a", "a.test") + service("b", "b.test"))
     wait_for(lambda: c.explain("b.test")["state"] == "valid" and c.explain("a.test")["state"] == "failed", 20, message="one of two certificates")
-    assert 'the CAA record of test does not allow this authority: add one with the value 0 issue "ca.test"' in c.explain("a.test")["error"]
+    assert 'the CAA record for test does not allow this CA: add one with the value 0 issue "ca.test"' in c.explain("a.test")["error"]
     assert len(acme.orders) == 1

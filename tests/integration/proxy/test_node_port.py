@@ -74,7 +74,7 @@ def test_connections_through_the_port_of_a_node(cluster):
         (cluster.infra / "services/shop/service.toml").unlink()
         (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[proxy]\nhttp_port = {port}\n')
         done = cluster.ctl("-C", str(cluster.infra), "deploy", check=False)
-        assert done.returncode == 1 and f"http_port: {port} is the `node_port` of service shop/echo: take another one" in done.stderr, done.stderr
+        assert done.returncode == 1 and f"http_port: {port} is the `node_port` of service shop/echo: choose another port" in done.stderr, done.stderr
 
         # An instance that leaves: new connections go to the other one, the old ones go on.
         cluster.ctl("scale", "echo", "1")

@@ -65,7 +65,7 @@ def test_requests_of_all_proxies_are_merged(cluster):
     newest = [json.loads(line) for line in requests(c, "web", "--tail", "1", "-o", "json")]
     assert [(line["node"], line["text"].split()[4]) for line in newest] == [("n2", "web.test/env?two"), ("n1", "web.test/env?three")]
     assert requests(c, "quiet") == []
-    assert "leave out instance" in c.ctl("logs", "web", "--requests", "--instance", "1", check=False).stderr
+    assert "cannot be combined with instance" in c.ctl("logs", "web", "--requests", "--instance", "1", check=False).stderr
 
 
 def test_requests_are_those_of_the_tokens_projects(cluster):

@@ -53,7 +53,7 @@ def test_a_service_on_a_dead_node_is_down_and_others_are_deployed(cluster):
     n2.cut_power()
     wait_for(lambda: n2.state() == "unreachable" and cluster.service(WEB)["service"]["ready_replicas"] == 0)
     text = cluster.ctl("status").stdout
-    assert "0/1" in text and "shop/web: its node n2 is unreachable: it waits for that node, which has its data" in text, text
+    assert "0/1" in text and "shop/web: its node n2 is unreachable: waiting for that node, which has its data" in text, text
     assert "receives requests" not in cluster.ctl("explain", "shop/web").stdout
     cluster.write("other", web('env = {TEXT = "two"}'))
     cluster.ctl("-C", str(cluster.infra), "deploy", "other/web")
@@ -117,7 +117,7 @@ def filled(engine):
     ballast.unlink()
 
 
-@pytest.mark.parametrize("fault, check, said", [(hanging, "docker", "Docker does not answer"), (stopped, "docker", "Docker does not answer"), (filled, "disk", "/data is full")])
+@pytest.mark.parametrize("fault, check, said", [(hanging, "docker", "Docker is not responding"), (stopped, "docker", "Docker is not responding"), (filled, "disk", "/data is full")])
 def test_a_node_that_cannot_run_containers_gives_them_up(fault, check, said):
     engine = PrivateDocker()
     (engine.dir / "data").mkdir()

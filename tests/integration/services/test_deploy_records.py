@@ -58,7 +58,7 @@ def test_a_domain_stays_when_its_receiver_fails(cluster):
     c.deploy("shop", service("old", "m.test", "old.test") + service("new", "new.test"))
     with Loop(c, "m.test") as moved:
         failed = c.deploy("shop", service("old", "old.test") + service("new", "new.test", "m.test", env=CRASHES), check=False)
-        assert failed.returncode == 1 and c.get("m.test").status == 200 and "m.test stays with shop/old" in failed.stdout
+        assert failed.returncode == 1 and c.get("m.test").status == 200 and "m.test is routed to shop/old" in failed.stdout
         c.kill("apiserver")
         wait_for(lambda: c.ctl("status", check=False).stdout.count("shop") > 1, 30, every=0.2)
         c.deploy("shop", service("old", "old.test") + service("new", "new.test", "m.test"))
@@ -198,7 +198,7 @@ def test_a_push_changes_only_what_it_changes(cluster, tmp_path):
         # A later commit neither repeats a failure nor hides it.
         assert push({"services/base/service.toml": service("c") + service("d", env=CRASHES)})["result"] == "failed"
         count = len(records(c))
-        assert "base/d has failed with an earlier commit" in push({"README.md": "again"})["message"] and len(records(c)) == count
+        assert "base/d failed in an earlier commit" in push({"README.md": "again"})["message"] and len(records(c)) == count
         # What an atomic push has returned is deployed with the commit that repairs it.
         failed = push({"cluster.toml": settings + "atomic = true\n", "services/shop/service.toml": service("web", "web.test", text="next"),
                        "services/base/service.toml": service("c", env=CRASHES) + service("d")})

@@ -62,9 +62,9 @@ def test_secrets_arrive_byte_for_byte(c, tmp_path):
     assert set_secret(c, "shop", "S0", b"new") == "S0: changed, version 2\nshop/user runs with an older value: `orcactl restart shop/user` applies the new one\n"
     assert "older value" not in set_secret(c, "elsewhere", "S0", b"new")
     for verb in ("plan", "deploy"):
-        assert "shop/user runs with an older value of a secret: `orcactl restart shop/user`" in c.ctl("-C", str(c.infra), verb, "-p", "shop").stderr
+        assert "shop/user is running with an outdated secret: run `orcactl restart shop/user`" in c.ctl("-C", str(c.infra), verb, "-p", "shop").stderr
     assert read(c, "shop/user", "0", "/run/secrets/S0") != b"new"
-    assert "older value" not in c.ctl("-C", str(c.infra), "deploy", "shop/user").stderr
+    assert "outdated secret" not in c.ctl("-C", str(c.infra), "deploy", "shop/user").stderr
     assert read(c, "shop/user", "0", "/run/secrets/S0") == b"new"
     wait_for(lambda: "older value" not in set_secret(c, "shop", "S0", b"new"))
 

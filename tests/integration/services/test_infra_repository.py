@@ -73,7 +73,7 @@ def test_a_push_is_the_deployment(cluster, tmp_path):
         # Changes by hand are shown, and taken back on request.
         assert "is as commit" in c.ctl("drift").stdout
         c.ctl("scale", "shop/web", "3")
-        assert "shop/web  changed by hand: scaled to 3 instances, not 1" in c.ctl("drift").stdout
+        assert "shop/web  changed by hand: scaled to 3 instances instead of 1" in c.ctl("drift").stdout
         c.write("shop", service("api", 'env = { A = "1" }\n'))
         c.ctl("-C", str(c.infra), "deploy", "shop/api")
         drift = c.ctl("drift").stdout
@@ -91,7 +91,7 @@ def test_a_push_is_the_deployment(cluster, tmp_path):
         git("pull", "--quiet", "origin", "main", cwd=tmp_path / "infra")
         assert file.read_text() == "# the shop\n" + service("api", "replicas = 2\n") + changed
         other = c.api("POST", "/api/v1/git/services/web?project=shop", {"toml": changed + service("api")})
-        assert other.status == 422 and "and nothing else" in other.text
+        assert other.status == 422 and "must define only the service" in other.text
 
 
 def test_pushes_that_are_not_deployed(cluster, tmp_path):
@@ -141,7 +141,7 @@ def test_pushes_that_are_not_deployed(cluster, tmp_path):
         host.private.clear()
         (host.root / "acme/infra.git/refs/heads/main").unlink()
         c.ctl("git", "deploy", check=False)
-        wait_for(lambda: "no such branch" in state(c)["fetch_error"])
+        wait_for(lambda: "branch not found" in state(c)["fetch_error"])
         assert len(c.running("shop/api")) == 1
 
 
@@ -163,7 +163,7 @@ def test_ssh_with_the_clusters_key_and_signed_commits(cluster, tmp_path):
         assert c.ctl("git", "key").stdout.startswith("ssh-ed25519 ")
         c.ctl("git", "deploy", check=False)
         refused = ended(c, unsigned)
-        assert refused["result"] == "failed" and "has signed the commit" in refused["message"]
+        assert refused["result"] == "failed" and "is not signed by any key" in refused["message"]
         repo.sign_with(signer)
         signed = repo.push({"README": "signed"})
         c.ctl("git", "deploy")
@@ -171,7 +171,7 @@ def test_ssh_with_the_clusters_key_and_signed_commits(cluster, tmp_path):
         # Another server in its place is noticed.
         ssh.restart_with_another_key()
         c.ctl("git", "deploy", check=False)
-        wait_for(lambda: "SSH key has changed" in state(c)["fetch_error"])
+        wait_for(lambda: "SSH host key has changed" in state(c)["fetch_error"])
         c.ctl("git", "key", "--forget-host")
         wait_for(lambda: not state(c)["fetch_error"])
         left = [p.name for p in (c.run / "run/api/git").iterdir()]

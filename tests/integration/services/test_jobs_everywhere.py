@@ -85,7 +85,7 @@ def test_why_a_run_waits_and_what_failed(cluster):
     ended_runs = wait_for(lambda: [r for r in runs(cluster, "bad", "fails") if r["state"] == "failed" and r["log"]], message="failed")
     assert ended_runs[0]["exit_code"] == 9
     first = cluster.ctl("status").stdout.splitlines()[0]
-    assert first == "Not healthy: the last run of job fails/bad has failed: exit code 9", first
+    assert first == "Not healthy: the last run of job fails/bad failed: exit code 9", first
     text = cluster.ctl("explain", "bad").stdout
     assert "run 1: failed on n1" in text and "exit code 9" in text and "| it went wrong" in text
     history = cluster.ctl("history", "bad", check=False)

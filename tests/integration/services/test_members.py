@@ -71,12 +71,12 @@ def test_members_meet_by_name_before_any_is_ready(db):
     assert f"{now[2]['id']} (member 2): running" in db.c.ctl("explain", db.name).stdout
     assert f"members of {db.name}: 1 ready on {now[1]['node']}, 2 ready" in db.c.ctl("status").stdout
     assert "has no member 4" in db.c.ctl("exec", db.name, "--member", "4", "--", "sh", check=False).stderr
-    assert "4 members need 4 nodes, and the cluster has 3" in db.c.ctl("scale", db.name, "4", check=False).stderr
+    assert "4 members need 4 nodes, but the cluster has 3" in db.c.ctl("scale", db.name, "4", check=False).stderr
     other = f'[[service]]\nname = "web"\nimage = "{IMAGE}"\n'
     for text, refusal in [(members(IMAGE, 4), "4 members need 4 nodes"),
-                          (members(IMAGE) + other + 'aliases = ["DB-2"]', "DB-2 is the name of member 2 of db"),
-                          (other.replace("web", "db-3"), "db-3 is the name of member 3 of db"),
-                          (other + 'volumes = ["data:/x"]', "each member of db has a volume data of its own"),
+                          (members(IMAGE) + other + 'aliases = ["DB-2"]', "DB-2 is used by both member 2 of db"),
+                          (other.replace("web", "db-3"), "db-3 is used by both member 3 of db"),
+                          (other + 'volumes = ["data:/x"]', "each member of db has its own volume data"),
                           (members(IMAGE).replace("identity = true", ""), f"orcactl volume rename {db.project}/data@1 {db.project}/data`")]:
         assert refusal in db.deploy(text, check=False).stderr
 
@@ -113,7 +113,7 @@ def test_rollouts_and_drains_take_one_at_a_time(db):
     db.sh(1, "touch /data/sick")
     db.ready(2, 3)
     db.c.ctl("restart", db.name)
-    db.waits(f"member 3 on {first[3]['node']} waits for member 1, which is not ready")
+    db.waits(f"member 3 on {first[3]['node']} is waiting for member 1, which is not ready")
     now = db.now()
     assert [now[n]["id"] == first[n]["id"] for n in (1, 2, 3)] == [False, True, True], "only the one that was down is replaced"
     wait_for(lambda: db.now()[1]["state"] == "running", message="member 1 runs again")
@@ -128,10 +128,10 @@ def test_rollouts_and_drains_take_one_at_a_time(db):
 
     db.sh(1, "rm /data/stopped")
     db.c.ctl("node", "drain", first[1]["node"])
-    wait_for(lambda: "is drained until `orcactl node undrain" in db.now().get(1, {}).get("reason", ""), 30, message="member 1 is pending")
+    wait_for(lambda: "is drained: run `orcactl node undrain" in db.now().get(1, {}).get("reason", ""), 30, message="member 1 is pending")
     db.c.ctl("node", "drain", first[2]["node"])
-    db.waits("waits for member 1, which is pending")
-    assert f"member 2 on {first[2]['node']} waits for member 1" in db.c.ctl("status").stdout and db.now()[2]["ready"]
+    db.waits("is waiting for member 1, which is pending")
+    assert f"member 2 on {first[2]['node']} is waiting for member 1" in db.c.ctl("status").stdout and db.now()[2]["ready"]
     db.c.ctl("node", "undrain", first[1]["node"])
     db.ready(1, 3)
     assert db.sh(1, "cat /data/stopped") == "1", "it has ended by SIGTERM"

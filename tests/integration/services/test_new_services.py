@@ -73,10 +73,10 @@ def test_templates_keep_secrets_and_refuse_bad_input(w):
     w.c.api("PUT", "/api/v1/secrets/OLD_PASSWORD?project=shop", {"value": "kept"})
     answer = w.c.api("POST", "/api/v1/templates/databases/mysql", {"project": "shop", "name": "old"}).json()
     assert answer["kept_secrets"] == ["OLD_PASSWORD"] and not answer["initial_secrets"]
-    for path, body, text in [("nothing", {"domain": "a.test"}, "there is no template"), ("gitea", {"domain": 'a"b'}, "want a domain"), ("gitea", {"domain": "a..b"}, "domain"),
+    for path, body, text in [("nothing", {"domain": "a.test"}, "there is no template"), ("gitea", {"domain": 'a"b'}, "expected a domain"), ("gitea", {"domain": "a..b"}, "domain"),
                              ("gitea", {"domian": "a.test"}, "`domian`: unknown key"), ("databases/postgres", {"name": "db", "replicas": 2}, "of two members"),
                              ("databases/postgres", {"name": "db", "replicas": "3"}, "`replicas`"), ("databases/postgres", {"name": "db", "replicas": 2**32 + 3}, "replicas: want"),
-                             ("databases/redis", {"name": "db", "replicas": 3}, "are for postgres"), ("databases/redis", {"name": "A b"}, "want a name")]:
+                             ("databases/redis", {"name": "db", "replicas": 3}, "apply only to postgres"), ("databases/redis", {"name": "A b"}, "want a name")]:
         answer = w.c.api("POST", f"/api/v1/templates/{path}", {"project": "shop", **body})
         assert answer.status in (400, 404) and text in answer.json()["error"], answer.text
 
@@ -86,7 +86,7 @@ def test_only_new_changes_no_service_and_none_of_its_secrets(w):
         return w.c.api("POST", "/api/v1/deploy?only_new=true", {"services": [{"project": "shop", **tomllib.loads(text)["service"][0]}], **more})
 
     taken = deploy(service("api"))
-    assert taken.status == 409 and "shop/api exists already" in taken.text
+    assert taken.status == 409 and "shop/api already exists" in taken.text
     shared = deploy(service("second", 'env.KEY = "${secrets.API_KEY}"'), secrets={"shop": {"API_KEY": "second"}})
     assert shared.status == 409 and "shop/api uses the secret API_KEY" in shared.text
     assert deploy(service("second", 'env.KEY = "${secrets.API_KEY}"'), initial_secrets={"shop": {"API_KEY": "second"}}).status == 200
@@ -113,10 +113,10 @@ def test_new_services_become_commits(w):
 
 @pytest.mark.long
 @pytest.mark.parametrize("project, files, more, refusal", [
-    ("shop", {"service.toml": service("api")}, {}, "shop/api exists already"),
+    ("shop", {"service.toml": service("api")}, {}, "shop/api already exists"),
     ("shop", {"service.toml": service("x", 'project = "mail"')}, {}, "project"),
     ("shop", {"service.toml": service("x", 'env.K = "${secrets.API_KEY}"')}, {"secrets": {"API_KEY": "other"}}, "uses the secret API_KEY"),
-    ("shop", {"service.toml": service("x", 'mounts = ["./cluster.toml:/m"]')}, {}, "outside of the project's folder"),
+    ("shop", {"service.toml": service("x", 'mounts = ["./cluster.toml:/m"]')}, {}, "outside the project directory"),
     ("shop", {"service.toml": service("x", 'mounts = ["./services/shop/absent:/m"]')}, {}, "absent"),
     ("shop", {"service.toml": service("x", 'env.A = "${env.PRIVATE}"')}, {}, "[git] env"),
     ("shop", {"service.toml": "# nothing\n"}, {}, "no service"),
@@ -125,9 +125,9 @@ def test_new_services_become_commits(w):
     ("shop", {"service.toml": service("x"), "service.toml/x": ""}, {}, "has services/shop/service.toml already"),
     ("shop", {"compose.yaml": compose()}, {}, "has services/shop already"),
     ("mail", {"service.toml": service("x")}, {}, "would hide mail/web"),
-    ("wiki", {"compose.yaml": compose('    environment: {A: "${PRIVATE}"}')}, {}, "would not be as planned"),
-    ("wiki", {"compose.yaml": compose('    environment: {A: "${URL}"}')}, {"environment": {"URL": "postgres://a:b@db/x"}}, "would not be as planned"),
-    ("wiki", {"compose.yaml": compose('    environment: {A: "${API_TOKEN}"}')}, {}, "the secret API_TOKEN another value"),
+    ("wiki", {"compose.yaml": compose('    environment: {A: "${PRIVATE}"}')}, {}, "would differ from the plan"),
+    ("wiki", {"compose.yaml": compose('    environment: {A: "${URL}"}')}, {"environment": {"URL": "postgres://a:b@db/x"}}, "would differ from the plan"),
+    ("wiki", {"compose.yaml": compose('    environment: {A: "${API_TOKEN}"}')}, {}, "would overwrite the secret API_TOKEN"),
     ("wiki", {"compose.yaml": "services: {web: {build: ../shop}}"}, {}, "outside"),
     ("bank", {"service.toml": service("x")}, {}, "no access to project bank"),
 ])
@@ -161,7 +161,7 @@ def test_the_outline_of_a_repository(w):
     assert outline().items() >= {"branch": "trunk", "subject": "Begin", "builder": "dockerfile", "port": 3000}.items()
     assert outline(context="site")["builder"] == "static" and outline(context="api")["builder"] == "nixpacks"
     assert "no folder web" in outline(context="web")["error"] and "must be a folder" in outline(context="..")["error"]
-    assert "no such branch" in outline(branch="main")["error"]
+    assert "branch not found" in outline(branch="main")["error"]
     assert "is the infra repository" in outline(repo=f"{w.host.url}/acme/infra.git")["error"]
     w.host.private.add("acme/app")
-    assert "use its SSH address" in outline()["error"]
+    assert "use the repository's SSH address" in outline()["error"]

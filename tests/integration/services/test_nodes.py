@@ -94,7 +94,7 @@ def test_who_may_join(cluster):
     assert join(name="n3", address="127.9.9.10").status == 409  # a copied machine
     fresh = {"agent": "d" * 40, "proxy": "e" * 40, "keeper": "f" * 40}
     refused = join(name="n3", address="127.9.9.10", **fresh)
-    assert refused.status == 403 and "has been used" in refused.text
+    assert refused.status == 403 and "has already been used" in refused.text
     assert cluster.api("GET", "/api/v1/cluster/join/n2", token=token).json()["node"]["state"] == "unreachable"
     assert cluster.api("GET", "/api/v1/cluster/join/n1", token=token).status == 404
 

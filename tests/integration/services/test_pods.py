@@ -44,7 +44,7 @@ def test_a_pod_lives_longer_than_a_crash(pod):
     assert fetch(pod, "http://127.0.0.1:9100/") == "hello from the sidecar\n"
     assert pod.ctl("exec", "web", "--container", "tools", "--", "ls", "/shared").returncode == 0
     assert pod.ctl("exec", "web", "--container", "tools", "--", "cat", "/etc/tools.conf").stdout == "a setting\n"
-    assert "has no container cache beside its own: it has metrics, tools" in pod.ctl("logs", "web", "--container", "cache", check=False).stderr
+    assert "has no additional container named cache; available: metrics, tools" in pod.ctl("logs", "web", "--container", "cache", check=False).stderr
 
     fetch(pod, "http://127.0.0.1:9100/exit?3")
     orca.wait_for(lambda: fetch(pod, "http://127.0.0.1:9100/") == "hello from the sidecar\n", message="the crashed sidecar is back")

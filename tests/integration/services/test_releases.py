@@ -49,7 +49,7 @@ def test_a_release_command_runs_before_the_new_revision(cluster):
     assert "its release command runs first" in cluster.ctl("-C", str(cluster.infra), "plan").stdout
     failed = cluster.deploy("shop", spec("two", "echo no such table; exit 3"), check=False)
     assert failed.returncode == 1
-    assert "the release command has failed: exit code 3" in failed.stdout and failed.stdout.count("no such table") == 1, failed.stdout
+    assert "the release command failed: exit code 3" in failed.stdout and failed.stdout.count("no such table") == 1, failed.stdout
     wait_for(lambda: [c["Id"] for c in cluster.containers("shop/web")] == before, message="the same instance, and only that")
     assert cluster.get("web.test").text == "one\n"
     assert "no such table" in cluster.ctl("logs", "web", "--release").stdout

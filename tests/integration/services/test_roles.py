@@ -52,7 +52,7 @@ def alerts(c):
 
 def test_roles_are_refused_where_docker_answers_for_names(plain):
     refused = plain.deploy("shop", database(IMAGE, ""), check=False)
-    assert refused.returncode and "Docker answers for names, and knows no roles" in refused.stderr
+    assert refused.returncode and "uses Docker's DNS, which does not support roles" in refused.stderr
 
 
 @pytest.mark.long
@@ -67,9 +67,9 @@ def test_a_check_only_reports(plain):
 
     db.set("broken")
     cause = "http 503 from /cgi-bin/archive: no  bucket for [redacted]"
-    wait_for(lambda: f"Not healthy: the check archive fails on shop/db.1: {cause}\n" in status(c), every=0.1, message="status names the cause")
+    wait_for(lambda: f"Not healthy: check archive is failing on shop/db.1: {cause}\n" in status(c), every=0.1, message="status names the cause")
     assert f"the check archive fails: {cause}" in c.ctl("explain", "db").stdout
-    assert "the check archive fails on shop/db.1" in c.ctl("doctor", check=False).stdout
+    assert "check archive is failing on shop/db.1" in c.ctl("doctor", check=False).stdout
     assert metric + "1" in c.api("GET", "/metrics").text
     wait_for(lambda: "check-failed.shop.db.archive" in alerts(c), 40, every=0.2, message="an alert")
     instance, = c.instances("db")

@@ -69,7 +69,7 @@ def test_the_number_of_instances_follows_the_requests(cluster):
     assert cluster.get("web.test").text == "one\n", "the first request waits for an instance"
     with Loop(cluster, "web.test", pause=0.004):
         wait_for(lambda: len(cluster.running("shop/web")) >= 3, message="more instances")
-    assert "requests/s for each instance, above 10" in cluster.ctl("explain", "web").stdout
+    assert "requests/s per instance, above 10" in cluster.ctl("explain", "web").stdout
 
 
 def scalings(cluster):

@@ -174,7 +174,7 @@ def test_a_node_with_more_to_run_than_one_message_holds(cluster):
         wait_for(lambda: len(cluster.running("shop/large")) == 20)
     after = sorted((c["Id"], c["State"]["StartedAt"]) for c in cluster.containers("shop/large"))
     assert len(set(before) & set(after)) == 19  # what was taken away and made again is one of them
-    assert "does not fit" not in cluster.log("apiserver")
+    assert "exceeds the message size limit" not in cluster.log("apiserver")
 
 
 @pytest.mark.long

@@ -87,7 +87,7 @@ def test_a_failed_job_fails_the_deploy_and_is_run_again(shared):
     with Loop(shared, "failing.test") as loop:
         done = deploy(shared, "failing", flaky, check=False)
     assert done.returncode == 1 and done.stdout.count("no such table") == 1, done.stdout
-    assert "job migrate has failed: exit code 3" in done.stdout
+    assert "job migrate failed: exit code 3" in done.stdout
     assert loop.texts == {"one"} and not loop.failed
     alone = deploy(shared, "failing", flaky, "failing/app", check=False)
     assert alone.returncode == 1 and "no such table" in alone.stdout, alone.stdout

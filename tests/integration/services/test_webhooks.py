@@ -83,11 +83,11 @@ def test_what_is_not_signed_is_refused(cluster):
     assert deliver(c, "github", b"x" * (30 << 20)).status == 413
     assert revision(c) == before
     [event] = [e for e in c.api("GET", "/api/v1/events?since=0").json()["events"] if e["kind"] == "webhook.refused"]
-    assert "it has no signature" in event["message"]
+    assert "the signature is missing" in event["message"]
     # The cause of a failure is in the answer, which git hosts show.
     c.ctl("rm", "--purge", "--yes", "shop/api")
     answer = deliver(c, "github", github())
-    assert answer.status == 422 and answer.json()["deliveries"][0]["message"] == "there is no service shop/api"
+    assert answer.status == 422 and answer.json()["deliveries"][0]["message"] == "service shop/api does not exist"
 
 
 def test_webhooks_on_the_command_line(cluster):

@@ -68,7 +68,7 @@ def test_a_rotated_key_reaches_all_masters_and_one_can_be_removed(masters):
     for master in masters[1:]:
         wait_for(lambda m=master: (m.run / "keys/apiserver/master.key").read_text() == key, 20, message="the new key")
     refused = cluster.ctl("master", "rm", "n1", check=False)
-    assert refused.returncode == 1 and "ask another master" in refused.stderr
+    assert refused.returncode == 1 and "send the request to another master" in refused.stderr
     masters[2].kill()
     wait_for(lambda: len(stores(masters[0])) == 2, 10, message="m3 is seen as gone")
     cluster.ctl("master", "rm", "m3")

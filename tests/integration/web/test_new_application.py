@@ -132,7 +132,7 @@ def test_a_link_logs_in_once_and_leads_to_an_application(b, c):
     b.click("Log out")
     b.sees("Log in to orca")
     b.open(link)
-    b.sees("this link has been used")
+    b.sees("this link has expired or was already used")
     expect_refusals(b, "/session/by-link")
 
 
@@ -203,7 +203,7 @@ def test_from_a_template(b, c, infra, grafana):
     wait_for(lambda: value(b, "#project") == "grafana-2")
     b.fill("#project", "grafana")
     b.click("Review")
-    b.sees("grafana/grafana exists already")
+    b.sees("grafana/grafana already exists")
     assert "Back" in b.text() and not b.run("!!document.querySelector('.review .primary')")
     expect_refusals(b, "/deploy?dry_run=true")
 
@@ -227,7 +227,7 @@ def test_a_private_repository_whose_first_build_fails(b, c, host, tmp_path):
         begin(b, c, "Git repository")
         b.fill("#repo", f"ssh://{os.environ.get('USER', 'root')}@127.0.0.1:{ssh.port}{app.bare}")
         b.click("Review")
-        b.sees("it refuses the key")
+        b.sees("the SSH key was rejected")
         b.click("Show the deploy key")
         ssh.accept(wait_for(lambda: b.run("document.querySelector('.notice .command code')?.innerText")))
         b.click("Review")
@@ -258,7 +258,7 @@ def test_a_database_with_members_is_built_from_its_files(b, c, infra):
         b.run(f"(e => {{ e.value = '{members}'; e.dispatchEvent(new Event('change', {{bubbles: true}})) }})(document.querySelector('#members'))")
 
     choose(3)
-    b.sees("3 members need 3 nodes, and the cluster has 1")
+    b.sees("3 members need 3 nodes, but the cluster has 1")
     choose(1)
     b.fill("#project", "data")
     b.fill("#archive", "https://s3.example.test/wal")

@@ -23,7 +23,7 @@ static void the_last_message_is_the_reason(void **state) {
                                ""),
                       "lego: [*.a.test] server replied: NOTAUTH");
   assert_string_equal(error_of("time=1 level=INFO msg=Solving\ntime=2 level=ERROR msg=Error error=\"obtain certificate: a\\nb\"\n", ""), "lego: a b");
-  assert_string_equal(error_of("", ""), "lego: it has failed without a reason");
+  assert_string_equal(error_of("", ""), "lego: failed without an error message");
   assert_non_null(strstr(error_of("2026/01/02 03:04:05 unrecognized DNS provider: cloudflare\n", ""), "/usr/local/bin"));
 }
 

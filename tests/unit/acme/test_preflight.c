@@ -27,19 +27,19 @@ static void each_answer_of_an_address(void **state) {
     enum preflight_level level;
     const char *part;
   } cases[] = {
-      {true, false, PREFLIGHT_TOKEN, 80, PREFLIGHT_WELL, "leads to this cluster"},
-      {false, false, PREFLIGHT_TOKEN, 80, PREFLIGHT_WELL, "leads to this cluster"}, /* a router's address */
-      {false, false, PREFLIGHT_OTHER, 80, PREFLIGHT_WRONG, "another server answers: change its DNS record"},
-      {true, false, PREFLIGHT_OTHER, 80, PREFLIGHT_WRONG, "another server has port 80"},
+      {true, false, PREFLIGHT_TOKEN, 80, PREFLIGHT_WELL, "reaches this cluster"},
+      {false, false, PREFLIGHT_TOKEN, 80, PREFLIGHT_WELL, "reaches this cluster"}, /* a router's address */
+      {false, false, PREFLIGHT_OTHER, 80, PREFLIGHT_WRONG, "which is not this cluster: point its DNS record"},
+      {true, false, PREFLIGHT_OTHER, 80, PREFLIGHT_WRONG, "another process is listening on port 80"},
       {false, true, PREFLIGHT_OTHER, 80, PREFLIGHT_WARNING, "a proxy in front of the cluster"},
       {false, false, PREFLIGHT_REDIRECT, 80, PREFLIGHT_WARNING, "redirects"},
-      {false, false, PREFLIGHT_CLOSED, 80, PREFLIGHT_WARNING, "can't be reached from the cluster"}, /* perhaps by NAT */
-      {true, false, PREFLIGHT_CLOSED, 80, PREFLIGHT_WRONG, "see whether its proxy runs"},
+      {false, false, PREFLIGHT_CLOSED, 80, PREFLIGHT_WARNING, "is unreachable from the cluster"}, /* perhaps by NAT */
+      {true, false, PREFLIGHT_CLOSED, 80, PREFLIGHT_WRONG, "check its proxy"},
       {true, false, PREFLIGHT_CLOSED, 8080, PREFLIGHT_WRONG, "listen on port 8080"},
-      {false, false, PREFLIGHT_UNREACHABLE, 80, PREFLIGHT_WRONG, "no other machine can reach"},
+      {false, false, PREFLIGHT_UNREACHABLE, 80, PREFLIGHT_WRONG, "unreachable from other hosts"},
   };
   const struct preflight_address proxy = {.text = "192.0.2.1", .of_proxy = true, .answer = PREFLIGHT_OTHER};
-  expect(&(struct preflight_facts){.name = "a.test", .port = 443, .addresses = &proxy, .address_count = 1}, PREFLIGHT_WARNING, "ends TLS itself");
+  expect(&(struct preflight_facts){.name = "a.test", .port = 443, .addresses = &proxy, .address_count = 1}, PREFLIGHT_WARNING, "terminates TLS");
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     const struct preflight_address address = {
         .text = "192.0.2.1", .of_node = cases[i].of_node, .of_proxy = cases[i].of_proxy, .answer = cases[i].answer};
@@ -51,13 +51,13 @@ static void each_answer_of_an_address(void **state) {
 static void dns_and_caa(void **state) {
   (void)state;
   expect(&(struct preflight_facts){.name = "a.test"}, PREFLIGHT_WRONG, "create an A or AAAA record");
-  expect(&(struct preflight_facts){.name = "a.test", .dns_failed = true}, PREFLIGHT_WARNING, "does not say");
+  expect(&(struct preflight_facts){.name = "a.test", .dns_failed = true}, PREFLIGHT_WARNING, "failed to resolve");
   struct preflight_facts facts = {.name = "*.test", .by_dns = true, .caa_name = "test", .authority = "ca.example"};
   assert_int_equal(preflight_judge(&facts, findings), 0);
   facts.caa = PREFLIGHT_CAA_REFUSES;
   expect(&facts, PREFLIGHT_WRONG, "0 issue \"ca.example\"");
   facts.caa = PREFLIGHT_CAA_UNKNOWN;
-  expect(&facts, PREFLIGHT_WARNING, "can't be read");
+  expect(&facts, PREFLIGHT_WARNING, "failed to look up the CAA record");
 }
 
 static void caa_records(void **state) {

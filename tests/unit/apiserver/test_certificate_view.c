@@ -13,9 +13,9 @@ static void put_error(struct world *w, const char *error) {
 
 static void an_error_has_advice(void **state) {
   static const char *const errors[][2] = {
-      {"a.test was not validated: Timeout during connect (urn:ietf:params:acme:error:connection)", "Open the port"},
-      {"order: the ACME server says: too many certificates (urn:ietf:params:acme:error:rateLimited)", "Wait for the next try"},
-      {"something new", "tried again by itself"}};
+      {"a.test was not validated: Timeout during connect (urn:ietf:params:acme:error:connection)", "Open port 80"},
+      {"order: the ACME server says: too many certificates (urn:ietf:params:acme:error:rateLimited)", "Wait for the next attempt"},
+      {"something new", "retried automatically"}};
   struct world *w = *state;
   put_token(w, "viewer", "secret", "viewer", NULL, 0);
   put_service(w, "shop", "web", 1, 1);

@@ -105,17 +105,17 @@ static void each_phase_has_a_reason_for_missing_requests(void **state) {
     Model__Phase phase;
     const char *reason, *progress, *expected;
   } cases[] = {
-      {MODEL__PHASE__PHASE_WAITING, "shop/db is not ready", "", "it waits: shop/db is not ready"},
+      {MODEL__PHASE__PHASE_WAITING, "shop/db is not ready", "", "it is waiting: shop/db is not ready"},
       {MODEL__PHASE__PHASE_PULLING, "", "3 of 7 layers, 41 %", "its image is being pulled: 3 of 7 layers, 41 %"},
       {MODEL__PHASE__PHASE_PULLING, "", "", "its image is being pulled"},
       {MODEL__PHASE__PHASE_CREATING, "", "", "it is being started"},
       {MODEL__PHASE__PHASE_STARTING, "startup: connection refused", "", "it is being started: startup: connection refused"},
       {MODEL__PHASE__PHASE_RUNNING, "readiness: http 503 from /healthz", "", "not ready: readiness: http 503 from /healthz"},
-      {MODEL__PHASE__PHASE_BACKOFF, "exit code 3", "", "it has ended and will be restarted: exit code 3"},
+      {MODEL__PHASE__PHASE_BACKOFF, "exit code 3", "", "it exited and will be restarted: exit code 3"},
       {MODEL__PHASE__PHASE_STOPPING, "", "", "it is being stopped"},
-      {MODEL__PHASE__PHASE_EXITED, "exit code 0", "", "it has ended: exit code 0"},
+      {MODEL__PHASE__PHASE_EXITED, "exit code 0", "", "it exited: exit code 0"},
       {MODEL__PHASE__PHASE_FAILED, "no such image: web:9", "", "it can't be started: no such image: web:9"},
-      {(Model__Phase)99, "", "", "its state is not known"},
+      {(Model__Phase)99, "", "", "its state is unknown"},
   };
   put_web(w, 1);
   put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
@@ -132,7 +132,7 @@ static void ready_instances_without_requests(void **state) {
   struct world *w = *state;
   put_web(w, 1);
   put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
-  not_ready_reason(w, &table, 1, "the agent of n1 has not reported it yet");
+  not_ready_reason(w, &table, 1, "the agent on n1 has not reported it yet");
   Model__InstanceStatus s = explain_text(1, MODEL__PHASE__PHASE_RUNNING);
   PB_SET(&s, ready, 1);
   put_reported(w, &s);
@@ -177,14 +177,14 @@ static void unassigned_and_stopping_instances(void **state) {
   in.reason = NULL;
   PB_SET(&in, desired, MODEL__DESIRED__DESIRED_DRAIN);
   put(w, key, &in.base);
-  not_ready_reason(w, &table, 1, "it drains");
+  not_ready_reason(w, &table, 1, "it is draining");
   char *draining[] = {TEXT("shop/web.1")};
   static const char *const nodes[] = {"n1", "n2"};
   for (size_t i = 0; i < 2; i++) {
     route_table_proxy_up(&table, nodes[i]);
     route_table_proxy_ack(&table, nodes[i], 1, draining, 1);
   }
-  not_ready_reason(w, &table, 1, "it drains; still draining on the proxy of n1, n2");
+  not_ready_reason(w, &table, 1, "it is draining; still draining in the proxy on n1, n2");
 }
 
 /* ---- one instance ---- */
@@ -252,7 +252,7 @@ static void a_healthy_service(void **state) {
   put_rollout(w, "shop", "web", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 1, 1);
   Model__NodeVerdict verdicts[2] = {MODEL__NODE_VERDICT__INIT, MODEL__NODE_VERDICT__INIT}, *list[] = {&verdicts[0], &verdicts[1]};
   verdicts[0].node = TEXT("n1");
-  verdicts[0].reason = TEXT("best fit: 81 % full with it");
+  verdicts[0].reason = TEXT("best fit: 81% allocated after placement");
   PB_SET(&verdicts[0], chosen, 1);
   PB_SET(&verdicts[0], fits, 1);
   verdicts[1].node = TEXT("n2");
@@ -291,7 +291,7 @@ static void a_healthy_service(void **state) {
        " 'instances': [{'id': 'shop/web.1', 'node': 'n1', 'state': 'running', 'ready': true, 'reason': '', 'receives': true, 'receives_not': '',"
        " 'roles': [],"
        "   'revision': 1, 'restarts': 0, 'since': '2023-11-14T22:13:20.000Z', 'next_try': null, 'progress': '', 'last_end': null, 'verdicts': ["
-       "     {'node': 'n1', 'chosen': true, 'fits': true, 'reason': 'best fit: 81 % full with it'},"
+       "     {'node': 'n1', 'chosen': true, 'fits': true, 'reason': 'best fit: 81% allocated after placement'},"
        "     {'node': 'n2', 'chosen': false, 'fits': false, 'reason': 'memory: needs 512 MiB, 128 MiB free'}]}]}");
   json_decref(json);
 }
@@ -304,8 +304,8 @@ static void reasons_for_missing_routes(void **state) {
     const char *expected;
   } cases[] = {
       {"web.test", true, true, false, "the gateway is not open yet"},
-      {NULL, true, false, true, "the record of its revision is missing"},
-      {NULL, true, true, true, "it has no domain: other services reach it by its name"},
+      {NULL, true, false, true, "its revision record is missing"},
+      {NULL, true, true, true, "it has no domain: other services reach it by hostname"},
       {"web.test", false, true, true, "it has a domain, but no port"},
       {"web.test", true, true, true, "it is not in the route table yet"},
   };
@@ -353,7 +353,7 @@ static void unmet_dependencies(void **state) {
   json_t *json = explained(w, "web", &table);
   same(json_object_get(json, "depends_on"), "[{'service': 'shop/db', 'until': 'ready', 'satisfied': false, 'reason': 'deploying: 1 of 2 ready'},"
                                             " {'service': 'other/cache', 'until': 'ready', 'satisfied': true, 'reason': ''},"
-                                            " {'service': 'shop/none', 'until': 'ready', 'satisfied': false, 'reason': 'there is no such service'}]");
+                                            " {'service': 'shop/none', 'until': 'ready', 'satisfied': false, 'reason': 'service not found'}]");
   same(json_object_get(json, "instances"), "[]");
   json_decref(json);
 }

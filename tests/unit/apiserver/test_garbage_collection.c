@@ -106,8 +106,9 @@ static void old_revisions_are_deleted_for_new_files(void **state) {
   put_instance(w, "shop", "api", 1, 2, "n1", MODEL__DESIRED__DESIRED_RUN);
   api_files_check(&w->api.cache, &set, &faults);
   assert_int_equal(faults.count, 1);
-  assert_string_equal(faults.list[0].message, "the files of all mounts of project shop would take 70.0 MiB, and 64 MiB is the limit: api 60.0 MiB, "
-                                              "web 10.0 MiB; more fits into a volume with `seed`");
+  assert_string_equal(faults.list[0].message,
+                      "the mounted files of project shop would total 70.0 MiB, which exceeds the limit of 64 MiB: api 60.0 MiB, "
+                      "web 10.0 MiB; use a volume with `seed` for more data");
   spec_faults_free(&faults);
 }
 
@@ -172,7 +173,7 @@ static void modules_have_a_limit_of_their_own(void **state) {
   put_instance(w, "shop", "fn", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
   api_files_check(&w->api.cache, &set, &faults);
   assert_int_equal(faults.count, 1);
-  assert_string_equal(faults.list[0].message, "the modules of project shop would take 300.0 MiB, and 256 MiB is the limit: fn 300.0 MiB");
+  assert_string_equal(faults.list[0].message, "the modules of project shop would total 300.0 MiB, which exceeds the limit of 256 MiB: fn 300.0 MiB");
   spec_faults_free(&faults);
 }
 
@@ -255,9 +256,9 @@ static void bodies_are_parsed(void **state) {
     const char *body, *expected;
   } cases[] = {
       {"{\"a\":\"[[\\\"{{\"}", NULL},
-      {"", "a JSON object is needed"},
-      {"[]", "a JSON object is needed"},
-      {deep, "nests deeper"},
+      {"", "a JSON object is required"},
+      {"[]", "a JSON object is required"},
+      {deep, "nested deeper"},
       {"{\"password\": hunter2}", "line 1, column"},
       {"{\"a\":1,\"a\":2}", "duplicate"},
       {"{\"a\":1} x", "line 1"},

@@ -37,7 +37,7 @@ static void a_healthy_cluster(void **state) {
   add(&h, "api", "deploying", "", 0, 1, false);
   assert_string_equal(line(&h), "Healthy: 3 services, 2 of 3 instances ready; shop/api is being deployed");
   add(&h, "old", "running", "", 1, 1, true);
-  assert_string_equal(line(&h), "Healthy: 4 services, 3 of 4 instances ready; shop/api is being deployed; shop/old runs with outdated secrets");
+  assert_string_equal(line(&h), "Healthy: 4 services, 3 of 4 instances ready; shop/api is being deployed; shop/old is running with outdated secrets");
 }
 
 static void the_two_most_important_reasons_are_shown(void **state) {
@@ -81,11 +81,11 @@ static void jobs(void **state) {
   last.state = MODEL__RUN_STATE__RUN_FAILED;
   last.reason = reason;
   headline_job(&h, &job, &told, &last, NULL);
-  assert_string_equal(line(&h), "Not healthy: the last run of job shop/nightly has failed: exit code 3");
+  assert_string_equal(line(&h), "Not healthy: the last run of job shop/nightly failed: exit code 3");
   last.state = MODEL__RUN_STATE__RUN_TIMED_OUT;
   h = (struct health_summary){0};
   headline_job(&h, &job, &told, &last, NULL);
-  assert_memory_equal(line(&h), "Not healthy: the last run of job shop/nightly has timed out", 50);
+  assert_memory_equal(line(&h), "Not healthy: the last run of job shop/nightly timed out", 55);
   instance.reason = nowhere;
   h = (struct health_summary){0};
   headline_job(&h, &job, &told, &last, &instance);
@@ -120,14 +120,15 @@ static void nodes_and_scheduler(void **state) {
   assert_int_equal(api_cache_put_message(&cache, "/nodes/n1", &node.base, 1, NULL), 0);
   assert_int_equal(api_cache_put_message(&cache, "/node-status/n1", &status.base, 2, NULL), 0);
   health_summary_cluster(&h, &cache, NULL);
-  assert_string_equal(line(&h), "Not healthy: no scheduler leads: nothing new is placed; node n1 is unreachable: agent is not connected");
+  assert_string_equal(line(&h),
+                      "Not healthy: no scheduler is active: new instances cannot be scheduled; node n1 is unreachable: agent is not connected");
   PB_SET(&status, state, MODEL__NODE_STATE__NODE_READY);
   status.docker_error = docker;
   assert_int_equal(api_cache_put_message(&cache, "/node-status/n1", &status.base, 3, NULL), 0);
   assert_int_equal(api_cache_put_message(&cache, KEY_SCHEDULER_LEADER, &leader.base, 4, NULL), 0);
   h = (struct health_summary){0};
   health_summary_cluster(&h, &cache, NULL);
-  assert_string_equal(line(&h), "Not healthy: node n1: Docker does not answer: connection refused");
+  assert_string_equal(line(&h), "Not healthy: node n1: Docker is not responding: connection refused");
   api_cache_fini(&cache);
 }
 
@@ -159,9 +160,9 @@ static void certificates(void **state) {
     const char *text;
   } cases[] = {{40, true, "Healthy: nothing is deployed yet"},
                {20, false, "Healthy: nothing is deployed yet"},
-               {20, true, "Healthy: nothing is deployed yet; the certificate of shop.example.com expires in 20 days"},
-               {3, false, "Not healthy: the certificate of shop.example.com expires in 3 days"},
-               {-1, true, "Not healthy: the certificate of shop.example.com has expired"}};
+               {20, true, "Healthy: nothing is deployed yet; the certificate for shop.example.com expires in 20 days"},
+               {3, false, "Not healthy: the certificate for shop.example.com expires in 3 days"},
+               {-1, true, "Not healthy: the certificate for shop.example.com has expired"}};
   cert.last_error = NULL;
   cert.has_chain_pem = 1;
   cert.chain_pem = (ProtobufCBinaryData){.len = 3, .data = chain};

@@ -207,7 +207,7 @@ static void jobs_are_found_by_all_routes(void **state) {
 
   json_t *json = answer_to(w, "GET", "/api/v1/status", "a", NULL, NULL, NULL, 200);
   assert_int_equal(json_array_size(json_object_get(json, "jobs")), 1);
-  assert_non_null(strstr(json_string_value(json_object_get(json, "summary")), "no scheduler leads"));
+  assert_non_null(strstr(json_string_value(json_object_get(json, "summary")), "no scheduler is active"));
   json_decref(json);
 
   json = answer_to(w, "GET", "/api/v1/jobs/nightly/explain", "a", NULL, NULL, NULL, 200);

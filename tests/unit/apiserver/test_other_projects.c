@@ -77,7 +77,7 @@ static void plans_do_not_reveal_token_names(void **state) {
   for (size_t i = 0; i < sizeof tokens / sizeof tokens[0]; i++) {
     struct api_request *r = ask(w, "POST", "/api/v1/deploy", tokens[i], body, "dry_run", "true");
     assert_int_equal(planned(r), i ? 200 : 422);
-    assert_int_equal(strstr(buf_str(&r->out), "a token created with") != NULL, i == 0);
+    assert_int_equal(strstr(buf_str(&r->out), "was already created with") != NULL, i == 0);
     api_request_unref(r);
     r = ask(w, "POST", "/api/v1/deploy", tokens[i], body, NULL, NULL);
     assert_int_equal(r->status, i ? 403 : 422);

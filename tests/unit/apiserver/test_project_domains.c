@@ -35,20 +35,21 @@ static void a_project_has_what_its_list_has(void **state) {
   assert_string_equal(refused("shop", "shop.example.com"), "");
   assert_string_equal(refused("shop", "www.shop.example.com"), "");
   assert_string_equal(refused("shop", "xn--bcher-kva.example"), "");
-  assert_string_equal(refused("shop", "example.com"), "example.com is not among the domains that [[project]] shop of cluster.toml has");
+  assert_string_equal(refused("shop", "example.com"), "example.com is not an allowed domain for [[project]] shop in cluster.toml");
 }
 
 static void others_have_the_rest(void **state) {
   (void)state;
   assert_string_equal(refused("blog", "example.com"), "");
   assert_string_equal(refused("wiki", "wiki.example.com"), "");
-  assert_string_equal(refused("blog", "www.shop.example.com"), "www.shop.example.com is for project shop, by [[project]] of cluster.toml");
-  assert_string_equal(refused("wiki", "shop.example.com"), "shop.example.com is for project shop, by [[project]] of cluster.toml");
+  assert_string_equal(refused("blog", "www.shop.example.com"), "www.shop.example.com is reserved for project shop by [[project]] in cluster.toml");
+  assert_string_equal(refused("wiki", "shop.example.com"), "shop.example.com is reserved for project shop by [[project]] in cluster.toml");
 }
 
 static void the_api_has_its_own_domain(void **state) {
   (void)state;
-  assert_string_equal(refused("wiki", "orca.example.com"), "orca.example.com is the API's, by [cluster] domain of cluster.toml: choose another name");
+  assert_string_equal(refused("wiki", "orca.example.com"),
+                      "orca.example.com is reserved for the API by [cluster] domain in cluster.toml: choose another domain");
   assert_string_equal(refused("wiki", "*.example.com"), "");
 }
 

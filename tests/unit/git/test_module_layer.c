@@ -23,8 +23,8 @@ static void the_layer_is_chosen_by_its_type(void **state) {
       {"{\"layers\":[" LAYER("text/plain", "a") "," LAYER("application/wasm", "b") "]}", "b", NULL, false},
       {"{\"layers\":[" LAYER("application/vnd.wasm.content.layer.v1+wasm", "b") "," LAYER("text/plain", "a") "]}", "b", NULL, false},
       {"{\"layers\":[" LAYER("application/octet-stream", "c") "]}", "c", NULL, false},
-      {"{\"layers\":[" LAYER("x", "a") "," LAYER("x", "b") "]}", NULL, "has 2 layers, and none of type application/wasm", false},
-      {"{\"layers\":[" LAYER("application/wasm", "a") "," LAYER("application/wasm", "b") "]}", NULL, "has 2 WebAssembly modules", false},
+      {"{\"layers\":[" LAYER("x", "a") "," LAYER("x", "b") "]}", NULL, "has 2 layers, but none of type application/wasm", false},
+      {"{\"layers\":[" LAYER("application/wasm", "a") "," LAYER("application/wasm", "b") "]}", NULL, "contains 2 WebAssembly modules", false},
       {"{\"layers\":[{}]}", "", NULL, false},
       {"{\"layers\":7}", NULL, "has 0 layers", false},
       {"[]", NULL, "has 0 layers", false},
@@ -92,7 +92,7 @@ static void expect_refused(const struct buf *layer, const char *why) {
 static void a_layer_is_a_module_or_has_one(void **state) {
   (void)state;
   struct buf layer = BUF_INIT(1 << 20), packed = BUF_INIT(1 << 20), large = BUF_INIT(1 << 20);
-  expect_refused(&layer, "no WebAssembly module");
+  expect_refused(&layer, "neither a WebAssembly module");
   buf_add(&layer, MODULE, MODULE_LEN);
   expect_module(&layer);
   compress_into(&layer, &packed);
@@ -106,11 +106,11 @@ static void a_layer_is_a_module_or_has_one(void **state) {
   compress_into(&layer, &packed);
   expect_module(&packed);
   packed.len -= 9;
-  expect_refused(&packed, "can't be decompressed");
+  expect_refused(&packed, "decompression failed");
   add_file(&layer, "b.wasm", MODULE, MODULE_LEN);
   expect_refused(&layer, "has 2 WebAssembly modules in its layer");
   layer.len -= 510;
-  expect_refused(&layer, "no complete tar archive");
+  expect_refused(&layer, "incomplete tar archive");
   for (int i = 0; i < 20; i++)
     buf_add(&large, MODULE, MODULE_LEN);
   expect_refused(&large, "is a module of more than");

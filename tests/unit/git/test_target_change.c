@@ -39,7 +39,7 @@ static void test_a_file_without_the_section_gets_the_clusters(void **state) {
 
 static void test_what_cannot_be_appended_is_refused(void **state) {
   (void)state;
-  check(TARGET, 0, -1, "has this target already");
+  check(TARGET, 0, -1, "already has this target");
   check("[backup]\ntargets = [{ type = \"local\", path = \"/mnt/a\" }]\n", 0, -1, "add the target in the repository");
   check("[backup\n", 0, -1, "cluster.toml");
 }

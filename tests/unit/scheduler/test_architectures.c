@@ -61,7 +61,7 @@ static void instances_wait_for_the_lookup_and_follow_it(void **state) {
   struct rig *r = *state;
   put_service(r, "web", 2, false);
   rig_run(r);
-  assert_string_equal(instance(r, "web", 1)->reason, "waiting until the architectures of its image are known");
+  assert_string_equal(instance(r, "web", 1)->reason, "waiting for image architecture detection");
   look_up(r, "web", "amd64", NULL);
   assert_string_equal(instance(r, "web", 1)->node, "x");
   assert_string_equal(instance(r, "web", 2)->node, "x");
@@ -95,7 +95,7 @@ static void after_a_failed_lookup_only_a_new_volume_waits(void **state) {
   look_up(r, "web", NULL, "no answer");
   look_up(r, "db", NULL, "no answer");
   assert_string_equal(instance(r, "web", 1)->node, "a");
-  assert_non_null(strstr(instance(r, "db", 1)->reason, "not known: no answer"));
+  assert_non_null(strstr(instance(r, "db", 1)->reason, "unknown: no answer"));
   Model__InstanceStatus failed = MODEL__INSTANCE_STATUS__INIT;
   failed.node = text("a");
   PB_SET(&failed, number, 1);

@@ -118,7 +118,7 @@ static void a_failed_job_fails_the_chain_at_once(void **state) {
   deploy(r, "service", "app", 1, 1, "depends_on = [\"seed\"]");
   report(r, "migrate", ended(3, false));
   assert_int_equal(state_after(r, "app", 0), STATE(FAILED));
-  assert_string_equal(rig_service(r, "app")->rollout->reason, "job seed has failed: job migrate has failed: exit code 3");
+  assert_string_equal(rig_service(r, "app")->rollout->reason, "job seed failed: job migrate failed: exit code 3");
   deploy(r, "job", "migrate", 1, 2, "");
   deploy(r, "job", "seed", 1, 2, "depends_on = [\"migrate\"]");
   deploy(r, "service", "app", 1, 2, "depends_on = [\"seed\"]");

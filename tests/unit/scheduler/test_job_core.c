@@ -270,7 +270,7 @@ static void overlaps(void **state) {
   b.in.requested = 1;
   step(&b);
   assert_int_equal(b.runs[2].state, MODEL__RUN_STATE__RUN_PENDING);
-  assert_string_equal(b.runs[2].reason, "waits for run 1 to end");
+  assert_string_equal(b.runs[2].reason, "waiting for run 1 to finish");
   assert_int_equal(b.instance_count, 1);
   b.in.rules.overlap = MODEL__OVERLAP__OVERLAP_REPLACE;
   b.now = b.wall = T0 + 3000;

@@ -167,7 +167,7 @@ static void members_that_are_down_do_not_wait(void **state) {
   report(r, 2, false, false);
   deploy(r, 2, 3, true);
   assert_string_equal(members(r), "--c");
-  assert_string_equal(wait_text(r), "member 3 on c waits for member 1, which is being stopped");
+  assert_string_equal(wait_text(r), "member 3 on c is waiting for member 1, which is being stopped");
 }
 
 static void a_member_that_is_not_ready_for_a_moment_of_a_rollout_stays(void **state) {
@@ -192,7 +192,7 @@ static void a_second_drain_waits_even_for_a_member_that_is_not_ready(void **stat
   report(r, 2, false, false);
   pass(r, 2 * MEMBER_UNREADY_MS);
   assert_string_equal(members(r), "?bc");
-  assert_has(wait_text(r), "member 2 on b waits for member 1, which is pending");
+  assert_has(wait_text(r), "member 2 on b is waiting for member 1, which is pending");
   drain(r, "a", false);
   report(r, 1, true, false);
   pass(r, MIN_READY_MS);
@@ -217,7 +217,7 @@ static void a_silent_node_keeps_its_member_until_the_volume_is_elsewhere(void **
   deploy(r, 2, 3, true);
   pass(r, 100000);
   assert_string_equal(members(r), "abc");
-  assert_has(wait_text(r), "waits for member 2, which is on b, which is not ready");
+  assert_has(wait_text(r), "is waiting for member 2, which is on b, which is not ready");
   put_slot(r, "2", 2, "d", READY);
   rig_run(r);
   assert_string_equal(members(r), "adc");
@@ -251,7 +251,7 @@ static void a_member_waits_for_the_end_of_the_service_that_has_filled_its_volume
   rig_delete(r, KEY_SERVICES "shop/fill");
   put_service(r, 1, 2);
   assert_string_equal(members(r), "?a-");
-  assert_has(member(r, 1)->reason, "fill still ends on its volume data");
+  assert_has(member(r, 1)->reason, "fill is still stopping and using its volume data");
   rig_delete(r, KEY_INSTANCES "shop/fill/0000000001");
   rig_run(r);
   assert_string_equal(members(r), "ba-");

@@ -87,8 +87,8 @@ static void test_best_fit(void **state) {
   assert_string_equal(ask(f), "n1"); /* all equal: the first by name */
   take(f, 2, &half);
   assert_string_equal(ask(f), "n3");
-  assert_string_equal(verdict(f, "n3"), "best fit: 39 % full with it");
-  assert_string_equal(verdict(f, "n1"), "fits: 14 % full with it");
+  assert_string_equal(verdict(f, "n3"), "best fit: 39% allocated after placement");
+  assert_string_equal(verdict(f, "n1"), "fits: 14% allocated after placement");
   assert_true(f->answer.verdicts[0].chosen && f->answer.verdicts[0].fits);
   f->need.memory = 600 * MIB;
   assert_string_equal(ask(f), "n1");
@@ -127,7 +127,7 @@ static void test_filters(void **state) {
   f->request.placement = &placement;
   placement.node = (char *)(uintptr_t) "n2";
   assert_string_equal(ask(f), "n2");
-  assert_string_equal(verdict(f, "n1"), "node: wants n2");
+  assert_string_equal(verdict(f, "n1"), "node: requires n2");
   placement.node = NULL;
 
   Model__Pair label = MODEL__PAIR__INIT, *labels[] = {&label};
@@ -136,10 +136,10 @@ static void test_filters(void **state) {
   placement.n_labels = 1;
   placement.labels = labels;
   assert_string_equal(ask(f), "n3");
-  assert_string_equal(verdict(f, "n1"), "labels: wants zone=b, has a");
+  assert_string_equal(verdict(f, "n1"), "labels: requires zone=b, has a");
   label.key = (char *)(uintptr_t) "ssd";
   assert_string_equal(ask(f), "");
-  assert_string_equal(verdict(f, "n1"), "labels: wants ssd=b, has none");
+  assert_string_equal(verdict(f, "n1"), "labels: requires ssd=b, has none");
   assert_string_equal(f->answer.reason, "none of 4 nodes fits: labels (4)");
   placement.n_labels = 0;
 
@@ -180,7 +180,7 @@ static void test_ports(void **state) {
   assert_ptr_equal(f->need.ports_of, &spec);
   take(f, 0, &f->need);
   assert_string_equal(ask(f), "n2");
-  assert_string_equal(verdict(f, "n1"), "port: 8443/tcp is taken");
+  assert_string_equal(verdict(f, "n1"), "port: 8443/tcp is in use");
   /* The same number of the other protocol is another port. */
   Model__ServiceSpec tcp = MODEL__SERVICE_SPEC__INIT;
   PB_SET(&tcp, host_port, 53);
@@ -204,7 +204,7 @@ static void test_port_ranges_and_addresses(void **state) {
   needs_resources(&one, &f->need);
   take(f, 0, &taken);
   assert_string_equal(ask(f), "n2");
-  assert_string_equal(verdict(f, "n1"), "port: 10100/tcp is taken");
+  assert_string_equal(verdict(f, "n1"), "port: 10100/tcp is in use");
   port.host_port = 10101;
   assert_string_equal(ask(f), "n1");
   port.host_port = 10050;
@@ -228,13 +228,13 @@ static void test_gpus(void **state) {
   PB_SET(&wanted, vram_min, 24000);
   wanted.vendor = (char *)(uintptr_t) "nvidia";
   assert_string_equal(ask(f), "n2");
-  assert_string_equal(verdict(f, "n1"), "gpu: none that matches");
+  assert_string_equal(verdict(f, "n1"), "gpu: no matching device");
   int group;
   for (int i = 0; i < 2; i++)
     place_take(f->table.nodes[1], &f->need, &group);
   assert_string_equal(ask(f), "");
   assert_string_equal(verdict(f, "n2"), "gpu: needs 1, 0 free");
-  assert_string_equal(f->answer.reason, "no node has a matching GPU that is free");
+  assert_string_equal(f->answer.reason, "no node has a matching GPU available");
   place_release(f->table.nodes[1], &f->need, group);
   assert_string_equal(ask(f), "n2");
   PB_SET(&wanted, vram_min, 80000);
@@ -272,7 +272,7 @@ static void test_one_node_says_why(void **state) {
   struct place_request request = {.need = &need};
   struct place_answer answer;
   place_instance(&table, &request, &answer);
-  assert_string_equal(answer.reason, "there is no node yet");
+  assert_string_equal(answer.reason, "the cluster has no nodes yet");
   struct place_node *node = place_node_add(&table, "n1");
   Model__Node record = MODEL__NODE__INIT;
   Model__NodeStatus status = MODEL__NODE_STATUS__INIT;

@@ -125,7 +125,7 @@ static void a_failure_changes_nothing_that_runs(void **state) {
     end_release(r, 2, 3);
     assert_state(r, auto_rollback ? MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED, 2, 1);
     Model__Rollout *record = rollout(r);
-    assert_string_equal(record->reason, "the release command has failed: exit code 3");
+    assert_string_equal(record->reason, "the release command failed: exit code 3");
     free_message(record);
     assert_int_equal(instances(r, false, 2, &number), 0);
     assert_int_equal(instances(r, false, 1, &number), 1);
@@ -174,12 +174,39 @@ static void one_that_fits_nowhere_fails_the_rollout(void **state) {
   rig_run(r);
   assert_state(r, MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK, 2, 1);
   Model__Rollout *record = rollout(r);
-  assert_non_null(strstr(record->reason, "the release command was not started for 60 s"));
+  assert_non_null(strstr(record->reason, "the release command did not start within 60 s"));
   free_message(record);
   Model__JobRun *run = rig_get(r, &model__job_run__descriptor, "/job-runs/shop/" SERVICE "/0000000002");
   assert_non_null(run);
   assert_int_equal(run->state, MODEL__RUN_STATE__RUN_STOPPED); /* it must not run later */
   free_message(run);
+}
+
+static void a_long_cause_keeps_its_remedy(void **state) {
+  struct rig *r = *state;
+  uint64_t old, number = 0;
+  serve_first(r, false, &old);
+  put_revision(r, 2, false);
+  want(r, 2, 1);
+  rig_run(r);
+  assert_int_equal(instances(r, true, 2, &number), 1);
+
+  char cause[500];
+  snprintf(cause, sizeof cause, "image %0400d is private: log in to the registry", 0);
+  Model__InstanceStatus status = MODEL__INSTANCE_STATUS__INIT;
+  status.node = text("n1");
+  status.reason = cause;
+  PB_SET(&status, epoch, 1);
+  PB_SET(&status, number, number);
+  PB_SET(&status, phase, MODEL__PHASE__PHASE_FAILED);
+  PB_SET(&status, restarts, 5);
+  rig_put_instance_status(r, SERVICE, &status);
+  rig_run(r);
+
+  Model__Rollout *record = rollout(r);
+  assert_true(has_prefix(record->reason, "the release command failed: cannot be started: image 000"));
+  assert_non_null(strstr(record->reason, "is private: log in to the registry"));
+  free_message(record);
 }
 
 int main(void) {
@@ -188,6 +215,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_failure_changes_nothing_that_runs, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(waits_for_an_earlier_one, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(one_that_fits_nowhere_fails_the_rollout, rig_setup, rig_teardown),
+      cmocka_unit_test_setup_teardown(a_long_cause_keeps_its_remedy, rig_setup, rig_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -195,7 +195,7 @@ static void test_services_of_other_projects_are_not_named(void **state) {
   put_revision(r, "web", 1, 0, NULL, NULL);
   put_service(r, "web", 1, 1);
   run(r, NOW);
-  assert_string_equal(rig_instance(r, "web", 1)->record->reason, "no node fits: n1: avoid: a service of another project is here");
+  assert_string_equal(rig_instance(r, "web", 1)->record->reason, "no node fits: n1: avoid: a service in another project is here");
 }
 
 static void test_pending_instances_are_retried(void **state) {

@@ -327,7 +327,7 @@ static void a_run_whose_revision_is_gone(void **state) {
   decide_somehow(w, false);
   Model__JobRun *run = job_run(w, 1);
   assert_int_equal(run->state, MODEL__RUN_STATE__RUN_FAILED);
-  assert_string_equal(run->reason, "its revision 9 is gone");
+  assert_string_equal(run->reason, "revision 9 no longer exists");
   free_message(run);
   run = job_run(w, 2);
   assert_string_equal(run->node, "n1");
@@ -453,7 +453,7 @@ static void one_that_was_lost_comes_back(void **state) {
   run = job_run(w, 2);
   assert_string_equal(PB_STR(run->node), "");
   free_message(run);
-  assert_string_equal(rig_instance(&w->rig, "j", 2)->record->reason, "waits for what still runs of the job");
+  assert_string_equal(rig_instance(&w->rig, "j", 2)->record->reason, "blocked until the job's running instances stop");
   rig_delete(&w->rig, "/instance-status/shop/j/0000000001");
   decide_somehow(w, false);
   run = job_run(w, 2);

@@ -51,7 +51,7 @@ static void follows_a_load(void **state) {
   assert_int_equal(s.count, 2);
   second(&s, 1500); /* a burst */
   assert_int_equal(s.count, 10);
-  assert_string_equal(s.reason, "750 requests/s for each instance, above 100");
+  assert_string_equal(s.reason, "750 requests/s per instance, above 100");
   for (int i = 0; i < 50; i++)
     second(&s, 1500);
   assert_int_equal(s.count, 10);
@@ -109,7 +109,7 @@ static void sleeps_and_wakes(void **state) {
   assert_int_equal(s.count, 0);
   second(&s, 1);
   assert_int_equal(s.count, 1);
-  assert_string_equal(s.reason, "a request waits for an instance");
+  assert_string_equal(s.reason, "a request is waiting for an instance");
 }
 
 static void follows_a_schedule(void **state) {
@@ -151,7 +151,7 @@ static void judges_canaries(void **state) {
   assert_int_equal(canary_judge(&rules, &good, &old, 59000, reason), CANARY_WAITS);
   assert_int_equal(canary_judge(&rules, &good, &old, 60000, reason), CANARY_GOOD);
   assert_int_equal(canary_judge(&rules, &bad, &old, 1000, reason), CANARY_BAD);
-  assert_string_equal(reason, "9.0 % of its 100 requests failed, above 1 %; 0.2 % of the old revision's");
+  assert_string_equal(reason, "9.0% of its 100 requests failed, above 1% (previous revision: 0.2%)");
   assert_int_equal(canary_judge(&rules, &bad, &old_bad, 1000, reason), CANARY_WAITS); /* the cause is elsewhere */
   assert_int_equal(canary_judge(&rules, &slow, &old, 30000, reason), CANARY_BAD);
   assert_int_equal(canary_judge(&rules, &slow, &old_slow, 60000, reason), CANARY_GOOD);

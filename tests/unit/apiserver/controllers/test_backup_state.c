@@ -149,7 +149,7 @@ static void test_health(void **state) {
   Model__Backup *b = new_backup(2, MIDNIGHT + 3 * DAY, "bbbbbbbb");
   PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_HOOK);
   put_backup(w, b);
-  expect_health(w, MIDNIGHT + 3 * DAY, 1, "no complete backup of the last two intervals of the schedule: its pre_hook was skipped");
+  expect_health(w, MIDNIGHT + 3 * DAY, 1, "no complete backup within the last two backup intervals: its pre_hook was skipped");
   add_backup(w, 3, MIDNIGHT + 4 * DAY, "disk full", 0, NULL);
   expect_health(w, MIDNIGHT + 4 * DAY, 1, "the last backup of shop/db failed: disk full");
   world_free(w);

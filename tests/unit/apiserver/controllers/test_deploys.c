@@ -225,7 +225,7 @@ static void a_release_command_is_named(void **state) {
   put(w, KEY_JOB_RUNS "shop/old/0000000001", &run.base);
   end_rollout(w, "old", ROLLED_BACK);
   struct api_request *r = ask(w, "GET", "/api/v1/deploys", "secret-admin", NULL, NULL, NULL);
-  assert_non_null(strstr(buf_str(&r->out), "what the release command of revision 2 has done is not undone"));
+  assert_non_null(strstr(buf_str(&r->out), "changes made by the release command of revision 2 are not reverted"));
   api_request_unref(r);
 }
 
@@ -300,7 +300,7 @@ static void a_failure_is_told_once_and_a_later_one_too(void **state) {
   put_scheduler_event(w, "rollout.failed");
   notice_read_events(&w->api.cache, queue, 0, api_now_ms(&w->api));
   assert_int_equal(queue->n_notices, 2);
-  assert_string_equal(queue->notices[0]->text, "shop/old is rolled back: revision 2 goes back to 1: it was not ready in time");
+  assert_string_equal(queue->notices[0]->text, "shop/old failed to deploy: rolling back from revision 2 to 1: it was not ready in time");
   assert_string_equal(queue->notices[0]->kind, "rollout.rolling_back");
   assert_string_equal(queue->notices[1]->id, "rollout-failed.shop.old");
   pb_free(queue);

@@ -34,7 +34,7 @@ static void a_node_is_drained_rebooted_and_back(void **state) {
   f.ready = f.booted = false;
   assert_int_equal(reboot_next(&f, NOW + 899999, why), REBOOTING);
   assert_int_equal(reboot_next(&f, NOW + 900000, why), FAILED);
-  assert_string_equal(why, "it has not come back within 15 minutes");
+  assert_string_equal(why, "the node did not come back online within 15 minutes");
 }
 
 static void a_reboot_never_takes_a_running_member_with_it(void **state) {
@@ -45,7 +45,7 @@ static void a_reboot_never_takes_a_running_member_with_it(void **state) {
   assert_int_equal(reboot_next(&f, NOW + 3600000, why), FAILED);
   f.undrained = true;
   assert_int_equal(reboot_next(&f, NOW, why), FAILED);
-  assert_string_equal(why, "not begun, since it was undrained");
+  assert_string_equal(why, "not begun because the node was undrained");
   f.members = 0;
   assert_int_equal(reboot_next(&f, NOW, why), REBOOTING);
 }
@@ -109,7 +109,7 @@ static void an_update_goes_from_workers_to_the_leader(void **state) {
   assert_int_equal(reboot_next(&f, NOW, why), INSTALLING);
   f.stopped_by = "w1";
   assert_int_equal(reboot_next(&f, NOW, why), FAILED);
-  assert_string_equal(why, "not begun, since the update of w1 has failed");
+  assert_string_equal(why, "not begun because the update of w1 failed");
 }
 
 static void windows_open_and_close(void **state) {

@@ -56,9 +56,9 @@ static int teardown(void **state) {
 
 static void failures_are_told_once_in_their_order(void **state) {
   static const char *const told[][3] = {
-      {"job.timed_out", "report", "job shop/report failed: why"},      {"git.failed", "", "the deploy from git failed: why"},
-      {"build.failed", "api", "a build of shop/api failed: why"},      {"build.failed", "api", "a build of shop/api failed: why"},
-      {"rollout.rolling_back", "api", "shop/api is rolled back: why"}, {"rollout.failed", "new", "the rollout of shop/new failed: why"}};
+      {"job.timed_out", "report", "job shop/report failed: why"},        {"git.failed", "", "the deploy from git failed: why"},
+      {"build.failed", "api", "a build of shop/api failed: why"},        {"build.failed", "api", "a build of shop/api failed: why"},
+      {"rollout.rolling_back", "api", "shop/api failed to deploy: why"}, {"rollout.failed", "new", "the rollout of shop/new failed: why"}};
   for (size_t i = 0; i < sizeof told / sizeof *told; i++)
     put_event(*state, T0 - (int64_t)i, told[i][0], told[i][1]); /* clocks differ */
   put_event(*state, T0, "job.retried", "report");
@@ -74,7 +74,7 @@ static void successes_are_told_from_the_choice_on(void **state) {
   put_event(*state, T0, "rollout.completed", "before");
   put_settings(*state, true);
   put_event(*state, T0, "rollout.completed", "after");
-  assert_string_equal(send_next(*state, T0, ""), "shop/after is deployed: why");
+  assert_string_equal(send_next(*state, T0, ""), "shop/after was deployed: why");
   assert_string_equal(send_next(*state, T0, ""), "");
 }
 
@@ -132,6 +132,17 @@ static void restored_events_are_no_news(void **state) {
   assert_true(*send_next(*state, T0 + 3 * MINUTE, ""));
 }
 
+static void a_long_event_keeps_its_remedy(void **state) {
+  struct world *w = *state;
+  struct storec_txn *txn = storec_txn_new();
+  writer_service_event(&w->api.writer, txn, NULL, "build.failed", "shop", "api", "step %02000d failed: add a Dockerfile", 0);
+  world_commit(w, txn, api_ignore_commit, NULL);
+
+  const char *text = send_next(w, T0, "");
+  assert_non_null(strstr(text, "a build of shop/api failed: step 000"));
+  assert_non_null(strstr(text, "000 failed: add a Dockerfile"));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void) {
@@ -141,6 +152,7 @@ int main(void) {
                                      TEST(a_failed_message_is_tried_for_a_day),
                                      TEST(a_try_without_a_result_is_repeated_later),
                                      TEST(the_queue_has_a_limit),
+                                     TEST(a_long_event_keeps_its_remedy),
                                      TEST(restored_events_are_no_news)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

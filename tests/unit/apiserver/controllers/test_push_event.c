@@ -85,10 +85,10 @@ static void pushes_are_read_as_each_host_sends_them(void **state) {
       {"{\"repo\":\"https://git.example.com/acme/shop.git\",\"ref\":\"main\",\"sha\":\"" SHA "\"}", "acme/shop", "main", NULL},
       {"{\"ref\":\"refs/heads/old\",\"after\":\"" GONE "\",\"repository\":{\"full_name\":\"acme/shop\"}}", "acme/shop", "old", "deleted"},
       {"{\"push\":{\"changes\":[{\"new\":null}]},\"repository\":{\"full_name\":\"acme/shop\"}}", "acme/shop", "", "deleted"},
-      {"{\"ref\":\"refs/tags/v1\",\"after\":\"" SHA "\",\"repository\":{\"full_name\":\"acme/shop\"}}", "acme/shop", "", "not a push"},
+      {"{\"ref\":\"refs/tags/v1\",\"after\":\"" SHA "\",\"repository\":{\"full_name\":\"acme/shop\"}}", "acme/shop", "", "not a branch push"},
       {"{\"zen\":\"Design for failure.\",\"hook_id\":1,\"repository\":{\"full_name\":\"acme/shop\"}}", "acme/shop", "", "test"},
-      {"{\"ref\":[],\"after\":7,\"repository\":\"x\",\"push\":{\"changes\":{}}}", "", "", "not a push"},
-      {"{}", "", "", "not a push"},
+      {"{\"ref\":[],\"after\":7,\"repository\":\"x\",\"push\":{\"changes\":{}}}", "", "", "not a branch push"},
+      {"{}", "", "", "not a branch push"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     json_t *body = json_loads(cases[i].body, 0, NULL);

@@ -32,14 +32,14 @@ static void one_instance_moves_when_a_node_is_full_for_long(void **state) {
   char why[160];
   assert_int_equal(plan(&rules, 0, 8 * GIB, 0, move, why), 0);
   assert_int_equal(plan(&rules, NOW - 599999, 8 * GIB, 0, move, why), 0);
-  assert_string_equal(why, "no node has been above 85 % of its memory for `sustained`");
+  assert_string_equal(why, "no node has exceeded 85% memory usage for the `sustained` period");
   assert_int_equal(plan(&rules, NOW - 600000, 8 * GIB, 0, move, why), 1);
   assert_int_equal(move[0].instance, 1); /* `db` may not move, and `big` would turn the two nodes around */
   assert_int_equal(move[0].to, 1);
   assert_int_equal(plan(&rules, NOW - 600000, 8 * GIB, NOW - 1000, move, why), 0);
   assert_string_equal(why, "the last move was less than `cooldown` ago");
   assert_int_equal(plan(&rules, NOW - 600000, 2 * GIB, 0, move, why), 0);
-  assert_string_equal(why, "no node has 2048 MiB more room than n1");
+  assert_string_equal(why, "no node has 2048 MiB more free memory than n1");
 }
 
 static void an_instance_stays_on_its_architecture(void **state) {

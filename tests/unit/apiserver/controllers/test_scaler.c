@@ -69,7 +69,7 @@ static void scales_what_is_loaded(void **state) {
   assert_int_equal(w->commits, 1);
   const Model__Service *busy = api_cache_service(&w->api.cache, "shop", "busy", NULL);
   assert_int_equal(busy->replicas, 2);
-  assert_string_equal(busy->scaled_reason, "cpu at 90 % of the limit, above 50 %");
+  assert_string_equal(busy->scaled_reason, "cpu at 90% of the limit, above 50%");
   assert_int_equal(api_cache_service(&w->api.cache, "shop", "calm", NULL)->replicas, 1);
   controllers_requests_wait(&w->api.controllers);
   assert_int_equal(w->commits, 1);

@@ -183,7 +183,7 @@ static void the_copy_leaves_its_node_only_for_a_reason(void **state) {
   put_cluster(w, true);
   pass(w, "", false);
   put_node(w, "n2", GONE);
-  assert_string_equal(chosen(w), "its node n2 does not answer");
+  assert_string_equal(chosen(w), "its node n2 is not responding");
   now += 2 * INTERVAL_MS;
   assert_string_equal(chosen(w), "n3");
   put_node(w, "n2", DRAINED);
@@ -323,7 +323,7 @@ static void whatif_counts_only_what_outlives_the_node(void **state) {
   expect_impact(w, "n1", "unprotected", "all of shop/db");
   expect_impact(w, "n2", "unaffected", "nothing");
   put_backup(w, 1, "/var/lib/orca/backups");
-  expect_impact(w, "n1", "unprotected", "all of shop/db; the last 60 min if its backups' folder is another machine's disk");
+  expect_impact(w, "n1", "unprotected", "all of shop/db; the last 60 min if its backup directory is on another server");
   put_backup(w, 2, "https://s3.example.com/bucket");
   put_backup(w, 3, "/var/lib/orca/backups");
   expect_impact(w, "n1", "backup", "the last 2 h of shop/db");
