@@ -31,7 +31,7 @@ def test_new_keys_and_a_new_ca():
             files, keys, containers = node.sh(FILES), node.sh("cat /etc/orca/keys/*.pub").split(), node.containers()
             with Load(node, connections=4, host="shop.test", pause_ms=10) as load:
                 said = node.sh("umask 077; orcactl keys rotate 2>&1")
-            assert "the old keys are revoked" in said and "Warning" not in said, said
+            assert "its old ones are refused" in said and "Warning" not in said, said
             assert load.answered and not load.failed, load.text
             assert node.sh(FILES) == files
             assert node.containers() == containers, m.n1.sh("orcactl events | tail -n 20") + node.sh("journalctl -o short-precise -n 12 -g 'Start|Stop|Deactivated' _PID=1")

@@ -315,7 +315,7 @@ def test_secrets_of_the_cluster_reach_no_service(cluster):
     # What an admin gave goes on, and the doctor says how to end that.
     assert "X=http://hook.invalid/global" in environment(c, "shop/web")
     said = c.ctl("doctor", check=False).stdout
-    assert "shop/web gets it" in said and "orcactl secrets set HOOK --cluster" in " ".join(said.split()), said
+    assert "shop/web uses it" in said and "orcactl secrets set HOOK --cluster" in " ".join(said.split()), said
     # A project's own secret does not give way to the cluster's.
     token = make_token(c, "admin", "blog")
     assert c.api("POST", "/api/v1/deploy", body(service("web", 'env.X = "${secrets.HOOK}"', "blog")), token).status == 200

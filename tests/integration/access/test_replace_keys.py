@@ -72,7 +72,7 @@ def test_a_master_gets_new_keys_and_its_worker_follows(cluster):
     c = cluster
     n2 = c.join("n2")
     before = public_keys(c)
-    assert "the old keys are revoked" in rotate(c, c).stdout
+    assert "its old ones are refused" in rotate(c, c).stdout
     after = public_keys(c)
     assert sorted(after) == sorted(OF_A_MASTER) and not set(after.values()) & set(before.values())
     assert not any(key in (c.run / "node.toml").read_text() for key in before.values())

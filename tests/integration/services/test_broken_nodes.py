@@ -129,7 +129,8 @@ def test_a_node_that_cannot_run_containers_gives_them_up(fault, check, said):
         with fault(engine):
             wait_for(lambda: n2.state() == "degraded", 40, every=0.2)
             now = status(c)
-            assert not now["well"] and said in now["summary"] and any(said in one and "there" in one for one in now["problems"]), now
+            remedy = {"docker": "systemctl restart docker", "disk": "orcactl cleanup"}[check]
+            assert not now["well"] and said in now["summary"] and any(said in one and remedy in one for one in now["problems"]), now
             doctor = c.ctl("doctor", "-o", "json", check=False)
             assert doctor.returncode == 1 and any(f["check"] == check and f["level"] == "wrong" for f in json.loads(doctor.stdout)["nodes"][1]["findings"])
             wait_for(lambda: ready_on(c) == ["n1"], 60, every=0.2, message="it has moved")

@@ -85,7 +85,7 @@ export function FromGit(): VNode {
         {look?.error !== undefined && (
           <Notice tone="bad" actions={ssh ? <button type="button" class="small" onClick={() => { setRepo(ssh); }}>Use its SSH address</button>
             : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Try again</button>}>
-            {errorText(look.error).replace(/add that of `orcactl git key` there as a deploy key$/, "add the deploy key below to it")}
+            {errorText(look.error).replace(/add the key from `orcactl git key` to the repository as a deploy key$/, "add the deploy key below to the repository")}
           </Notice>
         )}
       </div>
