@@ -157,7 +157,7 @@ help:
 	  'make coverage     lines that unit tests, simulation and corpus run, of parsers and cores, against what is asked of them' \
 	  'make soak MINUTES=30  deploys, kills, scales and rolls at random, with a model beside it' \
 	  'make lint         clang-tidy, shellcheck, the rules of the house, the reference beside the table of keys' \
-	  'make docs         docs/reference/configuration.md from the table of keys' \
+	  'make docs         generate the configuration and command references in docs/reference' \
 	  'make picture      docs/cluster/tui.svg and docs/cluster/web*.png: orcactl tui and the web page on clusters with examples' \
 	  'make fmt          clang-format' \
 	  'make install DESTDIR=… PREFIX=…   programs, units, manual, completion, documents' \

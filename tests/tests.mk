@@ -164,7 +164,8 @@ soak: all
 	@deploy/local/deps test
 	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
 
-docs: $(B)/tests/spec-reference
+docs: $(B)/tests/spec-reference $(B)/bin/orcactl
+	@$(B)/bin/orcactl --markdown >docs/reference/commands.md
 	@$< >docs/reference/configuration.md
 
 .PHONY: picture

@@ -56,7 +56,7 @@ int cmd_completion(struct ctl *ctl) {
   const char *shell = ctl->argv[0];
   const char *script = strcmp(shell, "bash") == 0 ? bash : strcmp(shell, "zsh") == 0 ? zsh : strcmp(shell, "fish") == 0 ? fish : NULL;
   if (!script)
-    return ctl_usage(ctl, "%s: want bash, zsh or fish", shell);
+    return ctl_usage(ctl, "%s: expected bash, zsh or fish", shell);
   fputs(script, stdout);
   return CTL_OK;
 }

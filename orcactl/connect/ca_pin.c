@@ -71,11 +71,11 @@ static int verify(const SSL *ssl, X509 *ca, const char *host, struct err *err) {
   X509 *leaf = SSL_get0_peer_certificate(ssl);
   int rc = -1;
   if (!store || !ctx || !leaf || X509_STORE_add_cert(store, ca) != 1 || X509_STORE_CTX_init(ctx, store, leaf, NULL) != 1)
-    err_set(err, ERR_MEMORY, "no memory to check a certificate");
+    err_set(err, ERR_MEMORY, "out of memory");
   else if (X509_STORE_CTX_set_purpose(ctx, X509_PURPOSE_SSL_SERVER) != 1 || X509_verify_cert(ctx) != 1)
     err_set(err, ERR_INVALID, "%s: the server's certificate is invalid: %s", host, X509_verify_cert_error_string(X509_STORE_CTX_get_error(ctx)));
   else if (!is_for_host_or_master(leaf, host))
-    err_set(err, ERR_INVALID, "%s: the server's certificate is for other names", host);
+    err_set(err, ERR_INVALID, "%s: the server's certificate is not valid for this host", host);
   else
     rc = 0;
   X509_STORE_CTX_free(ctx);
@@ -99,7 +99,7 @@ static int take_ca(const SSL *ssl, const char *host, const char *expected, char 
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned n = 0;
   if (!ca || X509_digest(ca, EVP_sha256(), digest, &n) != 1 || n != 32)
-    return err_set(err, ERR_INVALID, "%s: the server did not send a cluster's CA", host);
+    return err_set(err, ERR_INVALID, "%s: the server did not send a cluster CA certificate", host);
   crypto_hex(digest, n, ret_hash);
   if (expected && strcasecmp(expected, ret_hash) != 0)
     return err_set(err, ERR_DENIED, "%s: unexpected CA with SHA-256 %s. Either the hash belongs to another cluster, or the connection is intercepted",
@@ -108,7 +108,7 @@ static int take_ca(const SSL *ssl, const char *host, const char *expected, char 
     return -1;
   char *pem = to_pem(ca);
   if (!pem)
-    return err_set(err, ERR_MEMORY, "no memory for a certificate");
+    return err_set(err, ERR_MEMORY, "out of memory");
   *ret_pem = pem;
   return 0;
 }
@@ -117,12 +117,12 @@ static int tls_handshake(SSL *ssl, int fd, const char *host, uint16_t port, stru
   struct in6_addr any;
   bool ip = inet_pton(AF_INET, host, &any) == 1 || inet_pton(AF_INET6, host, &any) == 1;
   if (SSL_set_fd(ssl, fd) != 1 || (!ip && SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, (void *)(uintptr_t)host) != 1))
-    return err_set(err, ERR_MEMORY, "no memory for TLS");
+    return err_set(err, ERR_MEMORY, "out of memory");
   ERR_clear_error();
   if (SSL_connect(ssl) == 1)
     return 0;
   const char *why = ERR_reason_error_string(ERR_peek_error());
-  return err_set(err, ERR_UNAVAILABLE, "%s port %u: no TLS 1.3: %s", host, port, why ? why : "the connection was closed or timed out");
+  return err_set(err, ERR_UNAVAILABLE, "%s port %u: TLS 1.3 handshake failed: %s", host, port, why ? why : "the connection was closed or timed out");
 }
 
 /* Connects, and calls take() with the connection once the server's chain leads to the expected CA. */
@@ -130,14 +130,14 @@ static int with_pinned(const char *host, uint16_t port, const char *expected_sha
                        int (*take)(const SSL *ssl, char *ret, struct err *err), char *ret, struct err *err) {
   ret_hash[0] = 0;
   if (expected_sha256 && (strlen(expected_sha256) != 64 || strspn(expected_sha256, "0123456789abcdefABCDEF") != 64))
-    return err_set(err, ERR_INVALID, "not the SHA-256 of a CA: 64 hex digits, as `orcactl init` prints it");
+    return err_set(err, ERR_INVALID, "invalid CA hash: expected the 64 hex digits that `orcactl keys show` prints");
   int fd = connect_to(host, port, err);
   if (fd < 0)
     return -1;
   /* OpenSSL doesn't verify here: the expected CA is known only after the handshake, and no data is sent before that. */
   SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
   SSL *ssl = ctx && SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1 ? SSL_new(ctx) : NULL;
-  int rc = ssl ? tls_handshake(ssl, fd, host, port, err) : err_set(err, ERR_MEMORY, "no memory for TLS");
+  int rc = ssl ? tls_handshake(ssl, fd, host, port, err) : err_set(err, ERR_MEMORY, "out of memory");
   if (rc == 0)
     rc = take_ca(ssl, host, expected_sha256, ret_pem, ret_hash, err);
   if (rc == 0 && take)
@@ -157,7 +157,7 @@ static int take_server_key(const SSL *ssl, char *ret, struct err *err) {
   unsigned char *der = NULL, digest[32], text[48];
   int len = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(SSL_get0_peer_certificate(ssl)), &der);
   if (len <= 0)
-    return err_set(err, ERR_MEMORY, "no memory for a key");
+    return err_set(err, ERR_MEMORY, "out of memory");
   crypto_sha256(der, (size_t)len, digest);
   OPENSSL_free(der);
   EVP_EncodeBlock(text, digest, sizeof digest);
@@ -180,13 +180,13 @@ int ca_check_public(const char *host, uint16_t port, struct err *err) {
   SSL *ssl = ctx && SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1 && SSL_CTX_set_default_verify_paths(ctx) == 1 ? SSL_new(ctx) : NULL;
   int rc = -1;
   if (!ssl || SSL_set1_host(ssl, host) != 1) {
-    err_set(err, ERR_MEMORY, "no memory for TLS");
+    err_set(err, ERR_MEMORY, "out of memory");
   } else {
     SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     rc = tls_handshake(ssl, fd, host, port, err);
     long fault = SSL_get_verify_result(ssl);
     if (rc < 0 && fault != X509_V_OK)
-      err_set(err, ERR_INVALID, "%s port %u: no public certificate: %s", host, port, X509_verify_cert_error_string(fault));
+      err_set(err, ERR_INVALID, "%s port %u: the certificate is not publicly trusted: %s", host, port, X509_verify_cert_error_string(fault));
   }
   SSL_free(ssl);
   SSL_CTX_free(ctx);

@@ -24,7 +24,7 @@ int context_home_path(char out[PATH_MAX], const char *below, struct err *err) {
   else if (home && *home)
     n = snprintf(out, PATH_MAX, "%s/.orca/%s", home, below);
   else
-    return err_set(err, ERR_NOT_FOUND, "neither ORCA_HOME nor HOME is set: they name the folder of the contexts");
+    return err_set(err, ERR_NOT_FOUND, "cannot locate the saved contexts: set ORCA_HOME or HOME");
   if (n < 0 || n >= PATH_MAX)
     return err_set(err, ERR_INVALID, "path too long: ORCA_HOME");
   return 0;
@@ -96,11 +96,12 @@ int context_load(const char *name, struct context *ret, struct err *err) {
   const char *masters = json_text_or_null(entry, "masters");
   int rc = 0;
   if (!wanted && json_object_size(json_object_get(config, "contexts")))
-    rc = err_set(err, ERR_NOT_FOUND, "there is no current context: `orcactl context use NAME` sets it, `orcactl context list` shows all");
+    rc = err_set(err, ERR_NOT_FOUND, "no current context: run `orcactl context list`, then `orcactl context use NAME`");
   else if (!wanted)
-    rc = err_set(err, ERR_NOT_FOUND, "there is no context yet: `orcactl login HOST` connects to a cluster, `orcactl init` creates one");
+    rc = err_set(err, ERR_NOT_FOUND,
+                 "not logged in: run `orcactl login HOST` to connect to a cluster, or create one with `orcactl setup` or `orcactl init`");
   else if (!spec_name_valid(wanted) || !url)
-    rc = err_set(err, ERR_NOT_FOUND, "no context is named %s: `orcactl context list` shows them", wanted);
+    rc = err_set(err, ERR_NOT_FOUND, "context %s not found: run `orcactl context list`", wanted);
   else if (strlen(url) >= sizeof ret->url)
     rc = err_set(err, ERR_INVALID, "context %s: url is too long", wanted);
   else if (ca && strlen(ca) >= sizeof ret->ca)
@@ -204,7 +205,7 @@ int context_use(const char *name, struct err *err) {
     return -1;
   if (!json_object_get(json_object_get(config, "contexts"), name)) {
     json_decref(config);
-    return err_set(err, ERR_NOT_FOUND, "no context is named %.64s: `orcactl context list` shows them", name);
+    return err_set(err, ERR_NOT_FOUND, "context %.64s not found: run `orcactl context list`", name);
   }
   make_current(config, name);
   return write_config(config, err);
@@ -217,7 +218,7 @@ int context_remove(const char *name, struct err *err) {
     return -1;
   if (!spec_name_valid(name) || json_object_del(json_object_get(config, "contexts"), name) < 0) {
     json_decref(config);
-    return err_set(err, ERR_NOT_FOUND, "no context is named %.64s: `orcactl context list` shows them", name);
+    return err_set(err, ERR_NOT_FOUND, "context %.64s not found: run `orcactl context list`", name);
   }
   const char *current = json_text_or_null(config, "current");
   if (current && strcmp(current, name) == 0) {

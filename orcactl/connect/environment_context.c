@@ -21,7 +21,7 @@ static int read_variable(const char *name, char *out, size_t size, struct err *e
   while (value[len] > ' ' && value[len] < 0x7f)
     len++;
   if (len >= size || value[len + strspn(value + len, BLANKS)])
-    return err_set(err, ERR_INVALID, "%s is too long, or has blanks or other invalid characters in it", name);
+    return err_set(err, ERR_INVALID, "%s is too long, or contains whitespace or other invalid characters", name);
   snprintf(out, size, "%.*s", (int)len, value);
   return 0;
 }
@@ -41,8 +41,8 @@ static int require_public(struct server_address *address, struct err *err) {
   if (address->is_public)
     return 0;
   if (why.code == ERR_UNAVAILABLE)
-    return err_set(err, why.code, "ORCA_URL: %.400s", why.msg);
-  return err_set(err, ERR_INVALID, "%.100s has no public certificate: set ORCA_CA_HASH to the hash of the CA that `orcactl keys show` prints",
+    return err_set(err, why.code, "ORCA_URL: %s", why.msg);
+  return err_set(err, ERR_INVALID, "%.100s has no publicly trusted certificate: set ORCA_CA_HASH to the CA hash from `orcactl keys show`",
                  address->host);
 }
 
@@ -54,9 +54,9 @@ int environment_context_load(struct context *ret, struct err *err) {
       read_variable("ORCA_TOKEN", ret->token, sizeof ret->token, err) < 0)
     return -1;
   if (!*url)
-    return err_set(err, ERR_INVALID, "ORCA_URL is empty: set it to the cluster's address, or unset it to use a saved context");
+    return err_set(err, ERR_INVALID, "ORCA_URL is empty: set it to the cluster URL, or unset it to use a saved context");
   if (!*ret->token)
-    return err_set(err, ERR_INVALID, "ORCA_URL is set, and ORCA_TOKEN is not: `orcactl token create` makes a token");
+    return err_set(err, ERR_INVALID, "ORCA_URL is set but ORCA_TOKEN is not: create a token with `orcactl token create`");
   if (server_address_parse(url, *hash, &address, err) < 0)
     return err_context(err, "ORCA_URL");
   if (address.tls && (*hash ? pin_ca(&address, server_ca_hash(hash, digits), ret, err) : require_public(&address, err)) < 0)

@@ -83,7 +83,7 @@ static int check_table(const char *path, const struct place *server, const struc
       continue;
     }
     const struct passwd *who = getpwuid(user);
-    rc = err_set(err, ERR_DENIED, "port %u of this machine belongs to user %s (%u), not to the apiserver: no request was sent", server->port,
+    rc = err_set(err, ERR_DENIED, "local port %u belongs to user %s (%u), not to the API server: no request was sent", server->port,
                  who ? who->pw_name : "?", user);
   }
   if (table)
@@ -98,29 +98,28 @@ static int check_holder(const struct ends *ends, unsigned port, struct err *err)
   case SOCKET_HELD:
     return 0;
   case SOCKET_OF_CONTAINER:
-    return err_set(err, ERR_DENIED, "port %u of this machine is forwarded to a container (by %s), not to the apiserver: no request was sent", port,
-                   program);
+    return err_set(err, ERR_DENIED, "local port %u is forwarded to a container (by %s), not to the API server: no request was sent", port, program);
   case SOCKET_HIDDEN:
     if (socket_has_root_apiserver() && !socket_is_published(port))
       return 0;
-    return err_set(err, ERR_DENIED, "port %u of this machine belongs to a program of root that is not orca-apiserver: no request was sent", port);
+    return err_set(err, ERR_DENIED, "local port %u belongs to a root process other than orca-apiserver: no request was sent", port);
   case SOCKET_GONE:
     break;
   }
-  return err_set(err, ERR_UNAVAILABLE, "the program that listened on port %u of this machine has just ended", port);
+  return err_set(err, ERR_UNAVAILABLE, "the process listening on local port %u has exited", port);
 }
 
 int loopback_check(const char *server, int server_port, const char *own, int own_port, struct err *err) {
   struct place there, here;
   struct ends ends = {0};
   if (!parse(server, server_port, &there) || !parse(own, own_port, &here))
-    return err_set(err, ERR_INTERNAL, "not addresses: %s, %s", server, own);
+    return err_set(err, ERR_INTERNAL, "invalid IP addresses: %s, %s", server, own);
   if (check_table("/proc/self/net/tcp", &there, &here, &ends, err) < 0 || check_table("/proc/self/net/tcp6", &there, &here, &ends, err) < 0)
     return -1;
   if (ends.count)
     return check_holder(&ends, there.port, err);
   return ends.of_apiserver
              ? 0
-             : err_set(err, ERR_UNAVAILABLE, "no program of this machine listens on port %u; the server may run in a container: no request was sent",
-                       there.port);
+             : err_set(err, ERR_UNAVAILABLE,
+                       "no local process is listening on port %u; the server may be running in a container: no request was sent", there.port);
 }

@@ -39,23 +39,23 @@ int server_address_parse(const char *text, bool pinned, struct server_address *r
   *ret = (struct server_address){.port = PORT_API};
   if (!len || len >= sizeof ret->host || (bracket && p[len] != ']') ||
       strspn(p, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-:") < len)
-    return err_set(err, ERR_INVALID, "not a host: %.100s (HOST or HOST:PORT)", text);
+    return err_set(err, ERR_INVALID, "invalid host: %.100s (expected HOST or HOST:PORT)", text);
   memcpy(ret->host, p, len);
   size_t rest = strlen(after);
   char tail[16] = "";
   if (rest && after[rest - 1] == '/')
     rest--;
   if (rest >= sizeof tail)
-    return err_set(err, ERR_INVALID, "not a port: %.20s", after);
+    return err_set(err, ERR_INVALID, "invalid port: %.20s", after);
   memcpy(tail, after, rest);
   if (*tail && (*tail != ':' || parse_port(tail + 1, &ret->port) < 0))
-    return err_set(err, ERR_INVALID, "not a port: %s", tail);
+    return err_set(err, ERR_INVALID, "invalid port: %s", tail);
   struct in6_addr any;
   ret->port_given = *tail;
   ret->is_name = inet_pton(AF_INET, ret->host, &any) != 1 && inet_pton(AF_INET6, ret->host, &any) != 1;
   ret->tls = https || (!http && (pinned || !is_loopback(ret->host)));
   if (!ret->tls && !is_loopback(ret->host))
-    return err_set(err, ERR_INVALID, "%s is not this machine: the token would be sent unencrypted. Use https:// for other machines", ret->host);
+    return err_set(err, ERR_INVALID, "%s is a remote host, so the token would be sent unencrypted: use https://", ret->host);
   return 0;
 }
 

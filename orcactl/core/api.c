@@ -88,7 +88,7 @@ int api_refused(struct ctl *ctl, long status, struct buf *body, struct err *err)
   if (*text)
     err_set(err, code, "%s", text);
   else
-    err_set(err, code, "%s answered with status %ld", ctl->context.url, status);
+    err_set(err, code, "%s returned HTTP status %ld", ctl->context.url, status);
   json_decref(ctl->details);
   ctl->details = json_incref(json_object_get(json, "details"));
   json_decref(json);
@@ -142,7 +142,7 @@ int api_prepare(struct ctl *ctl, char why[CURL_ERROR_SIZE], struct err *err) {
   if (load_context(ctl, err) < 0)
     return -1;
   if (!ctl->curl && (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || !(ctl->curl = curl_easy_init())))
-    return err_set(err, ERR_MEMORY, "no memory for a request");
+    return err_set(err, ERR_MEMORY, "out of memory");
   CURL *curl = ctl->curl;
   curl_easy_reset(curl);
   curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
@@ -207,7 +207,7 @@ static void learn_masters(struct ctl *ctl) {
     return;
   snprintf(c->masters, sizeof c->masters, "%s", now);
   if (context_save_masters(c, &err) < 0)
-    fprintf(stderr, "Warning: the other masters' addresses are not kept: %s\n", err.msg);
+    fprintf(stderr, "Warning: failed to save the other masters' addresses: %s\n", err.msg);
 }
 
 /* The context of `orcactl init` leads to this machine without TLS. The other masters have certificates of the CA that is beside node.toml. */
@@ -308,18 +308,18 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
     return -1;
   }
   if (rc == CURLE_OUT_OF_MEMORY)
-    return err_set(err, ERR_MEMORY, "no memory for a request");
+    return err_set(err, ERR_MEMORY, "out of memory");
   if (buf_failed(&t->body))
-    return err_set(err, ERR_TOO_LARGE, "the answer is too large");
+    return err_set(err, ERR_TOO_LARGE, "the response is too large");
   if ((is_unconnected(curl, rc) || (!t->upload && is_sent_on(curl, status))) && next_master(ctl)) {
     buf_reset(&t->body);
     return transfer(t, method, path, body, last_id, err);
   }
   if (rc != CURLE_OK) {
     ctl->unreachable = true;
-    const char *advice = *ctl->context.ca
-                             ? ". If the cluster's CA was replaced: `orcactl context trust HASH`, with the hash of `orcactl keys show` on a master"
-                             : ". To trust the cluster's own CA, use `orcactl login` again";
+    const char *advice =
+        *ctl->context.ca ? ". If the cluster CA was rotated, get its hash from `orcactl keys show` on a master, then run `orcactl context trust HASH`"
+                         : ". To trust the cluster's own CA, run `orcactl login` again";
     return err_set(err, ERR_UNAVAILABLE, "%s: %s%s", ctl->context.url, *why ? why : curl_easy_strerror(rc),
                    rc == CURLE_PEER_FAILED_VERIFICATION ? advice : "");
   }
@@ -336,7 +336,7 @@ static int call(struct transfer *t, const char *method, const char *path, const 
     if (!json_is_object(*ret)) {
       json_decref(*ret);
       *ret = NULL;
-      rc = err_set(err, ERR_INTERNAL, "%s did not answer with JSON: it may not be an orca-apiserver", t->ctl->context.url);
+      rc = err_set(err, ERR_INTERNAL, "%s did not return JSON: check that the URL points to an orca API server", t->ctl->context.url);
     }
   }
   buf_free(&t->body);
@@ -375,10 +375,10 @@ void api_say_lost_volumes(const json_t *reply) {
     if (json_flag(lost, "recovering"))
       fprintf(stderr, "volume %s will be restored by the recovery\n", CLEAN(json_text(lost, "volume")));
     else if (json_is_object(backup))
-      fprintf(stderr, "volume %s is given up; its last backup is %s, of %s\n", CLEAN(json_text(lost, "volume")), CLEAN(json_text(backup, "id")),
+      fprintf(stderr, "volume %s is lost; its last backup is %s, taken %s\n", CLEAN(json_text(lost, "volume")), CLEAN(json_text(backup, "id")),
               CLEAN(json_text(backup, "time")));
     else
-      fprintf(stderr, "volume %s is given up; it has no backup\n", CLEAN(json_text(lost, "volume")));
+      fprintf(stderr, "volume %s is lost; it has no backup\n", CLEAN(json_text(lost, "volume")));
   }
 }
 
@@ -451,7 +451,7 @@ static int named_path(const char *kind, const char *name, const char *tail, cons
   if (slash && (size_t)(slash - name) < sizeof project)
     memcpy(project, name, (size_t)(slash - name));
   if (!spec_name_valid(own) || (slash && !spec_name_valid(project)))
-    return err_set(err, ERR_INVALID, "%s is not the name of a %s: NAME or PROJECT/NAME, of lower case letters, digits and -", name, kind);
+    return err_set(err, ERR_INVALID, "%s is not a valid %s name: use NAME or PROJECT/NAME with lowercase letters, digits and hyphens", name, kind);
   snprintf(out, 512, "/api/v1/%ss/%s%s%s%s%s%s%s", kind, own, tail, slash || *query ? "?" : "", slash ? "project=" : "", project,
            slash && *query ? "&" : "", query);
   return 0;

@@ -10,6 +10,8 @@
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/core/ctl.h"
+#include "orcactl/core/ctl_help.h"
+#include "orcactl/core/foreign_verbs.h"
 #include "orcactl/core/resource_names.h"
 
 #define SECONDS 2
@@ -34,10 +36,7 @@ static const struct ctl_command *command_named(const char *group, const char *wo
   char name[80];
   if ((size_t)snprintf(name, sizeof name, "%s%s%s", group ? group : "", group ? " " : "", word) >= sizeof name)
     return NULL;
-  for (size_t i = 0; i < ctl_command_count; i++)
-    if (strcmp(ctl_commands[i].name, name) == 0)
-      return &ctl_commands[i];
-  return NULL;
+  return ctl_command_named(foreign_alias_resolve(foreign_aliases, name));
 }
 
 static bool is_below(const struct ctl_command *c, const char *group) {
@@ -161,7 +160,7 @@ static void complete_arguments(struct line *line) {
       complete_names(line, resource_source(c));
     else if (is_below(c, "context"))
       complete_contexts(line);
-  } else if (len == 4 && strncmp(arg, "VERB", len) == 0) {
+  } else if (len && c->run == cmd_help) {
     complete_verbs(line, line->args ? line->first : NULL);
   } else if (len == 4 && strncmp(arg, "FILE", len) == 0) {
     printf(":files\n");
@@ -201,7 +200,7 @@ int complete_print(int argc, char **argv) {
       read_word(&line, argv[i]);
     else
       words_only = true;
-  if (words_only || (line.command && line.args > 1 && strstr(line.command->args, "COMMAND")))
+  if (words_only || (line.command && line.args > 1 && strstr(line.command->args, "COMMAND...")))
     printf(":files\n"); /* for the command to run */
   else if (line.value_of)
     complete_value(&line);

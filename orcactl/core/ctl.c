@@ -1,4 +1,5 @@
 /* What commands tell the user: errors with their exit codes, questions, and results as JSON. */
+#include "common/text_elide.h"
 #include "orcactl/core/ctl.h"
 
 #include <poll.h>
@@ -21,18 +22,18 @@ static void print_error(const struct ctl *ctl, const char *text) {
 }
 
 int ctl_usage(struct ctl *ctl, const char *fmt, ...) {
-  char text[512];
+  char text[2048];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   print_error(ctl, text);
   if (ctl->command) {
     fprintf(stderr, "Usage: ");
     ctl_print_usage(ctl->command, stderr);
-    fprintf(stderr, "; `orcactl %s --help` shows options and examples.\n", ctl->command->name);
+    fprintf(stderr, "\nRun `orcactl %s --help` for options and examples.\n", ctl->command->name);
   } else {
-    fprintf(stderr, "`orcactl --help` lists the verbs.\n");
+    fprintf(stderr, "Run `orcactl help --all` to list all commands.\n");
   }
   return CTL_USAGE;
 }
@@ -51,12 +52,13 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
   switch (err->code) {
   case ERR_UNAUTHENTICATED:
     if (ctl->context.from_environment) {
-      fprintf(stderr, "The request used ORCA_TOKEN, at %s.\n", ctl->context.url);
+      fprintf(stderr, "The request to %s used ORCA_TOKEN.\n", ctl->context.url);
       return CTL_DENIED;
     }
-    fprintf(stderr,
-            "The request used the token of context %s (%s). To use another cluster: `orcactl context list`; to set a new token: `orcactl login`.\n",
-            ctl->context.name, ctl->context.url);
+    fprintf(
+        stderr,
+        "The request used the token of context %s (%s). Run `orcactl login` to enter a new token, or `orcactl context list` to see other clusters.\n",
+        ctl->context.name, ctl->context.url);
     return CTL_DENIED;
   case ERR_DENIED:
     return CTL_DENIED;
@@ -68,7 +70,8 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
     if (ctl->command && strcmp(ctl->command->name, "login") == 0)
       return CTL_UNREACHABLE; /* login prints its own advice */
     if (ctl->unreachable)
-      fprintf(stderr, "Is the cluster running? On its master: `systemctl status orca-apiserver`. Another cluster: --context NAME.\n");
+      fprintf(stderr,
+              "Is the cluster running? Check `systemctl status orca-apiserver` on a master, or select another cluster with --context NAME.\n");
     else
       fprintf(stderr, "Running containers are not affected. Try again in a moment.\n");
     return CTL_UNREACHABLE;
@@ -82,7 +85,7 @@ int ctl_error(struct ctl *ctl, enum err_code code, const char *fmt, ...) {
   char text[2 * sizeof err.msg]; /* err_set() shortens it */
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   err_set(&err, code, "%s", text);
   return ctl_fail(ctl, &err);

@@ -43,6 +43,7 @@ extern const size_t ctl_global_count;
 struct ctl {
   const struct ctl_command *command;
   const char *group;                   /* the first word of a verb, until the second is parsed */
+  const char *alias;                   /* the word that was typed, if it is not the command's name; else NULL */
   int argc;                            /* the arguments: words that are neither verb nor option, and all after "--" */
   char **argv;                         /* points into main()'s array */
   const char *values[CTL_OPTIONS_MAX]; /* the last value of each option */
@@ -160,6 +161,7 @@ int cmd_whatif_node_add(struct ctl *ctl);
 int cmd_whatif_scale(struct ctl *ctl);
 int cmd_rollback(struct ctl *ctl);
 int cmd_rm(struct ctl *ctl);
+int cmd_down(struct ctl *ctl);
 int cmd_run(struct ctl *ctl);
 int cmd_job_list(struct ctl *ctl);
 int cmd_job_run(struct ctl *ctl);
@@ -189,6 +191,7 @@ int cmd_tui(struct ctl *ctl);
 int cmd_doctor(struct ctl *ctl);
 int cmd_logs(struct ctl *ctl);
 int cmd_logs_summarize(struct ctl *ctl); /* logs --summarize */
+int cmd_shell(struct ctl *ctl);
 int cmd_exec(struct ctl *ctl);
 int cmd_drill_address(struct ctl *ctl);
 int cmd_drill_node(struct ctl *ctl);
@@ -243,6 +246,9 @@ int cmd_cert_explain(struct ctl *ctl);
 int cmd_cert_retry(struct ctl *ctl);
 int cmd_cert_renew(struct ctl *ctl);
 int cmd_login(struct ctl *ctl);
+int cmd_logout(struct ctl *ctl);
+int cmd_whoami(struct ctl *ctl);
+int cmd_open(struct ctl *ctl);
 int cmd_web(struct ctl *ctl);
 int cmd_context_list(struct ctl *ctl);
 int cmd_context_use(struct ctl *ctl);
@@ -263,6 +269,7 @@ int cmd_template_list(struct ctl *ctl);
 int cmd_template_source(struct ctl *ctl);
 int cmd_template_show(struct ctl *ctl);
 int cmd_template_add(struct ctl *ctl);
+int cmd_db_list(struct ctl *ctl);
 int cmd_db_create(struct ctl *ctl);
 int cmd_db_status(struct ctl *ctl);
 int cmd_db_switchover(struct ctl *ctl);

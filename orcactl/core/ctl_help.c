@@ -1,10 +1,18 @@
 #include "orcactl/core/ctl_help.h"
 
+#include <assert.h>
+#include <ctype.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orcactl/core/foreign_verbs.h"
 #include "orcactl/terminal/text.h"
 
 #define LEFT 27 /* width of the left column */
+#define COMMON_LEFT 10
+#define USAGE "Usage: orcactl COMMAND [options]"
+#define MORE_HELP "Run `orcactl COMMAND --help` for options and examples."
 
 static unsigned help_width(const struct ctl *ctl) {
   return !ctl->width || ctl->width > 100 ? 100 : ctl->width < 40 ? 40 : ctl->width;
@@ -17,22 +25,23 @@ static void print_text(const struct ctl *ctl, const char *text) {
   buf_free(&b);
 }
 
-static void print_pair(const struct ctl *ctl, const char *left, const char *right) {
-  struct buf b = BUF_INIT((size_t)1 << 16);
-  if (strlen(left) > LEFT)
-    buf_printf(&b, "  %s\n%*s", left, LEFT + 3, "");
+static void print_columns(const struct ctl *ctl, unsigned left_width, const char *left, const char *right) {
+  AUTO_BUF struct buf b = BUF_INIT((size_t)1 << 16);
+  unsigned indent = left_width + 3;
+  if (strlen(left) > left_width)
+    buf_printf(&b, "  %s\n%*s", left, (int)indent, "");
   else
-    buf_printf(&b, "  %-*s ", LEFT, left);
-  text_wrap(right, LEFT + 3, LEFT + 3, help_width(ctl), &b);
+    buf_printf(&b, "  %-*s ", (int)left_width, left);
+
+  text_wrap(right, indent, indent, help_width(ctl), &b);
   puts(buf_str(&b));
-  buf_free(&b);
 }
 
 static void print_option(const struct ctl *ctl, const struct ctl_option *o) {
   char left[64];
   snprintf(left, sizeof left, "%c%c%s--%s%s%s", o->letter ? '-' : ' ', o->letter ? o->letter : ' ', o->letter ? ", " : "  ", o->name,
            ctl_needs_value(o) ? " " : "", o->value ? o->value : "");
-  print_pair(ctl, left, o->help);
+  print_columns(ctl, LEFT, left, o->help);
 }
 
 static void print_globals(const struct ctl *ctl) {
@@ -49,7 +58,7 @@ const char *ctl_sub_verb(const struct ctl_command *c, const char *group) {
 static void print_command(const struct ctl *ctl, const struct ctl_command *c) {
   char left[60];
   snprintf(left, sizeof left, "%s%s%s", c->name, *c->args ? " " : "", c->args);
-  print_pair(ctl, left, c->summary);
+  print_columns(ctl, LEFT, left, c->summary);
 }
 
 void ctl_list_subs(const char *group, struct buf *to) {
@@ -66,7 +75,7 @@ static void print_group(const struct ctl *ctl, const struct ctl_command *head) {
   struct buf b = BUF_INIT((size_t)1 << 16);
   buf_printf(&b, "%s: ", head->summary);
   ctl_list_subs(head->name, &b);
-  print_pair(ctl, head->name, buf_str(&b));
+  print_columns(ctl, LEFT, head->name, buf_str(&b));
   buf_free(&b);
 }
 
@@ -81,38 +90,14 @@ static bool is_grouped(const struct ctl_command *c) {
   return false;
 }
 
-/* The sections of `orcactl --help`, most used first. */
-static const struct {
-  const char *title, *verbs;
-} sections[] = {
-    {"Status and troubleshooting", "status ps explain logs events changes top doctor alerts tui ask"},
-    {"Services",
-     "deploy deploys plan inspect history rollback promote scale restart redeploy stop start pause resume rm undo build env template db generate"},
-    {"Commands, files and jobs", "exec run cp port-forward job queue wasm"},
-    {"Volumes and backups", "volume member backup restore-cluster operations cleanup drill"},
-    {"Git and registries", "git drift export webhooks registry image"},
-    {"Secrets and access", "secrets token keys audit login web context cert"},
-    {"Nodes", "nodes node master setup init join install-service update rebalance whatif"},
-    {"Moving in from other systems", "import adopt"},
-    {"orcactl", "version completion help mcp"},
-};
-
-static bool has_word(const char *words, const char *word) {
-  size_t len = strlen(word);
-  for (const char *at = words; (at = strstr(at, word)); at += len)
-    if ((at == words || at[-1] == ' ') && (at[len] == ' ' || !at[len]))
-      return true;
-  return false;
-}
-
 static void print_section(const struct ctl *ctl, const char *title, const char *verbs) {
   bool headed = false;
   for (size_t i = 0; i < ctl_command_count; i++) {
     const struct ctl_command *c = &ctl_commands[i];
     bool elsewhere = false;
-    for (size_t k = 0; k < sizeof sections / sizeof *sections; k++)
-      elsewhere |= has_word(sections[k].verbs, c->name);
-    if (is_grouped(c) || (verbs ? !has_word(verbs, c->name) : elsewhere))
+    for (size_t k = 0; ctl_sections[k].name; k++)
+      elsewhere |= text_has_word(ctl_sections[k].text, c->name);
+    if (is_grouped(c) || (verbs ? !text_has_word(verbs, c->name) : elsewhere))
       continue;
     if (!headed)
       printf("\n%s:\n", title);
@@ -124,15 +109,58 @@ static void print_section(const struct ctl *ctl, const char *title, const char *
   }
 }
 
+const struct ctl_command *ctl_command_named(const char *name) {
+  for (size_t i = 0; i < ctl_command_count; i++)
+    if (strcmp(ctl_commands[i].name, name) == 0)
+      return &ctl_commands[i];
+  return NULL;
+}
+
+void ctl_list_aliases(const struct ctl_command *c, struct buf *to) {
+  for (const struct foreign_alias *alias = foreign_aliases; alias->word; alias++)
+    if (strcmp(alias->command, c->name) == 0 || ctl_sub_verb(c, alias->command))
+      buf_printf(to, "%s`orcactl %s%s`", to->len ? ", " : "", alias->word, c->name + strlen(alias->command));
+
+  const char *space = strchr(c->name, ' ');
+  for (const struct foreign_alias *alias = foreign_subcommand_aliases; space && alias->word; alias++)
+    if (strcmp(alias->command, space + 1) == 0)
+      buf_printf(to, "%s`orcactl %.*s %s`", to->len ? ", " : "", (int)(space - c->name), c->name, alias->word);
+}
+
+void ctl_help_common(const struct ctl *ctl) {
+  static const char *const common[] = {"setup", "login",   "plan",  "deploy",   "status", "logs",    "explain", "open",
+                                       "shell", "restart", "scale", "rollback", "down",   "secrets", "db",      "backup"};
+
+  puts(USAGE "\n\nCommon commands:");
+  for (size_t i = 0; i < sizeof common / sizeof *common; i++) {
+    const struct ctl_command *c = ctl_command_named(common[i]);
+    assert(c);
+    print_columns(ctl, COMMON_LEFT, c->name, c->summary);
+  }
+
+  putchar('\n');
+  print_text(ctl, "Run `orcactl help --all` for all commands and global options.");
+  print_text(ctl, MORE_HELP);
+}
+
 void ctl_help_all(const struct ctl *ctl) {
-  printf("orcactl VERB [NAME...] [options]\n");
-  for (size_t i = 0; i < sizeof sections / sizeof *sections; i++)
-    print_section(ctl, sections[i].title, sections[i].verbs);
+  puts(USAGE);
+  for (const struct ctl_help_entry *section = ctl_sections; section->name; section++)
+    print_section(ctl, section->name, section->text);
   print_section(ctl, "Other", NULL);
   print_globals(ctl);
-  printf("\n");
-  print_text(ctl, "NAME is a service's name, or PROJECT/NAME where several projects have one. `orcactl VERB --help` shows options and examples.");
-  print_text(ctl, "Exit codes: 0 success, 1 failure, 2 usage error, 3 cluster not reachable, 4 permission denied.");
+
+  puts("\nExit codes:");
+  for (const struct ctl_help_entry *code = ctl_exit_codes; code->name; code++)
+    print_columns(ctl, 2, code->name, code->text);
+
+  for (const struct ctl_help_entry *topic = ctl_topics; topic->name; topic++) {
+    putchar('\n');
+    print_text(ctl, topic->text);
+  }
+
+  putchar('\n');
+  print_text(ctl, MORE_HELP);
 }
 
 static void print_examples(const struct ctl *ctl, const char *examples) {
@@ -150,15 +178,17 @@ static void print_examples(const struct ctl *ctl, const char *examples) {
 }
 
 void ctl_help_one(const struct ctl *ctl, const struct ctl_command *c) {
+  AUTO_FREE char *summary = xasprintf("%c%s.", toupper((unsigned char)*c->summary), c->summary + 1);
+  fputs("Usage: ", stdout);
   ctl_print_usage(c, stdout);
   printf("\n\n");
-  print_text(ctl, c->summary);
+  print_text(ctl, summary);
   if (c->details) {
     printf("\n");
     print_text(ctl, c->details);
   }
   if (c->options[0].name || !c->run)
-    printf("\n");
+    puts(c->run ? "\nOptions:" : "\nCommands:");
   for (size_t i = 0; !c->run && i < ctl_command_count; i++)
     if (ctl_sub_verb(&ctl_commands[i], c->name))
       print_command(ctl, &ctl_commands[i]);
@@ -166,7 +196,7 @@ void ctl_help_one(const struct ctl *ctl, const struct ctl_command *c) {
     print_option(ctl, &c->options[i]);
   print_globals(ctl);
   if (!c->run)
-    printf("\n`orcactl %s VERB --help` shows options and examples.\n", c->name);
+    printf("\nRun `orcactl %s COMMAND --help` for details.\n", c->name);
   else if (c->examples)
     print_examples(ctl, c->examples);
 }

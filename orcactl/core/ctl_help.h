@@ -7,6 +7,20 @@
 #include "common/buf.h"
 #include "orcactl/core/ctl.h"
 
+struct ctl_help_entry {
+  const char *name, *text;
+};
+
+/* Each ends with an empty entry. The text of a section is a space-separated list of its top-level commands. */
+extern const struct ctl_help_entry ctl_sections[], ctl_topics[], ctl_exit_codes[], ctl_variables[], ctl_files[];
+
+/* Returns NULL for an unknown name or an alias. */
+const struct ctl_command *ctl_command_named(const char *name);
+/* Appends the other spellings of a command: "`orcactl apply`, `orcactl up`". */
+void ctl_list_aliases(const struct ctl_command *c, struct buf *to);
+
+/* The everyday commands, on one 80x24 screen. */
+void ctl_help_common(const struct ctl *ctl);
 void ctl_help_all(const struct ctl *ctl);
 void ctl_help_one(const struct ctl *ctl, const struct ctl_command *c);
 /* "orcactl scale [options] NAME N" */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 #include "orcactl/core/ctl_help.h"
@@ -14,11 +15,11 @@
 
 /* Accepted before and after the verb. */
 const struct ctl_option ctl_globals[] = {
-    {"context", 0, "NAME", "the cluster to connect to; default: $ORCA_URL, $ORCA_CONTEXT, then the current context"},
-    {"directory", 'C', "DIR", "the infra directory; default: $ORCA_DIR, then the nearest parent folder with a cluster.toml"},
+    {"context", 0, "NAME", "cluster to connect to (default: $ORCA_URL, $ORCA_CONTEXT, then the current context)"},
+    {"directory", 'C', "DIR", "infra directory (default: $ORCA_DIR, then the nearest directory with a cluster.toml, searching upward)"},
     {"output", 'o', "FORMAT", "output format: table, wide or json"},
-    {"yes", 'y', NULL, "don't ask for confirmation"},
-    {"help", 'h', NULL, "show help for a verb"},
+    {"yes", 'y', NULL, "skip confirmation prompts"},
+    {"help", 'h', NULL, "show help for a command"},
 };
 #define GLOBAL_COUNT (sizeof ctl_globals / sizeof *ctl_globals)
 const size_t ctl_global_count = GLOBAL_COUNT;
@@ -72,12 +73,20 @@ static const char *verb_name(const void *list, size_t i) {
   return NULL;
 }
 
-/* Finds a verb of one word: `orcactl "secrets set"` is invalid. */
-static const struct ctl_command *find_command(const char *name) {
-  for (size_t i = 0; i < ctl_command_count; i++)
-    if (strcmp(ctl_commands[i].name, name) == 0 && !strchr(name, ' '))
-      return &ctl_commands[i];
-  return NULL;
+/* Stricter than ctl_nearest(): among this many commands, most English words are a few edits away from an unrelated one. */
+static const char *correct_typo(const char *word, const char *(*name)(const void *list, size_t i), const void *list) {
+  const char *nearest = ctl_nearest(word, name, list);
+  size_t len = strlen(word);
+  if (!nearest || (len < 5 && *nearest != *word))
+    return NULL;
+
+  unsigned allowed = len >= 8 && *nearest == *word ? 2 : 1;
+  return distance(word, nearest) <= allowed ? nearest : NULL;
+}
+
+/* Finds a command by one word, which may be an alias: `orcactl "secrets set"` is invalid. */
+static const struct ctl_command *find_command(const char *word) {
+  return strchr(word, ' ') ? NULL : ctl_command_named(foreign_alias_resolve(foreign_aliases, word));
 }
 
 /* The valid options: the command's, then the global ones. */
@@ -103,7 +112,7 @@ static int set_output(struct ctl *ctl, const char *value) {
   else if (strcmp(value, "json") == 0)
     ctl->output = CTL_JSON;
   else
-    return ctl_usage(ctl, "-o %s: want table, wide or json", value);
+    return ctl_usage(ctl, "-o %s: expected table, wide or json", value);
   return CTL_OK;
 }
 
@@ -119,7 +128,7 @@ static int set_option(struct ctl *ctl, const struct ctl_option *o, const char *v
   switch (o - ctl_globals) {
   case 0:
     if (!*value) /* from an unset variable: don't use the current context instead */
-      return ctl_usage(ctl, "--context is empty: want a name, as `orcactl context list` shows them");
+      return ctl_usage(ctl, "--context is empty: specify a name from `orcactl context list`");
     ctl->context_name = value;
     break;
   case 1:
@@ -155,9 +164,9 @@ static int parse_long(struct ctl *ctl, int argc, char **argv, int *at, bool *hel
   else if (ctl_needs_value(o) && *at + 1 < argc)
     value = argv[++*at];
   else if (ctl_needs_value(o))
-    return ctl_usage(ctl, "--%s needs a value: --%s %s", o->name, o->name, o->value);
+    return ctl_usage(ctl, "--%s requires a value: --%s %s", o->name, o->name, o->value);
   else if (equals)
-    return ctl_usage(ctl, "--%s takes no value", o->name);
+    return ctl_usage(ctl, "--%s does not take a value", o->name);
   return set_option(ctl, o, value, help);
 }
 
@@ -176,7 +185,7 @@ static int parse_short(struct ctl *ctl, int argc, char **argv, int *at, bool *he
       continue;
     }
     if (!p[1] && *at + 1 >= argc)
-      return ctl_usage(ctl, "-%c needs a value: -%c %s", *p, *p, o->value);
+      return ctl_usage(ctl, "-%c requires a value: -%c %s", *p, *p, o->value);
     return set_option(ctl, o, p[1] ? p + 1 : argv[++*at], help);
   }
   return CTL_OK;
@@ -199,33 +208,39 @@ static const struct ctl_command *find_sub(const char *group, const char *word) {
 }
 
 static int unknown_sub(struct ctl *ctl, const char *group, const char *word) {
-  const char *near = ctl_nearest(word, sub_name, group);
+  const char *advice = foreign_hint_find(group, word), *typed = ctl->alias ? ctl->alias : group;
+  if (advice)
+    return ctl_usage(ctl, "unknown command `%s %s`: %s", typed, word, advice);
+
+  const char *near = correct_typo(word, sub_name, group);
   if (near)
-    return ctl_usage(ctl, "unknown verb `%s %s`: did you mean `%s %s`?", group, word, group, near);
-  struct buf subs = BUF_INIT((size_t)1 << 16);
+    return ctl_usage(ctl, "unknown command `%s %s`: did you mean `%s %s`?", typed, word, group, near);
+
+  AUTO_BUF struct buf subs = BUF_INIT((size_t)1 << 16);
   ctl_list_subs(group, &subs);
-  int rc = subs.len ? ctl_usage(ctl, "unknown verb `%s %s`: want one of %s", group, word, buf_str(&subs))
-                    : ctl_usage(ctl, "`%s` has no verbs of its own: %s", group, word);
-  buf_free(&subs);
-  return rc;
+  if (!subs.len)
+    return ctl_usage(ctl, "unknown command `%s %s`: `%s` has no subcommands", typed, word, group);
+  return ctl_usage(ctl, "unknown command `%s %s`: expected one of %s", typed, word, buf_str(&subs));
+}
+
+static int unknown_command(struct ctl *ctl, const char *word) {
+  const char *advice = foreign_hint_find(NULL, word);
+  if (advice)
+    return ctl_usage(ctl, "unknown command `%s`: %s", word, advice);
+
+  AUTO_FREE char *topic = xstrndup(word, strcspn(word, ":"));
+  const char *near = correct_typo(topic, verb_name, NULL);
+  return near ? ctl_usage(ctl, "unknown command `%s`: did you mean `%s`?", word, near) : ctl_usage(ctl, "unknown command `%s`", word);
 }
 
 /* Parses a word: a verb, the second word of a verb, or an argument. */
-static void take_verb(struct ctl *ctl, const char *verb) {
-  for (size_t i = 0; i < ctl_command_count; i++)
-    if (strcmp(ctl_commands[i].name, verb) == 0) {
-      ctl->command = &ctl_commands[i];
-      ctl->group = sub_name(verb, 0) ? ctl_commands[i].name : NULL;
-    }
-}
-
 static int parse_word(struct ctl *ctl, char *word) {
   const char *group = ctl->group;
   ctl->group = NULL;
   if (group && ctl->command) {
     const struct ctl_command *sub = find_sub(group, word);
-    if (!sub && foreign_subverb_find(word))
-      sub = find_sub(group, foreign_subverb_find(word));
+    if (!sub)
+      sub = find_sub(group, foreign_alias_resolve(foreign_subcommand_aliases, word));
     if (sub) {
       ctl->command = sub;
       return CTL_OK;
@@ -239,20 +254,20 @@ static int parse_word(struct ctl *ctl, char *word) {
     ctl->argv[ctl->argc++] = word;
     return CTL_OK;
   }
-  const struct foreign_verb_find *other = foreign_verb_find(word);
-  if (find_command(word) || (other && other->verb)) {
-    take_verb(ctl, find_command(word) ? word : other->verb);
-    return CTL_OK;
-  }
-  if (other)
-    return ctl_usage(ctl, "there is no verb `%s`: %s", word, other->advice);
-  const char *near = ctl_nearest(word, verb_name, NULL);
-  return near ? ctl_usage(ctl, "unknown verb `%s`: did you mean `%s`?", word, near) : ctl_usage(ctl, "unknown verb `%s`", word);
+
+  ctl->command = find_command(word);
+  if (!ctl->command)
+    return unknown_command(ctl, word);
+
+  const char *name = ctl->command->name;
+  ctl->group = sub_name(name, 0) ? name : NULL;
+  ctl->alias = strcmp(name, word) != 0 ? word : NULL;
+  return CTL_OK;
 }
 
 /* Whether the rest belongs to the command: in `orcactl exec api ls -l`, -l is an option of ls. */
 static bool after_command(const struct ctl *ctl) {
-  return ctl->command && ctl->argc > 1 && strstr(ctl->command->args, "COMMAND");
+  return ctl->command && ctl->argc > 1 && strstr(ctl->command->args, "COMMAND...");
 }
 
 int ctl_parse(struct ctl *ctl, int argc, char **argv, bool *ret_stop) {
@@ -279,7 +294,7 @@ int ctl_parse(struct ctl *ctl, int argc, char **argv, bool *ret_stop) {
     if (ctl->command)
       ctl_help_one(ctl, ctl->command);
     else
-      ctl_help_all(ctl);
+      ctl_help_common(ctl);
     return help ? CTL_OK : CTL_USAGE;
   }
   if (!ctl->command->run && find_sub(ctl->command->name, "list"))
@@ -289,9 +304,9 @@ int ctl_parse(struct ctl *ctl, int argc, char **argv, bool *ret_stop) {
     return CTL_USAGE;
   }
   if (ctl->argc < ctl->command->min_args)
-    return ctl_usage(ctl, "`%s` needs %s", ctl->command->name, ctl->command->args);
+    return ctl_usage(ctl, "`%s` requires %s", ctl->command->name, ctl->command->args);
   if (ctl->command->max_args >= 0 && ctl->argc > ctl->command->max_args)
-    return ctl_usage(ctl, "`%s` has one argument too many: %s", ctl->command->name, ctl->argv[ctl->command->max_args]);
+    return ctl_usage(ctl, "unexpected argument for `%s`: %s", ctl->command->name, ctl->argv[ctl->command->max_args]);
   *ret_stop = false;
   return CTL_OK;
 }
@@ -328,14 +343,15 @@ int cmd_help(struct ctl *ctl) {
       return unknown_sub(ctl, c->name, ctl->argv[1]);
     c = sub;
   }
-  if (ctl->argc && !c) {
-    const char *near = ctl_nearest(ctl->argv[0], verb_name, NULL);
-    return near ? ctl_usage(ctl, "unknown verb `%s`: did you mean `%s`?", ctl->argv[0], near) : ctl_usage(ctl, "unknown verb `%s`", ctl->argv[0]);
-  }
+  if (ctl->argc && !c)
+    return unknown_command(ctl, ctl->argv[0]);
+
   if (c)
     ctl_help_one(ctl, c);
-  else
+  else if (ctl_flag(ctl, "all"))
     ctl_help_all(ctl);
+  else
+    ctl_help_common(ctl);
   return CTL_OK;
 }
 
@@ -356,6 +372,6 @@ char *ctl_infra_dir(struct ctl *ctl, struct err *err) {
   }
   char cwd[PATH_MAX], *dir = given ? xstrdup(given) : getcwd(cwd, sizeof cwd) ? spec_find_infra(cwd) : NULL;
   if (!dir)
-    err_set(err, ERR_NOT_FOUND, "no cluster.toml in this folder or above it: name the infra directory with -C DIR or $ORCA_DIR");
+    err_set(err, ERR_NOT_FOUND, "no cluster.toml found in this directory or its parents: specify the infra directory with -C DIR or $ORCA_DIR");
   return dir;
 }

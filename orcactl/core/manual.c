@@ -1,10 +1,12 @@
 #include "orcactl/core/manual.h"
 
+#include <ctype.h>
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "common/cleanup.h"
 #include "common/daemon/daemon.h"
-#include "orcactl/core/ctl.h"
+#include "orcactl/core/ctl_help.h"
 
 /* Prints text as roff: escapes requests and hyphens, and prints `this` in bold. */
 static void print_text(const char *text) {
@@ -57,42 +59,56 @@ static void print_command(const struct ctl_command *c) {
     print_text(c->args);
   }
   printf("\"\n");
-  print_text(c->summary);
+  putchar(toupper((unsigned char)*c->summary));
+  print_text(c->summary + 1);
   printf(".\n");
   if (c->details) {
     printf(".PP\n");
     print_text(c->details);
     printf("\n");
   }
+
+  AUTO_BUF struct buf aliases = BUF_INIT(4096);
+  ctl_list_aliases(c, &aliases);
+  if (aliases.len) {
+    printf(".PP\nAliases: ");
+    print_text(buf_str(&aliases));
+    printf("\n");
+  }
+
   for (size_t i = 0; i < CTL_OPTIONS_MAX && c->options[i].name; i++)
     print_option(&c->options[i]);
   if (c->examples)
     print_examples(c->examples);
 }
 
+static void print_entries(const char *title, const struct ctl_help_entry *entries) {
+  printf(".SH %s\n", title);
+  for (const struct ctl_help_entry *entry = entries; entry->name; entry++) {
+    printf(".TP\n.B %s\n", entry->name);
+    print_text(entry->text);
+    printf("\n");
+  }
+}
+
 int manual_print(void) {
-  printf(".TH ORCACTL 1 \"\" \"orca " ORCA_VERSION "\" \"orca\"\n"
-         ".SH NAME\norcactl \\- run services in containers on one or more machines\n"
-         ".SH SYNOPSIS\n.B orcactl\n.I VERB\n.RI [ NAME \" ...] [options]\"\n"
-         ".SH DESCRIPTION\nDeploys the infra directory to a cluster, and shows and changes what runs there. It uses the cluster's REST API.\n"
-         "A service is named by \\fINAME\\fR, or by \\fIPROJECT\\fR/\\fINAME\\fR where several projects have one of that name.\n"
-         ".SH OPTIONS\nThese options are accepted before and after the verb.\n");
+  printf(
+      ".TH ORCACTL 1 \"\" \"orca " ORCA_VERSION "\" \"orca\"\n"
+      ".SH NAME\norcactl \\- deploy and manage containers on an orca cluster\n"
+      ".SH SYNOPSIS\n.B orcactl\n.I COMMAND\n.RI [ NAME \" ...] [options]\"\n"
+      ".SH DESCRIPTION\norcactl is the command-line client for orca. It sets up clusters, deploys services and manages them through the REST API.\n"
+      ".SH OPTIONS\nGlobal options can appear before or after the command.\n");
   for (size_t i = 0; i < ctl_global_count; i++)
     print_option(&ctl_globals[i]);
-  printf(".SH VERBS\n");
+  print_entries("ARGUMENTS", ctl_topics);
+
+  printf(".SH COMMANDS\n");
   for (size_t i = 0; i < ctl_command_count; i++)
-    if (ctl_commands[i].run)
-      print_command(&ctl_commands[i]);
-  printf(".SH EXIT STATUS\n0: success. 1: failure. 2: usage error. 3: the cluster is not reachable. 4: permission denied.\n"
-         ".SH ENVIRONMENT\n"
-         ".TP\n.B ORCA_CONTEXT\nThe context to use without \\fB\\-\\-context\\fR.\n"
-         ".TP\n.B ORCA_URL, ORCA_TOKEN, ORCA_CA_HASH\nThe cluster's address, a token and the hash of its CA, in place of a context.\n"
-         ".TP\n.B ORCA_DIR\nThe infra directory to use without \\fB\\-C\\fR.\n"
-         ".TP\n.B ORCA_HOME\nThe folder for contexts and tokens; default: \\fI~/.orca\\fR.\n"
-         ".TP\n.B NO_COLOR\nNo colours.\n"
-         ".SH FILES\n"
-         ".TP\n.I ~/.orca/config.json\nThe contexts.\n"
-         ".TP\n.I ~/.orca/tokens/NAME\nThe token of a context; refused when others can read it.\n"
-         ".SH SEE ALSO\n.BR orca (7),\n.BR orca-apiserver (8)\n");
+    print_command(&ctl_commands[i]);
+
+  print_entries("EXIT STATUS", ctl_exit_codes);
+  print_entries("ENVIRONMENT", ctl_variables);
+  print_entries("FILES", ctl_files);
+  printf(".SH SEE ALSO\n.BR orca (7),\n.BR orca-apiserver (8)\n");
   return CTL_OK;
 }

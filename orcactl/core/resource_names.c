@@ -13,12 +13,13 @@ const struct resource_source *resource_source(const struct ctl_command *c) {
                                       jobs = {"/api/v1/jobs", {"jobs", NULL}, "orcactl job list"},
                                       secrets = {"/api/v1/secrets", {"secrets", NULL}, "orcactl secrets list"},
                                       certificates = {"/api/v1/certificates", {"certificates", NULL}, "orcactl cert list"},
+                                      previews = {"/api/v1/environments", {"environments", NULL}, "orcactl preview list"},
                                       tokens = {"/api/v1/tokens", {"tokens", NULL}, "orcactl token list"};
   static const struct {
     const char *verb;
     const struct resource_source *source;
-  } of[] = {{"ps", &both},         {"inspect", &both}, {"explain", &both}, {"logs", &both},         {"exec", &both},
-            {"secrets", &secrets}, {"job", &jobs},     {"token", &tokens}, {"cert", &certificates}, {"context", NULL}};
+  } of[] = {{"ps", &both},          {"inspect", &both},    {"explain", &both}, {"logs", &both},    {"exec", &both},         {"shell", &both},
+            {"preview", &previews}, {"secrets", &secrets}, {"job", &jobs},     {"token", &tokens}, {"cert", &certificates}, {"context", NULL}};
   if (strncmp(c->args, "NAME", 4) != 0 && strncmp(c->args, "[NAME", 5) != 0)
     return NULL;
   size_t len = strcspn(c->name, " ");
@@ -80,10 +81,10 @@ void resource_names_suggest(struct ctl *ctl, const struct err *err) {
   resource_names_each(source, reply, consider_name, &asked);
   const char *near = ctl_nearest(asked_for, name_at, asked.names);
   if (*asked.project)
-    fprintf(stderr, "Project %s has one: -p %s. ", CLEAN(asked.project), CLEAN(asked.project));
+    fprintf(stderr, "It exists in project %s: add -p %s. ", CLEAN(asked.project), CLEAN(asked.project));
   else if (near)
     fprintf(stderr, "Did you mean %s? ", CLEAN(near));
-  fprintf(stderr, "`%s` lists all.\n", source->verb);
+  fprintf(stderr, "Run `%s` to see the available names.\n", source->verb);
   json_decref(asked.names);
   json_decref(reply);
 }

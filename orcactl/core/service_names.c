@@ -36,11 +36,11 @@ static int read_instance(struct ctl *ctl, char *name, int names) {
   if (!number)
     return CTL_OK;
   if (!takes_instance(ctl->command))
-    return ctl_usage(ctl, "%s.%s is an instance: `%s` is for the whole service, %s", name, number, ctl->command->name, name);
+    return ctl_usage(ctl, "%s.%s is an instance, but `%s` applies to the whole service: specify %s", name, number, ctl->command->name, name);
   if (given && strcmp(given, number) != 0)
-    return ctl_usage(ctl, "--instance %s, but %s.%s: want one of them", given, name, number);
+    return ctl_usage(ctl, "--instance %s conflicts with %s.%s: specify only one", given, name, number);
   if (names > 1)
-    return ctl_usage(ctl, "%s.%s: one instance at a time", name, number);
+    return ctl_usage(ctl, "%s.%s: an instance cannot be combined with other names", name, number);
   ctl_set_option(ctl, "instance", number);
   return CTL_OK;
 }
@@ -49,7 +49,7 @@ int service_names_read(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
   int names = count_names(ctl), rc = CTL_OK;
   if (!ctl->argc && ctl_value(ctl, "instance"))
-    return ctl_usage(ctl, "--instance: of which service? want NAME.NUMBER");
+    return ctl_usage(ctl, "--instance requires a service name");
   for (int i = 0; i < names && rc == CTL_OK; i++) {
     rc = read_instance(ctl, ctl->argv[i], names);
     if (rc == CTL_OK && project && !strchr(ctl->argv[i], '/'))
@@ -67,5 +67,5 @@ int service_names_keep_instance(const struct ctl *ctl, json_t *instances, struct
   }
   return !number || json_array_size(instances)
              ? 0
-             : err_set(err, ERR_NOT_FOUND, "%s has no instance %s: `orcactl ps %s` shows them", ctl->argv[0], number, ctl->argv[0]);
+             : err_set(err, ERR_NOT_FOUND, "%s has no instance %s: run `orcactl ps %s` to list its instances", ctl->argv[0], number, ctl->argv[0]);
 }

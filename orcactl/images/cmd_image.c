@@ -12,12 +12,13 @@
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/images/image_push.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
-/* --project, else the token's only one. Returns the exit code. */
+/* --project, else the token's only one, else the current directory's. Returns the exit code. */
 static int find_project(struct ctl *ctl, char out[64]) {
   const char *given = ctl_value(ctl, "project");
   struct err err;
@@ -25,9 +26,12 @@ static int find_project(struct ctl *ctl, char out[64]) {
   if (!given && api_call(ctl, "GET", "/api/v1/session", NULL, &session, &err) < 0)
     return ctl_fail(ctl, &err);
   const json_t *projects = json_object_get(session, "projects");
-  const char *name = given ? given : json_array_size(projects) == 1 ? json_as_text(json_array_get(projects, 0)) : "";
-  bool valid = spec_name_valid(name);
-  snprintf(out, 64, "%.63s", name);
+  const char *name = given;
+  if (!name)
+    name = json_array_size(projects) == 1 ? json_as_text(json_array_get(projects, 0)) : current_project_name(ctl);
+
+  bool valid = name && spec_name_valid(name);
+  snprintf(out, 64, "%.63s", valid ? name : "");
   json_decref(session);
   return valid ? CTL_OK : ctl_usage(ctl, "an image belongs to a project: want -p PROJECT, of lower case letters, digits and -");
 }

@@ -113,9 +113,8 @@ bool compose_files_are_here(void) {
   return is_compose_folder(".");
 }
 
-int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+static int open_files(struct ctl *ctl, struct local_input *local, struct err *err) {
   const char *files[CTL_GIVEN_MAX];
-  struct local_input local;
   size_t count = 0;
   while (count < CTL_GIVEN_MAX && (files[count] = ctl_value_at(ctl, "file", count)))
     count++;
@@ -126,18 +125,20 @@ int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults
   if (folder)
     files[count++] = folder;
 
-  int rc = local_input_open(&local, ctl, files, count, err) < 0 ? -1 : read_input(ctl, &local.input, ret, faults, err);
-  local_input_close(&local);
-  return rc;
+  return local_input_open(local, ctl, files, count, err);
+}
+
+int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
+  AUTO(local_input_close) struct local_input local = {.folder.fd = -1};
+  return open_files(ctl, &local, err) < 0 ? -1 : read_input(ctl, &local.input, ret, faults, err);
 }
 
 int compose_files_project(struct ctl *ctl, char ret[64], struct err *err) {
-  AUTO_FREE char *folder = compose_files_are_meant(ctl) ? find_compose_folder() : NULL;
-  if (!folder)
+  if (!compose_files_are_meant(ctl))
     return 0;
 
   AUTO(local_input_close) struct local_input local = {.folder.fd = -1};
-  if (local_input_open(&local, ctl, (const char *const[]){folder}, 1, err) < 0)
+  if (open_files(ctl, &local, err) < 0)
     return -1;
   return import_compose_name(&local.input, ret, err) < 0 ? -1 : 1;
 }

@@ -11,7 +11,7 @@ bool compose_files_are_meant(struct ctl *ctl);
 bool compose_files_are_here(void);
 /* -1: faults has lines of the files, or err says what could not be read. */
 int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err);
-/* Finds the name of the Compose project around the current directory. Returns 1, or 0 if there is none. */
+/* Finds the name of the Compose project of --file, or around the current directory. Returns 1, or 0 if there is none. */
 int compose_files_project(struct ctl *ctl, char ret[64], struct err *err);
 /* Removes from the set, with a warning, the Compose settings that a master of an earlier release would reject. */
 void compose_files_fit_master(struct ctl *ctl, struct spec_set *set);

@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/compose_files.h"
+#include "orcactl/infra/project_directory.h"
 #include "orcactl/terminal/text.h"
 
 static bool is_listed(const json_t *list, const char *name) {
@@ -18,13 +19,16 @@ static bool is_listed(const json_t *list, const char *name) {
   return false;
 }
 
-static bool has_arguments(struct ctl *ctl, const char *project) {
+/* Returns NULL on failure: the command reports its own request's error. */
+static json_t *fetch_status(struct ctl *ctl, const char *project) {
   AUTO_FREE char *path = xasprintf("/api/v1/status?project=%s", project);
-  AUTO_JSON json_t *status = NULL;
+  json_t *status = NULL;
   struct err err;
-  if (api_call(ctl, "GET", path, NULL, &status, &err) < 0) /* the command reports its own request's error */
-    return false;
+  return api_call(ctl, "GET", path, NULL, &status, &err) < 0 ? NULL : status;
+}
 
+static bool has_arguments(struct ctl *ctl, const char *project) {
+  AUTO_JSON json_t *status = fetch_status(ctl, project);
   const json_t *services = json_object_get(status, "services"), *jobs = json_object_get(status, "jobs");
   for (int i = 0; i < ctl->argc; i++)
     if (!is_listed(services, ctl->argv[i]) && !is_listed(jobs, ctl->argv[i]))
@@ -56,4 +60,82 @@ void current_project_limit_listing(struct ctl *ctl) {
 
   if (current_project_apply(ctl) && !ctl->argc)
     fprintf(stderr, "note: showing this directory's project, %s; --all-projects shows the whole cluster\n", ctl_value(ctl, "project"));
+}
+
+const char *current_project_name(struct ctl *ctl) {
+  static char project[64];
+  struct err err;
+  int found = project_directory_find(ctl, PROJECT_INSIDE, project, &err);
+  if (found < 0)
+    fprintf(stderr, "warning: ignoring this directory's project: %s\n", CLEAN(err.msg));
+  return found > 0 ? project : NULL;
+}
+
+const char *current_project_if_deployed(struct ctl *ctl) {
+  const char *project = current_project_name(ctl);
+  AUTO_JSON json_t *status = project ? fetch_status(ctl, project) : NULL;
+  return json_array_size(json_object_get(status, "services")) ? project : NULL;
+}
+
+/* Commands such as deploy, status and undelete are absent: for them, a bare name selects the services of all projects. */
+static bool rejects_ambiguous_names(const struct ctl_command *c) {
+  static int (*const handlers[])(struct ctl *) = {
+      cmd_ps,         cmd_inspect,      cmd_explain,  cmd_history,        cmd_scale,         cmd_stop,      cmd_start,         cmd_pause,
+      cmd_resume,     cmd_restart,      cmd_redeploy, cmd_promote,        cmd_rollback,      cmd_rm,        cmd_job_run,       cmd_job_history,
+      cmd_job_stop,   cmd_job_start,    cmd_job_rm,   cmd_whatif_scale,   cmd_logs,          cmd_exec,      cmd_shell,         cmd_cp,
+      cmd_open,       cmd_port_forward, cmd_build,    cmd_member_replace, cmd_backup_create, cmd_db_status, cmd_db_switchover, cmd_db_shell,
+      cmd_db_restore, cmd_db_upgrade,   cmd_db_import};
+  for (size_t i = 0; i < sizeof handlers / sizeof *handlers; i++)
+    if (c->run == handlers[i])
+      return true;
+  return false;
+}
+
+static bool is_bare_name(const struct ctl *ctl, int index) {
+  const char *argument = ctl->argv[index];
+  if (ctl->command->run == cmd_cp)
+    return argument[strcspn(argument, "/:")] == ':';
+  return (index == 0 || strstr(ctl->command->args, "NAME...")) && !strchr(argument, '/');
+}
+
+/* Returns whether the name exists in this project and in another one. */
+static bool is_ambiguous(const struct ctl_command *c, const json_t *status, const char *project, const char *argument) {
+  AUTO_FREE char *name = xstrndup(argument, strcspn(argument, "=.:")); /* web=3, web.1:/path */
+  bool is_job = strncmp(c->name, "job ", 4) == 0 || !is_listed(json_object_get(status, "services"), name);
+
+  bool here = false, elsewhere = false;
+  json_each(one, json_object_get(status, is_job ? "jobs" : "services")) {
+    if (strcmp(json_text(one, "name"), name) != 0)
+      continue;
+
+    if (strcmp(json_text(one, "project"), project) == 0)
+      here = true;
+    else
+      elsewhere = true;
+  }
+  return here && elsewhere;
+}
+
+void current_project_qualify_names(struct ctl *ctl) {
+  bool is_volume = strncmp(ctl->command->args, "VOLUME", 6) == 0;
+  if (ctl_value(ctl, "project") || ctl_flag(ctl, "all-projects") || !(is_volume || rejects_ambiguous_names(ctl->command)))
+    return;
+
+  bool any = false;
+  for (int i = 0; i < ctl->argc; i++)
+    any |= is_bare_name(ctl, i);
+  const char *project = any ? current_project_name(ctl) : NULL;
+  if (!project)
+    return;
+
+  /* The connection is separate because some commands fork. The command reports its own request's error. */
+  AUTO(api_end) struct ctl lookup = {.command = ctl->command, .context_name = ctl->context_name};
+  AUTO_JSON json_t *status = NULL;
+  struct err err;
+  if (!is_volume && api_call(&lookup, "GET", "/api/v1/status", NULL, &status, &err) < 0)
+    return;
+
+  for (int i = 0; i < ctl->argc; i++)
+    if (is_bare_name(ctl, i) && (is_volume || is_ambiguous(ctl->command, status, project, ctl->argv[i])))
+      ctl->argv[i] = xasprintf("%s/%s", project, ctl->argv[i]); /* never freed */
 }

@@ -1,15 +1,20 @@
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/http/http.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/exec_client.h"
 #include "orcactl/terminal/terminal.h"
 
 #define PATH_MAX_BYTES ((size_t)30 << 10)
+#define EXIT_NOT_EXECUTABLE 126
+#define EXIT_NOT_FOUND 127
 
 static void add_query(struct buf *path, const char *key, const char *value) {
   size_t size = 3 * strlen(value) + 1;
@@ -60,15 +65,14 @@ static int check(struct ctl *ctl, size_t *variable_count) {
   return CTL_OK;
 }
 
-static json_t *command(const struct ctl *ctl) {
+static json_t *command(const char *const *words, size_t count) {
   json_t *list = json_array();
-  for (int i = 1; i < ctl->argc; i++)
-    json_array_append_new(list, json_string(ctl->argv[i]));
+  for (size_t i = 0; i < count; i++)
+    json_array_append_new(list, json_string(words[i]));
   return list;
 }
 
-int cmd_exec(struct ctl *ctl) {
-  struct exec_options options = {.stdin_open = ctl_flag(ctl, "stdin"), .tty = ctl_flag(ctl, "tty")};
+static int run_in_container(struct ctl *ctl, const char *const *words, size_t count, struct exec_options options) {
   options.raw = options.tty && options.stdin_open;
   struct err err;
   char base[512];
@@ -78,8 +82,8 @@ int cmd_exec(struct ctl *ctl) {
     return rc;
   if (api_service_path(ctl->argv[0], "/exec", "", base, &err) < 0)
     return ctl_fail(ctl, &err);
-  json_t *cmd = command(ctl), *env = variables(ctl, options.tty);
-  if (json_array_size(cmd) != (size_t)ctl->argc - 1 || json_array_size(env) < variable_count) {
+  json_t *cmd = command(words, count), *env = variables(ctl, options.tty);
+  if (json_array_size(cmd) != count || json_array_size(env) < variable_count) {
     json_decref(cmd);
     json_decref(env);
     return ctl_usage(ctl, "the command and its variables must be UTF-8");
@@ -115,4 +119,33 @@ int cmd_exec(struct ctl *ctl) {
   }
   buf_free(&path);
   return rc;
+}
+
+int cmd_exec(struct ctl *ctl) {
+  struct exec_options options = {.stdin_open = ctl_flag(ctl, "stdin"), .tty = ctl_flag(ctl, "tty")};
+  return run_in_container(ctl, (const char *const *)ctl->argv + 1, (size_t)ctl->argc - 1, options);
+}
+
+int cmd_shell(struct ctl *ctl) {
+  static const char *const shells[] = {"bash", "sh"};
+  AUTO_CLOSE int discard = open("/dev/null", O_WRONLY | O_CLOEXEC);
+  if (discard < 0)
+    return ctl_error(ctl, ERR_IO, "/dev/null: %s", strerror(errno));
+
+  /* Each shell is probed first, because a session also exits with 127 if its last command was mistyped. */
+  struct exec_options probe = {.redirected = true, .in = -1, .out = discard};
+  struct exec_options session = {.stdin_open = true, .tty = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)};
+  for (size_t i = 0; i < sizeof shells / sizeof *shells; i++) {
+    int code = run_in_container(ctl, (const char *const[]){shells[i], "-c", ":"}, 3, probe);
+    if (code == CTL_OK)
+      return run_in_container(ctl, &shells[i], 1, session);
+    if (code != EXIT_NOT_FOUND && code != EXIT_NOT_EXECUTABLE)
+      return code;
+  }
+
+  if (ctl_value(ctl, "user") || ctl_value(ctl, "workdir"))
+    return ctl_error(ctl, ERR_UNPROCESSABLE,
+                     "failed to start bash or sh in %s: check that the image has a shell, and that --user and --workdir exist in it", ctl->argv[0]);
+  return ctl_error(ctl, ERR_UNPROCESSABLE, "%s has neither bash nor sh: run a program directly with `orcactl exec %s -- COMMAND`", ctl->argv[0],
+                   ctl->argv[0]);
 }

@@ -369,6 +369,8 @@ static int follow_all(struct ctl *ctl, const json_t *names) {
 
 int cmd_logs(struct ctl *ctl) {
   current_project_apply(ctl);
+  if (!ctl->argc && !ctl_value(ctl, "project"))
+    ctl_set_option(ctl, "project", current_project_if_deployed(ctl));
 
   const char *project = ctl_value(ctl, "project");
   struct err err;

@@ -218,3 +218,14 @@ int64_t text_time(const char *s) {
     return -1;
   return timegm(&tm);
 }
+
+bool text_has_word(const char *words, const char *word) {
+  size_t len = strlen(word);
+  if (!len || strchr(word, ' '))
+    return false;
+
+  for (const char *at = words; (at = strstr(at, word)); at += len)
+    if ((at == words || at[-1] == ' ') && (at[len] == ' ' || !at[len]))
+      return true;
+  return false;
+}

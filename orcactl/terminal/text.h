@@ -3,6 +3,7 @@
 #ifndef ORCA_ORCACTL_TEXT_H
 #define ORCA_ORCACTL_TEXT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -22,6 +23,9 @@ void text_cut(const char *s, unsigned columns, struct buf *to);
 /* Appends s wrapped to `columns`, between words. The first line already has `used` columns; the others start with `indent` spaces. A line break in s
  * is a space. A word that is wider than a line isn't cut. */
 void text_wrap(const char *s, unsigned used, unsigned indent, unsigned columns, struct buf *to);
+
+/* Returns whether a space-separated list contains the word. */
+bool text_has_word(const char *words, const char *word);
 
 char *text_bytes(uint64_t bytes, char out[16]); /* "1.5Gi" */
 void text_age(int64_t seconds, char out[16]);   /* "3h" */

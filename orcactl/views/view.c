@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/job_view.h"
@@ -81,7 +82,7 @@ void view_say(FILE *to, const char *fmt, ...) {
   char text[2048];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(text, sizeof text, fmt, ap);
+  text_vformat_elided(text, sizeof text, fmt, ap);
   va_end(ap);
   fprintf(to, "%s\n", CLEAN(text));
 }

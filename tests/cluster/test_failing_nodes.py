@@ -181,7 +181,7 @@ def test_a_dead_node_has_no_running_service_and_its_task_runs_elsewhere(m):
         wait_until_told(m, "node-gone.n2", "n2", time.monotonic())
         said = orcactl(m, "status", check=False)
         assert "0/1" in said and "shop/web: its node n2 is unreachable: waiting for that node, which has its data" in said, said
-        assert "receives requests" not in orcactl(m, "explain shop/web")
+        assert "  receiving traffic" not in orcactl(m, "explain shop/web")
         wait_for(lambda: run()["state"] == "running" and run()["node"] != "n2", 90, every=0.5, message="the task runs elsewhere")
         wait_for(lambda: "service-down.shop.web" in orcactl(m, "alerts"), 90, every=1, message="the service's alert")
     finally:

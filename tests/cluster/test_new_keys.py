@@ -41,7 +41,7 @@ def test_new_keys_and_a_new_ca():
         m.n1.sh("orcactl secrets rotate-key")
         ca = json.loads(m.n1.sh("orcactl keys rotate-ca --yes -o json"))["ca_sha256"]
         for node in (m.n2, m.n3):
-            wait_for(lambda n=node: "trusts this CA" in n.sh(f"orcactl context trust {ca}", check=False), message="the new CA is served")
+            wait_for(lambda n=node: "trusts only this CA" in n.sh(f"orcactl context trust {ca}", check=False), message="the new CA is served")
             node.sh("umask 077; orcactl keys fetch")
             assert node.sh("cat /etc/orca/keys/ca.pem") == m.n1.sh("cat /etc/orca/keys/ca.pem")
             assert "can't be used" not in node.sh("journalctl -u orca-agent -u orca-proxy")

@@ -65,7 +65,7 @@ def three(tmp_path_factory):
 
 def test_setup_says_at_once_that_no_certificate_is_ordered(three):
     assert three.first_setup.returncode == 1 and "[acme] email is not set" in three.first_setup.stderr
-    assert "waiting for the certificate" not in three.first_setup.stdout and "the order goes on" not in three.first_setup.stderr
+    assert "waiting for a certificate" not in three.first_setup.stdout and "The order is retried" not in three.first_setup.stderr
 
 
 def test_the_first_master_is_emptied_and_joins_again(three):
@@ -90,10 +90,10 @@ def test_setup_founds_no_cluster_beside_the_servers_that_are_left(three):
         assert refused.returncode == 1 and "master rm" in refused.stderr and f"node add --master root@{m1.address}" in refused.stderr, refused
         assert "purge" not in refused.stderr and not m1.sh("ls /usr/bin/orcactl /etc/orca/node.toml", check=False)
     alone = own.sh(f"orcactl setup root@{m1.address} --domain example.test --email ops@example.test --packages {DEBS}", check=False)
-    assert alone.returncode == 1 and "context example-test leads to another cluster" in alone.stderr, alone
+    assert alone.returncode == 1 and "context example-test points to a different cluster" in alone.stderr, alone
     own.sh(steps(EMPTIED)[0])
     again = run_setup(three)
-    assert again.returncode == 0 and f"root@{m1.address}: joins as a master" in again.stdout, again
+    assert again.returncode == 0 and f"root@{m1.address}: joining as a master" in again.stdout, again
     assert (own.home / "tokens/example-test").read_text() == token
     three_vote(three)
     works(three)

@@ -49,6 +49,6 @@ def test_bare_servers_become_a_cluster(servers, tmp_path):
             wait_for(lambda a=address: subprocess.run(["curl", "-fsS", "--cacert", root, "--resolve", f"hello.example.test:443:{a}", "https://hello.example.test/healthz"],
                                                       capture_output=True, check=False).returncode == 0, 20, every=0.2, message=f"{address} answers over HTTPS")
         again = setup(*addresses)
-        assert again.returncode == 0 and again.stdout.count("is a node already") == 2, again.stdout + again.stderr
+        assert again.returncode == 0 and again.stdout.count("already in the cluster") == 2, again.stdout + again.stderr
         masters = own.sh("orcactl master list").stdout
         assert masters.count("voter") == 2 and masters.count("leader") == 1

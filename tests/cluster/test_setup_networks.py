@@ -79,7 +79,7 @@ def test_all_servers_are_checked_before_one_is_changed(cloud):
     s3.sh("hostname s2")
     refused = run_setup(cloud, cloud.all)
     s3.sh("hostname s3")
-    assert refused.returncode == 1 and f"root@{s3.address}: it would be node s2" in refused.stderr, refused
+    assert refused.returncode == 1 and f"root@{s3.address}: the node name s2 is also used" in refused.stderr, refused
 
     s1.sh("nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in tcp dport 6881 drop'")
     refused = run_setup(cloud, cloud.all)
@@ -178,7 +178,7 @@ def test_a_chosen_network_and_a_range_that_is_taken(cloud):
     (cloud.infra / "cluster.toml").unlink()
     (cloud.infra / "services/shop/service.toml").write_text("not TOML")  # ends it before the example is deployed, which would order a certificate
     stopped = run_setup(cloud, [s1, s2], "--network 10.70.0.0/24")
-    assert stopped.returncode == 1 and "service.toml" in stopped.stderr and "containers get the range 10.224.0.0/11" in stopped.stdout, stopped
+    assert stopped.returncode == 1 and "service.toml" in stopped.stderr and "using 10.224.0.0/11 as the container subnet" in stopped.stdout, stopped
     written = (cloud.infra / "cluster.toml").read_text()
     assert 'listen = ["10.70.0.1:6880"]' in written and '[overlay]\nsubnet = "10.224.0.0/11"\n' in written
     write_infra(cloud, "s3")

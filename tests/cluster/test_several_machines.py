@@ -138,8 +138,8 @@ def test_a_machine_is_drained_and_reboots(machines):
     wait_for(n2.is_off, 120, every=0.2, message="the machine goes down")
     assert len(machines.ready_on("shop")) == 3 and "n2" not in machines.ready_on("shop")
     n2.power_on()
-    wait_for(lambda: "is back" in n1.sh("cat /root/said"), 120, every=0.2, message="the node is back")
-    assert n1.sh("cat /root/said").splitlines() == ["n2: draining", "n2: rebooting", "n2: is back, and takes instances again"]
+    wait_for(lambda: "rebooted" in n1.sh("cat /root/said"), 120, every=0.2, message="the node is back")
+    assert n1.sh("cat /root/said").splitlines() == ["n2: draining", "n2: rebooting", "n2: rebooted and schedulable again"]
 
 
 @pytest.mark.long

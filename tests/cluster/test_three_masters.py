@@ -71,7 +71,7 @@ def test_an_update_fails_no_request(masters):
         loads = [stack.enter_context(Load(n, 4, "shop.test", pause_ms=20)) for n in masters.all]
         said = masters.n1.sh("orcactl update 2>&1", timeout=120)
         stack.pop_all().close()
-    assert sorted(said.splitlines()) == sorted(["All nodes have version 0.1.0-2.", *(f"{n.name}: {what}" for n in masters.all for what in ("installing", "works with the new version"))])
+    assert sorted(said.splitlines()) == sorted(["All nodes are running version 0.1.0-2.", *(f"{n.name}: {what}" for n in masters.all for what in ("installing", "running the new version"))])
     assert versions(masters.n1) == {"n1": "0.1.0-2", "n2": "0.1.0-2", "n3": "0.1.0-2"}
     assert {name: facts for n in masters.all for name, facts in n.containers().items()} == before
     for load in loads:

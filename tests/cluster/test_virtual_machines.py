@@ -145,7 +145,7 @@ def test_a_worker_reboots(pair):
     boot = pair.n2.sh("cat /proc/sys/kernel/random/boot_id")
     in_database(pair, "echo before the reboot >/data/row")
     pair.n2.forget_connection()
-    assert orcactl(pair, "node reboot n2").endswith("n2: is back, and takes instances again")
+    assert orcactl(pair, "node reboot n2").endswith("n2: rebooted and schedulable again")
     assert pair.n2.sh("cat /proc/sys/kernel/random/boot_id") != boot
     wait_until_healthy(pair)
     assert in_database(pair, "/bin/busybox cat /data/row /run/secrets/password") == "before the reboot\nopen sesame"

@@ -42,7 +42,8 @@ lint-format:
 	@{ git diff --name-only --diff-filter=d $(LINTED_COMMIT) -- '*.[ch]' 2>/dev/null || git ls-files '*.[ch]'; } | xargs -r clang-format --dry-run --Werror
 lint-shell:
 	@grep -rlEI --exclude-dir=.git --exclude-dir=build --exclude-dir=.run --exclude-dir=node_modules '^#!.*\b(ba)?sh$$' . | xargs shellcheck
-lint-docs: $(B)/tests/spec-reference
+lint-docs: $(B)/tests/spec-reference $(B)/bin/orcactl
+	@$(B)/bin/orcactl --markdown | diff -u docs/reference/commands.md - || { echo 'docs/reference/commands.md is out of date: run make docs' >&2; false; }
 	@$< | diff -u docs/reference/configuration.md - || { echo 'docs/reference/configuration.md is not what the table of keys says: make docs' >&2; false; }
 TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu17' tidy
 lint-tidy: $(GEN_H)

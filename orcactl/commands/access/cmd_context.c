@@ -25,7 +25,7 @@ int cmd_context_list(struct ctl *ctl) {
     json_array_append_new(list, json_pack("{s:s,s:s,s:b}", "name", name, "url", json_text(one, "url"), "current", current));
   }
   if (ctl->output != CTL_JSON)
-    view_table(ctl, &form, list, "There is no context yet: `orcactl login HOST` connects to a cluster, `orcactl init` creates one\n");
+    view_table(ctl, &form, list, "No contexts. Run `orcactl login HOST` to connect to a cluster, or `orcactl setup` to create one.\n");
   ctl_print_done(ctl, "contexts", list);
   json_decref(all);
   return CTL_OK;
@@ -44,7 +44,7 @@ int cmd_context_rm(struct ctl *ctl) {
   struct err err;
   if (context_remove(ctl->argv[0], &err) < 0)
     return ctl_fail(ctl, &err);
-  ctl_say(ctl, "%s: deleted, with its copy of the token; the token stays valid until `orcactl token rm`\n", ctl->argv[0]);
+  ctl_say(ctl, "Deleted context %s. Its token remains valid until you revoke it with `orcactl token rm`.\n", ctl->argv[0]);
   json_t *left = context_all(&err);
   if (ctl->output != CTL_JSON && *json_text(left, "current"))
     printf("The current context is %s\n", json_text(left, "current"));

@@ -14,7 +14,7 @@ static int fetch_from(const char *url, const char *expected, char **ret_pem, str
   bool valid = sscanf(url, "https://[%255[^]]]:%5[0-9]", host, digits) == 2 || sscanf(url, "https://%255[^:/]:%5[0-9]", host, digits) == 2;
   unsigned long port = valid ? strtoul(digits, NULL, 10) : 0;
   if (!port || port > UINT16_MAX)
-    return err_set(err, ERR_INVALID, "not an address with TLS and a port: %s", url);
+    return err_set(err, ERR_INVALID, "expected an HTTPS URL with a port: %s", url);
   return ca_pin_fetch(host, (uint16_t)port, expected, ret_pem, hash, err);
 }
 
@@ -36,15 +36,15 @@ int cmd_context_trust(struct ctl *ctl) {
   struct err err;
   char *pem = NULL;
   if (!ctl->context_name && environment_context_is_set())
-    return ctl_usage(ctl, "ORCA_URL is set: write the new hash into ORCA_CA_HASH, or name a saved context with --context");
+    return ctl_usage(ctl, "ORCA_URL is set: update ORCA_CA_HASH, or specify a saved context with --context");
   if (context_load(ctl->context_name, &context, &err) < 0)
     return ctl_fail(ctl, &err);
   int rc = *context.ca ? fetch_from_any(&context, hash, &pem, &err)
-                       : err_set(&err, ERR_CONFLICT, "context %s pins no CA, and needs no new hash", context.name);
+                       : err_set(&err, ERR_CONFLICT, "context %s does not pin a CA, so there is no hash to update", context.name);
   if (rc == 0)
     rc = context_replace_ca(context.name, pem, &err);
   if (rc == 0) {
-    ctl_say(ctl, "Context %s trusts this CA, and no other.\n", context.name);
+    ctl_say(ctl, "Context %s now trusts only this CA.\n", context.name);
     ctl_print_done(ctl, "context", json_string(context.name));
   }
   free(pem);

@@ -32,17 +32,18 @@ static void name_of(const char *host, char out[64]) {
 static int accept_ca(struct ctl *ctl, const struct server_address *place, const char *expected, struct context *c, int *code, struct err *err) {
   char *pem = NULL, hash[65], question[512];
   if (!expected && (ctl->yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))) {
-    *code = ctl_usage(
-        ctl, "the CA of %.100s must be confirmed by its hash, not by --yes: give --ca-hash sha256:…, which `orcactl init` printed on the master.",
-        place->host);
+    *code = ctl_usage(ctl,
+                      "the CA of %.100s cannot be confirmed with --yes or without a terminal: pass --ca-hash with the hash that `orcactl keys show` "
+                      "prints on a master",
+                      place->host);
     return -1;
   }
   if (ca_pin_fetch(place->host, place->port, expected, &pem, hash, err) < 0)
     return -1;
   if (!expected) {
     snprintf(question, sizeof question,
-             "The CA of %.100s has the SHA-256 %s.\nDoes it match the hash that `orcactl init` printed on the master? If not, the connection may be "
-             "intercepted.",
+             "The CA of %.100s has the SHA-256 hash %s.\n"
+             "Does it match the hash that `orcactl init` printed on the master? If not, the connection may be intercepted.",
              place->host, hash);
     *code = ctl_confirm(ctl, question);
   }
@@ -63,7 +64,7 @@ static int read_token(struct context *c, struct err *err) {
     rc = err_set(err, ERR_INVALID, len ? "the token is too long" : "no token was given");
   for (size_t i = 0; rc == 0 && i < len; i++)
     if (buf_str(&text)[i] <= ' ' || buf_str(&text)[i] >= 0x7f)
-      rc = err_set(err, ERR_INVALID, "not a token: it contains invalid characters");
+      rc = err_set(err, ERR_INVALID, "the token contains invalid characters");
   if (rc == 0) {
     memcpy(c->token, buf_str(&text), len);
     c->token[len] = 0;
@@ -79,7 +80,8 @@ static int make_context(struct ctl *ctl, const struct server_address *place, con
   else
     name_of(place->host, c->name);
   if (!spec_name_valid(c->name) || (ctl->context_name && strcmp(c->name, ctl->context_name) != 0))
-    return err_set(err, ERR_INVALID, "not a context's name: %s (--context NAME gives another one)", ctl->context_name ? ctl->context_name : c->name);
+    return err_set(err, ERR_INVALID, "invalid context name: %s (choose another with --context NAME)",
+                   ctl->context_name ? ctl->context_name : c->name);
   server_address_url(place, c->url);
   struct context there;
   if (context_load(c->name, &there, NULL) == 0) {
@@ -118,7 +120,7 @@ int cmd_login(struct ctl *ctl) {
   if (rc == 0)
     rc = context_save(&context, true, &err);
   if (rc == 0) {
-    ctl_say(ctl, "Logged in to cluster %s at %s. Context %s is the current one.\n",
+    ctl_say(ctl, "Logged in to cluster %s at %s. The current context is %s.\n",
             CLEAN(*json_text(info, "name") ? json_text(info, "name") : json_text(info, "id")), context.url, context.name);
     ctl_print_done(ctl, "current", json_string(context.name));
   } else if (rc < 0) {
@@ -126,7 +128,7 @@ int cmd_login(struct ctl *ctl) {
     if (not_public.code != ERR_NONE)
       fprintf(stderr, "%s\n", not_public.msg);
     if (code == CTL_UNREACHABLE)
-      fprintf(stderr, "`[api]` of the cluster's cluster.toml says where it listens: `listen`, and `tls` away from the master.\n");
+      fprintf(stderr, "Check `listen` and `tls` under `[api]` in cluster.toml. Remote connections require both.\n");
   }
   json_decref(info);
   context_free(&context);

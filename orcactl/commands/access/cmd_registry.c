@@ -19,7 +19,7 @@ static int registries_path(const struct ctl *ctl, const char *name, char out[102
   const char *project = ctl_value(ctl, "project");
   char at[400] = "", of[200] = "";
   if ((name && http_escape(name, at, sizeof at) < 0) || (project && http_escape(project, of, sizeof of) < 0))
-    return err_set(err, ERR_INVALID, "a name is too long");
+    return err_set(err, ERR_INVALID, "the registry or project name is too long");
   snprintf(out, 1024, "/api/v1/registries%s%s%s%s", name ? "/" : "", at, project ? "?project=" : "", of);
   return 0;
 }
@@ -35,10 +35,10 @@ static int try_login(const char *name, const char *user, const char *password, s
   enum registry_verdict verdict = registry_try_login(&registry, err);
   crypto_wipe(registry.token, sizeof registry.token);
   if (verdict == REGISTRY_UNKNOWN)
-    view_say(stderr, "warning: the login could not be tried from this machine: %s", err->msg);
+    view_say(stderr, "warning: failed to verify the credentials from this machine: %s", err->msg);
   if (verdict != REGISTRY_REFUSES)
     return 0;
-  return err_set(err, ERR_UNPROCESSABLE, "%s refuses this user or password, so nothing was saved; --no-verify saves it without a try", host);
+  return err_set(err, ERR_UNPROCESSABLE, "%s rejected the username or password, so nothing was saved; use --no-verify to skip this check", host);
 }
 
 int cmd_registry_login(struct ctl *ctl) {
@@ -47,15 +47,15 @@ int cmd_registry_login(struct ctl *ctl) {
   char path[1024], prompt[256];
   json_t *body = NULL, *reply = NULL;
   if (!ctl_value(ctl, "username"))
-    return ctl_usage(ctl, "want -u USER, the user's name at the registry");
+    return ctl_usage(ctl, "specify the registry username with -u USER");
   if (ctl_value(ctl, "project") && !*ctl_value(ctl, "project"))
-    return ctl_usage(ctl, "--project is empty: want the name of a project, or none for all");
-  snprintf(prompt, sizeof prompt, "Password of %.80s at %.80s (input is not shown): ", ctl_value(ctl, "username"), ctl->argv[0]);
+    return ctl_usage(ctl, "--project is empty: specify a project, or omit the option for all projects");
+  snprintf(prompt, sizeof prompt, "Password for %.80s at %.80s (input is not shown): ", ctl_value(ctl, "username"), ctl->argv[0]);
   int rc = registries_path(ctl, NULL, path, &err);
   if (rc == 0)
     rc = prompt_hidden(prompt, &password, &err);
   if (rc == 0 && !(body = json_pack("{s:s, s:s, s:s}", "host", ctl->argv[0], "username", ctl_value(ctl, "username"), "password", buf_str(&password))))
-    rc = err_set(&err, ERR_INVALID, "not UTF-8 text: the host, the user or the password");
+    rc = err_set(&err, ERR_INVALID, "the host, username and password must be valid UTF-8");
   if (rc == 0 && !ctl_flag(ctl, "no-verify"))
     rc = try_login(ctl->argv[0], ctl_value(ctl, "username"), buf_str(&password), &err);
   if (rc == 0)
@@ -64,7 +64,7 @@ int cmd_registry_login(struct ctl *ctl) {
   if (rc == 0 && ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else if (rc == 0)
-    printf("%s: saved; the next pull uses it\n", CLEAN(json_text(json_object_get(reply, "registry"), "host")));
+    printf("%s: credentials saved\n", CLEAN(json_text(json_object_get(reply, "registry"), "host")));
   json_decref(reply);
   json_decref(body);
   buf_wipe(&password);
@@ -93,6 +93,6 @@ int cmd_registry_logout(struct ctl *ctl) {
   if (ctl->output == CTL_JSON)
     ctl_print_done(ctl, "removed", json_pack("[s]", ctl->argv[0]));
   else
-    printf("%s: its login is deleted\n", CLEAN(ctl->argv[0]));
+    printf("%s: credentials deleted\n", CLEAN(ctl->argv[0]));
   return CTL_OK;
 }

@@ -27,7 +27,7 @@ static int secrets_path(struct ctl *ctl, const char *name, char out[1024], struc
   const char *project = ctl_value(ctl, "project");
   char at[400] = "", of[200] = "";
   if ((name && (!*name || http_escape(name, at, sizeof at) < 0)) || (project && http_escape(project, of, sizeof of) < 0))
-    return err_set(err, ERR_INVALID, "a name is too long, or empty");
+    return err_set(err, ERR_INVALID, "the secret or project name is empty or too long");
   const char *scope = project ? "?project=" : ctl_flag(ctl, "cluster") ? "?cluster=true" : "";
   snprintf(out, 1024, "/api/v1/secrets%s%s%s%s", name ? "/" : "", at, scope, of);
   return 0;
@@ -52,10 +52,10 @@ static int read_value(struct ctl *ctl, struct buf *value, struct err *err) {
     snprintf(prompt, sizeof prompt, "Value of %.140s (input is not shown): ", ctl->argv[0]);
     return prompt_value(prompt, value, err);
   }
-  fprintf(stderr, "A value in the arguments is visible in the process list and in the shell's history. Without VALUE, orcactl asks for it.\n");
+  fprintf(stderr, "A value passed as an argument is visible in the process list and shell history. Omit VALUE to enter it at a prompt.\n");
   size_t len = strlen(ctl->argv[1]);
   if (buf_add(value, ctl->argv[1], len) < 0)
-    return err_set(err, ERR_TOO_LARGE, "more than %zu bytes", VALUE_MAX);
+    return err_set(err, ERR_TOO_LARGE, "the value exceeds the limit of %zu bytes", VALUE_MAX);
   crypto_wipe(ctl->argv[1], len); /* also removes it from /proc/PID/cmdline */
   return 0;
 }
@@ -64,16 +64,16 @@ static int read_value(struct ctl *ctl, struct buf *value, struct err *err) {
 static int check_scope(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
   if (project && !*project)
-    return ctl_usage(ctl, "--project is empty: want the name of a project, or --all-projects");
+    return ctl_usage(ctl, "--project is empty: specify a project, or use --all-projects");
   if (ctl_flag(ctl, "cluster") && (project || ctl_flag(ctl, "all-projects")))
-    return ctl_usage(ctl, "--cluster and %s: want one of them", project ? "--project" : "--all-projects");
-  return project && ctl_flag(ctl, "all-projects") ? ctl_usage(ctl, "--project and --all-projects: want one of them") : CTL_OK;
+    return ctl_usage(ctl, "--cluster and %s cannot be combined", project ? "--project" : "--all-projects");
+  return project && ctl_flag(ctl, "all-projects") ? ctl_usage(ctl, "--project and --all-projects cannot be combined") : CTL_OK;
 }
 
 static int print_change(struct ctl *ctl, json_t *reply) {
   bool several = json_array_size(json_object_get(reply, "changed")) + json_array_size(json_object_get(reply, "unchanged")) > 1;
   if (!ctl_value(ctl, "project") && !ctl_flag(ctl, "all-projects") && !ctl_flag(ctl, "cluster"))
-    fprintf(stderr, "The services of every project can read %s: `-p PROJECT` is for one project, --all-projects for all without this note.\n",
+    fprintf(stderr, "Services in all projects can read %s. Use `-p PROJECT` to limit access, or --all-projects to hide this warning.\n",
             several ? "these values" : "this value");
   if (ctl->output == CTL_JSON) {
     ctl_print_json(ctl, reply);
@@ -89,7 +89,7 @@ static int print_change(struct ctl *ctl, json_t *reply) {
   json_each(one, json_object_get(reply, "unchanged")) printf("%s: unchanged: it already has this value\n", CLEAN(json_as_text(one)));
   json_each(one, json_object_get(reply, "outdated")) {
     const char *service = CLEAN(json_as_text(one));
-    printf("%s runs with an older value: `orcactl restart %s` applies the new one\n", service, service);
+    printf("%s still uses the previous value: run `orcactl restart %s` to apply the new one\n", service, service);
   }
   return CTL_OK;
 }
@@ -105,7 +105,7 @@ int cmd_secrets_set(struct ctl *ctl) {
   if (rc == 0)
     rc = read_value(ctl, &value, &err);
   if (rc == 0 && value.len > VALUE_MAX)
-    rc = err_set(&err, ERR_TOO_LARGE, "a value has at most %zu KiB", VALUE_MAX >> 10);
+    rc = err_set(&err, ERR_TOO_LARGE, "the value exceeds the limit of %zu KiB", VALUE_MAX >> 10);
   if (rc == 0)
     body = value_json((const uint8_t *)buf_str(&value), value.len);
   if (rc == 0)
@@ -123,7 +123,7 @@ static int add_pair(void *arg, const char *name, const char *value, size_t len, 
   json_t *text = json_stringn(value, len);
   if (!text)
     return err_set(err, ERR_INVALID, "line %u: the value of %s is not UTF-8: save the file as UTF-8", line, name);
-  return json_object_set_new(arg, name, text) < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  return json_object_set_new(arg, name, text) < 0 ? err_set(err, ERR_MEMORY, "out of memory") : 0;
 }
 
 static int read_file(const char *path, struct buf *to, struct err *err) {
@@ -147,7 +147,7 @@ int cmd_secrets_import(struct ctl *ctl) {
   if (check_scope(ctl) != CTL_OK)
     return CTL_USAGE;
   if (!file)
-    return ctl_usage(ctl, "a file is needed: --file .env");
+    return ctl_usage(ctl, "specify the file to import, such as --file .env");
   json_t *values = json_object(), *body = json_pack("{s:O}", "secrets", values), *reply = NULL;
   struct buf content = BUF_INIT(FILE_MAX + 8192);
   int rc = secrets_path(ctl, NULL, path, &err);
@@ -212,7 +212,7 @@ int cmd_secrets_rm(struct ctl *ctl) {
 }
 
 static void print_rotated(struct ctl *ctl, const json_t *reply) {
-  ctl_say(ctl, "Encrypted with the new key %s: %lld %s. The old master.key can decrypt only older backups: create a new backup.\n",
+  ctl_say(ctl, "Re-encrypted with the new key %s: %lld %s. The old master.key can decrypt only older backups. Create a new backup now.\n",
           CLEAN(json_text(reply, "key_id")), json_int(reply, "resealed"), json_int(reply, "resealed") == 1 ? "secret" : "secrets");
 }
 

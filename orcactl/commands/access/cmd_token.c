@@ -29,13 +29,13 @@ int cmd_token_create(struct ctl *ctl) {
   if (ctl_flag(ctl, "join"))
     return token_create_join(ctl);
   if (!name || !role)
-    return ctl_usage(ctl, "want --name NAME and --role admin|deployer|viewer");
+    return ctl_usage(ctl, "specify --name NAME and --role admin|deployer|viewer");
   json_t *body = json_pack("{s:s,s:s,s:o}", "name", name, "role", role, "projects", projects(ctl)), *reply;
   if (body && expires)
     json_object_set_new(body, "expires", json_string(expires));
   struct err err;
   if (!body)
-    return ctl_error(ctl, ERR_INVALID, "not UTF-8 text: a name, a role or a project");
+    return ctl_error(ctl, ERR_INVALID, "the name, role and projects must be valid UTF-8");
   int rc = api_call(ctl, "POST", "/api/v1/tokens", body, &reply, &err);
   json_decref(body);
   if (rc < 0)
@@ -92,5 +92,5 @@ int cmd_token_list(struct ctl *ctl) {
 }
 
 int cmd_token_rm(struct ctl *ctl) {
-  return api_for_each(ctl, "DELETE", &(struct api_collection){"/api/v1/tokens", "the name of a token"}, "", "removed", "revoked");
+  return api_for_each(ctl, "DELETE", &(struct api_collection){"/api/v1/tokens", "a valid token name"}, "", "removed", "revoked");
 }

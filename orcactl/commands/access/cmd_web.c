@@ -12,7 +12,7 @@ json_t *web_link(struct ctl *ctl, struct err *err) {
   json_t *reply = NULL;
   if (api_call(ctl, "POST", "/api/v1/session/link", NULL, &reply, err) < 0) {
     if (err->code == ERR_NOT_FOUND)
-      err_set(err, ERR_UNSUPPORTED, "this master's release makes no links: open %.200s/ and log in with a token", ctl->context.url);
+      err_set(err, ERR_UNSUPPORTED, "the master's version does not support login links: open %.200s/ and log in with a token", ctl->context.url);
     return NULL;
   }
   const char *address = *json_text(reply, "url") ? json_text(reply, "url") : ctl->context.url;
@@ -33,7 +33,7 @@ int cmd_web(struct ctl *ctl) {
   else
     view_say(stdout, "%s", json_text(link, "url"));
   if (ctl->output != CTL_JSON && isatty(STDOUT_FILENO))
-    fputs("It logs in once, within ten minutes, with the rights of this context's token.\n", stderr);
+    fputs("This link works once and expires in 10 minutes. It grants the same permissions as your token.\n", stderr);
   json_decref(link);
   return code;
 }

@@ -28,7 +28,7 @@ static int open_api(struct ctl *ctl, const json_t *place, struct err *err) {
   const char *address = json_text(place, "address");
   struct in6_addr any;
   if (inet_pton(AF_INET, address, &any) != 1 && inet_pton(AF_INET6, address, &any) != 1)
-    return err_set(err, ERR_INVALID, "the master's answer has no address");
+    return err_set(err, ERR_INVALID, "the master's response contains no address");
   json_t *all = json_deep_copy(json_object_get(place, "listen"));
   snprintf(listen, sizeof listen, strchr(address, ':') ? "[%s]:%lld" : "%s:%lld", address, json_int(place, "port"));
   json_array_append_new(all, json_string(listen));
@@ -36,8 +36,7 @@ static int open_api(struct ctl *ctl, const json_t *place, struct err *err) {
   int rc = api_call(ctl, "POST", "/api/v1/deploy", body, NULL, err);
   json_decref(body);
   if (rc == 0)
-    fprintf(stderr, "The API listens on %s now. If your cluster.toml has a section [api], add it there too: listen = [\"%s\"], tls = true\n", listen,
-            listen);
+    fprintf(stderr, "The API now listens on %s. If your cluster.toml has an [api] section, add: listen = [\"%s\"], tls = true\n", listen, listen);
   return rc;
 }
 
@@ -53,11 +52,11 @@ static int make_reachable(struct ctl *ctl, const json_t *place, int *code, struc
   *code = CTL_OK;
   if (is_unreachable(ctl, place))
     return err_set(err, ERR_CONFLICT,
-                   "other machines can't reach this master, since its address is 127.0.0.1. Give it one of this machine's (`ip address` shows them): "
-                   "sudo orcactl node address IP");
+                   "other servers cannot reach this master because its address is 127.0.0.1. Choose an address from `ip address`, then run: sudo "
+                   "orcactl node address IP");
   if (json_flag(place, "open"))
     return 0;
-  snprintf(question, sizeof question, "Other machines can't reach the API yet. Open it on %.100s:%lld, with TLS and tokens?",
+  snprintf(question, sizeof question, "Other servers cannot reach the API yet. Expose it on %.100s:%lld, with TLS and token authentication?",
            json_text(place, "address"), json_int(place, "port"));
   *code = ctl_confirm(ctl, question);
   return *code == CTL_OK ? open_api(ctl, place, err) : 0;
@@ -73,7 +72,7 @@ static json_t *token_body(const struct ctl *ctl, bool master, struct err *err) {
   json_t *body = json_pack("{s:s,s:s,s:I,s:s,s:b}", "name", wanted ? wanted : name, "role", "node", "uses", (json_int_t)count, "expires",
                            expires ? expires : EXPIRES, "masters", master);
   if (!body)
-    err_set(err, ERR_INVALID, "not UTF-8 text: a name or a time");
+    err_set(err, ERR_INVALID, "--name and --expires must be valid UTF-8");
   return body;
 }
 
@@ -109,7 +108,7 @@ static void install_command(const struct ctl *ctl, const json_t *place, const st
   if (!*word->ca_sha256 || !json_flag(place, "packages"))
     return;
   if (server_key(ctl, place, word, pin, &err) < 0) {
-    fprintf(stderr, "Warning: the API does not answer there yet: %s\n", err.msg);
+    fprintf(stderr, "Warning: the API is not reachable at that address yet: %s\n", err.msg);
     return;
   }
   snprintf(out, INSTALL_MAX, "curl -fsSk --pinnedpubkey '%s' https://%s%s%s:%u/api/v1/cluster/install | %ssh -s %s%s", pin, colon ? "[" : "",
@@ -120,10 +119,9 @@ static void install_command(const struct ctl *ctl, const json_t *place, const st
 static int install_over_ssh(const char *target, const char *install, struct err *err) {
   const char *const argv[] = {"ssh", "--", target, "sh", NULL};
   if (!*install)
-    return err_set(
-        err, ERR_UNSUPPORTED,
-        "this master can't install orca on other machines: it has no packages, or only a loopback address. `orcactl token create --join` says "
-        "what to run there");
+    return err_set(err, ERR_UNSUPPORTED,
+                   "this master cannot install orca on other servers because it has no packages or only a loopback address. Run `orcactl token "
+                   "create --join` for manual instructions");
   return run_program_with_input(argv, install, err);
 }
 
@@ -134,7 +132,8 @@ static int join_options(const struct joining_machine *machine, const json_t *pla
   bool follows = machine->master && !machine->public_address && *json_text(place, "public_address");
   bool located = machine->target && (is_public || follows) && server_locate(machine->target, host, reached);
   if (is_public && !located)
-    return err_set(err, ERR_INVALID, "--network public: %s has no address that other machines reach; say it with --address IP", machine->target);
+    return err_set(err, ERR_INVALID, "--network public: %s has no address that other servers can reach; specify one with --address IP",
+                   machine->target);
   const char *address = is_public ? reached : machine->address, *network = is_public ? NULL : machine->network;
   const char *public_address = follows && located ? reached : machine->public_address;
   snprintf(out, OPTIONS_MAX, "%s%s%.45s%s%.50s%s%s%.45s", machine->master ? " --master" : "", address ? " --address " : "", address ? address : "",
@@ -152,7 +151,7 @@ static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, 
     snprintf(word.ca_sha256, sizeof word.ca_sha256, "%s", json_text(place, "ca_sha256"));
   join_word_print(&word, line);
   if (join_word_parse(line, &word, err) < 0)
-    return err_context(err, "the master's answer");
+    return err_context(err, "invalid response from the master");
   bool root = ssh_target && strncmp(ssh_target, "root@", 5) == 0;
   int rc = 0;
   install_command(ctl, place, &word, line, root ? "" : ssh_target ? "sudo -n " : "sudo ", options, install);
@@ -163,8 +162,8 @@ static int use_token(struct ctl *ctl, const json_t *place, const json_t *reply, 
     ctl_print_json(ctl, out);
     json_decref(out);
   } else {
-    fprintf(stderr, *install ? "Run this on the new machine. It installs orca and joins; it is shown only once:\n"
-                             : "Run this on the new machine, where orcactl and orca's package are installed. It is shown only once:\n");
+    fprintf(stderr, *install ? "Run this command on the new server to install orca and join the cluster. It is shown only once:\n"
+                             : "Install the orca packages on the new server, then run this command there. It is shown only once:\n");
     fflush(stderr);
     if (*install)
       puts(install);
@@ -201,7 +200,7 @@ int token_join_machine(struct ctl *ctl, const struct joining_machine *machine) {
 
 int token_create_join(struct ctl *ctl) {
   if (ctl_value(ctl, "role") || ctl_value(ctl, "project"))
-    return ctl_usage(ctl, "--join makes a token that machines join with: it has no other role, and no projects");
+    return ctl_usage(ctl, "--join cannot be combined with --role or --project");
   return token_join_machine(ctl, &(struct joining_machine){.master = ctl_flag(ctl, "master")});
 }
 
@@ -214,7 +213,7 @@ int token_join_check_network(struct ctl *ctl) {
   struct cidr range;
   if (!network || strcmp(network, "public") == 0 || (cidr_parse(network, &range) && !network[strspn(network, "0123456789abcdefABCDEF.:/")]))
     return CTL_OK;
-  return ctl_usage(ctl, "--network %s: want a range like 10.0.0.0/16, or `public`", network);
+  return ctl_usage(ctl, "--network %s: expected a range such as 10.0.0.0/16, or `public`", network);
 }
 
 int cmd_node_add(struct ctl *ctl) {
@@ -224,9 +223,9 @@ int cmd_node_add(struct ctl *ctl) {
                                           .network = ctl_value(ctl, "network"),
                                           .behind_nat = ctl_flag(ctl, "behind-nat")};
   if (!token_join_is_target(machine.target))
-    return ctl_usage(ctl, "%s: want USER@HOST, as for ssh", machine.target);
+    return ctl_usage(ctl, "%s: expected an SSH destination, USER@HOST", machine.target);
   if (machine.address && (machine.network || !socket_address_is_for_others(machine.address)))
-    return ctl_usage(ctl, "--address %s: want an IP address at which other machines reach that one, and no --network beside it", machine.address);
+    return ctl_usage(ctl, "--address %s: must be an IP address that other servers can reach, and cannot be combined with --network", machine.address);
   int code = token_join_check_network(ctl);
   return code == CTL_OK ? token_join_machine(ctl, &machine) : code;
 }

@@ -3,6 +3,7 @@
 
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
@@ -14,9 +15,9 @@ static void certificates_row(struct table *t, const json_t *cert) {
   view_when(json_text(cert, "expires"), expires);
   view_when(json_text(cert, "renews"), renews);
   if (!*error && json_flag(cert, "own"))
-    error = "provided by you: renew it yourself";
+    error = "custom certificate: renew manually";
   if (*error)
-    snprintf(detail, sizeof detail, "%s", error);
+    text_format_elided(detail, sizeof detail, "%s", error);
   else
     snprintf(detail, sizeof detail, "%s%s", *renews ? "renews " : "", renews);
   table_cell(t, TABLE_PLAIN, json_text(cert, "name"));
@@ -52,7 +53,7 @@ static void print_checks(const json_t *checks) {
   json_t *one;
   json_array_foreach(checks, i, one) {
     char text[600];
-    snprintf(text, sizeof text, "%s: %s", json_text(one, "level"), json_text(one, "text"));
+    text_format_elided(text, sizeof text, "%s: %s", json_text(one, "level"), json_text(one, "text"));
     view_line(i ? "" : "checks", text);
   }
 }
@@ -66,7 +67,8 @@ static int request(struct ctl *ctl, const char *method, const char *tail, void (
 }
 
 static void print_ordered(struct ctl *ctl, const json_t *reply) {
-  ctl_say(ctl, "%s is being ordered; see `orcactl cert explain %s`\n", json_text(reply, "name"), json_text(reply, "name"));
+  ctl_say(ctl, "Ordering a certificate for %s. Run `orcactl cert explain %s` to check its status.\n", json_text(reply, "name"),
+          json_text(reply, "name"));
 }
 
 int cmd_cert_retry(struct ctl *ctl) {
@@ -83,16 +85,16 @@ static void explain(struct ctl *ctl, const json_t *reply) {
   view_line("name", json_text(reply, "name"));
   print_services(reply);
   view_line("state", json_text(reply, "state"));
-  view_line("served by", *served_by ? served_by : "no certificate: HTTPS is refused");
+  view_line("served by", *served_by ? served_by : "no certificate: HTTPS is unavailable");
   view_line("issuer", json_text(reply, "issuer"));
   print_time("expires", reply, "expires");
   print_time("renews", reply, "renews");
-  view_line("why then", json_text(reply, "renewal_reason"));
+  view_line("reason", json_text(reply, "renewal_reason"));
   view_line("challenge", json_text(reply, "challenge"));
   print_checks(json_object_get(reply, "checks"));
   view_line("error", json_text(reply, "error"));
-  print_time("next try", reply, "next_try");
-  view_line("to do", json_text(reply, "advice"));
+  print_time("retry", reply, "next_try");
+  view_line("fix", json_text(reply, "advice"));
 }
 
 int cmd_cert_explain(struct ctl *ctl) {

@@ -71,15 +71,15 @@ int cmd_drill_address(struct ctl *ctl) {
   struct in_addr in;
   struct err err;
   if (number < 1 || number > 65535)
-    return ctl_usage(ctl, "--port %s: want a number from 1 to 65535", port);
+    return ctl_usage(ctl, "--port %s: expected a number from 1 to 65535", port);
   if (api_call(ctl, "GET", "/api/v1/cluster/addresses", NULL, &before, &err) < 0)
     return ctl_fail(ctl, &err);
   const char *ip = find_address(json_object_get(before, "addresses"), ctl->argc ? ctl->argv[0] : NULL, &node);
   int rc = -1;
   if (!ip)
-    err_set(&err, ERR_NOT_FOUND, "cluster.toml has no such [[address]]");
+    err_set(&err, ERR_NOT_FOUND, "floating IP not found: check [[address]] in cluster.toml");
   else if (inet_pton(AF_INET, ip, &in) != 1 || !connects(in, (uint16_t)number))
-    err_set(&err, ERR_UNAVAILABLE, "%.60s does not answer on port %ld from here: nothing was tried", ip, number);
+    err_set(&err, ERR_UNAVAILABLE, "%.60s is unreachable on port %ld from this machine, so the drill was not started", ip, number);
   else
     rc = snprintf(path, sizeof path, "/api/v1/cluster/addresses/%.60s/drill", ip) > 0 ? api_call(ctl, "POST", path, NULL, &reply, &err) : -1;
   if (rc == 0) {
@@ -93,8 +93,7 @@ int cmd_drill_address(struct ctl *ctl) {
       ctl_print_done(ctl, "drill",
                      json_pack("{s:s, s:s, s:s, s:I}", "ip", ip, "from", json_text(reply, "node"), "to", there, "longest_ms", (json_int_t)worst));
     else if (rc == 0)
-      view_say(stdout, "%s moved from %s to %s and back. The longest time without a connection was %lld ms.", ip, json_text(reply, "node"), there,
-               (long long)worst);
+      view_say(stdout, "%s moved from %s to %s and back. The longest outage was %lld ms.", ip, json_text(reply, "node"), there, (long long)worst);
   }
   json_decref(before);
   json_decref(reply);
@@ -132,7 +131,7 @@ static int find_down(struct ctl *ctl, json_t *down, struct err *err) {
 static int drain(struct ctl *ctl, const char *node, bool on, struct err *err) {
   char escaped[200], path[300];
   if (http_escape(node, escaped, sizeof escaped) < 0)
-    return err_set(err, ERR_INVALID, "not the name of a node");
+    return err_set(err, ERR_INVALID, "invalid node name");
   snprintf(path, sizeof path, "/api/v1/cluster/nodes/%s/%s", escaped, on ? "drain" : "undrain");
   return api_call(ctl, "POST", path, NULL, NULL, err);
 }
@@ -152,14 +151,15 @@ int cmd_drill_node(struct ctl *ctl) {
   }
   double seconds = (double)(monotonic_ms() - began) / 1000;
   if (drained && drain(ctl, node, false, &undrained) < 0)
-    view_say(stderr, "%s takes no instances: `orcactl node undrain %s` (%s)", node, node, undrained.msg);
+    view_say(stderr, "%s is still drained: run `orcactl node undrain %s` (%s)", node, node, undrained.msg);
   if (rc == 0) {
     unsigned hurt = 0;
-    view_say(stdout, "%lld of %lld instances left %s in %.0f s; it takes instances again.", had - left, had, node, seconds);
+    view_say(stdout, "%lld of %lld instances left %s in %.0f s. The node is schedulable again.", had - left, had, node, seconds);
     if (left)
-      view_say(stdout, "%lld stayed: they have a volume there, or fit nowhere else. `orcactl whatif node-down %s` says which.", left, node);
+      view_say(stdout, "%lld could not move because they use a local volume or fit on no other node. Run `orcactl whatif node-down %s` for details.",
+               left, node);
     json_object_foreach(down, name, value) if (!json_object_get(before, name)) {
-      view_say(stdout, "%s had no ready instance meanwhile", name);
+      view_say(stdout, "%s was unavailable during the drill", name);
       hurt++;
     }
     rc = left || hurt ? 1 : 0;
@@ -212,7 +212,7 @@ static int prove(struct ctl *ctl, const char *id, json_t **ret, struct err *err)
     if (over)
       return 0;
   }
-  return err_set(err, ERR_TIMEOUT, "backup %.100s was not proven within an hour", id);
+  return err_set(err, ERR_TIMEOUT, "verification of backup %.100s timed out after one hour", id);
 }
 
 int cmd_drill_backup(struct ctl *ctl) {
@@ -230,9 +230,9 @@ int cmd_drill_backup(struct ctl *ctl) {
     const char *summary = json_text(result, "summary");
 
     if (*why)
-      view_say(stdout, "%s: the backup of %s can't be restored: %s", name, WHEN(json_text(backup, "ended")), why);
+      view_say(stdout, "%s: the backup from %s cannot be restored: %s", name, WHEN(json_text(backup, "ended")), why);
     else
-      view_say(stdout, "%s: the backup of %s can be restored%s%s", name, WHEN(json_text(backup, "ended")), *summary ? ": " : "", summary);
+      view_say(stdout, "%s: the backup from %s can be restored%s%s", name, WHEN(json_text(backup, "ended")), *summary ? ": " : "", summary);
     fflush(stdout);
     failed += *why != 0;
   }

@@ -25,7 +25,7 @@ static int change(struct ctl *ctl, const char *method, const char *tail, const c
   struct err err;
   char escaped[256], path[512];
   json_t *reply;
-  int rc = http_escape(ctl->argv[0], escaped, sizeof escaped) < 0 ? err_set(&err, ERR_INVALID, "not the name of a master: %.80s", ctl->argv[0]) : 0;
+  int rc = http_escape(ctl->argv[0], escaped, sizeof escaped) < 0 ? err_set(&err, ERR_INVALID, "invalid master name: %.80s", ctl->argv[0]) : 0;
   snprintf(path, sizeof path, "/api/v1/cluster/masters/%s%s", escaped, tail);
   if (rc < 0 || api_call(ctl, method, path, NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
@@ -37,9 +37,9 @@ static int change(struct ctl *ctl, const char *method, const char *tail, const c
 }
 
 int cmd_master_promote(struct ctl *ctl) {
-  return change(ctl, "POST", "/promote", "promoted", "its store votes");
+  return change(ctl, "POST", "/promote", "promoted", "promoted to voter");
 }
 
 int cmd_master_rm(struct ctl *ctl) {
-  return change(ctl, "DELETE", ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed, and its keys are revoked");
+  return change(ctl, "DELETE", ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed; keys revoked");
 }

@@ -5,22 +5,22 @@
 #include "common/alloc.h"
 #include "orcactl/core/api.h"
 
-static const struct api_collection nodes = {"/api/v1/cluster/nodes", "the name of a node"};
+static const struct api_collection nodes = {"/api/v1/cluster/nodes", "a valid node name"};
 
 int cmd_node_drain(struct ctl *ctl) {
-  return api_for_each(ctl, "POST", &nodes, "/drain", "draining", "drains: its instances move to other nodes");
+  return api_for_each(ctl, "POST", &nodes, "/drain", "draining", "draining; instances are moving to other nodes");
 }
 
 int cmd_node_undrain(struct ctl *ctl) {
-  return api_for_each(ctl, "POST", &nodes, "/undrain", "undrained", "takes instances again");
+  return api_for_each(ctl, "POST", &nodes, "/undrain", "undrained", "schedulable again");
 }
 
 int cmd_node_accept(struct ctl *ctl) {
-  return api_for_each(ctl, "POST", &nodes, "/accept", "accepted", "counts with what it shows now");
+  return api_for_each(ctl, "POST", &nodes, "/accept", "accepted", "reported capacity accepted");
 }
 
 int cmd_node_rm(struct ctl *ctl) {
-  return api_for_each(ctl, "DELETE", &nodes, ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed, and its keys are revoked");
+  return api_for_each(ctl, "DELETE", &nodes, ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed; keys revoked");
 }
 
 int cmd_node_label(struct ctl *ctl) {
@@ -33,7 +33,7 @@ int cmd_node_label(struct ctl *ctl) {
     bool removes = !equals && len > 1 && ctl->argv[i][len - 1] == '-';
     if (!removes && (!equals || equals == ctl->argv[i])) {
       json_decref(labels);
-      return ctl_usage(ctl, "%s: want KEY=VALUE, or KEY- to remove a label", ctl->argv[i]);
+      return ctl_usage(ctl, "%s: expected KEY=VALUE, or KEY- to remove a label", ctl->argv[i]);
     }
     char *key = xstrndup(ctl->argv[i], removes ? len - 1 : (size_t)(equals - ctl->argv[i]));
     json_object_set_new(labels, key, removes ? json_null() : json_string(equals + 1));

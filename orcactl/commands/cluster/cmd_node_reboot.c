@@ -4,6 +4,7 @@
 
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -16,8 +17,8 @@ static bool read_state(struct ctl *ctl, const char *name, char state[16], char e
   json_each(node, json_object_get(reply, "nodes")) if (strcmp(json_text(node, "name"), name) == 0) {
     const json_t *reboot = json_object_get(node, "reboot");
     snprintf(state, 16, "%s", json_text(reboot, "state"));
-    snprintf(error, 300, "%s", json_text(reboot, "error"));
-    snprintf(wait, 400, "%s", json_text(reboot, "waits_for"));
+    text_format_elided(error, 300, "%s", json_text(reboot, "error"));
+    text_format_elided(wait, 400, "%s", json_text(reboot, "waits_for"));
   }
   json_decref(reply);
   return true;
@@ -27,14 +28,14 @@ static int reboot_one(struct ctl *ctl, const char *name) {
   char escaped[256], path[400], state[16] = "", last[16] = "", error[300] = "", wait[400] = "", last_wait[400] = "";
   struct err err;
   if (http_escape(name, escaped, sizeof escaped) < 0)
-    return ctl_usage(ctl, "not the name of a node: %.80s", name);
+    return ctl_usage(ctl, "invalid node name: %.80s", name);
   snprintf(path, sizeof path, "/api/v1/cluster/nodes/%s/reboot", escaped);
   if (api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   while (strcmp(state, "done") != 0 && strcmp(state, "failed") != 0) {
     if (read_state(ctl, name, state, error, wait) && strcmp(state, last) != 0) {
       if (ctl->output != CTL_JSON && strcmp(state, "failed") != 0)
-        printf("%s: %s\n", name, strcmp(state, "done") == 0 ? "is back, and takes instances again" : state);
+        printf("%s: %s\n", name, strcmp(state, "done") == 0 ? "rebooted and schedulable again" : state);
       fflush(stdout);
       snprintf(last, sizeof last, "%s", state);
     }
@@ -47,7 +48,7 @@ static int reboot_one(struct ctl *ctl, const char *name) {
   }
   if (strcmp(state, "done") == 0)
     return CTL_OK;
-  return ctl_error(ctl, ERR_INTERNAL, "%s: %s%s", name, error, strncmp(error, "not begun", 9) == 0 ? "" : "; it stays drained");
+  return ctl_error(ctl, ERR_INTERNAL, "%s: %s%s", name, error, strncmp(error, "not begun", 9) == 0 ? "" : "; the node remains drained");
 }
 
 int cmd_node_reboot(struct ctl *ctl) {

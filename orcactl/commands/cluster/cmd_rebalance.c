@@ -7,11 +7,11 @@
 
 static void print_moves(struct ctl *ctl, const json_t *reply) {
   bool dry = ctl_flag(ctl, "dry-run");
-  const json_t *moves = json_object_get(reply, "moves");
+  const json_t *moves = json_object_get(reply, "is moving");
   if (!json_array_size(moves))
     view_say(stdout, "Nothing to move: %s.", json_text(reply, "reason"));
   json_each(move, moves) {
-    view_say(stdout, "%s %s from %s to %s (%s)", json_text(move, "instance"), dry ? "would move" : "moves", json_text(move, "from"),
+    view_say(stdout, "%s %s from %s to %s (%s)", json_text(move, "instance"), dry ? "would move" : "is moving", json_text(move, "from"),
              json_text(move, "to"), BYTES(json_int(move, "memory")));
   }
 }

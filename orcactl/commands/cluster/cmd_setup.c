@@ -12,6 +12,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec_table.h"
+#include "common/text_elide.h"
 #include "orcactl/commands/access/cmd_web.h"
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/connect/context.h"
@@ -40,19 +41,19 @@ static bool is_email(const char *text) {
 static int check_arguments(struct ctl *ctl) {
   const char *domain = ctl_value(ctl, "domain"), *email = ctl_value(ctl, "email");
   if (!domain || !email)
-    return ctl_usage(ctl, "want --domain example.com and --email ops@example.com");
+    return ctl_usage(ctl, "--domain and --email are required");
   if (spec_check_host(domain) || *domain == '*' || !strchr(domain, '.'))
-    return ctl_usage(ctl, "--domain %s: want a name like example.com", domain);
+    return ctl_usage(ctl, "--domain %s: expected a domain such as example.com", domain);
   if (!is_email(email))
-    return ctl_usage(ctl, "--email %s: want an address like ops@example.com", email);
+    return ctl_usage(ctl, "--email %s: expected an address such as ops@example.com", email);
   if ((size_t)ctl->argc > CLUSTER_SERVERS_MAX)
-    return ctl_usage(ctl, "a cluster has at most %u nodes", CLUSTER_SERVERS_MAX);
+    return ctl_usage(ctl, "a cluster can have at most %u nodes", CLUSTER_SERVERS_MAX);
   for (int i = 0; i < ctl->argc; i++) {
     if (!token_join_is_target(ctl->argv[i]))
-      return ctl_usage(ctl, "%s: want USER@HOST, as for ssh", ctl->argv[i]);
+      return ctl_usage(ctl, "%s: expected an SSH destination, USER@HOST", ctl->argv[i]);
     for (int j = 0; j < i; j++)
       if (strcmp(ctl->argv[i], ctl->argv[j]) == 0)
-        return ctl_usage(ctl, "%s is there twice", ctl->argv[i]);
+        return ctl_usage(ctl, "%s is listed twice", ctl->argv[i]);
   }
   return token_join_check_network(ctl);
 }
@@ -77,7 +78,7 @@ static int find_packages(const struct ctl *ctl, char out[PATH_MAX], struct err *
     snprintf(out, PATH_MAX, "%s", given);
   else if (!*out && access(carried, R_OK) == 0)
     snprintf(out, PATH_MAX, "%s", carried);
-  return *out ? 0 : err_set(err, ERR_NOT_FOUND, "where are orca's packages? --packages takes the address of a repository (https://…), or a folder");
+  return *out ? 0 : err_set(err, ERR_NOT_FOUND, "orca packages not found: specify a repository URL or a directory with --packages");
 }
 
 /* ---- the cluster ---- */
@@ -117,7 +118,7 @@ static int log_in(struct ctl *ctl, const struct server *first, const struct serv
   /* The proxy opens the address a moment after the API has accepted it. */
   for (int tries = 0; rc == 0 && use_context(ctl, &context, id, err) < 0; tries++) {
     if (tries == 100)
-      rc = err_context(err, "its API does not answer at %s; is port 6880 open?", context.url);
+      rc = err_context(err, "the API is unreachable at %s (check that port 6880 is open)", context.url);
     nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
   }
   context_free(&context);
@@ -138,11 +139,10 @@ static int use_saved_context(struct ctl *ctl, const struct server *node, struct 
   bool same = node && (answers ? strcmp(id, node->cluster_id) == 0 : *node->ca && strcmp(json_text(saved, "ca"), node->ca) == 0);
   int rc = answers;
   if (saved && !same)
-    rc = err_set(
-        err, ERR_CONFLICT,
-        "context %s leads to another cluster than that of these servers (%.150s), and may have its only token. Nothing was changed. Give this "
-        "one a name of its own, --context NAME; if that cluster is gone for good: `orcactl context rm %s`",
-        name, json_text(saved, "url"), name);
+    rc = err_set(err, ERR_CONFLICT,
+                 "context %s points to a different cluster (%.150s) and may hold its only token. Nothing was changed. Choose another name with "
+                 "--context NAME or, if that cluster no longer exists, run `orcactl context rm %s`",
+                 name, json_text(saved, "url"), name);
   context_free(&context);
   json_decref(all);
   return rc;
@@ -153,10 +153,10 @@ static int find_node(const struct ctl *ctl, const struct server *servers, const 
   const struct server *node = NULL;
   for (int i = 0; i < ctl->argc; i++) {
     if (servers[i].is_node && node && strcmp(node->cluster_id, servers[i].cluster_id) != 0)
-      return err_set(err, ERR_CONFLICT,
-                     "%.100s and %.100s are nodes of different clusters (%s and %s). Nothing was changed. Name only the servers of one cluster, and "
-                     "empty ones",
-                     node->target, servers[i].target, node->cluster_id, servers[i].cluster_id);
+      return err_set(
+          err, ERR_CONFLICT,
+          "%.100s and %.100s belong to different clusters (%s and %s). Nothing was changed. Specify only new servers and nodes of a single cluster",
+          node->target, servers[i].target, node->cluster_id, servers[i].cluster_id);
     if (servers[i].is_node && !node)
       node = &servers[i];
   }
@@ -172,7 +172,7 @@ static int check_packages(const struct ctl *ctl, const struct server *servers, c
     return -1;
   for (int i = 0; i < ctl->argc; i++)
     if (!server_packages_fit(from, servers[i].architecture))
-      return err_set(err, ERR_NOT_FOUND, "%.200s: no packages of orca for %s, which %.100s has: `make deb ARCH=%s` makes them", from,
+      return err_set(err, ERR_NOT_FOUND, "%.200s has no orca packages for %s, the architecture of %.100s: build them with `make deb ARCH=%s`", from,
                      servers[i].architecture, servers[i].target, servers[i].architecture);
   return 0;
 }
@@ -181,12 +181,12 @@ static void say_plan(const struct ctl *ctl, const struct server *servers, const 
   char text[400];
   for (int i = 0; i < ctl->argc; i++) {
     const struct server_network *network = &servers[i].network;
-    snprintf(text, sizeof text, "other nodes reach it at %s%s", network->address, network_is_behind_nat(network) ? ", through NAT" : "");
+    snprintf(text, sizeof text, "advertising %s to other nodes%s", network->address, network_is_behind_nat(network) ? ", through NAT" : "");
     say(ctl, servers[i].target, text);
   }
   if (overlay->wireguard)
     say(ctl, "", "traffic between nodes is encrypted with WireGuard ([overlay] encrypt), on UDP port 6886");
-  snprintf(text, sizeof text, "containers get the range %s ([overlay] subnet), since %.200s", overlay->subnet, overlap);
+  snprintf(text, sizeof text, "using %s as the container subnet ([overlay] subnet) because %.200s", overlay->subnet, overlap);
   if (*overlap)
     say(ctl, "", text);
 }
@@ -205,7 +205,7 @@ static int found_cluster(struct ctl *ctl, struct server *servers, struct err *er
     if (server_install(first, from, err) < 0)
       return err_context(err, "%s", first->target);
   }
-  say(ctl, first->target, "becomes the first master");
+  say(ctl, first->target, "initializing the first master");
   return log_in(ctl, first, &overlay, err);
 }
 
@@ -227,16 +227,15 @@ static int check_membership(const struct server *server, const json_t *nodes, st
   }
   bool master = strcmp(json_text(record, "role"), "master") == 0;
   if (record && !server->is_node)
-    return err_set(
-        err, ERR_CONFLICT,
-        "%.100s is empty, but the cluster still has it as %s %s: was it reinstalled? Nothing was changed. Remove it, then let it join again: "
-        "`orcactl %s rm %s`, `orcactl node add %s%.100s`",
-        server->target, master ? "master" : "node", json_text(record, "name"), master ? "master" : "node", json_text(record, "name"),
-        master ? "--master " : "", server->target);
+    return err_set(err, ERR_CONFLICT,
+                   "%.100s has no orca data but is still registered as %s %s; it may have been reinstalled. Nothing was changed. To add it again, "
+                   "run `orcactl %s rm %s`, then `orcactl node add %s%.100s`",
+                   server->target, master ? "master" : "node", json_text(record, "name"), master ? "master" : "node", json_text(record, "name"),
+                   master ? "--master " : "", server->target);
   if (!record && server->is_node)
     return err_set(err, ERR_CONFLICT,
-                   "%.100s has the files of node %s, which the cluster does not have. Nothing was changed. If it was removed and shall join again, "
-                   "delete orca's files there first: apt-get purge orca-master orca-worker orca-common",
+                   "%.100s has leftover files from node %s, which is not in the cluster. Nothing was changed. To add the server again, first run "
+                   "this command on it: apt-get purge orca-master orca-worker orca-common",
                    server->target, server->name);
   return 0;
 }
@@ -250,12 +249,11 @@ static int open_cluster(struct ctl *ctl, struct server *servers, const struct se
   if (!node)
     return found_cluster(ctl, servers, err);
   if (!connected && node != &servers[0])
-    return err_set(
-        err, ERR_CONFLICT,
-        "%.80s is a node of a cluster, so %.80s founds none, and no context here reaches that cluster. Nothing was changed. Log in to one of "
-        "its masters (`orcactl login`). If the empty server was a master: `orcactl master rm NAME`, `orcactl node add --master %.80s`. "
-        "See docs/cluster/recovery.md",
-        node->target, servers[0].target, servers[0].target);
+    return err_set(err, ERR_CONFLICT,
+                   "%.80s already belongs to a cluster that no saved context can reach, so no new cluster was created on %.80s. Nothing was changed. "
+                   "Log in to a master with `orcactl login`. If the empty server was a master, run `orcactl master rm NAME`, then `orcactl node add "
+                   "--master %.80s`. See docs/cluster/recovery.md",
+                   node->target, servers[0].target, servers[0].target);
   if ((!connected && log_in(ctl, node, &(struct server_overlay){0}, err) < 0) || api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
     return -1;
   int rc = 0;
@@ -276,13 +274,13 @@ static int add_server(struct ctl *ctl, const struct server *server, bool master)
                                           .behind_nat = planned && network_is_behind_nat(network),
                                           .public_address = planned && master ? network_public_address(network) : NULL};
   if (server->is_node) {
-    say(ctl, server->target, "is a node already");
+    say(ctl, server->target, "already in the cluster");
     return CTL_OK;
   }
-  say(ctl, server->target, master ? "joins as a master" : "joins");
+  say(ctl, server->target, master ? "joining as a master" : "joining");
   int rc = token_join_machine(ctl, &machine);
   if (rc != CTL_OK)
-    view_say(stderr, "orcactl: %s did not join. Run the same command again when the cause is removed", server->target);
+    view_say(stderr, "orcactl: %s failed to join. Fix the error, then run the same command again", server->target);
   return rc;
 }
 
@@ -341,11 +339,7 @@ static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
     return -1;
   struct buf settings = BUF_INIT(65536);
   buf_printf(&settings,
-             "[cluster]\n"
-             "name = \"production\"\n"
-             "domain = \"%s\"                 # the API and the web page: https://orca.%s/\n\n"
-             "[acme]\n"
-             "email = \"%s\"\n",
+             "[cluster]\nname = \"production\"\ndomain = \"%s\"                 # API and web UI: https://orca.%s/\n\n[acme]\nemail = \"%s\"\n",
              domain, domain, ctl_value(ctl, "email"));
   int rc = print_network(ctl, &settings, err);
   if (rc == 0) /* last: with it, nothing is written again */
@@ -358,9 +352,9 @@ static int deploy(const struct ctl *ctl, const char *dir, struct err *err) {
   const char *const argv[] = {"/proc/self/exe", "-C", dir, "--context", ctl->context.name, "deploy", NULL};
   if (run_program(argv, err) == 0)
     return 0;
-  return err->sys_errno ? -1
-                        : err_set(err, err->code,
-                                  "the cluster runs, but the deploy of %.200s has failed. Remove the cause above, then run `orcactl deploy`", dir);
+  return err->sys_errno
+             ? -1
+             : err_set(err, err->code, "the cluster is running, but deploying %.200s failed. Fix the error above, then run `orcactl deploy`", dir);
 }
 
 /* Waits for the certificates of all services, and says what it waits for. Fails at once for a name for which none is ordered. */
@@ -377,7 +371,7 @@ static int wait_for_certificates(struct ctl *ctl, struct err *err) {
       if (!*json_text(one, "service") || strcmp(json_text(one, "state"), "valid") == 0 || (*name && !none))
         continue;
       snprintf(name, sizeof name, "%s", json_text(one, "name"));
-      snprintf(why, sizeof why, "%s", json_text(one, "error"));
+      text_format_elided(why, sizeof why, "%s", json_text(one, "error"));
       ordered = !none;
     }
     if (!*name)
@@ -390,16 +384,16 @@ static int wait_for_certificates(struct ctl *ctl, struct err *err) {
     if (!*name)
       return 0;
     if (!ordered)
-      return err_set(err, ERR_CONFLICT, "the cluster runs, but no certificate is ordered for %s: %s. Change that, then run `orcactl deploy`", name,
-                     why);
+      return err_set(err, ERR_CONFLICT, "the cluster is running, but no certificate was ordered for %s: %s. Fix this, then run `orcactl deploy`",
+                     name, why);
     char news[sizeof said];
-    snprintf(news, sizeof news, "waiting for the certificate of %s%s%s", name, *why ? ": " : "", why);
+    text_format_elided(news, sizeof news, "waiting for a certificate for %s%s%s", name, *why ? ": " : "", why);
     if (strcmp(news, said) != 0)
       say(ctl, "", news);
     memcpy(said, news, sizeof said);
     if (seconds == CERTIFICATE_SECONDS)
-      return err_set(err, ERR_TIMEOUT, "%s has no certificate yet%s%s. `orcactl cert explain %s` says what to do; the order goes on by itself", name,
-                     *why ? ": " : "", why, name);
+      return err_set(err, ERR_TIMEOUT, "%s has no certificate yet%s%s. The order is retried automatically; run `orcactl cert explain %s` for details",
+                     name, *why ? ": " : "", why, name);
     nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
   }
 }
@@ -410,8 +404,8 @@ static int check_name(const struct server *servers, int index, struct err *err) 
   const struct server *server = &servers[index];
   for (int i = 0; i < index; i++)
     if (strcmp(servers[i].name, server->name) == 0 && !(servers[i].is_node && server->is_node))
-      return err_set(err, ERR_CONFLICT, "it would be node %s, as %.100s: give one another host name (hostnamectl set-hostname NAME)", server->name,
-                     servers[i].target);
+      return err_set(err, ERR_CONFLICT, "the node name %s is also used by %.100s: change one hostname with `hostnamectl set-hostname NAME`",
+                     server->name, servers[i].target);
   return 0;
 }
 
@@ -441,10 +435,10 @@ static void say_link(struct ctl *ctl) {
   struct err err;
   json_t *link = web_link(ctl, &err);
   if (link) {
-    say(ctl, "", "The web page; this link logs in once, and `orcactl web` prints another:");
+    say(ctl, "", "Log in to the web UI with this one-time link (run `orcactl web` for a new one):");
     say(ctl, "", json_text(link, "url"));
   } else {
-    say(ctl, "No link to the web page", err.msg);
+    say(ctl, "Failed to create a web UI login link", err.msg);
   }
   json_decref(link);
 }

@@ -10,7 +10,7 @@
 
 static void row(struct table *t, const json_t *node) {
   table_cell(t, TABLE_PLAIN, json_text(node, "name"));
-  table_cell(t, TABLE_PLAIN, *json_text(node, "packages") ? json_text(node, "packages") : "not installed as packages");
+  table_cell(t, TABLE_PLAIN, *json_text(node, "packages") ? json_text(node, "packages") : "not installed from packages");
 }
 
 static int show(struct ctl *ctl, json_t *found) {
@@ -25,7 +25,7 @@ static int show(struct ctl *ctl, json_t *found) {
     ctl_print_json(ctl, found);
   } else {
     view_table(ctl, &(struct table_form){row, .heads = {"NODE", "VERSION"}}, json_object_get(reply, "nodes"), NULL);
-    view_say(stdout, "%s %s of channel %s", json_flag(found, "newer") ? "There is a newer version:" : "The newest version is",
+    view_say(stdout, "%s %s (channel %s)", json_flag(found, "newer") ? "A newer version is available:" : "The latest version is",
              json_text(found, "newest"), json_text(found, "channel"));
     if (*json_text(found, "remark"))
       view_say(stdout, "%s", json_text(found, "remark"));
@@ -56,7 +56,7 @@ static void show_progress(const struct ctl *ctl, const json_t *nodes, const char
     if (strcmp(p->last[i], state) == 0)
       continue;
     snprintf(p->last[i], sizeof p->last[i], "%s", state);
-    const char *text = strcmp(state, "installing") == 0 ? state : strcmp(state, "done") == 0 ? "works with the new version" : "";
+    const char *text = strcmp(state, "installing") == 0 ? state : strcmp(state, "done") == 0 ? "running the new version" : "";
     if (failed)
       view_say(stderr, "orcactl: %s: %s", json_text(node, "name"), json_text(reboot, "error"));
     else if (*text && ctl->output != CTL_JSON)
@@ -81,7 +81,7 @@ static int follow(struct ctl *ctl, const char *version) {
   if (p.failed)
     return CTL_FAILED;
   if (ctl->output != CTL_JSON)
-    view_say(stdout, "All nodes have version %s.", version);
+    view_say(stdout, "All nodes are running version %s.", version);
   ctl_print_done(ctl, "updated", json_string(version));
   return CTL_OK;
 }
@@ -95,7 +95,7 @@ int cmd_update(struct ctl *ctl) {
   if (!to && api_call(ctl, "GET", "/api/v1/cluster/update", NULL, &found, &err) < 0)
     return ctl_fail(ctl, &err);
   if (ctl_flag(ctl, "check")) {
-    rc = to ? ctl_usage(ctl, "--check shows the newest version: leave out --to") : show(ctl, found);
+    rc = to ? ctl_usage(ctl, "--check and --to cannot be combined") : show(ctl, found);
     json_decref(found);
     return rc;
   }
@@ -104,6 +104,6 @@ int cmd_update(struct ctl *ctl) {
   json_t *body = json_pack("{s:s}", "version", version);
   rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);
   json_decref(body);
-  ctl_set_interrupt_note("The update goes on: `orcactl events --follow` shows it.");
+  ctl_set_interrupt_note("the update continues: run `orcactl events --follow` to follow it");
   return rc < 0 ? ctl_fail(ctl, &err) : follow(ctl, version);
 }

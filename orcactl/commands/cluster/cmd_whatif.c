@@ -26,7 +26,7 @@ static void print_impact(struct ctl *ctl, const json_t *reply) {
 static int ask_node(struct ctl *ctl, const char *question) {
   char path[512], node[400];
   if (http_escape(ctl->argv[0], node, sizeof node) < 0)
-    return ctl_usage(ctl, "the name of the node is too long");
+    return ctl_usage(ctl, "the node name is too long");
   snprintf(path, sizeof path, "/api/v1/whatif?%s=%s", question, node);
   return api_show(ctl, "GET", path, NULL, print_impact);
 }
@@ -47,7 +47,7 @@ int cmd_whatif_scale(struct ctl *ctl) {
   char path[512], query[64];
   struct err err;
   if (strspn(ctl->argv[1], "0123456789") != strlen(ctl->argv[1]) || strlen(ctl->argv[1]) > 5)
-    return ctl_usage(ctl, "%s: want a number of instances from 0 to 10000", ctl->argv[1]);
+    return ctl_usage(ctl, "%s: expected a replica count from 0 to 10000", ctl->argv[1]);
   snprintf(query, sizeof query, "replicas=%s", ctl->argv[1]);
   return api_service_path(ctl->argv[0], "/whatif", query, path, &err) < 0 ? ctl_fail(ctl, &err) : api_show(ctl, "GET", path, NULL, plan_print_steps);
 }

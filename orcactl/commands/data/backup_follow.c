@@ -6,6 +6,7 @@
 
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -16,7 +17,7 @@
 #define QUIET_NS INT64_C(5000000000) /* without a terminal, the reason for a wait is printed after this time */
 
 int backup_path(const char *id, const char *tail, char out[512], struct err *err) {
-  static const struct api_collection backups = {"/api/v1/backups", "a backup's ID"};
+  static const struct api_collection backups = {"/api/v1/backups", "a valid backup ID"};
   return api_item_path(&backups, id, tail, out, err);
 }
 
@@ -55,7 +56,7 @@ struct progress {
 static void show_progress(const struct ctl *ctl, const json_t *b, struct progress *shown) {
   const json_t *progress = json_object_get(b, "progress");
   char line[sizeof shown->line];
-  snprintf(line, sizeof line, "%.300s", CLEAN(*json_text(progress, "step") ? json_text(progress, "step") : "in progress"));
+  text_format_elided(line, sizeof line, "%s", CLEAN(*json_text(progress, "step") ? json_text(progress, "step") : "in progress"));
   if (json_int(progress, "percent"))
     snprintf(line + strlen(line), sizeof line - strlen(line), ", %lld %%", json_int(progress, "percent"));
   bool was_quiet = shown->unchanged_ns < QUIET_NS;
@@ -76,7 +77,7 @@ static json_t *wait_for_end(struct ctl *ctl, const char *id, const char *use, st
   json_t *b;
   if (backup_path(id, "", path, err) < 0)
     return NULL;
-  ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
+  ctl_set_interrupt_note("the operation continues in the cluster: see `orcactl backup list`");
   for (unsigned polls = 0;; polls++) {
     if (backup_get(ctl, path, &b, err) < 0)
       return NULL;
@@ -99,7 +100,7 @@ static void print_kept(const json_t *kept) {
   if (!json_array_size(kept))
     return;
   json_each(volume, kept) buf_printf(&names, "%s%s", names.len ? ", " : "", json_as_text(volume));
-  view_say(stdout, "The earlier content of %s is kept: `orcactl volume revert %s` undoes the restore.", buf_str(&names),
+  view_say(stdout, "The previous data in %s was kept. To undo the restore, run `orcactl volume revert %s`.", buf_str(&names),
            json_as_text(json_array_get(kept, 0)));
   buf_free(&names);
 }
@@ -110,17 +111,17 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, b);
   if (*json_text(ended, "error")) {
-    int rc = ctl_error(ctl, ERR_IO, "%s: %.480s", id, json_text(ended, "error"));
+    int rc = ctl_error(ctl, ERR_IO, "%s: %s", id, json_text(ended, "error"));
     if (ctl->output != CTL_JSON)
       print_kept(json_object_get(ended, "kept"));
     return rc;
   }
   if (*gap && !json_flag(b, "excludes"))
-    return ctl_error(ctl, ERR_IO, "%s was saved, but is not complete: %.400s", id, gap);
+    return ctl_error(ctl, ERR_IO, "%s was saved, but is not complete: %s", id, gap);
   if (ctl->output == CTL_JSON)
     return CTL_OK;
   if (use && json_flag(b, "by_command"))
-    said = "its verify_command has succeeded";
+    said = "verify_command succeeded";
   if (*json_text(ended, "summary"))
     said = json_text(ended, "summary");
   view_say(stdout, "%s: %s%s%s%s%s%s%s%s", id, *gap ? "saved" : said,
@@ -147,7 +148,7 @@ int backup_follow(struct ctl *ctl, const char *id, const char *use, const char *
 }
 
 json_t *backup_wait_for_scan(struct ctl *ctl, struct err *err) {
-  ctl_set_interrupt_note("it continues in the cluster: see `orcactl backup list`");
+  ctl_set_interrupt_note("the operation continues in the cluster: see `orcactl backup list`");
 
   for (;; backup_pause()) {
     AUTO_JSON json_t *scan = NULL;

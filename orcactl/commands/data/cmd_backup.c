@@ -24,7 +24,7 @@ static void backups_row(struct table *t, const json_t *b) {
   if (strcmp(json_text(proof, "depth"), "files") == 0)
     snprintf(proven + strlen(proven), sizeof proven - strlen(proven), " (files only)");
   else if (*json_text(proof, "note"))
-    snprintf(proven + strlen(proven), sizeof proven - strlen(proven), " (partly)");
+    snprintf(proven + strlen(proven), sizeof proven - strlen(proven), " (partial)");
   json_each(target, json_object_get(b, "targets")) if (*json_text(target, "snapshot"))
       buf_printf(&targets, "%s%s", targets.len ? "," : "", json_text(target, "target"));
   table_cell(t, TABLE_PLAIN, json_text(b, "id"));
@@ -35,7 +35,7 @@ static void backups_row(struct table *t, const json_t *b) {
   table_cell(t, TABLE_PLAIN, BYTES(json_int(b, "added")));
   table_cell(t, proof_failed ? TABLE_RED : TABLE_PLAIN, proof_failed ? "failed" : proven);
   if (json_flag(b, "by_command"))
-    buf_printf(&targets, "its own%s%s", *json_text(b, "name") ? ": " : "", json_text(b, "name"));
+    buf_printf(&targets, "self-managed%s%s", *json_text(b, "name") ? ": " : "", json_text(b, "name"));
   table_cell(t, TABLE_PLAIN, buf_str(&targets));
   table_cell(t, TABLE_PLAIN, failed ? json_text(b, "error") : proof_failed ? json_text(proof, "error") : json_text(b, "incomplete"));
   buf_free(&targets);
@@ -45,7 +45,7 @@ const struct table_form backups_table = {
     backups_row, {"ID", "SERVICE", "STATE", "AGE", ">SIZE", ">ADDED", "PROVEN", "TARGETS", "ERROR"}, .minor = "ADDED,TARGETS", .remark = "ERROR"};
 
 int cmd_backup_list(struct ctl *ctl) {
-  static const char none[] = "No backups. `orcactl backup create NAME` makes one; [backup] in cluster.toml makes them regularly.\n";
+  static const char none[] = "No backups. Run `orcactl backup create NAME`, or set a schedule under [backup] in cluster.toml.\n";
   struct buf path = BUF_INIT(1024);
   struct err err;
   const char *name;
@@ -92,10 +92,10 @@ int cmd_backup_verify(struct ctl *ctl) {
   char path[512];
   struct err err;
   if (strchr(ctl->argv[0], '/'))
-    return ctl_error(ctl, ERR_NOT_FOUND, "specify a backup ID: `orcactl backup list %.130s` prints them", ctl->argv[0]);
+    return ctl_error(ctl, ERR_NOT_FOUND, "specify a backup ID from `orcactl backup list %.130s`", ctl->argv[0]);
   if (backup_path(ctl->argv[0], "/verify", path, &err) < 0 || api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
-  return backup_follow(ctl, ctl->argv[0], "verify", "every byte was read, and the restored files are the same");
+  return backup_follow(ctl, ctl->argv[0], "verify", "verified; the restored files match the backup");
 }
 
 /* ---- targets ---- */
@@ -111,13 +111,13 @@ static int post(struct ctl *ctl, const char *path, json_t *body, json_t **ret) {
 int cmd_backup_scan(struct ctl *ctl) {
   const char *name = ctl->argc ? ctl->argv[0] : NULL, *slash = name ? strchr(name, '/') : NULL;
   if (name && !slash)
-    return ctl_usage(ctl, "name the service as PROJECT/NAME");
+    return ctl_usage(ctl, "specify the service as PROJECT/NAME");
   int rc = post(ctl, "/api/v1/backup-scan",
                 slash ? json_pack("{s:s%, s:s}", "project", name, (size_t)(slash - name), "service", slash + 1) : json_object(), NULL);
   if (rc == CTL_OK)
     rc = backup_follow_scan(ctl);
   if (rc == CTL_OK)
-    ctl_say(ctl, "The targets were read: `orcactl backup list` shows what they have.\n");
+    ctl_say(ctl, "Scan complete. Run `orcactl backup list` to see the backups.\n");
   return rc;
 }
 
@@ -139,7 +139,7 @@ int cmd_backup_init(struct ctl *ctl) {
   const char *node = ctl_value(ctl, "node");
   char question[900];
   json_t *reply = NULL;
-  snprintf(question, sizeof question, "Take %.600s%s%.63s as it is now? Backups that are not there count as missing, and new ones go there.",
+  snprintf(question, sizeof question, "Initialize %.600s%s%.63s for new backups? Backups that it no longer contains will be marked as missing.",
            ctl->argv[0], node ? " on " : "", node ? node : "");
   int rc = ctl_confirm(ctl, question);
   if (rc == CTL_OK)
@@ -167,10 +167,10 @@ int cmd_backup_key(struct ctl *ctl) {
     return CTL_OK;
   }
   printf("%s\n\n", json_text(reply, "key"));
-  printf("This key opens the backups of the cluster's state and keys. It is not shown again: keep it outside of the cluster.\n"
-         "On an empty machine: orcactl restore-cluster TARGET\n");
+  printf("This recovery key decrypts the cluster's backups. It will not be shown again, so store it outside the cluster.\n"
+         "To recover, run this command on an empty server: orcactl restore-cluster TARGET\n");
   char id[200];
   snprintf(id, sizeof id, "%s", json_text(reply, "backup"));
   json_decref(reply);
-  return backup_follow(ctl, id, NULL, "the state and the keys are saved");
+  return backup_follow(ctl, id, NULL, "cluster state and keys saved");
 }

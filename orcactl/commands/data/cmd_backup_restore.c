@@ -16,7 +16,7 @@ static int volume_exists(struct ctl *ctl, const char *project, const char *name,
   struct buf path = BUF_INIT(1024);
   json_t *reply = NULL;
   buf_add_str(&path, "/api/v1/volumes?size=false");
-  int rc = api_add_query(&path, "project", project) < 0 ? err_set(err, ERR_INVALID, "the project's name is too long")
+  int rc = api_add_query(&path, "project", project) < 0 ? err_set(err, ERR_INVALID, "the project name is too long")
                                                         : api_call(ctl, "GET", buf_str(&path), NULL, &reply, err);
   *ret = false;
   json_each(volume, json_object_get(reply, "volumes")) *ret |= strcmp(json_text(volume, "name"), name) == 0;
@@ -41,8 +41,8 @@ static int confirm(struct ctl *ctl, const json_t *b, bool *ret_asked) {
              : *slot               ? " on "
                                    : "",
              slot);
-  snprintf(question, sizeof question, "Replace the content of %s by backup %.160s of %s%s%.200s? What uses it is stopped for a moment.", what,
-           json_text(b, "id"), WHEN(json_text(b, "ended")), *gap ? ", though " : "", gap);
+  snprintf(question, sizeof question, "Replace the contents of %s with backup %.160s from %s%s%.200s? The affected services will be stopped briefly.",
+           what, json_text(b, "id"), WHEN(json_text(b, "ended")), *gap ? ", even though " : "", gap);
   return *ret_asked ? ctl_confirm(ctl, question) : CTL_OK;
 }
 
@@ -84,7 +84,7 @@ static int restore_by_id(struct ctl *ctl) {
   struct err err;
   json_t *b;
   if (backup_path(ctl->argv[0], "", path, &err) < 0)
-    return ctl_usage(ctl, "not a backup's ID");
+    return ctl_usage(ctl, "invalid backup ID");
   if (api_call(ctl, "GET", path, NULL, &b, &err) < 0)
     return ctl_fail(ctl, &err);
   int rc = restore(ctl, b);
@@ -108,7 +108,7 @@ static json_t *newest_of(const struct ctl *ctl, const json_t *backups, const jso
   json_each(b, backups) {
     const char *slot = json_text(b, "slot");
     if (json_flag(b, "newest") && json_flag(b, "by_command") && !ctl->argc && !only)
-      view_say(stderr, "%s/%s is left out: it restores itself", json_text(b, "project"), json_text(b, "service"));
+      view_say(stderr, "Skipping %s/%s: the service manages its own restores", json_text(b, "project"), json_text(b, "service"));
     else if (json_flag(b, "newest") && strcmp(json_text(b, "project"), "_") != 0 &&
              !(node && *slot && !json_int(b, "member") && strcmp(slot, node) != 0) && (!only || is_among(b, only)))
       json_array_append(list, b);
@@ -126,16 +126,17 @@ static int restore_newest(struct ctl *ctl, const json_t *only) {
   json_t *newest = newest_of(ctl, json_object_get(reply, "backups"), only);
   int worst = listed ? CTL_OK : ctl_fail(ctl, &err);
   if (listed && !json_array_size(newest) && ctl->argc)
-    worst = ctl_error(ctl, ERR_CONFLICT,
-                      "%.130s has no complete backup: `orcactl backup list` shows others, `orcactl backup scan %.130s` reads the targets",
-                      ctl->argv[0], ctl->argv[0]);
+    worst = ctl_error(
+        ctl, ERR_CONFLICT,
+        "%.130s has no complete backup: run `orcactl backup list` to see incomplete ones, or `orcactl backup scan %.130s` to search the targets",
+        ctl->argv[0], ctl->argv[0]);
   else if (listed && !json_array_size(newest))
-    ctl_say(ctl, "There are no backups of volumes.\n");
+    ctl_say(ctl, "No volume backups found.\n");
   else if (json_array_size(newest) > 1 && json_int(json_array_get(newest, json_array_size(newest) - 1), "member") &&
            (ctl_value(ctl, "to") || ctl_value(ctl, "node")))
-    worst = ctl_usage(ctl, "each member has backups of its own: name one by its ID");
+    worst = ctl_usage(ctl, "each member is backed up separately: specify a backup ID");
   else if (json_array_size(newest) > 1 && ctl_value(ctl, "to"))
-    worst = ctl_usage(ctl, "each node has backups of its own: name the one that goes to --to by its ID");
+    worst = ctl_usage(ctl, "each node is backed up separately: specify a backup ID with --to");
   else
     json_each(b, newest) {
       int rc = restore(ctl, b);
@@ -151,7 +152,7 @@ static int restore_newest(struct ctl *ctl, const json_t *only) {
 static int restore_failed(struct ctl *ctl, const json_t *failed) {
   struct err err;
   json_t *body = json_object();
-  ctl_say(ctl, "Only the volumes that the restored cluster still lacks are restored.\n");
+  ctl_say(ctl, "Restoring only the volumes that are still missing.\n");
   int rc = api_call(ctl, "POST", "/api/v1/backup-scan", body, NULL, &err) < 0 ? ctl_fail(ctl, &err) : backup_follow_scan(ctl);
   json_decref(body);
   return rc == CTL_OK || rc == CTL_FAILED ? restore_newest(ctl, failed) : rc;
@@ -162,11 +163,11 @@ int cmd_backup_restore(struct ctl *ctl) {
   json_t *failed;
   bool recovering;
   if (ctl_flag(ctl, "all") != !ctl->argc)
-    return ctl_usage(ctl, "name one backup or one service, or give --all");
+    return ctl_usage(ctl, "specify a backup ID, a service or --all");
   if (ctl->argc)
     return strchr(ctl->argv[0], '/') ? restore_newest(ctl, NULL) : restore_by_id(ctl);
   if (ctl_value(ctl, "to") || ctl_value(ctl, "volume") || ctl_value(ctl, "node"))
-    return ctl_usage(ctl, "--to, --volume and --node are for one backup, not for --all");
+    return ctl_usage(ctl, "--to, --volume and --node cannot be combined with --all");
   if (recovery_read(ctl, &recovering, &failed, &err) < 0)
     return ctl_fail(ctl, &err);
 

@@ -12,14 +12,14 @@ static int confirm(struct ctl *ctl, const json_t *plan) {
   struct buf question = BUF_INIT((size_t)1 << 16);
   const json_t *volumes = json_object_get(plan, "volumes");
   const char *from = json_text(plan, "from");
-  buf_printf(&question, "Give up member %s of %s", ctl->argv[1], ctl->argv[0]);
+  buf_printf(&question, "Discard member %s of %s", ctl->argv[1], ctl->argv[0]);
   for (size_t i = 0; i < json_array_size(volumes); i++)
-    buf_printf(&question, "%s%s", i ? ", " : " with the data in ", json_as_text(json_array_get(volumes, i)));
+    buf_printf(&question, "%s%s", i ? ", " : " and its data in ", json_as_text(json_array_get(volumes, i)));
   buf_printf(&question, "%s%s", *from ? " on " : "", from);
   if (json_array_size(volumes))
-    buf_printf(&question, ", and start it with empty volumes on %s?", json_text(plan, "node"));
+    buf_printf(&question, ", and recreate it with empty volumes on %s?", json_text(plan, "node"));
   else
-    buf_add_str(&question, ", and start another instance of it, even if that one still runs?");
+    buf_add_str(&question, ", and start a replacement even if the old instance is still running?");
   int code = ctl_confirm(ctl, buf_str(&question));
   buf_free(&question);
   return code;
@@ -32,7 +32,7 @@ static int await_volumes(struct ctl *ctl, const json_t *begun, struct err *err) 
   if (!*json_text(begun, "operation"))
     return 0;
   if (!slash || http_escape(slash + 1, name, sizeof name) < 0)
-    return err_set(err, ERR_INTERNAL, "the answer names no volume");
+    return err_set(err, ERR_INTERNAL, "the response contains no volume");
   snprintf(path, sizeof path, "/api/v1/volumes/%s?project=%.*s", name, slash - id < 64 ? (int)(slash - id) : 0, id);
   json_t *volume = volume_await_operation(ctl, path, json_text(begun, "operation"), err);
   int rc = volume ? 0 : -1;
@@ -48,8 +48,7 @@ static int replace(struct ctl *ctl, const char *path, json_t *body) {
   if (code == CTL_OK && ctl->output == CTL_JSON)
     ctl_print_json(ctl, begun);
   else if (code == CTL_OK)
-    view_say(stdout, "member %s of %s begins anew%s%s", ctl->argv[1], ctl->argv[0], *json_text(begun, "node") ? " on " : "",
-             json_text(begun, "node"));
+    view_say(stdout, "recreating member %s of %s%s%s", ctl->argv[1], ctl->argv[0], *json_text(begun, "node") ? " on " : "", json_text(begun, "node"));
   json_decref(begun);
   return code;
 }
@@ -59,7 +58,7 @@ int cmd_member_replace(struct ctl *ctl) {
   struct err err;
   uint32_t member = member_parse(ctl->argv[1]);
   if (!member)
-    return ctl_usage(ctl, "%s: want the number of a member, as `orcactl ps` shows it", ctl->argv[1]);
+    return ctl_usage(ctl, "%s: expected a member number from `orcactl ps`", ctl->argv[1]);
   if (api_service_path(ctl->argv[0], "/members/replace", "", path, &err) < 0)
     return ctl_fail(ctl, &err);
   json_t *plan = NULL;

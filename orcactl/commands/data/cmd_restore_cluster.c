@@ -45,13 +45,13 @@ static int open_repository(const char *target, const char *key, struct err *err)
   char repository[1024];
   bool remote = strncmp(target, "https://", 8) == 0 || strncmp(target, "http://", 7) == 0;
   if (strlen(key) <= KEY_ID_LEN + 1 || key[KEY_ID_LEN] != '-')
-    return err_set(err, ERR_INVALID, "that is not a key which `orcactl backup key` has shown");
+    return err_set(err, ERR_INVALID, "invalid recovery key: enter the key that `orcactl backup key` printed");
   int len = snprintf(repository, sizeof repository, "%s%s/_cluster/%.*s", remote ? "s3:" : "", target, KEY_ID_LEN, key);
   if (len < 0 || (size_t)len >= sizeof repository)
-    return err_set(err, ERR_INVALID, "the target's name is too long");
+    return err_set(err, ERR_INVALID, "the target name is too long");
   if (!remote && access(repository, R_OK) < 0)
-    return err_set(err, ERR_NOT_FOUND, "%.300s has no backup of this key", target);
-  return setenv("RESTIC_REPOSITORY", repository, 1) == 0 && setenv("RESTIC_PASSWORD", key, 1) == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory");
+    return err_set(err, ERR_NOT_FOUND, "%.300s has no backup for this recovery key", target);
+  return setenv("RESTIC_REPOSITORY", repository, 1) == 0 && setenv("RESTIC_PASSWORD", key, 1) == 0 ? 0 : err_set(err, ERR_MEMORY, "out of memory");
 }
 
 static int fetch(struct lost *lost, struct err *err) {
@@ -60,7 +60,7 @@ static int fetch(struct lost *lost, struct err *err) {
   snprintf(lost->folder, sizeof lost->folder, "/var/tmp/orca-restore-XXXXXX");
   if (!mkdtemp(lost->folder)) {
     lost->folder[0] = 0;
-    return err_errno(err, errno, "a folder in /var/tmp");
+    return err_errno(err, errno, "failed to create a directory in /var/tmp");
   }
   snprintf(lost->files, sizeof lost->files, "%s/volumes/cluster", lost->folder);
   snprintf(path, sizeof path, "%s/node.toml", lost->files);
@@ -139,12 +139,12 @@ static int wait_for_api(struct ctl *ctl, struct err *err) {
       return 0;
     nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
   }
-  return err_context(err, "the daemons were started, but");
+  return err_context(err, "the daemons started but are not ready");
 }
 
 static int start(struct ctl *ctl, const struct lost *lost, bool system_wide, struct err *err) {
   if (!system_wide || !systemd_units_installed()) {
-    say(ctl, "Start the daemons. The cluster is held, and starts nothing, until you restore the volumes: orcactl backup restore --all");
+    say(ctl, "Start the daemons. The cluster is on hold and starts no services until you run: orcactl backup restore --all");
     return CTL_OK;
   }
   say(ctl, "Starting the daemons");
@@ -213,7 +213,7 @@ static int resume(struct ctl *ctl, const struct lost *lost, const struct node_se
   bool unfinished;
   AUTO_JSON json_t *failed = NULL;
   if (recovery_read(ctl, &unfinished, &failed, err) < 0) {
-    err_context(err, "%s exists, so this machine is a node already", setup->node_toml);
+    err_context(err, "%s exists, so this server is already a node", setup->node_toml);
     return ctl_fail(ctl, err);
   }
   if (!unfinished)
@@ -226,12 +226,12 @@ static int restore(struct ctl *ctl, struct lost *lost, struct err *err) {
   say(ctl, "Reading the backup");
   if (fetch(lost, err) < 0)
     return ctl_fail(ctl, err);
-  snprintf(question, sizeof question, "Make this machine %.64s (%.64s), the master of cluster %.40s?", lost->config.name,
+  snprintf(question, sizeof question, "Restore this server as %.64s (%.64s), the master of cluster %.40s?", lost->config.name,
            ctl_value(ctl, "address") ? ctl_value(ctl, "address") : lost->config.address, lost->config.cluster_id);
   if (ctl_flag(ctl, "dry-run")) {
     if (read_whole_backup(err) < 0)
       return ctl_fail(ctl, err);
-    printf("The backup is whole. It would make this machine %s (%s), the master of cluster %s, and then restore the volumes that no node has.\n",
+    printf("The backup is intact. This server would be restored as %s (%s), the master of cluster %s, followed by any missing volumes.\n",
            lost->config.name, lost->config.address, lost->config.cluster_id);
     return CTL_OK;
   }
@@ -250,9 +250,8 @@ int cmd_restore_cluster(struct ctl *ctl) {
   struct buf key = BUF_INIT(256);
   struct lost lost = {0};
   struct err err;
-  int rc = prompt_hidden("Key of the cluster's backups: ", &key, &err) < 0 || open_repository(ctl->argv[0], buf_str(&key), &err) < 0
-               ? ctl_fail(ctl, &err)
-               : restore(ctl, &lost, &err);
+  int rc = prompt_hidden("Recovery key: ", &key, &err) < 0 || open_repository(ctl->argv[0], buf_str(&key), &err) < 0 ? ctl_fail(ctl, &err)
+                                                                                                                     : restore(ctl, &lost, &err);
   unsetenv("RESTIC_PASSWORD");
   buf_wipe(&key);
   if (lost.folder[0] && RUN(&err, "rm", "-rf", lost.folder) < 0) /* it has the cluster's keys */

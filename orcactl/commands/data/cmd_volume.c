@@ -6,6 +6,7 @@
 
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/commands/data/cmd_volume.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -22,7 +23,7 @@ static bool volume_path(struct ctl *ctl, const char *tail, char out[PATH_SIZE]) 
   snprintf(scope, sizeof scope, "%.*s", slash ? (int)(slash - name) : 0, name);
   const char *of = slash ? scope : ctl_value(ctl, "project");
   if (!of || !*of)
-    return !ctl_usage(ctl, "%s: name its project, too: PROJECT/VOLUME", name);
+    return !ctl_usage(ctl, "%s: specify the volume as PROJECT/VOLUME", name);
   if (http_escape(slash ? slash + 1 : name, volume, sizeof volume) < 0 || http_escape(of, project, sizeof project) < 0)
     return !ctl_usage(ctl, "%s: the name is too long", name);
   snprintf(out, PATH_SIZE, "/api/v1/volumes/%s%.20s?project=%s", volume, tail, project);
@@ -72,7 +73,7 @@ static void row(struct table *t, const json_t *v) {
   table_cell(t, TABLE_PLAIN, buf_str(&users));
   table_cell(t, TABLE_PLAIN, size_text(v, size));
   if (!old && json_is_object(backup))
-    table_cellf(t, TABLE_PLAIN, "%s%s", view_when(json_text(backup, "time"), when), json_flag(backup, "by_command") ? ", its own" : "");
+    table_cellf(t, TABLE_PLAIN, "%s%s", view_when(json_text(backup, "time"), when), json_flag(backup, "by_command") ? ", self-managed" : "");
   else
     table_cell(t, TABLE_PLAIN, old ? "" : "none");
   standby_cell(t, old ? NULL : json_object_get(v, "standby"));
@@ -102,8 +103,8 @@ static void copy_row(struct table *t, const json_t *copy) {
 static void print_operation(const char *name, const json_t *op) {
   char text[1000], when[32];
   const char *error = json_text(op, "error");
-  snprintf(text, sizeof text, "%s on %s, asked for by %s %s: %s%s", json_text(op, "kind"), json_text(op, "node"), json_text(op, "by"),
-           view_when(json_text(op, "requested"), when), *error ? "failed: " : json_text(op, "phase"), error);
+  text_format_elided(text, sizeof text, "%s on %s, requested by %s %s: %s%s", json_text(op, "kind"), json_text(op, "node"), json_text(op, "by"),
+                     view_when(json_text(op, "requested"), when), *error ? "failed: " : json_text(op, "phase"), error);
   if (json_is_object(op))
     view_line(name, text);
 }
@@ -112,7 +113,7 @@ static void print_standby(const json_t *standby) {
   char text[400], when[32], size[16];
   if (!json_is_object(standby))
     return;
-  snprintf(text, sizeof text, "on %.63s, of %s; its pass sent %s, with a pause of %.1f s", json_text(standby, "node"),
+  snprintf(text, sizeof text, "on %.63s, synced %s (%s sent, service paused for %.1f s)", json_text(standby, "node"),
            view_when(json_text(standby, "time"), when), text_bytes((uint64_t)json_int(standby, "bytes"), size),
            (double)json_int(standby, "pause_ms") / 1000);
   view_line("standby", *json_text(standby, "node") ? text : "none yet");
@@ -128,7 +129,7 @@ static void print_volume(struct ctl *ctl, const json_t *v) {
   snprintf(text, sizeof text, "%s/%s%s%s", json_text(v, "project"), json_text(v, "name"), *json_text(v, "slot") ? "@" : "", json_text(v, "slot"));
   view_line("volume", text);
   view_line("id", json_text(v, "id"));
-  snprintf(text, sizeof text, "%s%s%s", json_text(v, "state"), *json_text(v, "reason") ? ": " : "", json_text(v, "reason"));
+  text_format_elided(text, sizeof text, "%s%s%s", json_text(v, "state"), *json_text(v, "reason") ? ": " : "", json_text(v, "reason"));
   view_line("state", text);
   if (*json_text(v, "seed_note"))
     view_line("seed", json_text(v, "seed_note"));
@@ -143,7 +144,7 @@ static void print_volume(struct ctl *ctl, const json_t *v) {
   print_operation("held by", json_object_get(v, "operation"));
   print_operation("last change", json_object_get(v, "last_operation"));
   putchar('\n');
-  view_table(ctl, &form, json_object_get(v, "copies"), "It has no copy.");
+  view_table(ctl, &form, json_object_get(v, "copies"), "No copies.");
   buf_free(&users);
 }
 
@@ -170,7 +171,8 @@ json_t *volume_await_operation(struct ctl *ctl, const char *path, const char *id
       return volume;
     if (!runs)
       unanswered = POLLS_UNANSWERED;
-    err_set(err, ERR_INTERNAL, "%.400s", ended ? json_text(last, "error") : "another change has followed: `orcactl volume inspect` shows the result");
+    err_set(err, ERR_INTERNAL, "%s",
+            ended ? json_text(last, "error") : "another operation has changed the volume: run `orcactl volume inspect` to see its state");
     json_decref(volume);
   }
   return NULL;
@@ -191,13 +193,13 @@ static int switch_copy(struct ctl *ctl, const char *verb, json_t *body, const ch
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, volume);
   else
-    view_say(stdout, "%s %s, on %s", ctl->argv[0], result, *json_text(volume, "node") ? json_text(volume, "node") : "every node");
+    view_say(stdout, "%s %s on %s", ctl->argv[0], result, *json_text(volume, "node") ? json_text(volume, "node") : "every node");
   json_decref(volume);
   return CTL_OK;
 }
 
 int cmd_volume_reset(struct ctl *ctl) {
-  int code = ctl_confirm_arguments(ctl, "Stop the services of", ", and start them on an empty volume?");
+  int code = ctl_confirm_arguments(ctl, "Stop the services that use", " and restart them on an empty volume?");
   if (code != CTL_OK)
     return code;
   return switch_copy(ctl, "/reset", json_pack("{s:s*}", "node", ctl_value(ctl, "node")), "was reset");
@@ -210,8 +212,8 @@ static json_int_t copy_number(const char *text) {
 int cmd_volume_revert(struct ctl *ctl) {
   json_int_t copy = ctl->argc > 1 ? copy_number(ctl->argv[1]) : 0;
   if (ctl->argc > 1 && !copy)
-    return ctl_usage(ctl, "%s: want the number of a copy, as `orcactl volume inspect` shows it", ctl->argv[1]);
-  return switch_copy(ctl, "/revert", copy ? json_pack("{s:I}", "copy", copy) : json_object(), "has its earlier content again");
+    return ctl_usage(ctl, "%s: expected a copy number from `orcactl volume inspect`", ctl->argv[1]);
+  return switch_copy(ctl, "/revert", copy ? json_pack("{s:I}", "copy", copy) : json_object(), "was reverted to its old copy");
 }
 
 static void add_names(struct buf *to, const char *before, const json_t *names, const char *after) {
@@ -228,13 +230,13 @@ static int confirm_failover(struct ctl *ctl, const json_t *volume) {
   const json_t *standby = json_object_get(volume, "standby");
   struct buf text = BUF_INIT(16384);
   text_age(json_int(standby, "age_ms") / 1000, age);
-  buf_printf(&text, "The standby copy of %s on %s is %s old: what was written after %s is given up", ctl->argv[0], json_text(standby, "node"), age,
+  buf_printf(&text, "The standby copy of %s on %s is %s old: data written after %s will be lost", ctl->argv[0], json_text(standby, "node"), age,
              json_text(standby, "time"));
-  add_names(&text, ", also in ", json_object_get(standby, "with"), "");
-  add_names(&text, ". All that is in ", json_object_get(standby, "without"), " is given up");
+  add_names(&text, ", including in ", json_object_get(standby, "with"), "");
+  add_names(&text, ". All data in ", json_object_get(standby, "without"), " will be lost");
   view_say(stderr, "%s.", buf_str(&text));
   buf_free(&text);
-  return ctl_confirm_arguments(ctl, "Start the services of", " on it?");
+  return ctl_confirm_arguments(ctl, "Start the services that use", " on the standby copy?");
 }
 
 /* Nobody is asked to confirm what would be refused. */
@@ -261,11 +263,11 @@ int cmd_volume_failover(struct ctl *ctl) {
   json_decref(volume);
   if (code != CTL_OK)
     return code;
-  return switch_copy(ctl, "/failover", json_pack("{s:b}", "allow_empty", ctl_flag(ctl, "allow-empty")), "has its standby copy now");
+  return switch_copy(ctl, "/failover", json_pack("{s:b}", "allow_empty", ctl_flag(ctl, "allow-empty")), "failed over to its standby copy");
 }
 
 static void print_renamed(struct ctl *ctl, const json_t *reply) {
-  view_say(stdout, "%s is %s now", ctl->argv[0], json_text(reply, "volume"));
+  view_say(stdout, "%s was renamed to %s", ctl->argv[0], json_text(reply, "volume"));
 }
 
 int cmd_volume_rename(struct ctl *ctl) {
@@ -281,18 +283,18 @@ int cmd_volume_rename(struct ctl *ctl) {
 }
 
 static void print_removed(struct ctl *ctl, const json_t *reply) {
-  view_say(stdout, "%s: %s", json_text(reply, "removed"), ctl_value(ctl, "copy") ? "the old copy is removed" : "removed, with all its copies");
+  view_say(stdout, "%s: %s", json_text(reply, "removed"), ctl_value(ctl, "copy") ? "old copy removed" : "removed, including all copies");
 }
 
 int cmd_volume_rm(struct ctl *ctl) {
   char path[PATH_SIZE], whole[PATH_SIZE + 32];
   const char *copy = ctl_value(ctl, "copy");
   if (copy && !copy_number(copy))
-    return ctl_usage(ctl, "--copy: want the number of an old copy, as `orcactl volume inspect` shows it");
+    return ctl_usage(ctl, "--copy: expected the number of an old copy from `orcactl volume inspect`");
   if (!volume_path(ctl, "", path))
     return CTL_USAGE;
   snprintf(whole, sizeof whole, "%s%s%.10s", path, copy ? "&copy=" : "", copy ? copy : "");
-  int code = ctl_confirm_arguments(ctl, copy ? "Delete this old copy of" : "Delete all data of", "?");
+  int code = ctl_confirm_arguments(ctl, copy ? "Delete this old copy of" : "Delete all data in", "?");
   return code != CTL_OK ? code : api_show(ctl, "DELETE", whole, NULL, print_removed);
 }
 
@@ -315,10 +317,10 @@ static bool on_event(void *arg, const char *event, const char *data) {
     if (m->ctl->output == CTL_JSON)
       ctl_print_json(m->ctl, json);
     else
-      printf("moved to %s; its services were stopped for %.1f s. The old copy stays on %s for a week\n", json_text(json, "to"),
+      printf("moved to %s; its services were stopped for %.1f s. The old copy is kept on %s for a week\n", json_text(json, "to"),
              (double)json_int(json, "stopped_ms") / 1000, json_text(json, "from"));
   } else if (strcmp(event, "failed") == 0) {
-    snprintf(m->error, sizeof m->error, "%s", json_text(json, "error"));
+    text_format_elided(m->error, sizeof m->error, "%s", json_text(json, "error"));
   }
   json_decref(json);
   return !m->done && !m->error[0];
@@ -336,8 +338,9 @@ int cmd_volume_move(struct ctl *ctl) {
   if (rc == 0 && m.done)
     return CTL_OK;
   if (rc == 0 && m.error[0])
-    err_set(&err, ERR_INTERNAL, "%s: %.600s; the copy on its node stays in use", ctl->argv[0], m.error);
+    err_set(&err, ERR_INTERNAL, "%s: %s; the original copy remains active", ctl->argv[0], m.error);
   else if (rc == 0)
-    err_set(&err, ERR_INTERNAL, "%s: the connection has ended before the move: `orcactl volume inspect` shows where the volume is", ctl->argv[0]);
+    err_set(&err, ERR_INTERNAL, "%s: the connection was lost before the move finished: run `orcactl volume inspect` to see where the volume is",
+            ctl->argv[0]);
   return ctl_fail(ctl, &err);
 }

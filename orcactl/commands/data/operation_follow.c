@@ -8,7 +8,7 @@
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
-static const struct api_collection operations = {"/api/v1/operations", "an operation's ID"};
+static const struct api_collection operations = {"/api/v1/operations", "a valid operation ID"};
 
 int operation_request(struct ctl *ctl, const char *id, const char *action, struct err *err) {
   char path[512];

@@ -15,7 +15,7 @@
 #include "orcactl/views/view.h"
 
 #define PATH "/api/v1/recovery"
-#define CONTINUE "`orcactl backup restore --all` continues"
+#define CONTINUE "run `orcactl backup restore --all` to continue"
 #define BLOCKED_MS 10000  /* an instance is also pending briefly before it is scheduled */
 #define STARTING_MS 75000 /* a crash loop needs several restarts to show */
 
@@ -96,19 +96,20 @@ static void volume_row(struct table *t, const json_t *v) {
   if (strcmp(action, "keep") == 0)
     table_cellf(t, TABLE_GREEN, "kept%s%s", *node ? " on " : "", node);
   else if (strcmp(action, "restore") == 0)
-    table_cellf(t, *json_text(v, "incomplete") ? TABLE_YELLOW : TABLE_PLAIN, "restored from %s of %.10s %.8s UTC (%s)%s%s", json_text(v, "backup"),
-                from, strlen(from) > 11 ? from + 11 : "", WHEN(from), *json_text(v, "incomplete") ? "; " : "", json_text(v, "incomplete"));
+    table_cellf(t, *json_text(v, "incomplete") ? TABLE_YELLOW : TABLE_PLAIN, "restored from %s, taken %.10s %.8s UTC (%s)%s%s",
+                json_text(v, "backup"), from, strlen(from) > 11 ? from + 11 : "", WHEN(from), *json_text(v, "incomplete") ? "; " : "",
+                json_text(v, "incomplete"));
   else if (strcmp(action, "anew") == 0)
     table_cellf(t, TABLE_YELLOW, "recreated by the restore of %s: loaded from its dump, or empty if it has none", json_text(v, "backup"));
   else if (strcmp(action, "archive") == 0)
     table_cellf(t, TABLE_PLAIN, "restored from the archive %s", json_text(v, "archive"));
   else if (strcmp(action, "replica") == 0)
-    table_cellf(t, TABLE_YELLOW, "another member has the database: `orcactl member replace %s %lld` copies it", json_text(v, "database"),
+    table_cellf(t, TABLE_YELLOW, "another member has the database: run `orcactl member replace %s %lld` to copy it", json_text(v, "database"),
                 json_int(v, "member"));
   else if (strcmp(action, "wait") == 0)
-    table_cellf(t, TABLE_YELLOW, "waits for %s, whose own it is", node);
+    table_cellf(t, TABLE_YELLOW, "waiting for its node, %s", node);
   else
-    table_cellf(t, TABLE_RED, "in no backup: nothing starts on it until its node is back, or `orcactl volume reset %s`", volume);
+    table_cellf(t, TABLE_RED, "no backup: unavailable until its node returns or you run `orcactl volume reset %s`", volume);
 }
 
 static void print_state_age(const json_t *plan) {
@@ -135,7 +136,7 @@ static void print_unsaved_host_paths(const json_t *plan, const char *local_node)
       view_say(stdout, "Warning: the host path %s on %s is missing and has no backup. %s cannot start until you mount or create it.", path, node,
                service);
     else
-      view_say(stdout, "The host path %s on %s has no backup. Check that it has the data of %s.", path, node, service);
+      view_say(stdout, "The host path %s on %s has no backup. Check that it contains the data for %s.", path, node, service);
   }
 }
 
@@ -151,7 +152,7 @@ static void print_problems(const json_t *problems) {
 
     view_say(stdout, "Backups may be missing from the plan: %s", text);
     if (next - first > 1)
-      view_say(stdout, "  and %zu more errors for this target: `orcactl backup scan` lists them", next - first - 1);
+      view_say(stdout, "  and %zu more errors for this target: run `orcactl backup scan` to list them", next - first - 1);
   }
 }
 
@@ -167,19 +168,19 @@ static void print_plan(struct ctl *ctl, const json_t *plan, const char *local_no
   print_images(plan);
   print_unsaved_host_paths(plan, local_node);
   json_each(one, json_object_get(plan, "kept_host_paths")) {
-    view_say(stdout, "The host path %s on %s is left as it is. If it lacks its data, run `orcactl backup restore %s` afterwards.",
+    view_say(stdout, "The host path %s on %s will not be modified. If its data is missing, run `orcactl backup restore %s` afterward.",
              json_text(one, "path"), json_text(one, "node"), json_text(one, "service"));
   }
   json_each(one, json_object_get(plan, "volumes")) {
     if (*json_text(one, "restore_warning"))
-      view_say(stdout, "Warning: %s is restored from %s, but %s", json_text(one, "volume"), json_text(one, "backup"),
+      view_say(stdout, "Warning: %s will be restored from %s, but %s", json_text(one, "volume"), json_text(one, "backup"),
                json_text(one, "restore_warning"));
   }
   json_each(one, json_object_get(plan, "unused_backups")) {
-    view_say(stdout, "A newer backup of %s is not restored: %s. To use it afterwards: `orcactl backup restore %s`", json_text(one, "volume"),
+    view_say(stdout, "Skipping a newer backup of %s: %s. To use it afterward, run `orcactl backup restore %s`", json_text(one, "volume"),
              json_text(one, "reason"), json_text(one, "backup"));
   }
-  json_each(node, json_object_get(plan, "silent_nodes")) view_say(stdout, "Node %s does not answer.", json_as_text(node));
+  json_each(node, json_object_get(plan, "silent_nodes")) view_say(stdout, "Node %s is not responding.", json_as_text(node));
   print_problems(json_object_get(plan, "problems"));
   struct table table = table_of(&form, json_object_get(plan, "volumes"), false);
   table_print(&table, 0, ctl->color, &text);
@@ -194,9 +195,9 @@ static int release(struct ctl *ctl, const json_t *plan, const char *local_node, 
   struct err err;
   json_t *restores = json_object_get(plan, "restores");
   print_plan(ctl, plan, local_node);
-  int rc = ctl_confirm(ctl, "Carry out this plan, and let the cluster run?");
+  int rc = ctl_confirm(ctl, "Apply this plan and start the services?");
   if (rc != CTL_OK) {
-    fputs("The cluster stays held: " CONTINUE ".\n", stderr);
+    fputs("The cluster remains on hold: " CONTINUE ".\n", stderr);
     return rc;
   }
   json_t *body = json_pack("{s:O?}", "restores", restores);
@@ -214,9 +215,9 @@ static int follow_restores(struct ctl *ctl, const json_t *state) {
   }
 
   if (worst == CTL_OK)
-    ctl_say(ctl, "The volumes are restored: `orcactl status` shows whether the services are ready.\n");
+    ctl_say(ctl, "The volumes are restored. Run `orcactl status` to check that the services are ready.\n");
   else
-    fputs("Some restores failed: fix their cause, then `orcactl backup restore PROJECT/NAME` retries them.\n", stderr);
+    fputs("Some restores failed. Fix the errors, then retry with `orcactl backup restore PROJECT/NAME`.\n", stderr);
   return worst;
 }
 
@@ -279,9 +280,9 @@ static int follow(struct ctl *ctl, const json_t *state) {
     return report_blocked(ctl, blocked);
 
   if (rc == CTL_OK)
-    ctl_say(ctl, "The cluster runs, and all services are ready.\n");
+    ctl_say(ctl, "The cluster is running, and all services are ready.\n");
   else
-    view_say(stderr, "Some steps are not finished: fix their cause, then `orcactl operations retry %s` retries them.", id);
+    view_say(stderr, "Some steps did not finish. Fix the errors, then run `orcactl operations retry %s`.", id);
   return rc;
 }
 
@@ -308,7 +309,7 @@ int recovery_check_not_failed(struct ctl *ctl, struct err *err) {
 
 int recovery_continue(struct ctl *ctl, const char *local_node) {
   struct err err;
-  ctl_set_interrupt_note("`orcactl status` shows how to continue the recovery");
+  ctl_set_interrupt_note("run `orcactl status` to see how to continue the recovery");
   if (scan_again(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
   if (local_node && report_lost_paths(ctl, local_node, &err) < 0)
@@ -325,7 +326,7 @@ int recovery_continue(struct ctl *ctl, const char *local_node) {
   }
 
   const char *id = json_text(plan, "operation");
-  ctl_say(ctl, "Resuming the recovery. Only what the cluster still lacks is restored.\n");
+  ctl_say(ctl, "Resuming the recovery. Only missing data will be restored.\n");
   if (*id && operation_request(ctl, id, "/retry", &err) < 0)
     return ctl_fail(ctl, &err);
   return follow(ctl, plan);

@@ -24,15 +24,14 @@ const struct table_form alerts_table = {alerts_row, {"ID", "SINCE", "TOLD", "TEX
 
 static void print_notice(const json_t *notice) {
   const char *error = json_text(notice, "error");
-  view_say(stdout, "Not told yet: %s", json_text(notice, "text"));
-  view_say(stdout, "  %s%snext try %s", error, *error ? "; " : "", WHEN(json_text(notice, "next_try")));
+  view_say(stdout, "Not sent yet: %s", json_text(notice, "text"));
+  view_say(stdout, "  %s%snext attempt %s", error, *error ? "; " : "", WHEN(json_text(notice, "next_try")));
 }
 
 static void print_heartbeat(const json_t *heartbeat) {
   const char *error = json_text(heartbeat, "error"), *sent = json_text(heartbeat, "sent");
   if (json_flag(heartbeat, "enabled"))
-    view_say(stdout, "Heartbeat: %s%s%s%s%s", *error ? "failing: " : "", error, *error ? "; " : "", *sent ? "last sent " : "none was sent yet",
-             WHEN(sent));
+    view_say(stdout, "Heartbeat: %s%s%s%s%s", *error ? "failing: " : "", error, *error ? "; " : "", *sent ? "last sent " : "never sent", WHEN(sent));
 }
 
 static void print_alerts(struct ctl *ctl, const json_t *reply) {
@@ -61,11 +60,11 @@ int cmd_alerts_silence(struct ctl *ctl) {
   char name[300], path[400];
   struct err err;
   if (http_escape(ctl->argv[0], name, sizeof name) < 0)
-    return ctl_usage(ctl, "not an alert's ID");
+    return ctl_usage(ctl, "invalid alert ID");
   snprintf(path, sizeof path, "/api/v1/alerts/%s/silence", name);
   if (api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   ctl_print_done(ctl, "silenced", json_string(ctl->argv[0]));
-  ctl_say(ctl, "%s: silenced until it has ended\n", ctl->argv[0]);
+  ctl_say(ctl, "%s: silenced until resolved\n", ctl->argv[0]);
   return CTL_OK;
 }

@@ -57,7 +57,7 @@ int cmd_changes(struct ctl *ctl) {
   else
     json_each(change, list) print_change(ctl, change);
   if (json_flag(reply, "cut"))
-    fprintf(stderr, "orcactl: only the first 1000 changes are shown: give a later --since\n");
+    fprintf(stderr, "orcactl: only the first 1000 changes are shown: use --since to narrow the range\n");
   json_decref(reply);
   return CTL_OK;
 }

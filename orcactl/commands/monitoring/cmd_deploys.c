@@ -67,7 +67,7 @@ static void print_deploy(struct ctl *ctl, const json_t *deploy) {
   view_line("commit", json_text(deploy, "commit"));
   view_line("subject", json_text(deploy, "subject"));
   view_line("atomic", json_flag(deploy, "atomic") ? "yes" : "");
-  view_line("also", json_flag(deploy, "cluster_changed") ? "cluster.toml has changed" : "");
+  view_line("also", json_flag(deploy, "cluster_changed") ? "cluster.toml changed" : "");
   view_line("started", json_text(deploy, "started"));
   view_line("ended", json_text(deploy, "ended"));
   if (!json_array_size(services))
@@ -82,7 +82,7 @@ static void print_deploy(struct ctl *ctl, const json_t *deploy) {
 }
 
 static int show(struct ctl *ctl) {
-  static const struct api_collection deploys = {"/api/v1/deploys", "the id of a deploy"};
+  static const struct api_collection deploys = {"/api/v1/deploys", "a valid deploy ID"};
   char path[512];
   struct err err;
   json_t *deploy;
@@ -106,7 +106,7 @@ int cmd_deploys(struct ctl *ctl) {
   if (ctl->argc)
     return show(ctl);
   if (ctl_flag(ctl, "wait"))
-    return ctl_usage(ctl, "--wait needs the ID of a deploy");
+    return ctl_usage(ctl, "--wait requires a deploy ID");
   const char *service = ctl_value(ctl, "service"), *slash = service ? strchr(service, '/') : NULL, *limit = ctl_value(ctl, "limit");
   char *project = slash ? xstrndup(service, (size_t)(slash - service)) : xstrdup(ctl_value(ctl, "project"));
   struct buf path = BUF_INIT(2048);

@@ -51,7 +51,7 @@ static bool reports_local_clock(const struct ctl *ctl, const json_t *reply) {
 static void local(const struct ctl *ctl, const json_t *reply, struct doctor_report *r) {
   struct doctor_clock clock;
   if (ctl->has_context)
-    doctor_add(r, DOCTOR_WELL, "context", "", "the context is %.60s, %.200s", ctl->context.name, ctl->context.url);
+    doctor_add(r, DOCTOR_WELL, "context", "", "using context %.60s (%.200s)", ctl->context.name, ctl->context.url);
   if (reports_local_clock(ctl, reply))
     return;
   doctor_read_clock(&clock);
@@ -70,13 +70,13 @@ static json_t *report_json(const struct doctor_report *r) {
 /* Reports why the cluster's checks are missing, with advice. */
 static void add_api_failure(const struct ctl *ctl, const struct err *err, struct doctor_report *r) {
   if (!ctl->has_context) {
-    doctor_add(r, DOCTOR_WRONG, "context", "", "%.300s", err->msg);
+    doctor_add(r, DOCTOR_WRONG, "context", "", "%s", err->msg);
     return;
   }
-  const char *advice = err->code == ERR_UNAUTHENTICATED ? "a new token: `orcactl login`"
+  const char *advice = err->code == ERR_UNAUTHENTICATED ? "run `orcactl login` with a new token"
                        : err->code == ERR_DENIED        ? "use an admin token for all projects"
                                                         : "check `systemctl status orca-apiserver` on the master, and the network";
-  doctor_add(r, DOCTOR_WRONG, "apiserver", advice, "the apiserver can't report: %.200s", err->msg);
+  doctor_add(r, DOCTOR_WRONG, "apiserver", advice, "failed to get a report from the API server: %s", err->msg);
 }
 
 int cmd_doctor(struct ctl *ctl) {

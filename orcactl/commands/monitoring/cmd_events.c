@@ -34,6 +34,6 @@ static void print_event(const struct ctl *ctl, const json_t *e) {
 int cmd_events(struct ctl *ctl) {
   static const char *const filters[] = {"project", "service", "kind", NULL};
   if (ctl->argc && ctl_value(ctl, "service"))
-    return ctl_usage(ctl, "--service or NAME, not both");
+    return ctl_usage(ctl, "specify either --service or NAME, not both");
   return event_list_show(ctl, &(struct entries){"/api/v1/events", "events", "event", filters, print_event, ctl->argc ? ctl->argv[0] : NULL});
 }

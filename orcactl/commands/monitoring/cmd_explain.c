@@ -38,7 +38,7 @@ static void last_end(const json_t *in) {
     return;
   struct buf b = BUF_INIT((size_t)1 << 20);
   view_when(json_text(end, "time"), at);
-  buf_add_str(&b, "  last ended");
+  buf_add_str(&b, "  last exit");
   if (*at)
     buf_printf(&b, " %s", at);
   view_after(&b, ": ", json_text(end, "by"));
@@ -47,7 +47,7 @@ static void last_end(const json_t *in) {
   print_output(json_object_get(end, "lines"));
   view_when(json_text(in, "next_try"), at);
   if (strcmp(json_text(in, "state"), "backoff") == 0 || strcmp(json_text(in, "state"), "failed") == 0)
-    printf("  next try %s\n", strncmp(at, "in ", 3) == 0 ? at : "at once");
+    printf("  next attempt %s\n", strncmp(at, "in ", 3) == 0 ? at : "now");
 }
 
 static void sidecars(struct ctl *ctl, const json_t *list) {
@@ -58,7 +58,7 @@ static void sidecars(struct ctl *ctl, const json_t *list) {
     view_colored(ctl, &b, view_status_color(json_text(c, "state")), json_text(c, "state"));
     view_after(&b, ": ", json_text(c, "reason"));
     if (*end) {
-      view_after(&b, "; last ended: ", end);
+      view_after(&b, "; last exit: ", end);
       buf_printf(&b, " (%lld restart%s)", json_int(c, "restarts"), json_int(c, "restarts") == 1 ? "" : "s");
     }
     view_put(&b);
@@ -69,7 +69,7 @@ static void roles(const json_t *in) {
   json_each(role, json_object_get(in, "roles")) printf("  has the role %s\n", CLEAN(json_string_value(role) ? json_string_value(role) : ""));
   json_each(check, json_object_get(in, "failed_checks")) {
     struct buf line = BUF_INIT((size_t)1 << 20);
-    buf_printf(&line, "  the check %s fails", CLEAN(json_text(check, "name")));
+    buf_printf(&line, "  health check %s is failing", CLEAN(json_text(check, "name")));
     view_after(&line, ": ", json_text(check, "reason"));
     view_put(&line);
   }
@@ -88,10 +88,10 @@ static void instance(struct ctl *ctl, const json_t *in, bool routed) {
   view_after(&b, ": ", *json_text(in, "progress") ? json_text(in, "progress") : json_text(in, "reason"));
   view_put(&b);
   if (routed && json_flag(in, "receives")) {
-    printf("  receives requests\n");
+    printf("  receiving traffic\n");
   } else if (routed) {
     struct buf line = BUF_INIT((size_t)1 << 20);
-    buf_add_str(&line, "  receives no requests");
+    buf_add_str(&line, "  not receiving traffic");
     view_after(&line, ": ", json_text(in, "receives_not"));
     view_put(&line);
   }
@@ -107,7 +107,8 @@ static void head(struct ctl *ctl, const json_t *reply) {
   const char *status = json_text(reply, "status");
   buf_printf(&b, "%s: ", CLEAN(json_text(reply, "service")));
   view_colored(ctl, &b, view_status_color(status), status);
-  buf_printf(&b, ", %lld of %lld ready", json_int(reply, "ready_replicas"), json_int(reply, "replicas"));
+  buf_printf(&b, json_int(reply, "ready_replicas") > json_int(reply, "replicas") ? ", %lld ready (%lld desired)" : ", %lld of %lld ready",
+             json_int(reply, "ready_replicas"), json_int(reply, "replicas"));
   view_after(&b, ": ", json_text(reply, "last_error"));
   view_put(&b);
   const json_t *rollout = json_object_get(reply, "rollout");
@@ -117,7 +118,7 @@ static void head(struct ctl *ctl, const json_t *reply) {
     text_clean(json_text(rollout, "state"), &r);
     view_after(&r, ": ", *json_text(rollout, "reason") ? json_text(rollout, "reason") : json_text(rollout, "phase"));
     if (json_int(rollout, "stable_revision") && json_int(rollout, "stable_revision") != json_int(rollout, "revision"))
-      buf_printf(&r, "; the last good one is %lld", json_int(rollout, "stable_revision"));
+      buf_printf(&r, "; the last stable revision is %lld", json_int(rollout, "stable_revision"));
     view_put(&r);
     print_output(json_object_get(rollout, "output"));
   }
@@ -130,11 +131,11 @@ static void scaling(const json_t *s) {
   if (!json_is_object(s))
     return;
   if (strcmp(json_text(s, "mode"), "auto") == 0)
-    buf_printf(&b, "scales by itself between %lld and %lld instances", json_int(s, "min"), json_int(s, "max"));
+    buf_printf(&b, "autoscaling between %lld and %lld instances", json_int(s, "min"), json_int(s, "max"));
   else
-    buf_add_str(&b, "one instance on every node that may run it");
+    buf_add_str(&b, "one instance on every eligible node");
   if (*json_text(s, "reason")) {
-    buf_printf(&b, "; the last change was at %s", CLEAN(json_text(s, "changed")));
+    buf_printf(&b, "; last scaled at %s", CLEAN(json_text(s, "changed")));
     view_after(&b, ": ", json_text(s, "reason"));
   }
   view_put(&b);
@@ -143,7 +144,7 @@ static void scaling(const json_t *s) {
 static void depends(const json_t *list) {
   json_each(d, list) {
     struct buf b = BUF_INIT((size_t)1 << 20);
-    buf_add_str(&b, json_flag(d, "satisfied") ? "depends on " : "waits for ");
+    buf_add_str(&b, json_flag(d, "satisfied") ? "depends on " : "waiting for ");
     text_clean(json_text(d, "service"), &b);
     view_after(&b, ": ", json_flag(d, "satisfied") ? *json_text(d, "until") ? json_text(d, "until") : "ready" : json_text(d, "reason"));
     view_put(&b);
@@ -180,19 +181,19 @@ static void route(const json_t *reply) {
     buf_add_str(&b, port || json_array_size(more) ? ", " : "");
   }
   if (port)
-    buf_printf(&b, "port %lld%s", port, json_array_size(more) ? ", " : " of every node");
+    buf_printf(&b, "port %lld%s", port, json_array_size(more) ? ", " : " on every node");
   if (json_array_size(more)) {
     buf_add_str(&b, port ? "" : "port ");
     join(more, &b);
-    buf_add_str(&b, " of every node");
+    buf_add_str(&b, " on every node");
   }
   buf_printf(&b, " -> %lld of %zu instance%s", json_int(r, "endpoints"), all, all == 1 ? "" : "s");
   if (!json_int(r, "endpoints"))
-    buf_add_str(&b, ": requests are answered with 503");
+    buf_add_str(&b, ": requests fail with 503");
   view_put(&b);
   json_array_foreach(json_object_get(r, "order"), i, p) {
     struct buf l = BUF_INIT((size_t)1 << 12);
-    buf_add_str(&l, i ? "    then " : "  a request goes to the first path that matches: ");
+    buf_add_str(&l, i ? "    then " : "  requests are routed to the first matching path: ");
     text_clean(json_as_text(p), &l);
     view_put(&l);
   }
@@ -202,7 +203,7 @@ static void route(const json_t *reply) {
       continue;
     struct buf l = BUF_INIT((size_t)1 << 20);
     buf_printf(&l, "  the proxy on %s", CLEAN(json_text(p, "node")));
-    buf_add_str(&l, !connected ? " is not connected and uses its last route table" : !current ? " has not loaded the newest route table yet" : "");
+    buf_add_str(&l, !connected ? " is disconnected and is using its cached routes" : !current ? " has not loaded the latest routes yet" : "");
     view_after(&l, ": ", json_text(p, "fault"));
     view_put(&l);
   }

@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/core/service_names.h"
 #include "orcactl/views/job_view.h"
 #include "orcactl/views/view.h"
@@ -8,17 +9,20 @@
 static void show(struct ctl *ctl, const json_t *reply) {
   const json_t *s = json_object_get(reply, "service"), *rollout = json_object_get(reply, "rollout");
   char text[600];
-  snprintf(text, sizeof text, "%s/%s", json_text(s, "project"), json_text(s, "name"));
+  text_format_elided(text, sizeof text, "%s/%s", json_text(s, "project"), json_text(s, "name"));
   view_line("Service", text);
-  snprintf(text, sizeof text, "%s, %lld of %lld ready", json_text(s, "status"), json_int(s, "ready_replicas"), json_int(s, "replicas"));
+  bool surplus = json_int(s, "ready_replicas") > json_int(s, "replicas");
+  text_format_elided(text, sizeof text, surplus ? "%s, %lld ready (%lld desired)" : "%s, %lld of %lld ready", json_text(s, "status"),
+                     json_int(s, "ready_replicas"), json_int(s, "replicas"));
   view_line("Status", text);
   view_line("Problem", json_text(s, "last_error"));
   view_line("Image", json_text(s, "image"));
   view_line("Domain", json_text(s, "domain"));
-  snprintf(text, sizeof text, "%lld", json_int(s, "revision"));
+  text_format_elided(text, sizeof text, "%lld", json_int(s, "revision"));
   view_line("Revision", text);
   if (json_is_object(rollout)) {
-    snprintf(text, sizeof text, "%s%s%s", json_text(rollout, "state"), *json_text(rollout, "phase") ? ": " : "", json_text(rollout, "phase"));
+    text_format_elided(text, sizeof text, "%s%s%s", json_text(rollout, "state"), *json_text(rollout, "phase") ? ": " : "",
+                       json_text(rollout, "phase"));
     view_line("Rollout", text);
     view_line("", json_text(rollout, "reason"));
     view_line("", *json_text(rollout, "phase") ? "" : json_text(rollout, "member_wait"));

@@ -200,7 +200,7 @@ static int watch(struct ctl *ctl, const char *path, enum sort sort) {
     if (first)
       go_raw();
     first = false;
-    buf_add_str(&page, "\nq: end   c, m, r: sort by cpu, memory, requests\n");
+    buf_add_str(&page, "\nq: quit   c, m, r: sort by cpu, memory, requests\n");
     view_draw(&page);
     buf_free(&page);
   } while (wait_for_key(&sort) && !ferror(stdout));
@@ -236,7 +236,7 @@ int cmd_top(struct ctl *ctl) {
   else if (by && strcmp(by, "requests") == 0)
     sort = BY_REQUESTS;
   else if (by && strcmp(by, "cpu") != 0)
-    return ctl_usage(ctl, "--sort %s: want cpu, memory or requests", by);
+    return ctl_usage(ctl, "--sort %s: expected cpu, memory or requests", by);
   if (project && http_escape(project, value, sizeof value) < 0)
     return ctl_usage(ctl, "--project is too long");
   if (project)

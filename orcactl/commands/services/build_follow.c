@@ -35,11 +35,12 @@ static int print_result(const struct following *f, const char *service) {
   if (f->ctl->output == CTL_JSON)
     ctl_print_json(f->ctl, f->done);
   else if (failed)
-    view_say(stderr, "orcactl: build %lld of %s has failed: %s", json_int(f->done, "number"), service, json_text(f->done, "error"));
+    view_say(stderr, "orcactl: build %lld of %s failed: %s", json_int(f->done, "number"), service, json_text(f->done, "error"));
   else if (strcmp(state, "succeeded") == 0)
-    view_say(stdout, "build %lld of %s has succeeded, and is rolled out: `orcactl status` shows how it stands", json_int(f->done, "number"), service);
+    view_say(stdout, "build %lld of %s succeeded and is being deployed: run `orcactl status` to check the rollout", json_int(f->done, "number"),
+             service);
   else
-    view_say(stdout, "build %lld of %s is %s", json_int(f->done, "number"), service, state);
+    view_say(stdout, "build %lld of %s: %s", json_int(f->done, "number"), service, state);
   return failed ? CTL_FAILED : CTL_OK;
 }
 
@@ -49,18 +50,18 @@ static int follow_build(struct ctl *ctl, const char *service, uint64_t number, b
   struct err err;
   snprintf(query, sizeof query, number ? "follow=%s&build=%" PRIu64 : "follow=%s", follow ? "true" : "false", number);
   if (follow)
-    ctl_set_interrupt_note("the build continues: `orcactl build NAME --logs` shows its output");
+    ctl_set_interrupt_note("the build continues: run `orcactl build NAME --logs` to follow it");
   if (api_service_path(service, "/build-output", query, path, &err) < 0 ||
       (api_stream(ctl, "GET", path, NULL, no_id, on_event, &f, &err) < 0 && !f.done))
     return ctl_fail(ctl, &err);
   if (ret_image && strcmp(json_text(f.done, "state"), "succeeded") == 0) {
     *ret_image = xstrdup(json_text(f.done, "image"));
     if (ctl->output != CTL_JSON)
-      view_say(stdout, "build %lld of %s has succeeded", json_int(f.done, "number"), service);
+      view_say(stdout, "build %lld of %s succeeded", json_int(f.done, "number"), service);
     json_decref(f.done);
     return CTL_OK;
   }
-  int rc = f.done ? print_result(&f, service) : ctl_error(ctl, ERR_UNAVAILABLE, "the connection to the cluster is lost; the build goes on");
+  int rc = f.done ? print_result(&f, service) : ctl_error(ctl, ERR_UNAVAILABLE, "lost the connection to the cluster; the build continues");
   json_decref(f.done);
   return rc;
 }

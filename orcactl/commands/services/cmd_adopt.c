@@ -53,14 +53,15 @@ static int find_project(struct adoption *a, struct err *err) {
     snprintf(path, sizeof path, "/containers/%.128s/json", a->ctl->argv[i]);
     json_t *container = strpbrk(a->ctl->argv[i], "/?#% ") ? NULL : engine_get(a->socket, path, err);
     if (!container)
-      return err_set(err, ERR_NOT_FOUND, "no container %.100s runs here", a->ctl->argv[i]);
+      return err_set(err, ERR_NOT_FOUND, "container %.100s is not running on this machine", a->ctl->argv[i]);
     const char *project = engine_project(json_object_get(json_object_get(container, "Config"), "Labels"));
     bool other = !given && *a->project && strcmp(project, a->project) != 0;
     if (!given)
       snprintf(a->project, sizeof a->project, "%s", project);
     json_decref(container);
     if (other)
-      return err_set(err, ERR_INVALID, "these containers belong to several projects: adopt one after the other, or name one with -p");
+      return err_set(err, ERR_INVALID,
+                     "these containers belong to different projects: adopt each project separately, or combine them with -p PROJECT");
   }
   return 0;
 }
@@ -88,7 +89,7 @@ static int read_names(struct adoption *a, struct err *err) {
   struct toml_doc *doc = rc == 0 ? toml_parse(buf_str(&text), text.len, NULL, NULL) : NULL;
   const struct toml_value *services = doc ? toml_get(toml_root(doc), "service") : NULL;
   if (rc == 0 && !doc)
-    rc = err_set(err, ERR_INVALID, "%.400s is not TOML", path);
+    rc = err_set(err, ERR_INVALID, "%.400s is not valid TOML", path);
   for (size_t i = 0; services && services->type == TOML_ARRAY && i < services->array.count; i++) {
     const struct toml_value *volumes = toml_get(services->array.items[i], "volumes");
     add_name(a->services, toml_get(services->array.items[i], "name"));
@@ -117,15 +118,17 @@ static void take_back(const struct adoption *a) {
     run_verb(a, (const char *const[]){"stop", name, NULL});
   }
   post_all(a, "start");
-  fprintf(stderr, "\nThe old containers run again.\n");
+  fprintf(stderr, "\nThe original containers were restarted.\n");
   if (set_copies_aside(a, &err) < 0)
-    fprintf(stderr, "The cluster still has this attempt's copies, on which `orcactl deploy` would run: %s. To try again: orcactl adopt --force\n",
+    fprintf(stderr,
+            "The volume copies from this attempt are still in the cluster, and `orcactl deploy` would use them: %s. To retry, run: orcactl adopt "
+            "--force\n",
             err.msg);
   else
-    fprintf(
-        stderr,
-        "To try again: orcactl adopt --force, which writes the file again. Or correct %s/services/%s/service.toml, stop the containers, and deploy\n",
-        a->dir, a->project);
+    fprintf(stderr,
+            "To regenerate the file and retry, run `orcactl adopt --force`. Alternatively, fix %s/services/%s/service.toml, stop the containers and "
+            "deploy.\n",
+            a->dir, a->project);
 }
 
 /* Changes nothing: all is checked before the first container is stopped. */
@@ -138,9 +141,9 @@ static int ask(const struct adoption *a, bool has_secrets) {
   json_t *copies = earlier_copies_find(a->ctl, a->project, a->volumes, a->services, &err);
   if (!copies)
     return ctl_fail(a->ctl, &err);
-  snprintf(question, sizeof question, "%s%sStop these containers now, and start them as services of the cluster?",
-           has_secrets ? "Their secrets will be set, and replace those of the project with the same names. " : "",
-           json_array_size(copies) ? "The project has their volumes already: these will be renamed, and the data is copied again. " : "");
+  snprintf(question, sizeof question, "%s%sStop these containers and deploy them as services?",
+           has_secrets ? "Their secrets will be imported, replacing project secrets with the same names. " : "",
+           json_array_size(copies) ? "Their volumes already exist in the project and will be renamed before the data is copied again. " : "");
   json_decref(copies);
   return ctl_confirm(a->ctl, question);
 }
@@ -160,7 +163,7 @@ static int replace(struct adoption *a) {
   post_all(a, "stop");
   rc = run_verb(a, (const char *const[]){"deploy", "-p", a->project, NULL});
   if (rc == CTL_OK)
-    printf("\nThe old containers are stopped, and still there: docker rm NAME, when nobody needs them.\n");
+    printf("\nThe original containers are stopped. When you no longer need them, remove them with `docker rm NAME`.\n");
   else
     take_back(a);
   return rc;

@@ -31,14 +31,14 @@ int cmd_build(struct ctl *ctl) {
   if (ctl_flag(ctl, "logs"))
     return build_follow(ctl, ctl->argv[0], ctl_value(ctl, "number") ? strtoull(ctl_value(ctl, "number"), NULL, 10) : 0, false);
   if (ctl_value(ctl, "number"))
-    return ctl_usage(ctl, "--number needs --logs");
+    return ctl_usage(ctl, "--number requires --logs");
   if (api_service_path(ctl->argv[0], "/build", "", path, &err) < 0 || api_call(ctl, "POST", path, NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
   uint64_t number = (uint64_t)json_int(reply, "build");
   if (ctl_flag(ctl, "no-wait") && ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else if (ctl_flag(ctl, "no-wait"))
-    printf("build %" PRIu64 " has been started\n", number);
+    printf("build %" PRIu64 " started\n", number);
   json_decref(reply);
   return ctl_flag(ctl, "no-wait") ? CTL_OK : build_follow(ctl, ctl->argv[0], number, true);
 }

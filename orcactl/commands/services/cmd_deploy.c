@@ -50,7 +50,7 @@ static void print_jobs(const json_t *changes) {
   json_each(one, changes) {
     if (!json_flag(one, "job") || strcmp(json_text(one, "action"), "remove") == 0)
       continue;
-    printf("%s  job, revision %lld%s\n", CLEAN(json_text(one, "service")), json_int(one, "revision"), json_flag(one, "runs") ? ": runs now" : "");
+    printf("%s  job, revision %lld%s\n", CLEAN(json_text(one, "service")), json_int(one, "revision"), json_flag(one, "runs") ? ": running now" : "");
   }
 }
 
@@ -98,7 +98,7 @@ static bool handle_event(struct deploy *d, const char *event, json_t *json) {
   if ((strcmp(event, "plan") == 0 || strcmp(event, "message") == 0) && !d->plan) {
     d->plan = json_incref(json);
     print_plan(d);
-    ctl_set_interrupt_note("the deploy continues: `orcactl status --watch` shows its progress");
+    ctl_set_interrupt_note("the deploy continues: run `orcactl status --watch` to follow it");
   }
   if (last) {
     json_decref(d->done);
@@ -126,7 +126,7 @@ static void pause_briefly(void) {
 }
 
 static int record_path(const json_t *plan, char path[512], struct err *err) {
-  static const struct api_collection deploys = {"/api/v1/deploys", "the id of a deploy"};
+  static const struct api_collection deploys = {"/api/v1/deploys", "a valid deploy ID"};
   return api_item_path(&deploys, json_text(plan, "deploy"), "?wait=true", path, err);
 }
 
@@ -144,7 +144,7 @@ static int follow(struct deploy *d, const char *path, const json_t *body, struct
     bool lost = rc == 0 || d->ctl->unreachable || err->code == ERR_UNAVAILABLE || err->code == ERR_NO_LEADER;
     lost |= has_record && rc < 0 && err->code == ERR_NOT_FOUND; /* another master has answered, which is behind */
     if (!lost || !d->plan || tries == LOST_TRIES)
-      return rc < 0 ? -1 : err_set(err, ERR_UNAVAILABLE, "the apiserver stopped reporting progress; `orcactl status` shows the state");
+      return rc < 0 ? -1 : err_set(err, ERR_UNAVAILABLE, "the API server stopped reporting progress: run `orcactl status` to check the result");
     pause_briefly();
   }
 }
@@ -254,7 +254,7 @@ int deploy_wait(struct ctl *ctl, json_t *reply) {
   struct deploy d = deploy_of(ctl);
   struct err err;
   d.plan = reply;
-  ctl_set_interrupt_note("the deploy continues: `orcactl status --watch` shows its progress");
+  ctl_set_interrupt_note("the deploy continues: run `orcactl status --watch` to follow it");
   int rc = *json_text(reply, "deploy") ? follow(&d, NULL, NULL, &err) : poll_service(&d, json_text(reply, "service"), &err);
   rc = rc < 0 ? ctl_fail(ctl, &err) : ctl->output != CTL_JSON ? finish_deploy(&d) : json_flag(d.done, "ok") ? CTL_OK : CTL_FAILED;
   if (d.done)
@@ -292,7 +292,7 @@ static int send_seeds(struct deploy *d, json_t *seeds, struct err *err) {
   ctl_set_interrupt_note("the upload is incomplete: deploy again to start the services with new volumes");
   if (seeds_send(d->ctl, seeds, json_text(d->plan, "deploy"), err) < 0)
     return -1;
-  ctl_set_interrupt_note("the deploy continues: `orcactl status --watch` shows its progress");
+  ctl_set_interrupt_note("the deploy continues: run `orcactl status --watch` to follow it");
   if (time(NULL) - began > LONG_UPLOAD_S)
     json_object_del(d->plan, "deploy");
   return 0;
@@ -322,7 +322,7 @@ static int send_deploy(struct deploy *d, const struct spec_set *set, const json_
   if (waits && !seeds_verify(ctl, set, json_object_get(d->plan, "warnings")))
     json_object_set_new(d->done, "ok", json_false());
   if (!waits && ctl->output != CTL_JSON)
-    print_list(json_object_get(d->plan, "deployed"), "accepted; `orcactl status --watch` shows the progress");
+    print_list(json_object_get(d->plan, "deployed"), "accepted; follow the progress with `orcactl status --watch`");
   return finish_deploy(d);
 }
 
@@ -349,7 +349,7 @@ static int send_certificate(struct ctl *ctl, int dir, const Model__ServiceSpec *
     char path[512] = "/api/v1/certificates/";
     json_t *body = json_pack("{s:s, s:s}", "chain", buf_str(&chain), "key", buf_str(&key));
     if (!body || http_escape(spec->domains[i], path + strlen(path), sizeof path - strlen(path)) < 0)
-      rc = err_set(err, ERR_INVALID, "a certificate can't be sent: is it a PEM text?");
+      rc = err_set(err, ERR_INVALID, "failed to upload the certificate: check that it is in PEM format");
     else
       rc = api_call(ctl, "PUT", path, body, NULL, err);
     json_decref(body);
@@ -365,7 +365,7 @@ static int send_certificates(struct ctl *ctl, const struct spec_set *set) {
   int dir = path ? open(path, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1, rc = 0;
   for (size_t i = 0; rc == 0 && i < set->service_count; i++)
     if (set->services[i]->tls_cert)
-      rc = dir < 0 && !ctl->without_infra ? err_set(&err, ERR_NOT_FOUND, "the infra directory can't be opened")
+      rc = dir < 0 && !ctl->without_infra ? err_set(&err, ERR_NOT_FOUND, "failed to open the infra directory")
                                           : send_certificate(ctl, dir, set->services[i], ctl->without_infra ? set->places[i].file : NULL, &err);
   if (dir >= 0)
     close(dir);
@@ -430,7 +430,7 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
 
 int cmd_deploy(struct ctl *ctl) {
   if (ctl_flag(ctl, "confirm"))
-    return ctl->argc ? ctl_usage(ctl, "--confirm concerns the infra repository and can't be combined with names") : cmd_deploy_confirm(ctl);
+    return ctl->argc ? ctl_usage(ctl, "--confirm applies to the infra repository and can't be combined with names") : cmd_deploy_confirm(ctl);
   if (ctl_flag(ctl, "dry-run"))
     return cmd_plan(ctl);
   if (ctl_flag(ctl, "prune") && ctl->argc)

@@ -6,6 +6,7 @@
 #include "common/http/http.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/views/view.h"
 
 #define LOOK_EVERY_NS 300000000
@@ -26,6 +27,9 @@ static void row(struct table *t, const json_t *e) {
 int cmd_env_list(struct ctl *ctl) {
   static const struct table_form form = {
       row, {"NAME", "FROM", "STATE", "ADDRESS", "BRANCH", "EXPIRES", "REMARK"}, .whole = "ADDRESS", .remark = "REMARK"};
+  if (ctl->alias && ctl->tty && ctl->output != CTL_JSON)
+    fputs("note: this command lists previews; to see a service's environment variables, run `orcactl inspect NAME`\n", stderr);
+
   return view_list(ctl, "/api/v1/environments", "environments", &form, NULL);
 }
 
@@ -55,11 +59,13 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
     if (over && ctl->output == CTL_JSON && e) {
       ctl_print_json(ctl, e);
     } else if (over && gone) {
-      view_say(stdout, e ? "%s is still being removed: `orcactl env list` shows it" : "%s is removed, with its secrets and volumes", name);
+      view_say(stdout,
+               e ? "%s is still being removed: run `orcactl preview list` to check its status" : "%s was removed, including its secrets and volumes",
+               name);
     } else if (over && runs) {
-      view_say(stdout, *json_text(e, "address") ? "%s runs at %s" : "%s runs", name, json_text(e, "address"));
+      view_say(stdout, *json_text(e, "address") ? "%s is running at %s" : "%s is running", name, json_text(e, "address"));
     } else if (over) {
-      view_say(stderr, "orcactl: %s: %s", name, e ? message : "it was removed meanwhile");
+      view_say(stderr, "orcactl: %s: %s", name, e ? message : "the preview was removed before it started");
     } else if (!gone && strcmp(said, message) != 0 && ctl->output != CTL_JSON) {
       snprintf(said, sizeof said, "%.390s", message);
       view_say(stdout, "%s", message);
@@ -73,6 +79,9 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
 
 int cmd_env_create(struct ctl *ctl) {
   static const char *const options[] = {"from", "branch", "ttl"};
+  if (!ctl_value(ctl, "from"))
+    ctl_set_option(ctl, "from", current_project_if_deployed(ctl));
+
   struct err err;
   json_t *reply, *body = json_pack("{s:s}", "name", ctl->argv[0]);
   for (size_t i = 0; i < sizeof options / sizeof *options; i++)
@@ -83,7 +92,7 @@ int cmd_env_create(struct ctl *ctl) {
   if (rc < 0)
     return ctl_fail(ctl, &err);
   json_decref(reply);
-  ctl_set_interrupt_note("the preview is still being made: `orcactl env list` shows how it stands");
+  ctl_set_interrupt_note("the preview is still being created: run `orcactl preview list` to check its status");
   return ctl_flag(ctl, "no-wait") ? CTL_OK : wait_for(ctl, ctl->argv[0], false);
 }
 
@@ -92,7 +101,7 @@ int cmd_env_rm(struct ctl *ctl) {
   char path[300] = "/api/v1/environments/", question[200];
   if (http_escape(ctl->argv[0], path + strlen(path), sizeof path - strlen(path)) < 0)
     return ctl_usage(ctl, "%s: the name is too long", ctl->argv[0]);
-  snprintf(question, sizeof question, "Remove %.100s with its data?", ctl->argv[0]);
+  snprintf(question, sizeof question, "Delete preview %.100s and its data?", ctl->argv[0]);
   int rc = ctl->yes ? CTL_OK : ctl_confirm(ctl, question);
   if (rc != CTL_OK)
     return rc;

@@ -172,15 +172,17 @@ static int add_service(struct exporter *e, const json_t *deployed, struct err *e
   if (!spec_name_valid(json_text(patch.after, "project")))
     return err_set(err, ERR_INVALID, "the server sent an invalid project name");
   if (e->ctl->without_infra)
-    return err_set(err, ERR_CONFLICT, "it is only in the cluster, and export does not write Compose files: add it, or enable its profile");
+    return err_set(err, ERR_CONFLICT,
+                   "the service exists only in the cluster, and export does not write Compose files: add it to the file, or enable its profile");
 
   AUTO_FREE char *file = xasprintf("services/%s/service.toml", json_text(patch.after, "project"));
   if (write_service(e, id, file, &patch, err) < 0)
     return -1;
 
   if (json_object_size(json_object_get(patch.after, "env")))
-    json_array_append_new(e->warnings,
-                          json_sprintf("%s: its variables are written as values, including any from ${env.X}: check %s for credentials", id, file));
+    json_array_append_new(
+        e->warnings,
+        json_sprintf("%s: environment variables are exported as literal values, including any from ${env.X}: check %s for credentials", id, file));
   json_array_append_new(e->written, json_pack("{s:s, s:s, s:[]}", "service", id, "file", file, "fields"));
   return 0;
 }
@@ -214,7 +216,7 @@ static int update_service(struct exporter *e, const json_t *deployed, struct err
       report_compose_field(e, deployed, field, file);
     } else if (keeps_local) {
       json_array_append_new(e->warnings,
-                            json_sprintf("%s: %s keeps its undeployed local value%s", id, name, is_compose ? "" : ": --overwrite replaces it"));
+                            json_sprintf("%s: %s keeps its undeployed local value%s", id, name, is_compose ? "" : ": use --overwrite to replace it"));
     } else {
       if (!json_flag(field, "edit") && !ctl_flag(e->ctl, "overwrite"))
         json_array_append_new(
@@ -254,7 +256,7 @@ static void print_result(const struct exporter *e) {
     putchar('\n');
   }
   if (!json_array_size(e->written) || ctl_flag(e->ctl, "dry-run"))
-    puts("No file was changed");
+    puts("No files changed");
 
   json_each(warning, e->warnings) {
     fprintf(stderr, "warning: %s\n", CLEAN(json_as_text(warning)));
@@ -283,7 +285,7 @@ static int export_all(struct ctl *ctl, const char *dir, const char *project, jso
       continue;
 
     pb_make_utf8(err.msg);
-    json_array_append_new(e.errors, json_sprintf("%s is not exported: %s", json_text(deployed, "service"), err.msg));
+    json_array_append_new(e.errors, json_sprintf("%s was not exported: %s", json_text(deployed, "service"), err.msg));
   }
   json_decref(e.local);
 

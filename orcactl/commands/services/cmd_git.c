@@ -25,7 +25,7 @@ static int print_state(struct ctl *ctl, const json_t *state) {
     return bad ? CTL_FAILED : CTL_OK;
   }
   if (!*json_text(state, "repo")) {
-    puts("cluster.toml has no infra repository: [git] repo");
+    puts("No infra repository is configured. Set [git] repo in cluster.toml.");
     return CTL_OK;
   }
   view_line("Repository", json_text(state, "repo"));
@@ -77,7 +77,7 @@ int cmd_deploy_confirm(struct ctl *ctl) {
 
 static void print_key(struct ctl *ctl, const json_t *reply) {
   if (ctl_value(ctl, "project"))
-    fprintf(stderr, "The project's builds use this key from now on. Add it to their repositories as a deploy key; read access is enough:\n");
+    fprintf(stderr, "The project's builds now use this key. Add it to their repositories as a deploy key; read access is enough:\n");
   else
     fprintf(stderr, "Add it to the infra repository as a deploy key; read access is enough:\n");
   ctl_say(ctl, "%s\n", CLEAN(json_text(reply, "public_key")));
@@ -87,7 +87,7 @@ int cmd_git_key(struct ctl *ctl) {
   char path[256];
   const char *project = ctl_value(ctl, "project");
   if (project && !spec_name_valid(project))
-    return ctl_usage(ctl, "--project: want the name of a project");
+    return ctl_usage(ctl, "--project: invalid project name");
   snprintf(path, sizeof path, "/api/v1/git/key?new=%s&forget_host=%s%s%s", ctl_flag(ctl, "new") ? "true" : "false",
            ctl_flag(ctl, "forget-host") ? "true" : "false", project ? "&project=" : "", project ? project : "");
   return api_show(ctl, "POST", path, NULL, print_key);
@@ -97,7 +97,7 @@ static void print_by_hand(const json_t *list) {
   json_each(one, list) {
     struct buf line = BUF_INIT((size_t)1 << 16);
     buf_printf(&line, "! %s", CLEAN(json_text(one, "service")));
-    view_after(&line, "  changed by hand: ", json_text(one, "change"));
+    view_after(&line, "  changed manually: ", json_text(one, "change"));
     view_put(&line);
   }
 }
@@ -109,7 +109,7 @@ static void print_secrets(const json_t *files) {
       printf("! services/%s/" SPEC_ENCRYPTED_SECRETS "  not compared: %s\n", CLEAN(project), CLEAN(json_text(file, "error")));
 
     json_each(name, json_object_get(file, "changed")) {
-      printf("~ secret %s/%s  " SPEC_ENCRYPTED_SECRETS " has another value\n", CLEAN(project), CLEAN(json_as_text(name)));
+      printf("~ secret %s/%s  " SPEC_ENCRYPTED_SECRETS " has a different value\n", CLEAN(project), CLEAN(json_as_text(name)));
     }
   }
 }
@@ -128,9 +128,9 @@ static void print_drift(struct ctl *ctl, const json_t *reply) {
 
   bool differs = json_array_size(changes) || cluster || json_array_size(json_object_get(reply, "secrets"));
   if (!differs && !json_array_size(by_hand) && !json_array_size(volumes))
-    printf("The cluster is as commit %.10s says\n", json_text(reply, "commit"));
+    printf("The cluster matches commit %.10s\n", json_text(reply, "commit"));
   else if (differs)
-    puts("`orcactl git deploy` makes the cluster as the repository says");
+    puts("Run `orcactl git deploy` to sync the cluster with the repository");
 }
 
 int cmd_drift(struct ctl *ctl) {

@@ -148,7 +148,7 @@ int cmd_import_docker(struct ctl *ctl) {
   int rc = containers ? 0 : -1;
   json_each(one, containers) if (rc == 0 && is_meant(ctl, one)) rc = add_container(socket, one, ctl_value(ctl, "project"), projects, &err);
   if (rc == 0 && !json_object_size(projects))
-    rc = err_set(&err, ERR_NOT_FOUND, "no such container runs here");
+    rc = err_set(&err, ERR_NOT_FOUND, "no matching container is running on this machine");
   int code = rc < 0 ? ctl_fail(ctl, &err) : finish_all(ctl, projects, NULL);
   json_decref(containers);
   json_decref(projects);
@@ -171,7 +171,7 @@ int cmd_import_swarm(struct ctl *ctl) {
     json_array_append(json_object_get(projects, project), one);
   }
   if (rc == 0 && !json_object_size(projects))
-    rc = err_set(&err, ERR_NOT_FOUND, "the swarm has no such service");
+    rc = err_set(&err, ERR_NOT_FOUND, "no matching service found in the swarm");
   int code = rc < 0 ? ctl_fail(ctl, &err) : finish_all(ctl, projects, configs);
   json_decref(services);
   json_decref(configs);

@@ -37,7 +37,7 @@ static int add_anchor(const char *dir, const char *name, const json_t *keys, boo
   while (rc == 0 && i < set.service_count && strcmp(PB_STR(set.services[i]->name), name) != 0)
     i++;
   if (rc == 0 && (i == set.service_count || i >= set.place_count))
-    rc = err_set(err, ERR_NOT_FOUND, "%s has no service of this name: begin with `orcactl import swarm`", dir);
+    rc = err_set(err, ERR_NOT_FOUND, "service not found in %s: run `orcactl import swarm` first", dir);
   if (rc == 0)
     rc = change_file(&set.places[i], dir, keys, dry, err);
   spec_set_free(&set);
@@ -52,10 +52,10 @@ static int add_settings(const char *dir, const json_t *cluster, bool dry, struct
   snprintf(path, sizeof path, "%s/cluster.toml", dir);
   int rc = file_read(path, 0, &old, err);
   if (rc == 0 && spec_json_to_toml(cluster, &new) < 0)
-    rc = err_set(err, ERR_MEMORY, "no memory");
+    rc = err_set(err, ERR_MEMORY, "out of memory");
   bool there = strstr(buf_str(&old), "[[node]]") || strstr(buf_str(&old), "[rebalance]");
   if (rc == 0 && new.len) {
-    printf("%s%s:\n%s", path, dry || there ? " needs these lines" : " has these lines now", buf_str(&new));
+    printf("%s%s:\n%s", path, dry || there ? " needs these lines" : " now contains these lines", buf_str(&new));
     buf_add_byte(&old, '\n');
     buf_add(&old, new.data, new.len);
     if (!dry && !there)
@@ -86,9 +86,9 @@ int cmd_import_orcastra(struct ctl *ctl) {
       break;
     const char *anchor = json_text_or_null(keys, "anchor");
     if (add_anchor(dir, name, keys, dry, &why) == 0)
-      printf("%s follows %s\n", name, anchor);
+      printf("%s is anchored to %s\n", name, anchor);
     else if (++left)
-      printf("%s does not follow %s yet: %s\n", name, anchor, why.msg);
+      printf("%s was not anchored to %s: %s\n", name, anchor, why.msg);
   }
   if (rc == 0)
     printf("\nNext:\n  orcactl -C %s plan\n", dir);

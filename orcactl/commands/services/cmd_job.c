@@ -34,7 +34,7 @@ int cmd_job_run(struct ctl *ctl) {
 
 static void print_runs(struct ctl *ctl, const json_t *reply) {
   const json_t *runs = json_object_get(json_object_get(reply, "job"), "runs"), *run = json_array_get(runs, 0);
-  view_table(ctl, &job_run_table, runs, "It has not run yet.\n");
+  view_table(ctl, &job_run_table, runs, "The job has not run yet.\n");
   if (*json_text(run, "log")) {
     printf("\nLast lines of run %lld's log:\n", json_int(run, "run"));
     job_print_log(ctl, json_text(run, "log"));
@@ -74,10 +74,10 @@ int cmd_job_stop(struct ctl *ctl) {
 }
 
 int cmd_job_start(struct ctl *ctl) {
-  return change(ctl, "POST", "/start", "its schedule is active again");
+  return change(ctl, "POST", "/start", "schedule resumed");
 }
 
 int cmd_job_rm(struct ctl *ctl) {
-  int rc = ctl_confirm_arguments(ctl, "Remove", ", with the history of runs?");
+  int rc = ctl_confirm_arguments(ctl, "Remove", ", including the run history?");
   return rc == CTL_OK ? change(ctl, "DELETE", "", "removed") : rc;
 }

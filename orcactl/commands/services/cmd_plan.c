@@ -35,7 +35,7 @@ static int show_plan(struct ctl *ctl, struct spec_set *set, json_t *body) {
 
   plan_print(ctl, plan);
   json_each(seed, seeds)
-      printf("volume %s/%s  gets the files of %s\n", json_text(seed, "project"), json_text(seed, "name"), CLEAN(json_text(seed, "folder")));
+      printf("volume %s/%s  will be populated from %s\n", json_text(seed, "project"), json_text(seed, "name"), CLEAN(json_text(seed, "folder")));
   plan_warn(plan);
   return CTL_OK;
 }

@@ -17,7 +17,7 @@ static int queue_path(const struct ctl *ctl, const char *id, char out[900], stru
   snprintf(project, sizeof project, "%.*s", slash ? (int)(slash - ctl->argv[0]) : 99, slash ? ctl->argv[0] : option ? option : "");
   if (!*name || http_escape(name, escaped, sizeof escaped) < 0 || http_escape(project, escaped_project, sizeof escaped_project) < 0 ||
       http_escape(id, escaped_id, sizeof escaped_id) < 0)
-    return err_set(err, ERR_INVALID, "not a queue's name: %.80s", ctl->argv[0]);
+    return err_set(err, ERR_INVALID, "invalid queue name: %.80s", ctl->argv[0]);
   snprintf(out, 900, "/api/v1/queues/%s%s%s%s%s", escaped, *project ? "?project=" : "", escaped_project,
            !*id       ? ""
            : *project ? "&id="
@@ -30,7 +30,7 @@ static int read_message(struct buf *text, struct err *err) {
   ssize_t n;
   while ((n = buf_read(text, STDIN_FILENO, 65536)) > 0)
     continue;
-  return n < 0 ? err_set(err, ERR_TOO_LARGE, "stdin can't be read, or has more than %zu KiB", MESSAGE_MAX >> 10) : 0;
+  return n < 0 ? err_set(err, ERR_TOO_LARGE, "stdin is unreadable or exceeds the limit of %zu KiB", MESSAGE_MAX >> 10) : 0;
 }
 
 int cmd_queue_push(struct ctl *ctl) {
@@ -40,7 +40,7 @@ int cmd_queue_push(struct ctl *ctl) {
   json_t *reply = NULL;
   if (queue_path(ctl, "", path, &err) < 0 || (ctl->argc > 1 ? buf_add_str(&text, ctl->argv[1]) : read_message(&text, &err)) < 0) {
     if (buf_failed(&text))
-      err_set(&err, ERR_TOO_LARGE, "a message has at most %zu KiB", MESSAGE_MAX >> 10);
+      err_set(&err, ERR_TOO_LARGE, "the message exceeds the limit of %zu KiB", MESSAGE_MAX >> 10);
     buf_free(&text);
     return ctl_fail(ctl, &err);
   }
@@ -81,10 +81,10 @@ int cmd_queue_list(struct ctl *ctl) {
     name = slash + 1;
   }
   if ((project && http_escape(project, in_project, sizeof in_project) < 0) || (name && http_escape(name, queue, sizeof queue) < 0))
-    return ctl_usage(ctl, "not a queue's name");
+    return ctl_usage(ctl, "invalid queue name");
   snprintf(path, sizeof path, "/api/v1/queues%s%s%s%s%s", project || name ? "?" : "", project ? "project=" : "", in_project,
            name ? project ? "&queue=" : "queue=" : "", queue);
-  return view_list(ctl, path, "messages", &messages, "No messages wait.\n");
+  return view_list(ctl, path, "messages", &messages, "No pending messages.\n");
 }
 
 int cmd_queue_rm(struct ctl *ctl) {
@@ -92,7 +92,7 @@ int cmd_queue_rm(struct ctl *ctl) {
   struct err err;
   json_t *reply;
   if (ctl->argc == 1) {
-    int rc = ctl_confirm(ctl, "Delete all messages of this queue?");
+    int rc = ctl_confirm(ctl, "Delete all messages in this queue?");
     if (rc != CTL_OK)
       return rc;
   }

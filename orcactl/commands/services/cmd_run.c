@@ -40,9 +40,9 @@ int cmd_run(struct ctl *ctl) {
   if (json_object_size(env))
     json_object_set(body, "env", env);
   if (bad)
-    rc = ctl_usage(ctl, "--env %s: want KEY=VALUE", bad);
+    rc = ctl_usage(ctl, "--env %s: expected KEY=VALUE", bad);
   else if (cpu && (!*cpu || *end))
-    rc = ctl_usage(ctl, "--cpu %s: want a number of cores, like 0.5", cpu);
+    rc = ctl_usage(ctl, "--cpu %s: expected a number of cores, such as 0.5", cpu);
   else if (!body || json_array_size(command) != (size_t)ctl->argc - 1)
     rc = ctl_usage(ctl, "the command's arguments must be UTF-8");
   else

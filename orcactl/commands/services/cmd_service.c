@@ -9,7 +9,7 @@
 #include "common/spec/spec.h"
 #include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/core/api.h"
-#include "orcactl/infra/compose_files.h"
+#include "orcactl/infra/project_directory.h"
 #include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
 
@@ -62,19 +62,19 @@ static int change(struct ctl *ctl, int names, const char *method, const char *ta
 }
 
 int cmd_start(struct ctl *ctl) {
-  return change(ctl, ctl->argc, "POST", "/start", "", NULL, "runs again");
+  return change(ctl, ctl->argc, "POST", "/start", "", NULL, "starting");
 }
 
 static void print_stopped(struct ctl *ctl, const json_t *reply) {
-  json_each(one, json_object_get(reply, "stopped")) ctl_say(ctl, "%s: stopped; its spec is kept\n", CLEAN(json_as_text(one)));
+  json_each(one, json_object_get(reply, "stopped")) ctl_say(ctl, "%s: stopped\n", CLEAN(json_as_text(one)));
 }
 
 /* Stops all services and jobs of a project; NULL: of the cluster. */
 static int stop_all(struct ctl *ctl, const char *project) {
   char question[200], path[200] = "/api/v1/stop";
   if (project && !spec_name_valid(project))
-    return ctl_usage(ctl, "--project %s: not the name of a project", project);
-  snprintf(question, sizeof question, project ? "Stop every service of project %s?" : "Stop every service of the cluster?", project);
+    return ctl_usage(ctl, "--project %s: invalid project name", project);
+  snprintf(question, sizeof question, project ? "Stop all services in project %s?" : "Stop all services in the cluster?", project);
   int rc = ctl_confirm(ctl, question);
   if (rc != CTL_OK)
     return rc;
@@ -85,34 +85,34 @@ static int stop_all(struct ctl *ctl, const char *project) {
 
 int cmd_stop(struct ctl *ctl) {
   if (ctl_flag(ctl, "all"))
-    return ctl->argc ? ctl_usage(ctl, "--all or names, not both") : stop_all(ctl, ctl_value(ctl, "project"));
+    return ctl->argc ? ctl_usage(ctl, "specify either names or --all, not both") : stop_all(ctl, ctl_value(ctl, "project"));
   if (!ctl->argc)
-    return ctl_usage(ctl, "`stop` needs NAME... or --all");
-  return change(ctl, ctl->argc, "POST", "/stop", "", NULL, "stopped; its spec is kept, `orcactl start` starts it again");
+    return ctl_usage(ctl, "`stop` requires NAME... or --all");
+  return change(ctl, ctl->argc, "POST", "/stop", "", NULL, "stopped; run `orcactl start` to start it again");
 }
 
 int cmd_restart(struct ctl *ctl) {
-  return change(ctl, ctl->argc, "POST", "/restart", "", NULL, "replacing all instances; `orcactl status --watch` shows the progress");
+  return change(ctl, ctl->argc, "POST", "/restart", "", NULL, "replacing all instances; follow the progress with `orcactl status --watch`");
 }
 
 int cmd_redeploy(struct ctl *ctl) {
   return change(ctl, ctl->argc, "POST", "/redeploy", "", NULL,
-                "pulling the image and replacing all instances; `orcactl status --watch` shows the progress");
+                "pulling the image and replacing all instances; follow the progress with `orcactl status --watch`");
 }
 
 int cmd_promote(struct ctl *ctl) {
   return change(ctl, ctl->argc, "POST", "/promote", ctl_flag(ctl, "full") ? "full=true" : "", NULL,
-                "the canary gets its next weight, or replaces the old revision; `orcactl status --watch` shows the progress");
+                "promoting the canary; follow the progress with `orcactl status --watch`");
 }
 
 int cmd_rollback(struct ctl *ctl) {
   const char *to = ctl->argc > 1 ? ctl->argv[1] : ctl_value(ctl, "to");
   char query[40] = "";
   if (to && (!*to || strspn(to, "0123456789") != strlen(to) || strlen(to) > 18))
-    return ctl_usage(ctl, "%s: want the number of a revision, as `orcactl history` lists them", to);
+    return ctl_usage(ctl, "%s: expected a revision number from `orcactl history`", to);
   if (to)
     snprintf(query, sizeof query, "to=%s", to);
-  return change(ctl, 1, "POST", "/rollback", query, NULL, "rolling back; `orcactl status --watch` shows the progress");
+  return change(ctl, 1, "POST", "/rollback", query, NULL, "rolling back; follow the progress with `orcactl status --watch`");
 }
 
 #define REPLICAS_MAX 10000
@@ -121,12 +121,12 @@ int cmd_scale(struct ctl *ctl) {
   char *end, said[64], *equals = strchr(ctl->argv[0], '=');
   const char *number = ctl->argc > 1 ? ctl->argv[1] : equals ? equals + 1 : ctl_value(ctl, "replicas");
   if (!number)
-    return ctl_usage(ctl, "`scale` needs NAME N");
+    return ctl_usage(ctl, "`scale` requires NAME N");
   if (ctl->argc == 1 && equals) /* web=3, as in docker compose */
     *equals = 0;
   long n = strtol(number, &end, 10);
   if (number[0] < '0' || number[0] > '9' || *end || n > REPLICAS_MAX)
-    return ctl_usage(ctl, "%s: want a number of instances from 0 to %d", number, REPLICAS_MAX);
+    return ctl_usage(ctl, "%s: expected a replica count from 0 to %d", number, REPLICAS_MAX);
   json_t *body = json_pack("{s:I}", "replicas", (json_int_t)n);
   snprintf(said, sizeof said, "scaled to %ld", n);
   int rc = change(ctl, 1, "POST", "/scale", "", body, said);
@@ -142,16 +142,16 @@ static int remove_project(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
   char current[64] = "";
   struct err err;
-  if (!project && compose_files_are_here() && compose_files_project(ctl, current, &err) < 0)
+  if (!project && project_directory_find(ctl, PROJECT_EXACT, current, &err) < 0)
     return ctl_fail(ctl, &err);
 
   project = project ? project : current;
   if (!spec_name_valid(project))
-    return ctl_usage(ctl, "`rm --all` needs the name of a project: add -p PROJECT, or run it in the directory of a Compose project");
+    return ctl_usage(ctl, "`rm --all` requires a project: add -p PROJECT, or run it in the project's directory");
   if (!ctl_flag(ctl, "purge"))
     return stop_all(ctl, project);
 
-  AUTO_FREE char *question = xasprintf("Delete every service and job of project %s? Its volumes are kept.", project);
+  AUTO_FREE char *question = xasprintf("Delete all services and jobs in project %s? Volumes will be kept.", project);
   int rc = ctl_confirm(ctl, question);
   if (rc != CTL_OK)
     return rc;
@@ -163,12 +163,12 @@ static int remove_project(struct ctl *ctl) {
 int cmd_rm(struct ctl *ctl) {
   ctl->yes = ctl->yes || ctl_flag(ctl, "force");
   if (ctl_flag(ctl, "all"))
-    return ctl->argc ? ctl_usage(ctl, "--all or names, not both") : remove_project(ctl);
+    return ctl->argc ? ctl_usage(ctl, "specify either names or --all, not both") : remove_project(ctl);
   if (!ctl->argc)
-    return ctl_usage(ctl, "`rm` needs NAME... or --all");
+    return ctl_usage(ctl, "`rm` requires NAME... or --all");
   if (!ctl_flag(ctl, "purge"))
-    return change(ctl, ctl->argc, "DELETE", "", "", NULL, "stopped; its spec is kept (`orcactl rm --purge` deletes it)");
-  int rc = ctl_confirm_arguments(ctl, "Forget", ", with spec and revisions?");
+    return change(ctl, ctl->argc, "DELETE", "", "", NULL, "stopped; run `orcactl rm --purge` to delete it");
+  int rc = ctl_confirm_arguments(ctl, "Delete", ", including the spec and all revisions?");
   return rc == CTL_OK ? change(ctl, ctl->argc, "DELETE", "", "purge=true", NULL, "removed") : rc;
 }
 
@@ -195,9 +195,9 @@ static int pause_or_resume(struct ctl *ctl, const char *tail, const char *list, 
 }
 
 int cmd_pause(struct ctl *ctl) {
-  return pause_or_resume(ctl, "/pause", "paused", "paused; `orcactl resume` starts it again");
+  return pause_or_resume(ctl, "/pause", "paused", "paused; run `orcactl resume` to start it again");
 }
 
 int cmd_resume(struct ctl *ctl) {
-  return pause_or_resume(ctl, "/resume", "resumed", "runs again");
+  return pause_or_resume(ctl, "/resume", "resumed", "starting");
 }

@@ -15,7 +15,7 @@
 #include "orcactl/views/view.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
-#define WITHOUT_DOMAIN "Without --domain, the service has the domain " TEMPLATE_DOMAIN ": change it in service.toml.\n"
+#define WITHOUT_DOMAIN "No --domain was specified, so the service uses " TEMPLATE_DOMAIN ": change it in service.toml.\n"
 
 static void row(struct table *t, const json_t *one) {
   table_cell(t, TABLE_PLAIN, json_text(one, "name"));
@@ -39,8 +39,7 @@ int cmd_template_list(struct ctl *ctl) {
   json_each(one, own) if (matches(ctl, one)) json_array_append(list, one);
   if (!failed && ctl->output != CTL_JSON)
     view_table(ctl, &(struct table_form){row, .heads = {"TEMPLATE", "WHAT IT IS"}}, list,
-               json_array_size(others) ? "No template has these words."
-                                       : "No template has these words. `orcactl template source add` brings hundreds more.");
+               json_array_size(others) ? "No matching templates." : "No matching templates. Add more with `orcactl template source add`.");
   if (!failed)
     ctl_print_done(ctl, "templates", json_incref(list));
   json_decref(list);
@@ -58,7 +57,7 @@ static char *find_in_catalogues(const char *name, struct err *err) {
     if (strcmp(full, name) != 0 && strcmp(strchr(full, '/') + 1, name) != 0)
       continue;
     if (found) {
-      err_set(err, ERR_CONFLICT, "several sources have %.64s: write %s or %s", name, found, full);
+      err_set(err, ERR_CONFLICT, "template %.64s exists in several sources: specify %s or %s", name, found, full);
       free(found);
       json_decref(all);
       return NULL;
@@ -132,11 +131,11 @@ int cmd_template_source(struct ctl *ctl) {
   else if (what ? strcmp(verb, "rm") == 0 : strcmp(verb, "list") == 0)
     sources = what && catalogue_remove(what, &err) < 0 ? NULL : catalogue_sources(&err);
   else
-    return ctl_usage(ctl, "want add URL, list, update [NAME] or rm NAME");
+    return ctl_usage(ctl, "expected add URL, list, update [NAME] or rm NAME");
   if (!sources)
     return ctl_fail(ctl, &err);
   if (ctl->output != CTL_JSON)
-    view_table(ctl, &(struct table_form){source_row, .heads = {"SOURCE", "TEMPLATES", "REPOSITORY"}}, sources, "There are no sources.");
+    view_table(ctl, &(struct table_form){source_row, .heads = {"SOURCE", "TEMPLATES", "REPOSITORY"}}, sources, "No template sources.");
   ctl_print_done(ctl, "sources", sources);
   return CTL_OK;
 }
@@ -177,7 +176,7 @@ int cmd_template_add(struct ctl *ctl) {
   struct buf text = BUF_INIT(TEXT_MAX);
   const char *domain = ctl_value(ctl, "domain"), *project = ctl_value(ctl, "project");
   if (domain && !template_takes_domain(domain))
-    return ctl_usage(ctl, "--domain %s: want a domain, like blog.example.com", domain);
+    return ctl_usage(ctl, "--domain %s: expected a domain such as blog.example.com", domain);
   if (template_read("", ctl->argv[0], &text, &err) < 0) {
     buf_free(&text);
     return add_from_catalogue(ctl, domain, &err);

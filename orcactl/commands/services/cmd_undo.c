@@ -46,7 +46,7 @@ int cmd_undo(struct ctl *ctl) {
   if (rc == 0) {
     ctl_print_done(ctl, "restored", json_incref(chosen));
     json_each(service, chosen) if (ctl->output != CTL_JSON)
-        printf("%s/%s: deployed again as it was, with its volumes\n", json_text(service, "project"), json_text(service, "name"));
+        printf("%s/%s: restored with its previous spec and volumes\n", json_text(service, "project"), json_text(service, "name"));
   }
   json_decref(chosen);
   json_decref(reply);

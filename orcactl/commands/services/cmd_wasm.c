@@ -25,7 +25,7 @@ struct env {
 
 static int add_env(struct env *env, const char *name, const char *value, struct err *err) {
   if (env->count == ENV_MAX)
-    return err_set(err, ERR_INVALID, "more than %d variables", ENV_MAX - 10);
+    return err_set(err, ERR_INVALID, "too many environment variables (the limit is %d)", ENV_MAX - 10);
   env->list[env->count++] = xasprintf("%s%s%s", name, *name ? "=" : "", value);
   return 0;
 }
@@ -49,7 +49,7 @@ static int make_env(const struct ctl *ctl, struct env *env, struct err *err) {
   snprintf(only_path, sizeof only_path, "%.*s", query ? (int)(query - path) : (int)strlen(path), path);
   for (size_t i = 0; (value = ctl_value_at(ctl, "env", i)); i++)
     if (!strchr(value, '='))
-      return err_set(err, ERR_INVALID, "--env %s: write NAME=VALUE", value);
+      return err_set(err, ERR_INVALID, "--env %s: expected NAME=VALUE", value);
     else if (add_env(env, "", value, err) < 0)
       return -1;
   if (ctl_value(ctl, "port"))
@@ -81,7 +81,7 @@ static bool make_cache(char out[PATH_MAX]) {
 static void warn_of_size(const char *module) {
   struct stat st;
   if (stat(module, &st) == 0 && (size_t)st.st_size > SPEC_WASM_MODULE_MAX)
-    fprintf(stderr, "warning: `orcactl deploy` would refuse it: it is " SPEC_WASM_TOO_LARGE "\n");
+    fprintf(stderr, "warning: `orcactl deploy` would reject this module: it is " SPEC_WASM_TOO_LARGE "\n");
 }
 
 int cmd_wasm_run(struct ctl *ctl) {
@@ -127,7 +127,7 @@ int cmd_wasm_run(struct ctl *ctl) {
   if (access(program, X_OK) < 0) /* packages have it beside the daemons */
     snprintf(program, sizeof program, "%s", "/usr/libexec/orca/orca-wasm");
   if (port)
-    fprintf(stderr, "http://127.0.0.1:%s/ answers until Ctrl-C\n", port);
+    fprintf(stderr, "Listening on http://127.0.0.1:%s/ (press Ctrl-C to stop)\n", port);
   execve(program, (char *const *)(uintptr_t)words, env.list);
-  return ctl_error(ctl, ERR_NOT_FOUND, "%s can't be started: install the package orca-wasm", program);
+  return ctl_error(ctl, ERR_NOT_FOUND, "failed to start %s: install the orca-wasm package", program);
 }

@@ -14,7 +14,7 @@
 #define SECRET_LEN 40
 #define SECRET_MAX ((size_t)1024)
 
-static const struct api_collection webhooks = {"/api/v1/webhooks", "the ID of a webhook"};
+static const struct api_collection webhooks = {"/api/v1/webhooks", "a valid webhook ID"};
 
 /* ---- add, edit ---- */
 
@@ -24,7 +24,7 @@ static int make_secret(struct buf *secret, struct err *err) {
     return -1;
   int rc = buf_add_str(secret, text);
   crypto_wipe(text, sizeof text);
-  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "no memory for a secret");
+  return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "out of memory");
 }
 
 static void print_webhook(const json_t *reply, struct buf *made) {
@@ -38,7 +38,8 @@ static void print_webhook(const json_t *reply, struct buf *made) {
                                                                     : "Content: application/json, on pushes");
   fflush(stdout);
   if (*url == '/')
-    fputs("The git host needs an address of this cluster in front of it: `[cluster] domain` in cluster.toml gives it one, orca.DOMAIN\n", stderr);
+    fputs("Prefix this path with a cluster URL that the git host can reach. To get one (orca.DOMAIN), set `[cluster] domain` in cluster.toml.\n",
+          stderr);
   if (made->len)
     fputs("The secret is shown only once.\n", stderr);
 }
@@ -64,9 +65,9 @@ static int send_webhook(struct ctl *ctl, const char *method, const char *path, b
   struct err err;
   struct buf secret = BUF_INIT(SECRET_MAX), none = {0};
   json_t *reply = NULL;
-  int rc = given ? prompt_hidden("Secret of the webhook (input is not shown): ", &secret, &err) : made ? make_secret(&secret, &err) : 0;
+  int rc = given ? prompt_hidden("Webhook secret (input is not shown): ", &secret, &err) : made ? make_secret(&secret, &err) : 0;
   if (rc == 0 && given && !secret.len)
-    rc = err_set(&err, ERR_INVALID, "the secret is empty: it must have from 16 to 256 characters");
+    rc = err_set(&err, ERR_INVALID, "the secret is empty: it must be 16 to 256 characters long");
   json_t *body = rc == 0 ? webhook_body(ctl, &secret) : NULL;
   if (rc == 0 && !body)
     rc = err_set(&err, ERR_INVALID, "the secret or an argument is not UTF-8 text");
@@ -91,7 +92,7 @@ static int send_webhook(struct ctl *ctl, const char *method, const char *path, b
 int cmd_webhooks_add(struct ctl *ctl) {
   bool given = ctl_flag(ctl, "secret-stdin"), service = ctl_value(ctl, "service") != NULL, previews = ctl_value(ctl, "previews") != NULL;
   if (ctl_flag(ctl, "infra") ? service || previews : !ctl_value(ctl, "repo") || service == previews)
-    return ctl_usage(ctl, "want --repo REPOSITORY and --service NAME or --previews PROJECT, or --infra");
+    return ctl_usage(ctl, "specify either --infra, or --repo REPO with --service NAME or --previews PROJECT");
   return send_webhook(ctl, "POST", webhooks.path, given, !given);
 }
 
@@ -101,11 +102,11 @@ int cmd_webhooks_edit(struct ctl *ctl) {
   bool given = ctl_flag(ctl, "secret-stdin"), made = ctl_flag(ctl, "new-secret");
   int targets = ctl_flag(ctl, "infra") + (ctl_value(ctl, "service") != NULL) + (ctl_value(ctl, "previews") != NULL);
   if (targets > 1)
-    return ctl_usage(ctl, "want only one of --service, --previews and --infra");
+    return ctl_usage(ctl, "specify only one of --service, --previews and --infra");
   if (given && made)
-    return ctl_usage(ctl, "want only one of --secret-stdin and --new-secret");
+    return ctl_usage(ctl, "specify only one of --secret-stdin and --new-secret");
   if (!targets && !given && !made && !ctl_value(ctl, "repo") && !ctl_value(ctl, "branch"))
-    return ctl_usage(ctl, "name what changes: --repo, --branch, --service, --previews, --infra, --new-secret or --secret-stdin");
+    return ctl_usage(ctl, "specify at least one of --repo, --branch, --service, --previews, --infra, --new-secret or --secret-stdin");
   return api_item_path(&webhooks, ctl->argv[0], "", path, &err) < 0 ? ctl_fail(ctl, &err) : send_webhook(ctl, "PUT", path, given, made);
 }
 

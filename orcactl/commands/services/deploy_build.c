@@ -98,7 +98,7 @@ static int apply_edits(struct built *one, json_t *merged, struct err *err) {
 
   Model__ServiceSpec *edited = set.services[0];
   if (!edited->build)
-    return err_set(err, ERR_INVALID, "%s: the server sent no build table", one->id);
+    return err_set(err, ERR_INVALID, "%s: the response contains no build settings", one->id);
 
   void *replaced = one->spec->build;
   one->spec->build = edited->build;
@@ -172,11 +172,11 @@ static int upload(struct ctl *ctl, const char *path, const char *head, const str
   struct build_files files;
   int fd = memfd_create("build", MFD_CLOEXEC), rc = 0;
   if (fd < 0 || (head && (file_write_all(fd, head, strlen(head)) < 0 || file_write_all(fd, "\n", 1) < 0)))
-    rc = err_errno(err, errno, "the build's files");
+    rc = err_errno(err, errno, "failed to prepare the build context");
   if (rc == 0 && source)
     rc = context_pack(source, fd, &files, err) < 0 ? -1 : context_packed(&files, err);
   if (rc == 0)
-    rc = lseek(fd, 0, SEEK_SET) < 0 ? err_errno(err, errno, "the build's files") : api_upload(ctl, path, fd, reply, err);
+    rc = lseek(fd, 0, SEEK_SET) < 0 ? err_errno(err, errno, "failed to prepare the build context") : api_upload(ctl, path, fd, reply, err);
   if (fd >= 0)
     close(fd);
   return rc;
@@ -349,8 +349,8 @@ int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body, json_t *ou
   int rc = CTL_OK;
   select_built(&b, ctl_value(ctl, "build"));
   if (ctl_value(ctl, "build") && !b.count && !outdated)
-    return ctl_usage(ctl,
-                     "--build: no service or job has [service.build] without `repo`; name one that has a repository to build it from the folder");
+    return ctl_usage(ctl, "--build: no service or job has [service.build] without `repo`; to build a service that has a repository from this "
+                          "directory, specify its name");
   if (b.count)
     rc = fetch_edits(&b);
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)

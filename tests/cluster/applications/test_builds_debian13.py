@@ -41,7 +41,7 @@ def in_image(n, project, command):
 def test_heredocs_and_platforms(n):
     said = build(n, "FROM base AS unused\nCOPY missing /\nFROM --platform=$BUILDPLATFORM base\nARG TARGETOS\n"
                     "RUN <<EOF\necho $TARGETOS >/run.txt\nEOF\nCOPY --link <<EOF /copy.txt\ncopied\nEOF\n")
-    assert "has succeeded" in said and "warning" not in said, said
+    assert " succeeded" in said and "warning" not in said, said
     assert in_image(n, "shop", "cat /run.txt /copy.txt") == "linux\ncopied"
     assert "exit code: 17" in build(n, "RUN <<EOF\nexit 17\nEOF\n")
 
@@ -102,7 +102,7 @@ def test_a_step_is_limited_with_the_cgroup_driver_of_systemd(n):
     n.write("/etc/docker/daemon.json", '{"exec-opts": ["native.cgroupdriver=systemd"]}')
     n.write("/etc/default/docker", "DOCKER_OPTS=")  # this driver takes no folder as the parent of its groups
     n.sh("systemctl restart docker")
-    wait_for(lambda: "has succeeded" in build(n, ""), 60, every=1, message="the agent has found Docker again")
+    wait_for(lambda: " succeeded" in build(n, ""), 60, every=1, message="the agent has found Docker again")
     said = build(n, "RUN cat /proc/self/cgroup && sleep 1 && head -c 300000000 /dev/zero | tail >/dev/null\n")
     assert "[build] memory allows 64 MiB" in said and "warning" not in said, said
     assert n.sh("docker info -f '{{.CgroupDriver}}'") == "systemd"

@@ -133,7 +133,7 @@ def test_a_member_waits_for_its_node_until_it_is_replaced(c):
     c.answers(name, "Connection refused")
     wait_for(lambda: f"`orcactl member replace shop/db {member}`" in c.ctl("status"), 60, every=0.3, message="status has the remedy")
     assert c.resolve(name) == [address] and c.now()[member]["state"] == "lost"
-    assert c.ctl(f"member replace shop/db {member} -y") == f"member {member} of shop/db begins anew on n1"
+    assert c.ctl(f"member replace shop/db {member} -y") == f"recreating member {member} of shop/db on n1"
     assert c.ready(1, 2)[member]["node"] == "n1"
     c.answers(address, name)
     n3.power_on()

@@ -52,7 +52,7 @@ def test_a_login_is_tried_first(node):
     node.sh("systemctl restart docker-registry")
     wait_for(lambda: node.sh("curl -s http://127.0.0.1:5000/v2/", check=False), every=0.2, message="the registry")
     refused, taken = (node.run("orcactl", "registry", "login", "127.0.0.1:5000", "-u", "ada", data=password, check=False) for password in (b"wrong", b"right"))
-    assert refused.returncode == 1 and b"refuses this user or password" in refused.stderr
+    assert refused.returncode == 1 and b"rejected the username or password" in refused.stderr
     assert (taken.returncode, taken.stderr) == (0, b"")
 
 

@@ -166,7 +166,7 @@ def recover(stack, remains):
     plan = first.sh("cat /root/output")
     assert command.returncode == 0 and "NOT finished" in plan and "add a server for member 2" in plan, plan
 
-    first.sh("set -e\n" + (remove if "Node n2 does not answer" in plan else remove.replace("n2", "n1")))
+    first.sh("set -e\n" + (remove if "Node n2 is not responding" in plan else remove.replace("n2", "n1")))
     for text in (plan, first.sh("orcactl status", check=False)):
         assert f"{remains.bucket}/wal" in text and "volume reset shop/" not in text and "member replace" not in text, text
     for node, line in zip(others, add.splitlines()):

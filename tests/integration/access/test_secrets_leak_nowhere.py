@@ -110,7 +110,7 @@ def test_a_value_is_nowhere_else(cluster):
     subprocess.run([str(BIN / "orcactl"), "secrets", "set", "TYPED", "-p", "shop"], input=typed.encode(), env=c.env, check=True, timeout=60, capture_output=True)
     subprocess.run([str(BIN / "orcactl"), "secrets", "import", "-f", "-"], input=f"IMPORTED='{imported}'\n".encode(), env=c.env, check=True, timeout=60,
                    capture_output=True)
-    assert "in the arguments" in c.ctl("secrets", "set", "PASSED", passed).stderr
+    assert "passed as an argument" in c.ctl("secrets", "set", "PASSED", passed).stderr
     c.deploy("shop", SERVICE)
     container = wait_for(lambda: c.running("shop/web")[0])
     assert {f"A=x-{typed}", f"B={imported}", f"C={passed}"} <= set(container["Config"]["Env"])

@@ -52,7 +52,7 @@ def test_a_module_beyond_the_limit_is_refused_with_advice(shared, module, tmp_pa
     (tmp_path / "big.wasm").write_bytes(module)
     os.truncate(tmp_path / "big.wasm", 80 * MIB + 1)
     assert "larger than 80 MiB, the limit for a module: build it without" in shared.ctl("-C", str(tmp_path), "deploy", check=False).stderr
-    assert "`orcactl deploy` would refuse it" in shared.ctl("wasm", "run", str(tmp_path / "big.wasm"), check=False).stderr
+    assert "`orcactl deploy` would reject this module" in shared.ctl("wasm", "run", str(tmp_path / "big.wasm"), check=False).stderr
 
 
 @pytest.mark.long

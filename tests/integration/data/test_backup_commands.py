@@ -34,13 +34,13 @@ def test_the_first_backup_comes_by_itself_and_failures_are_seen(cluster):
     first, = wait_for(lambda: [b for b in listed(c) if b["verify"] and b["verify"]["ended"]], 30, every=0.1, message="the first backup is proven")
     assert (first["state"], first["by"], first["name"], first["size"], first["added"]) == ("complete", "schedule", "set-shop.db.1", 2048, 5)
     assert first["verify"]["error"] == "" and backups.read(c, "/data/proven") == "set-shop.db.1"
-    assert "its own: set-shop.db.1" in c.ctl("backup", "list").stdout
-    assert "ago, its own" in c.ctl("volume", "list").stdout
+    assert "self-managed: set-shop.db.1" in c.ctl("backup", "list").stdout
+    assert "ago, self-managed" in c.ctl("volume", "list").stdout
     assert c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_backup"] == {"id": "shop.db.1", "time": first["ended"], "by_command": True, "only_on_node": False}
     status = c.ctl("status").stdout
     assert "last proven restore: " in status and "no backup target" not in status and "Not healthy" not in status
     assert 'orca_backup_size_bytes{project="shop",service="db"} 2048' in c.api("GET", "/metrics").text
-    assert "shop/db: the backup of" in c.ctl("drill", "backup").stdout
+    assert "shop/db: the backup from" in c.ctl("drill", "backup").stdout
     for name in ("shop.db.1", "shop/db"):
         assert "restore it with the service's tools" in c.ctl("backup", "restore", name, check=False).stderr
 

@@ -65,7 +65,7 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         c.ctl("backup", "create", "shop/db")
         shown = c.ctl("backup", "key").stdout
         key = shown.split()[0]
-        assert "the state and the keys are saved" in shown
+        assert "cluster state and keys saved" in shown
         assert "the checksums match" in c.ctl("backup", "verify", "_.cluster.1").stdout
         assert key not in c.logs() + c.ctl("events").stdout + c.ctl("audit").stdout
 
@@ -75,7 +75,7 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         shutil.rmtree(c.dir / "home")
         began = time.monotonic()
         refused = restore_cluster(c, "abcdefgh-wrong")
-        assert refused.returncode == 1 and "no backup of this key" in refused.stderr
+        assert refused.returncode == 1 and "no backup for this recovery key" in refused.stderr
         refused = restore_cluster(c, key[:-1] + ("a" if key[-1] != "a" else "b"))
         assert refused.returncode == 1 and "wrong password" in refused.stderr and not c.run.exists()
         tried = restore_cluster(c, key, "--dry-run")
@@ -150,7 +150,7 @@ def test_after_the_loss_of_all_machines_the_last_scheduled_backups_are_restored(
     done = c.ctl("backup", "restore", "--all", "--yes", timeout=120, check=False)
     said = done.stdout
     assert done.returncode == 1 and "no reachable node has its volume shop/unsaved" in done.stderr, said + done.stderr
-    assert "Node n2 does not answer" in said and "restored from shop.db.2" in said and "orcactl volume reset shop/unsaved" in said, said
+    assert "Node n2 is not responding" in said and "restored from shop.db.2" in said and "orcactl volume reset shop/unsaved" in said, said
     assert read(c, node="n1") == "last-night"
     assert not c.containers("shop/cache")
     assert [(b["id"], b["state"]) for b in backups(c)] == [("shop.db.1", "complete"), ("shop.db.2", "complete")]
@@ -243,7 +243,7 @@ def test_a_missing_host_path_of_the_master_is_restored_and_one_with_data_is_kept
     return_held(c, key)
 
     done = restore_cluster(c, key)
-    assert done.returncode == 0 and f"{c.dir}/kept on n1 is left as it is" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0 and f"{c.dir}/kept on n1 will not be modified" in done.stdout, done.stdout + done.stderr
     assert [read(c, name=name) for name in names] == ["saved", "newer"]
 
 
@@ -347,7 +347,7 @@ def test_the_plan_names_lost_host_paths_that_have_no_backup(cluster):
 
     done = restore_cluster(c, key)
     assert f"{c.dir}/up-n1 on n1 is missing and has no backup. shop/on-n1 cannot start" in done.stdout, done.stdout + done.stderr
-    assert done.returncode == 1 and done.stdout.count("in no backup") == 1, done.stdout + done.stderr
+    assert done.returncode == 1 and done.stdout.count("no backup: unavailable") == 1, done.stdout + done.stderr
 
 
 @pytest.mark.long

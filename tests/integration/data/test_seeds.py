@@ -172,7 +172,7 @@ def test_data_stays_out_of_the_store(c):
     database.close()
     c.write("data", text)
     plan = c.ctl("-C", str(c.infra), "plan", "--project", "data").stdout
-    assert "volume data/app  gets the files of" in plan and "sha256" not in plan, plan
+    assert "volume data/app  will be populated from" in plan and "sha256" not in plan, plan
     assert "volume data/pg  sent 30" in deploy(c, "data", text).stdout
     assert sh(c, "data/db", "cd /pg; cat base/1/n* | sha256sum; readlink link; stat -c '%u:%g %a' . pg_tblspc; ls -A /app").split() == [
         hashlib.sha256(big).hexdigest(), "-", "/etc", "999:998", "700", "999:998", "755", ".orca-seed", ".orca-seed.key", "notes"]

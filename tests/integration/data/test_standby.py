@@ -121,7 +121,7 @@ def test_a_service_goes_on_with_its_standby_copy():
         assert "`orcactl volume move shop/data n1`" in c.ctl("volume", "failover", "shop/data", "-y", check=False).stderr
         lose(c, n2, "n2")
         assert re.search(r"`orcactl volume failover shop/data` activates the standby copy on n1, which is \d+ s old", status(c))
-        assert "is given up" in c.ctl("volume", "failover", "shop/data", "-y").stderr
+        assert "will be lost" in c.ctl("volume", "failover", "shop/data", "-y").stderr
         runs_on(c, "n1")
         assert read(c) == "kept"
         assert [(copy["node"], copy["expires"]) for copy in inspect(c)["copies"] if copy["role"] == "old"] == [("n2", None)]
@@ -139,7 +139,7 @@ def test_the_old_copy_waits_and_replication_goes_on():
         lose(c, n2, "n2")
         assert "`orcactl volume failover shop/data --allow-empty`" in status(c)
         assert "shop/cache, which has no standby copy" in c.ctl("volume", "failover", "shop/data", "-y", check=False).stderr
-        assert "All that is in shop/cache is given up" in c.ctl("volume", "failover", "shop/data", "--allow-empty", "-y").stderr
+        assert "All data in shop/cache will be lost" in c.ctl("volume", "failover", "shop/data", "--allow-empty", "-y").stderr
         runs_on(c, second)
         write(c, "second")
         copied(c, "n3" if second == "n1" else "n1")

@@ -42,7 +42,7 @@ def test_a_removed_node_leaves_its_volume_lost_and_brings_back_an_old_copy():
         wait_for(lambda: n2.state() != "ready", 30, message="n2 is gone")
         refused = c.ctl("node", "rm", "n2", "--yes", check=False)
         assert refused.returncode == 1 and "only copy of shop/data (no backup)" in refused.stderr, refused.stderr
-        assert "volume shop/data is given up; it has no backup" in c.ctl("node", "rm", "n2", "--force", "--yes").stderr
+        assert "volume shop/data is lost; it has no backup" in c.ctl("node", "rm", "n2", "--force", "--yes").stderr
         wait_for(lambda: is_pending_for_its_volume(c), 30, message="the service waits")
         status = c.ctl("status", check=False).stdout
         assert "Not healthy: volume shop/data is lost: its node n2 was removed" in status and "`orcactl volume reset shop/data`" in status, status

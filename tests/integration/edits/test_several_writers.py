@@ -196,7 +196,7 @@ def test_export_of_a_compose_project_succeeds_only_with_all_edits(cluster, tmp_p
 
     create_in_ui(cluster, "extra")
     exported = run("export")
-    assert exported.returncode == 1 and "shop/extra is not exported" in exported.stderr
+    assert exported.returncode == 1 and "shop/extra was not exported" in exported.stderr
 
 
 def test_a_dry_run_of_export_has_the_same_result(cluster, files, tmp_path):
@@ -357,12 +357,12 @@ def test_a_push_repairs_the_secrets_that_a_stale_checkout_has_reverted(cluster, 
             repo.push(idle(), encrypt(cluster, **dict.fromkeys(names, value)))
         for name in ("ROTATED", "REPLACED"):
             cluster.ctl("secrets", "set", name, "rotated", "-p", "shop")
-        assert "The cluster is as commit" in cluster.ctl("drift").stdout
+        assert "The cluster matches commit" in cluster.ctl("drift").stdout
 
         files.file.with_name("secrets.enc.toml").write_text(encrypt(cluster, STALE="first", ROTATED="first", REPLACED="new"))
         assert "shop/STALE: its value changes" in files.deploy(idle())
         drift = cluster.ctl("drift").stdout
-        assert "~ secret shop/STALE" in drift and "The cluster is as commit" not in drift
+        assert "~ secret shop/STALE" in drift and "The cluster matches commit" not in drift
 
         assert cluster.api("DELETE", "/api/v1/secrets/REMOVED?project=shop").status == 200
         before = versions()

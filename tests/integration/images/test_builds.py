@@ -74,7 +74,7 @@ def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
         wait_for(lambda: c.get("shop.example.com").text == "second hello\n")
         # By hand, with the output; and failures, whose cause is at the commit.
         shown = c.ctl("build", "shop/web").stdout
-        assert "Successfully built" in shown and "build 3 of shop/web has succeeded" in shown, shown
+        assert "Successfully built" in shown and "build 3 of shop/web succeeded" in shown, shown
         shutil.copy("/bin/busybox", tmp_path / "shop/busybox")
         for command, cause in [('RUN ["/bin/busybox","tail","/dev/zero"]', "out of memory"), ("COPY nothing /", "nothing"), ('RUN ["/bin/busybox","sleep","1000"]', "ended after 2 s")]:
             if "sleep" in command:

@@ -121,16 +121,16 @@ def test_a_login_is_tried_first(cluster):
         by_token = types.SimpleNamespace(name=f"{c.address}:{server.server_port}", user="orca", password="right")
         for registry in (real, by_token):
             refused = login(c, registry, password="wrong-password")
-            assert refused.returncode == 1 and "refuses this user or password" in refused.stderr and "wrong-password" not in refused.stderr
+            assert refused.returncode == 1 and "rejected the username or password" in refused.stderr and "wrong-password" not in refused.stderr
             assert registry.name not in c.ctl("registry", "list").stdout
             accepted = login(c, registry)
             assert (accepted.returncode, accepted.stderr) == (0, "")
         assert login(c, real, "--no-verify", password="wrong-password").returncode == 0
         unknown = login(c, by_token, password="outage")
-        assert unknown.returncode == 0 and "could not be tried" in unknown.stderr
+        assert unknown.returncode == 0 and "failed to verify the credentials" in unknown.stderr
         server.shutdown()
     unreachable = login(c, real, "-p", "shop")
-    assert unreachable.returncode == 0 and "could not be tried" in unreachable.stderr and "shop" in c.ctl("registry", "list").stdout
+    assert unreachable.returncode == 0 and "failed to verify the credentials" in unreachable.stderr and "shop" in c.ctl("registry", "list").stdout
 
 
 def test_newer_versions_in_the_range_are_rolled_out(cluster):

@@ -56,7 +56,7 @@ def test_a_secret_stays_until_the_question_is_answered(cluster):
 
 @pytest.mark.parametrize("again", ["adopt", pytest.param("deploy", marks=pytest.mark.long)])
 def test_what_was_written_after_a_failed_attempt_is_there(cluster, again):
-    assert "The old containers run again" in adopt_and_fail(cluster)
+    assert "The original containers were restarted" in adopt_and_fail(cluster)
     in_old("echo second >>/data/words")
     if again == "adopt":
         done = adopt(cluster, "--yes")

@@ -18,7 +18,7 @@ def script(shell):
 
 
 def test_verbs_and_options():
-    assert {"deploy", "status", "scale", "init", "help"} <= set(offered(""))
+    assert {"deploy", "status", "scale", "init", "help", "down", "shell", "open", "whoami", "logout", "preview", "undelete"} <= set(offered(""))
     assert offered("depl") == ["deploy", "deploys"]
     assert "--watch" in offered("status", "--") and "--context" in offered("status", "--") and "--to" not in offered("status", "--")
     assert offered("status", "--wa") == ["--watch"]
@@ -26,6 +26,7 @@ def test_verbs_and_options():
     assert offered("completion", "") == ["bash", "fish", "zsh"] and offered("completion", "bash", "") == []
     assert offered("-C", "") == [":files"]
     assert "status" in offered("help", "") and offered("no-such-verb", "") == []
+    assert offered("env", "") == offered("preview", "") == ["create", "list", "rm"] and "list" in offered("db", "")
     assert "rotate-key" in offered("help", "secrets", "") and offered("help", "status", "") == []
     assert offered("token", "create", "--role", "") == ["admin", "deployer", "viewer"] and offered("install-service", "--role", "w") == ["worker"]
     assert offered("top", "--sort", "m") == ["memory"]
@@ -61,9 +62,9 @@ def test_names_come_from_the_cluster(cluster):
     assert names("--context", "") == ["default"] == names("context", "use", "")
 
     # What is not found: the nearest, and where to look. A job's name is good wherever one may be meant.
-    for words, said in ((("scale", "wbe", "1"), "Did you mean web? `orcactl status` lists all."), (("logs", "shop/workr"), "Did you mean shop/worker? `orcactl status`"),
-                        (("ps", "wbe"), "service or job not found: wbe\nDid you mean web?"), (("secrets", "rm", "pasword", "-y"), "Did you mean password? `orcactl secrets list`"),
-                        (("exec", "wbe", "ls", "-l"), "Did you mean web?"), (("token", "rm", "nobody", "-y"), "not found: nobody\n`orcactl token list` lists all.")):
+    for words, said in ((("scale", "wbe", "1"), "Did you mean web? Run `orcactl status` to see the available names."), (("logs", "shop/workr"), "Did you mean shop/worker? Run `orcactl status`"),
+                        (("ps", "wbe"), "service or job not found: wbe\nDid you mean web?"), (("secrets", "rm", "pasword", "-y"), "Did you mean password? Run `orcactl secrets list`"),
+                        (("exec", "wbe", "ls", "-l"), "Did you mean web?"), (("token", "rm", "nobody", "-y"), "not found: nobody\nRun `orcactl token list` to see the available names.")):
         done = cluster.ctl(*words, check=False)
         assert done.returncode == 1 and said in done.stderr, (words, done)
     assert cluster.ctl("ps", "web", "-p", "other", check=False).returncode == 1 and cluster.ctl("ps", "web", "-p", "shop").stdout == "No instances.\n"
@@ -94,7 +95,7 @@ def test_zsh(tmp_path):
     subprocess.run(["zsh", "-n", file], check=True)
     stub = f"compdef() {{ :; }}; _describe() {{ print -l ${{(P)2}}; }}; source {file}; words=({ORCACTL} depl); CURRENT=2; _orcactl"
     done = subprocess.run(["zsh", "-f", "-c", stub], capture_output=True, text=True, check=True)
-    assert done.stdout.startswith("deploy:apply the infra directory") and done.stderr == ""
+    assert done.stdout.startswith("deploy:deploy the infra directory") and done.stderr == ""
 
 
 def test_fish(tmp_path):

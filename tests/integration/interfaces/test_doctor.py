@@ -69,7 +69,7 @@ def test_who_has_the_proxys_ports(cluster):
 def test_without_an_apiserver(cluster):
     cluster.stop()
     done = cluster.ctl("doctor", check=False)
-    assert done.returncode == 1 and "✗" in done.stdout and "the apiserver can't report" in done.stdout
+    assert done.returncode == 1 and "✗" in done.stdout and "failed to get a report from the API server" in done.stdout
 
 
 def test_the_apis_certificate(cluster):

@@ -44,7 +44,7 @@ def test_a_service_that_is_well(cluster):
     assert instance["receives"] and instance["receives_not"] == "" and instance["last_end"] is None
     assert instance["verdicts"] == [{"node": "n1", "chosen": True, "fits": True, "reason": instance["verdicts"][0]["reason"]}]
     text = cluster.ctl("explain", "web").stdout
-    assert "route web.test /* -> 1 of 1 instance" in text and "receives requests" in text and "chosen" in text
+    assert "route web.test /* -> 1 of 1 instance" in text and "  receiving traffic" in text and "chosen" in text
 
 
 def test_pending_for_memory(cluster):
@@ -62,7 +62,7 @@ def test_crash_loop_with_its_last_words(cluster):
     assert "3" in told["last_end"]["by"] or told["last_end"]["exit_code"] == 3
     assert not told["receives"]
     text = cluster.ctl("explain", "web").stdout
-    assert "last ended" in text and "restarts)" in text and "receives no requests" in text
+    assert "last exit" in text and "restarts)" in text and "not receiving traffic" in text
 
 
 def test_not_ready_says_the_probe(cluster):
@@ -70,7 +70,7 @@ def test_not_ready_says_the_probe(cluster):
     told = wait_for(lambda: (i := explain(cluster, "web")["instances"]) and "readiness" in i[0]["receives_not"] and i[0], 30)
     assert told["receives_not"].startswith("not ready: readiness:") and not told["receives"]
     text = cluster.ctl("explain", "web").stdout
-    assert "-> 0 of 1 instance: requests are answered with 503" in text or "no route" in text
+    assert "-> 0 of 1 instance: requests fail with 503" in text or "no route" in text
 
 
 def test_waits_for_another_service(cluster):
@@ -78,7 +78,7 @@ def test_waits_for_another_service(cluster):
                    spec(name="web", extra='depends_on = ["db"]'), "--no-wait")
     told = wait_for(lambda: (e := explain(cluster, "web")) and e["depends_on"] and not e["depends_on"][0]["satisfied"] and e)
     assert told["depends_on"][0]["service"] == "shop/db"
-    assert "waits for shop/db" in cluster.ctl("explain", "web").stdout
+    assert "waiting for shop/db" in cluster.ctl("explain", "web").stdout
     assert explain(cluster, "db")["no_route"].startswith("it has no domain")
 
 

@@ -76,7 +76,7 @@ def test_running_containers(engine, tmp_path):
     again = run(tmp_path, "import", "docker", "--docker", engine)
     assert again.returncode == 1 and "is there already" in again.stderr
     assert run(tmp_path, "import", "docker", "--docker", engine, "--force").returncode == 0
-    assert "no such container" in run(tmp_path, "import", "dokploy", "--docker", engine).stderr
+    assert "no matching container" in run(tmp_path, "import", "dokploy", "--docker", engine).stderr
 
 
 def test_a_swarm(engine, tmp_path):
@@ -100,7 +100,7 @@ def test_a_container_moves_in_with_its_data(cluster):
         early = cluster.ctl("-C", str(cluster.infra), "deploy", check=False)
         assert early.returncode == 1 and "`docker stop orca-test-old`, and its data is copied" in early.stdout + early.stderr
         adopted = cluster.ctl("-C", str(cluster.infra), "-y", "adopt", "--force", "orca-test-old")
-        assert "The old containers are stopped" in adopted.stdout
+        assert "The original containers are stopped" in adopted.stdout
         new = cluster.containers("old/db")[0]["Id"]
         assert docker("cp", f"{new}:/data/README.md", "-")
     finally:

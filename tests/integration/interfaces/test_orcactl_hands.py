@@ -41,7 +41,7 @@ def test_names_as_ps_prints_them(shared):
     told = shared.ctl("events", "web", "-p", "acme").stdout
     assert "acme/web" in told and "other/web" not in told
     shared.ctl("secrets", "set", "KEY", "x", "-p", "acme")
-    assert "Project acme has one: -p acme" in shared.ctl("secrets", "rm", "KEY", "-y", check=False).stderr
+    assert "It exists in project acme: add -p acme" in shared.ctl("secrets", "rm", "KEY", "-y", check=False).stderr
     assert shared.ctl("exec", two, "--", "/no-such-program", check=False).returncode == 127
     gone = shared.ctl("explain", "acme/web.99", check=False)
     assert gone.returncode == 1 and "acme/web has no instance 99" in gone.stderr
@@ -51,6 +51,6 @@ def test_status_of_some_and_stop_of_a_project(shared):
     status = shared.ctl("status", "acme/web").stdout
     assert "acme/web" in status and "other/web" not in status
     assert "not found: nope" in shared.ctl("status", "acme/web", "nope", check=False).stderr
-    assert shared.ctl("stop", "--all", "-p", "acme", "--yes").stdout == "acme/web: stopped; its spec is kept\n"
+    assert shared.ctl("stop", "--all", "-p", "acme", "--yes").stdout == "acme/web: stopped\n"
     wait_for(lambda: not shared.running("acme/web"), message="stopped")
     assert len(shared.running("other/web")) == 2

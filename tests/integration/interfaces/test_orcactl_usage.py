@@ -22,28 +22,54 @@ def orcactl(home, *args, **more):
     return subprocess.run([ORCACTL, *args], capture_output=True, text=True, env=env, timeout=20, check=False, cwd=home, **more)
 
 
-def test_nothing_asked_shows_everything(tmp_path):
+def test_the_default_help_fits_one_screen(tmp_path):
     alone = orcactl(tmp_path)
-    assert alone.returncode == 2 and alone.stdout == orcactl(tmp_path, "--help").stdout and "  deploy [NAME...] " in alone.stdout
-    assert "want one of list, run" in orcactl(tmp_path, "job", "x").stderr
-    assert "Usage: orcactl token create [options]; " in orcactl(tmp_path, "token", "create").stderr
+    assert alone.returncode == 2 and alone.stdout == orcactl(tmp_path, "--help").stdout and "\n  deploy " in alone.stdout
+    lines = alone.stdout.splitlines()
+    assert len(lines) < 24 and max(map(len, lines)) < 80
+    assert "  deploy [NAME...] " in orcactl(tmp_path, "help", "--all").stdout
+    assert "expected one of list, run" in orcactl(tmp_path, "job", "x").stderr
+    assert "Usage: orcactl token create [options]\n" in orcactl(tmp_path, "token", "create").stderr
 
 
 def test_words_of_other_tools_lead_to_the_right_verb(tmp_path):
     for words, verb in ((("up", "-C", "x"), "deploy"), (("apply",), "deploy"), (("describe",), "inspect"), (("diff", "--prune=x", "-C", "x"), "plan")):
         assert f"`{verb}`" in orcactl(tmp_path, *words, "--help").stdout or f"orcactl {verb} " in orcactl(tmp_path, *words, "--help").stdout
-    for word, said in (("get", "`orcactl status` lists services"), ("delete", "`orcactl rm --purge NAME`"), ("down", "`orcactl stop --all`"),
-                       ("shutdown", "`systemctl stop orca-master.target`"), ("server", "`systemctl start orca-master.target`"), ("rollout", "`rollback`")):
+    for word, said in (("get", "`orcactl status` to list services"), ("delete", "`orcactl rm --purge NAME`"), ("destroy", "`orcactl down`"),
+                       ("shutdown", "`systemctl stop orca-master.target`"), ("server", "`systemctl start orca-master.target`"), ("rollout", "`orcactl rollback`")):
         done = orcactl(tmp_path, word, "pods")
-        assert done.returncode == 2 and f"there is no verb `{word}`: " in done.stderr and said in done.stderr
+        assert done.returncode == 2 and f"unknown command `{word}`: " in done.stderr and said in done.stderr
     for words in (("job", "ls"), ("jobs",), ("secret", "ls"), ("token", "delete", "x", "-y"), ("nodes", "ls"), ("scale", "web", "--replicas=2"), ("scale", "web=2"), ("rollback", "web", "2"),
                   ("rm", "-f", "web"), ("ps", "-a")):
-        assert "there is no context yet" in orcactl(tmp_path, *words).stderr, words
+        assert "not logged in" in orcactl(tmp_path, *words).stderr, words
     assert orcactl(tmp_path, "contexts").returncode == 0
     for words in (("--context", "", "stop", "--all", "-y"), ("secrets", "set", "X", "y", "-p", ""), ("secrets", "rm", "X", "-y", "--project=")):
         assert orcactl(tmp_path, *words).returncode == 2, words
-    assert "web.1 is an instance: `restart` is for the whole service, web" in orcactl(tmp_path, "restart", "web.1").stderr
+    assert "web.1 is an instance, but `restart` applies to the whole service: specify web" in orcactl(tmp_path, "restart", "web.1").stderr
     assert orcactl(tmp_path, "logs", "web.1", "--instance", "2").returncode == 2 and orcactl(tmp_path, "ps", "--instance", "2").returncode == 2
+
+
+@pytest.mark.parametrize("typed, hint", [
+    ("invite", "token create"), ("user add", "token create"), ("console", "shell NAME"), ("ssh", "shell NAME"), ("pull", "orcactl export"),
+    ("secrets get", "cannot be read"), ("env set", "environment variables"), ("config", "environment variables"), ("config:set", "environment variables"),
+    ("cron", "job list"), ("releases", "history"), ("domains", "cert list"), ("pg:backups:capture", "backup create"), ("help destroy", "rm --purge"),
+    ("statsu", "did you mean `status`"), ("volumes", "did you mean `volume`"), ("secrets lst", "did you mean `secrets list`")])
+def test_a_guessed_command_gets_a_hint(tmp_path, typed, hint):
+    done = orcactl(tmp_path, *typed.split())
+    assert done.returncode == 2 and hint in done.stderr
+
+
+def test_unrelated_words_get_no_suggestion(tmp_path):
+    for word in ("lock", "hello", "save", "commit", "rename", "task", "pop", ":", ""):
+        done = orcactl(tmp_path, word)
+        assert done.returncode == 2 and "did you mean" not in done.stderr, word
+
+
+def test_released_names_are_aliases(tmp_path):
+    for old, new in (("env", "preview"), ("env create", "preview create"), ("undo", "undelete")):
+        expected = orcactl(tmp_path, *new.split(), "--help").stdout
+        assert expected.startswith(f"Usage: orcactl {new} ")
+        assert orcactl(tmp_path, *old.split(), "--help").stdout == orcactl(tmp_path, "help", *old.split()).stdout == expected
 
 
 def test_help_fits_a_narrow_terminal(tmp_path):
@@ -52,7 +78,7 @@ def test_help_fits_a_narrow_terminal(tmp_path):
     for verb in ("--help", "exec", "logs", "secrets", "init"):
         subprocess.run([ORCACTL, *([verb] if verb == "--help" else [verb, "--help"])], stdout=theirs, check=True, timeout=20, cwd=tmp_path)
         text = b""
-        while b"show help for a verb" not in text or not text.endswith(b"\n"):
+        while (b"examples." if verb == "--help" else b"show help for a command") not in text or not text.endswith(b"\n"):
             text += os.read(ours, 65536)
         lines = [line for line in text.decode().splitlines() if len(line) > 60]
         assert not lines, lines
@@ -61,7 +87,7 @@ def test_help_fits_a_narrow_terminal(tmp_path):
 
 
 def test_each_verb_has_its_section(tmp_path):
-    assert "\nOther:" not in orcactl(tmp_path, "--help").stdout
+    assert "\nOther:" not in orcactl(tmp_path, "help", "--all").stdout
 
 
 def test_init_says_what_is_in_its_way(tmp_path):
@@ -110,7 +136,7 @@ def test_an_infra_directory_that_is_none(tmp_path):
     (tmp_path / "empty").mkdir()
     refused = orcactl(tmp_path, "-C", "empty", "plan")
     assert refused.returncode == 2 and refused.stderr.startswith("orcactl: empty is not an infra directory: it has neither cluster.toml nor services/\n")
-    assert "no cluster.toml in this folder" in orcactl(tmp_path, "plan").stderr
+    assert "no cluster.toml found in this directory" in orcactl(tmp_path, "plan").stderr
     (tmp_path / "empty/services/shop").mkdir(parents=True)
     (tmp_path / "empty/services/shop/service.toml").write_text('[[service]]\nname = "x"\nimage = "x"\nprot = 1\n')
     assert orcactl(tmp_path, "-C", "empty", "plan").stderr == "services/shop/service.toml:4:1: service[0].prot: unknown key: did you mean `port`?\norcactl: 1 error in empty: nothing was changed\n"
@@ -142,29 +168,29 @@ def test_prune_refuses_an_empty_infra_directory(tmp_path):
     for verb in ("deploy", "plan"):
         refused = orcactl(tmp_path, "-C", ".", "--yes", verb, "--prune")
         assert refused.returncode == 1 and "nothing was changed; to remove all, use --prune=all" in refused.stderr
-    assert "there is no context yet" in orcactl(tmp_path, "-C", ".", "--yes", "deploy", "--prune=all").stderr
+    assert "not logged in" in orcactl(tmp_path, "-C", ".", "--yes", "deploy", "--prune=all").stderr
     assert orcactl(tmp_path, "-C", ".", "deploy", "--prune=some").returncode == 2
 
 
 def test_doctor_without_a_cluster(tmp_path):
     done = orcactl(tmp_path, "doctor")
-    assert done.returncode == 1 and "✗ there is no context yet: `orcactl login HOST`" in done.stdout and "systemctl" not in done.stdout
+    assert done.returncode == 1 and "✗ not logged in: run `orcactl login HOST`" in done.stdout and "systemctl" not in done.stdout
     env = {**os.environ, "ORCA_HOME": str(tmp_path), "LC_ALL": "C"}
-    assert "  x there is no context" in subprocess.run([ORCACTL, "doctor"], capture_output=True, text=True, env=env, check=False).stdout
-    assert orcactl(tmp_path, "context", "list").stdout.startswith("There is no context yet")
+    assert "  x not logged in" in subprocess.run([ORCACTL, "doctor"], capture_output=True, text=True, env=env, check=False).stdout
+    assert orcactl(tmp_path, "context", "list").stdout.startswith("No contexts.")
 
 
 def test_contexts_and_logins_that_lead_nowhere(tmp_path):
     assert orcactl(tmp_path, "login", "127.0.0.1", stdin=subprocess.DEVNULL).stderr == "orcactl: no token was given\n"
     nobody = orcactl(tmp_path, "login", "127.0.0.1:1", input="orca_x\n")
-    assert nobody.returncode == 3 and "`[api]` of the cluster's cluster.toml says where it listens" in nobody.stderr and "systemctl" not in nobody.stderr
+    assert nobody.returncode == 3 and "Check `listen` and `tls` under `[api]`" in nobody.stderr and "systemctl" not in nobody.stderr
     for blind in (("--yes",), ()):  # which CA is right nobody has said
         done = orcactl(tmp_path, *blind, "login", "192.0.2.1", input="orca_x\n")
-        assert done.returncode == 2 and "give --ca-hash sha256:" in done.stderr and "confirm with --yes" not in done.stderr
+        assert done.returncode == 2 and "pass --ca-hash" in done.stderr and "confirm with --yes" not in done.stderr
     (tmp_path / "config.json").write_text('{"contexts": {"one": {"url": "http://127.0.0.1:1"}, "two": {"url": "http://127.0.0.1:2"}}}')
     (tmp_path / "config.json").chmod(0o600)
     none = orcactl(tmp_path, "status")
-    assert none.returncode == 1 and "there is no current context: `orcactl context use NAME`" in none.stderr
+    assert none.returncode == 1 and "no current context: run `orcactl context list`, then `orcactl context use NAME`" in none.stderr
     assert json.loads(orcactl(tmp_path, "context", "use", "two", "-o", "json").stdout) == {"current": "two"}
     assert json.loads(orcactl(tmp_path, "context", "rm", "two", "-o", "json").stdout) == {"removed": ["two"]}
 

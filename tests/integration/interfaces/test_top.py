@@ -79,7 +79,7 @@ def on_a_terminal(cluster, keys):
     env = {**cluster.env, "TERM": "xterm-256color"}
     with subprocess.Popen([str(BIN / "orcactl"), "top"], stdin=slave, stdout=slave, stderr=slave, env=env, start_new_session=True) as top_:
         shown = b""
-        while b"q: end" not in shown:
+        while b"q: quit" not in shown:
             shown += os.read(master, 65536)
         during = termios.tcgetattr(slave)
         if keys:

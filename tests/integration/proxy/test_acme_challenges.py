@@ -49,7 +49,7 @@ def test_what_would_fail_is_found_before_an_order():
         assert "no DNS record" in gone["error"] and gone["failures"] == 0 and gone["checks"][0]["level"] == "wrong"
         assert "unreachable from other hosts" in other["error"]
         shown = c.ctl("cert", "explain", "gone.test").stdout
-        assert "create an A or AAAA record" in shown and "next try     in " in shown, shown
+        assert "create an A or AAAA record" in shown and "retry        in " in shown, shown
         acme.dns("add-a", host="gone.test.", addresses=[c.address])
         wait_for(lambda: states(c)["gone.test"] == "valid", 45, message="the next try")
         kinds = [one["kind"] for one in c.api("GET", "/api/v1/events?kind=certificate.failed").json()["events"]]
@@ -68,7 +68,7 @@ def test_an_account_of_the_authority():
         wait_for(lambda: "secret ACME_KEY is missing" in explained(c, "b.test")["error"], 20, message="a reason")
         c.ctl("secrets", "set", "ACME_KEY", key, "--all-projects")
         assert "no certificate was ordered" in c.ctl("cert", "retry", "other.test", check=False).stderr
-        assert "is being ordered" in c.ctl("cert", "retry", "b.test").stdout
+        assert "Ordering a certificate for b.test" in c.ctl("cert", "retry", "b.test").stdout
         wait_for(lambda: states(c)["b.test"] == "valid", 20, message="a certificate")
         assert key not in c.logs() and key not in c.ctl("events", "--tail", "100").stdout
         (c.infra / "cluster.toml").write_text(acme.settings('eab_key_id = "kid-1"', f'eab_hmac_key = "{key}"'))

@@ -54,7 +54,7 @@ def test_a_service_on_a_dead_node_is_down_and_others_are_deployed(cluster):
     wait_for(lambda: n2.state() == "unreachable" and cluster.service(WEB)["service"]["ready_replicas"] == 0)
     text = cluster.ctl("status").stdout
     assert "0/1" in text and "shop/web: its node n2 is unreachable: waiting for that node, which has its data" in text, text
-    assert "receives requests" not in cluster.ctl("explain", "shop/web").stdout
+    assert "  receiving traffic" not in cluster.ctl("explain", "shop/web").stdout
     cluster.write("other", web('env = {TEXT = "two"}'))
     cluster.ctl("-C", str(cluster.infra), "deploy", "other/web")
 

@@ -59,14 +59,14 @@ def test_secrets_arrive_byte_for_byte(c, tmp_path):
         assert set_secret(c, "shop", f"S{number}", sent) == f"S{number}: created, version 1\n"
     c.deploy("shop", service("user", f"secret_files = {json.dumps([f'S{number}' for number in range(len(values))])}") + service("other", ""), "-p", "shop")
     assert [read(c, "shop/user", "0", f"/run/secrets/S{number}") for number in range(len(values))] == [stored for _, stored in values]
-    assert set_secret(c, "shop", "S0", b"new") == "S0: changed, version 2\nshop/user runs with an older value: `orcactl restart shop/user` applies the new one\n"
-    assert "older value" not in set_secret(c, "elsewhere", "S0", b"new")
+    assert set_secret(c, "shop", "S0", b"new") == "S0: changed, version 2\nshop/user still uses the previous value: run `orcactl restart shop/user` to apply the new one\n"
+    assert "previous value" not in set_secret(c, "elsewhere", "S0", b"new")
     for verb in ("plan", "deploy"):
         assert "shop/user is running with an outdated secret: run `orcactl restart shop/user`" in c.ctl("-C", str(c.infra), verb, "-p", "shop").stderr
     assert read(c, "shop/user", "0", "/run/secrets/S0") != b"new"
     assert "outdated secret" not in c.ctl("-C", str(c.infra), "deploy", "shop/user").stderr
     assert read(c, "shop/user", "0", "/run/secrets/S0") == b"new"
-    wait_for(lambda: "older value" not in set_secret(c, "shop", "S0", b"new"))
+    wait_for(lambda: "previous value" not in set_secret(c, "shop", "S0", b"new"))
 
 
 @pytest.mark.long

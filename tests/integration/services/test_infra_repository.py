@@ -71,9 +71,9 @@ def test_a_push_is_the_deployment(cluster, tmp_path):
         assert ended(c, third)["result"] == "deployed"
         assert {s["name"] for s in c.api("GET", "/api/v1/status").json()["services"]} == {"api", "web", "byhand"}
         # Changes by hand are shown, and taken back on request.
-        assert "is as commit" in c.ctl("drift").stdout
+        assert "matches commit" in c.ctl("drift").stdout
         c.ctl("scale", "shop/web", "3")
-        assert "shop/web  changed by hand: scaled to 3 instances instead of 1" in c.ctl("drift").stdout
+        assert "shop/web  changed manually: scaled to 3 instances instead of 1" in c.ctl("drift").stdout
         c.write("shop", service("api", 'env = { A = "1" }\n'))
         c.ctl("-C", str(c.infra), "deploy", "shop/api")
         drift = c.ctl("drift").stdout

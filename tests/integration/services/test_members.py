@@ -149,7 +149,7 @@ def test_move_and_replace(db):
     assert db.ready(1, 2)[1]["id"] == first[1]["id"] and db.sh(2, "cat /data/name") == "kept"
 
     asked = db.c.ctl("member", "replace", db.name, "2", check=False).stderr
-    assert f"with the data in {volume} on {free}, and start it with empty volumes on {free}?" in asked
+    assert f"and its data in {volume} on {free}, and recreate it with empty volumes on {free}?" in asked
     db.sh(1, "touch /data/sick")
     db.ready(2)
     assert "no other member" in db.c.ctl("member", "replace", db.name, "2", "-y", check=False).stderr

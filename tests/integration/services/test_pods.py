@@ -52,7 +52,7 @@ def test_a_pod_lives_longer_than_a_crash(pod):
     assert [after[name]["State"]["StartedAt"] == before[name]["State"]["StartedAt"] for name in ("", "metrics", "tools")] == [True, False, True]
     instance = pod.instances("web")[0]
     assert instance["ready"] and instance["containers"][0] == {"name": "metrics", "state": "running", "restarts": 1, "reason": "", "last_end": "exit code 3"}
-    assert "container metrics: running; last ended: exit code 3 (1 restart)" in pod.ctl("explain", "web").stdout
+    assert "container metrics: running; last exit: exit code 3 (1 restart)" in pod.ctl("explain", "web").stdout
 
     fetch(pod, "http://127.0.0.1:8080/exit?4")  # the network name space ends with the main container, so the others are restarted after it
     orca.wait_for(lambda: fetch(pod, "http://127.0.0.1:8080/") and fetch(pod, "http://127.0.0.1:9100/"), message="the pod is whole again")

@@ -51,7 +51,7 @@ def test_a_preview_comes_and_goes(cluster, tmp_path):
         assert c.get("shop.example.com").text == "main\n"
         # By hand: the same images, other data.
         made = c.ctl("env", "create", "try", "--from", "shop")
-        assert "try runs at http://try.shop.example.com" in made.stdout and c.get("try.shop.example.com").text == "main\n"
+        assert "try is running at http://try.shop.example.com" in made.stdout and c.get("try.shop.example.com").text == "main\n"
         assert c.get("try.shop.example.com", "/env?DATABASE_URL").text.strip() == "postgres://shop:of-shop@db/shop"
         assert len(volumes(c)) == 2 and "try" in c.ctl("env", "list").stdout
         assert c.ctl("env", "create", "shop", check=False).returncode == 1

@@ -68,7 +68,7 @@ def test_a_check_only_reports(plain):
     db.set("broken")
     cause = "http 503 from /cgi-bin/archive: no  bucket for [redacted]"
     wait_for(lambda: f"Not healthy: check archive is failing on shop/db.1: {cause}\n" in status(c), every=0.1, message="status names the cause")
-    assert f"the check archive fails: {cause}" in c.ctl("explain", "db").stdout
+    assert f"health check archive is failing: {cause}" in c.ctl("explain", "db").stdout
     assert "check archive is failing on shop/db.1" in c.ctl("doctor", check=False).stdout
     assert metric + "1" in c.api("GET", "/metrics").text
     wait_for(lambda: "check-failed.shop.db.archive" in alerts(c), 40, every=0.2, message="an alert")

@@ -18,6 +18,9 @@
 #include "common/spec/spec_set.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/core/ctl.h"
+#include "orcactl/core/ctl_help.h"
+#include "orcactl/core/foreign_verbs.h"
+#include "orcactl/terminal/text.h"
 
 #define TEXT_MAX (1 << 20)
 #define WORDS_MAX 64
@@ -120,6 +123,11 @@ static bool is_orcactl(const char *word) {
   return n >= 7 && strcmp(word + n - 7, "orcactl") == 0 && (n == 7 || word[n - 8] == '/');
 }
 
+/* Words that can precede a command in a shell or in a CI file. */
+static bool is_prefix(const char *word) {
+  return text_has_word("sudo - run:", word) || strchr(word, '=');
+}
+
 /* inline: a mention in a sentence may leave the arguments away. */
 static void try_command(const char *file, unsigned line, const char *command, bool inside) {
   char text[2048], *rest = text, *argv[WORDS_MAX];
@@ -128,9 +136,11 @@ static void try_command(const char *file, unsigned line, const char *command, bo
   while (rest && *rest) {
     char *at = rest;
     int argc = split(at, argv, &rest);
+    while (argc && is_prefix(argv[0]))
+      memmove(argv, argv + 1, (size_t)argc-- * sizeof *argv);
     if (argc == 0 || !is_orcactl(argv[0]))
       continue;
-    if (argc > 1 && (strcmp(argv[1], "VERB") == 0 || strcmp(argv[1], "--man") == 0 || strcmp(argv[1], "--complete") == 0))
+    if (argc > 1 && text_has_word("COMMAND VERB --man --markdown --complete", argv[1]))
       continue;
     if (inside) {
       for (int i = argc++; i > 1; i--)
@@ -150,7 +160,7 @@ static void try_mentions(const char *file, unsigned line, const char *text) {
       return;
     char span[1024];
     snprintf(span, sizeof span, "%.*s", (int)(end - p - 1), p + 1);
-    if (strncmp(span, "orcactl ", 8) == 0)
+    if (strstr(span, "orcactl "))
       try_command(file, line, span, true);
     p = strchr(end + 1, '`');
   }
@@ -172,7 +182,7 @@ static void commands_of(const char *file, char *text) {
     } else if (fence || block) {
       char *command = one + strspn(one, " ");
       command += strncmp(command, "$ ", 2) == 0 ? 2 : 0;
-      if (!fence || (command > one && command[-1] == ' ') || strncmp(command, "orcactl ", 8) == 0)
+      if (!fence || (command > one && command[-1] == ' ') || strstr(command, "orcactl "))
         try_command(file, line, command, false);
     } else if (!strstr(one, "*Not supported yet.*")) {
       try_mentions(file, line, one);
@@ -187,6 +197,7 @@ static void test_commands(void **state) {
 
 static void test_examples_of_help(void **state) {
   (void)state;
+  complaints = 0;
   for (size_t i = 0; i < ctl_command_count; i++) {
     const struct ctl_command *c = &ctl_commands[i];
     assert_int_equal(c->run != NULL, c->examples != NULL);
@@ -197,6 +208,33 @@ static void test_examples_of_help(void **state) {
       try_command(c->name, 1, one, false);
       at += len;
     }
+
+    try_mentions(c->name, 1, c->details ? c->details : "");
+    for (size_t k = 0; k < CTL_OPTIONS_MAX && c->options[k].name; k++)
+      try_mentions(c->name, 1, c->options[k].help);
+  }
+  assert_int_equal(complaints, 0);
+}
+
+static void test_hints_and_aliases_name_real_commands(void **state) {
+  (void)state;
+  complaints = 0;
+  for (const struct foreign_hint *hint = foreign_hints; hint->words; hint++) {
+    assert_non_null(strstr(hint->advice, "`orcactl "));
+    try_mentions(hint->words, 1, hint->advice);
+
+    char words[256], *rest = words;
+    snprintf(words, sizeof words, "%s", hint->words);
+    for (const char *word; (word = strsep(&rest, " "));) {
+      assert_ptr_equal(foreign_hint_find(NULL, word), hint->advice);
+      assert_null(ctl_command_named(foreign_alias_resolve(foreign_aliases, word)));
+    }
+  }
+  assert_int_equal(complaints, 0);
+
+  for (const struct foreign_alias *alias = foreign_aliases; alias->word; alias++) {
+    assert_non_null(ctl_command_named(alias->command));
+    assert_null(ctl_command_named(alias->word));
   }
 }
 
@@ -392,7 +430,8 @@ static void test_every_key(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_commands), cmocka_unit_test(test_examples_of_help), cmocka_unit_test(test_toml),
-                                     cmocka_unit_test(test_tables), cmocka_unit_test(test_every_key)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_commands), cmocka_unit_test(test_examples_of_help), cmocka_unit_test(test_hints_and_aliases_name_real_commands),
+      cmocka_unit_test(test_toml),     cmocka_unit_test(test_tables),           cmocka_unit_test(test_every_key)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,9 @@
 #include "orcactl/core/api.h"
 #include "orcactl/core/complete.h"
 #include "orcactl/core/manual.h"
+#include "orcactl/core/reference.h"
 #include "orcactl/core/service_names.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/terminal/text.h"
 
 int ctl_main(int argc, char **argv) {
@@ -25,6 +27,8 @@ int ctl_main(int argc, char **argv) {
   text_init();
   if (argc == 2 && strcmp(argv[1], "--man") == 0)
     return manual_print();
+  if (argc == 2 && strcmp(argv[1], "--markdown") == 0)
+    return reference_print();
   if (argc > 1 && strcmp(argv[1], "--complete") == 0)
     return complete_print(argc - 2, argv + 2);
   ctl.tty = isatty(STDOUT_FILENO);
@@ -37,8 +41,10 @@ int ctl_main(int argc, char **argv) {
   int rc = ctl_parse(&ctl, argc, argv, &stop);
   if (!stop)
     rc = service_names_read(&ctl);
-  if (!stop && rc == CTL_OK)
+  if (!stop && rc == CTL_OK) {
+    current_project_qualify_names(&ctl);
     rc = ctl.command->run(&ctl);
+  }
   api_end(&ctl);
   if (fflush(stdout) != 0 && rc == CTL_OK)
     rc = CTL_FAILED;

@@ -1,0 +1,86 @@
+/* orcactl open: shows a service or the web UI in a browser. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/json.h"
+#include "orcactl/commands/access/cmd_web.h"
+#include "orcactl/core/api.h"
+#include "orcactl/setup/run_program.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
+
+static bool is_set(const char *variable) {
+  const char *value = getenv(variable);
+  return value && *value;
+}
+
+static const char *find_browser(void) {
+  if (is_set("BROWSER"))
+    return getenv("BROWSER");
+  return is_set("DISPLAY") || is_set("WAYLAND_DISPLAY") ? "xdg-open" : NULL;
+}
+
+static bool is_http(const char *url) {
+  return strncmp(url, "http://", 7) == 0 || strncmp(url, "https://", 8) == 0;
+}
+
+static int open_url(struct ctl *ctl, const char *url) {
+  if (!is_http(url) || strcmp(url, CLEAN(url)) != 0)
+    return ctl_error(ctl, ERR_INVALID, "the server returned an invalid URL: %s", url);
+
+  ctl_say(ctl, "%s\n", url);
+  ctl_print_done(ctl, "url", json_string(url));
+  const char *browser = find_browser();
+  if (!browser || ctl->output == CTL_JSON)
+    return CTL_OK;
+
+  struct err err;
+  fflush(stdout);
+  unsetenv("ORCA_TOKEN");
+  if (run_program((const char *const[]){browser, url, NULL}, &err) < 0)
+    view_say(stderr, "warning: failed to start a browser (%s): open the URL manually", err.msg);
+  return CTL_OK;
+}
+
+/* Returns NULL for wildcard domains, UDP ports and port ranges. The caller frees the URL. */
+static char *url_of_address(const char *address) {
+  if (is_http(address))
+    return strchr(address, '*') ? NULL : xstrdup(address);
+  return strpbrk(address, "/-") ? NULL : xasprintf("http://%s/", address);
+}
+
+static int open_service(struct ctl *ctl, const char *name) {
+  AUTO_JSON json_t *service = NULL;
+  char path[512];
+  struct err err;
+  if (api_service_path(name, "", "", path, &err) < 0 || api_call(ctl, "GET", path, NULL, &service, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  json_each(address, json_object_get(service, "addresses")) {
+    AUTO_FREE char *url = url_of_address(json_as_text(address));
+    if (url)
+      return open_url(ctl, url);
+  }
+  return ctl_error(ctl, ERR_UNPROCESSABLE, "%s has no URL: set its `domain`, or run `orcactl port-forward %s LOCAL:PORT`", name, name);
+}
+
+static int open_web_ui(struct ctl *ctl) {
+  struct err err;
+  AUTO_JSON json_t *link = web_link(ctl, &err);
+  if (!link)
+    return err.code == ERR_UNSUPPORTED ? open_url(ctl, ctl->context.url) : ctl_fail(ctl, &err);
+
+  const char *login = json_text(link, "url");
+  if (isatty(STDERR_FILENO) && ctl->output != CTL_JSON)
+    view_say(stderr, "If you are not logged in yet, use this one-time link: %s", login);
+
+  /* Other users can read the browser's arguments, so the login code is removed. */
+  AUTO_FREE char *url = xstrndup(login, strcspn(login, "#"));
+  return open_url(ctl, url);
+}
+
+int cmd_open(struct ctl *ctl) {
+  return ctl->argc ? open_service(ctl, ctl->argv[0]) : open_web_ui(ctl);
+}
