@@ -107,7 +107,7 @@ int child_enqueue(struct child_queue *queue, unsigned waiting_max, struct child 
     before += strcmp((*last)->helper, options->helper) == 0;
   prepare(child, loop, options, done, arg);
   if (before >= queue->at_once + waiting_max)
-    return err_set(err, ERR_BUSY, "%u tasks of %s run or wait already: try again in a moment", before, options->helper);
+    return err_set(err, ERR_BUSY, "%u %s tasks are already running or queued: try again in a moment", before, options->helper);
   if (before < queue->at_once && launch(child, options, limit, err) < 0)
     return -1;
   if (!child->running) {

@@ -13,7 +13,7 @@ int download(const char *url, struct buf *to, struct err *err) {
   char why[CURL_ERROR_SIZE];
   CURL *curl = curl_easy_init();
   if (!curl)
-    return err_set(err, ERR_MEMORY, "no memory for a download");
+    return err_set(err, ERR_MEMORY, "out of memory for a download");
   curl_setup(curl, url, "https", why);
   curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
   curl_easy_setopt(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX);

@@ -15,7 +15,7 @@ int file_mkdir_p(const char *path, mode_t mode, struct err *err) {
   char part[PATH_MAX];
   size_t len = strlen(path);
   if (len == 0 || len >= sizeof part)
-    return err_set(err, ERR_INVALID, "unusable path: %s", path);
+    return err_set(err, ERR_INVALID, "invalid path: %s", path);
   memcpy(part, path, len + 1);
   for (char *p = part + 1;; p++) {
     if (*p != '/' && *p)
@@ -23,7 +23,7 @@ int file_mkdir_p(const char *path, mode_t mode, struct err *err) {
     char was = *p;
     *p = 0;
     if (mkdir(part, was ? 0755 : mode) < 0 && errno != EEXIST)
-      return err_errno(err, errno, "make folder %s", part);
+      return err_errno(err, errno, "create directory %s", part);
     *p = was;
     if (!was)
       return 0;
@@ -40,10 +40,10 @@ static int sync_folder_of(const char *path, struct err *err) {
   folder[slash ? (len ? len : 0) : 1] = 0;
   int fd = open(*folder ? folder : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0)
-    return err_errno(err, errno, "open folder %s", folder);
+    return err_errno(err, errno, "open directory %s", folder);
   int rc = fsync(fd);
   if (rc < 0)
-    err_errno(err, errno, "sync folder %s", folder);
+    err_errno(err, errno, "sync directory %s", folder);
   close(fd);
   return rc;
 }

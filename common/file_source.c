@@ -122,9 +122,9 @@ static int open_in(const struct folder_source *folder, const char *path, int fla
   if (fd >= 0)
     return fd;
   if (folder->confined && errno == ELOOP)
-    return err_set(err, ERR_DENIED, "%s leads over a symbolic link: links are not shipped", path);
+    return err_set(err, ERR_DENIED, "the path %s contains a symbolic link: links are not uploaded", path);
   if (folder->confined && errno == EXDEV)
-    return err_set(err, ERR_DENIED, "%s is outside of the project's folder: move it there", path);
+    return err_set(err, ERR_DENIED, "%s is outside the project directory: move it into the project", path);
   return err_errno(err, errno, "%s", path);
 }
 

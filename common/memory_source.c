@@ -17,7 +17,7 @@ static int find(const struct file_source *source, const char *path, const json_t
   *ret_file = json_object_get(memory->files, clean);
   *ret_folder = json_object_get(memory->folders, clean);
   free(clean);
-  return inside ? 0 : err_set(err, ERR_DENIED, "%s is outside of the project's folder: move it there", path);
+  return inside ? 0 : err_set(err, ERR_DENIED, "%s is outside the project directory: move it into the project", path);
 }
 
 static int describe(const struct file_source *source, const char *path, struct file_facts *ret, struct err *err) {
@@ -79,7 +79,7 @@ static int add_to_folders(struct memory_source *memory, char *path, struct err *
       *slash = 0;
     const char *folder = slash ? path : ".";
     if (json_object_get(memory->files, folder))
-      return err_set(err, ERR_INVALID, "%.200s is both a file and a folder", folder);
+      return err_set(err, ERR_INVALID, "%.200s is both a file and a directory", folder);
     if (!(known = json_object_get(memory->folders, folder)))
       json_object_set_new(memory->folders, folder, json_object());
     json_object_set_new(json_object_get(memory->folders, folder), slash ? slash + 1 : path, json_true());
@@ -91,11 +91,11 @@ static int add_file(struct memory_source *memory, const char *name, json_t *file
   char *path = path_join(".", name);
   int rc = 0;
   if (!path_below(".", path) || strlen(name) > PATH_LEN_MAX)
-    rc = err_set(err, ERR_INVALID, "%.200s: want a path within the project's folder", name);
+    rc = err_set(err, ERR_INVALID, "%.200s: expected a path inside the project directory", name);
   else if (!json_is_string(file) && !json_text_or_null(file, "base64"))
-    rc = err_set(err, ERR_INVALID, "%.200s: want a text, or an object with `base64`", name);
+    rc = err_set(err, ERR_INVALID, "%.200s: expected a string, or an object with `base64`", name);
   else if (json_object_get(memory->folders, path))
-    rc = err_set(err, ERR_INVALID, "%.200s is both a file and a folder", name);
+    rc = err_set(err, ERR_INVALID, "%.200s is both a file and a directory", name);
   else if (json_object_set(memory->files, path, file) == 0)
     rc = add_to_folders(memory, path, err);
   free(path);

@@ -127,24 +127,24 @@ static int log_in(const char *challenge, struct registry *r, struct err *err) {
     challenge++;
   if (strncasecmp(challenge, "basic", 5) == 0) {
     r->basic = *r->user != 0;
-    return r->basic ? 0 : err_set(err, ERR_UNAUTHENTICATED, "the registry needs a login: `orcactl registry login`");
+    return r->basic ? 0 : err_set(err, ERR_UNAUTHENTICATED, "the registry requires credentials: run `orcactl registry login`");
   }
   registry_challenge(challenge, "service", service, sizeof service);
   registry_challenge(challenge, "scope", scope, sizeof scope);
   bool plain = strncmp(r->url, "http://", 7) == 0;
   if (strncasecmp(challenge, "bearer", 6) != 0 || !registry_challenge(challenge, "realm", realm, sizeof realm) ||
       (strncmp(realm, "https://", 8) != 0 && !(plain && strncmp(realm, "http://", 7) == 0)))
-    return err_set(err, ERR_UNSUPPORTED, "the registry asks for a kind of login that orca doesn't know");
+    return err_set(err, ERR_UNSUPPORTED, "the registry requires an unsupported authentication scheme");
   if (http_escape(service, escaped[0], sizeof escaped[0]) < 0 || http_escape(scope, escaped[1], sizeof escaped[1]) < 0)
-    return err_set(err, ERR_INVALID, "the registry's request for a login is too long");
+    return err_set(err, ERR_INVALID, "the registry's authentication challenge is too long");
   snprintf(url, sizeof url, "%s%sservice=%s%s%s", realm, strchr(realm, '?') ? "&" : "?", escaped[0], *scope ? "&scope=" : "", escaped[1]);
   int rc = get(url, r->user, r->password, "", &want, &a, err);
   json_t *answer = rc == 0 ? json_loadb(buf_str(&a.body), a.body.len, 0, NULL) : NULL;
   const char *token = *json_text(answer, "token") ? json_text(answer, "token") : json_text(answer, "access_token");
   if (rc == 0 && (a.status >= 500 || a.status == 429))
-    rc = err_set(err, ERR_UNAVAILABLE, "the registry's server for logins answers %ld", a.status);
+    rc = err_set(err, ERR_UNAVAILABLE, "the registry's authentication server returned %ld", a.status);
   if (rc == 0 && (!*token || strlen(token) >= sizeof r->token))
-    rc = err_set(err, ERR_UNAUTHENTICATED, "the registry refuses the login (%ld): `orcactl registry login`", a.status);
+    rc = err_set(err, ERR_UNAUTHENTICATED, "the registry rejected the credentials (%ld): run `orcactl registry login`", a.status);
   if (rc == 0)
     snprintf(r->token, sizeof r->token, "%s", token);
   json_decref(answer);
@@ -175,7 +175,7 @@ int registry_fetch(struct registry *r, const char *path, const struct registry_w
   snprintf(url, sizeof url, "%s%.*s", *path == '/' ? r->url : "", REGISTRY_URL_MAX - 1, path);
   bool own = *path == '/' || (registry_resolve(r->url, "/", top) && strncasecmp(url, top, strlen(top)) == 0);
   if (strncmp(url, r->url, strcspn(r->url, "/")) != 0)
-    return err_set(err, ERR_UNSUPPORTED, "%s continues a list over another protocol", r->url);
+    return err_set(err, ERR_UNSUPPORTED, "%s returned a pagination link with a different protocol", r->url);
   for (int tries = 0;; tries++) {
     if (get(url, own && r->basic ? r->user : "", r->password, own ? r->token : "", want, a, err) < 0)
       return -1;
@@ -191,7 +191,7 @@ int registry_fetch(struct registry *r, const char *path, const struct registry_w
                  a->status == 401   ? ERR_UNAUTHENTICATED
                  : a->status == 404 ? ERR_NOT_FOUND
                                     : ERR_UNAVAILABLE,
-                 "%.200s: %ld%s", url, a->status, a->status == 401 || a->status == 403 ? ": `orcactl registry login`" : "");
+                 "%.200s: %ld%s", url, a->status, a->status == 401 || a->status == 403 ? ": run `orcactl registry login`" : "");
 }
 
 enum registry_verdict registry_try_login(struct registry *r, struct err *err) {
@@ -203,6 +203,6 @@ enum registry_verdict registry_try_login(struct registry *r, struct err *err) {
     return err->code == ERR_UNAUTHENTICATED ? REGISTRY_REFUSES : REGISTRY_UNKNOWN;
   if (r->basic || *r->token)
     return REGISTRY_ACCEPTS;
-  err_set(err, ERR_UNSUPPORTED, "the registry asks for none");
+  err_set(err, ERR_UNSUPPORTED, "the registry does not require authentication");
   return REGISTRY_UNKNOWN;
 }

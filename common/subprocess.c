@@ -110,7 +110,7 @@ int subprocess_beside(const char *program, char out[PATH_MAX], struct err *err) 
   while (len > 0 && out[len - 1] != '/')
     len--;
   if (len <= 0 || strlen(program) >= (size_t)(PATH_MAX - len))
-    return err_set(err, ERR_INTERNAL, "this program's own folder is not known");
+    return err_set(err, ERR_INTERNAL, "cannot find the directory of this executable");
   memcpy(out + len, program, strlen(program) + 1);
   return 0;
 }

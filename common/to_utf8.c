@@ -35,7 +35,7 @@ int text_to_utf8(const char *text, size_t len, struct buf *to, struct err *err) 
     char *out = part;
     size_t room = sizeof part;
     if (iconv(convert, &from, &left, &out, &room) == (size_t)-1 && errno != E2BIG)
-      rc = err_set(err, ERR_INVALID, "byte %zu is no character of %s: save the file as UTF-8", len - left + 1, name);
+      rc = err_set(err, ERR_INVALID, "byte %zu is not valid %s: save the file as UTF-8", len - left + 1, name);
     buf_add(to, part, sizeof part - room);
   }
   iconv_close(convert);

@@ -239,7 +239,7 @@ static void cert_free(zcert_t *cert) {
 struct bus *bus_new(struct loop *loop, const struct bus_config *config, struct err *err) {
   zcert_t *cert = cert_new(config->keys);
   if (!cert) {
-    err_set(err, ERR_INVALID, "the bus's own keys are not keys");
+    err_set(err, ERR_INVALID, "invalid bus key pair");
     return NULL;
   }
   struct bus *bus = xcalloc(1, sizeof *bus);

@@ -40,7 +40,7 @@ static void on_tick(void *arg) {
   struct bus *bus = conn->bus;
   int64_t now = loop_now(bus->loop), almost = bus_conn_heartbeat(conn) - bus->heartbeat / 8;
   if (bus_conn_silent(conn)) {
-    bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
+    bus_conn_break(conn, ERR_UNAVAILABLE, "no heartbeat for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
     return;
   }
   /* Send pings also while calls are open: a slow answer must not look like a silent peer. */
@@ -81,7 +81,7 @@ static void start(struct bus_conn *conn) {
 static void on_retry(void *arg) {
   struct bus_conn *conn = arg;
   if (conn->socket.handle)
-    bus_conn_break(conn, ERR_UNAVAILABLE, "no answer to the first ping");
+    bus_conn_break(conn, ERR_UNAVAILABLE, "no response to the first ping");
   else
     start(conn);
 }
@@ -108,7 +108,7 @@ static bool read_batch(struct bus_conn *conn) {
       bus_conn_receive(conn, zframe_data(parts[0]), zframe_size(parts[0]), zframe_data(parts[1]), zframe_size(parts[1]));
     } else {
       conn->bus->counters.received++;
-      bus_conn_misbehaved(conn, "sent a message that is not of two parts");
+      bus_conn_misbehaved(conn, "sent a message that does not have two parts");
     }
     bus_parts_free(parts, 2);
     if (!conn->gone && conn->up)
@@ -123,12 +123,12 @@ static void on_event(struct bus_conn *conn, unsigned event) {
     send_ping(conn);
     break;
   case ZMQ_EVENT_HANDSHAKE_FAILED_AUTH:
-    bus_report(conn->bus, &conn->last_report, bus_peer_name(conn), "refuses our key");
-    bus_conn_break(conn, ERR_DENIED, "refuses our key");
+    bus_report(conn->bus, &conn->last_report, bus_peer_name(conn), "rejected this node's key");
+    bus_conn_break(conn, ERR_DENIED, "rejected this node's key");
     break;
   case ZMQ_EVENT_HANDSHAKE_FAILED_PROTOCOL:
   case ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL:
-    bus_report(conn->bus, &conn->last_report, bus_peer_name(conn), "did not complete the handshake: is its key the configured one?");
+    bus_report(conn->bus, &conn->last_report, bus_peer_name(conn), "did not complete the handshake: check that its key matches the configured key");
     bus_conn_break(conn, ERR_UNAVAILABLE, "handshake failed");
     break;
   default:
@@ -208,7 +208,7 @@ struct bus_conn *bus_connect(struct bus *bus, const struct bus_address *addresse
                              struct err *err) {
   for (size_t i = 0; i < count; i++)
     if (!addresses[i].endpoint || !key_is_valid(addresses[i].server_key)) {
-      err_set(err, ERR_INVALID, "connect to %s: its key is not a key", addresses[i].endpoint ? addresses[i].endpoint : "?");
+      err_set(err, ERR_INVALID, "connect to %s: invalid public key", addresses[i].endpoint ? addresses[i].endpoint : "?");
       return NULL;
     }
   if (!count) {
@@ -245,7 +245,7 @@ void bus_conn_free(struct bus_conn *conn) {
     return;
   struct bus *bus = conn->bus;
   struct err why;
-  err_set(&why, ERR_CANCELLED, "closed from this side");
+  err_set(&why, ERR_CANCELLED, "closed locally");
   bool was_up = conn->up;
   conn->up = false;
   conn->gone = true;

@@ -26,7 +26,7 @@ static int check(const Bus__Header *h, size_t body_len, struct err *err) {
     break;
   case BUS__KIND__ERROR: /* id 0 refuses the connection itself */
     if (id && !about_peers_call)
-      return err_set(err, ERR_INVALID, "error to a call of its own");
+      return err_set(err, ERR_INVALID, "error frame sent by the caller");
     break;
   case BUS__KIND__CALL:
   case BUS__KIND__REPLY:
@@ -35,7 +35,7 @@ static int check(const Bus__Header *h, size_t body_len, struct err *err) {
   case BUS__KIND__CANCEL:
   case _BUS__KIND_IS_INT_SIZE:
     if (!id)
-      return err_set(err, ERR_INVALID, "frame without a call's id");
+      return err_set(err, ERR_INVALID, "frame without a call ID");
     if (about_peers_call != from_answerer(h->kind))
       return err_set(err, ERR_INVALID, "frame of kind %d from the wrong side", (int)h->kind);
     break;
@@ -64,7 +64,7 @@ int bus_frame_decode(const uint8_t *data, size_t len, size_t body_len, struct bu
   if (frame.version == 0)
     rc = err_set(err, ERR_INVALID, "frame without a version");
   else if (frame.version > FRAME_VERSION)
-    rc = err_set(err, ERR_UNSUPPORTED, "bus version %u, this side speaks %u", frame.version, FRAME_VERSION);
+    rc = err_set(err, ERR_UNSUPPORTED, "unsupported bus version %u (expected %u)", frame.version, FRAME_VERSION);
   else
     rc = check(h, body_len, err);
   if (rc == 0 && frame.kind == BUS__KIND__ERROR)

@@ -17,7 +17,7 @@
 
 int bus_key_new(struct bus_key_pair *ret, struct err *err) {
   if (zmq_curve_keypair(ret->public_key, ret->secret_key) != 0)
-    return err_set(err, ERR_INTERNAL, "make a key pair: %s", zmq_strerror(zmq_errno()));
+    return err_set(err, ERR_INTERNAL, "generate a key pair: %s", zmq_strerror(zmq_errno()));
   return 0;
 }
 
@@ -62,7 +62,7 @@ static int read_key(const char *dir, const char *name, const char *suffix, bool 
       key[BUS_KEY_LEN] = 0;
     }
     if (rc == 0 && (n != BUS_KEY_LEN || !zmq_z85_decode(raw, key)))
-      rc = err_set(err, ERR_INVALID, "key %s is not a key: want %d characters of Z85", path, BUS_KEY_LEN);
+      rc = err_set(err, ERR_INVALID, "key %s is invalid: expected %d Z85 characters", path, BUS_KEY_LEN);
     crypto_wipe(raw, sizeof raw);
     crypto_wipe(text, sizeof text);
   }

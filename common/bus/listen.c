@@ -64,7 +64,7 @@ static void on_tick(void *arg) {
   struct bus_conn *conn = arg;
   struct bus *bus = conn->bus;
   if (bus_conn_silent(conn))
-    bus_conn_break(conn, ERR_UNAVAILABLE, "silent for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
+    bus_conn_break(conn, ERR_UNAVAILABLE, "no heartbeat for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
   else
     loop_timer_at(bus->loop, &conn->tick, conn->last_received + BUS_SILENT * bus_conn_heartbeat(conn) + 1);
 }
@@ -84,7 +84,7 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
   if (frame.kind != BUS__KIND__PING) {
     /* Often not an error: it was disconnected while it was suspended. */
     if (!(frame.kind == BUS__KIND__ERROR && frame.id == 0))
-      refuse(listener, routing, ERR_UNAVAILABLE, "no conversation here: connect again");
+      refuse(listener, routing, ERR_UNAVAILABLE, "unknown session: reconnect");
     return NULL;
   }
   struct bus_conn *conn = xcalloc(1, sizeof *conn);
@@ -100,8 +100,8 @@ static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing
     same += strcmp(c->key, key) == 0;
   if (same >= BUS_MAX_PER_KEY) {
     bus->counters.refused_unauthorized++;
-    bus_report(bus, &listener->last_report, conn->who, "has too many conversations open");
-    refuse(listener, routing, ERR_BUSY, "too many conversations under this key");
+    bus_report(bus, &listener->last_report, conn->who, "has too many open sessions");
+    refuse(listener, routing, ERR_BUSY, "too many sessions for this key");
     free(conn);
     return NULL;
   }
@@ -136,20 +136,21 @@ static void on_message(struct bus_listener *listener, zframe_t **parts, unsigned
   if (!key || strlen(key) != BUS_KEY_LEN || !routing_key(parts[0], &routing)) {
     bus->counters.received++;
     bus->counters.refused_malformed++;
-    bus_report(bus, &listener->last_report, key ? key : "a peer", "came under an id of its own choice");
+    bus_report(bus, &listener->last_report, key ? key : "a peer", "connected with a self-assigned ID");
     return;
   }
   struct bus_slot *slot = bus_table_find(&listener->peers, routing);
   struct bus_conn *conn = slot ? OWNER(slot) : NULL;
   if (conn && strcmp(conn->key, key) != 0) {
-    bus_conn_misbehaved(conn, "another key came under its id");
-    bus_conn_break(conn, ERR_DENIED, "another key came under its id");
+    bus_conn_misbehaved(conn, "its ID was reused by another key");
+    bus_conn_break(conn, ERR_DENIED, "its ID was reused by another key");
     return;
   }
   if (count != 3) {
     bus->counters.received++;
     bus->counters.refused_malformed++;
-    bus_report(bus, conn ? &conn->last_report : &listener->last_report, conn ? bus_peer_name(conn) : key, "sent a message that is not of two parts");
+    bus_report(bus, conn ? &conn->last_report : &listener->last_report, conn ? bus_peer_name(conn) : key,
+               "sent a message that does not have two parts");
     return;
   }
   const uint8_t *header = zframe_data(parts[1]), *body = zframe_data(parts[2]);
@@ -306,7 +307,7 @@ void bus_listener_free(struct bus_listener *l) {
     return;
   struct bus *bus = l->bus;
   struct err why;
-  err_set(&why, ERR_CANCELLED, "closed from this side");
+  err_set(&why, ERR_CANCELLED, "closed locally");
   while (l->conns)
     close_conn(l->conns, &why);
   l->gone = true;

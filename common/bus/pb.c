@@ -89,7 +89,7 @@ static int skip(const char *name, const uint8_t **p, const uint8_t *end, unsigne
   if (!ok)
     return err_set(err, ERR_INVALID, "malformed %s", name);
   if (size > (uint64_t)(end - *p))
-    return err_set(err, ERR_INVALID, "%s is cut short", name);
+    return err_set(err, ERR_INVALID, "%s is truncated", name);
   *ret_size = size;
   return 0;
 }
@@ -123,12 +123,12 @@ static int check(const ProtobufCMessageDescriptor *desc, const uint8_t *p, size_
     if (field && field->label != PROTOBUF_C_LABEL_REPEATED) {
       size_t at = (size_t)(field - desc->fields);
       if (seen[at / 8] & 1u << at % 8)
-        return err_set(err, ERR_INVALID, "%s.%s is there twice", desc->short_name, field->name);
+        return err_set(err, ERR_INVALID, "duplicate field %s.%s", desc->short_name, field->name);
       seen[at / 8] |= (uint8_t)(1u << at % 8);
     }
     spent += cost(field, (unsigned)(tag & 7), size);
     if (spent > *left)
-      return err_set(err, ERR_TOO_LARGE, "%s takes more than %zu MiB when it is unpacked", desc->short_name, MAX_UNPACKED >> 20);
+      return err_set(err, ERR_TOO_LARGE, "%s exceeds %zu MiB when unpacked", desc->short_name, MAX_UNPACKED >> 20);
     if (field && (tag & 7) == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) {
       if (field->type == PROTOBUF_C_TYPE_STRING && (!pb_utf8_valid((const char *)p, size) || memchr(p, 0, size)))
         return err_set(err, ERR_INVALID, "%s.%s is not UTF-8 text", desc->short_name, field->name);
@@ -142,7 +142,7 @@ static int check(const ProtobufCMessageDescriptor *desc, const uint8_t *p, size_
     p += size;
   }
   if (spent > *left)
-    return err_set(err, ERR_TOO_LARGE, "%s takes more than %zu MiB when it is unpacked", desc->short_name, MAX_UNPACKED >> 20);
+    return err_set(err, ERR_TOO_LARGE, "%s exceeds %zu MiB when unpacked", desc->short_name, MAX_UNPACKED >> 20);
   *left -= spent;
   return 0;
 }

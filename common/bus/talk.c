@@ -62,7 +62,7 @@ static void enqueue(struct bus_conn *conn, const uint8_t *header, size_t len, zf
   size_t size = queued_size(len, body);
   if (conn->queued + size > BUS_MAX_QUEUED) {
     conn->bus->counters.cut_slow++;
-    bus_conn_break(conn, ERR_UNAVAILABLE, "does not read: %zu bytes wait for it", conn->queued);
+    bus_conn_break(conn, ERR_UNAVAILABLE, "is not reading: %zu bytes are queued", conn->queued);
     zframe_destroy(&body);
     return;
   }
@@ -167,7 +167,7 @@ void bus_conn_send(struct bus_conn *conn, const struct bus_frame *frame, const P
   if (pack(body, &msg) == 0)
     transmit(conn, frame, msg);
   else
-    bus_conn_break(conn, ERR_TOO_LARGE, "a message to it is too large");
+    bus_conn_break(conn, ERR_TOO_LARGE, "outgoing message is too large");
 }
 
 static void send_error(struct bus_conn *conn, uint64_t id, enum err_code code, const char *msg) {
@@ -241,7 +241,7 @@ static void call_due(void *arg) {
     return;
   }
   struct err why;
-  err_set(&why, ERR_TIMEOUT, "%s did not answer within %lld ms", bus_peer_name(call->conn), (long long)(call->timeout / NS_PER_MS));
+  err_set(&why, ERR_TIMEOUT, "%s did not respond within %lld ms", bus_peer_name(call->conn), (long long)(call->timeout / NS_PER_MS));
   send_cancel(call);
   bus_call_fail(call, &why);
 }
@@ -408,7 +408,7 @@ void bus_reply(struct bus_call *call, const ProtobufCMessage *body) {
   if (rc == 0)
     transmit(conn, &frame, msg);
   else
-    send_error(conn, frame.id, (enum err_code)rc, "the answer is too large for the bus");
+    send_error(conn, frame.id, (enum err_code)rc, "the response is too large for the bus");
 }
 
 void bus_fail(struct bus_call *call, const struct err *why) {
@@ -458,15 +458,15 @@ void bus_conn_refused(struct bus_conn *conn, const char *what) {
 
 static void on_call(struct bus_conn *conn, const struct bus_frame *frame, const uint8_t *body, size_t len) {
   if (bus_table_find(&conn->answers, frame->id)) {
-    bus_conn_misbehaved(conn, "used a call's id twice");
+    bus_conn_misbehaved(conn, "reused a call ID");
     return;
   }
   if (!conn->ops->call) {
-    send_error(conn, frame->id, ERR_UNSUPPORTED, "nothing can be called here");
+    send_error(conn, frame->id, ERR_UNSUPPORTED, "this endpoint does not accept calls");
     return;
   }
   if (conn->answers.count >= BUS_MAX_ANSWERS) {
-    send_error(conn, frame->id, ERR_BUSY, "too many calls at once");
+    send_error(conn, frame->id, ERR_BUSY, "too many concurrent calls");
     return;
   }
   struct bus_call *call = xcalloc(1, sizeof *call);
@@ -519,7 +519,7 @@ static void on_end(struct bus_call *call, const struct bus_frame *frame, const u
 
 static void on_answer(struct bus_conn *conn, const struct bus_frame *frame, const uint8_t *body, size_t len) {
   if (frame->id > conn->last_id) {
-    bus_conn_misbehaved(conn, "answered a call that was never made");
+    bus_conn_misbehaved(conn, "responded to an unknown call");
     return;
   }
   struct bus_slot *slot = bus_table_find(&conn->calls, frame->id);
@@ -527,7 +527,7 @@ static void on_answer(struct bus_conn *conn, const struct bus_frame *frame, cons
     return; /* it crossed our CANCEL */
   struct bus_call *call = OWNER(slot);
   if (call->finished)
-    bus_conn_misbehaved(conn, "went on after the end of an answer");
+    bus_conn_misbehaved(conn, "sent data after the end of a response");
   else if (frame->kind == BUS__KIND__ITEM)
     on_item(call, body, len);
   else
@@ -594,7 +594,7 @@ void bus_conn_receive(struct bus_conn *conn, const uint8_t *header, size_t heade
   }
   conn->last_received = loop_now(conn->bus->loop);
   if (!conn->up && frame.kind != BUS__KIND__PING && frame.kind != BUS__KIND__PONG && !(frame.kind == BUS__KIND__ERROR && frame.id == 0)) {
-    bus_conn_misbehaved(conn, "spoke before its first ping");
+    bus_conn_misbehaved(conn, "sent data before its first ping");
     return;
   }
   switch (frame.kind) {
@@ -739,5 +739,5 @@ void *bus_conn_data(const struct bus_conn *conn) {
 }
 
 void bus_conn_cut(struct bus_conn *conn) {
-  bus_conn_break(conn, ERR_UNAVAILABLE, "cut from this side");
+  bus_conn_break(conn, ERR_UNAVAILABLE, "aborted locally");
 }

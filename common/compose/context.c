@@ -24,7 +24,7 @@ const char *compose_path(struct compose *c, const struct tree_node *at, const ch
 
 int compose_read_file(struct compose *c, const char *path, struct buf *to) {
   if (++c->files_read > FILES_MAX || c->bytes_read > BYTES_MAX)
-    return err_set(c->err, ERR_TOO_LARGE, "%s: more than %d files or %zu MiB are read: do files include each other?", compose_shown(c, path),
+    return err_set(c->err, ERR_TOO_LARGE, "%s: exceeds the limit of %d files or %zu MiB: check for circular includes", compose_shown(c, path),
                    FILES_MAX, BYTES_MAX >> 20);
   if (file_source_read_text(c->input->source, path, to, c->err) < 0)
     return -1;
@@ -47,7 +47,7 @@ void compose_note(struct compose *c, const struct tree_node *at, const char *ser
   if (count == NOTES_MAX) {
     left_out = true;
     meaning = "further differences are not listed";
-    advice = "repair those above first";
+    advice = "fix the ones above first";
   }
   json_array_append_new(c->notes, json_pack("{s:o, s:i, s:o, s:o, s:o, s:o, s:b}", "file", message(at && at->file ? at->file->name : ""), "line",
                                             at ? (int)at->line : 0, "service", message(service), "key", message(key), "meaning", message(meaning),

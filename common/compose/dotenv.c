@@ -86,7 +86,7 @@ static const struct tree_node *read_quoted(struct parser *s) {
   }
   const struct tree_node *value = tree_new_text(s->c->tree, &first, tree_take_buf(s->c->tree, &text));
   if (!*s->p)
-    return compose_refuse(s->c, &first, "the quote of this value is not closed");
+    return compose_refuse(s->c, &first, "unterminated quoted value");
   s->p++;
   return quote == '"' ? variables_fill_text(s->c, &s->scope, value) : value;
 }
@@ -119,7 +119,7 @@ static int read_line(struct parser *s, bool raw) {
   s->p += len;
   bool incomplete = !*name || !*s->p || *s->p == '\n';
   if ((!raw && !is_name(name)) || (s->c->standalone && incomplete)) {
-    compose_refuse(s->c, &s->at, "want NAME=VALUE, with a name of letters, digits, _ . and -");
+    compose_refuse(s->c, &s->at, "expected NAME=VALUE, where NAME contains only letters, digits, _ . and -");
     return -1;
   }
   if (!*s->p || *s->p == '\n') {
@@ -162,7 +162,7 @@ int dotenv_read(struct compose *c, const char *path, bool raw, const struct tree
   int rc = compose_read_file(c, path, &text);
   struct parser s = {.c = c, .scope = {first, to}, .to = to, .at = {.file = file}, .p = buf_str(&text)};
   if (rc == 0 && (s.at.line = first_bad_line(s.p, text.len))) {
-    compose_refuse(c, &s.at, "this line is not UTF-8: save the file as that");
+    compose_refuse(c, &s.at, "invalid UTF-8: save the file as UTF-8");
     rc = -1;
   }
   s.at.line = 1;

@@ -44,7 +44,7 @@ static int read_one(struct compose *c, const char *service, const char *key, con
   const char *path = tree_text(item) ? item->text : tree_get_text(item, "path"), *format = tree_get_text(item, "format");
   struct file_facts facts = {0};
   if (!path || (format && strcmp(format, "raw") != 0)) {
-    compose_refuse(c, item, "%s: want a `path`, and as its `format` none or raw", key);
+    compose_refuse(c, item, "%s: `path` is required, and `format` must be raw or unset", key);
     return -1;
   }
   if (c->input->source->describe(c->input->source, path, &facts, c->err) < 0)
@@ -54,11 +54,11 @@ static int read_one(struct compose *c, const char *service, const char *key, con
   if (tree_is(tree_get(item, "required"), "false"))
     return 0;
   if (!c->input->lenient) {
-    compose_refuse(c, item, "%s: %.200s does not exist: create it, or write `required: false` beside its `path`", key, compose_shown(c, path));
+    compose_refuse(c, item, "%s: %.200s does not exist: create it, or set `required: false` next to its `path`", key, compose_shown(c, path));
     return -1;
   }
   compose_note(c, item, service, key, true, tree_printf(c->tree, "%s does not exist, so its variables are missing", compose_shown(c, path)),
-               "write them into service.toml, or import again where the file is");
+               "add them to service.toml, or import again on a machine that has the file");
   return 0;
 }
 

@@ -38,7 +38,7 @@ static const struct tree_node *read_documents(struct compose *c, const struct tr
   else if (at && at->file)
     err_context(c->err, "%s:%u", at->file->name, at->line);
   buf_wipe(&text);
-  tree_each(e, documents) if (e->value->type != TREE_MAP) return compose_refuse(c, e->value, "want a map with `services`");
+  tree_each(e, documents) if (e->value->type != TREE_MAP) return compose_refuse(c, e->value, "expected a map with `services`");
   return documents;
 }
 
@@ -78,12 +78,12 @@ static const struct tree_node *extended(struct compose *c, struct model *model, 
   if (!extends || extends->tag == TREE_RESET)
     return service;
   if (depth == DEPTH_MAX)
-    return compose_refuse(c, extends, "`extends` leads in a circle");
+    return compose_refuse(c, extends, "circular `extends` reference");
   if (tree_text(file) && !(services = services_of_file(c, model, file)))
     return NULL;
   const struct tree_node *base = name ? tree_get(services, name) : NULL;
   if (!base || base->type != TREE_MAP)
-    return compose_refuse(c, extends, "`extends` names a service that does not exist: %.100s", name ? name : "want `service: NAME`");
+    return compose_refuse(c, extends, "`extends` refers to a service that does not exist: %.100s", name ? name : "expected `service: NAME`");
   if (!(base = extended(c, model, services, base, depth + 1)))
     return NULL;
   if (c->tree->too_large)
@@ -126,11 +126,11 @@ static int read_variables(struct compose *c, const struct tree_node *files, cons
 static const struct tree_node *load_included(struct compose *c, const struct model *outer, const struct tree_node *item) {
   const struct tree_node *paths = tree_get(item, "path"), *variables = c->variables;
   if (!tree_count(paths))
-    return compose_refuse(c, item, "`include` wants paths of Compose files");
+    return compose_refuse(c, item, "`include` requires paths to Compose files");
   const char *first = paths->entries[0].value->text, *folder = tree_get_text(item, "project_directory");
   for (const struct model *m = outer; m; m = m->outer)
     if (strcmp(m->file, first) == 0 || outer->depth == DEPTH_MAX)
-      return compose_refuse(c, item, "%.200s is being read already: do files include each other?", compose_shown(c, first));
+      return compose_refuse(c, item, "circular include of %.200s", compose_shown(c, first));
   struct model model = {.folder = folder ? folder : folder_of(c, first), .outer = outer, .depth = outer->depth + 1};
   const struct tree_node *project = read_variables(c, tree_get(item, "env_file"), model.folder) < 0 ? NULL : load_model(c, &model, paths);
   c->variables = variables;

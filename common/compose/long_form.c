@@ -33,7 +33,7 @@ static const struct tree_node *left_out(struct compose *c, const struct tree_nod
   const char *why = strstr(c->err->msg, ": ");
   if (!c->input->lenient || !*place.key)
     return NULL;
-  compose_note(c, at, place.service, place.key, true, why ? why + 2 : c->err->msg, "it was left out");
+  compose_note(c, at, place.service, place.key, true, why ? why + 2 : c->err->msg, "it was ignored");
   return tree_new(c->tree, TREE_NULL, at);
 }
 
@@ -48,9 +48,9 @@ static const struct tree_node *apply_scalar(struct compose *c, enum shape_kind k
   int64_t integer;
   double real;
   if (node->type == TREE_MAP)
-    return refuse(c, node, place, "want a text: one that has \": \" in it, or { } around it, needs quotes");
+    return refuse(c, node, place, "expected a string: quote values that contain \": \" or are enclosed in { }");
   if (node->type == TREE_LIST)
-    return refuse(c, node, place, "want one value, not a list");
+    return refuse(c, node, place, "expected a single value, not a list");
   if (kind == SHAPE_TEXT)
     return node;
   if (kind == SHAPE_PATH) {
@@ -66,18 +66,18 @@ static const struct tree_node *apply_scalar(struct compose *c, enum shape_kind k
       (strcasecmp(text, "false") == 0 || strcasecmp(text, "no") == 0 || strcasecmp(text, "n") == 0 || strcasecmp(text, "off") == 0))
     return tree_new_text(c->tree, node, "false");
   if (kind == SHAPE_FLAG)
-    return refuse(c, node, place, "want true or false");
+    return refuse(c, node, place, "expected true or false");
   if (kind == SHAPE_NUMBER)
-    return compose_number(text, &real) ? node : refuse(c, node, place, "want a number");
+    return compose_number(text, &real) ? node : refuse(c, node, place, "expected a number");
   if (kind == SHAPE_BYTES)
-    return compose_bytes(text, &integer) ? node : refuse(c, node, place, "want a size, like 512m or 2g");
-  return compose_duration(text, &integer) ? node : refuse(c, node, place, "want a duration with its unit, like 30s or 1m30s");
+    return compose_bytes(text, &integer) ? node : refuse(c, node, place, "expected a size, like 512m or 2g");
+  return compose_duration(text, &integer) ? node : refuse(c, node, place, "expected a duration with a unit, like 30s or 1m30s");
 }
 
 static const struct tree_node *apply_pairs(struct compose *c, const struct tree_node *node, struct place place) {
   struct tree_node *map = tree_new(c->tree, TREE_MAP, node);
   if (node->type == TREE_TEXT)
-    return refuse(c, node, place, "want lines like `NAME: value`, or like `- NAME=value`");
+    return refuse(c, node, place, "expected lines like `NAME: value`, or like `- NAME=value`");
   tree_each(e, node) {
     const struct tree_node *value = e->value;
     if (value->tag == TREE_RESET || value->type == TREE_NULL) {
@@ -85,7 +85,7 @@ static const struct tree_node *apply_pairs(struct compose *c, const struct tree_
         tree_set(c->tree, map, e->key, value);
     } else if (value->type != TREE_TEXT) {
       refuse(c, value, place,
-             e->key ? "want a text: one with { } or [ ] around it needs quotes" : "want NAME=value: one that has \": \" in it needs quotes");
+             e->key ? "expected a string: quote values that are enclosed in { } or [ ]" : "expected NAME=value: quote entries that contain \": \"");
       if (!left_out(c, value, place))
         return NULL;
     } else if (e->key) {
@@ -111,17 +111,16 @@ static const char *key_at(const void *keys, size_t i) {
 static const struct tree_node *refuse_unknown(struct compose *c, const struct shape *keys, const struct tree_entry *e, struct place place) {
   const char *near = nearest_word(e->key, key_at, keys);
   if (near)
-    return refuse(c, e->value, place, tree_printf(c->tree, "Compose has no such key: did you mean `%s`?", near));
+    return refuse(c, e->value, place, tree_printf(c->tree, "unknown Compose key: did you mean `%s`?", near));
   return refuse(c, e->value, place,
-                keys == shape_of_service.inner ? "Compose has no such key; keys of orca stand below `x-orca`"
-                                               : "Compose has no such key here: is the line indented as it should be?");
+                keys == shape_of_service.inner ? "unknown Compose key: put orca keys under `x-orca`" : "unknown Compose key: check the indentation");
 }
 
 static const struct tree_node *apply_keys(struct compose *c, const struct shape *keys, const struct tree_node *node, struct place place) {
   struct tree_node *map = tree_new(c->tree, TREE_MAP, node);
   map->fixed_keys = true;
   if (node->type != TREE_MAP)
-    return refuse(c, node, place, "want a map of keys");
+    return refuse(c, node, place, "expected a map");
   tree_each(e, node) {
     const struct shape *shape = shape_find(keys, e->key);
     const struct place inner = below(c, place, e->key);
@@ -141,11 +140,11 @@ static const struct tree_node *apply_named(struct compose *c, const struct shape
   struct tree_node *map = tree_new(c->tree, TREE_MAP, node);
   bool of_services = inner == &shape_of_service;
   if (node->type == TREE_TEXT || (of_services && node->type != TREE_MAP))
-    return refuse(c, node, place, of_services ? "want a map of services by their names" : "want a list of names, or a map");
+    return refuse(c, node, place, of_services ? "expected a map with service names as keys" : "expected a list of names, or a map");
   tree_each(e, node) {
     const char *name = e->key ? e->key : tree_text(e->value);
     if (!name)
-      return refuse(c, e->value, place, "want a list of names, or a map");
+      return refuse(c, e->value, place, "expected a list of names, or a map");
     if (strlen(name) > NAME_LEN_MAX)
       return refuse(c, e->value, place, "this name is too long");
     const struct tree_node *value = e->key && (e->value->type != TREE_NULL || e->value->tag) ? e->value : tree_new(c->tree, TREE_MAP, e->value);
@@ -159,7 +158,7 @@ static const struct tree_node *apply_named(struct compose *c, const struct shape
 static const struct tree_node *apply_list(struct compose *c, const struct shape *shape, const struct tree_node *node, struct place place) {
   struct tree_node *list = tree_new(c->tree, TREE_LIST, node), *single = tree_new(c->tree, TREE_LIST, node);
   if (node->type == TREE_MAP)
-    return refuse(c, node, place, "want a list, with - before each item");
+    return refuse(c, node, place, "expected a list, with - before each item");
   tree_add(c->tree, single, node);
   tree_each(e, node->type == TREE_LIST ? node : single) {
     const struct tree_node *item = apply(c, shape->inner, e->value, place);

@@ -5,7 +5,7 @@
 #include "common/compose/compose.h"
 
 #define COMPOSE_TEXT_MAX ((size_t)1 << 20)
-#define COMPOSE_TOO_LARGE "the project is too large once its aliases, variables and `extends` are written out"
+#define COMPOSE_TOO_LARGE "the project is too large after expanding aliases, variables and `extends`"
 
 /* ---- variables.c ---- */
 

@@ -63,8 +63,8 @@ static const struct tree_node *with_dependencies(struct compose *c, const struct
     if (other && is_on(other, active))
       tree_set(c->tree, kept, e->key, e->value);
     else if (needed && refuse(c, e->value, service->key, "depends_on",
-                              tree_printf(c->tree, other ? "the profile of %s is off" : "there is no service %s", e->key),
-                              other ? "turn it on by --profile or COMPOSE_PROFILES, or write `required: false`" : "correct the name") < 0)
+                              tree_printf(c->tree, other ? "the profile for %s is not enabled" : "service %s does not exist", e->key),
+                              other ? "enable it with --profile or COMPOSE_PROFILES, or set `required: false`" : "correct the name") < 0)
       return NULL;
   }
   return tree_with(c->tree, service->value, "depends_on", kept->count ? kept : NULL);
@@ -79,7 +79,7 @@ static int check_declared(struct compose *c, const struct tree_node *project, co
       if (name && (tree_get(tree_get(project, sections[i]), name) || (e->key && strcmp(name, "default") == 0)))
         continue;
       if (refuse(c, e->value, service->key, sections[i], tree_printf(c->tree, "%s is not declared", name ? name : "`source`"),
-                 tree_printf(c->tree, "add it to `%s` at the top of the file", sections[i])) < 0)
+                 tree_printf(c->tree, "add it to the top-level `%s` section", sections[i])) < 0)
         return -1;
     }
   return 0;

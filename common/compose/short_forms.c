@@ -113,10 +113,10 @@ const struct tree_node *short_hosts(struct compose *c, const struct tree_node *n
     else if (end)
       add_hosts(c, list, e->value, tree_copy(c->tree, text, (size_t)(end - text)), end + 1);
     else if (!e->key)
-      return compose_refuse(c, e->value, "want NAME=ADDRESS or NAME:ADDRESS");
+      return compose_refuse(c, e->value, "expected NAME=ADDRESS or NAME:ADDRESS");
     tree_each(address, e->value) if (tree_text(address->value)) add_hosts(c, list, address->value, e->key, address->value->text);
   }
-  return node->type == TREE_TEXT ? compose_refuse(c, node, "want a list of NAME=ADDRESS") : list;
+  return node->type == TREE_TEXT ? compose_refuse(c, node, "expected a list of NAME=ADDRESS") : list;
 }
 
 /* ---- ports: [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL] ---- */
@@ -147,16 +147,16 @@ const struct tree_node *complete_port(struct compose *c, const struct tree_node 
   uint8_t bytes[16];
   if (!compose_port_range(tree_get_text(node, "target"), &first, &last) || !first ||
       (published && !compose_port_range(published, &first_published, &last_published)))
-    return compose_refuse(c, node, "want a port like \"8080:80\", \"127.0.0.1:53:53/udp\" or \"5000-5010:5000-5010\", from 1 to 65535%s",
-                          text_or(node, "target", NULL) ? "" : "; is a variable in it empty?");
+    return compose_refuse(c, node, "expected a port like \"8080:80\", \"127.0.0.1:53:53/udp\" or \"5000-5010:5000-5010\", from 1 to 65535%s",
+                          text_or(node, "target", NULL) ? "" : "; check for an empty variable");
   if (published && last > first && last - first != last_published - first_published)
-    return compose_refuse(c, node, "the two ranges of ports differ in length");
+    return compose_refuse(c, node, "host and container port ranges must have the same length");
   address = without_brackets(c, address, strlen(address));
   if (*address && inet_pton(AF_INET, address, bytes) != 1 && inet_pton(AF_INET6, address, bytes) != 1)
-    return compose_refuse(c, node, "%.100s is no IP address: want a port like \"127.0.0.1:8080:80\"", address);
+    return compose_refuse(c, node, "%.100s is not an IP address: expected a port mapping like \"127.0.0.1:8080:80\"", address);
   protocol = strcasecmp(protocol, "tcp") == 0 ? "tcp" : strcasecmp(protocol, "udp") == 0 ? "udp" : strcasecmp(protocol, "sctp") == 0 ? "sctp" : NULL;
   if (!protocol)
-    return compose_refuse(c, node, "the protocol of a port is tcp or udp");
+    return compose_refuse(c, node, "the port protocol must be tcp or udp");
   struct tree_node *port = tree_with(c->tree, node, "protocol", tree_new_text(c->tree, node, protocol));
   tree_set_text(c->tree, port, "host_ip", address);
   return port;
@@ -182,7 +182,7 @@ const struct tree_node *short_device(struct compose *c, const struct tree_node *
   if (node->type != TREE_TEXT)
     return node;
   if (!split_at_colons(c, node, parts))
-    return compose_refuse(c, node, "want a device like /dev/ttyUSB0 or /dev/sda:/dev/xvda:rwm");
+    return compose_refuse(c, node, "expected a device like /dev/ttyUSB0 or /dev/sda:/dev/xvda:rwm");
   struct tree_node *device = tree_with(c->tree, NULL, "source", parts[0]);
   tree_set(c->tree, device, "target", parts[1] ? parts[1] : parts[0]);
   tree_set(c->tree, device, "permissions", parts[2]);
@@ -208,7 +208,7 @@ const struct tree_node *short_volume(struct compose *c, const struct tree_node *
     return node;
   size_t count = split_at_colons(c, node, parts);
   if (!count)
-    return compose_refuse(c, node, "want a volume like data:/data or ./folder:/data:ro%s", node->uses ? "; is a variable in it empty?" : "");
+    return compose_refuse(c, node, "expected a volume like data:/data or ./dir:/data:ro%s", node->uses ? "; check for an empty variable" : "");
   struct tree_node *mount = tree_with(c->tree, NULL, "target", parts[count > 1]);
   tree_set(c->tree, mount, "source", count > 1 ? parts[0] : NULL);
   tree_set_text(c->tree, mount, "type", count > 1 && strchr("./~", *parts[0]->text) ? "bind" : "volume");
@@ -223,16 +223,16 @@ const struct tree_node *complete_volume(struct compose *c, const struct tree_nod
   const struct tree_node *source = tree_get(node, "source");
   const char *target = text_or(node, "target", NULL);
   if (!target || !tree_get_text(node, "type"))
-    return compose_refuse(c, node, "a volume wants `type` and `target`");
+    return compose_refuse(c, node, "a volume requires `type` and `target`");
   if (tree_get(node, "content")) /* Coolify takes a :ro here */
     target = tree_copy(c->tree, target, strcspn(target, ":"));
   struct tree_node *mount = tree_with(c->tree, node, "target", tree_new_text(c->tree, node, tree_take(c->tree, path_join("/", target))));
   if (!tree_is(tree_get(node, "type"), "bind"))
     return mount;
   if (!text_or(node, "source", NULL))
-    return compose_refuse(c, node, "a bind mount wants a `source`");
+    return compose_refuse(c, node, "a bind mount requires a `source`");
   if (*source->text == '~' && !json_text_or_null(c->input->environment, "HOME"))
-    return compose_refuse(c, node, "~ has no meaning without the variable HOME: write the path in full");
+    return compose_refuse(c, node, "cannot expand ~ because HOME is not set: use an absolute path");
   const char *path = compose_mount_path(c, source);
   tree_set_text(c->tree, mount, "source", path);
   tree_set_text(c->tree, mount, "type", *path == '/' ? "bind" : "folder");

@@ -107,7 +107,7 @@ static int add_missing(struct filler *f, const char *name, const char *message) 
   enum variable_state state = VARIABLE_UNSET;
   const char *value = c->missing ? c->missing(c, name, message != NULL, &state) : NULL;
   if (!value && message && state != VARIABLE_REQUIRED)
-    return refuse(f, tree_printf(c->tree, "the variable %.100s is required and has no value: set it, or write it into .env%s%.200s%s", name,
+    return refuse(f, tree_printf(c->tree, "required variable %.100s has no value: set it in the environment or in .env%s%.200s%s", name,
                                  *message ? " (" : "", message, *message ? ")" : ""));
   add_value(f, name, value ? value : "", state);
   if (!value && !tree_get(c->unset, name))
@@ -181,9 +181,9 @@ static int expand_braces(struct filler *f, const char *p, const char *end, unsig
     return 0;
   }
   if (!f->c->standalone && p + len < end && p[len] == '.' && (strcmp(name, "secrets") == 0 || strcmp(name, "env") == 0))
-    return refuse(f, "Compose reads ${…} as a variable of its own: in x-orca, write $${secrets.NAME} for a secret of the cluster");
+    return refuse(f, "Compose interpolates ${…}: to reference an orca secret in x-orca, use $${secrets.NAME}");
   if (!len || (p + len < end && (op >= end || !strchr("-?+", *op))))
-    return refuse(f, "a variable must be written ${NAME} or ${NAME:-default}; for a $ itself, write $$");
+    return refuse(f, "invalid interpolation: use ${NAME} or ${NAME:-default}, or $$ for a literal $");
   if (!value)
     record_undefined(f, name);
 
@@ -222,7 +222,7 @@ static int expand(struct filler *f, const char *p, const char *end, unsigned dep
     } else if (*p == '$' && p + 1 < end && p[1] == '{') {
       const char *close = closing_brace(p + 1, end);
       if (!close)
-        return refuse(f, "the } of a variable is missing; for a $ itself, write $$");
+        return refuse(f, "variable is missing its closing }: use $$ for a literal $");
       if (expand_braces(f, p + 2, close, depth) < 0)
         return -1;
       p = close + 1;
@@ -233,7 +233,7 @@ static int expand(struct filler *f, const char *p, const char *end, unsigned dep
   }
   if (f->c->tree->too_large)
     return refuse(f, COMPOSE_TOO_LARGE);
-  return buf_failed(&f->out) ? refuse(f, "this text is too long once its variables are filled in") : 0;
+  return buf_failed(&f->out) ? refuse(f, "the value is too long after variable interpolation") : 0;
 }
 
 static const struct tree_node *fill_text(struct compose *c, const struct scope *scope, const struct tree_node *text, struct location location) {

@@ -77,7 +77,7 @@ const struct tree_node *short_command(struct compose *c, const struct tree_node 
     } else if (!open && strchr(" \t\r\n", text[at])) {
       end_word(&s);
     } else if (!open && (text[at] == ')' || (text[at] == '(' && (!s.word.len || s.word.data[s.word.len - 1] != '$')))) {
-      wrong = "a parenthesis stands outside of quotes";
+      wrong = "it contains an unquoted parenthesis";
     } else {
       open = add_character(&s, open, at);
     }
@@ -86,9 +86,10 @@ const struct tree_node *short_command(struct compose *c, const struct tree_node 
     s.begun = false;
   end_word(&s);
   if (wrong || open)
-    return compose_refuse(c, node, "this command cannot be split into words, since %s: write it as a list", wrong ? wrong : "a quote is not closed");
+    return compose_refuse(c, node, "cannot split the command into arguments because %s: use a list", wrong ? wrong : "a quote is not closed");
   if (text[at])
-    compose_note(c, node, "", "command", false, tree_printf(c->tree, "it ends before %c, as under Compose: no shell runs it", text[at]),
-                 "for a script, write [\"sh\", \"-c\", \"…\"]");
+    compose_note(c, node, "", "command", false,
+                 tree_printf(c->tree, "the command is truncated at %c, as in Compose, because it is not run in a shell", text[at]),
+                 "to use a shell, specify [\"sh\", \"-c\", \"…\"]");
   return s.words;
 }

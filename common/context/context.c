@@ -44,7 +44,7 @@ static int list_files(const char *folder, const struct context_filter *filter, s
       buf_add(names, path, strlen(path) + 1);
   }
   fts_close(tree);
-  return rc == 0 && buf_failed(names) ? err_set(err, ERR_TOO_LARGE, "%s has too many files: is there a .dockerignore?", folder) : rc;
+  return rc == 0 && buf_failed(names) ? err_set(err, ERR_TOO_LARGE, "%s has too many files: exclude some in .dockerignore", folder) : rc;
 }
 
 /* tar reads the names from its stdin. The plan's files follow, if there is one. */
@@ -69,7 +69,7 @@ static int start_tar(const char *folder, const struct buf *names, const char *pl
                               NULL};
   int list = memfd_create("context", MFD_CLOEXEC);
   if (list < 0 || file_write_all(list, names->data, names->len) < 0 || lseek(list, 0, SEEK_SET) < 0) {
-    err_errno(err, errno, "the list of files");
+    err_errno(err, errno, "the file list");
     if (list >= 0)
       close(list);
     return -1;
@@ -131,8 +131,8 @@ static int read_filter(struct context_filter *filter, const struct context_sourc
     return -1;
   if (filter->has_dockerfile || strcmp(context_dockerfile_name(source->dockerfile, source->text), "Dockerfile") == 0)
     return 0;
-  return err_set(err, ERR_NOT_FOUND, "there is no %.200s %s the build's context: [service.build] dockerfile names it", source->dockerfile,
-                 filter->adds_dockerfile ? "beside" : "in");
+  return err_set(err, ERR_NOT_FOUND, "%.200s was not found %s the build context: check `dockerfile` in [service.build]", source->dockerfile,
+                 filter->adds_dockerfile ? "outside" : "in");
 }
 
 static int make_plan(const char *folder, struct context_filter *filter, struct build_files *files, struct err *err) {
@@ -171,7 +171,7 @@ int context_pack(const struct context_source *source, int out, struct build_file
 int context_packed(struct build_files *files, struct err *err) {
   int status = wait_for(files->pid);
   remove_plan(files);
-  return status == 0 ? 0 : err_set(err, ERR_IO, "tar could not read all files of the context");
+  return status == 0 ? 0 : err_set(err, ERR_IO, "tar could not read all files in the build context");
 }
 
 /* ---- the digest ---- */
@@ -191,7 +191,7 @@ static int add_content(struct crypto_sha256 *hash, const char *path, uint64_t *t
   while (fd >= 0 && (n = read(fd, piece, sizeof piece)) > 0 && (*total += (uint64_t)n) <= CONTENT_MAX)
     crypto_sha256_add(&content, piece, (size_t)n);
   int rc = n < 0   ? err_errno(err, errno, "%s", path)
-           : n > 0 ? err_set(err, ERR_TOO_LARGE, "the build's context has more than 256 MiB, at %.200s: is there a .dockerignore?", path)
+           : n > 0 ? err_set(err, ERR_TOO_LARGE, "the build context exceeds 256 MiB at %.200s: exclude files in .dockerignore", path)
                    : 0;
   if (fd >= 0)
     close(fd);

@@ -24,7 +24,7 @@ static int find_file(const char *top, const char *name, const char *suffix, char
   if (!real && errno != ENOENT && errno != ENOTDIR) {
     rc = err_errno(err, errno, "%s%s", name, suffix);
   } else if (real && !context_path_is_within(real, top)) {
-    rc = err_set(err, ERR_INVALID, "%.200s%s is a link that leads out of the build's context: replace it with the file", name, suffix);
+    rc = err_set(err, ERR_INVALID, "%.200s%s is a symbolic link that points outside the build context: replace it with a regular file", name, suffix);
   } else if (real && stat(real, &st) == 0 && S_ISREG(st.st_mode)) {
     names[0] = xstrdup(path + strlen(top) + 1);
     names[1] = xstrdup(real + strlen(top) + 1);
@@ -50,7 +50,7 @@ static int read_outside(const struct context_source *source, const char *suffix,
   int rc = real || errno == ENOENT || errno == ENOTDIR ? 0 : err_errno(err, errno, "%s%s", source->dockerfile, suffix);
   char *top = realpath(source->top ? source->top : source->folder, NULL);
   if (real && (!top || !context_path_is_within(real, top[1] ? top : "")))
-    rc = err_set(err, ERR_INVALID, "%.200s%s leads out of the repository, or of the folder that is sent", source->dockerfile, suffix);
+    rc = err_set(err, ERR_INVALID, "%.200s%s points outside the repository or the uploaded directory", source->dockerfile, suffix);
   else if (real)
     rc = file_read(real, FILE_NO_LINK, to, err) < 0 ? -1 : 1;
   free(top);

@@ -83,7 +83,7 @@ static int field(const struct field *f, const char *text, size_t len, uint64_t *
         break;
     }
   }
-  return err_set(err, ERR_INVALID, "the %s `%.*s` is not one of %u to %u, *, a range, a step or a list", f->name, (int)(len < 60 ? len : 60), text,
+  return err_set(err, ERR_INVALID, "invalid %s `%.*s`: expected %u to %u, *, a range, a step or a list", f->name, (int)(len < 60 ? len : 60), text,
                  f->low, f->name[0] == 'd' && f->low == 0 ? 6 : f->high);
 }
 
@@ -106,13 +106,13 @@ int cron_parse(const char *text, struct cron *ret, struct err *err) {
     if (!*s)
       break;
     if (count == 6)
-      return err_set(err, ERR_INVALID, "a cron expression has six fields (seconds first), or five");
+      return err_set(err, ERR_INVALID, "a cron expression must have five fields, or six with seconds first");
     at[count] = s;
     len[count] = strcspn(s, " \t");
     s += len[count++];
   }
   if (count < 5)
-    return err_set(err, ERR_INVALID, "a cron expression has six fields (seconds first), or five");
+    return err_set(err, ERR_INVALID, "a cron expression must have five fields, or six with seconds first");
   uint64_t bits[6] = {1};
   bool any[6] = {false};
   for (unsigned i = 0; i < count; i++) {

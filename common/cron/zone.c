@@ -303,7 +303,7 @@ struct zone *zone_parse(const uint8_t *data, size_t len, struct err *err) {
     return z;
 bad:
   zone_free(z);
-  err_set(err, ERR_INVALID, "not a time zone's file");
+  err_set(err, ERR_INVALID, "invalid time zone file");
   return NULL;
 }
 
@@ -316,7 +316,7 @@ struct zone *zone_load(const char *name, struct err *err) {
                                "\0\0\0\0\0\0\0"
                                "\nUTC0\n";
   if (!zone_name_valid(name)) {
-    err_set(err, ERR_INVALID, "not a time zone's name");
+    err_set(err, ERR_INVALID, "invalid time zone name");
     return NULL;
   }
   if (is_utc(name))
@@ -327,9 +327,9 @@ struct zone *zone_load(const char *name, struct err *err) {
   struct zone *zone = NULL;
   size_t len = 0;
   if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode)) {
-    err_set(err, ERR_NOT_FOUND, "there is no time zone %s", name);
+    err_set(err, ERR_NOT_FOUND, "unknown time zone %s", name);
   } else if (st.st_size <= 0 || st.st_size > (off_t)ZONE_FILE_MAX) {
-    err_set(err, ERR_INVALID, "%s: not a time zone's file", name);
+    err_set(err, ERR_INVALID, "%s: invalid time zone file", name);
   } else {
     ssize_t got;
     data = xmalloc((size_t)st.st_size);

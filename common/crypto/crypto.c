@@ -15,7 +15,7 @@ int crypto_random(void *out, size_t len, struct err *err) {
   for (uint8_t *p = out; len;) {
     ssize_t n = getrandom(p, len, 0);
     if (n < 0 && errno != EINTR)
-      return err_set(err, ERR_INTERNAL, "no randomness to be had");
+      return err_set(err, ERR_INTERNAL, "the random number generator is unavailable");
     if (n > 0) {
       p += n;
       len -= (size_t)n;

@@ -8,10 +8,10 @@ int key_file_judge(const struct stat *st, uid_t uid, const char *path, struct er
     return err_set(err, ERR_INVALID, "%s is not a regular file", path);
   unsigned mode = (unsigned)st->st_mode & 0777;
   if (st->st_uid != uid && st->st_uid != 0)
-    return err_set(err, ERR_DENIED, "%s belongs to user %u, who can read and replace it: chown %u it, and think about making a new one", path,
+    return err_set(err, ERR_DENIED, "%s is owned by user %u, who can read and replace it: run `chown %u` on it, and consider rotating the key", path,
                    (unsigned)st->st_uid, (unsigned)uid);
   if (mode & 077)
-    return err_set(err, ERR_DENIED, "%s can be %s by %s (mode %04o): chmod 0400 it, and think about making a new one", path,
+    return err_set(err, ERR_DENIED, "%s can be %s by %s (mode %04o): run `chmod 0400` on it, and consider rotating the key", path,
                    mode & 022 ? "changed" : "read", mode & 07 ? "others" : "its group", mode);
   return 0;
 }

@@ -27,9 +27,9 @@
 static void usage(FILE *to, const char *name) {
   fprintf(to,
           "usage: orca-%s -c NODE.toml [-n] [-v]\n"
-          "  -c FILE     this node's configuration\n"
-          "  -n          check it, print it, exit\n"
-          "  -v          log more (twice: everything)\n"
+          "  -c FILE     node configuration file\n"
+          "  -n          validate and print the configuration, then exit\n"
+          "  -v          verbose logging (repeat for more detail)\n"
           "  --version   print the version\n",
           name);
 }
@@ -77,7 +77,7 @@ static void start_watchdog(struct daemon *d) {
 
 static void end_for_new_key(void *arg) {
   struct daemon *d = arg;
-  log_info("stopping, to start again with the new key");
+  log_info("restarting to load the new key");
   d->stop_signal = SIGTERM;
   loop_stop(d->loop);
 }
@@ -243,7 +243,7 @@ int daemon_hold(struct daemon *d, struct err *err) {
 
 static void report_peer(void *arg, const char *peer, const char *what) {
   (void)arg;
-  log_warn("refused on the bus", "peer", peer, "what", what);
+  log_warn("bus connection rejected", "peer", peer, "what", what);
 }
 
 struct bus *daemon_bus(struct daemon *d, struct err *err) {

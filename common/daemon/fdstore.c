@@ -47,7 +47,7 @@ void systemd_notify(const char *text, int fd) {
   }
   int s = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (s < 0 || sendmsg(s, &msg, MSG_NOSIGNAL) < 0)
-    log_warn("systemd could not be told", "error", strerror(errno));
+    log_warn("failed to notify systemd", "error", strerror(errno));
   if (s >= 0)
     close(s);
 }

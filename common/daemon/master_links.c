@@ -53,7 +53,7 @@ static void on_hello_done(void *arg, const uint8_t *body, size_t len) {
 
 static void on_hello_failed(void *arg, const struct err *why) {
   struct link *l = arg;
-  log_debug("a master ended the conversation", "peer", bus_peer_name(l->conn), "error", why->msg);
+  log_debug("a master closed the session", "peer", bus_peer_name(l->conn), "error", why->msg);
   hello_again(l);
 }
 
@@ -75,7 +75,7 @@ static void make_primary(struct link *l) {
     bus_call_cancel(l->hello);
   l->hello = NULL;
   l->all->primary = l;
-  log_info("reports go to this master", "peer", bus_peer_name(l->conn));
+  log_info("reporting to this master", "peer", bus_peer_name(l->conn));
   l->all->ops->primary(l->all->arg, l->conn);
 }
 
@@ -106,7 +106,7 @@ static void on_up(void *arg, struct bus_conn *conn) {
 static void on_down(void *arg, struct bus_conn *conn, const struct err *why) {
   struct link *l = arg;
   loop_timer_cancel(l->all->daemon->loop, &l->again);
-  log_warn("a master is disconnected", "peer", bus_peer_name(conn), "error", why->msg);
+  log_warn("disconnected from a master", "peer", bus_peer_name(conn), "error", why->msg);
   if (l->all->primary == l)
     replace_primary(l, next_connected(l), why);
   if (l->stale)
@@ -217,13 +217,13 @@ static int use_master(struct master_links *m, const char *name, struct err *err)
   if (known)
     where[0] = *known;
   if (!in_node_toml(m, name, known, &where[known ? 1 : 0]) && !known)
-    return err_set(err, ERR_INVALID, "node.toml: the master %s needs an address and the `key` of its node gateway", name);
+    return err_set(err, ERR_INVALID, "node.toml: master %s requires an `address` and a gateway `key`", name);
   for (struct link *l = m->links; l; l = l->next)
     if (strcmp(l->where[0].name, name) == 0) {
       l->stale = !master_entry_equal(&l->where[0], &where[0]) || !master_entry_equal(&l->where[1], &where[1]);
       if (!l->stale || may_last(l, &where[0]))
         return 0;
-      drop(l, "the master has another address or key now");
+      drop(l, "the master's address or key has changed");
       break;
     }
   return link_new(m, where, err);
@@ -294,7 +294,7 @@ struct master_links *master_links_open(struct daemon *d, struct bus *bus, const 
   struct err why;
   if ((master_list_read(m->path, &m->known, &why) < 0 || (m->known.count && master_list_read(m->outdated_path, &m->outdated, &why) < 0)) &&
       why.code != ERR_NOT_FOUND)
-    log_warn("the saved list of masters can't be used", "error", why.msg);
+    log_warn("the saved list of masters is unusable", "error", why.msg);
   int rc = 0;
   for (size_t i = 0; i < m->known.count && rc == 0; i++)
     rc = use_master(m, m->known.list[i].name, err);
@@ -302,7 +302,7 @@ struct master_links *master_links_open(struct daemon *d, struct bus *bus, const 
     if (!master_list_get(&m->known, d->config.masters[i].name) && !is_outdated(m, &d->config.masters[i]))
       rc = use_master(m, d->config.masters[i].name, err);
   if (rc == 0 && !m->links)
-    rc = err_set(err, ERR_INVALID, "node.toml names no master");
+    rc = err_set(err, ERR_INVALID, "node.toml does not list any masters");
   if (rc == 0)
     return m;
   master_links_free(m);

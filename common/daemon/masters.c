@@ -61,7 +61,7 @@ int masters_stores(const struct node_config *config, struct masters *ret, struct
                  err);
     }
   if (rc == 0 && !ret->count)
-    rc = err_set(err, ERR_INVALID, "node.toml names no master with a store_key: this runs on a master");
+    rc = err_set(err, ERR_INVALID, "node.toml lists no master with a store_key: run this on a master");
   if (rc < 0)
     masters_free(ret);
   return rc;
@@ -130,10 +130,10 @@ int master_list_read(const char *path, struct master_list *ret, struct err *err)
     char *rest = NULL, *name = strtok_r(line, " \n", &rest), *address = strtok_r(NULL, " \n", &rest), *key = strtok_r(NULL, " \n", &rest);
     const char *next_key = strtok_r(NULL, " \n", &rest);
     if (!key || !master_list_add_with_next(ret, name, address, key, next_key ? next_key : ""))
-      rc = err_set(err, ERR_CORRUPT, "%s, line %zu: not a master's name, address and key", path, ret->count + 1);
+      rc = err_set(err, ERR_CORRUPT, "%s, line %zu: expected a master's name, address and key", path, ret->count + 1);
   }
   if (rc == 0 && ferror(file))
-    rc = err_set(err, ERR_INTERNAL, "%s can't be read", path);
+    rc = err_set(err, ERR_INTERNAL, "cannot read %s", path);
   fclose(file);
   return rc;
 }
@@ -142,7 +142,7 @@ static int write_list(const char *path, const struct master_list *m, mode_t mode
   struct buf text = BUF_INIT(sizeof *m + MASTERS_MAX * 4);
   for (size_t i = 0; i < m->count; i++)
     buf_printf(&text, "%s %s %s%s%s\n", m->list[i].name, m->list[i].address, m->list[i].key, *m->list[i].next_key ? " " : "", m->list[i].next_key);
-  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory to write %s", path) : file_write(path, text.data, text.len, mode, err);
+  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "out of memory while writing %s", path) : file_write(path, text.data, text.len, mode, err);
   buf_free(&text);
   return rc;
 }

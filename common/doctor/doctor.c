@@ -48,22 +48,22 @@ void doctor_add(struct doctor_report *r, enum doctor_level level, const char *ch
 /* ---- clock ---- */
 
 void doctor_check_clock(struct doctor_report *r, const struct doctor_clock *c) {
-  static const char advice[] = "run systemd-timesyncd or chrony: `timedatectl set-ntp true`";
+  static const char advice[] = "enable systemd-timesyncd or chrony with `timedatectl set-ntp true`";
   if (!c->known)
     return; /* orcactl, which no unit confines, asks the same; and nodes' clocks are compared */
   if (!c->synchronised)
-    doctor_add(r, DOCTOR_WARNING, "clock", advice, "the clock is not synchronised with any time server");
+    doctor_add(r, DOCTOR_WARNING, "clock", advice, "the clock is not synchronized with a time server");
   else if (c->error_us > 1000000)
-    doctor_add(r, DOCTOR_WARNING, "clock", advice, "the clock is synchronised, but may be %.1f s off", (double)c->error_us / 1e6);
+    doctor_add(r, DOCTOR_WARNING, "clock", advice, "the clock is synchronized, but may be off by %.1f s", (double)c->error_us / 1e6);
   else
-    doctor_add(r, DOCTOR_WELL, "clock", "", "the clock is synchronised, within %.0f ms", (double)c->error_us / 1e3);
+    doctor_add(r, DOCTOR_WELL, "clock", "", "the clock is synchronized to within %.0f ms", (double)c->error_us / 1e3);
 }
 
 void doctor_check_skew(struct doctor_report *r, const char *node, int64_t ahead_ms, int64_t rtt_ms) {
   int64_t off = ahead_ms < 0 ? -ahead_ms : ahead_ms;
   enum doctor_level level = off > 5000 + rtt_ms ? DOCTOR_WRONG : off > 500 + rtt_ms ? DOCTOR_WARNING : DOCTOR_WELL;
-  doctor_add(r, level, "skew", "set both by the same time servers; certificates, schedules and the order of logs rest on it",
-             level == DOCTOR_WELL ? "the clock of %s agrees with the master's (%.1f s %s it)" : "the clock of %s is %.1f s %s the master's", node,
+  doctor_add(r, level, "skew", "synchronize both with the same NTP servers; certificates, schedules and log ordering depend on it",
+             level == DOCTOR_WELL ? "the clock on %s is in sync with the master (%.1f s %s it)" : "the clock on %s is %.1f s %s the master's", node,
              (double)off / 1000, ahead_ms < 0 ? "behind" : "ahead of");
 }
 
@@ -71,7 +71,7 @@ void doctor_check_skew(struct doctor_report *r, const char *node, int64_t ahead_
 
 void doctor_check_disk(struct doctor_report *r, const char *what, const struct doctor_disk *d) {
   if (d->error) {
-    doctor_add(r, DOCTOR_WARNING, "disk", "look whether the folder is there", "%s, %.160s: %s", what, d->path, strerror(d->error));
+    doctor_add(r, DOCTOR_WARNING, "disk", "check that the directory exists", "%s, %.160s: %s", what, d->path, strerror(d->error));
     return;
   }
   double used = d->bytes ? 100.0 * (double)(d->bytes - d->bytes_free) / (double)d->bytes : 0;
@@ -80,11 +80,11 @@ void doctor_check_disk(struct doctor_report *r, const char *what, const struct d
                             : used >= 85 || files >= 85                                                        ? DOCTOR_WARNING
                                                                                                                : DOCTOR_WELL;
   doctor_add(r, level, "disk",
-             d->read_only ? "the file system went read-only: look at the kernel's log (`dmesg`), then remount it"
-                          : "free some: old images (`docker image prune`), logs, or a larger disk",
+             d->read_only ? "the file system is read-only: check the kernel log (`dmesg`), then remount it"
+                          : "remove old images (`docker image prune`) and logs, or enlarge the disk",
              "%s, %.160s: %.0f %% full, %.1f GiB free%s", what, d->path, used, (double)d->bytes_free / GIB, d->read_only ? ", read-only" : "");
   if (level != DOCTOR_WELL && files >= 85)
-    doctor_add(r, level, "disk", "many small files use them up: look for them with `du --inodes`", "%s, %.160s: %.0f %% of its inodes are used", what,
+    doctor_add(r, level, "disk", "find directories with many small files using `du --inodes`", "%s, %.160s: %.0f %% of its inodes are used", what,
                d->path, files);
 }
 
@@ -98,11 +98,12 @@ static bool older(const char *version, unsigned major, unsigned minor) {
 static void storage(struct doctor_report *r, const char *driver) {
   static const struct {
     const char *name, *why;
-  } poor[] = {
-      {"vfs", "every layer is a full copy"}, {"devicemapper", "it is slow, and gone from newer Dockers"}, {"aufs", "it is gone from newer Dockers"}};
+  } poor[] = {{"vfs", "every layer is a full copy"},
+              {"devicemapper", "it is slow, and newer Docker versions have removed it"},
+              {"aufs", "newer Docker versions have removed it"}};
   for (size_t i = 0; i < sizeof poor / sizeof *poor; i++)
     if (strcmp(driver, poor[i].name) == 0) {
-      doctor_add(r, DOCTOR_WARNING, "docker", "use overlay2 (\"storage-driver\" in /etc/docker/daemon.json); images have to be pulled anew",
+      doctor_add(r, DOCTOR_WARNING, "docker", "set \"storage-driver\" to overlay2 in /etc/docker/daemon.json; images must then be pulled again",
                  "the storage driver is %s: %s", driver, poor[i].why);
       return;
     }
@@ -111,30 +112,32 @@ static void storage(struct doctor_report *r, const char *driver) {
 
 void doctor_check_docker(struct doctor_report *r, const struct doctor_docker *d) {
   if (!d->reachable) {
-    doctor_add(r, DOCTOR_WRONG, "docker", "`systemctl status docker`; the agent must be in the group docker", "Docker does not answer: %.200s",
-               d->error);
+    doctor_add(r, DOCTOR_WRONG, "docker", "check `systemctl status docker`, and that the agent's user is in the docker group",
+               "Docker is not responding: %.200s", d->error);
     return;
   }
   if (d->unsupported && *d->unsupported) {
-    doctor_add(r, DOCTOR_WRONG, "docker", "`docker` in node.toml names the socket that the agent uses", "%.300s", d->unsupported);
+    doctor_add(r, DOCTOR_WRONG, "docker", "check the socket path in the `docker` key of node.toml", "%.300s", d->unsupported);
     return;
   }
   if (older(d->version, 20, 10))
-    doctor_add(r, DOCTOR_WARNING, "docker", "install Docker Engine 20.10 or newer", "Docker %.40s is older than what orca is tested with",
-               d->version);
+    doctor_add(r, DOCTOR_WARNING, "docker", "install Docker Engine 20.10 or newer",
+               "Docker %.40s is older than the versions that orca is tested with", d->version);
   else
     doctor_add(r, DOCTOR_WELL, "docker", "", "Docker %.40s, API %.20s", d->version, d->api_version);
   storage(r, d->storage_driver);
-  doctor_add(r, DOCTOR_WELL, "docker", "", "orca's containers log by the driver `local`, for `orcactl logs`; Docker's default, %.40s, is for others",
+  doctor_add(r, DOCTOR_WELL, "docker", "",
+             "orca containers use the `local` logging driver for `orcactl logs`; other containers use Docker's default (%.40s)",
              *d->log_driver ? d->log_driver : "none");
   if (d->selinux)
     doctor_add(r, DOCTOR_WARNING, "docker",
-               "`\"selinux-enabled\": false` in /etc/docker/daemon.json, and no --selinux-enabled in dockerd's options; then restart Docker",
+               "set `\"selinux-enabled\": false` in /etc/docker/daemon.json, remove --selinux-enabled from the dockerd options, then restart Docker",
                "containers run under SELinux, which keeps them from reading the files that orca mounts");
   if (!d->memory_limit || !d->cpu_quota || !d->pids_limit)
     doctor_add(r, DOCTOR_WARNING, "docker",
-               "enable the controllers: on older kernels `cgroup_enable=memory swapaccount=1` on the kernel's command line",
-               "this kernel lets Docker not limit%s%s%s", d->memory_limit ? "" : " memory", d->cpu_quota ? "" : " cpu", d->pids_limit ? "" : " pids");
+               "enable the cgroup controllers: on older kernels, add `cgroup_enable=memory swapaccount=1` to the kernel command line",
+               "Docker cannot enforce these limits on this kernel:%s%s%s", d->memory_limit ? "" : " memory", d->cpu_quota ? "" : " cpu",
+               d->pids_limit ? "" : " pids");
 }
 
 /* ---- limits, cgroups, network ---- */
@@ -142,7 +145,7 @@ void doctor_check_docker(struct doctor_report *r, const struct doctor_docker *d)
 void doctor_check_files(struct doctor_report *r, const char *who, uint64_t soft, uint64_t hard) {
   (void)soft; /* daemons raise it themselves, up to the hard one */
   enum doctor_level level = hard < 1024 ? DOCTOR_WRONG : hard < 16384 ? DOCTOR_WARNING : DOCTOR_WELL;
-  doctor_add(r, level, "files", "raise LimitNOFILE= of the unit, or `ulimit -Hn`", "%s may open %" PRIu64 " files", who, hard);
+  doctor_add(r, level, "files", "raise LimitNOFILE= in the systemd unit, or `ulimit -Hn`", "%s has a limit of %" PRIu64 " open files", who, hard);
 }
 
 static bool has_word(const char *text, const char *word) {
@@ -173,8 +176,8 @@ void doctor_check_cgroup(struct doctor_report *r, unsigned version, const char *
       strncat(missing, needed[i].v1, sizeof missing - strlen(missing) - 1);
     }
   if (*missing)
-    doctor_add(r, DOCTOR_WRONG, "cgroup", "boot with `cgroup_enable=memory systemd.unified_cgroup_hierarchy=1` on the kernel's command line",
-               "cgroup v%u without%s: limits do not hold and figures are missing", version, missing);
+    doctor_add(r, DOCTOR_WRONG, "cgroup", "add `cgroup_enable=memory systemd.unified_cgroup_hierarchy=1` to the kernel command line and reboot",
+               "cgroup v%u without%s: limits are not enforced and metrics are missing", version, missing);
   else
     doctor_add(r, DOCTOR_WELL, "cgroup", "", "cgroup v%u with memory, cpu and pids", version);
 }
@@ -182,8 +185,8 @@ void doctor_check_cgroup(struct doctor_report *r, unsigned version, const char *
 void doctor_check_forward(struct doctor_report *r, bool known, bool on) {
   if (known)
     doctor_add(r, on ? DOCTOR_WELL : DOCTOR_WRONG, "network",
-               "`sysctl -w net.ipv4.ip_forward=1`; Docker sets it at its start, something has unset it",
-               on ? "the kernel forwards packets (ip_forward)" : "ip_forward is off: containers reach nothing outside of their node");
+               "run `sysctl -w net.ipv4.ip_forward=1`; Docker enables it at startup, so something else has disabled it",
+               on ? "IP forwarding is enabled (ip_forward)" : "ip_forward is off: containers cannot reach anything outside their node");
 }
 
 /* ---- sockets ---- */
@@ -236,7 +239,7 @@ static bool is_loopback(const struct doctor_socket *s) {
 void doctor_check_sockets(struct doctor_report *r, const struct doctor_socket *list, size_t count, const struct doctor_port *ports, size_t port_count,
                           bool complete) {
   if (!complete) {
-    doctor_add(r, DOCTOR_WARNING, "ports", "look by hand: `ss -ltn`", "the table of listening sockets could not be read");
+    doctor_add(r, DOCTOR_WARNING, "ports", "check manually with `ss -ltn`", "failed to list the listening sockets");
     return;
   }
   size_t open = 0, others = 0;
@@ -246,10 +249,10 @@ void doctor_check_sockets(struct doctor_report *r, const struct doctor_socket *l
       found |= list[i].port == ports[p].port;
     open += found && ports[p].expected;
     if (ports[p].wanted && found)
-      doctor_add(r, DOCTOR_WRONG, "ports", "end who listens there (`ss -ltnp`), or take another port in the spec",
-                 "port %u, which %s declares, is taken by somebody else", ports[p].port, ports[p].who);
+      doctor_add(r, DOCTOR_WRONG, "ports", "stop the process that uses the port (see `ss -ltnp`), or choose another port in the spec",
+                 "port %u, required by %s, is in use by another process", ports[p].port, ports[p].who);
     else if (ports[p].expected && !found)
-      doctor_add(r, DOCTOR_WRONG, "ports", "look at its log; `orcactl status` says more", "nobody listens on port %u, where %s should", ports[p].port,
+      doctor_add(r, DOCTOR_WRONG, "ports", "check its logs and `orcactl status`", "nothing is listening on port %u (expected %s)", ports[p].port,
                  ports[p].who);
   }
   char text[240] = "", one[80];
@@ -265,18 +268,18 @@ void doctor_check_sockets(struct doctor_report *r, const struct doctor_socket *l
     if (used + strlen(one) + 3 < sizeof text)
       snprintf(text + used, sizeof text - used, "%s%s", used ? ", " : "", one);
   }
-  doctor_add(r, DOCTOR_WELL, "ports", "", "%zu of orca's and its services' ports are listened on", open);
+  doctor_add(r, DOCTOR_WELL, "ports", "", "orca and its services are listening on %zu ports", open);
   if (others)
-    doctor_add(r, DOCTOR_WELL, "ports", "", "not of orca, and reachable from outside: %s%s", text, others > 8 ? " and more" : "");
+    doctor_add(r, DOCTOR_WELL, "ports", "", "externally reachable ports not managed by orca: %s%s", text, others > 8 ? " and more" : "");
 }
 
 void doctor_check_proxy_port(struct doctor_report *r, const char *key, uint16_t port, bool expected, const struct doctor_holder *h) {
   const char *protocol = strcmp(key, "https_port") == 0 ? "HTTPS" : "HTTP";
   char advice[sizeof r->list->advice];
   if (!h->found) {
-    doctor_add(r, expected ? DOCTOR_WRONG : DOCTOR_WELL, "ports", "`systemctl status orca-proxy`, and its log",
-               expected ? "nobody listens on port %u, where orca-proxy should for %s"
-                        : "port %u is free: orca-proxy takes %s there once there is a certificate",
+    doctor_add(r, expected ? DOCTOR_WRONG : DOCTOR_WELL, "ports", "check `systemctl status orca-proxy` and its logs",
+               expected ? "nothing is listening on port %u (expected orca-proxy for %s)"
+                        : "port %u is free: orca-proxy will serve %s on it once there is a certificate",
                port, protocol);
     return;
   }
@@ -285,25 +288,25 @@ void doctor_check_proxy_port(struct doctor_report *r, const char *key, uint16_t 
     return;
   }
   if (strcmp(h->program, "docker-proxy") == 0)
-    snprintf(advice, sizeof advice, "`docker ps --filter publish=%u` names the container: publish another port, or set [proxy] %s in cluster.toml",
+    snprintf(advice, sizeof advice, "find the container with `docker ps --filter publish=%u` and change its port, or set [proxy] %s in cluster.toml",
              port, key);
   else
-    snprintf(advice, sizeof advice, "end it (`sudo ss -ltnp` shows its process), or set [proxy] %s in cluster.toml", key);
-  doctor_add(r, expected ? DOCTOR_WRONG : DOCTOR_WARNING, "ports", advice, "port %u, which orca-proxy needs for %s, is taken by %s%s of user %s",
-             port, protocol, *h->program ? h->program : "a program", h->guessed ? ", it seems," : "", h->user);
+    snprintf(advice, sizeof advice, "stop the process (see `sudo ss -ltnp`), or set [proxy] %s in cluster.toml", key);
+  doctor_add(r, expected ? DOCTOR_WRONG : DOCTOR_WARNING, "ports", advice, "port %u, which orca-proxy needs for %s, is in use by %s%s running as %s",
+             port, protocol, *h->program ? h->program : "a program", h->guessed ? " (probably)" : "", h->user);
 }
 
 /* ---- certificates, keys, store ---- */
 
 void doctor_check_certificate(struct doctor_report *r, const char *what, int64_t not_after_s, int64_t now_s, int warn_days, const char *error) {
-  static const char advice[] = "the API's own are renewed by the proxy while it reaches an apiserver; a CA is made anew by its administrator";
+  static const char advice[] = "the proxy renews API certificates while it can reach an API server; an administrator must replace an expiring CA";
   int64_t left = not_after_s - now_s;
   if (!not_after_s)
-    doctor_add(r, DOCTOR_WRONG, "certificates", "look at the file and who may read it", "%s: %.200s", what, error);
+    doctor_add(r, DOCTOR_WRONG, "certificates", "check the file and its permissions", "%s: %.200s", what, error);
   else if (left <= 0)
-    doctor_add(r, DOCTOR_WRONG, "certificates", advice, "%s ended %" PRId64 " days ago", what, -left / DAY_S);
+    doctor_add(r, DOCTOR_WRONG, "certificates", advice, "%s expired %" PRId64 " days ago", what, -left / DAY_S);
   else
-    doctor_add(r, left < warn_days * DAY_S ? DOCTOR_WARNING : DOCTOR_WELL, "certificates", advice, "%s is good for %" PRId64 " days", what,
+    doctor_add(r, left < warn_days * DAY_S ? DOCTOR_WARNING : DOCTOR_WELL, "certificates", advice, "%s expires in %" PRId64 " days", what,
                left / DAY_S);
 }
 
@@ -311,28 +314,30 @@ void doctor_check_key(struct doctor_report *r, const struct doctor_key *k, uid_t
   if (k->error == ENOENT)
     return; /* not this node's */
   if (k->error)
-    doctor_add(r, DOCTOR_WARNING, "keys", "run it as the user whose key it is, or as root", "%.200s: %s", k->path, strerror(k->error));
+    doctor_add(r, DOCTOR_WARNING, "keys", "run the command as the key's owner or as root", "%.200s: %s", k->path, strerror(k->error));
   else if (!k->is_file)
-    doctor_add(r, DOCTOR_WRONG, "keys", "put a file with the key there", "%.200s is not a file", k->path);
+    doctor_add(r, DOCTOR_WRONG, "keys", "replace it with a regular file that contains the key", "%.200s is not a file", k->path);
   else if (k->mode & 077)
-    doctor_add(r, DOCTOR_WRONG, "keys", "`chmod 0400` it, and think of it as seen: make new keys", "%.200s can be read by others (mode %04o)",
-               k->path, (unsigned)(k->mode & 07777));
+    doctor_add(r, DOCTOR_WRONG, "keys", "run `chmod 0400` on the file; treat the key as compromised and rotate it",
+               "%.200s can be read by others (mode %04o)", k->path, (unsigned)(k->mode & 07777));
   else if (self && k->owner != self && k->owner)
-    doctor_add(r, DOCTOR_WARNING, "keys", "`chown` it to the daemon's user", "%.200s belongs to user %u", k->path, (unsigned)k->owner);
+    doctor_add(r, DOCTOR_WARNING, "keys", "use `chown` to make the daemon's user the owner", "%.200s is owned by user %u", k->path,
+               (unsigned)k->owner);
   else
     doctor_add(r, DOCTOR_WELL, "keys", "", "%.200s is private", k->path);
 }
 
 void doctor_check_store(struct doctor_report *r, const struct doctor_store *s) {
   if (!s->reachable) {
-    doctor_add(r, DOCTOR_WRONG, "store", "`systemctl status orca-store` and its log", "the store does not answer: %.200s", s->error);
+    doctor_add(r, DOCTOR_WRONG, "store", "check `systemctl status orca-store` and its logs", "the store is not responding: %.200s", s->error);
     return;
   }
   if (s->fault && *s->fault)
-    doctor_add(r, DOCTOR_WRONG, "store", "free disk space where its state is; it goes on by itself", "the store complains: %.200s", s->fault);
+    doctor_add(r, DOCTOR_WRONG, "store", "free up disk space in the store's state directory; the store resumes automatically",
+               "the store reports an error: %.200s", s->fault);
   uint64_t behind = s->revision > s->compact_revision ? s->revision - s->compact_revision : 0;
   enum doctor_level level = s->db_used > (UINT64_C(4) << 30) || behind > 10000000 ? DOCTOR_WARNING : DOCTOR_WELL;
-  doctor_add(r, level, "store", "it is larger than it should be: look at its log for compaction",
+  doctor_add(r, level, "store", "the store is larger than expected: check its logs for compaction errors",
              "%" PRIu64 " keys, %.1f MiB used of %.1f MiB, log %.1f MiB, %" PRIu64 " revisions kept", s->keys, (double)s->db_used / 1048576,
              (double)s->db_size / 1048576, (double)s->log_size / 1048576, behind);
 }

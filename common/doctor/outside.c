@@ -13,8 +13,8 @@
 static const struct {
   uint16_t port;
   const char *name;
-} risky[] = {{2375, "Docker's API"}, {2379, "etcd"},          {3306, "MySQL"},      {5432, "PostgreSQL"},
-             {6379, "Redis"},        {9200, "Elasticsearch"}, {11211, "memcached"}, {27017, "MongoDB"}};
+} risky[] = {{2375, "the Docker API"}, {2379, "etcd"},          {3306, "MySQL"},      {5432, "PostgreSQL"},
+             {6379, "Redis"},          {9200, "Elasticsearch"}, {11211, "memcached"}, {27017, "MongoDB"}};
 
 static bool is_local(const struct doctor_socket *s) {
   static const uint8_t loopback[16] = {[15] = 1}, mapped[12] = {[10] = 0xff, [11] = 0xff};
@@ -58,12 +58,13 @@ void doctor_check_outside(struct doctor_report *r, const struct doctor_socket *s
       snprintf(text + used, sizeof text - used, "%s%u (%.20s)", used ? ", " : "", s->port, user ? user->pw_name : "?");
     for (size_t k = 0; k < sizeof risky / sizeof *risky; k++)
       if (risky[k].port == s->port)
-        doctor_add(r, DOCTOR_WARNING, "outside", "let it listen on 127.0.0.1, or close the port in the firewall",
-                   "other machines reach port %u, which is that of %s", s->port, risky[k].name);
+        doctor_add(r, DOCTOR_WARNING, "outside", "bind it to 127.0.0.1, or block the port in the firewall",
+                   "port %u (%s) is reachable from other machines", s->port, risky[k].name);
   }
   if (others)
-    doctor_add(r, DOCTOR_WELL, "outside", "", "other machines reach these ports, which are not orca's: %s%s", text, others > LISTED_MAX ? " …" : "");
+    doctor_add(r, DOCTOR_WELL, "outside", "", "ports not managed by orca are reachable from other machines: %s%s", text,
+               others > LISTED_MAX ? " …" : "");
   else
-    doctor_add(r, DOCTOR_WELL, "outside", "", "other machines reach only ports that orca serves");
+    doctor_add(r, DOCTOR_WELL, "outside", "", "only ports managed by orca are reachable from other machines");
   free(list);
 }

@@ -91,7 +91,7 @@ int port_owner_explain(struct err *err, uint8_t protocol, uint16_t port) {
   else
     snprintf(user, sizeof user, "%u", (unsigned)owner.user);
   const struct err before = *err;
-  err_set(err, before.code, "%.100s by %.80s of user %s", before.msg, unit, user);
+  err_set(err, before.code, "%.100s by %.80s running as %s", before.msg, unit, user);
   err->sys_errno = before.sys_errno;
   return -1;
 }

@@ -21,7 +21,7 @@ void doctor_probe_pem(struct doctor_report *r, const char *what, const char *pat
   fclose(f);
   struct tm tm;
   if (!cert || ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) != 1)
-    doctor_check_certificate(r, what, 0, now_s, WARN_DAYS, "it holds no certificate");
+    doctor_check_certificate(r, what, 0, now_s, WARN_DAYS, "the file contains no certificate");
   else
     doctor_check_certificate(r, what, (int64_t)timegm(&tm), now_s, WARN_DAYS, "");
   X509_free(cert);

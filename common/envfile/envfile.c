@@ -34,7 +34,7 @@ static int end_line(struct reader *r, struct err *err) {
     while (!at_line_end(r))
       r->at++;
   if (!at_line_end(r))
-    return err_set(err, ERR_INVALID, "line %u: something follows the closing quote", r->line);
+    return err_set(err, ERR_INVALID, "line %u: unexpected text after the closing quote", r->line);
   if (r->at < r->end) {
     r->at += *r->at == '\r' && r->at + 1 < r->end && r->at[1] == '\n' ? 2 : 1;
     r->line++;
@@ -56,13 +56,14 @@ static int read_name(struct reader *r, char name[ENVFILE_NAME_MAX + 1], struct e
   while (r->at + len < r->end && name_char(r->at[len], len == 0))
     len++;
   if (len > ENVFILE_NAME_MAX)
-    return err_set(err, ERR_INVALID, "line %u: a name has at most %d characters", r->line, ENVFILE_NAME_MAX);
+    return err_set(err, ERR_INVALID, "line %u: the name exceeds %d characters", r->line, ENVFILE_NAME_MAX);
   memcpy(name, r->at, len);
   name[len] = 0;
   r->at += len;
   skip_blanks(r);
   if (!len || r->at == r->end || *r->at != '=')
-    return err_set(err, ERR_INVALID, "line %u: want NAME=VALUE: a name is a letter or _, then letters, digits, _ . -", r->line);
+    return err_set(err, ERR_INVALID,
+                   "line %u: expected NAME=VALUE, where NAME starts with a letter or _ and contains only letters, digits, _ . and -", r->line);
   r->at++;
   skip_blanks(r);
   return 0;
@@ -95,13 +96,13 @@ static int read_quoted(struct reader *r, struct buf *to, struct err *err) {
     if (c == '\\' && quote == '"') {
       c = r->at + 1 < r->end ? escaped(r->at[1]) : 0;
       if (!c)
-        return err_set(err, ERR_INVALID, "line %u: after a \\ want one of n r t \" \\ $", r->line);
+        return err_set(err, ERR_INVALID, "line %u: invalid escape: \\ must be followed by one of n r t \" \\ $", r->line);
       r->at++;
     }
     buf_add_byte(to, (uint8_t)c);
   }
   if (r->at == r->end || *r->at != quote)
-    return err_set(err, ERR_INVALID, "line %u: its quote is never closed", began);
+    return err_set(err, ERR_INVALID, "line %u: unterminated quoted value", began);
   r->at++;
   return end_line(r, err);
 }
@@ -112,7 +113,7 @@ static int check_ends(const struct reader *r, const char *from, const char *to, 
   for (size_t i = 0; i < sizeof odd / sizeof *odd; i++) {
     size_t len = strlen(odd[i]);
     if ((size_t)(to - from) >= len && (memcmp(from, odd[i], len) == 0 || memcmp(to - len, odd[i], len) == 0))
-      return err_set(err, ERR_INVALID, "line %u: its value begins or ends with a %s: write a plain one, or put the value in '' if it is meant",
+      return err_set(err, ERR_INVALID, "line %u: the value starts or ends with a %s: use the ASCII character, or single-quote the value to keep it",
                      r->line, i < 4 ? "no-break or invisible space" : "curly quote");
   }
   return 0;
@@ -135,9 +136,9 @@ static int read_value(struct reader *r, struct buf *to, struct err *err) {
   if ((quoted ? read_quoted(r, to, err) : read_plain(r, to, err)) < 0)
     return -1;
   if (buf_failed(to))
-    return err_set(err, ERR_TOO_LARGE, "line %u: its value is longer than %zu bytes", line, VALUE_MAX);
+    return err_set(err, ERR_TOO_LARGE, "line %u: the value is longer than %zu bytes", line, VALUE_MAX);
   if (to->len && memchr(to->data, 0, to->len))
-    return err_set(err, ERR_INVALID, "line %u: its value has a NUL byte", line);
+    return err_set(err, ERR_INVALID, "line %u: the value contains a NUL byte", line);
   return 0;
 }
 
@@ -156,16 +157,16 @@ static int read_pair(struct reader *r, struct buf *names, struct buf *value, env
   if (read_name(r, name, err) < 0 || read_value(r, value, err) < 0)
     return -1;
   if (seen_before(names, name))
-    return err_set(err, ERR_INVALID, "line %u: %s was there before", line, name);
+    return err_set(err, ERR_INVALID, "line %u: %s is already defined", line, name);
   if (buf_failed(names))
-    return err_set(err, ERR_TOO_LARGE, "too many names");
+    return err_set(err, ERR_TOO_LARGE, "too many variables");
   return each(arg, name, buf_str(value), value->len, line, err);
 }
 
 static int parse(const char *text, size_t len, envfile_pair_fn *each, void *arg, struct err *err) {
   struct reader r = {.at = text, .end = text + len, .line = 1};
   struct buf names = BUF_INIT(VALUE_MAX), value = BUF_INIT(VALUE_MAX);
-  int rc = buf_reserve(&value, len < VALUE_MAX ? len : VALUE_MAX) < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  int rc = buf_reserve(&value, len < VALUE_MAX ? len : VALUE_MAX) < 0 ? err_set(err, ERR_MEMORY, "out of memory") : 0;
   if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
     r.at += 3;
   while (rc == 0 && r.at < r.end) {
@@ -184,7 +185,7 @@ int envfile_parse(const char *text, size_t len, envfile_pair_fn *each, void *arg
   if (!text_needs_decoding(text, len))
     return parse(text, len, each, arg, err);
   struct buf utf8 = BUF_INIT(len * 2); /* a character of two bytes may take three */
-  int rc = buf_reserve(&utf8, len * 2) < 0 ? err_set(err, ERR_MEMORY, "no memory") : text_to_utf8(text, len, &utf8, err);
+  int rc = buf_reserve(&utf8, len * 2) < 0 ? err_set(err, ERR_MEMORY, "out of memory") : text_to_utf8(text, len, &utf8, err);
   if (rc == 0)
     rc = parse(buf_str(&utf8), utf8.len, each, arg, err);
   buf_wipe(&utf8);

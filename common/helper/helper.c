@@ -58,7 +58,7 @@ int helper_connect(const char *program, const struct helper_task *task, struct e
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   int len = snprintf(address.sun_path, sizeof address.sun_path, "%s/%s", folder ? folder : "", kind);
   if (!folder || *folder != '/' || (size_t)len >= sizeof address.sun_path)
-    return err_set(err, ERR_INTERNAL, "%s can't be started: $" HELPER_SOCKETS " is not the folder of the helpers' sockets", program);
+    return err_set(err, ERR_INTERNAL, "cannot start %s: $" HELPER_SOCKETS " does not point to the helper socket directory", program);
   int connection = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   int why = connection < 0 || connect(connection, (struct sockaddr *)&address, sizeof address) < 0 ? errno : send_task(connection, task);
   if (!why)
@@ -66,8 +66,8 @@ int helper_connect(const char *program, const struct helper_task *task, struct e
   if (connection >= 0)
     close(connection);
   if (why == EAGAIN || why == EPIPE || why == ECONNRESET) /* the backlog is full, or MaxConnections is reached */
-    return err_set(err, ERR_BUSY, "too many tasks of %s at once: try again in a moment", program);
-  return err_set(err, ERR_UNAVAILABLE, "%s can't be started: %s: %s: systemctl restart orca-helper-%s.socket", program, address.sun_path,
+    return err_set(err, ERR_BUSY, "too many concurrent %s tasks: try again in a moment", program);
+  return err_set(err, ERR_UNAVAILABLE, "cannot start %s: %s: %s: run `systemctl restart orca-helper-%s.socket`", program, address.sun_path,
                  strerror(why), kind);
 }
 
@@ -102,12 +102,12 @@ int helper_receive(int connection, struct helper_task *ret, struct err *err) {
   struct msghdr message = {.msg_iov = &data, .msg_iovlen = 1, .msg_control = rights.bytes, .msg_controllen = sizeof rights.bytes};
   ssize_t len = recvmsg(connection, &message, MSG_CMSG_CLOEXEC);
   if (len < 0)
-    return err_errno(err, errno, "the connection of a daemon");
+    return err_errno(err, errno, "the daemon connection");
   struct cmsghdr *head = CMSG_FIRSTHDR(&message);
   size_t size = head && head->cmsg_level == SOL_SOCKET && head->cmsg_type == SCM_RIGHTS ? head->cmsg_len - CMSG_LEN(0) : 0;
   if (len == 0 || message.msg_flags & (MSG_TRUNC | MSG_CTRUNC) || size < 2 * sizeof(int) || size > sizeof fds ||
       (uint8_t)text[0] > HELPER_ERRORS_LOGGED)
-    return err_set(err, ERR_INVALID, "the daemon has sent no task");
+    return err_set(err, ERR_INVALID, "the daemon did not send a task");
   memcpy(fds, CMSG_DATA(head), size);
   *ret = (struct helper_task){.input = fds[0], .output = fds[1], .errors = (enum helper_errors)text[0]};
   memcpy(ret->files, fds + 2, sizeof ret->files);
@@ -117,5 +117,5 @@ int helper_receive(int connection, struct helper_task *ret, struct err *err) {
 
 int helper_answer(int connection, int status, struct err *err) {
   bool sent = send(connection, &status, sizeof status, MSG_NOSIGNAL) == sizeof status;
-  return sent || errno == EPIPE ? 0 : err_errno(err, errno, "the connection of a daemon"); /* EPIPE: it needs the status no more */
+  return sent || errno == EPIPE ? 0 : err_errno(err, errno, "the daemon connection"); /* EPIPE: it needs the status no more */
 }

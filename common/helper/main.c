@@ -36,7 +36,7 @@ static int run(const char *program, struct err *err) {
 int main(int argc, char **argv) {
   struct err err;
   if (argc != 2) {
-    fputs("orca-helper runs one task of a helper for a daemon; systemd starts it: man orca\n", stderr);
+    fputs("orca-helper is started by systemd to run helper tasks for the orca daemons. See `man orca`.\n", stderr);
     return 2;
   }
   crypto_private_process();

@@ -124,7 +124,7 @@ static struct connection *connection_new(struct http_client *client, const union
   c->to = *to;
   c->fd = socket(to->sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (c->fd < 0) {
-    err_errno(err, errno, "no socket");
+    err_errno(err, errno, "failed to create a socket");
     connection_close(c);
     return NULL;
   }
@@ -225,12 +225,12 @@ static int on_head(llhttp_t *parser) {
 static int on_body(llhttp_t *parser, const char *at, size_t len) {
   struct http_request *r = of(parser);
   if (!streams(r) && (len > r->max_body || r->body.len > r->max_body - len)) {
-    err_set(&r->err, ERR_TOO_LARGE, "the answer is larger than %zu bytes", r->max_body);
+    err_set(&r->err, ERR_TOO_LARGE, "the response is larger than %zu bytes", r->max_body);
     return -1;
   }
   if (buf_add(&r->body, at, len) == 0)
     return 0;
-  err_set(&r->err, ERR_MEMORY, "no memory for the answer");
+  err_set(&r->err, ERR_MEMORY, "out of memory for the response");
   return -1;
 }
 
@@ -265,7 +265,7 @@ static bool hand_on(struct http_request *r) {
       return false;
     }
     if (!more) {
-      fail(r, ERR_CANCELLED, "ended by its reader");
+      fail(r, ERR_CANCELLED, "canceled by the caller");
       return false;
     }
     buf_reset(&r->body);
@@ -285,7 +285,7 @@ static bool take(struct http_request *r, const char *data, size_t len) {
   } else if (rc != HPE_OK) {
     struct err err = r->err;
     if (err.code == ERR_NONE)
-      err_set(&err, ERR_UNAVAILABLE, "the answer is not HTTP (%s)", llhttp_errno_name(rc));
+      err_set(&err, ERR_UNAVAILABLE, "invalid HTTP response (%s)", llhttp_errno_name(rc));
     finish(r, &err);
     return false;
   }
@@ -312,7 +312,7 @@ static void ended(struct http_request *r, int error) {
     r->keep = false;
     hand_on(r);
   } else {
-    fail(r, ERR_UNAVAILABLE, r->answered ? "the connection ended inside of the answer" : "the connection ended without an answer");
+    fail(r, ERR_UNAVAILABLE, r->answered ? "the connection closed before the response was complete" : "the connection closed without a response");
   }
 }
 
@@ -445,7 +445,7 @@ static void on_timer(void *arg) {
   int64_t now = loop_now(r->client->loop);
   struct err err = r->err;
   if (err.code == ERR_NONE && (now >= r->deadline || (r->stage == STAGE_CONNECT && now >= r->connect_deadline)))
-    fail(r, ERR_TIMEOUT, "no answer in time");
+    fail(r, ERR_TIMEOUT, "the request timed out");
   else if (err.code == ERR_NONE && r->stage != STAGE_CONNECT)
     set_timer(r);
   else if (err.code != ERR_NONE || begin(r, &err) < 0)
@@ -490,13 +490,13 @@ static int parse_address(const char *host, size_t len, union socket_address *to)
 
 static int parse_target(struct http_request *r, const struct http_options *o, const char **host, size_t *host_len, struct err *err) {
   if (strncmp(o->url, "http://", 7) != 0 || !is_line(o->url, strlen(o->url), ' ' + 1))
-    return err_set(err, ERR_INVALID, "not a URL to ask: %.100s", o->url);
+    return err_set(err, ERR_INVALID, "invalid URL: %.100s", o->url);
   *host = o->url + 7;
   *host_len = strcspn(*host, "/?#");
   if (!o->unix_socket)
-    return parse_address(*host, *host_len, &r->to) < 0 ? err_set(err, ERR_INVALID, "not an address: %.*s", (int)*host_len, *host) : 0;
+    return parse_address(*host, *host_len, &r->to) < 0 ? err_set(err, ERR_INVALID, "invalid IP address: %.*s", (int)*host_len, *host) : 0;
   if (strlen(o->unix_socket) >= sizeof r->to.un.sun_path)
-    return err_set(err, ERR_INVALID, "the name of the socket is too long: %.100s", o->unix_socket);
+    return err_set(err, ERR_INVALID, "the socket path is too long: %.100s", o->unix_socket);
   r->to.un.sun_family = AF_UNIX;
   memcpy(r->to.un.sun_path, o->unix_socket, strlen(o->unix_socket));
   return 0;
@@ -505,12 +505,12 @@ static int parse_target(struct http_request *r, const struct http_options *o, co
 static int write_request(struct http_request *r, const struct http_options *o, const char *host, size_t host_len, struct err *err) {
   const char *method = o->method ? o->method : "GET", *path = host + host_len;
   if (o->host && !is_line(o->host, strlen(o->host), ' ' + 1))
-    return err_set(err, ERR_INVALID, "not a name for the Host header: %.100s", o->host);
+    return err_set(err, ERR_INVALID, "invalid Host header: %.100s", o->host);
   buf_printf(&r->out, "%s %s%s HTTP/1.1\r\nHost: %.*s\r\n", method, *path == '/' ? "" : "/", path, o->host ? (int)strlen(o->host) : (int)host_len,
              o->host ? o->host : host);
   for (const char *const *h = o->headers; h && *h; h++) {
     if (!is_line(*h, strlen(*h), ' '))
-      return err_set(err, ERR_INVALID, "a header field has a line end");
+      return err_set(err, ERR_INVALID, "a header contains a line break");
     buf_add_str(&r->out, *h);
     buf_add(&r->out, "\r\n", 2);
   }
@@ -522,7 +522,7 @@ static int write_request(struct http_request *r, const struct http_options *o, c
   if (o->body_len)
     buf_add(&r->out, o->body, o->body_len);
   r->head_only = strcmp(method, "HEAD") == 0;
-  return buf_failed(&r->out) ? err_set(err, ERR_MEMORY, "no memory for a request") : 0;
+  return buf_failed(&r->out) ? err_set(err, ERR_MEMORY, "out of memory for a request") : 0;
 }
 
 static void begin_or_report(struct http_request *r) {

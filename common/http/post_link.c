@@ -68,7 +68,7 @@ static void on_writable(void *arg, uint32_t events) {
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
       return;
     if (n < 0) {
-      finish(l, 0, "orca-post has ended");
+      finish(l, 0, "orca-post exited");
       return;
     }
     l->sent += (size_t)n;
@@ -85,7 +85,7 @@ static void on_readable(void *arg, uint32_t events) {
     return;
   if (n <= 0 || buf_add(&l->answer, data, (size_t)n) < 0 || !l->body) {
     if (l->body)
-      finish(l, 0, "orca-post has ended");
+      finish(l, 0, "orca-post exited");
     else
       stop(l);
     return;
@@ -120,7 +120,7 @@ static void send_now(struct post_link *l) {
   buf_printf(&l->head, "%zu %s\n", l->body->len, l->path);
   l->sent = 0;
   if (buf_failed(&l->head))
-    finish(l, 0, "no memory");
+    finish(l, 0, "out of memory");
   else if (loop_io_add(l->loop, &l->in, l->in.fd, EPOLLOUT, &err) < 0)
     finish(l, 0, err.msg);
 }
@@ -149,7 +149,7 @@ static void on_timer(void *arg) {
   struct post_link *l = arg;
   struct err err;
   if (l->sent != SIZE_MAX) {
-    finish(l, 0, "no answer in time");
+    finish(l, 0, "the request timed out");
     return;
   }
   l->sent = 0;

@@ -39,7 +39,7 @@ int local_bridges_read(const char *cluster_id, struct local_bridge **ret, size_t
   struct local_bridge *list = NULL;
   size_t count = 0, size = 0;
   if (getifaddrs(&all) < 0)
-    return err_errno(err, errno, "the addresses of this machine");
+    return err_errno(err, errno, "list local IP addresses");
   for (const struct ifaddrs *one = all; one; one = one->ifa_next) {
     char name[LOCAL_BRIDGE_NAME_SIZE];
     size_t len = strlen(one->ifa_name);

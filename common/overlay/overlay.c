@@ -37,16 +37,16 @@ int overlay_parse(const char *subnet, struct overlay_range *ret, struct err *err
   if (!end || *end || inet_pton(AF_INET, address, &in) != 1)
     return err_set(err, ERR_INVALID, "not an IPv4 range: \"%s\" (the default is \"" OVERLAY_SUBNET "\")", subnet);
   if (prefix < OVERLAY_PREFIX_MIN || prefix > OVERLAY_PREFIX_MAX)
-    return err_set(err, ERR_INVALID, "%s: the prefix is /%u to /%u, since each of %u nodes has addresses for %u networks", subnet, OVERLAY_PREFIX_MIN,
+    return err_set(err, ERR_INVALID, "%s: the prefix length must be /%u to /%u, to fit %u nodes with %u networks each", subnet, OVERLAY_PREFIX_MIN,
                    OVERLAY_PREFIX_MAX, OVERLAY_NODES - 1, OVERLAY_NETWORKS - 1);
   struct overlay_range range = {ntohl(in.s_addr), (unsigned)prefix};
   if (range.address & ~mask(range.prefix)) {
     char right[20];
     overlay_print((struct overlay_range){range.address & mask(range.prefix), range.prefix}, right);
-    return err_set(err, ERR_INVALID, "%s has bits after its prefix: write %s", subnet, right);
+    return err_set(err, ERR_INVALID, "%s has host bits set: use %s", subnet, right);
   }
   if (!is_private(range))
-    return err_set(err, ERR_INVALID, "%s is not a private range: it lies outside of 10.0.0.0/8, 172.16.0.0/12 and 100.64.0.0/10", subnet);
+    return err_set(err, ERR_INVALID, "%s is not a private range: use a subnet of 10.0.0.0/8, 172.16.0.0/12 or 100.64.0.0/10", subnet);
   *ret = range;
   return 0;
 }

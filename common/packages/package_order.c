@@ -70,7 +70,7 @@ static const char *or_none(const char *text) {
 }
 
 static int refuse(const char *what, struct err *err) {
-  return err_set(err, ERR_INVALID, "not %s for orca-update", what);
+  return err_set(err, ERR_INVALID, "invalid orca-update data: expected %s", what);
 }
 
 /* ---- texts ---- */
@@ -84,7 +84,7 @@ int package_order_parse(const char *text, struct package_order *ret, struct err 
   struct package_order o = {0};
   if (take_number(&text, &o.number) < 0 || take_word(&text, tasks, 3, &task) < 0 || take(&text, o.version, sizeof o.version) < 0 ||
       take(&text, o.channel, sizeof o.channel) < 0 || *text)
-    return refuse("an order", err);
+    return refuse("a request", err);
   o.task = (enum package_task)task;
   if ((*o.version || o.task == PACKAGE_ORCA) && !package_version_valid(o.version))
     return refuse("a version", err);
@@ -134,7 +134,7 @@ int package_file_write(const char *path, const char *text, struct err *err) {
 int package_file_read(const char *path, char out[PACKAGE_TEXT_MAX], struct err *err) {
   int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   if (fd < 0)
-    return errno == ENOENT ? err_set(err, ERR_NOT_FOUND, "there is no %s", path) : err_errno(err, errno, "%s", path);
+    return errno == ENOENT ? err_set(err, ERR_NOT_FOUND, "%s does not exist", path) : err_errno(err, errno, "%s", path);
   ssize_t n = read(fd, out, PACKAGE_TEXT_MAX - 1);
   int why = errno;
   close(fd);

@@ -16,7 +16,7 @@
   "  done\n"                                                                                                                                         \
   "  add_missing() { DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing; }\n"                                     \
   "  [ -z \"$missing\" ] || { add_missing || { apt-get update -q; add_missing; }; } </dev/null >/dev/null 2>&1 ||\n"                                 \
-  "    echo \"Warning: backups, deploys from git or encryption lack their programs, since this has failed: apt-get install$missing\" >&2\n"          \
+  "    echo \"Warning: tools for backups, Git deploys or encryption failed to install. Run: apt-get install$missing\" >&2\n"                         \
   "}\n"
 
 #endif

@@ -81,22 +81,22 @@ const char *daemon_port_owner(const struct node_config *node, const Model__Clust
 
 static const char *remedy(const struct node_config *node, uint32_t port, const char *owner) {
   if (strcmp(owner, "orca-proxy (http)") == 0 || strcmp(owner, "orca-proxy (https)") == 0)
-    return ", name a `domain`, or write this port alone in `node_ports` for the names that no service has; [ports] in node.toml and [proxy] in "
-           "cluster.toml move the proxy";
+    return ", set a `domain`, or list this single port in `node_ports` to receive unmatched domains; to move the proxy, set [ports] in node.toml or "
+           "[proxy] in cluster.toml";
   if (strstr(owner, "DNS"))
-    return ", or write it in `extra_ports`, like \"0.0.0.0:53:53/udp\"";
+    return ", or add it to `host_ports`, like \"0.0.0.0:53:53/udp\"";
   if (strstr(owner, "API"))
-    return port == 6880 ? "; [ports] api in node.toml moves the API, but 6880 stays reserved"
-                        : ", or move the API: [ports] api in node.toml, [api] listen in cluster.toml";
+    return port == 6880 ? "; 6880 stays reserved even if you change [ports] api in node.toml"
+                        : ", or move the API with [ports] api in node.toml or [api] listen in cluster.toml";
   return port == node->port_gateway  ? ", or move the gateway: " MOVE("gateway")
          : port == node->port_store  ? ", or move the store: " MOVE("store")
          : port == node->port_raft   ? ", or move the store: " MOVE("raft")
          : port == node->port_gossip ? ", or move the agent: " MOVE("gossip")
-                                     : "; that one can't be moved";
+                                     : "; this port is not configurable";
 }
 
 static int refuse(const struct node_config *node, uint32_t port, const char *owner, struct err *err) {
-  return err_set(err, ERR_DENIED, "%u is the port of %s: take another one%s", port, owner, remedy(node, port, owner));
+  return err_set(err, ERR_DENIED, "port %u is reserved for %s: choose another port%s", port, owner, remedy(node, port, owner));
 }
 
 bool daemon_port_is_front(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__PortMap *map) {

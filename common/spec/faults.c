@@ -60,7 +60,7 @@ int spec_faults_err(const struct spec_faults *faults, struct err *err) {
   struct buf text = BUF_INIT(4096);
   spec_fault_print(&faults->list[0], &text);
   if (faults->count > 1)
-    err_set(err, ERR_INVALID, "%zu faults, the first: %s", faults->count, buf_str(&text));
+    err_set(err, ERR_INVALID, "%zu errors, starting with: %s", faults->count, buf_str(&text));
   else
     err_set(err, ERR_INVALID, "%s", buf_str(&text));
   buf_free(&text);

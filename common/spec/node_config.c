@@ -24,7 +24,7 @@ static const struct spec_choice roles[] = {{"master", NODE_MASTER, false, false}
 static const struct spec_choice backends[] = {{"raft", STORE_RAFT, false, false}, {"etcd", STORE_ETCD, false, false}, {NULL, 0, false, false}};
 
 static const char *check_public_address(const char *text) {
-  return !*text || socket_address_is_for_others(text) ? NULL : "expected an IP address that other machines reach, like \"203.0.113.7\"";
+  return !*text || socket_address_is_for_others(text) ? NULL : "expected an IP address that is reachable from other servers, like \"203.0.113.7\"";
 }
 
 static const struct spec_key node_keys[] = {
@@ -32,7 +32,7 @@ static const struct spec_key node_keys[] = {
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(name),
-     .otherwise = "(the host name)",
+     .otherwise = "(the hostname)",
      .check = spec_check_name,
      .help = "The node's name, unique in the cluster."},
     {.name = "address",
@@ -41,63 +41,63 @@ static const struct spec_key node_keys[] = {
      AT(address),
      .otherwise = "\"127.0.0.1\"",
      .check = spec_check_host,
-     .help = "What the other nodes reach it by; loopback while there is one node."},
+     .help = "Address at which other nodes reach this node. A single-node cluster can use a loopback address."},
     {.name = "behind_nat",
      .kind = SPEC_BOOL,
      .flags = SPEC_NO_REFS,
      AT(behind_nat),
      .otherwise = "false",
-     .help = "`address` is a public IPv4 address that a router translates to one of this machine."},
+     .help = "Set if `address` is a public IPv4 address that a NAT router maps to this server."},
     {.name = "local_dns",
      .kind = SPEC_BOOL,
      .flags = SPEC_NO_REFS,
      AT(local_dns),
      .otherwise = "false",
-     .help = "With a loopback address: the proxy answers containers' DNS queries, not Docker. `make up` sets it on all its nodes where it can."},
+     .help = "Have the proxy, rather than Docker, serve container DNS on a node with a loopback address. `make up` enables this where possible."},
     {.name = "public_address",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(public_address),
      .otherwise = "\"\"",
      .check = check_public_address,
-     .help = "Of a master: a second IP address at which people reach its API. It is on the machine, or a router translates it."},
+     .help = "Second IP address at which clients reach a master's API. It can be assigned to the server or mapped by NAT."},
     {.name = "role",
      .kind = SPEC_CHOICE,
      .flags = SPEC_NO_REFS,
      AT(role),
      .otherwise = "\"master\"",
      .choices = roles,
-     .help = "A master runs every daemon; a worker the agent, the proxy and the keeper."},
+     .help = "A master runs every daemon. A worker runs the agent, the proxy and the keeper."},
     {.name = "state_dir",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(state_dir),
      .otherwise = "\"/var/lib/orca\"",
      .check = spec_check_absolute,
-     .help = "Where the daemons keep their state: store/, proxy/, agent/ below it."},
+     .help = "Directory for daemon state, with the subdirectories `store/`, `proxy/` and `agent/`."},
     {.name = "run_dir",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(run_dir),
      .otherwise = "\"/run/orca\"",
      .check = spec_check_absolute,
-     .help = "Local sockets and pid files."},
+     .help = "Directory for local sockets and PID files."},
     {.name = "key_dir",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(key_dir),
      .otherwise = "\"/etc/orca/keys\"",
      .check = spec_check_absolute,
-     .help = "This node's key pairs and the cluster CA's certificate; on masters, in apiserver/, the CA's key and master.key."},
+     .help = "Directory for the node's key pairs and the cluster CA certificate. On masters, `apiserver/` also holds the CA key and `master.key`."},
     {.name = "docker",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(docker),
      .otherwise = "\"/run/docker.sock\"",
      .check = spec_check_absolute,
-     .help = "The Docker Engine's socket."},
+     .help = "Docker Engine socket."},
 };
-static const struct spec_table node_table = {"[node]", "This machine.", NULL, KEYS(node_keys)};
+static const struct spec_table node_table = {"[node]", "Identity and paths for this node.", NULL, KEYS(node_keys)};
 
 static const struct spec_key master_keys[] = {
     {.name = "name",
@@ -111,21 +111,21 @@ static const struct spec_key master_keys[] = {
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      .offset = offsetof(struct node_master, address),
      .check = spec_check_host,
-     .help = "Where it is reached."},
+     .help = "The master's address."},
     {.name = "key",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      .offset = offsetof(struct node_master, key),
      .otherwise = "\"\"",
      .check = spec_check_curve_key,
-     .help = "The public key of its node gateway (orca-apiserver)."},
+     .help = "Public key of the master's node gateway (orca-apiserver)."},
     {.name = "store_key",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      .offset = offsetof(struct node_master, store_key),
      .otherwise = "\"\"",
      .check = spec_check_curve_key,
-     .help = "The public key of its store; only masters need it."},
+     .help = "Public key of the master's store. Required only on masters."},
 };
 static const struct spec_table master_table = {"[[cluster.masters]]", "The masters, in the order in which daemons try them.", NULL,
                                                KEYS(master_keys)};
@@ -136,8 +136,8 @@ static const struct spec_key cluster_keys[] = {
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      AT(cluster_id),
      .check = spec_check_cluster_id,
-     .help = "The label by which an agent knows its own containers: two clusters never touch each other's on one Docker."},
-    {.name = "masters", .kind = SPEC_TABLES, .table = &master_table, .read = read_masters, .help = "Every master of the cluster."},
+     .help = "Cluster ID. The agent labels its containers with it, so clusters that share a Docker daemon never touch each other's containers."},
+    {.name = "masters", .kind = SPEC_TABLES, .table = &master_table, .read = read_masters, .help = "All masters in the cluster."},
 };
 static const struct spec_table cluster_table = {"[cluster]", "The cluster that this node belongs to.", NULL, KEYS(cluster_keys)};
 
@@ -147,7 +147,7 @@ static const char *check_etcd_url(const char *url) {
   const char *port = strrchr(host, ':');
   bool good =
       port && port > host && port - host < 254 && strlen(port) <= 6 && strspn(port + 1, "0123456789") == strlen(port + 1) && atoi(port + 1) > 0;
-  return good && !strpbrk(host, "/?#@ ") ? NULL : "expected an address with a port, like \"https://10.0.0.9:2379\"";
+  return good && !strpbrk(host, "/?#@ ") ? NULL : "expected a URL with a port, like \"https://10.0.0.9:2379\"";
 }
 
 static const struct spec_key store_keys[] = {
@@ -157,51 +157,51 @@ static const struct spec_key store_keys[] = {
      AT(store_backend),
      .otherwise = "\"raft\"",
      .choices = backends,
-     .help = "raft: orca's own; etcd: orca-store answers from an existing etcd v3 cluster."},
+     .help = "`raft` is the built-in store. With `etcd`, orca-store uses an existing etcd v3 cluster."},
     {.name = "endpoints",
      .kind = SPEC_STRINGS,
      .flags = SPEC_NO_REFS,
      .check = check_etcd_url,
      .read = read_endpoints,
-     .help = "etcd: its addresses, like `\"https://10.0.0.9:2379\"`."},
+     .help = "etcd endpoint URLs, like `\"https://10.0.0.9:2379\"`."},
     {.name = "ca",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(store_ca),
      .check = spec_check_absolute,
-     .help = "etcd: the file with the certificate of its CA; without it, the system's CAs."},
+     .help = "Path to the etcd CA certificate. If unset, the system CAs are used."},
     {.name = "cert",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(store_cert),
      .check = spec_check_absolute,
-     .help = "etcd: the file with this client's certificate."},
+     .help = "Path to the etcd client certificate."},
     {.name = "key",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(store_cert_key),
      .check = spec_check_absolute,
-     .help = "etcd: the file with its key."},
+     .help = "Path to the etcd client key."},
     {.name = "prefix",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      AT(store_prefix),
      .otherwise = "\"/orca\"",
      .check = spec_check_absolute,
-     .help = "etcd: what every key begins with; one for each cluster."},
+     .help = "etcd key prefix. Use a different prefix for each cluster."},
 };
-static const struct spec_table store_table = {"[store]", "Where the cluster's state is kept (masters).", NULL, KEYS(store_keys)};
+static const struct spec_table store_table = {"[store]", "Storage backend for cluster state. Applies only to masters.", NULL, KEYS(store_keys)};
 
 static const struct spec_key port_keys[] = {
     PORT("api", port_api, "6880", "The REST API (orca-apiserver)."),
     PORT("gateway", port_gateway, "6881", "The gateway that node daemons connect to (orca-apiserver)."),
-    PORT("store", port_store, "6882", "Clients of the store."),
-    PORT("raft", port_raft, "6883", "Stores among themselves."),
-    PORT("gossip", port_gossip, "6884", "Agents among themselves, UDP."),
-    PORT("http", port_http, "80", "HTTP of the proxy; cluster.toml's [proxy] http_port goes before it."),
-    PORT("https", port_https, "443", "HTTPS of the proxy; cluster.toml's [proxy] https_port goes before it."),
+    PORT("store", port_store, "6882", "Store client connections."),
+    PORT("raft", port_raft, "6883", "Raft replication between stores."),
+    PORT("gossip", port_gossip, "6884", "Gossip between agents (UDP)."),
+    PORT("http", port_http, "80", "Proxy HTTP port. `[proxy] http_port` in cluster.toml takes precedence."),
+    PORT("https", port_https, "443", "Proxy HTTPS port. `[proxy] https_port` in cluster.toml takes precedence."),
 };
-static const struct spec_table port_table = {"[ports]", "Only where the defaults are taken.", NULL, KEYS(port_keys)};
+static const struct spec_table port_table = {"[ports]", "Daemon ports. Change them only if the defaults are already in use.", NULL, KEYS(port_keys)};
 
 static const struct spec_key root_keys[] = {
     {.name = "node", .kind = SPEC_TABLE, .table = &node_table},
@@ -209,7 +209,8 @@ static const struct spec_key root_keys[] = {
     {.name = "store", .kind = SPEC_TABLE, .table = &store_table},
     {.name = "ports", .kind = SPEC_TABLE, .table = &port_table},
 };
-const struct spec_table spec_node_file = {"node.toml", "What one machine's daemons need before there is a cluster to ask.", NULL, KEYS(root_keys)};
+const struct spec_table spec_node_file = {"node.toml", "Local settings that a node's daemons need before they can connect to the cluster.", NULL,
+                                          KEYS(root_keys)};
 
 static void read_masters(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
   struct node_config *config = target;
@@ -287,7 +288,7 @@ static void check_ports(const struct node_config *config, const struct toml_valu
       size_t blamed = at ? i : j, other = at ? j : i; /* the one that was written, not the other's default */
       at = at ? at : toml_get(ports, port_keys[j].name);
       size_t mark = spec_path_push(r, "ports.%s", port_keys[blamed].name);
-      spec_fault(r, at ? at : root, "port %u is taken by `%s` already", a, port_keys[other].name);
+      spec_fault(r, at ? at : root, "port %u is already used by `%s`", a, port_keys[other].name);
       spec_path_pop(r, mark);
     }
   }
@@ -297,11 +298,11 @@ static void check_store(const struct node_config *config, const struct toml_valu
   const struct toml_value *store = toml_get(root, "store");
   size_t mark = spec_path_push(r, "store");
   if (config->store_backend == STORE_ETCD && !toml_get(store, "endpoints"))
-    spec_fault(r, store, "`backend = \"etcd\"` needs `endpoints`, the addresses of that etcd");
+    spec_fault(r, store, "`backend = \"etcd\"` requires `endpoints`");
   if (config->store_backend == STORE_RAFT && toml_get(store, "endpoints"))
-    spec_fault(r, store, "`endpoints` needs `backend = \"etcd\"`");
+    spec_fault(r, store, "`endpoints` requires `backend = \"etcd\"`");
   if (!*config->store_cert != !*config->store_cert_key)
-    spec_fault(r, store, "`cert` and `key` need each other");
+    spec_fault(r, store, "`cert` and `key` must be set together");
   spec_path_pop(r, mark);
 }
 
@@ -309,7 +310,7 @@ static void check_local_dns(const struct node_config *config, const struct toml_
   if (!config->local_dns || strcmp(node_api_address(config->address), config->address) == 0)
     return;
   size_t mark = spec_path_push(r, "node.local_dns");
-  spec_fault(r, toml_get(toml_get(root, "node"), "local_dns"), "is for loopback addresses: with any other one the proxy answers DNS anyway");
+  spec_fault(r, toml_get(toml_get(root, "node"), "local_dns"), "applies only to loopback addresses: on other addresses, the proxy always serves DNS");
   spec_path_pop(r, mark);
 }
 

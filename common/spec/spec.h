@@ -141,7 +141,7 @@ int spec_check_policy(const Model__ServiceSpec *spec, const Model__ClusterSpec *
 json_t *spec_policy_needed(const struct spec_set *set);
 /* What [policy] allow_volume_drivers must name for it: its driver, or `nfs` or `cifs` where `local` reaches other hosts. Borrowed. */
 const char *spec_volume_driver(const Model__Volume *volume);
-#define SPEC_VOLUME_REFUSED "the driver %s of %s is refused by [policy]: allow_volume_drivers does not name it"
+#define SPEC_VOLUME_REFUSED "driver %s for %s is denied by [policy]: allow_volume_drivers does not list it"
 
 /* ---- domains ---- */
 

@@ -151,7 +151,7 @@ static int add_secret(const char *name, size_t len, spec_secret_value_fn *lookup
   if (!lookup(arg, text, &value, &value_len))
     return err_set(err, ERR_UNPROCESSABLE, "secret %s is missing", text);
   if (memchr(value, 0, value_len))
-    return err_set(err, ERR_UNPROCESSABLE, "secret %s has a NUL byte: it can only be in secret_files", text);
+    return err_set(err, ERR_UNPROCESSABLE, "secret %s contains a NUL byte, so it can only be used in secret_files", text);
   buf_add(to, value, value_len);
   return 0;
 }
@@ -165,7 +165,7 @@ int spec_resolve_secrets(const char *value, spec_secret_value_fn *lookup, void *
       p += 3;
     } else if (p[0] == '$' && p[1] == '{') {
       if (next_ref(p, &name, &len, &end) != p)
-        return err_set(err, ERR_UNPROCESSABLE, "an unresolved ${ is left");
+        return err_set(err, ERR_UNPROCESSABLE, "unresolved ${ reference");
       if (add_secret(name, len, lookup, arg, to, err) < 0)
         return -1;
       p = end;
@@ -173,7 +173,7 @@ int spec_resolve_secrets(const char *value, spec_secret_value_fn *lookup, void *
       buf_add_byte(to, (uint8_t)*p++);
     }
   }
-  return buf_failed(to) ? err_set(err, ERR_TOO_LARGE, "too long once its secrets are filled in") : 0;
+  return buf_failed(to) ? err_set(err, ERR_TOO_LARGE, "too long after secret substitution") : 0;
 }
 
 int spec_fill_template(const char *text, spec_secret_value_fn *lookup, void *arg, struct buf *to, struct err *err) {
@@ -191,5 +191,5 @@ int spec_fill_template(const char *text, spec_secret_value_fn *lookup, void *arg
       buf_add_byte(to, (uint8_t)*p++);
     }
   }
-  return buf_failed(to) ? err_set(err, ERR_TOO_LARGE, "too long once its secrets are filled in") : 0;
+  return buf_failed(to) ? err_set(err, ERR_TOO_LARGE, "too long after secret substitution") : 0;
 }

@@ -61,8 +61,13 @@ typedef void spec_read_fn(struct spec_reader *r, const struct spec_key *key, con
 /* The value to print; NULL when there is none. */
 typedef struct toml_value *spec_write_fn(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg);
 
+#define SPEC_SECOND_MS 1000u
+#define SPEC_DAY_MS 86400000u
+
 struct spec_key {
   const char *name;
+  const char *preferred;    /* a second spelling: see formats/spec_spelling.h */
+  uint32_t unit_ms;         /* `name` is a count of this unit, and `preferred` takes a duration */
   enum spec_reach reaches;  /* of the keys of service.toml: see service_key.h */
   enum feature_level level; /* of the keys of service.toml: a deploy is refused until all nodes have it */
   enum spec_kind kind;
@@ -137,7 +142,7 @@ void spec_path_pop(struct spec_reader *r, size_t mark);
 const char *spec_read_string(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value);
 bool spec_has_refs(const char *text); /* an unresolved ${ that is not $${ */
 
-const struct spec_key *spec_find_key(const struct spec_table *table, const char *name);
+const struct spec_key *spec_find_key(const struct spec_table *table, const char *name); /* by either spelling */
 
 /* ---- keys of other systems (spec_synonyms.c) ---- */
 

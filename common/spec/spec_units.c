@@ -46,7 +46,7 @@ int spec_parse_duration(const char *text, uint64_t *ret_ms, struct err *err) {
     size_t len = strspn(unit, "abcdefghijklmnopqrstuvwxyz");
     const struct unit *u = unit > s ? find(durations, sizeof durations / sizeof *durations, unit, len) : NULL;
     if (!u || u->size >= last) /* "1h30m", but not "30m1h" */
-      return err_set(err, ERR_INVALID, "a duration is written like \"500ms\", \"30s\", \"5m\", \"2h\"");
+      return err_set(err, ERR_INVALID, "invalid duration: expected a value like \"500ms\", \"30s\", \"5m\", \"2h\" or \"14d\"");
     if (__builtin_mul_overflow(n, u->size, &n) || __builtin_add_overflow(total, n, &total))
       overflow = true;
     last = u->size;
@@ -75,7 +75,7 @@ int spec_parse_size(const char *text, uint64_t *ret_bytes, struct err *err) {
     len--;
   const struct unit *u = ok ? find(sizes, sizeof sizes / sizeof *sizes, s, len) : NULL;
   if (!u)
-    return err_set(err, ERR_INVALID, "a size is written like \"512Mi\", \"1Gi\", \"512M\", or as a number of bytes");
+    return err_set(err, ERR_INVALID, "invalid size: expected a value like \"512Mi\", \"1Gi\" or \"512M\", or a number of bytes");
   uint64_t bytes, part;
   if (overflow || __builtin_mul_overflow(whole, u->size, &bytes) || __builtin_mul_overflow(fraction, u->size, &part) ||
       __builtin_add_overflow(bytes, part / scale, &bytes) || bytes > INT64_MAX)

@@ -39,7 +39,7 @@ static bool printable(const char *s) {
 }
 
 const char *spec_check_name(const char *s) {
-  return spec_name_valid(s) ? NULL : "must be 1 to 63 small letters, digits and -, with no - at either end";
+  return spec_name_valid(s) ? NULL : "must be 1 to 63 lowercase letters, digits or hyphens, with no leading or trailing hyphen";
 }
 
 const char *spec_check_nonempty(const char *s) {
@@ -51,7 +51,7 @@ const char *spec_check_env_name(const char *s) {
   bool ascii = *s;
   for (const char *c = s; *c; c++)
     ascii &= *c > ' ' && *c < 0x7f && *c != '=';
-  return ascii ? NULL : "must be printable ASCII characters without spaces and =";
+  return ascii ? NULL : "must be printable ASCII without spaces or =";
 }
 
 bool spec_dns_name(const char *s) {
@@ -75,7 +75,7 @@ static bool address(const char *s) {
 }
 
 const char *spec_check_host(const char *s) {
-  return address(s) || spec_dns_name(s) ? NULL : "must be an IP address or a host name";
+  return address(s) || spec_dns_name(s) ? NULL : "must be an IP address or a hostname";
 }
 
 const char *spec_check_route(const char *s) {
@@ -83,7 +83,7 @@ const char *spec_check_route(const char *s) {
   if (*s != '/')
     return "must begin with /";
   if (star && star[1])
-    return "may have a * only at its end";
+    return "may contain * only as the last character";
   return printable(s) && !strpbrk(s, "?#") ? NULL : "must be a path: no spaces, ? or #";
 }
 
@@ -96,11 +96,11 @@ const char *spec_check_email(const char *s) {
   const char *at = strchr(s, '@');
   return at && at > s && at[1] && strlen(s) <= 254 && only(s, LOWER UPPER DIGITS "!#$&'*+-./=^_`{|}~@") && !strchr(at + 1, '@')
              ? NULL
-             : "must be an e-mail address";
+             : "must be an email address";
 }
 
 const char *spec_check_https_url(const char *s) {
-  return strncmp(s, "https://", 8) == 0 && s[8] && strlen(s) <= 1024 && printable(s) ? NULL : "must be an address that begins with https://";
+  return strncmp(s, "https://", 8) == 0 && s[8] && strlen(s) <= 1024 && printable(s) ? NULL : "must be an https:// URL";
 }
 
 /* RFC 9110, 5.6.2: a token. What frames a request is the keeper's to say. */
@@ -137,9 +137,9 @@ const char *spec_check_absolute(const char *s) {
 
 const char *spec_check_label_name(const char *s) {
   if (strncmp(s, "orca.", 5) == 0)
-    return "labels that begin with orca. are orca's own";
+    return "must not start with the reserved prefix \"orca.\"";
   if (strncmp(s, "com.docker.", 11) == 0)
-    return "labels that begin with com.docker. are Docker's own";
+    return "must not start with the reserved prefix \"com.docker.\"";
   size_t len = strlen(s);
   return len && len <= 128 && only(s, LOWER UPPER DIGITS "-_./") ? NULL : "must be 1 to 128 letters, digits, - _ . and /";
 }
@@ -173,7 +173,7 @@ const char *spec_check_signal(const char *s) {
   for (size_t i = 0; i < sizeof names / sizeof *names; i++)
     if (strcmp(name, names[i]) == 0)
       return NULL;
-  return "must be a signal's name, like \"SIGTERM\"";
+  return "must be a signal name, like \"SIGTERM\"";
 }
 
 const char *spec_check_overlay(const char *s) {
@@ -186,7 +186,7 @@ const char *spec_check_cidr(const char *s) {
   const char *slash = strchr(s, '/');
   size_t len = slash ? (size_t)(slash - s) : strlen(s);
   if (len >= sizeof host)
-    return "must be an address or a network like \"10.0.0.0/8\"";
+    return "must be an IP address or a CIDR range like \"10.0.0.0/8\"";
   memcpy(host, s, len);
   host[len] = 0;
   bool ok = address(host);
@@ -195,7 +195,7 @@ const char *spec_check_cidr(const char *s) {
     unsigned long bits = slash[1] >= '0' && slash[1] <= '9' ? strtoul(slash + 1, &end, 10) : 999;
     ok = bits <= (strchr(host, ':') ? 128u : 32u) && !*end;
   }
-  return ok ? NULL : "must be an address or a network like \"10.0.0.0/8\"";
+  return ok ? NULL : "must be an IP address or a CIDR range like \"10.0.0.0/8\"";
 }
 
 static bool is_wildcard(const char *host) {
@@ -229,11 +229,11 @@ const char *spec_check_git_url(const char *s) {
   bool url = strncmp(s, "https://", 8) == 0 || strncmp(s, "http://", 7) == 0 || strncmp(s, "ssh://", 6) == 0;
   const char *host = url ? strstr(s, "://") + 3 : s, *at = strchr(host, '@'), *colon = strchr(host, ':');
   if (strlen(s) > 1024 || !printable(s) || *s == '-' || *host == '-' || (at && at[1] == '-') || !*host)
-    return "must be a git address: git@HOST:OWNER/NAME.git, ssh://… or https://…";
+    return "must be a Git URL: git@HOST:OWNER/NAME.git, ssh://… or https://…";
   if (!url && (!at || !colon || colon < at || !colon[1] || strcspn(s, "/") < (size_t)(colon - s)))
-    return "must be a git address: git@HOST:OWNER/NAME.git, ssh://… or https://…";
+    return "must be a Git URL: git@HOST:OWNER/NAME.git, ssh://… or https://…";
   if (url && strncmp(s, "ssh", 3) != 0 && at && at < host + strcspn(host, "/"))
-    return "must be without a user and password: use the SSH address, with the key of `orcactl git key`";
+    return "must not contain credentials: use the SSH address with the deploy key from `orcactl git key`";
   return NULL;
 }
 
@@ -242,7 +242,7 @@ const char *spec_check_git_branch(const char *s) {
   size_t len = strlen(s);
   bool good = len && len <= 200 && printable(s) && !strpbrk(s, "~^:?*[\\") && !strstr(s, "..") && !strstr(s, "@{") && !strstr(s, "//") &&
               !strstr(s, "/.") && *s != '-' && *s != '.' && *s != '/' && s[len - 1] != '/' && s[len - 1] != '.' && !strstr(s, ".lock");
-  return good ? NULL : "must be the name of a branch";
+  return good ? NULL : "must be a valid branch name";
 }
 
 const char *spec_check_update_range(const char *s) {
@@ -258,7 +258,7 @@ const char *spec_check_ssh_key(const char *s) {
 
 const char *spec_check_is_secret(const char *s) {
   (void)s;
-  return "must be a secret: \"${secrets.NAME}\", set by `orcactl secrets set NAME`";
+  return "must be a secret reference like \"${secrets.NAME}\": create the secret with `orcactl secrets set NAME`";
 }
 
 const char *spec_check_resolver(const char *s) {
@@ -283,9 +283,9 @@ const char *spec_check_listen(const char *s) {
   memcpy(host, v6 ? s + 1 : s, v6 ? len - 2 : len);
   host[v6 ? len - 2 : len] = 0;
   if (!address(host) || (strchr(host, ':') && !v6))
-    return "must be ADDRESS:PORT, an IPv6 address in [ ]";
+    return "must be ADDRESS:PORT, with IPv6 addresses in brackets";
   if (is_wildcard(host))
-    return "must name an address of a node: each node listens on those of the list that are its own";
+    return "must be a specific node address: each node listens on the listed addresses that it owns";
   size_t n = strlen(colon + 1);
   return n && n <= 5 && only(colon + 1, DIGITS) && atoi(colon + 1) > 0 && atoi(colon + 1) < 65536 ? NULL : "must end in a port between 1 and 65535";
 }
@@ -295,18 +295,18 @@ const char *spec_check_curve_key(const char *s) {
 }
 
 const char *spec_check_cap(const char *s) {
-  return *s && only(s, LOWER UPPER DIGITS "_") ? NULL : "must be a capability's name, like \"NET_ADMIN\"";
+  return *s && only(s, LOWER UPPER DIGITS "_") ? NULL : "must be a Linux capability, like \"NET_ADMIN\"";
 }
 
 const char *spec_check_device(const char *s) {
   return strncmp(s, "/dev", 4) == 0 && strchr("/:", s[4]) && !strstr(s, "..") && printable(s)
              ? NULL
-             : "must be a device below /dev, as HOST[:CONTAINER[:rwm]]";
+             : "must be a device under /dev, as HOST[:CONTAINER[:rwm]]";
 }
 
 const char *spec_check_image(const char *s) {
   struct image_ref ref;
-  return image_ref_is_id(s) || image_ref_parse(s, &ref) == 0 ? NULL : "must be an image's name, like \"registry.example.com/shop/api:1.4\"";
+  return image_ref_is_id(s) || image_ref_parse(s, &ref) == 0 ? NULL : "must be an image reference, like \"registry.example.com/shop/api:1.4\"";
 }
 
 /* USER, UID, either with :GROUP: what /etc/passwd can hold. For an empty side Docker takes root, or the user's group. */
@@ -314,7 +314,7 @@ const char *spec_check_user(const char *s) {
   const char *colon = strchr(s, ':');
   bool ok = *s && only(s, LOWER UPPER DIGITS "_.-:$@") && *s != '-' && (!colon || (colon[1] != '-' && !strchr(colon + 1, ':')));
   const char *dollar = strchr(s, '$'); /* of a machine's account, at the end of a name */
-  return ok && strlen(s) <= 128 && (!dollar || !dollar[1] || dollar[1] == ':') ? NULL : "must be USER or UID, or either with :GROUP";
+  return ok && strlen(s) <= 128 && (!dollar || !dollar[1] || dollar[1] == ':') ? NULL : "must be USER or UID, optionally followed by :GROUP";
 }
 
 const char *spec_check_driver(const char *s) {
@@ -326,21 +326,19 @@ const char *spec_check_driver(const char *s) {
 
 const char *spec_check_cluster_id(const char *s) {
   size_t len = strlen(s);
-  return len >= 8 && len <= 64 && only(s, LOWER DIGITS "-") ? NULL : "must be 8 to 64 small letters, digits and -";
+  return len >= 8 && len <= 64 && only(s, LOWER DIGITS "-") ? NULL : "must be 8 to 64 lowercase letters, digits or hyphens";
 }
 
 const char *spec_check_volume_name(const char *s) {
   size_t len = strlen(s);
   if (*s == '/' || *s == '.')
-    return "must be a volume's name: paths belong into `mounts`";
+    return "must be a volume name: use `mounts` for paths";
   return len && len <= 64 && only(s, LOWER UPPER DIGITS "-_.") && *s != '-' && *s != '_' ? NULL : "must be 1 to 64 letters, digits, - _ and .";
 }
 
 const char *spec_check_docker_volume(const char *s) {
   size_t len = strlen(s);
-  return len && len <= 128 && only(s, LOWER UPPER DIGITS "-_.") && !strchr("-_.", *s)
-             ? NULL
-             : "must be the name of a volume, as `docker volume ls` shows it";
+  return len && len <= 128 && only(s, LOWER UPPER DIGITS "-_.") && !strchr("-_.", *s) ? NULL : "must be a volume name listed by `docker volume ls`";
 }
 
 const char *spec_check_mount_target(const char *s) {
@@ -356,7 +354,7 @@ const char *spec_check_mount_target(const char *s) {
 const char *spec_check_target(const char *s) {
   const char *wrong = spec_check_mount_target(s);
   bool kernels = spec_path_below(s, "/proc") || spec_path_below(s, "/sys") || (spec_path_below(s, "/dev") && !spec_path_below(s, "/dev/shm"));
-  return wrong ? wrong : kernels ? "must not be /proc, /sys or /dev, or below" : NULL;
+  return wrong ? wrong : kernels ? "must not be in /proc, /sys or /dev" : NULL;
 }
 
 /* One step over a path, past slashes and "."; 0 at its end. */
@@ -398,7 +396,7 @@ const char *spec_check_below(const char *s) {
   while (*s) {
     size_t n = strcspn(s, "/");
     if (n == 0 || (n == 1 && s[0] == '.') || (n == 2 && s[0] == '.' && s[1] == '.'))
-      return "must be a path without empty parts, . and ..";
+      return "must not contain empty, . or .. path segments";
     s += n;
     if (*s == '/' && !*++s)
       return "must not end in /";
@@ -414,11 +412,11 @@ const char *spec_check_infra_file(const char *s) {
 }
 
 const char *spec_check_sha256(const char *s) {
-  return strlen(s) == 64 && only(s, "0123456789abcdef") ? NULL : "must be 64 hexadecimal digits in small letters";
+  return strlen(s) == 64 && only(s, "0123456789abcdef") ? NULL : "must be 64 lowercase hexadecimal digits";
 }
 
 const char *spec_check_secret_name(const char *s) {
-  return spec_secret_name_valid(s, strlen(s)) ? NULL : "must be a name of a secret: a letter or _, then letters, digits, _ . -";
+  return spec_secret_name_valid(s, strlen(s)) ? NULL : "must be a secret name: a letter or _, followed by letters, digits, _ . or -";
 }
 
 const char *spec_check_mount_source(const char *s) {
@@ -432,7 +430,7 @@ const char *spec_check_mount_source(const char *s) {
     size_t n = strcspn(s, "/");
     depth += n == 2 && s[0] == '.' && s[1] == '.' ? -1 : !(n == 1 && s[0] == '.');
     if (depth < 0)
-      return "must not lead out of the infra directory";
+      return "must not point outside the infra directory";
     s += n;
   }
   return NULL;
@@ -443,14 +441,15 @@ const char *spec_check_schedule(const char *s) {
   struct err err;
   int64_t next;
   if (cron_parse(s, &cron, &err) < 0)
-    return "must be cron: six fields (second minute hour day month weekday) or five (without seconds), like \"0 30 2 * * *\", or @daily and such";
-  return cron_next(&cron, 0, NULL, NULL, &next) ? NULL : "never happens: no month has that day";
+    return "must be a cron expression with six fields (second minute hour day month weekday) or five (without seconds), like \"0 30 2 * * *\" or "
+           "\"@daily\"";
+  return cron_next(&cron, 0, NULL, NULL, &next) ? NULL : "never runs: the day does not exist in the specified months";
 }
 
 const char *spec_check_zone(const char *s) {
   if (!zone_name_valid(s))
-    return "must be a time zone's name, like \"Europe/Berlin\"";
-  return zone_exists(s) ? NULL : "is not a time zone that this machine's tzdata knows, like \"Europe/Berlin\"";
+    return "must be a time zone name, like \"Europe/Berlin\"";
+  return zone_exists(s) ? NULL : "is not in this machine's time zone database: use a name like \"Europe/Berlin\"";
 }
 
 const char *spec_check_alias(const char *s) {
@@ -461,5 +460,5 @@ const char *spec_check_alias(const char *s) {
     ok = n && n <= 63 && label[0] != '-' && label[n - 1] != '-';
     label += n;
   }
-  return ok ? NULL : "must be a DNS name: letters, digits, - and _, in parts of at most 63 between dots, with no - at either end";
+  return ok ? NULL : "must be a DNS name: dot-separated labels of up to 63 letters, digits, - and _, with no leading or trailing hyphen";
 }

@@ -287,16 +287,16 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
   else if (operation && operation->backup)
     snprintf(out, VOLUME_TEXT, "volume %.130s is being restored from backup %.140s", id, operation->backup);
   else if (operation)
-    snprintf(out, VOLUME_TEXT, "volume %.130s gets another copy", id);
+    snprintf(out, VOLUME_TEXT, "volume %.130s is switching to another copy", id);
   else if (record->state == MODEL__VOLUME_STATE__VOLUME_FILLING)
     snprintf(out, VOLUME_TEXT, "volume %.130s is being created", id);
   else if (record->renamed_to)
     snprintf(out, VOLUME_TEXT, "volume %.130s was renamed to %.130s", id, record->renamed_to);
   else if (volume_standby(record))
-    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): `orcactl volume failover %.70s` takes its standby copy", id, PB_STR(record->reason),
-             id);
+    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): activate its standby copy with `orcactl volume failover %.70s`", id,
+             PB_STR(record->reason), id);
   else
-    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): `orcactl backup restore ID`, or start empty: `orcactl volume reset %.70s`", id,
+    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): run `orcactl backup restore ID`, or start empty with `orcactl volume reset %.70s`", id,
              PB_STR(record->reason), id);
 }
 
@@ -304,18 +304,17 @@ void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_T
   char id[VOLUME_ID_MAX];
   volume_record_id(id, record);
   snprintf(out, VOLUME_TEXT,
-           "volume %.130s waits for the files of its directory: unless orcactl is sending them, deploy again from the machine that has them", id);
+           "volume %.130s is waiting for a directory sync: unless an upload is in progress, deploy again from the machine that has the files", id);
 }
 
 void volume_why_other_kind(const char *id, bool for_members, char out[VOLUME_TEXT]) {
   if (for_members)
     snprintf(out, VOLUME_TEXT,
-             "volume %.50s has data, and members would begin with empty ones: stop its service, and give it to member 1 with `orcactl volume rename "
-             "%.50s %.50s@1`",
+             "volume %.50s has data, but members would start with empty volumes: stop the service, then assign it to member 1 with `orcactl volume "
+             "rename %.50s %.50s@1`",
              id, id, id);
   else
     snprintf(out, VOLUME_TEXT,
-             "volume %.50s has its data in those of members, and would begin empty: stop their service, and take one with `orcactl volume rename "
-             "%.50s@1 %.50s`",
+             "volume %.50s would start empty because its data is in member volumes: stop the service, then run `orcactl volume rename %.50s@1 %.50s`",
              id, id, id);
 }

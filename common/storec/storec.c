@@ -116,7 +116,7 @@ static void op_failed(void *arg, const struct err *why) {
       c->no_leader_since = loop_now(c->loop);
     if (storec_has_no_leader(c)) {
       struct err err;
-      err_set(&err, ERR_NO_LEADER, "most masters can't be reached: changes are refused until they are back");
+      err_set(&err, ERR_NO_LEADER, "no quorum: changes are rejected until a majority of masters is reachable");
       op_finish(op, NULL, &err);
       return;
     }
@@ -156,7 +156,7 @@ static void op_end(void *arg) {
   struct storec_op *op = arg;
   struct err err;
   if (op->sent || bus_conn_is_up(op->c->conn))
-    err_set(&err, ERR_TIMEOUT, "the store did not answer in time");
+    err_set(&err, ERR_TIMEOUT, "the store did not respond in time");
   else
     err_set(&err, ERR_UNAVAILABLE, "the store cannot be reached");
   op_finish(op, NULL, &err);

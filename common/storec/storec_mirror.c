@@ -209,7 +209,7 @@ static void watch_done(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   (void)body;
   (void)len;
-  err_set(&err, ERR_UNAVAILABLE, "the store ended the watch");
+  err_set(&err, ERR_UNAVAILABLE, "the store closed the watch");
   watch_failed(arg, &err);
 }
 
@@ -220,7 +220,7 @@ static void watch_item(void *arg, const uint8_t *body, size_t len) {
   m->calling++;
   if (!item || item->body_case != STORE__ITEM__BODY_WATCH) {
     if (item)
-      err_set(&err, ERR_INVALID, "the store sent something else than a watch's item");
+      err_set(&err, ERR_INVALID, "unexpected store response to a watch");
     failed(m, &err);
   } else {
     const Store__WatchItem *w = item->watch;
@@ -300,7 +300,7 @@ static void read_page(void *arg, const Store__Reply *reply, const struct err *er
   m->reading = NULL;
   m->calling++;
   if (!err && reply->body_case != STORE__REPLY__BODY_RANGE) {
-    err_set(&wrong, ERR_INVALID, "the store answered a range with something else");
+    err_set(&wrong, ERR_INVALID, "unexpected store response to a range request");
     err = &wrong;
   }
   if (err) {

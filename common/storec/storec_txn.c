@@ -157,7 +157,7 @@ static void committed(void *arg, const Store__Reply *reply, const struct err *er
   struct commit *commit = arg;
   struct err wrong;
   if (!err && reply->body_case != STORE__REPLY__BODY_TXN) {
-    err_set(&wrong, ERR_INTERNAL, "the store answered a txn with something else");
+    err_set(&wrong, ERR_INTERNAL, "unexpected store response to a transaction");
     err = &wrong;
   }
   if (err)
@@ -182,7 +182,7 @@ static void revision_read(void *arg, const Store__Reply *reply, const struct err
   struct commit *commit = arg;
   struct err wrong;
   if (!err && reply->body_case != STORE__REPLY__BODY_RANGE) {
-    err_set(&wrong, ERR_INTERNAL, "the store answered a range with something else");
+    err_set(&wrong, ERR_INTERNAL, "unexpected store response to a range request");
     err = &wrong;
   }
   commit->done(commit->arg, !err, err ? 0 : PB_GET(reply->range, revision, 0), err);

@@ -108,7 +108,7 @@ int tls_key_and_request(const char *const *names, size_t name_count, struct buf 
   BIO_free(bio);
   EVP_PKEY_free(key);
   ERR_clear_error();
-  return ok ? 0 : err_set(err, ERR_INTERNAL, "no key for a certificate could be made");
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "failed to generate a certificate key");
 }
 
 /* ---- signing ---- */
@@ -134,8 +134,8 @@ static EVP_PKEY *key_of_request(const uint8_t *der, size_t len, struct err *err)
   EVP_PKEY_free(key);
   err_set(err, ERR_INVALID, "%s",
           !key      ? "not a certificate request"
-          : !modern ? "its key is neither P-256 nor Ed25519"
-                    : "it is not signed by its own key");
+          : !modern ? "the key must be P-256 or Ed25519"
+                    : "the certificate request has an invalid signature");
   return NULL;
 }
 
@@ -194,12 +194,12 @@ int tls_sign(const uint8_t *request_der, size_t len, const struct tls_signing *h
   if (until > ca_until)
     until = ca_until;
   if (!ca || !ca_key || X509_check_private_key(ca, ca_key) != 1)
-    err_set(err, ERR_CORRUPT, "the cluster's CA can't be used: its certificate and its key do not belong together");
+    err_set(err, ERR_CORRUPT, "the cluster CA certificate does not match its private key");
   else if (until <= how->now_s)
     err_set(err, ERR_INVALID, "the cluster's CA has expired");
   else if (!bio || !(cert = sign(key, ca, ca_key, how, until)) || PEM_write_bio_X509(bio, cert) != 1 || PEM_write_bio_X509(bio, ca) != 1 ||
            take_text(bio, chain_pem) < 0)
-    err_set(err, ERR_INTERNAL, "no certificate could be made");
+    err_set(err, ERR_INTERNAL, "failed to create a certificate");
   else
     rc = 0;
   if (rc == 0)
@@ -249,7 +249,7 @@ int tls_new_ca(const char *cluster_id, struct buf *key_pem, struct buf *cert_pem
   X509_free(cert);
   EVP_PKEY_free(key);
   ERR_clear_error();
-  return ok ? 0 : err_set(err, ERR_INTERNAL, "the cluster's CA could not be made");
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "failed to create the cluster CA");
 }
 
 /* ---- reading ---- */
@@ -314,16 +314,16 @@ int tls_pair_check(const char *chain_pem, size_t chain_len, const char *key_pem,
       broken = i + 1;
   int rc = 0;
   if (!cert)
-    rc = err_set(err, ERR_INVALID, "the certificate is not a PEM text: it begins with -----BEGIN CERTIFICATE-----");
+    rc = err_set(err, ERR_INVALID, "the certificate must be in PEM format, starting with -----BEGIN CERTIFICATE-----");
   else if (!key)
-    rc = err_set(err, ERR_INVALID, "the key is not a PEM text without a password: it begins with -----BEGIN PRIVATE KEY-----");
+    rc = err_set(err, ERR_INVALID, "the key must be in unencrypted PEM format, starting with -----BEGIN PRIVATE KEY-----");
   else if (X509_check_private_key(cert, key) != 1)
-    rc = err_set(err, ERR_INVALID, "the key is not the certificate's own");
+    rc = err_set(err, ERR_INVALID, "the private key does not match the certificate");
   else if (broken)
-    rc = err_set(err, ERR_INVALID, "the chain is broken: certificate %d is not signed by certificate %d (the site's own comes first)", broken,
-                 broken + 1);
+    rc = err_set(err, ERR_INVALID, "the chain is broken: certificate %d is not signed by certificate %d (the leaf certificate must come first)",
+                 broken, broken + 1);
   else if (!tls_certificate_covers(chain_pem, chain_len, name))
-    rc = err_set(err, ERR_INVALID, "the certificate is not for %.200s", name);
+    rc = err_set(err, ERR_INVALID, "the certificate is not valid for %.200s", name);
   else if (tls_certificate_read(chain_pem, chain_len, &dates, err) < 0)
     rc = -1;
   else if (dates.not_after_s <= now_s)

@@ -90,9 +90,9 @@ struct tls_server *tls_server_new(const char *chain_pem, size_t chain_len, const
   SSL_CTX_free(ctx);
   ERR_clear_error();
   if (made)
-    err_set(err, ERR_INVALID, "the certificate and its key can't be used together");
+    err_set(err, ERR_INVALID, "the private key does not match the certificate");
   else
-    err_set(err, ERR_MEMORY, "no memory for TLS");
+    err_set(err, ERR_MEMORY, "out of memory for TLS");
   return NULL;
 }
 
@@ -270,7 +270,7 @@ struct tls_server *tls_server_of_sites(const struct tls_server *before, const st
   if (!ctx || !names || SSL_CTX_set_ex_data(ctx, names_index(), names) != 1) {
     names_free(names);
     SSL_CTX_free(ctx);
-    err_set(err, ERR_MEMORY, "no memory for TLS");
+    err_set(err, ERR_MEMORY, "out of memory for TLS");
     return NULL;
   }
   if (names->count)
@@ -297,7 +297,7 @@ int tls_server_answer_acme(struct tls_server *s, const char *name, const char *k
   }
   SSL_CTX_free(challenge);
   ERR_clear_error();
-  return err_set(err, ERR_INTERNAL, "the certificate for the ACME challenge of %.200s can't be made", name);
+  return err_set(err, ERR_INTERNAL, "failed to create the ACME challenge certificate for %.200s", name);
 }
 
 bool tls_server_has(const struct tls_server *s, const char *name) {
@@ -426,7 +426,7 @@ int tls_handshake(struct tls_stream *t, const char **why) {
   ERR_clear_error();
   int rc = SSL_do_handshake(ssl_of(t));
   if (rc == 1 && alpn_challenge_was_answered(ssl_of(t))) {
-    *why = "an ACME validation has ended";
+    *why = "ACME validation finished";
     return -1;
   }
   if (rc == 1)

@@ -20,7 +20,7 @@ struct tls_tickets *tls_tickets_new(const struct tls_ticket_keys *kept, struct e
   struct tls_tickets *t = calloc(1, sizeof *t);
   if (!t || !(t->cipher = EVP_CIPHER_fetch(NULL, "AES-256-CBC", NULL))) {
     free(t);
-    err_set(err, ERR_MEMORY, "no memory for the keys of TLS tickets");
+    err_set(err, ERR_MEMORY, "out of memory for TLS ticket keys");
     return NULL;
   }
   pthread_mutex_init(&t->lock, NULL);

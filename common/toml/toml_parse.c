@@ -139,8 +139,8 @@ static bool is_control(int c) {
 static int control_fault(struct parser *p, const char *where) {
   int c = peek(p);
   if (c == '\r')
-    return fault_here(p, "a carriage return without a line feed in %s: save the file with line feeds", where);
-  return fault_here(p, "control character U+%04X in %s%s", (unsigned)c, where, c == 0 ? "" : ": write it as an escape");
+    return fault_here(p, "a carriage return without a line feed in %s: save the file with LF line endings", where);
+  return fault_here(p, "control character U+%04X in %s%s", (unsigned)c, where, c == 0 ? "" : ": use an escape sequence");
 }
 
 static int comment(struct parser *p) {
@@ -210,7 +210,7 @@ static int escape(struct parser *p) { /* at the character behind the backslash *
     return 0;
   }
   if (c != 'u' && c != 'U')
-    return fault_at(p, mark, "unknown escape in a string: known are \\b \\t \\n \\f \\r \\\" \\\\ \\uXXXX \\UXXXXXXXX");
+    return fault_at(p, mark, "unknown escape in a string: valid escapes are \\b \\t \\n \\f \\r \\\" \\\\ \\uXXXX \\UXXXXXXXX");
   p->at++;
   uint32_t v = 0;
   for (int i = 0; i < (c == 'u' ? 4 : 8); i++) {
@@ -232,7 +232,7 @@ static int single_line_string(struct parser *p, char quote) {
   for (;;) {
     int c = peek(p);
     if (c < 0 || newline_len(p))
-      return fault_at(p, start, "a string without its closing %s in the same line", quote == '"' ? "\"" : "'");
+      return fault_at(p, start, "unterminated string: expected %s before the end of the line", quote == '"' ? "\"" : "'");
     if (c == quote) {
       p->at++;
       return 0;
@@ -270,7 +270,7 @@ static int multi_line_string(struct parser *p, char quote) {
   for (;;) {
     int c = peek(p);
     if (c < 0)
-      return fault_at(p, start, "a string without its closing %s", quote == '"' ? "\"\"\"" : "'''");
+      return fault_at(p, start, "unterminated string: expected %s", quote == '"' ? "\"\"\"" : "'''");
     if (c == quote) {
       size_t n = 0;
       while (n < 5 && p->at + n < p->end && p->at[n] == quote)
@@ -574,7 +574,7 @@ static struct toml_value *scalar(struct parser *p) {
   if (len > sign && (is_digit(s[sign]) || s[sign] == '.'))
     return number(p, mark, s, len);
   char text[48];
-  fault_at(p, mark, "`%s` is not a value: strings stand in quotes, true and false in small letters", shown(text, s, len));
+  fault_at(p, mark, "invalid value `%s`: strings must be quoted, and true and false must be lowercase", shown(text, s, len));
   return NULL;
 }
 
@@ -591,7 +591,7 @@ static struct toml_value *array(struct parser *p, unsigned depth) {
     if (peek(p) == ']')
       break;
     if (peek(p) < 0) {
-      fault_at(p, start, "an array without its closing ]");
+      fault_at(p, start, "unterminated array: expected ]");
       return NULL;
     }
     struct toml_value *item = value(p, depth + 1);
@@ -604,7 +604,7 @@ static struct toml_value *array(struct parser *p, unsigned depth) {
       p->at++;
     } else if (peek(p) != ']') {
       if (peek(p) < 0)
-        fault_at(p, start, "an array without its closing ]");
+        fault_at(p, start, "unterminated array: expected ]");
       else
         unexpected(p, "expected , or ] in an array");
       return NULL;
@@ -628,13 +628,13 @@ static struct toml_value *inline_table(struct parser *p, unsigned depth) {
       if (peek(p) == '}')
         break;
       if (peek(p) != ',') {
-        unexpected(p, newline_len(p) || peek(p) == '#' ? "an inline table ends in the line where it began" : "expected , or } in an inline table");
+        unexpected(p, newline_len(p) || peek(p) == '#' ? "an inline table must be on a single line" : "expected , or } in an inline table");
         return NULL;
       }
       p->at++;
       blanks(p);
       if (peek(p) == '}') {
-        fault_here(p, "no comma behind the last key of an inline table");
+        fault_here(p, "an inline table cannot have a trailing comma");
         return NULL;
       }
     }
@@ -716,7 +716,7 @@ static int key(struct parser *p, struct key *key) {
 
 static int defined_already(struct parser *p, const struct key_part *part, const struct toml_entry *first) {
   char text[48];
-  return fault_at(p, part->mark, "`%s` is defined already, in line %u", shown(text, part->name, part->len), first->line);
+  return fault_at(p, part->mark, "`%s` is already defined on line %u", shown(text, part->name, part->len), first->line);
 }
 
 static struct toml_entry *add(struct parser *p, struct toml_value *table, const struct key_part *part, struct toml_value *v) {
@@ -842,12 +842,12 @@ static struct toml_value *header(struct parser *p, unsigned *ret_depth) {
   if (key(p, &k) < 0)
     return NULL;
   if (!at_text(p, element ? "]]" : "]", element ? 2 : 1)) {
-    unexpected(p, element ? "expected ]] after a table's name" : "expected ] after a table's name");
+    unexpected(p, element ? "expected ]] after a table name" : "expected ] after a table name");
     return NULL;
   }
   p->at += element ? 2 : 1;
   uint32_t end = byte_offset(p);
-  if (end_of_line(p, "a table's name") < 0)
+  if (end_of_line(p, "a table name") < 0)
     return NULL;
   struct toml_value *table = &p->doc->root;
   *ret_depth = k.count + element;
@@ -947,7 +947,7 @@ struct toml_doc *toml_parse(const char *text, size_t len, toml_fault_fn *fault, 
         p.at++;
     fault_here(&p, "byte 0x%02X is not UTF-8: save the file as UTF-8", (uint8_t)*bad);
   } else if (len > 1 && (!text[0] || !text[1])) {
-    fault_here(&p, "a zero byte, as UTF-16 has them: save the file as UTF-8");
+    fault_here(&p, "found a NUL byte, which suggests UTF-16: save the file as UTF-8");
   } else {
     document(&p);
   }

@@ -53,7 +53,7 @@ bool exec_control_parse(const uint8_t *data, size_t len, struct exec_control *re
 static void write_string(const char *text, struct buf *out) {
   json_t *json = json_string(text);
   char *quoted = json ? json_dumps(json, JSON_ENCODE_ANY) : NULL;
-  buf_add_str(out, quoted ? quoted : "\"no memory, or not UTF-8\"");
+  buf_add_str(out, quoted ? quoted : "\"out of memory, or not UTF-8\"");
   free(quoted);
   json_decref(json);
 }

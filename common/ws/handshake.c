@@ -52,15 +52,16 @@ int ws_accept(const struct ws_offer *o, const char *protocol, char accept[WS_ACC
   uint8_t bytes[16];
   size_t len;
   if (!has_token(o->upgrade, "websocket", true) || !has_token(o->connection, "upgrade", true))
-    return err_set(err, ERR_UNSUPPORTED, "this is a WebSocket: Connection: Upgrade, Upgrade: websocket, Sec-WebSocket-Protocol: %s", protocol);
+    return err_set(err, ERR_UNSUPPORTED,
+                   "this endpoint requires a WebSocket: send Connection: Upgrade, Upgrade: websocket, Sec-WebSocket-Protocol: %s", protocol);
   if (!o->version || strcmp(o->version, "13") != 0)
-    return err_set(err, ERR_UNSUPPORTED, "Sec-WebSocket-Version: want 13");
+    return err_set(err, ERR_UNSUPPORTED, "Sec-WebSocket-Version: expected 13");
   if (o->origin && !is_own(o->origin, o->host))
-    return err_set(err, ERR_DENIED, "Origin: pages of other sites may not come in");
+    return err_set(err, ERR_DENIED, "Origin: cross-origin requests are not allowed");
   if (!o->key || strlen(o->key) != WS_KEY_LEN || crypto_from_base64(o->key, WS_KEY_LEN, bytes, sizeof bytes, &len) < 0 || len != sizeof bytes)
-    return err_set(err, ERR_INVALID, "Sec-WebSocket-Key: want 16 bytes in base64");
+    return err_set(err, ERR_INVALID, "Sec-WebSocket-Key: expected 16 bytes in base64");
   if (!has_token(o->protocols, protocol, false))
-    return err_set(err, ERR_INVALID, "Sec-WebSocket-Protocol: want %s", protocol);
+    return err_set(err, ERR_INVALID, "Sec-WebSocket-Protocol: expected %s", protocol);
   ws_accept_of(o->key, accept);
   return 0;
 }

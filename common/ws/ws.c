@@ -101,10 +101,10 @@ static void on_message(wslay_event_context_ptr wslay, const struct wslay_event_o
     buf_add(&ws->waiting, &len, sizeof len);
     buf_add(&ws->waiting, m->msg, m->msg_length);
     if (buf_failed(&ws->waiting))
-      refuse(ws, WS_INTERNAL, "no memory");
+      refuse(ws, WS_INTERNAL, "out of memory");
     return;
   case WSLAY_TEXT_FRAME:
-    refuse(ws, WS_UNSUPPORTED, "only binary messages");
+    refuse(ws, WS_UNSUPPORTED, "only binary messages are supported");
     return;
   case WSLAY_CONNECTION_CLOSE:
     if (!ws->why)
@@ -112,7 +112,7 @@ static void on_message(wslay_event_context_ptr wslay, const struct wslay_event_o
     return;
   default:
     if (m->opcode == WSLAY_PING && ++ws->pings > PINGS_MAX)
-      refuse(ws, WS_POLICY, "pongs are not read");
+      refuse(ws, WS_POLICY, "the peer is not reading pongs");
     return;
   }
 }

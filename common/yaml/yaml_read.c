@@ -38,7 +38,7 @@ static const char *unseen_cause(const struct reader *r, size_t number) {
   const char *p = line_at(r, number);
   for (; p < r->end && *p && strchr(" \t-", *p); p++)
     if (*p == '\t')
-      return "a tab: YAML is indented with spaces";
+      return "a tab: indent YAML with spaces";
   for (bool in_value = false; p < r->end && *p != '\n' && *p != '\r' && *p != '#'; p++) {
     const char *found = lookalike_describe(p, r->end);
     if (found || (in_value && *p != ' ' && *p != '['))
@@ -50,7 +50,7 @@ static const char *unseen_cause(const struct reader *r, size_t number) {
 
 static int syntax_fault(struct reader *r) {
   const yaml_parser_t *p = &r->parser;
-  const char *problem = p->problem ? p->problem : "no memory", *cause;
+  const char *problem = p->problem ? p->problem : "out of memory", *cause;
   size_t line = p->problem_mark.line;
   if (p->error == YAML_READER_ERROR) {
     line = 1;
@@ -101,7 +101,7 @@ static struct tree_node *read_scalar(struct reader *r, const yaml_event_t *event
   bool plain = event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !(tag && strcmp(tag, YAML_STR_TAG) == 0);
   const char *space = plain ? false_space(text, len, is_key) : NULL;
   if (strlen(text) != len)
-    return refuse(r, event, "this text has a NUL character");
+    return refuse(r, event, "the string contains a NUL character");
   if (space)
     return refuse(r, event, tree_printf(r->tree, "this line has %s", space));
   if (plain && !is_key && (!len || strcmp(text, "~") == 0 || strcmp(text, "null") == 0 || strcmp(text, "Null") == 0 || strcmp(text, "NULL") == 0))
@@ -134,14 +134,14 @@ static struct tree_node *read_map(struct reader *r, struct tree_node *map, const
   bool end;
   for (const struct tree_node *key; (key = read_next(r, depth + 1, true, &end));) {
     if (!tree_text(key))
-      return refuse(r, event, "a key of this map is a list or a map: put a value with { } or [ ] in quotes");
+      return refuse(r, event, "a map key cannot be a list or a map: quote values that contain { } or [ ]");
     if (!(value = read_next(r, depth + 1, false, &end)))
       return NULL;
     value->line = key->line;
     if (key->plain && strcmp(key->text, "<<") == 0) {
       tree_add(r->tree, merges, value);
     } else if (tree_get(map, key->text)) {
-      err_set(r->err, ERR_INVALID, "%s:%u: the key %.100s is there twice, first on line %u", r->file->name, key->line, key->text,
+      err_set(r->err, ERR_INVALID, "%s:%u: duplicate key %.100s, first defined on line %u", r->file->name, key->line, key->text,
               tree_get(map, key->text)->line);
       return NULL;
     } else {
@@ -150,7 +150,7 @@ static struct tree_node *read_map(struct reader *r, struct tree_node *map, const
   }
   if (!end)
     return NULL;
-  tree_each(e, merges) if (!merge_keys(r, map, e->value)) return refuse(r, event, "a merge key (<<) wants a map, or a list of maps");
+  tree_each(e, merges) if (!merge_keys(r, map, e->value)) return refuse(r, event, "a merge key (<<) requires a map or a list of maps");
   return map;
 }
 
@@ -161,9 +161,9 @@ static bool is_too_heavy(struct reader *r, size_t more) {
 static struct tree_node *read_alias(struct reader *r, const yaml_event_t *event) {
   const struct tree_node *found = tree_get(r->anchors, (const char *)event->data.alias.anchor);
   if (!found)
-    return refuse(r, event, "this alias (*) has no anchor (&) before it; a text that begins with * needs quotes");
+    return refuse(r, event, "this alias (*) has no preceding anchor (&): quote strings that start with *");
   if (is_too_heavy(r, found->weight))
-    return refuse(r, event, "the aliases of this file make it too large");
+    return refuse(r, event, "the file is too large after expanding aliases");
   struct tree_node *copy = tree_new(r->tree, found->type, NULL);
   *copy = *found; /* its entries stay shared */
   return copy;
@@ -248,7 +248,8 @@ const struct tree_node *yaml_read_file(struct tree *tree, const struct file_sour
       file_source_read_text(source, path, &text, err) < 0 ? NULL : yaml_read_all(tree, file, buf_str(&text), text.len, err);
   buf_wipe(&text);
   if (tree_count(documents) > 1) {
-    err_set(err, ERR_INVALID, "%s:%u: a second document begins here: write it to a file of its own", path, documents->entries[1].value->line);
+    err_set(err, ERR_INVALID, "%s:%u: multiple YAML documents are not supported here: move this document to a separate file", path,
+            documents->entries[1].value->line);
     return NULL;
   }
   return documents ? documents->entries[0].value : NULL;

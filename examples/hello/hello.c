@@ -1,4 +1,4 @@
-/* The smallest honest web service: one static binary that answers every request with a greeting, keeps connections open,
+/* A minimal web service: one static binary that answers every request with a greeting, keeps connections open,
  * and finishes what it has when it is told to stop (SIGTERM). Listens on $PORT (8080); says $GREETING. */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -53,7 +53,7 @@ static bool answer(int fd, const char *head) {
   return send(fd, reply, (size_t)len, MSG_NOSIGNAL) == len && !last;
 }
 
-/* false: the client is done, or sends what this server doesn't take (a head over 8 KiB). Bodies of requests are not expected. */
+/* Returns false if the client disconnected or sent more than 8 KiB of headers. Request bodies are not supported. */
 static bool serve(nfds_t i) {
   struct client *c = clients[i];
   ssize_t n = recv(fds[i].fd, c->head + c->len, HEAD_MAX - 1 - c->len, 0);

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/postgres_version.h"
 #include "orcactl/databases/database.h"
 #include "orcactl/databases/database_file.h"
@@ -98,7 +99,7 @@ static int write_service(struct ctl *ctl, const Model__ServiceSpec *source, json
   json_t *file = json_pack("{s:[O]}", "service", service), *written = NULL;
   char *dir = import_target_dir(ctl->dir);
   buf_printf(&text, "# %s, restored to %s\n", source->name, moment);
-  int rc = spec_json_to_toml(file, &text) < 0
+  int rc = spec_file_to_toml(&spec_service_file, file, &text) < 0
                ? err_set(err, ERR_TOO_LARGE, "the service is too large")
                : template_add(dir, &(struct template_addition){.project = source->project, .text = &text, .has_secrets = true}, &written, err);
   if (rc == 0)

@@ -193,7 +193,7 @@ bool upgrade_plan_edit(const struct upgrade_plan *plan, const Model__ServiceSpec
 
   struct err err;
   buf_add_str(to, text);
-  if (spec_patch_apply(to, &(struct spec_patch){.before = before, .after = wanted, .protects_variables = true}, &err) < 0)
+  if (spec_patch_apply(to, &(struct spec_patch){.before = before, .after = wanted, .protects_variables = true, .adds_preferred = true}, &err) < 0)
     return false;
 
   AUTO_JSON json_t *edited = find(buf_str(to), spec);

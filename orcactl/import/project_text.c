@@ -1,6 +1,7 @@
 /* The texts that an import writes. */
 #include <string.h>
 
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/spec.h"
 #include "orcactl/import/write_project.h"
 
@@ -12,7 +13,7 @@ int import_to_toml(const struct import_project *project, struct buf *to, struct 
   if (rc == 0 && json_array_size(project->jobs))
     rc = json_object_set(root, "job", project->jobs);
   if (rc == 0)
-    rc = spec_json_to_toml(root, to);
+    rc = spec_file_to_toml(&spec_service_file, root, to);
   json_decref(root);
   return rc < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
 }

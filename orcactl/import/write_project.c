@@ -12,6 +12,7 @@
 #include "common/alloc.h"
 #include "common/file.h"
 #include "common/json.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/spec.h"
 #include "orcactl/import/copy_tree.h"
 
@@ -96,8 +97,8 @@ static int write_cluster(struct writer *w, const struct import_project *project)
   json_t *cluster = json_pack("{s:{s:s}}", "cluster", "name", "production");
   if (project->cluster)
     json_object_update(cluster, project->cluster);
-  int rc =
-      spec_json_to_toml(cluster, &text) < 0 ? err_set(w->err, ERR_MEMORY, "no memory") : write_text(w, "cluster.toml", text.data, text.len, 0644);
+  int rc = spec_file_to_toml(&spec_cluster_file, cluster, &text) < 0 ? err_set(w->err, ERR_MEMORY, "no memory")
+                                                                     : write_text(w, "cluster.toml", text.data, text.len, 0644);
   json_decref(cluster);
   buf_free(&text);
   return rc;

@@ -161,10 +161,12 @@ void infra_name_faults(const char *dir, const struct spec_set *set, json_t *deta
     const char *key = end[1] == '.' ? end + 2 : end + 1;
     struct spec_place none = {0}, place = dir && set->place_count == set->service_count ? set->places[of] : none;
     char where[200] = "";
+    AUTO_FREE char *spelled = NULL;
     const json_t *of_compose = set->place_count == set->service_count ? spec_key_place(set->places[of].keys, key) : NULL;
     if (of_compose) {
       snprintf(where, sizeof where, "%.160s:%u: ", json_text(of_compose, "file"), (unsigned)json_int(of_compose, "line"));
     } else if (place.file && *place.file) {
+      key = spelled = key_location_spelling(dir, &place, key);
       key_location_find(dir, &set->places[of], key, &place.line, &place.column);
       snprintf(where, sizeof where, "%.160s:%u:%u: ", place.file, place.line, place.column);
     }

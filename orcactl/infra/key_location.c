@@ -6,8 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/formats/read_file.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/toml/toml.h"
 
 #define FILE_SIZE_MAX ((size_t)4 << 20)
@@ -68,6 +71,17 @@ bool key_location_find(const char *dir, const struct spec_place *of, const char 
   return found;
 }
 
+char *key_location_spelling(const char *dir, const struct spec_place *of, const char *key) {
+  size_t len = strcspn(key, ".[");
+  AUTO_FREE char *first = xasprintf("%.*s", (int)len, key);
+  const char *other = spec_other_spelling(&spec_service_table, first);
+
+  unsigned line, column;
+  if (other && key_location_find(dir, of, other, &line, &column))
+    return xasprintf("%s%s", other, key + len);
+  return xstrdup(key);
+}
+
 void key_location_refine(const char *dir, const struct spec_set *set, struct spec_faults *faults) {
   for (size_t f = 0; f < faults->count && set->place_count == set->service_count; f++) {
     struct spec_fault *fault = &faults->list[f];
@@ -78,7 +92,11 @@ void key_location_refine(const char *dir, const struct spec_set *set, struct spe
       if (!*place->file || strcmp(fault->file, place->file) != 0 || fault->line != place->line || fault->column != place->column || len < 0 ||
           (size_t)len >= sizeof name || strncmp(fault->path, name, (size_t)len) != 0)
         continue;
-      key_location_find(dir, place, fault->path + len, &fault->line, &fault->column);
+
+      AUTO_FREE char *key = key_location_spelling(dir, place, fault->path + len);
+      key_location_find(dir, place, key, &fault->line, &fault->column);
+      free(fault->path);
+      fault->path = xasprintf("%s%s", name, key);
       break;
     }
   }

@@ -10,6 +10,8 @@
 /* key: "domains", "deploy.max_surge", "domains[1]". Finds the longest existing part. False: not even the first part exists; use the position of
  * [[service]]. */
 bool key_location_find(const char *dir, const struct spec_place *of, const char *key, unsigned *ret_line, unsigned *ret_column);
+/* Returns the key as the file spells it: "host_ports[1]" for "extra_ports[1]". The caller frees it. */
+char *key_location_spelling(const char *dir, const struct spec_place *of, const char *key);
 /* Changes the position of errors at "PROJECT/NAME.key" from their [[service]] to the key. */
 void key_location_refine(const char *dir, const struct spec_set *set, struct spec_faults *faults);
 

@@ -139,10 +139,10 @@ def test_who_has_a_node_port_is_named(m):
     cause = "n2 can't listen on port 5432: Address already in use by "
     wait_for(lambda: cause in status(m)["summary"], PROMISED_SECONDS, every=0.5, message=cause)
     for said in (status(m)["summary"], orcactl(m, "doctor", check=False)):
-        assert cause in said and "of user nobody" in said, said
+        assert cause in said and "running as nobody" in said, said
     m.n2.sh("systemctl stop other")
     wait_for(lambda: status(m)["well"], PROMISED_SECONDS, every=0.5, message="the proxy has the port")
-    assert "not of orca" not in "".join(line for line in orcactl(m, "doctor", check=False).splitlines() if ":53" in line or ":5432" in line)
+    assert "not managed by orca" not in "".join(line for line in orcactl(m, "doctor", check=False).splitlines() if ":53" in line or ":5432" in line)
 
 
 def test_a_service_cannot_have_the_ports_between_nodes(m):

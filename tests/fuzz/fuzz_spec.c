@@ -33,7 +33,7 @@ static void use(struct spec_set *set) {
     same(set, &again);
   else
     for (size_t i = 0; i < faults.count; i++)
-      if (!strstr(faults.list[i].message, "is not filled in")) /* the one thing that files may hold and the API does not take */
+      if (!strstr(faults.list[i].message, "is unresolved")) /* the one thing that files may hold and the API does not take */
         abort();
   spec_faults_free(&faults);
   spec_set_free(&again);

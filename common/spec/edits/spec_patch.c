@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/keys/spec_keys.h"
 #include "common/spec/spec_set.h"
 #include "common/toml/toml_edit.h"
@@ -42,7 +43,7 @@ struct editor {
   struct buf *text;
   const char *path[TOML_DEPTH + 1];
   size_t depth;
-  bool protects_variables;
+  bool protects_variables, adds_preferred;
   struct err *err;
 };
 
@@ -68,13 +69,16 @@ static int check_replaceable(const struct editor *editor, const char *key, const
   return 0;
 }
 
-static int set_value(struct editor *editor, const char *key, const json_t *value) {
+static int set_value(struct editor *editor, const char *key, const json_t *value, const struct spec_table *table) {
   assert(editor->depth < TOML_DEPTH);
   editor->path[editor->depth] = key;
   editor->path[editor->depth + 1] = NULL;
 
   AUTO(toml_freep) struct toml_doc *doc = toml_doc_new();
-  return toml_edit_set(editor->text, editor->path, value ? spec_tree_from_json(doc, value, 0) : NULL, editor->err);
+  struct toml_value *tree = value ? spec_tree_from_json(doc, value, 0) : NULL;
+  if (tree && table && editor->adds_preferred)
+    spec_prefer_spellings(doc, table, tree);
+  return toml_edit_set(editor->text, editor->path, tree, editor->err);
 }
 
 static int patch_value(struct editor *editor, const char *key, struct difference diff);
@@ -101,6 +105,18 @@ static const json_t *with_reference(const struct editor *editor, const struct di
   return value;
 }
 
+static bool uses_preferred(const struct editor *editor, const struct spec_key *key, const json_t *written) {
+  if (!key || !key->preferred || json_object_get(written, key->name))
+    return false;
+  return editor->adds_preferred || json_object_get(written, key->preferred);
+}
+
+static int patch_preferred(struct editor *editor, const struct spec_key *key, const struct difference *table) {
+  AUTO_JSON json_t *before = spec_preferred_value(key, json_object_get(table->before, key->name));
+  AUTO_JSON json_t *after = spec_preferred_value(key, json_object_get(table->after, key->name));
+  return patch_value(editor, key->preferred, (struct difference){json_object_get(table->written, key->preferred), before, after, NULL});
+}
+
 /* Keys are added before others are removed, because a table of dotted keys disappears with its last key. */
 static int patch_table(struct editor *editor, struct difference diff) {
   AUTO_JSON json_t *all = allocated(json_copy(PB_BORROW(diff.after)));
@@ -110,6 +126,12 @@ static int patch_table(struct editor *editor, struct difference diff) {
   json_t *value;
   json_object_foreach(all, key, value) {
     const struct spec_key *known = diff.table ? spec_find_key(diff.table, key) : NULL;
+    if (uses_preferred(editor, known, diff.written)) {
+      if (patch_preferred(editor, known, &diff) < 0)
+        return -1;
+      continue;
+    }
+
     const char *spelling = spelling_of(&diff, key);
     struct difference inner = {json_object_get(diff.written, spelling), json_object_get(diff.before, key), json_object_get(diff.after, key),
                                known ? known->table : NULL};
@@ -162,9 +184,9 @@ static int patch_value(struct editor *editor, const char *key, struct difference
 
   if (diff.table == &spec_volume_table && json_is_string(diff.written) && json_object_size(diff.after) == 2) {
     AUTO_JSON json_t *short_form = allocated(json_sprintf("%s:%s", json_text(diff.after, "source"), json_text(diff.after, "target")));
-    return set_value(editor, key, short_form);
+    return set_value(editor, key, short_form, NULL);
   }
-  return set_value(editor, key, diff.after);
+  return set_value(editor, key, diff.after, diff.table);
 }
 
 /* Removes each shorthand whose meaning changes, and its keys from `before`, so that they are written in full. */
@@ -180,7 +202,7 @@ static int expand_shorthands(struct editor *editor, const json_t *written, json_
 
     if (check_replaceable(editor, shorthand, json_object_get(written, shorthand)) < 0)
       return -1;
-    if (set_value(editor, shorthand, NULL) < 0)
+    if (set_value(editor, shorthand, NULL, NULL) < 0)
       return -1;
 
     json_object_del(before, first);
@@ -210,13 +232,15 @@ static json_t *find_table(struct buf *text, const char *kind, const json_t *spec
   return json_incref(found);
 }
 
-static int append_table(struct buf *text, const char *kind, json_t *spec, struct err *err) {
+static int append_table(struct buf *text, const char *kind, json_t *spec, bool adds_preferred, struct err *err) {
   json_object_del(spec, "project");
   AUTO_JSON json_t *file = allocated(json_pack("{s:[O]}", kind, spec));
 
   if (text->len && text->data[text->len - 1] != '\n')
     buf_add_byte(text, '\n');
-  if (spec_json_to_toml(file, text) < 0)
+
+  int rc = adds_preferred ? spec_file_to_toml(&spec_service_file, file, text) : spec_json_to_toml(file, text);
+  if (rc < 0)
     return err_set(err, ERR_TOO_LARGE, "the file would be larger than %zu bytes", text->cap);
   return 0;
 }
@@ -225,7 +249,7 @@ int spec_patch_apply(struct buf *text, const struct spec_patch *patch, struct er
   const char *kind = patch->is_job ? "job" : "service";
   AUTO_JSON json_t *after = spec_as_written(patch->after);
   if (!patch->before)
-    return append_table(text, kind, after, err);
+    return append_table(text, kind, after, patch->adds_preferred, err);
 
   char index[INDEX_MAX];
   AUTO_JSON json_t *written = find_table(text, kind, patch->before, index, err);
@@ -233,7 +257,12 @@ int spec_patch_apply(struct buf *text, const struct spec_patch *patch, struct er
     return -1;
 
   AUTO_JSON json_t *before = spec_as_written(patch->before);
-  struct editor editor = {.text = text, .path = {kind, index}, .depth = 2, .protects_variables = patch->protects_variables, .err = err};
+  struct editor editor = {.text = text,
+                          .path = {kind, index},
+                          .depth = 2,
+                          .protects_variables = patch->protects_variables,
+                          .adds_preferred = patch->adds_preferred,
+                          .err = err};
   if (expand_shorthands(&editor, written, before, after) < 0)
     return -1;
   return patch_table(&editor, (struct difference){written, before, after, patch->is_job ? &spec_job_table : &spec_service_table});

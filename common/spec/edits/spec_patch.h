@@ -14,6 +14,7 @@ struct spec_patch {
   const json_t *before; /* what the text means now; NULL: the service is appended */
   const json_t *after;
   bool protects_variables; /* fail instead of replacing ${env.X} with a value, which may be confidential */
+  bool adds_preferred;     /* new keys get their preferred spelling, which earlier versions cannot read; existing keys always keep theirs */
 };
 
 /* Changes only the keys that differ. Comments stay. */

@@ -78,7 +78,7 @@ int backup_rules_check_dump_volume(const Model__ServiceSpec *spec, struct err *e
   if (!dump || dump == data)
     return err_set(err, ERR_INVALID, "must be a writable volume of this service other than its data volume");
   if (is_listed_in_exclude(spec->backup, dump))
-    return err_set(err, ERR_INVALID, "the dump would be in no backup: remove %s from `exclude`", PB_STR(dump->source));
+    return err_set(err, ERR_INVALID, "the dump would not be backed up: remove %s from `exclude`", PB_STR(dump->source));
   return 0;
 }
 

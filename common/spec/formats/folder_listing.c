@@ -24,11 +24,11 @@ static int add_path(struct walk *w, char *path, unsigned depth, struct err *err)
   bool is_folder = file->facts.kind == FILE_KIND_FOLDER && !file->link;
   listing->folders += is_folder;
   if (listing->count - listing->folders > LISTING_MAX || listing->folders > LISTING_MAX)
-    return err_set(err, ERR_TOO_LARGE, "more than %d %s", LISTING_MAX, is_folder ? "folders" : "files");
+    return err_set(err, ERR_TOO_LARGE, "more than %d %s", LISTING_MAX, is_folder ? "directories" : "files");
   if (!is_folder)
     return 0;
   if (depth > DEPTH_MAX)
-    return err_set(err, ERR_TOO_LARGE, "%s: directories nest deeper than %d", file->below, DEPTH_MAX);
+    return err_set(err, ERR_TOO_LARGE, "%s: directories are nested more than %d levels deep", file->below, DEPTH_MAX);
   char **names;
   size_t count;
   if (w->source->list(w->source, path, &names, &count, err) < 0)

@@ -85,8 +85,8 @@ static void add_line(const char *dir, const char *path, unsigned depth, struct b
   project_of(path, depth, project);
   snprintf(target, sizeof target, "%s/services/%s/service.toml", dir, project);
   bool is_toml = has_suffix(path, ".toml") || has_suffix(path, ".tml") || has_suffix(path, ".toml.txt");
-  const char *advice = access(target, F_OK) == 0 ? "move its services into" : is_toml ? "rename it to" : "write it as TOML in";
-  buf_printf(to, "%s is not read: %s services/%s/service.toml\n", path, advice, project);
+  const char *advice = access(target, F_OK) == 0 ? "move its services into" : is_toml ? "rename it to" : "convert it to TOML in";
+  buf_printf(to, "%s is ignored: %s services/%s/service.toml\n", path, advice, project);
 }
 
 /* service.staging.toml, for deploys of that environment. */
@@ -129,6 +129,6 @@ size_t misplaced_files_find(const char *dir, const struct spec_set *set, struct 
   if (walk)
     fts_close(walk);
   if (count > LINES_MAX)
-    buf_printf(to, "%zu more files are not read\n", count - LINES_MAX);
+    buf_printf(to, "%zu more files are ignored\n", count - LINES_MAX);
   return count;
 }

@@ -51,7 +51,7 @@ static bool is_meant(struct infra *in, const char *project, const struct file_so
   if (!meant)
     json_array_append_new(in->set->notes,
                           json_pack("{s:s, s:o, s:s, s:s, s:s, s:b}", "project", project, "file", json_sprintf("services/%s/%s", project, file),
-                                    "key", "services", "meaning", "the file is not read, since a service.toml is beside it", "advice",
+                                    "key", "services", "meaning", "the file is ignored because its directory also has a service.toml", "advice",
                                     "to deploy both, add the line `x-orca: {}` to it", "left_out", true));
   return meant;
 }
@@ -66,9 +66,9 @@ static void read_compose(struct infra *in, const char *name, struct spec_faults 
   const struct compose_input input = {.source = &folder.source, .shown = shown, .name = name, .environment = in->variables, .layer = in->environment};
   if (file && (in->files.source->describe(in->files.source, shown, &facts, NULL) < 0 || facts.kind == FILE_KIND_LINK)) {
     if (file_source_kind(&folder.source, "service.toml") == FILE_KIND_ABSENT)
-      spec_fault_add(faults, shown, 0, 0, "", "a project with a Compose file must be a folder, not a symbolic link");
+      spec_fault_add(faults, shown, 0, 0, "", "a project with a Compose file must be a directory, not a symbolic link");
   } else if (file && !spec_name_valid(name)) {
-    spec_fault_add(faults, shown, 0, 0, "", "the folder names a project: it %s", spec_check_name(name));
+    spec_fault_add(faults, shown, 0, 0, "", "the directory name is used as the project name, and %s", spec_check_name(name));
   } else if (file && is_meant(in, name, &folder.source, file)) {
     import_compose_into_set(&input, false, &in->files, &has_layer, faults);
   }
@@ -92,7 +92,7 @@ static void read_project(struct infra *in, const char *name, struct spec_faults 
     buf_add_str(&text, draft);
 
   if (!spec_name_valid(name)) {
-    spec_fault_add(faults, path, 0, 0, "", "the folder names a project: it %s", spec_check_name(name));
+    spec_fault_add(faults, path, 0, 0, "", "the directory name is used as the project name, and %s", spec_check_name(name));
   } else if (!draft && spec_read_file(in->dir_fd, path, &text, &err) < 0) {
     spec_fault_add(faults, "", 0, 0, "", "%s", err.msg); /* which names the file */
   } else {
@@ -179,7 +179,7 @@ static int read_directory(const char *dir, const char *environment, const json_t
   free_strings(names, count);
   folder_source_close(&folder);
   if (rc == 0 && *environment && !spec_name_valid(environment))
-    rc = err_set(err, ERR_INVALID, "an environment's name %s", spec_check_name(environment));
+    rc = err_set(err, ERR_INVALID, "the environment name %s", spec_check_name(environment));
   else if (rc == 0 && *environment && !in.layers) /* a misspelled name would deploy the files as they are */
     rc = err_set(err, ERR_NOT_FOUND, "no project has a file services/PROJECT/service.%s.toml or compose.%s.yaml", environment, environment);
   if (rc == 0)
@@ -222,7 +222,7 @@ json_t *spec_read_encrypted(const char *dir, const struct spec_set *set, struct 
     struct buf text = BUF_INIT(SPEC_ENCRYPTED_MAX);
     rc = spec_read_file(dir_fd, path, &text, err);
     if (rc == 0 && json_object_set_new(all, project, json_string(buf_str(&text))) < 0)
-      rc = err_set(err, ERR_INVALID, "%s: encrypt it as text: `age --armor`", path);
+      rc = err_set(err, ERR_INVALID, "%s: must be ASCII-armored: encrypt it with `age --armor`", path);
     buf_free(&text);
   }
   if (dir_fd >= 0)

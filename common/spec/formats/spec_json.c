@@ -172,7 +172,7 @@ static uint8_t *base64_bytes(const char *text, size_t len, size_t max, size_t *r
 
 static void read_files(struct spec_reader *r, const struct toml_value *files, struct spec_set *set) {
   if (files->type != TOML_TABLE) {
-    spec_fault(r, files, "expected an object of SHA-256: base64");
+    spec_fault(r, files, "expected an object that maps SHA-256 checksums to base64 content");
     return;
   }
   size_t all = 0; /* without parts: orca-git, whose deploys alone can be larger, puts the services before the files */
@@ -190,9 +190,9 @@ static void read_files(struct spec_reader *r, const struct toml_value *files, st
     if (!content)
       spec_fault(r, v, "must be base64 of at most %d bytes", SPEC_FILE_MAX);
     else if (len > SPEC_FILE_MAX || (!json_object_get(parts, hex) && (all += len) > SPEC_DEPLOY_FILES_MAX))
-      spec_fault(r, v, "larger than %d bytes, or %d bytes of files in all", SPEC_FILE_MAX, SPEC_DEPLOY_FILES_MAX);
+      spec_fault(r, v, "exceeds the limit of %d bytes per file or %d bytes in total", SPEC_FILE_MAX, SPEC_DEPLOY_FILES_MAX);
     else if (strcmp(hex, e->key) != 0)
-      spec_fault(r, v, "the content's SHA-256 is another one");
+      spec_fault(r, v, "the content does not match its SHA-256 checksum");
     else {
       spec_set_add_file(set, hex, content, len);
       content = NULL;
@@ -264,7 +264,7 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
     } else if (strcmp(e->key, "files_ahead") == 0 && e->value->type == TOML_BOOL) {
       set->files_ahead = e->value->boolean;
     } else {
-      spec_fault(r, e->value, "unknown key: known are services, jobs, cluster, files, compose, secrets, initial_secrets");
+      spec_fault(r, e->value, "unknown key: valid keys are services, jobs, cluster, files, compose, secrets, initial_secrets");
     }
     spec_path_pop(r, mark);
   }

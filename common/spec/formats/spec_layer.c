@@ -1,6 +1,7 @@
 /* An environment's service.ENVIRONMENT.toml on top of service.toml. */
 #include <string.h>
 
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/spec_table.h"
 
 const char *spec_layer_file(const struct spec_reader *r, unsigned *line) {
@@ -21,13 +22,35 @@ static void mark(struct toml_value *value) {
   }
 }
 
+static const struct spec_table *table_of(const struct spec_table *table, const char *name) {
+  if (!table)
+    return NULL;
+
+  const char *same = spec_same_key(table, name);
+  const struct spec_key *key = spec_find_key(table, same ? same : name);
+  return key ? key->table : NULL;
+}
+
+/* An overlay replaces a key in either spelling. A file with both spellings keeps them, so that the reader reports it. */
+static void adopt_spelling(const struct spec_table *table, struct toml_value *to, const struct toml_value *from, const char *key) {
+  const char *other = spec_other_spelling(table, key);
+  if (!other || toml_get(from, other) || toml_get(to, key))
+    return;
+
+  struct toml_entry *old = toml_find(to, other, strlen(other));
+  if (old)
+    toml_rename(to, old, key);
+}
+
 /* Tables are merged; everything else, arrays too, is replaced. */
-static void merge_table(struct toml_doc *doc, struct toml_value *to, const struct toml_value *from) {
+static void merge_table(struct toml_doc *doc, const struct spec_table *table, struct toml_value *to, const struct toml_value *from) {
   for (size_t i = 0; i < from->table.count; i++) {
     const struct toml_entry *e = &from->table.entries[i];
+    adopt_spelling(table, to, from, e->key);
+
     struct toml_entry *old = toml_find(to, e->key, e->key_len);
     if (old && old->value->type == TOML_TABLE && e->value->type == TOML_TABLE) {
-      merge_table(doc, old->value, e->value);
+      merge_table(doc, table_of(table, e->key), old->value, e->value);
       continue;
     }
     if (!old)
@@ -61,13 +84,13 @@ void spec_layer_merge(struct spec_reader *r, struct toml_doc *doc, struct toml_d
       continue;
     }
     if (e->value->type != TOML_ARRAY || list->value->type != TOML_ARRAY) {
-      spec_fault(r, e->value, "expected an array of tables, as in the file that it changes: write [[%s]]", e->key);
+      spec_fault(r, e->value, "expected an array of tables, as in the base file: use [[%s]]", e->key);
       continue;
     }
     for (size_t i = 0; i < e->value->array.count; i++) {
       struct toml_value *item = e->value->array.items[i], *base = item->type == TOML_TABLE ? named(list->value, item) : NULL;
       if (base)
-        merge_table(doc, base, item);
+        merge_table(doc, table_of(&spec_service_file, e->key), base, item);
       else
         toml_array_add(doc, list->value, item);
     }

@@ -10,6 +10,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/nearest.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec_units.h"
 
@@ -178,16 +179,16 @@ static bool refs_ok(struct spec_reader *r, const struct spec_key *key, const str
     bool word = secret ? spec_secret_name_valid(name + 8, len - 8)
                        : env && strspn(name + 4, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_") == len - 4;
     if (!word) {
-      spec_fault(r, value, "`%.*s` is neither ${env.NAME} nor ${secrets.NAME}; a literal ${ is written $${", end && len < 60 ? (int)len + 3 : 12, p);
+      spec_fault(r, value, "`%.*s` is neither ${env.NAME} nor ${secrets.NAME}; use $${ for a literal ${", end && len < 60 ? (int)len + 3 : 12, p);
       return false;
     }
     if (env && r->resolved) {
-      spec_fault(r, value, "%.*s is not filled in: orcactl does that, from its environment", (int)(len < 100 ? len + 3 : 100), p);
+      spec_fault(r, value, "%.*s is unresolved: only orcactl substitutes environment variables", (int)(len < 100 ? len + 3 : 100), p);
       return false;
     }
     if (secret && !(key->flags & SPEC_SECRETS)) {
       spec_fault(r, value,
-                 "%.*s is not for here: a secret stands in `env`, `command`, `entrypoint` or a probe's `exec`, or is named in `secret_files`",
+                 "%.*s is not allowed here: use secrets in `env`, `command`, `entrypoint` or a probe's `exec`, or list them in `secret_files`",
                  (int)(len < 100 ? len + 3 : 100), p);
       return false;
     }
@@ -265,7 +266,9 @@ static void read_choice(struct spec_reader *r, const struct spec_key *key, const
 }
 
 void spec_print_bound(const struct spec_key *key, int64_t bound, char out[32]) {
-  if (key->kind == SPEC_DURATION)
+  if (key->kind == SPEC_DURATION && key->unit_ms == SPEC_DAY_MS)
+    snprintf(out, 32, "%lldd", (long long)(bound / SPEC_DAY_MS));
+  else if (key->kind == SPEC_DURATION)
     spec_print_duration((uint64_t)bound, out);
   else if (key->kind == SPEC_SIZE)
     spec_print_size((uint64_t)bound, out);
@@ -309,7 +312,7 @@ static void read_number(struct spec_reader *r, const struct spec_key *key, const
     break;
   case SPEC_DURATION:
     if (value->type != TOML_STRING) {
-      expected(r, value, "a duration like \"30s\"");
+      expected(r, value, key->unit_ms == SPEC_DAY_MS ? "a duration like \"14d\"" : "a duration like \"30s\"");
       return;
     }
     if (spec_parse_duration(value->string.data, &v, &err) < 0) {
@@ -335,8 +338,15 @@ static void read_number(struct spec_reader *r, const struct spec_key *key, const
     }
     v = (uint64_t)value->integer;
   }
-  if (key->kind == SPEC_BOOL || in_range(r, key, value, (int64_t)v))
-    put_number(table, key, target, v);
+  if (key->kind != SPEC_BOOL && !in_range(r, key, value, (int64_t)v))
+    return;
+
+  uint64_t unit = key->kind == SPEC_DURATION && key->unit_ms ? key->unit_ms : 1;
+  if (v % unit) {
+    spec_fault(r, value, "must be a whole number of %s", spec_unit_name(key));
+    return;
+  }
+  put_number(table, key, target, v / unit);
 }
 
 void spec_read_items(struct spec_reader *r, const struct spec_key *key, const struct toml_value *array, void *target, spec_read_fn *read) {
@@ -358,7 +368,7 @@ static void write_apart(struct spec_reader *r, const struct toml_value *value) {
   if (buf_failed(&list) || strpbrk(value->string.data, "\"'\\"))
     expected(r, value, "an array of strings like [\"a\", \"b\"]");
   else
-    spec_fault(r, value, "expected an array of strings: write [%s]", buf_str(&list));
+    spec_fault(r, value, "expected an array of strings: use [%s]", buf_str(&list));
   buf_free(&list);
 }
 
@@ -489,7 +499,7 @@ void spec_read_key(struct spec_reader *r, const struct spec_key *key, const stru
 
 const struct spec_key *spec_find_key(const struct spec_table *table, const char *name) {
   for (size_t i = 0; i < table->count; i++)
-    if (strcmp(table->keys[i].name, name) == 0)
+    if (strcmp(table->keys[i].name, name) == 0 || (table->keys[i].preferred && strcmp(table->keys[i].preferred, name) == 0))
       return &table->keys[i];
   return NULL;
 }
@@ -501,11 +511,22 @@ static const char *key_name(const void *list, size_t i) {
   return i < table->count ? table->keys[i].name : NULL;
 }
 
+static const char *preferred_name(const void *list, size_t i) {
+  const char *name = key_name(list, i);
+  const char *preferred = name ? spec_other_spelling(list, name) : NULL;
+  return preferred ? preferred : name;
+}
+
+static const char *nearest_key(const struct spec_table *table, const char *typed) {
+  const char *near = nearest_word(typed, preferred_name, table);
+  return near ? near : nearest_word(typed, key_name, table);
+}
+
 static void unknown_key(struct spec_reader *r, const struct spec_table *table, const struct toml_entry *e) {
   bool whole = strlen(e->key) == e->key_len;
   if (whole && spec_advise(r, table, e))
     return;
-  const char *near = whole ? nearest_word(e->key, key_name, table) : NULL;
+  const char *near = whole ? nearest_key(table, e->key) : NULL;
   if (near) {
     key_fault(r, e, "unknown key: did you mean `%s`?", near);
     return;
@@ -513,7 +534,7 @@ static void unknown_key(struct spec_reader *r, const struct spec_table *table, c
   for (size_t i = 0; whole && i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
     if (key->kind == SPEC_TABLE && key->table && spec_find_key(key->table, e->key)) {
-      key_fault(r, e, "unknown key: `%s` belongs into `%s`", e->key, key->name);
+      key_fault(r, e, "unknown key: `%s` belongs in `%s`", e->key, key->name);
       return;
     }
   }
@@ -530,6 +551,11 @@ static void rename_synonyms(const struct spec_table *table, const struct toml_va
   }
 }
 
+static void read_entry(struct spec_reader *r, const struct spec_key *key, const struct toml_entry *e, const struct spec_table *table, void *target) {
+  const struct spec_key spelled = strcmp(e->key, key->name) == 0 ? *key : spec_preferred_key(key, NULL);
+  spec_read_key(r, &spelled, e->value, table, target);
+}
+
 void spec_read_table(struct spec_reader *r, const struct spec_table *table, const struct toml_value *value, void *target) {
   size_t in_table = r->path.len;
   rename_synonyms(table, value);
@@ -541,15 +567,16 @@ void spec_read_table(struct spec_reader *r, const struct spec_table *table, cons
       unknown_key(r, table, e);
     else if (key->flags & spec_without(table))
       key_fault(r, e, "%s",
-                key->flags & SPEC_OF_JOB ? "is of a [[job]], which runs to its end; this is a [[service]]"
-                                         : "is of a [[service]], which goes on running; this is a [[job]]");
+                key->flags & SPEC_OF_JOB ? "is only valid in a [[job]], not in a [[service]]" : "is only valid in a [[service]], not in a [[job]]");
+    else if (key->preferred && strcmp(e->key, key->name) == 0 && toml_get(value, key->preferred))
+      key_fault(r, e, "is an alias of `%s`: set only one of them", key->preferred);
     else
-      spec_read_key(r, key, e->value, table, target);
+      read_entry(r, key, e, table, target);
     spec_path_pop(r, in_table);
   }
   for (size_t i = 0; i < table->count && !r->partial; i++)
     if (table->keys[i].flags & SPEC_REQUIRED && !(table->keys[i].flags & spec_without(table)) && !toml_get(value, table->keys[i].name))
-      spec_fault(r, value, "`%s` is missing%s%s", table->keys[i].name, table->keys[i].instead ? ": write " : "",
+      spec_fault(r, value, "`%s` is missing%s%s", table->keys[i].name, table->keys[i].instead ? ": set " : "",
                  table->keys[i].instead ? table->keys[i].instead : "");
   if (table->finish)
     table->finish(r, value, target);

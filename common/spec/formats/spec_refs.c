@@ -15,7 +15,7 @@ int spec_unescape(const char *value, struct buf *to, struct err *err) {
       buf_add_str(to, "${");
       p += 2;
     } else if (p[0] == '$' && p[1] == '{') {
-      return err_set(err, ERR_UNPROCESSABLE, "an unresolved ${ is left");
+      return err_set(err, ERR_UNPROCESSABLE, "unresolved ${ reference");
     } else {
       buf_add_byte(to, (uint8_t)*p);
     }
@@ -111,13 +111,13 @@ static void resolve_string(struct resolver *s, struct toml_value *v) {
     if (found) {
       add_literal(&out, found, end[1]);
     } else {
-      spec_fault(s->reader, v, "the environment has no variable %s", name);
+      spec_fault(s->reader, v, "environment variable %s is not set", name);
       ok = false;
     }
     p = end + 1;
   }
   if (buf_failed(&out)) {
-    spec_fault(s->reader, v, "longer than %u bytes once its variables are filled in", VALUE_MAX);
+    spec_fault(s->reader, v, "exceeds %u bytes after variable substitution", VALUE_MAX);
   } else if (ok) {
     v->string = toml_new_string(s->doc, buf_str(&out), out.len)->string;
   }

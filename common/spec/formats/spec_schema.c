@@ -1,12 +1,11 @@
-/* JSON Schema (2020-12) and the reference of docs/, both read off the table. */
+/* JSON Schema (2020-12), generated from the table of keys. */
 #include "common/spec/spec.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/spec_table.h"
-
-/* ---- JSON Schema ---- */
 
 static json_t *table_schema(const struct spec_table *table);
 
@@ -67,7 +66,9 @@ static json_t *key_schema(const struct spec_key *key) {
     if (v)
       json_object_set_new(s, "default", v);
   }
-  if (key->help)
+  if (key->unit_ms && key->preferred)
+    json_object_set_new(s, "description", json_sprintf("%s In %s.", key->help, spec_unit_name(key)));
+  else if (key->help)
     json_object_set_new(s, "description", json_string(key->help));
   return s;
 }
@@ -79,6 +80,10 @@ static json_t *table_schema(const struct spec_table *table) {
     if (key->flags & spec_without(table))
       continue;
     json_object_set_new(properties, key->name, key_schema(key));
+    if (key->preferred) {
+      const struct spec_key preferred = spec_preferred_key(key, NULL); /* a client that fills in defaults must not set both */
+      json_object_set_new(properties, preferred.name, key_schema(&preferred));
+    }
     if (key->flags & SPEC_REQUIRED)
       json_array_append_new(required, json_string(key->name));
   }
@@ -102,114 +107,4 @@ json_t *spec_json_schema_job(void) {
 
 json_t *spec_json_schema_cluster(void) {
   return table_schema(&spec_cluster_file);
-}
-
-/* ---- the reference ---- */
-
-static const char *type_text(const struct spec_key *key) {
-  switch (key->kind) {
-  case SPEC_STRING:
-    return "string";
-  case SPEC_INTEGER:
-    return key->choices ? "integer or word" : "integer";
-  case SPEC_CPU:
-    return "number";
-  case SPEC_BOOL:
-    return "true or false";
-  case SPEC_DURATION:
-    return "duration";
-  case SPEC_SIZE:
-    return "size";
-  case SPEC_CHOICE:
-    return "one of";
-  case SPEC_STRINGS:
-    return key->max ? "integers" : "strings";
-  case SPEC_MAP:
-    return key->max ? "table of limits" : "table of strings";
-  case SPEC_TABLE:
-    return "table";
-  case SPEC_TABLES:
-    return "tables";
-  }
-  return "";
-}
-
-static void print_range(const struct spec_key *key, struct buf *to) {
-  char low[32], high[32];
-  if (key->kind == SPEC_CHOICE) {
-    for (const struct spec_choice *c = key->choices; c->text; c++)
-      if (!c->alias)
-        buf_printf(to, "%s `\"%s\"`%s", c == key->choices ? "" : ",", c->text, c->later ? " (not yet)" : "");
-    return;
-  }
-  if (!key->max || key->kind == SPEC_MAP)
-    return;
-  spec_print_bound(key, key->min, low);
-  spec_print_bound(key, key->max, high);
-  buf_printf(to, ", %s to %s", low, high);
-}
-
-/* A bar would end the cell. */
-static void print_cell(const char *text, struct buf *to) {
-  for (; *text; text++)
-    buf_printf(to, *text == '|' ? "\\%c" : "%c", *text);
-}
-
-/* Tables that several others have stand at the first. */
-static bool is_printed(const struct spec_table *table, struct buf *to) {
-  char heading[128];
-  snprintf(heading, sizeof heading, "\n### `%s`\n", table->heading);
-  return strstr(buf_str(to), heading);
-}
-
-/* A job's tables are those of a service, and stand there. */
-static void print_keys(const struct spec_table *table, struct buf *to) {
-  bool is_job = table == &spec_job_table;
-  buf_printf(to, "\n### `%s`\n\n%s\n\n| key | type | default | |\n|---|---|---|---|\n", table->heading, table->help);
-  for (size_t i = 0; i < table->count; i++) {
-    const struct spec_key *key = &table->keys[i];
-    if (key->flags & spec_without(table))
-      continue;
-    buf_printf(to, "| `%s` | %s", key->name, type_text(key));
-    print_range(key, to);
-    const char *d = key->otherwise;
-    if (key->flags & SPEC_REQUIRED)
-      buf_add_str(to, " | **required** | ");
-    else if (!d)
-      buf_add_str(to, " | | ");
-    else if (*d == '(')
-      buf_printf(to, " | %.*s | ", (int)strlen(d) - 2, d + 1);
-    else
-      buf_printf(to, " | `%s` | ", d);
-    print_cell(key->help ? key->help : "", to);
-    if (spec_reach_text(key->reaches))
-      buf_printf(to, " *Reaches %s.*", spec_reach_text(key->reaches));
-    buf_add_str(to, " |\n");
-  }
-  for (size_t i = 0; i < table->count && !is_job; i++)
-    if (table->keys[i].table && !(table->keys[i].flags & (SPEC_SHORT | spec_without(table))) && !is_printed(table->keys[i].table, to))
-      print_keys(table->keys[i].table, to);
-}
-
-static void print_file(const struct spec_table *file, struct buf *to) {
-  buf_printf(to, "\n## %s\n\n%s\n", file->heading, file->help);
-  for (size_t i = 0; i < file->count; i++)
-    print_keys(file->keys[i].table, to);
-}
-
-int spec_reference_markdown(struct buf *to) {
-  buf_add_str(
-      to,
-      "# Reference: service.toml, cluster.toml, node.toml\n\n"
-      "Made by `make docs` from the table that the programs read by: change it there, not here. [examples/every-key](../../examples/every-key) "
-      "has each supported key once, in files that the tests read.\n\n"
-      "TOML 1.0, UTF-8. Every fault of a file is reported with its line and column; unknown keys are faults. "
-      "Keys of Docker Compose that mean the same (`environment`, `restart = \"unless-stopped\"`) are read too; for the others the fault says what to "
-      "write. "
-      "Durations are written `\"500ms\"`, `\"30s\"`, `\"5m\"`, `\"1h30m\"`; sizes `\"512Mi\"`, `\"1.5Gi\"`, `\"512M\"` or as bytes. "
-      "Keys marked *reaches* go beyond their project: [security.md](../cluster/security.md#what-a-spec-reaches) says who may use them.\n");
-  print_file(&spec_service_file, to);
-  print_file(&spec_cluster_file, to);
-  print_file(&spec_node_file, to);
-  return buf_failed(to) ? -1 : 0;
 }

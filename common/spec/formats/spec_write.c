@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/keys/spec_keys.h"
 
 static uint64_t number_of(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd) {
@@ -129,6 +130,7 @@ int spec_service_to_toml(const Model__ServiceSpec *spec, struct buf *to) {
   const char *kind = spec->job ? "job" : "service";
   toml_array_add(doc, array, spec_write_table(doc, spec_table_of(spec), &spec->base));
   toml_table_add(doc, toml_root(doc), kind, strlen(kind), array);
+  spec_prefer_spellings(doc, &spec_service_file, toml_root(doc));
   int rc = toml_print(toml_root(doc), to);
   toml_free(doc);
   return rc;
@@ -136,7 +138,9 @@ int spec_service_to_toml(const Model__ServiceSpec *spec, struct buf *to) {
 
 int spec_cluster_to_toml(const Model__ClusterSpec *cluster, struct buf *to) {
   struct toml_doc *doc = toml_doc_new();
-  int rc = toml_print(spec_write_table(doc, &spec_cluster_file, &cluster->base), to);
+  struct toml_value *tree = spec_write_table(doc, &spec_cluster_file, &cluster->base);
+  spec_prefer_spellings(doc, &spec_cluster_file, tree);
+  int rc = toml_print(tree, to);
   toml_free(doc);
   return rc;
 }

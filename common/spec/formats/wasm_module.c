@@ -11,7 +11,7 @@
 const char *spec_wasm_check(const uint8_t *binary, size_t len) {
   static const uint8_t module[] = {0, 'a', 's', 'm', 1, 0, 0, 0}, component[] = {0, 'a', 's', 'm', 0x0d, 0, 1, 0};
   bool known = len >= sizeof module && (memcmp(binary, module, sizeof module) == 0 || memcmp(binary, component, sizeof component) == 0);
-  return known ? NULL : "is no WebAssembly module: it does not begin with \\0asm and the version of a module or component";
+  return known ? NULL : "is not a WebAssembly module: it must start with \\0asm and a module or component version";
 }
 
 const Model__Mount *spec_wasm_mount(const Model__ServiceSpec *spec) {
@@ -37,7 +37,8 @@ static int add_module(struct spec_set *set, Model__ServiceSpec *spec, const stru
   crypto_sha256(binary->data, binary->len, hash);
   crypto_hex(hash, sizeof hash, hex);
   if (spec->module_sha256 && strcmp(hex, spec->module_sha256) != 0)
-    return err_set(err, ERR_UNPROCESSABLE, "%s has the SHA-256 %s, not that of module_sha256: it was changed, or is another file", spec->module, hex);
+    return err_set(err, ERR_UNPROCESSABLE, "%s has SHA-256 %s, which does not match module_sha256: check the URL and the checksum", spec->module,
+                   hex);
   if (wrong)
     return err_set(err, ERR_UNPROCESSABLE, "%s %s", spec->module, wrong);
   Model__Mount *mount = pb_new(&model__mount__descriptor);

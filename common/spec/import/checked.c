@@ -71,7 +71,7 @@ bool keep_accepted(struct mapping *m) {
       const struct tree_node at = {.file = &(struct tree_file){json_text(place, "file"), "."}, .line = (unsigned)json_int(place, "line")};
       stuck = !remove_path(m->out, path) || round == ROUNDS_MAX - 1;
       note_left_out(m, &at, *path ? path : "service", fault->message,
-                    stuck ? "the service was left out: correct this, and import again" : "it was left out");
+                    stuck ? "the service was skipped: fix this error and import again" : "it was ignored");
     }
     spec_set_free(&set);
     spec_faults_free(&faults);

@@ -65,16 +65,16 @@ void map_coolify_addresses(struct mapping *m) {
     if (!is_first_time(m->im, say(m, "address %s %s", address.name, path)) && !json_object_get(m->out, "domains"))
       continue; /* an earlier service has it */
     if (port && address.port && port != address.port) {
-      note_left_out(m, e->value, "environment", say(m, "%s: all domains of a service lead to one port, here %lld", e->key, (long long)port),
-                    "publish the other one in `ports`");
+      note_left_out(m, e->value, "environment", say(m, "%s: all of a service's domains route to the same port (%lld)", e->key, (long long)port),
+                    "publish the other port in `ports`");
       continue;
     }
     if (address.port)
       put(m, "port", json_integer(address.port));
     if (!domain && is_first_time(m->im, say(m, "domain %s", address.name)))
-      note_changed(m, e->value, "environment", say(m, "%s asks Coolify for a domain, and the service has none yet", e->key),
-                   m->im->compose.input->lenient ? "write domain = \"NAME.example.com\""
-                                                 : say(m, "write SERVICE_FQDN_%s=NAME.example.com into .env", address.name));
+      note_changed(m, e->value, "environment", say(m, "%s requests a domain from Coolify, but the service has none yet", e->key),
+                   m->im->compose.input->lenient ? "use domain = \"NAME.example.com\""
+                                                 : say(m, "add SERVICE_FQDN_%s=NAME.example.com to .env", address.name));
     if (domain)
       put_item_once(m, "domains", json_string(domain));
     if (domain && *path) {

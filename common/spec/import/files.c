@@ -64,7 +64,7 @@ static bool map_owner_and_mode(struct mapping *m, const char *section, const str
   bool owned = take_text(m, item, "uid") != NULL;
   if ((take_text(m, item, "gid") || owned || !(mode & 04)) && !is_file)
     note_changed(m, item, section, "every user in the container can read this file",
-                 "`secret_files_user` and `secret_files_mode` narrow that for secrets");
+                 "restrict access to secrets with `secret_files_user` and `secret_files_mode`");
   m->at = item;
   return mode & 0100;
 }
@@ -75,12 +75,12 @@ static void map_config(struct mapping *m, const struct tree_node *item) {
   const char *file = take_text(m, config, "file");
   bool executable = map_owner_and_mode(m, "configs", item, file), template = false;
   if (!name || (!file && !content)) {
-    note_refused(m, item, "configs", say(m, "the content of %s is not in the file", name ? name : "this"), "give it a `file` or a `content`");
+    note_refused(m, item, "configs", say(m, "the Compose file does not define the content of %s", name ? name : "this"), "set `file` or `content`");
     return;
   }
   target = tree_take(&m->im->tree, path_join("/", target ? target : name));
   if (file && file_source_kind(m->im->compose.input->source, file) == FILE_KIND_ABSENT) {
-    note_refused(m, config, "configs", say(m, "%s cannot be read", compose_shown(&m->im->compose, file)), "put it into the project's folder");
+    note_refused(m, config, "configs", say(m, "%s cannot be read", compose_shown(&m->im->compose, file)), "move it into the project directory");
   } else if (file) {
     put_shipped(m, ship_path(m->im, file), target, false);
   } else {
@@ -102,8 +102,8 @@ static const char *secret_value(struct mapping *m, const struct tree_node *secre
   json_t *valid = rc == 0 && !memchr(buf_str(&text), 0, text.len) ? json_string(buf_str(&text)) : NULL;
   const char *value = tree_take_buf(&m->im->tree, &text);
   if (!valid && is_first_time(m->im, say(m, "secret %s", file)))
-    note_changed(m, secret, "secrets", say(m, "%s, so the project's secret stands for it", rc < 0 ? err.msg : say(m, "%s is no text", file)),
-                 "set it by `orcactl secrets set`");
+    note_changed(m, secret, "secrets", say(m, "%s, so the project secret is used instead", rc < 0 ? err.msg : say(m, "%s is not a text file", file)),
+                 "set it with `orcactl secrets set`");
   json_decref(valid);
   return valid ? value : NULL;
 }

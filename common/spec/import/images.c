@@ -11,7 +11,7 @@ static void put_repository(struct mapping *m, const char *url) {
   if (branch)
     put_in(m, "build", "branch", json_stringn(url + len + 1, branch));
   else
-    note_changed(m, m->at, "build", "the branch `main` is built", "name another one after # in the address");
+    note_changed(m, m->at, "build", "the branch `main` is built", "to build another branch, append #BRANCH to the URL");
   if (url[len] && url[len + 1 + branch] && url[len + 2 + branch])
     put_in(m, "build", "context", json_string(url + len + 2 + branch));
 }
@@ -25,7 +25,8 @@ static void put_folder(struct mapping *m, const char *context, const char *docke
     struct file_facts facts;
     char *located = source->locate && source->describe(source, file, &facts, NULL) == 0 ? source->locate(source, ".") : NULL;
     if (!located) {
-      note_refused(m, m->at, "build", "its files are outside of the project's folder", "move them there, or name their repository as `context`");
+      note_refused(m, m->at, "build", "the build files are outside the project directory",
+                   "move them into the project, or set `context` to their repository URL");
       return;
     }
     const char *project = tree_take(tree, located);
@@ -64,7 +65,7 @@ static void map_build(struct mapping *m, const struct tree_node *build) {
     if (name && strcmp(name, id) == 0)
       json_array_append_new(secrets, json_string(name));
     else if (name)
-      note_refused(m, e->value, "build.secrets", say(m, "another secret has the name %s", id), "give this one another `target`");
+      note_refused(m, e->value, "build.secrets", say(m, "another secret is already named %s", id), "use a different `target`");
   }
   put_in(m, "build", "secrets", json_array_size(secrets) ? json_incref(secrets) : NULL);
   json_decref(args);
@@ -94,7 +95,7 @@ static void map_pull(struct mapping *m, bool is_built) {
   } else {
     put(m, "pull", json_string("always"));
     take(m, m->service, "pull_refresh_after");
-    note_changed(m, m->at, "pull_policy", "the image is pulled at every deploy", "[service.update] looks for new versions between deploys");
+    note_changed(m, m->at, "pull_policy", "the image is pulled at every deploy", "use [service.update] to check for new versions between deploys");
   }
 }
 
@@ -113,8 +114,8 @@ void map_image(struct mapping *m) {
   bool has_sources = build_has_sources(m, build);
   if (build && named && (!has_sources || sidecar_host(m->im, m->there))) {
     note_changed(m, build, "build",
-                 has_sources ? "a sidecar is not built, so its image is pulled" : "its Dockerfile is not there, so the image is pulled",
-                 "leave `build` out if that is meant");
+                 has_sources ? "sidecars cannot be built, so the image is pulled" : "the Dockerfile does not exist, so the image is pulled",
+                 "remove `build` if this is intended");
     tree_each(e, build) e->taken = true;
     build = NULL;
   }

@@ -36,7 +36,7 @@ static void add_domain(struct routing *r, const char *text) {
   if (strchr(domain, '.'))
     tree_set(&r->m->im->tree, r->domains, domain, r->m->at);
   else
-    note_left_out(r->m, r->m->at, "labels", say(r->m, "\"%s\" is no domain", domain), "write one like app.example.com");
+    note_left_out(r->m, r->m->at, "labels", say(r->m, "\"%s\" is not a valid domain", domain), "use a domain like app.example.com");
 }
 
 /* ---- Traefik ---- */
@@ -75,8 +75,8 @@ static void read_setting(struct routing *r, const char *key, const struct tree_n
   } else if (strcasestr(key, "auth.") || begins_with(key, "plugin.") || begins_with(key, "chain.")) {
     r->guard = value;
   } else if (is_first_time(m->im, say(m, "middleware %s %.*s", m->there, (int)strcspn(key, "."), key))) {
-    note_left_out(m, value, "labels", say(m, "Traefik's middleware %.*s was not taken over", (int)strcspn(key, "."), key),
-                  "write [service.proxy]: docs/services/proxy.md has its keys");
+    note_left_out(m, value, "labels", say(m, "Traefik middleware %.*s was not imported", (int)strcspn(key, "."), key),
+                  "configure [service.proxy]: see docs/reference/configuration.md");
   }
 }
 
@@ -139,8 +139,7 @@ static void read_traefik(struct routing *r, const char *key, const struct tree_n
     json_object_set_new(r->proxy, "sticky", json_true());
   } else if ((begins_with(key, "traefik.tcp.") || begins_with(key, "traefik.udp.") || strstr(key, ".frontend.")) &&
              is_first_time(r->m->im, say(r->m, "traefik %s", r->m->there))) {
-    note_left_out(r->m, value, "labels", "rules of Traefik for TCP and UDP, and those of its version 1, were not taken over",
-                  "publish the port, or write `domain`");
+    note_left_out(r->m, value, "labels", "Traefik TCP, UDP and v1 rules were not imported", "publish the port, or set `domain`");
   }
 }
 
@@ -179,9 +178,9 @@ static bool put_routing(struct routing *r) {
   bool served = !r->guard || m->im->compose.input->lenient;
   if (r->guard)
     note_left_out(m, r->guard, "labels",
-                  served ? "this rule of the old proxy was not taken over, and the domain is open without it"
-                         : "this rule of the old proxy has no counterpart, so the service's domains are not served",
-                  served ? "write [service.proxy]: docs/services/proxy.md has its keys" : "write `domain` and `proxy` in x-orca");
+                  served ? "this proxy rule was not imported, so the domain is served without its protection"
+                         : "this proxy rule is not supported, so the service's domains are not served",
+                  served ? "configure [service.proxy]: see docs/reference/configuration.md" : "use `domain` and `proxy` in x-orca");
   put(m, "port", r->port ? json_integer(r->port) : NULL);
   if (!served || !r->domains->count)
     return false;

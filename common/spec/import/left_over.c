@@ -7,31 +7,32 @@ static const struct {
   const char *key; /* the end of its path */
   const char *meaning, *advice;
 } consequences[] = {
-    {"external_links", "containers outside of the project have no names here", "share a network with their project: [[network]] in cluster.toml"},
-    {"post_start", "these commands do not run", "write them into the image's start script"},
-    {"pre_start", "these commands do not run", "write `release` in x-orca, or a service that this one waits for until it has completed"},
-    {"pre_stop", "these commands do not run", "let the program handle its stop signal"},
-    {"ipv4_address", "the container gets another address", "reach the service by its name"},
-    {"ipv6_address", "the container gets another address", "reach the service by its name"},
-    {"cgroup_parent", "the container is in Docker's own cgroup", "write its limits here"},
-    {"blkio_config", "its use of disks is not limited", "leave the key out"},
-    {"storage_opt", "the size of its own files is not limited", "keep data in a volume, which can have a `size`"},
-    {"annotations", "the container does not get them", "write `labels`"},
-    {"use_api_socket", "the container does not get Docker's socket", "mount /var/run/docker.sock"},
-    {"models", "no model is started, and its variables are missing", "run the model's server as a service"},
-    {"propagation", "later mounts below this path are not passed on", "mount the inner path itself"},
-    {"endpoint_mode", "its name leads to the service's address", "`tasks.NAME` gives those of its instances"},
-    {"rollback_config", "a rollback goes like a rollout", "leave the key out"},
-    {"max_replicas_per_node", "instances are spread over nodes, without this limit", "for one on each node, write `mode: global`"},
-    {"build.labels", "the image does not get them", "write LABEL in the Dockerfile"},
-    {"build.tags", "the image is named by the cluster, and pushed to no registry", "leave the key out"},
-    {"build.platforms", "it is built for the architecture of the node that builds", "choose that node by `build.node` in x-orca"},
-    {"build.ssh", "steps of the build have no SSH agent", "pass a key as one of `build.secrets`"},
-    {"build.additional_contexts", "the build does not get these files, and fails if it needs them", "choose a context that has them"},
-    {"build.network", "steps of the build have a network of their own", "leave the key out"},
-    {"build.no_cache", "unchanged steps are not run again", "change a build argument to run them"},
-    {"build.pull", "base images are pulled only when the node lacks them", "name them by exact tags"},
-    {"driver_opts", "the driver does not get these options", "leave the key out"},
+    {"external_links", "names of containers outside the project do not resolve",
+     "share a network with their project using [[network]] in cluster.toml"},
+    {"post_start", "these commands do not run", "add them to the image's entrypoint script"},
+    {"pre_start", "these commands do not run", "use `release` in x-orca, or depend on another service with service_completed_successfully"},
+    {"pre_stop", "these commands do not run", "handle the stop signal in the application"},
+    {"ipv4_address", "the container gets a different IP address", "connect to the service by name"},
+    {"ipv6_address", "the container gets a different IP address", "connect to the service by name"},
+    {"cgroup_parent", "the container runs in Docker's default cgroup", "set resource limits on the service"},
+    {"blkio_config", "disk I/O is not limited", "remove the key"},
+    {"storage_opt", "the size of the container's writable layer is not limited", "keep data in a volume, which can have a `size`"},
+    {"annotations", "they are not applied to the container", "use `labels`"},
+    {"use_api_socket", "the Docker socket is not mounted", "mount /var/run/docker.sock"},
+    {"models", "no model is started, and its variables are missing", "run the model server as a service"},
+    {"propagation", "new mounts under this path are not propagated", "mount the nested path directly"},
+    {"endpoint_mode", "the service name resolves to a virtual IP", "use `tasks.NAME` to resolve the instances' IP addresses"},
+    {"rollback_config", "rollbacks use the same settings as rollouts", "remove the key"},
+    {"max_replicas_per_node", "instances are spread over nodes, without this limit", "use `mode: global` to run one instance per node"},
+    {"build.labels", "they are not applied to the image", "use LABEL in the Dockerfile"},
+    {"build.tags", "the cluster names the image and does not push it to a registry", "remove the key"},
+    {"build.platforms", "the image is built for the build node's architecture", "select the node with `build.node` in x-orca"},
+    {"build.ssh", "build steps have no SSH agent", "pass a key in `build.secrets`"},
+    {"build.additional_contexts", "these files are unavailable to the build, which fails if it needs them", "use a context that contains them"},
+    {"build.network", "build steps use a separate network", "remove the key"},
+    {"build.no_cache", "the build cache is used for unchanged steps", "change a build argument to invalidate the cache"},
+    {"build.pull", "base images are pulled only when the node lacks them", "pin them to exact tags"},
+    {"driver_opts", "these options are not passed to the driver", "remove the key"},
 };
 
 static bool says_nothing(const struct tree_node *value) {
@@ -47,7 +48,7 @@ static void note_key(const struct mapping *m, const char *path, const struct tre
       return;
     }
   }
-  note_left_out(m, value, path, "this key has no counterpart, so Docker's default applies", "leave it out");
+  note_left_out(m, value, path, "this key is not supported, so Docker's default applies", "remove the key");
 }
 
 static void walk(const struct mapping *m, const char *path, const struct tree_node *node) {
@@ -71,5 +72,5 @@ void note_left_over(const struct mapping *m) {
   for (size_t i = 0; i < sizeof sections / sizeof *sections; i++)
     tree_each(e, tree_get(m->im->root, sections[i])) if (e->taken) walk(m, say(m, "%s.%s.", sections[i], e->key), e->value);
   if (tree_count(own))
-    note_changed(m, own, "x-orca", "at the top of the file, it applies to no service", "write it in a service, or name it there by an alias");
+    note_changed(m, own, "x-orca", "has no effect at the top level", "move it into a service, or reference it there with a YAML alias");
 }

@@ -46,8 +46,8 @@ static void put_gpus(struct mapping *m, const struct tree_node *request, const c
   size_t named = tree_count(take(m, request, "device_ids"));
   long count = named ? (long)named : 1;
   if (!compose_integer(take_text(m, request, "count"), 1, 64, &count))
-    note_changed(m, request, key, say(m, "each instance gets %ld of its node's graphics processors, for itself", count),
-                 "write `count`; [[node.gpus]] of cluster.toml lists what a node has");
+    note_changed(m, request, key, say(m, "each instance gets exclusive use of %ld of its node's GPUs", count),
+                 "set `count`, and declare each node's GPUs under [[node.gpus]] in cluster.toml");
   take_all(m, request, "capabilities driver");
   put_in(m, "resources", "gpu", json_pack("{s:i}", "count", (int)count));
 }
@@ -99,8 +99,8 @@ static void add_constraint(struct mapping *m, const struct tree_node *item) {
   } else if (strcmp(key, "node.hostname") == 0) {
     put_in(m, "placement", "node", json_string(value));
   } else {
-    note_left_out(m, item, "deploy", say(m, "the constraint %s has no counterpart, so the service may run on other nodes", text),
-                  "label nodes with `orcactl node label`, and name the label");
+    note_left_out(m, item, "deploy", say(m, "constraint %s is not supported, so the service may run on other nodes", text),
+                  "label nodes with `orcactl node label`, and use a label constraint");
   }
 }
 
@@ -174,9 +174,9 @@ void map_health(struct mapping *m) {
     put_readiness(m, check, command_words(m, words));
     return;
   } else if (first) {
-    note_refused(m, test, "healthcheck", "this test has no command", "begin the list with CMD or CMD-SHELL, and write the command after it");
+    note_refused(m, test, "healthcheck", "this test has no command", "start the list with CMD or CMD-SHELL, followed by the command");
   } else if (tree_count(check) > (size_t)(tree_get(check, "disable") != NULL)) {
-    note_changed(m, check, "healthcheck", "the image's check runs with its own times", "write `test` as well");
+    note_changed(m, check, "healthcheck", "the image's health check uses its own timing settings", "also set `test`");
   }
   take_all(m, check, "interval timeout retries start_period start_interval");
   put(m, "wait_for_ports", m->im->of_compose ? json_string(PORT_WAIT) : NULL);

@@ -34,14 +34,15 @@ static const char *map_network(struct mapping *m, const char *key, bool *ret_int
     return name;
   if (external && strcmp(name, "default") != 0) {
     share_network(m, name);
-    note_changed(m, network, "networks", say(m, "other projects are on %s only as far as cluster.toml says", name),
+    note_changed(m, network, "networks", say(m, "network %s is shared only with the projects listed in cluster.toml", name),
                  say(m, "list them there: [[network]] name = \"%s\", projects = [\"%s\", …]", name, m->im->out->name));
   }
   if (driver && strcmp(driver, "bridge") != 0 && strcmp(driver, "overlay") != 0)
-    note_left_out(m, network, "networks", say(m, "%s is a private network of the cluster, not one of the driver %s", key, driver),
-                  "publish ports, or write `network_mode: host`");
+    note_left_out(m, network, "networks", say(m, "%s is a private cluster network and does not use the %s driver", key, driver),
+                  "publish ports, or use `network_mode: host`");
   if (tree_count(take(m, network, "ipam")) || take_flag(m, network, "enable_ipv6"))
-    note_changed(m, m->at, "networks", say(m, "the addresses of %s are those of the cluster", key), "[overlay] of cluster.toml has their ranges");
+    note_changed(m, m->at, "networks", say(m, "network %s uses the cluster's address range", key),
+                 "configure the range under [overlay] in cluster.toml");
   take(m, network, "enable_ipv6");
   return name;
 }
@@ -86,10 +87,11 @@ void map_networks(struct mapping *m) {
     put_without_way_out(m);
   } else {
     if (mode && strchr(mode, ':'))
-      note_refused(m, m->at, "network_mode", "only a service that keeps running can share the network of another one of its project",
-                   "let it reach the other by its name");
+      note_refused(m, m->at, "network_mode", "only long-running services in the same project can share a network namespace",
+                   "connect to the other service by name");
     else if (mode && strcmp(mode, "bridge") != 0 && strcmp(mode, "default") != 0)
-      note_changed(m, m->at, "network_mode", "it is on the network of its project", say(m, "name %s in `networks`, as an external one", mode));
+      note_changed(m, m->at, "network_mode", "the service joins the project network",
+                   say(m, "declare %s as an external network in `networks`", mode));
     join_networks(m, take(m, m->service, "networks"));
   }
   if (strcmp(json_text(m->out, "network"), "host") == 0)

@@ -56,8 +56,8 @@ static void map_option(struct mapping *m, const char *key, enum option_kind kind
   if (!value || (tree_is(value, "") && !value->uses) || (strcmp(key, "runtime") == 0 && tree_is(value, "runc")))
     return;
   if (kind == NAMESPACE && strchr(value->text, ':')) {
-    note_left_out(m, value, key, say(m, "it does not share this namespace with %s", value->text),
-                  "containers of an instance share only their network");
+    note_left_out(m, value, key, say(m, "this namespace is not shared with %s", value->text),
+                  "containers in an instance share only the network namespace");
   } else if (kind == TEXT || kind == NAMESPACE) {
     json_t *text = plain_text(m, value, key);
     put(m, ours, json_string_length(text) ? json_incref(text) : NULL);
@@ -95,7 +95,7 @@ static void map_devices(struct mapping *m) {
     source = source ? source : "";
     target = target ? target : source;
     if (*source != '/' && strchr(source, '='))
-      note_refused(m, e->value, "devices", "devices are not found by their CDI names", "write the path, or reserve a GPU in `deploy.resources`");
+      note_refused(m, e->value, "devices", "CDI device names are not supported", "use the device path, or reserve a GPU in `deploy.resources`");
     else if (rights && strcmp(rights, "rwm") != 0)
       put_item_once(m, "devices", json_sprintf("%s:%s:%s", source, target, rights));
     else
@@ -108,10 +108,10 @@ static void map_logging(struct mapping *m) {
   const char *driver = take_text(m, logging, "driver");
   bool has_options = tree_count(take(m, logging, "options"));
   if (driver && strcmp(driver, "json-file") != 0 && strcmp(driver, "local") != 0)
-    note_left_out(m, logging, "logging", say(m, "its output is kept on its node, and does not go to the driver %s", driver),
-                  "[[logs.forward]] of cluster.toml sends logs elsewhere");
+    note_left_out(m, logging, "logging", say(m, "logs are stored on the node and are not sent to the %s driver", driver),
+                  "to forward logs, use [[logs.forward]] in cluster.toml");
   else if (has_options && is_first_time(m->im, "logging"))
-    note_changed(m, logging, "logging", "all services rotate their logs alike", "[logs] of cluster.toml says how");
+    note_changed(m, logging, "logging", "log rotation is a cluster-wide setting", "configure it under [logs] in cluster.toml");
 }
 
 void map_options(struct mapping *m) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/json.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/import/importer.h"
 #include "common/spec/keys/spec_keys.h"
 
@@ -87,21 +88,39 @@ static void make_room(struct mapping *m, const struct tree_node *own) {
     json_object_del(m->im->out->builds, m->name);
 }
 
+/* A key in x-orca replaces the mapped key in either spelling. */
+static void drop_other_spellings(const struct spec_table *table, json_t *mapped, const struct tree_node *own) {
+  tree_each(e, own) {
+    const struct spec_key *key = e->key ? spec_find_key(table, e->key) : NULL;
+    if (key && key->table)
+      drop_other_spellings(key->table, json_object_get(mapped, e->key), e->value);
+    else if (key && key->preferred)
+      json_object_del(mapped, spec_other_spelling(table, e->key));
+  }
+}
+
+/* Later steps look for `extra_ports`. If both spellings are set, they stay, so that the reader reports it. */
+static const char *mapped_name(const struct spec_key *key, const struct tree_node *own, const char *spelling) {
+  return key && !key->unit_ms && !tree_get(own, key->name) ? key->name : spelling;
+}
+
 void map_own_keys(struct mapping *m) {
   const struct tree_node *own = take(m, m->service, "x-orca");
   if (own && own->type != TREE_MAP) {
-    note_refused(m, own, "x-orca", "want a map", "write keys of service.toml below it, like `domain: app.example.com`");
+    note_refused(m, own, "x-orca", "expected a map", "put service.toml keys under it, like `domain: app.example.com`");
     return;
   }
   make_room(m, own);
+  drop_other_spellings(&spec_service_table, m->out, own);
   tree_each(e, own) {
     const struct spec_key *key = spec_find_key(&spec_service_table, e->key);
+    const char *name = mapped_name(key, own, e->key);
     /* Lists that carry data are added to, so that a mount of orca's takes no volume away. */
     bool adds = e->value->type == TREE_LIST && json_object_get(m->out, e->key) && (strcmp(e->key, "volumes") == 0 || strcmp(e->key, "mounts") == 0);
     if (strcmp(e->key, "name") == 0 || strcmp(e->key, "project") == 0)
-      note_refused(m, e->value, "x-orca", say(m, "the %s is that of the Compose file", e->key), "change it there");
+      note_refused(m, e->value, "x-orca", say(m, "the %s is determined by the Compose file", e->key), "change it there");
     else if (!adds)
-      put_on_top(m->out, e->key, converted(m, key, key ? key->table : NULL, e->value, NULL, e->key));
+      put_on_top(m->out, name, converted(m, key, key ? key->table : NULL, e->value, NULL, name));
     tree_each(item, adds && key ? e->value : NULL) {
       m->at = item->value;
       put_item(m, e->key, converted(m, key, key->table, item->value, NULL, "x-orca"));
@@ -112,6 +131,6 @@ void map_own_keys(struct mapping *m) {
 json_t *own_volume_keys(struct mapping *m, const struct tree_node *keys) {
   if (keys->type == TREE_MAP)
     return converted(m, NULL, &spec_volume_table, keys, NULL, "x-orca");
-  note_refused(m, keys, "x-orca", "want a map", "write keys of [[service.volumes]] below it");
+  note_refused(m, keys, "x-orca", "expected a map", "put [[service.volumes]] keys under it");
   return json_object();
 }

@@ -31,9 +31,9 @@ static bool read_port(struct mapping *m, const struct tree_node *item, struct po
   p->count = last - p->container + 1;
   take_all(m, item, "name app_protocol");
   if (last_host - p->host + 1 > p->count)
-    note_changed(m, item, "ports", say(m, "Docker chose one of this range; now it is %ld", p->host), "write one port");
+    note_changed(m, item, "ports", say(m, "Docker picks any port from this range, but orca always uses %ld", p->host), "specify a single port");
   if (strcmp(protocol, "sctp") == 0)
-    note_left_out(m, item, "ports", "SCTP is not published", "write `network_mode: host`");
+    note_left_out(m, item, "ports", "SCTP ports cannot be published", "use `network_mode: host`");
   return strcmp(protocol, "sctp") != 0;
 }
 
@@ -64,7 +64,7 @@ static long main_port(struct mapping *m, const struct port *ports, size_t count)
     first = first ? first : n;
   }
   if (!first && has_domain(m) && !tree_get(tree_get(m->service, "x-orca"), "port")) {
-    note_changed(m, m->service, "ports", "its domain leads to port 80, since the file names none", "name the port in `expose`");
+    note_changed(m, m->service, "ports", "the domain routes to port 80 because no port is specified", "specify the port in `expose`");
     return 80;
   }
   return several && m->im->of_compose && !has_domain(m) ? 0 : first;
@@ -93,13 +93,14 @@ static void publish(struct mapping *m, const struct port *p) {
   m->at = p->at;
   if (!p->host) {
     if (is_first_time(m->im, say(m, "free port %s", m->there)))
-      note_changed(m, p->at, "ports",
-                   say(m, "Docker chose a free port of the host for %ld; now only other services and domains reach it", p->container),
-                   "to publish it, write the host's port before it, as in 8080:80");
+      note_changed(
+          m, p->at, "ports",
+          say(m, "port %ld is not published on a random host port, and is reachable only from other services and through domains", p->container),
+          "to publish it, specify a host port, as in 8080:80");
   } else if (is_web(p) && has_domain(m)) {
     if (p->container != json_int(m->out, "port"))
-      note_changed(m, p->at, "ports", say(m, "orca's proxy serves its domain on port %ld, with a certificate of its own", p->host),
-                   "leave this port out");
+      note_changed(m, p->at, "ports", say(m, "orca's reverse proxy serves the domain on port %ld and manages its certificate", p->host),
+                   "remove this port");
   } else if (!m->im->of_compose && !is_web(p) && !p->udp && !*p->address && p->count == 1 && p->container == json_int(m->out, "port") &&
              !json_object_get(m->out, single)) {
     put(m, single, json_integer(p->host));
@@ -120,7 +121,7 @@ void map_ports(struct mapping *m) {
   const struct tree_node *list = take(m, m->service, "ports");
   size_t count = 0;
   if (tree_count(list) > SPEC_PORTS_MAX) {
-    note_refused(m, list, "ports", "there are too many", "write ranges");
+    note_refused(m, list, "ports", "too many ports", "use port ranges");
     return;
   }
   struct port *ports = tree_alloc(&m->im->tree, tree_count(list) * sizeof *ports);

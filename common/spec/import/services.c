@@ -36,10 +36,10 @@ static void map_replicas(struct mapping *m) {
   long count = 1;
   take(m, m->service, "profiles");
   if ((replicas || scale) && !compose_integer(scale ? scale : replicas, 0, 1000000, &count))
-    note_refused(m, m->at, "replicas", "this is no number of instances", "write a whole number");
+    note_refused(m, m->at, "replicas", "invalid replica count", "use a whole number");
   if (off) {
     count = 0;
-    note_changed(m, off, "profiles", "a service whose profile is off has no instance",
+    note_changed(m, off, "profiles", "a service in an inactive profile has no instances",
                  "start it with `orcactl scale NAME 1`, or import with --profile NAME");
   }
   if (!off && mode && strncmp(mode, "global", 6) == 0)
@@ -66,12 +66,12 @@ static void map_dependencies(struct mapping *m) {
     bool started = !condition || strcmp(condition, "service_started") == 0;
     take(m, e->value, "required");
     if (take_flag(m, e->value, "restart"))
-      note_changed(m, e->value, "depends_on", say(m, "it goes on running when %s is replaced, whose name and address stay", e->key),
-                   "a program that cannot connect again needs `anchor` and `restart_with_anchor` in x-orca");
+      note_changed(m, e->value, "depends_on",
+                   say(m, "the service is not restarted when %s is replaced; the dependency keeps its name and IP address", e->key),
+                   "if the application cannot reconnect, set `anchor` and `restart_with_anchor` in x-orca");
     m->at = e->value;
     if (!started && strcmp(condition, "service_healthy") != 0 && strcmp(condition, "service_completed_successfully") != 0)
-      note_refused(m, e->value, "depends_on", "this condition is unknown",
-                   "write service_started, service_healthy or service_completed_successfully");
+      note_refused(m, e->value, "depends_on", "unknown condition", "use service_started, service_healthy or service_completed_successfully");
     else if (strcmp(other, standing_for(m->im, m->there)) != 0 && !has_no_instance(m->im, e->key))
       put_item_once(m, started ? "starts_after" : "depends_on", json_string(import_name(&m->im->tree, other)));
   }
@@ -88,13 +88,13 @@ static void map_restart(struct mapping *m) {
   long limit = 0;
   compose_integer(attempts, 1, 1000, &limit);
   if (text && !never && !always && strncmp(text, "on-failure", 10) != 0)
-    note_refused(m, m->at, "restart", "this policy is unknown", "write no, always, on-failure or unless-stopped");
+    note_refused(m, m->at, "restart", "unknown restart policy", "use no, always, on-failure or unless-stopped");
   else if (m->is_job && text && !never)
     put(m, "retries", json_integer(limit ? limit : JOB_RETRIES));
   else if (!m->is_job && !always)
     put(m, "restart", json_string(never ? "never" : "on-failure"));
   if (!m->is_job && !never && (limit || take(m, policy, "delay") || take(m, policy, "window")))
-    note_changed(m, m->at, "restart", "it is restarted any number of times, after a delay that grows", "an alert tells when that goes on");
+    note_changed(m, m->at, "restart", "the container is restarted indefinitely, with exponential backoff", "a crash loop triggers an alert");
   take_all(m, policy, "delay window");
 }
 
@@ -109,7 +109,8 @@ static void finish_job(struct mapping *m) {
     if (!ours || !(ours->flags & SPEC_OF_SERVICE))
       continue;
     if (!strstr(harmless, say(m, " %s ", key)))
-      note_left_out(m, m->service, key, "others wait until it has ended, so it is a job, and a job does not have this", "it was left out");
+      note_left_out(m, m->service, key, "this service runs as a job because others wait for it to complete, and jobs do not support this key",
+                    "it was ignored");
     json_object_del(m->out, key);
   }
 }
@@ -163,7 +164,7 @@ static void begin_service(struct importer *im, const struct tree_entry *e, struc
 static void add_to_project(struct mapping *m) {
   struct import_project *out = m->im->out;
   if (json_object_get(out->places, m->name)) {
-    note_refused(m, m->service, "name", say(m, "another service is called %s in orca, too", m->name), "give one of them another name");
+    note_refused(m, m->service, "name", say(m, "another service also maps to the orca name %s", m->name), "rename one of them");
     return;
   }
   if (m->im->compose.input->lenient && !keep_accepted(m))
@@ -256,7 +257,8 @@ int map_services(struct importer *im, const struct tree_node *root) {
   if (json_array_size(im->out->services) || json_array_size(im->out->jobs) || im->tree.too_large)
     return 0;
   const json_t *why = json_array_get(im->out->notes, json_array_size(im->out->notes) - 1);
-  return err_set(im->compose.err, ERR_INVALID, "no service is left%s%s", why ? ": " : ": are their profiles off?", json_text(why, "meaning"));
+  return err_set(im->compose.err, ERR_INVALID, "no services remain%s%s", why ? ": " : ": check that their profiles are enabled",
+                 json_text(why, "meaning"));
 }
 
 int map_foreign_services(struct importer *im, const struct tree_node *root) {
@@ -280,20 +282,20 @@ static void note_variables(struct importer *im) {
     bool required = *e->value->text, secret = secret_by_name(e->key);
     if (secret && (required || !c->input->lenient))
       compose_note(c, e->value, "", e->key, false,
-                   required ? "this variable is required and not set, so the project's secret of that name stands there"
-                            : "this variable is not set, so the project's secret of that name stands there, which is empty at first",
-                   "set it, or write its value into .env");
+                   required ? "this required variable is not set, so the project secret with the same name is used"
+                            : "this variable is not set, so the project secret with the same name is used, which is initially empty",
+                   "set it in the environment or in .env");
     else if (!required && !c->input->lenient)
       compose_note(c, e->value, "", e->key, false, "this variable is not set, so it is empty unless it was deployed as a secret",
-                   "set it, or write its value into .env");
+                   "set it in the environment or in .env");
     else
       compose_note(c, e->value, "", e->key, false,
-                   required ? "this variable is required, and not set" : "this variable is not set, so nothing stands in its place",
-                   required ? "set it in the environment of `orcactl deploy`" : "set it, or write its value into .env");
+                   required ? "this required variable is not set" : "this variable is not set, and defaults to an empty string",
+                   required ? "set it in the environment of `orcactl deploy`" : "set it in the environment or in .env");
   }
   if (im->generated->count)
     compose_note(c, NULL, "", im->generated->entries[0].key, false, "variables of this kind get random values, as in Coolify",
-                 "they are secrets of the project from then on");
+                 "the values are stored as project secrets");
 }
 
 bool import_compose_is_for_orca(const struct file_source *source, const char *file) {

@@ -58,8 +58,8 @@ static void share_volumes(struct mapping *m, struct mapping *host) {
       json_object_del(table, "read_only");
       put_item(host, "volumes", table);
       tree_set_text(&m->im->tree, known, name, "");
-      note_changed(m, tree_get(m->service, "volumes"), "volumes", say(m, "%s also has the volume %s, at /volumes/%s", host->there, name, name),
-                   "a sidecar has only volumes of its service");
+      note_changed(m, tree_get(m->service, "volumes"), "volumes", say(m, "%s also mounts volume %s, at /volumes/%s", host->there, name, name),
+                   "a sidecar can mount only its service's volumes");
     }
     json_object_foreach_safe(volume, next, key, value) if (!spec_find_key(own, key)) json_object_del(volume, key);
   }
@@ -77,11 +77,12 @@ static void drop_others(struct mapping *m, json_t *keys, const struct spec_table
     if (known)
       continue;
     if (strcmp(key, "readiness") == 0)
-      note_left_out(m, tree_get(m->service, "healthcheck"), "healthcheck", "a sidecar has no check of its own, so it counts as well while it runs",
+      note_left_out(m, tree_get(m->service, "healthcheck"), "healthcheck", "sidecars have no health checks, and are considered healthy while running",
                     "check it from the service whose network it shares");
     else if (!strstr(harmless, say(m, " %s ", key)))
-      note_left_out(m, m->service, key, "it is a sidecar of the service whose network it shares, and a sidecar does not have this",
-                    "write it in that service");
+      note_left_out(m, m->service, key,
+                    "this service runs as a sidecar because it shares another service's network, and sidecars do not support this key",
+                    "set it on the main service");
     json_object_del(keys, key);
   }
 }

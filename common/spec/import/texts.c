@@ -54,7 +54,7 @@ json_t *plain_text(const struct mapping *m, const struct tree_node *text, const 
   size_t done = 0;
   for (const struct variable_use *use = text->uses; use; use = use->next) {
     if (use->state == VARIABLE_RANDOM || (use->state == VARIABLE_REQUIRED && !m->im->compose.input->lenient))
-      note_refused(m, text, key, say(m, "%s is not set, and a secret of the cluster cannot stand here", use->name), "write its value into .env");
+      note_refused(m, text, key, say(m, "%s is not set, and a secret cannot be used here", use->name), "set it in .env");
     if (use->state != VARIABLE_REQUIRED)
       continue;
     add_text(&w, text->text + done, use->start - done);

@@ -71,7 +71,7 @@ static int read_file(const struct file_source *source, const char *path, struct 
 
 static int list(const struct file_source *source, const char *path, char ***ret, size_t *ret_count, struct err *err) {
   char *own;
-  int rc = resolve(source, path, &own) ? err_set(err, ERR_INVALID, "%s: not a folder", path)
+  int rc = resolve(source, path, &own) ? err_set(err, ERR_INVALID, "%s: not a directory", path)
                                        : own_source(source)->list(own_source(source), own, ret, ret_count, err);
   free(own);
   return rc;

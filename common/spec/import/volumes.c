@@ -67,7 +67,7 @@ static const char *volume_name(const struct mapping *m, const char *prefix, cons
 /* kind: what it is in the file. Takes `more`, which may be NULL: further keys of [[service.volumes]]. */
 static void put_volume(const struct mapping *m, const struct mount *v, const char *name, const char *kind, json_t *more) {
   if (is_first_time(m->im, say(m, "%s is %s", name, kind)) && !is_first_time(m->im, say(m, "%s is taken", name)))
-    note_refused(m, v->at, "volumes", say(m, "two different volumes would both be called %s", name), "rename the named one, or the service");
+    note_refused(m, v->at, "volumes", say(m, "two different volumes would both be called %s", name), "rename the named volume or the service");
   json_t *table = json_pack("{s:s, s:o}", "source", name, "target", literal_text(m, v->target));
   if (v->subpath && *v->subpath)
     json_object_set_new(table, "subpath", literal_text(m, v->subpath));
@@ -90,7 +90,7 @@ static bool looks_like_file(const char *path) {
 static void add_folder(struct mapping *m, struct mount *v, enum file_kind kind) {
   const char *folder = volume_folder(m->im, v->source), *shown = compose_shown(&m->im->compose, v->source);
   if (kind == FILE_KIND_ABSENT && (!folder || looks_like_file(v->source)))
-    note_changed(m, v->at, "volumes", say(m, "%s does not exist, so a new volume for it is empty, as under Compose", shown),
+    note_changed(m, v->at, "volumes", say(m, "%s does not exist, so its volume starts empty, as in Compose", shown),
                  "create it first if it should have files");
   if (!folder && kind != FILE_KIND_ABSENT) {
     put_shipped(m, ship_path(m->im, v->source), v->target, false);
@@ -112,14 +112,14 @@ static void add_project_path(struct mapping *m, struct mount *v) {
   take_all(m, v->at, "mode is_directory isDirectory");
   m->at = v->at;
   if (!content && source->describe(source, v->source, &facts, &err) < 0) {
-    note_refused(m, v->at, "volumes", err.msg, "or write a named volume");
+    note_refused(m, v->at, "volumes", err.msg, "or use a named volume");
   } else if (content || facts.kind == FILE_KIND_REGULAR) {
     put_shipped(m, content ? ship_content(m->im, v->source, content, strncmp(content, "#!", 2) == 0) : ship_path(m->im, v->source), v->target, false);
     if (!v->read_only && is_first_time(m->im, say(m, "single file %s", m->there)))
       note_changed(m, v->at, "volumes", say(m, "single files, such as %s, are read-only in the container", v->target),
-                   "write :ro where the program only reads one; else mount the folder that it is in");
+                   "add :ro if the application only reads the file; otherwise, mount its parent directory");
   } else if (facts.kind == FILE_KIND_OTHER) {
-    note_refused(m, v->at, "volumes", say(m, "%s is neither a file nor a folder", v->source), "write its absolute path on the nodes");
+    note_refused(m, v->at, "volumes", say(m, "%s is neither a file nor a directory", v->source), "use its absolute path on the nodes");
   } else {
     add_folder(m, v, facts.kind);
   }
@@ -176,7 +176,7 @@ static void add_named(struct mapping *m, struct mount *v) {
     json_decref(keys);
     v->source = v->subpath && *path == '/' ? tree_take(&im->tree, path_join(path, v->subpath)) : path;
     if (v->subpath && *path != '/')
-      note_refused(m, v->at, "volumes", "`subpath` is not for a volume that is a folder of the project", "mount that part of the folder");
+      note_refused(m, v->at, "volumes", "`subpath` is not supported for a volume backed by a project directory", "mount the subdirectory directly");
     if (*path == '/')
       add_host_path(m, v);
     else
@@ -188,12 +188,12 @@ static void add_named(struct mapping *m, struct mount *v) {
   if (external && !im->compose.input->lenient && !json_object_size(keys)) {
     json_object_set_new(keys, "copy_from", json_string(name));
     if (first)
-      note_changed(m, volume, "volumes", say(m, "%s is a volume of the project, which begins with a copy of Docker's volume %s", key, name),
-                   "stop the containers that use that one; no other project sees the copy");
+      note_changed(m, volume, "volumes", say(m, "%s becomes a project volume, initialized with a copy of Docker volume %s", key, name),
+                   "stop the containers that use the original; the copy is not shared with other projects");
   } else if (first && !json_object_size(keys)) {
     json_array_append_new(im->out->volumes, json_pack("{s:s, s:s}", "volume", key, "from", name));
     if (external)
-      note_changed(m, volume, "volumes", say(m, "%s is a volume of the project now, and begins empty", key), "write copy_from, as said below");
+      note_changed(m, volume, "volumes", say(m, "%s becomes a project volume and starts empty", key), "set copy_from as described below");
   }
   if (tree_get(volume, "x-orca"))
     json_object_update_new(keys, own_volume_keys(m, tree_get(volume, "x-orca")));
@@ -235,13 +235,13 @@ static void map_mount(struct mapping *m, struct mount v) {
   } else if (strcmp(type, "folder") == 0 && v.source) {
     add_project_path(m, &v);
   } else if (strcmp(type, "volume") != 0) {
-    note_refused(m, v.at, "volumes", say(m, "%s at %s: this type has no counterpart", type, v.target), "write a volume or a bind mount");
+    note_refused(m, v.at, "volumes", say(m, "%s at %s: this mount type is not supported", type, v.target), "use a volume or a bind mount");
   } else if (v.source) {
     add_named(m, &v);
   } else {
     put_volume(m, &v, volume_name(m, import_name(&m->im->tree, v.owner), v.target + 1), "anonymous", NULL);
     if (json_int(m->out, "replicas") > 1)
-      note_changed(m, v.at, "volumes", say(m, "all instances share the volume at %s", v.target), "for scratch space of each, write `tmpfs`");
+      note_changed(m, v.at, "volumes", say(m, "all instances share the volume at %s", v.target), "use `tmpfs` for per-instance scratch space");
   }
 }
 
@@ -255,13 +255,13 @@ static void map_mounts_of(struct mapping *m, const char *owner, bool read_only, 
     const char *text = e->value->text + (strncmp(e->value->text, "service:", 8) == 0 ? 8 : 0);
     const char *other = tree_copy(&m->im->tree, text, strcspn(text, ":"));
     if (depth == BORROWED_DEPTH_MAX || !tree_get(tree_get(m->im->root, "services"), other)) {
-      note_refused(m, e->value, "volumes_from", "this is no service of the project", "write its volumes here");
+      note_refused(m, e->value, "volumes_from", "this service is not in the project", "list its volumes explicitly");
       continue;
     }
     map_mounts_of(m, other, read_only || strcmp(text + strlen(other), ":ro") == 0, depth + 1);
     if (!tree_count(tree_get(tree_get(tree_get(m->im->root, "services"), other), "volumes")))
-      note_left_out(m, e->value, "volumes_from", say(m, "volumes that only the image of %s declares are not shared", other),
-                    "name them in its `volumes`");
+      note_left_out(m, e->value, "volumes_from", say(m, "volumes declared only in the image of %s are not shared", other),
+                    "list them in that service's `volumes`");
   }
 }
 

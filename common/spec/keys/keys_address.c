@@ -15,7 +15,7 @@ static const char *check_ip(const char *text) {
 
 static const char *check_device(const char *text) {
   size_t len = strlen(text);
-  return len && len < 16 && strcspn(text, "/ \t\n") == len ? NULL : "must be the name of a network device, like \"eth0\"";
+  return len && len < 16 && strcspn(text, "/ \t\n") == len ? NULL : "must be a network interface name, like \"eth0\"";
 }
 
 static const struct spec_key address_keys[] = {
@@ -23,25 +23,25 @@ static const struct spec_key address_keys[] = {
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      .check = check_ip,
-     .help = "The address. No machine has it by itself."},
+     .help = "The floating IP. It must not be statically assigned to any server."},
     {.name = "nodes",
      .kind = SPEC_STRINGS,
      .flags = SPEC_NO_REFS,
      .check = spec_check_name,
-     .otherwise = "(all, as they joined)",
-     .help = "Who may have it: the first of them that lives."},
+     .otherwise = "(all nodes, in join order)",
+     .help = "Candidate nodes in order of preference. The first available node holds the IP."},
     {.name = "method",
      .kind = SPEC_CHOICE,
      .choices = methods,
      .otherwise = "\"arp\"",
-     .help = "`arp`: the node adds the address to its device and announces it, in one network. `hook`: only the program /etc/orca/address-hook moves "
-             "it."},
+     .help = "Failover method. `arp` adds the IP to the node's interface and announces it on the local network. `hook` leaves the move entirely to "
+             "`/etc/orca/address-hook`."},
     {.name = "device",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      .check = check_device,
-     .otherwise = "(the one in whose network it is)",
-     .help = "The nodes' network device, for `arp`."},
+     .otherwise = "(the interface whose subnet contains the IP)",
+     .help = "Network interface for the `arp` method."},
 };
-const struct spec_table spec_address_table = {"[[address]]", "An address that moves: when its node dies, the next one takes it.",
+const struct spec_table spec_address_table = {"[[address]]", "A floating IP (virtual IP). When its node fails, the next candidate takes over.",
                                               &model__shared_address__descriptor, KEYS(address_keys)};

@@ -35,17 +35,19 @@ const char *spec_check_egress_target(const char *text) {
   char host[SPEC_EGRESS_HOST];
   uint32_t port;
   struct cidr range;
-  return spec_egress_parse(text, host, &port, &range) ? NULL : "must be like \"10.0.0.0/8\", \"192.0.2.7:5432\" or \"api.example.com:443\"";
+  return spec_egress_parse(text, host, &port, &range)
+             ? NULL
+             : "must be an IP range or a host with an optional port, like \"10.0.0.0/8\", \"192.0.2.7:5432\" or \"api.example.com:443\"";
 }
 
 static const struct spec_key egress_keys[] = {
     {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_egress_target, .otherwise = "[]",
-     .help =
-         "IPv4 addresses, ranges and names outside of the service's own network, each alone or with a port: `10.0.0.0/8`, `api.example.com:443`."},
+     .help = "Allowed destinations outside the service's network: IPv4 addresses, CIDR ranges or hostnames, with an optional port. Examples: "
+             "`10.0.0.0/8`, `api.example.com:443`."},
     {KEY("deny", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_egress_target, .level = FEATURE_LEVEL_SAFE_DEPLOYS,
      .help = "Exceptions to `allow`, in the same format."},
 };
 const struct spec_table spec_egress_table = {
     "[service.egress]",
-    "What the containers may reach. Where this table is there, they reach their own network, DNS, and what `allow` names, and nothing else.",
+    "Egress firewall. When this table is present, containers can reach only their own network, DNS and the destinations in `allow`.",
     &model__egress__descriptor, KEYS(egress_keys)};

@@ -8,24 +8,27 @@
 
 static const struct spec_key file_keys[] = {
     {KEY("path", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_below,
-     .help = "Below the target; absent for the target itself."},
-    {KEY("sha256", REACH_STORED_FILE), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_sha256, .help = "Of the content."},
+     .help = "Path relative to the target. Omitted for the target itself."},
+    {KEY("sha256", REACH_STORED_FILE), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_sha256,
+     .help = "SHA-256 checksum of the content."},
     {KEY("part", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = SPEC_FILE_PARTS_MAX - 1,
-     .help = "The content continues that of the entry before: a file has an entry for each MiB."},
+     .help = "Chunk number. A file has one entry per MiB, each continuing the previous entry."},
     {KEY("link", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty,
-     .help = "Instead of `sha256`: it is a symbolic link to this."},
-    {KEY("folder", REACH_NOTHING), .kind = SPEC_BOOL, .help = "Instead of `sha256`: it is a folder."},
+     .help = "Target of a symbolic link. Replaces `sha256`."},
+    {KEY("folder", REACH_NOTHING), .kind = SPEC_BOOL, .help = "Marks a directory. Replaces `sha256`."},
     {KEY("mode", REACH_NOTHING), .kind = SPEC_INTEGER, .max = 07777, .help = "Permission bits."},
-    {KEY("uid", REACH_NOTHING), .kind = SPEC_INTEGER, .max = OWNER_MAX, .otherwise = "(the container's user)", .help = "Its owner."},
-    {KEY("gid", REACH_NOTHING), .kind = SPEC_INTEGER, .max = OWNER_MAX, .otherwise = "(the container's group)", .help = "Its group."},
+    {KEY("uid", REACH_NOTHING), .kind = SPEC_INTEGER, .max = OWNER_MAX, .otherwise = "(the container's user)", .help = "Owner's user ID."},
+    {KEY("gid", REACH_NOTHING), .kind = SPEC_INTEGER, .max = OWNER_MAX, .otherwise = "(the container's group)", .help = "Group ID."},
 };
 
-const struct spec_table spec_mount_file_table = {"[[service.mounts.files]]",
-                                                 "The files of a mount from the infra directory: filled in by `orcactl deploy`, not written by hand.",
-                                                 &model__mount_file__descriptor,
-                                                 .keys = file_keys,
-                                                 .count = sizeof file_keys / sizeof *file_keys - OWNER_KEYS,
-                                                 .finish = spec_finish_mount_file};
-const struct spec_table spec_seed_file_table = {"[[service.volumes.seed_files]]",
-                                                "The folder of a seed and what is in it: filled in by `orcactl deploy`, not written by hand.",
-                                                &model__mount_file__descriptor, KEYS(file_keys), .finish = spec_finish_file};
+const struct spec_table spec_mount_file_table = {
+    "[[service.mounts.files]]",
+    "File list for a mount from the infra directory. `orcactl deploy` generates it; do not set it manually.",
+    &model__mount_file__descriptor,
+    .keys = file_keys,
+    .count = sizeof file_keys / sizeof *file_keys - OWNER_KEYS,
+    .finish = spec_finish_mount_file};
+const struct spec_table spec_seed_file_table = {
+    "[[service.volumes.seed_files]]",
+    "File list for a `seed` directory, including the directory itself. `orcactl deploy` generates it; do not set it manually.",
+    &model__mount_file__descriptor, KEYS(file_keys), .finish = spec_finish_file};

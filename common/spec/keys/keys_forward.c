@@ -23,7 +23,7 @@ static const char *check_node_url(const char *s) {
       return "must not contain spaces";
   return strlen(s) <= 1000 && inet_pton(v6 ? AF_INET6 : AF_INET, host, address) == 1
              ? NULL
-             : "must be like \"http://10.0.0.5:3100\", or \"tcp://10.0.0.5:514\" for syslog, with an IP address";
+             : "must be a URL with an IP address, like \"http://10.0.0.5:3100\", or \"tcp://10.0.0.5:514\" for syslog";
 }
 
 const char *spec_check_collector(const char *s) {
@@ -31,7 +31,7 @@ const char *spec_check_collector(const char *s) {
   for (const char *c = s; *c; c++)
     if (*c <= ' ' || *c >= 0x7f)
       return "must not contain spaces";
-  return strlen(s) <= 1000 && *host && *host != '/' && !strpbrk(host, "?#@") ? NULL : "must be like \"https://logs.example.com\"";
+  return strlen(s) <= 1000 && *host && *host != '/' && !strpbrk(host, "?#@") ? NULL : "must be a URL like \"https://logs.example.com\"";
 }
 
 /* Over TLS also by name: another program sends there. */
@@ -40,18 +40,18 @@ static const char *check_target(const char *s) {
 }
 
 static const struct spec_key forward_keys[] = {
-    {.name = "type", .kind = SPEC_CHOICE, .flags = SPEC_REQUIRED, .choices = types, .help = "What receives the logs."},
+    {.name = "type", .kind = SPEC_CHOICE, .flags = SPEC_REQUIRED, .choices = types, .help = "Protocol of the log receiver."},
     {.name = "url",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      .check = check_target,
-     .help = "Its address, as every node reaches it: `https://logs.example.com`, `http://10.0.0.5:3100`; for syslog `tcp://10.0.0.5:514`."},
-    {.name = "user", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .help = "For basic authentication."},
+     .help = "Receiver URL, reachable from every node: `https://logs.example.com`, `http://10.0.0.5:3100`, or `tcp://10.0.0.5:514` for syslog."},
+    {.name = "user", .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .help = "Username for basic authentication."},
     {.name = "password",
      .kind = SPEC_STRING,
      .flags = SPEC_SECRETS,
      .check = spec_check_is_secret,
-     .help = "`${secrets.NAME}`, a secret of the cluster. Without `user` it is sent as a bearer token."},
+     .help = "Password, as a cluster secret: `${secrets.NAME}`. Without `user`, it is sent as a bearer token."},
 };
 
 static void finish(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -60,18 +60,19 @@ static void finish(struct spec_reader *r, const struct toml_value *table, void *
   if (t->url && t->has_type && is_tcp != (t->type == MODEL__LOG_TARGET_TYPE__LOG_TARGET_SYSLOG))
     KEY_FAULT(r, table, "url", is_tcp ? "must begin with http:// or https://" : "must begin with tcp://");
   if (t->url && strncmp(t->url, "https://", 8) != 0 && (t->user || t->password))
-    KEY_FAULT(r, table, t->user ? "user" : "password", "needs an address with https://");
+    KEY_FAULT(r, table, t->user ? "user" : "password", "requires an https:// URL");
   else if (t->user && !t->password)
-    KEY_FAULT(r, table, "user", "needs a `password`");
+    KEY_FAULT(r, table, "user", "requires a `password`");
 }
 
 void spec_finish_observability(struct spec_reader *r, const struct toml_value *table, void *target) {
   const Model__ClusterSpec *c = target;
   if ((c->otlp_user || c->otlp_password) && (!c->otlp_endpoint || strncmp(c->otlp_endpoint, "https://", 8) != 0))
-    KEY_FAULT(r, table, c->otlp_user ? "otlp_user" : "otlp_password", "needs an `otlp_endpoint` with https://");
+    KEY_FAULT(r, table, c->otlp_user ? "otlp_user" : "otlp_password", "requires an `otlp_endpoint` with https://");
   else if (c->otlp_user && !c->otlp_password)
-    KEY_FAULT(r, table, "otlp_user", "needs an `otlp_password`");
+    KEY_FAULT(r, table, "otlp_user", "requires an `otlp_password`");
 }
 
-const struct spec_table spec_forward_table = {"[[logs.forward]]", "Where each node sends the logs of its instances.", &model__log_target__descriptor,
-                                              KEYS(forward_keys), .finish = finish};
+const struct spec_table spec_forward_table = {"[[logs.forward]]",
+                                              "Log forwarding (log drains). Each node sends its instances' logs to these receivers.",
+                                              &model__log_target__descriptor, KEYS(forward_keys), .finish = finish};

@@ -6,12 +6,12 @@
 
 static const struct spec_key log_files_keys[] = {
     {KEY("files", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_REQUIRED, .check = spec_check_target,
-     .help = "Where the service writes them, in one of its volumes; `*` stands for any part of a name."},
+     .help = "Paths of the log files, inside one of the service's volumes. `*` matches any part of a name."},
     {KEY("max_size", REACH_NOTHING), .kind = SPEC_SIZE, .min = 4096, .max = BYTES_MAX, .otherwise = "\"50Mi\"",
-     .help = "A file that is larger becomes NAME.1, NAME.1 becomes NAME.2, and so on, and NAME begins anew."},
-    {KEY("keep", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "5", .help = "How many old ones stay."},
+     .help = "Size at which a file is rotated: `NAME` becomes `NAME.1`, `NAME.1` becomes `NAME.2`, and so on."},
+    {KEY("keep", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "5", .help = "Number of rotated files to keep."},
 };
-const struct spec_table spec_log_files_table = {"[service.logs]", "Log files that the service writes into its volumes.",
+const struct spec_table spec_log_files_table = {"[service.logs]", "Log rotation for files that the service writes to its volumes.",
                                                 &model__log_files__descriptor, KEYS(log_files_keys)};
 
 static bool in_volume(const Model__ServiceSpec *spec, const char *file) {
@@ -27,5 +27,5 @@ static bool in_volume(const Model__ServiceSpec *spec, const char *file) {
 void spec_finish_log_files(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   for (size_t i = 0; spec->log_files && i < spec->log_files->n_files; i++)
     if (!in_volume(spec, spec->log_files->files[i]))
-      KEY_FAULT(r, table, "logs", "%s is in none of the service's `volumes`: write to stdout instead, or name a volume", spec->log_files->files[i]);
+      KEY_FAULT(r, table, "logs", "%s is not in any of the service's `volumes`: log to stdout, or add a volume", spec->log_files->files[i]);
 }

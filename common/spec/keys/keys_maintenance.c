@@ -11,32 +11,32 @@ static const struct spec_key maintenance_keys[] = {
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_NO_REFS,
      .check = spec_check_schedule,
-     .help = "When it begins: cron, seconds first, in UTC."},
+     .help = "Start of the maintenance window, as a cron expression (seconds first, UTC)."},
     {.name = "length",
      .kind = SPEC_DURATION,
      .field = "length_ms",
      .min = 60000,
      .max = 24 * 3600 * 1000,
      .otherwise = "\"2h\"",
-     .help = "No further node is begun with after this time."},
+     .help = "Length of the window. Maintenance does not start on another node after the window closes."},
     {.name = "reboot",
      .kind = SPEC_CHOICE,
      .choices = whens,
      .otherwise = "\"needed\"",
-     .help = "Nodes whose packages need a reboot (`/run/reboot-required`), or all."},
+     .help = "`needed` reboots only nodes that have `/run/reboot-required`. `always` reboots every node."},
     {.name = "packages",
      .kind = SPEC_BOOL,
      .otherwise = "false",
-     .help = "Update the distribution's packages of every node first. orca's own stay: see `[update]`."},
+     .help = "Upgrade operating system packages on each node first. orca's packages are excluded; see `[update]`."},
 };
 const struct spec_table spec_maintenance_table = {
-    "[maintenance]", "Reboots and package updates of nodes, one at a time, each drained before. Stops at the first that fails.",
+    "[maintenance]", "Scheduled reboots and package upgrades. Nodes are drained and processed one at a time. Maintenance stops at the first failure.",
     &model__maintenance_policy__descriptor, KEYS(maintenance_keys)};
 
 static const char *check_channel(const char *text) {
   size_t len = strlen(text);
   bool ok = len && len < 32 && text[0] >= 'a' && text[0] <= 'z' && strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-") == len;
-  return ok ? NULL : "must be a channel of the package repository, like \"stable\": at most 31 lower-case letters, digits and -";
+  return ok ? NULL : "must be a release channel like \"stable\": at most 31 lowercase letters, digits and hyphens";
 }
 
 static const struct spec_key update_keys[] = {
@@ -45,14 +45,14 @@ static const struct spec_key update_keys[] = {
      .flags = SPEC_NO_REFS,
      .check = check_channel,
      .otherwise = "\"stable\"",
-     .help = "Of the package repository, for `orcactl update` too."},
+     .help = "Release channel in the package repository. Also applies to `orcactl update`."},
     {.name = "window",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      .check = spec_check_schedule,
-     .help = "When to look for a newer version and install it: cron, seconds first, in UTC. Without it: only `orcactl update`."},
+     .help = "Schedule for automatic upgrades, as a cron expression (seconds first, UTC). If unset, only `orcactl update` upgrades orca."},
 };
 const struct spec_table spec_update_table = {"[update]",
-                                             "Newer versions of orca, on one node after the other. A node that does not work with one returns to the "
-                                             "version before, and the others keep theirs.",
+                                             "Rolling upgrades of orca, one node at a time. If the new version fails on a node, that node is rolled "
+                                             "back and the others keep their current version.",
                                              &model__update_policy__descriptor, KEYS(update_keys)};

@@ -7,7 +7,7 @@ static const char *check_issuer(const char *s) {
   bool ok = strncmp(s, "https://", 8) == 0 || strncmp(s, "http://127.0.0.1:", 17) == 0 || strncmp(s, "http://localhost:", 17) == 0;
   for (size_t i = 0; s[i]; i++)
     ok = ok && s[i] > ' ' && s[i] < 0x7f && !strchr("?#\"", s[i]) && i < 1000;
-  return ok ? NULL : "must be the address of a provider, like \"https://login.example.com\"";
+  return ok ? NULL : "must be an issuer URL, like \"https://login.example.com\"";
 }
 
 static const char *check_role(const char *s) {
@@ -23,25 +23,29 @@ static const char *check_scope(const char *s) {
 }
 
 static const struct spec_key oidc_keys[] = {
-    {.name = "issuer", .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = check_issuer, .help = "The provider, as it names itself."},
-    {.name = "client_id", .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .help = "What the provider calls this cluster."},
+    {.name = "issuer",
+     .kind = SPEC_STRING,
+     .flags = SPEC_REQUIRED,
+     .check = check_issuer,
+     .help = "Issuer URL, exactly as the identity provider reports it."},
+    {.name = "client_id", .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .help = "OAuth client ID for this cluster."},
     {.name = "client_secret",
      .kind = SPEC_STRING,
      .flags = SPEC_REQUIRED | SPEC_SECRETS,
      .check = spec_check_is_secret,
-     .help = "`${secrets.NAME}`, a secret of the cluster."},
+     .help = "OAuth client secret, as a cluster secret: `${secrets.NAME}`."},
     {.name = "groups",
      .kind = SPEC_MAP,
      .flags = SPEC_REQUIRED,
      .check = check_role,
-     .help =
-         "The role of each group: { ops = \"admin\", dev = \"deployer\" }. `\"*\"` is everybody whom the provider knows. Who is in none is refused."},
-    {.name = "claim", .kind = SPEC_STRING, .otherwise = "\"groups\"", .help = "The claim that has the groups."},
+     .help = "Maps groups to roles: `{ ops = \"admin\", dev = \"deployer\" }`. `\"*\"` matches every authenticated user. Users who match no group "
+             "are denied access."},
+    {.name = "claim", .kind = SPEC_STRING, .otherwise = "\"groups\"", .help = "Claim that contains the user's groups."},
     {.name = "scopes",
      .kind = SPEC_STRINGS,
      .check = check_scope,
      .otherwise = "(profile, email, and groups if the provider lists it)",
-     .help = "What to ask the provider for, beside `openid`."},
+     .help = "Scopes to request in addition to `openid`."},
 };
-const struct spec_table spec_oidc_table = {"[oidc]", "Single sign-on for the web page, by OpenID Connect.", &model__oidc_settings__descriptor,
+const struct spec_table spec_oidc_table = {"[oidc]", "Single sign-on (SSO) for the web UI with OpenID Connect.", &model__oidc_settings__descriptor,
                                            KEYS(oidc_keys)};

@@ -10,7 +10,7 @@ static const struct spec_key preview_keys[] = {
      .help = "If false in any service or job, the project's previews get no production secret, including global secrets. "
              "A secret without a preview value gets a random value. The project keeps the setting until a deploy changes it to an explicit true."},
     {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_egress_target, .otherwise = "[]",
-     .help = "External servers of production that this service may reach in a preview: hostnames, IPv4 addresses or ranges, with an optional port."},
+     .help = "External production servers that this service may reach in a preview: hostnames, IPv4 addresses or ranges, with an optional port."},
 };
 const struct spec_table spec_preview_table = {"[service.preview]", "Settings for new previews. Changing them restarts no container.",
                                               &model__preview_rules__descriptor, KEYS(preview_keys)};

@@ -14,99 +14,103 @@ static const struct spec_choice request_logs[] = {{"keep", MODEL__REQUEST_LOG__R
 
 static const struct spec_key rewrite_keys[] = {
     {KEY("from", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_path_pattern,
-     .help = "A path; a final `*` stands for any rest."},
+     .help = "Request path to match. A trailing `*` is a wildcard."},
     {KEY("to", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_path_pattern,
-     .help = "The path for the instance; its `*` is that rest."},
+     .help = "Path sent to the instance. `*` is replaced with the text that the wildcard matched."},
 };
-static const struct spec_table rewrite_table = {"[[service.proxy.rewrites]]",
-                                                "Paths that the instances know by another name. The first that matches counts.",
+static const struct spec_table rewrite_table = {"[[service.proxy.rewrites]]", "URL rewrites. The first matching rule applies.",
                                                 &model__path_rule__descriptor, KEYS(rewrite_keys), .finish = spec_finish_path_rule};
 
 static const struct spec_key redirect_keys[] = {
     {KEY("from", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_address_pattern,
-     .help = "A path, or an address with one of the service's domains; a final `*` stands for any rest."},
+     .help = "Path to match, or a URL on one of the service's domains. A trailing `*` is a wildcard."},
     {KEY("to", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_address_pattern,
-     .help = "A path or an address; its `*` is that rest."},
-    {KEY("status", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 301, .max = 308, .otherwise = "302", .help = "301 or 308: browsers remember it."},
+     .help = "Destination path or URL. `*` is replaced with the text that the wildcard matched."},
+    {KEY("status", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 301, .max = 308, .otherwise = "302",
+     .help = "HTTP status code. Browsers cache permanent redirects (301 and 308)."},
 };
-static const struct spec_table redirect_table = {"[[service.proxy.redirects]]", "Requests that are sent elsewhere. The first that matches counts.",
+static const struct spec_table redirect_table = {"[[service.proxy.redirects]]", "HTTP redirects. The first matching rule applies.",
                                                  &model__path_rule__descriptor, KEYS(redirect_keys), .finish = spec_finish_path_rule};
 
 static const struct spec_key queue_keys[] = {
-    {KEY("size", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 10000, .otherwise = "100", .help = "How many requests wait on each node."},
+    {KEY("size", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 10000, .otherwise = "100",
+     .help = "Maximum number of queued requests per node."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "timeout_ms", .min = 100, .max = 300000, .otherwise = "\"5s\"",
-     .help = "Then they get 503."},
+     .help = "Maximum time in the queue before the proxy returns 503."},
 };
 static const struct spec_table queue_table = {"[service.proxy.queue]",
-                                              "Requests that wait while all instances are busy, instead of slowing them down.",
+                                              "Request queue. The proxy holds requests while all instances are busy, to avoid overloading them.",
                                               &model__proxy_queue__descriptor, KEYS(queue_keys)};
 
 static const struct spec_key breaker_keys[] = {
     {KEY("errors_percent", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 100, .otherwise = "50",
-     .help = "Of the requests of the last ten seconds, at least 20."},
+     .help = "Error rate that opens the circuit, measured over the last 10 seconds and at least 20 requests."},
     {KEY("open", REACH_NOTHING), .kind = SPEC_DURATION, .field = "open_ms", .min = 1000, .max = 600000, .otherwise = "\"10s\"",
-     .help = "For so long requests get 503 at once; then one tries again."},
+     .help = "How long the circuit stays open and returns 503 immediately. The proxy then lets one trial request through."},
 };
-static const struct spec_table breaker_table = {"[service.proxy.breaker]", "Gives a service that fails time to recover.",
+static const struct spec_table breaker_table = {"[service.proxy.breaker]", "Circuit breaker, which gives a failing service time to recover.",
                                                 &model__proxy_breaker__descriptor, KEYS(breaker_keys)};
 
 static const struct spec_key proxy_keys[] = {
     {KEY("sticky", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
-     .help = "A client stays with its instance while that is ready, by a cookie."},
+     .help = "Sticky sessions. A cookie pins each client to one instance for as long as that instance is ready."},
     {KEY("rate_limit", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_rate,
-     .help = "Requests for each client address on each node, like \"100/s\", \"5/m\" or \"1000/h\"; beyond it 429 with Retry-After."},
-    {KEY("rate_burst", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1000000, .otherwise = "(twice the limit's number)",
-     .help = "How many may come at once."},
+     .help =
+         "Rate limit per client IP address and node, like `\"100/s\"`, `\"5/m\"` or `\"1000/h\"`. Excess requests receive 429 with `Retry-After`."},
+    {KEY("rate_burst", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1000000, .otherwise = "(twice the number in `rate_limit`)",
+     .help = "Maximum burst size for `rate_limit`."},
     {KEY("max_body", REACH_NOTHING), .kind = SPEC_SIZE, .max = BYTES_MAX, .otherwise = "\"100Mi\"",
-     .help = "Larger request bodies get 413. 0: no limit. gRPC calls have none unless it is written."},
+     .help = "Maximum request body size; larger requests receive 413. 0 disables the limit. gRPC calls are unlimited unless you set this key."},
     {KEY("buffer_requests", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
-     .help = "An instance gets a request once its body is complete, always with Content-Length, as Django and PHP need it. Not for gRPC calls."},
+     .help = "Buffer the whole request body and forward it with `Content-Length`, as Django and PHP require. Does not apply to gRPC."},
     {KEY("max_header", REACH_NOTHING), .kind = SPEC_SIZE, .min = 1024, .max = 65536, .otherwise = "\"64Ki\"",
-     .help = "Larger heads of requests get 431."},
+     .help = "Maximum size of the request line and headers; larger requests receive 431."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "timeout_ms", .min = 100, .max = 24 * 3600 * 1000, .otherwise = "\"60s\"",
-     .help = "The instance must begin its answer within this time. gRPC calls have an hour unless it is written."},
+     .help = "How long to wait for the instance to start its response. For gRPC calls, the default is one hour."},
     {KEY("restart_wait", REACH_NOTHING), .kind = SPEC_DURATION, .field = "restart_wait_ms", .max = 600000, .otherwise = "\"30s\"",
-     .help = "While the only instance is replaced, a request waits so long for its successor; then 503. \"0s\": 503 at once."},
+     .help = "How long the proxy holds a request while the only instance is being replaced, before returning 503. `\"0s\"` returns 503 immediately."},
     {KEY("basic_auth", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRING, .flags = SPEC_SECRETS, .check = spec_check_basic_auth,
-     .help = "Users who may enter: lines of USER:HASH as `htpasswd -nB USER` prints them, best as a secret: \"${secrets.STAGING_AUTH}\"."},
-    {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_cidr, .help = "Only clients of these networks; others get 403."},
+     .help = "HTTP basic authentication: `USER:HASH` lines from `htpasswd -nB USER`. Preferably use a secret, like `\"${secrets.STAGING_AUTH}\"`."},
+    {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_cidr,
+     .help = "IP allowlist, in CIDR notation. Other clients receive 403."},
     {KEY("headers", REACH_NOTHING), .kind = SPEC_MAP, .check = spec_check_header_value, .check_name = spec_check_answer_header,
-     .help = "In every answer, instead of the instance's own. An empty value removes a header."},
+     .help = "Headers to set on every response, overriding those from the instance. An empty value removes the header."},
     {KEY("security_headers", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
-     .help =
-         "Headers that protect browsers, where the instance sends none: no guessing of types, no framing by other sites, no full addresses to other "
-         "sites, and HTTPS for a year."},
-    {KEY("redirect_https", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "(true, once there is a certificate)",
-     .help = "Send http:// to https://."},
-    {KEY("redirects", REACH_NOTHING), .kind = SPEC_TABLES, .table = &redirect_table, .help = "Requests that are sent elsewhere."},
-    {KEY("rewrites", REACH_NOTHING), .kind = SPEC_TABLES, .table = &rewrite_table, .help = "Other paths for the instances."},
-    {KEY("maintenance", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false", .help = "Answer 503 with a page."},
+     .help = "Add security headers that the instance does not send. They disable MIME sniffing and cross-site framing, restrict the referrer, and "
+             "enable HSTS for one year."},
+    {KEY("redirect_https", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "(true, once there is a certificate)", .help = "Redirect HTTP to HTTPS."},
+    {KEY("redirects", REACH_NOTHING), .kind = SPEC_TABLES, .table = &redirect_table, .help = "HTTP redirects."},
+    {KEY("rewrites", REACH_NOTHING), .kind = SPEC_TABLES, .table = &rewrite_table, .help = "URL rewrites."},
+    {KEY("maintenance", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
+     .help = "Maintenance mode: respond with 503 and a maintenance page."},
     {KEY("maintenance_page", REACH_NOTHING), .kind = SPEC_STRING, .read = spec_read_text_file,
-     .help = "That page: a file in the infra directory, or HTML."},
+     .help = "Custom maintenance page: a file in the infra directory, or inline HTML."},
     {KEY("error_pages", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_error_status, .read = spec_read_error_pages,
-     .help =
-         "Pages for browsers in place of errors: a folder in the infra directory with 404.html, 502.html …, or a table of files or HTML by status."},
+     .help = "Custom error pages for browsers. Either a directory in the infra directory with files like `404.html` and `502.html`, or a table that "
+             "maps status codes to files or inline HTML."},
     {KEY("protocol", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = protocols, .otherwise = "\"http\"",
-     .help = "Between the proxy and the instances: HTTP/1.1, that over TLS with any certificate (for probes of `port`, too), HTTP/2 without TLS, or "
-             "gRPC, which is that with errors as gRPC clients expect them."},
+     .help = "Upstream protocol. `http` is HTTP/1.1. `https` adds TLS without certificate verification, and also applies to probes on `port`. `h2c` "
+             "is cleartext HTTP/2. `grpc` is `h2c` with errors in gRPC format."},
     {KEY("proxy_protocol", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
-     .help = "Connections by `node_port` and `node_ports` begin with a header of the PROXY protocol, version 2, which says the client's address. TCP "
-             "only."},
-    {KEY("compress", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false", .help = "Send text as zstd, brotli or gzip to clients that accept it."},
+     .help = "Send a PROXY protocol v2 header with the client's IP address on connections through `node_port` and `node_ports`. TCP only."},
+    {KEY("compress", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
+     .help = "Compress text responses with zstd, Brotli or gzip if the client supports it."},
     {KEY("forward_auth", REACH_AUTH_ADDRESS), .kind = SPEC_STRING, .check = spec_check_http_url,
-     .help = "An address that is asked about each request, like \"http://auth:9000/verify\": 200 to 299 lets it pass, any other answer goes to the "
-             "client."},
+     .help = "Forward authentication URL, like `\"http://auth:9000/verify\"`, called for each request. A 2xx response allows the request. Any other "
+             "response is returned to the client."},
     {KEY("forward_auth_headers", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_answer_header,
-     .help = "Headers of its answer that the instance gets."},
+     .help = "Headers to copy from the authentication response to the upstream request."},
     {KEY("client_ca", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_client_ca, .read = spec_read_text_file,
-     .help = "Clients need a certificate that this CA has signed: a PEM file in the infra directory, or its text. It holds for the whole domain."},
+     .help = "Mutual TLS (mTLS): require a client certificate signed by this CA. Specify a PEM file in the infra directory, or inline PEM. Applies "
+             "to the whole domain."},
     {KEY("request_ids", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
-     .help = "Give requests an X-Request-Id and a traceparent (W3C) where they have none; the answer has the id, too."},
+     .help = "Add `X-Request-Id` and W3C `traceparent` headers to requests that lack them. The response also includes the request ID."},
     {KEY("request_log", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = request_logs, .otherwise = "\"keep\"",
-     .help =
-         "Each proxy keeps the newest 1,000 requests for `orcactl logs --requests`. \"forward\" also sends all to the targets of [logs] forward."},
-    {KEY("queue", REACH_NOTHING), .kind = SPEC_TABLE, .table = &queue_table, .help = "Requests that wait while all instances are busy."},
-    {KEY("breaker", REACH_NOTHING), .kind = SPEC_TABLE, .table = &breaker_table, .help = "Gives a service that fails time to recover."},
+     .help = "Access log. With `keep`, each proxy retains the last 1,000 requests for `orcactl logs --requests`. `forward` also sends every request "
+             "to the `[[logs.forward]]` receivers."},
+    {KEY("queue", REACH_NOTHING), .kind = SPEC_TABLE, .table = &queue_table, .help = "Request queue for when all instances are busy."},
+    {KEY("breaker", REACH_NOTHING), .kind = SPEC_TABLE, .table = &breaker_table,
+     .help = "Circuit breaker, which gives a failing service time to recover."},
 };
-const struct spec_table spec_proxy_table = {"[service.proxy]", "How requests to the service are treated.", &model__proxy_rules__descriptor,
+const struct spec_table spec_proxy_table = {"[service.proxy]", "Reverse proxy settings for the service.", &model__proxy_rules__descriptor,
                                             KEYS(proxy_keys), .finish = spec_finish_proxy};

@@ -7,27 +7,30 @@
 
 /* clang-format off */
 #define PROBE_TARGET_KEYS \
-    {KEY("path", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_http_path, .help = "HTTP: a GET of this path; 200 to 399 passes."}, \
-    {KEY("tcp", REACH_NOTHING), .kind = SPEC_BOOL, .help = "TCP: a connection that opens passes."}, \
+    {KEY("path", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_http_path, .help = "Path for an HTTP GET probe. Status 200 to 399 passes."}, \
+    {KEY("tcp", REACH_NOTHING), .kind = SPEC_BOOL, .help = "Use a TCP probe, which passes if the connection succeeds."}, \
     {KEY("exec", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, \
-     .help = "A command in the container; exit code 0 passes. `${secrets.X}` is filled in."}, \
+     .help = "Command to run in the container. Exit code 0 passes. Supports `${secrets.X}` references."}, \
     {KEY("grpc", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_grpc_service, \
-     .help = "The gRPC health protocol: SERVING for this service's name passes; \"\" asks for the server as a whole."}, \
-    {KEY("port", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 65535, .otherwise = "(the service's port)", .help = "Where to."}
+     .help = "Service name for a gRPC health check. `SERVING` passes. Use `\"\"` to check the whole server."}, \
+    {KEY("port", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 65535, .otherwise = "(the service's port)", .help = "Port to probe."}
 
 #define PROBE_FAILURE_KEYS \
-    {KEY("interval_secs", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 86400, .otherwise = "10", .help = "From one probe to the next."}, \
-    {KEY("timeout_secs", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 3600, .otherwise = "3", .help = "No answer by then is a failure."}, \
+    {KEY("interval_secs", REACH_NOTHING), .preferred = "interval", .unit_ms = SPEC_SECOND_MS, \
+     .kind = SPEC_INTEGER, .min = 1, .max = 86400, .otherwise = "10", .help = "Time between probes."}, \
+    {KEY("timeout_secs", REACH_NOTHING), .preferred = "timeout", .unit_ms = SPEC_SECOND_MS, \
+     .kind = SPEC_INTEGER, .min = 1, .max = 3600, .otherwise = "3", .help = "Time after which a probe fails."}, \
     {KEY("failure_threshold", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1000, .otherwise = "3", \
-     .help = "Failures in a row that make the verdict."}
+     .help = "Consecutive failures before the probe is considered failing."}
 
 #define PROBE_OTHER_KEYS \
     {KEY("success_threshold", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1000, .otherwise = "1", \
-     .help = "Successes in a row that make the verdict."}, \
-    {KEY("initial_delay_secs", REACH_NOTHING), .kind = SPEC_INTEGER, .max = 86400, .otherwise = "0", \
-     .help = "It is not asked before this much time has passed since the start."}, \
+     .help = "Consecutive successes before the probe is considered passing."}, \
+    {KEY("initial_delay_secs", REACH_NOTHING), .preferred = "initial_delay", .unit_ms = SPEC_SECOND_MS, \
+     .kind = SPEC_INTEGER, .max = 86400, .otherwise = "0", \
+     .help = "Delay between container start and the first probe."}, \
     {KEY("headers", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_header_name, .check = spec_check_header_value, \
-     .otherwise = "(Host: the service's first domain)", .help = "With `path`: sent with each request."}
+     .otherwise = "(Host: the service's first domain)", .help = "Request headers for an HTTP probe."}
 /* clang-format on */
 
 #endif

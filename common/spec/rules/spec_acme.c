@@ -6,7 +6,7 @@
 const char *spec_check_dns_provider(const char *s) {
   size_t len = strlen(s);
   if (strcmp(s, "manual") == 0)
-    return "lego's provider \"manual\" needs a person at a terminal: name another one, or write a `dns_hook`";
+    return "the lego provider \"manual\" is interactive: use another provider or a `dns_hook`";
   return len && len <= 63 && *s != '-' && strspn(s, "abcdefghijklmnopqrstuvwxyz0123456789-") == len
              ? NULL
              : "must be a name that `lego dnshelp` lists, like \"hetzner\" or \"rfc2136\"";
@@ -32,11 +32,13 @@ void spec_finish_acme(struct spec_reader *r, const struct toml_value *table, voi
   const Model__Acme *acme = target;
   static const char *const of_lego[] = {"dns_env", "dns_propagation_check"};
   if (toml_get(table, "dns_provider") && toml_get(table, "dns_hook"))
-    KEY_FAULT(r, table, "dns_hook", "can't be used together with `dns_provider`: remove one of them");
+    KEY_FAULT(r, table, "dns_hook", "cannot be combined with `dns_provider`: set only one of them");
   for (size_t i = 0; i < COUNT(of_lego); i++)
     if (toml_get(table, of_lego[i]) && !toml_get(table, "dns_provider"))
-      KEY_FAULT(r, table, of_lego[i], "needs `dns_provider`");
+      KEY_FAULT(r, table, of_lego[i], "requires `dns_provider`");
   for (size_t i = 0; i < acme->n_dns_env; i++)
     if (names_credential(acme->dns_env[i]->key) && !spec_has_refs(acme->dns_env[i]->value))
-      KEY_FAULT(r, table, "dns_env", "%s must be a secret: \"${secrets.NAME}\", set by `orcactl secrets set NAME --cluster`", acme->dns_env[i]->key);
+      KEY_FAULT(r, table, "dns_env",
+                "%s must be a secret reference like \"${secrets.NAME}\": create the secret with `orcactl secrets set NAME --cluster`",
+                acme->dns_env[i]->key);
 }

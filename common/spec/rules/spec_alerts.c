@@ -16,17 +16,18 @@ const char *spec_check_webhook(const char *s) {
   for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
     if (strncmp(s, forms[i], strlen(forms[i])) == 0)
       s += strlen(forms[i]);
-  return is_http_url(s) ? NULL : "must be an address like \"https://hooks.example.com/path\"";
+  return is_http_url(s) ? NULL : "must be a URL like \"https://hooks.example.com/path\"";
 }
 
 const char *spec_check_heartbeat(const char *s) {
-  return is_http_url(s) ? NULL : "must be an address like \"https://monitor.example.com/ping/ID\"";
+  return is_http_url(s) ? NULL : "must be a URL like \"https://monitor.example.com/ping/ID\"";
 }
 
 /* Only texts without a reference are checked. */
 const char *spec_check_apprise(const char *s) {
   (void)s;
-  return "must be a secret, since such URLs contain credentials: \"${secrets.NAME}\", set by `orcactl secrets set NAME --cluster`";
+  return "must be a secret reference like \"${secrets.NAME}\", because the URL contains credentials: create the secret with `orcactl secrets set "
+         "NAME --cluster`";
 }
 
 const char *spec_check_smtp(const char *s) {
@@ -34,15 +35,15 @@ const char *spec_check_smtp(const char *s) {
   size_t len = strlen(host);
   return len && len <= 256 && strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-:[]") == len
              ? NULL
-             : "must be like \"smtps://mail.example.com\"";
+             : "must be a URL like \"smtps://mail.example.com\"";
 }
 
 void spec_finish_alerts(struct spec_reader *r, const struct toml_value *table, void *target) {
   (void)target;
   if (toml_get(table, "email") && !toml_get(table, "smtp"))
-    spec_fault(r, toml_get(table, "email"), "needs `smtp`, the mail server");
+    spec_fault(r, toml_get(table, "email"), "requires `smtp`, the mail server");
   if (!toml_get(table, "smtp_user") != !toml_get(table, "smtp_password"))
-    spec_fault(r, table, "`smtp_user` and `smtp_password` belong together");
+    spec_fault(r, table, "`smtp_user` and `smtp_password` must be set together");
   if (toml_get(table, "heartbeat_interval") && !toml_get(table, "heartbeat"))
-    KEY_FAULT(r, table, "heartbeat_interval", "needs `heartbeat`, the address of the monitor");
+    KEY_FAULT(r, table, "heartbeat_interval", "requires a `heartbeat` URL");
 }

@@ -31,7 +31,7 @@ void spec_check_asset_targets(struct spec_reader *r, const struct toml_value *ta
     if (!asset->url || !asset->target)
       continue;
     if (is_mounted_at(spec, asset->target)) {
-      KEY_FAULT(r, table, "assets", "a mount or volume has the target %s too: give the asset a folder of its own", asset->target);
+      KEY_FAULT(r, table, "assets", "target %s is already used by a mount or volume: use a separate directory for the asset", asset->target);
       return;
     }
     spec_asset_file_name(asset, name);
@@ -40,7 +40,7 @@ void spec_check_asset_targets(struct spec_reader *r, const struct toml_value *ta
         continue;
       spec_asset_file_name(spec->assets[k], other);
       if (strcmp(name, other) == 0) {
-        KEY_FAULT(r, table, "assets", "two of them would be the file %s/%s: give one another target", asset->target, name);
+        KEY_FAULT(r, table, "assets", "two assets have the path %s/%s: change the `target` of one of them", asset->target, name);
         return;
       }
     }

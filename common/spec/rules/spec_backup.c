@@ -50,9 +50,9 @@ static void split(struct spec_reader *r, const struct spec_key *key, const struc
   for (; next_word(&text, word); count++)
     add_word(key, word, target);
   if (!text)
-    spec_fault(r, value, "a quotation mark has no end");
+    spec_fault(r, value, "unterminated quote");
   else if (!count)
-    spec_fault(r, value, "must name a program");
+    spec_fault(r, value, "must specify a command");
 }
 
 void spec_read_command(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
@@ -65,7 +65,7 @@ void spec_read_command(struct spec_reader *r, const struct spec_key *key, const 
     return;
   }
   if (!value->array.count)
-    spec_fault(r, value, "must name a program");
+    spec_fault(r, value, "must specify a command");
   for (size_t i = 0; i < value->array.count; i++) {
     size_t mark = spec_path_push(r, "[%zu]", i);
     const char *word = spec_read_string(r, key, value->array.items[i]);
@@ -84,7 +84,7 @@ const char *spec_check_endpoint(const char *s) {
   const char *host = s + scheme;
   return scheme && *host && strlen(s) <= 256 && strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-:[]") == strlen(host)
              ? NULL
-             : "must be like \"https://s3.example.com\", without a path";
+             : "must be a URL like \"https://s3.example.com\", without a path";
 }
 
 const char *spec_check_bucket(const char *s) {
@@ -92,7 +92,7 @@ const char *spec_check_bucket(const char *s) {
   return len && len <= 256 && strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_/") == len && *s != '/' &&
                  s[len - 1] != '/' && !strstr(s, "//") && !strstr(s, "..")
              ? NULL
-             : "must be the name of a bucket, or BUCKET/FOLDER";
+             : "must be a bucket name, or BUCKET/PREFIX";
 }
 
 void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -104,13 +104,13 @@ void spec_finish_backup_target(struct spec_reader *r, const struct toml_value *t
   if (t->path && strchr(t->path, ':'))
     spec_fault(r, toml_get(table, "path"), "must not contain a colon");
   if (s3 == (toml_get(table, "path") != NULL))
-    spec_fault(r, table, s3 ? "`path` is of a local target: an S3 target has `bucket`" : "a local target needs a `path`");
+    spec_fault(r, table, s3 ? "`path` is only valid for a local target: use `bucket` for S3" : "a local target requires a `path`");
   for (size_t i = 0; i < sizeof of_s3 / sizeof *of_s3; i++) {
     bool given = toml_get(table, of_s3[i]) != NULL;
     if (given && !s3)
-      spec_fault(r, table, "`%s` is of an S3 target", of_s3[i]);
+      spec_fault(r, table, "`%s` is only valid for an S3 target", of_s3[i]);
     else if (!given && s3 && strcmp(of_s3[i], "region") != 0)
-      spec_fault(r, table, "an S3 target needs `%s`", of_s3[i]);
+      spec_fault(r, table, "an S3 target requires `%s`", of_s3[i]);
   }
 }
 
@@ -119,10 +119,10 @@ void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *
   bool by_command = toml_get(table, "command") != NULL;
   (void)target;
   if (!by_command && !r->partial && toml_get(table, "verify_command"))
-    KEY_FAULT(r, table, "verify_command", "has no effect without `command`: backups of volumes are checked by `verify_hook`");
+    KEY_FAULT(r, table, "verify_command", "has no effect without `command`: use `verify_hook` to verify volume backups");
   for (size_t i = 0; by_command && i < sizeof of_volumes / sizeof *of_volumes; i++)
     if (toml_get(table, of_volumes[i]))
-      KEY_FAULT(r, table, of_volumes[i], "has no effect beside `command`: the service backs itself up, and no volume is read");
+      KEY_FAULT(r, table, of_volumes[i], "has no effect with `command`, which replaces the volume backup");
 }
 
 static void check_host_paths(struct spec_reader *r, const struct toml_value *at, const Model__ServiceSpec *spec) {
@@ -146,7 +146,7 @@ void spec_check_excluded_volumes(struct spec_reader *r, const struct toml_value 
     for (size_t k = 0; k < spec->n_volumes && !found; k++)
       found = strcmp(PB_STR(spec->volumes[k]->source), spec->backup->exclude[i]) == 0;
     if (!found)
-      spec_fault(r, backup ? backup : table, "`exclude` names %s, which is not a volume of this service", spec->backup->exclude[i]);
+      spec_fault(r, backup ? backup : table, "`exclude` lists %s, which is not one of this service's volumes", spec->backup->exclude[i]);
   }
 }
 

@@ -260,11 +260,11 @@ static void judge(void *arg, const struct demand *d) {
   if (fd && strcmp(d->policy_key, DRIVERS) == 0)
     j->refuse(j->arg, d->key, SPEC_VOLUME_REFUSED "; %s", d->entry, d->subject, buf_str(&remedy));
   else if (strcmp(d->key, "volumes") == 0)
-    j->refuse(j->arg, d->key, "the options of %s are refused by [policy]: they reach a path of the host that allow_host_paths does not name%s%s",
-              d->subject, fd ? "; " : " (`mounts` is the way to use one)", buf_str(&remedy));
+    j->refuse(j->arg, d->key, "the options for %s are denied by [policy]: they use a host path that is not in allow_host_paths%s%s", d->subject,
+              fd ? "; " : " (use `mounts` for a bind mount)", buf_str(&remedy));
   else
-    j->refuse(j->arg, d->key, "%s%srefused by [policy]: %s %s; %s", d->subject, *d->subject ? " is " : "", d->policy_key,
-              *d->entry ? "does not name it" : "is not set", buf_str(&remedy));
+    j->refuse(j->arg, d->key, "%s%sdenied by [policy]: %s %s; %s", d->subject, *d->subject ? " is " : "", d->policy_key,
+              *d->entry ? "does not list it" : "is not set", buf_str(&remedy));
   buf_free(&remedy);
 }
 

@@ -177,7 +177,7 @@ static bool check_twice(struct checker *c) {
     return false;
   if (c->set->place_count == c->set->service_count && *c->set->places[i].file)
     snprintf(where, sizeof where, ", first at %.100s:%u:%u", c->set->places[i].file, c->set->places[i].line, c->set->places[i].column);
-  set_fault(c, "name", "%s/%s is there twice%s%s", s->project, s->name, !service(c, i)->job == !s->job ? "" : ", as a service and as a job", where);
+  set_fault(c, "name", "%s/%s is defined twice%s%s", s->project, s->name, !service(c, i)->job == !s->job ? "" : ", as a service and as a job", where);
   return true;
 }
 
@@ -196,7 +196,7 @@ static void check_names(struct checker *c) {
   /* What is deployed already and does not go with this: its kind cannot change under it. */
   for (size_t n = 0, i; (i = namesake(c, n)) != SIZE_MAX; n++)
     if (i >= c->set->service_count && !service(c, i)->job != !s->job) {
-      set_fault(c, "name", "%s/%s is deployed as a %s: remove that first, or take another name", s->project, s->name,
+      set_fault(c, "name", "%s/%s is already deployed as a %s: remove it first, or choose another name", s->project, s->name,
                 service(c, i)->job ? "job" : "service");
       return;
     }
@@ -204,14 +204,14 @@ static void check_names(struct checker *c) {
     const char *name = spec_dependency(s, i);
     size_t to = find(c, s, name);
     if (to == SIZE_MAX)
-      set_fault(c, dependency_key(s, i), "there is no service %s", name);
+      set_fault(c, dependency_key(s, i), "service %s does not exist", name);
     else if (i < s->n_depends_on && is_scheduled(service(c, to)))
-      set_fault(c, "depends_on", "%s is a job with a schedule: only services, and jobs that run once, can be waited for", name);
+      set_fault(c, "depends_on", "%s is a scheduled job: only services and unscheduled jobs can be dependencies", name);
   }
   for (size_t i = c->set->service_count; i < c->count && is_scheduled(s); i++)
     for (size_t k = 0; k < service(c, i)->n_depends_on; k++)
       if (find(c, service(c, i), service(c, i)->depends_on[k]) == c->at && strcmp(PB_STR(service(c, i)->project), PB_STR(s->project)) == 0)
-        set_fault(c, "schedule", "%s waits for it by `depends_on`, and can't for a job with a schedule", service(c, i)->name);
+        set_fault(c, "schedule", "%s lists this job in `depends_on`, but a scheduled job cannot be a dependency", service(c, i)->name);
 }
 
 /* Where a chain of anchors comes back to the service that it begins at. */
@@ -222,15 +222,15 @@ static void check_anchor(struct checker *c) {
     return;
   size_t to = find(c, s, s->anchor);
   if (to == SIZE_MAX)
-    set_fault(c, "anchor", "there is no service %s", s->anchor);
+    set_fault(c, "anchor", "service %s does not exist", s->anchor);
   else if (service(c, to)->job)
-    set_fault(c, "anchor", "%s is a job: only services stay on a node", s->anchor);
+    set_fault(c, "anchor", "%s is a job: an anchor must be a service", s->anchor);
   buf_printf(&chain, "%s/%s", PB_STR(s->project), PB_STR(s->name));
   for (size_t steps = 0; to != SIZE_MAX && steps < c->count; steps++) {
     const Model__ServiceSpec *next = service(c, to);
     buf_printf(&chain, " → %s/%s", PB_STR(next->project), PB_STR(next->name));
     if (to == c->at) {
-      set_fault(c, "anchor", "a circle: %s", buf_str(&chain));
+      set_fault(c, "anchor", "dependency cycle: %s", buf_str(&chain));
       break;
     }
     to = *PB_STR(next->anchor) ? find(c, next, next->anchor) : SIZE_MAX;
@@ -255,7 +255,7 @@ static void report_circle(struct checker *c, const struct visit *stack, size_t d
     if (stack[i].service < c->set->service_count) { /* said once, at a service that this deploy brings */
       size_t saved = c->at;
       c->at = stack[i].service;
-      set_fault(c, dependency_key(service(c, c->at), stack[i].next - 1), "a circle: %s", buf_str(&text));
+      set_fault(c, dependency_key(service(c, c->at), stack[i].next - 1), "dependency cycle: %s", buf_str(&text));
       c->at = saved;
       break;
     }
@@ -347,7 +347,7 @@ static void check_domains(struct checker *c) {
       const Model__ServiceSpec *b = service(c, i);
       const char *domain, *path;
       if (is_compared(c, i) && spec_shares_route(a, b, &domain, &path) && domain == a->domains[k]) /* once for each service */
-        set_fault(c, "domains", "%s%s leads to %s/%s already", domain, path, PB_STR(b->project), PB_STR(b->name));
+        set_fault(c, "domains", "%s%s already routes to %s/%s", domain, path, PB_STR(b->project), PB_STR(b->name));
     }
   }
 }
@@ -361,9 +361,9 @@ static void check_roles(struct checker *c) {
     if (!is_compared(c, i))
       continue;
     if ((name = spec_role_taken(a, b)))
-      set_fault(c, "roles", "%s is a name of %s/%s already: take another one", name, PB_STR(b->project), PB_STR(b->name));
+      set_fault(c, "roles", "the name %s is already used by %s/%s: choose another name", name, PB_STR(b->project), PB_STR(b->name));
     else if ((name = spec_role_taken(b, a)))
-      set_fault(c, "name", "%s is a role of %s/%s already: take another name", name, PB_STR(b->project), PB_STR(b->name));
+      set_fault(c, "name", "%s is already a role of %s/%s: choose another name", name, PB_STR(b->project), PB_STR(b->name));
   }
 }
 
@@ -373,7 +373,7 @@ static void check_ports(struct checker *c) {
     const Model__ServiceSpec *b = service(c, c->with_ports[n]);
     uint32_t port = is_compared(c, c->with_ports[n]) ? shared_port(a, b) : 0;
     if (port)
-      set_fault(c, PB_GET(a, host_port, 0) == port ? "host_port" : "extra_ports", "port %u of %s is taken by %s/%s", port, a->placement->node,
+      set_fault(c, PB_GET(a, host_port, 0) == port ? "host_port" : "extra_ports", "port %u on %s is already used by %s/%s", port, a->placement->node,
                 PB_STR(b->project), PB_STR(b->name));
   }
 }
@@ -397,15 +397,15 @@ static void check_node_ports(struct checker *c) {
       ports[map.protocol == MODEL__PROTOCOL__UDP] += PB_GET(&map, count, 1);
     uint32_t port = spec_proxied_port_conflict(a, b, &key, &other);
     if (port && a == b)
-      set_fault(c, key, "%u is the service's own `%s` too: take another one", port, other);
+      set_fault(c, key, "port %u is also used by this service's `%s`: choose another port", port, other);
     else if (port)
-      set_fault(c, key, "port %u is taken on every node by `%s` of %s/%s: take another one%s", port, other, PB_STR(b->project), PB_STR(b->name),
-                strcmp(key, "node_ports") == 0 ? ", or write `domain` for HTTP and HTTPS" : "");
+      set_fault(c, key, "port %u is already used on every node by `%s` of %s/%s: choose another port%s", port, other, PB_STR(b->project),
+                PB_STR(b->name), strcmp(key, "node_ports") == 0 ? ", or use `domain` for HTTP and HTTPS" : "");
   }
   if (spec_proxied_port(a, 0, &map) && ports[0] > SPEC_NODE_PORTS_MAX)
-    set_fault(c, proxied_key(a), "the cluster has more than %d such ports: give this service a `domain`, or a `host_port`", SPEC_NODE_PORTS_MAX);
+    set_fault(c, proxied_key(a), "the cluster exceeds the limit of %d TCP node ports: use `domain` or `host_ports` instead", SPEC_NODE_PORTS_MAX);
   if (a->n_node_ports && ports[1] > SPEC_UDP_NODE_PORTS_MAX)
-    set_fault(c, "node_ports", "the cluster has more than %d such ports of UDP: use `extra_ports`", SPEC_UDP_NODE_PORTS_MAX);
+    set_fault(c, "node_ports", "the cluster exceeds the limit of %d UDP node ports: use `host_ports` instead", SPEC_UDP_NODE_PORTS_MAX);
 }
 
 void spec_check_names(const struct spec_set *set, struct spec_faults *faults) {

@@ -40,17 +40,17 @@ static void check_one(struct spec_reader *r, const struct toml_value *at, const 
     spec_fault(r, at, "the name %s is longer than %u characters", name, NAME_MAX_LEN);
   for (size_t i = 0; i < n; i++)
     if (*name && strcmp(name, PB_STR(spec->containers[i]->name)) == 0)
-      spec_fault(r, at, "%s is there twice: each container needs a name of its own", name);
+      spec_fault(r, at, "%s is defined twice: container names must be unique", name);
   if (owner)
-    spec_fault(r, at, "port %u of %s is taken by %s: containers of one instance share an address", c->port, name,
-               *owner ? owner : "the service's own container");
+    spec_fault(r, at, "port %u of %s is already used by %s: containers in an instance share an IP address", c->port, name,
+               *owner ? owner : "the main container");
   for (size_t i = 0; i < c->n_volumes; i++)
     if (c->volumes[i]->source && !volume_of(spec, c->volumes[i]->source))
-      spec_fault(r, at, "the service has no volume %s: name it in the service's `volumes`, too", c->volumes[i]->source);
+      spec_fault(r, at, "the service has no volume %s: add it to the service's `volumes`", c->volumes[i]->source);
   for (size_t i = 0; i < c->n_volumes + c->n_mounts; i++)
     for (size_t k = 0; k < i; k++)
       if (strcmp(target_of(c, i), target_of(c, k)) == 0)
-        spec_fault(r, at, "two of its volumes and mounts have the target %s", target_of(c, i));
+        spec_fault(r, at, "duplicate mount target %s", target_of(c, i));
   Model__ServiceSpec *alone = spec_sidecar(spec, n);
   spec_check_secret_files(r, at, alone);
   spec_check_options(r, at, alone);
@@ -63,7 +63,7 @@ void spec_finish_containers(struct spec_reader *r, const struct toml_value *tabl
     return;
   size_t mark = spec_path_push(r, ".containers");
   if (spec->n_containers > CONTAINERS_MAX)
-    spec_fault(r, list, "at most %u", CONTAINERS_MAX);
+    spec_fault(r, list, "at most %u sidecars are allowed", CONTAINERS_MAX);
   for (size_t n = 0; n < spec->n_containers && n < CONTAINERS_MAX && spec->n_containers == list->array.count; n++) {
     size_t inner = spec_path_push(r, "[%zu]", n);
     check_one(r, list->array.items[n], spec, n);

@@ -12,7 +12,7 @@
 #include "common/spec/spec.h"
 
 #define API_LABEL "orca."
-#define FORM "must be a domain name like \"shop.example.com\", or \"*.example.com\" for every name below it"
+#define FORM "must be a domain name like \"shop.example.com\", or a wildcard like \"*.example.com\""
 
 static bool is_ascii(const char *s) {
   while (*s && !(*s & 0x80))
@@ -78,9 +78,9 @@ static void address_fault(struct spec_reader *r, const struct toml_value *value,
   const char *scheme = strstr(text, "://"), *name = scheme ? scheme + 3 : text;
   size_t len = strcspn(name, ":/?#");
   if (name[len] == '/' && name[len + 1])
-    spec_fault(r, value, "must be a name alone: write \"%.*s\", and the path in `routes`", (int)len, name);
+    spec_fault(r, value, "must be a bare domain name: use \"%.*s\", and put the path in `routes`", (int)len, name);
   else
-    spec_fault(r, value, "must be a name alone: write \"%.*s\"%s", (int)len, name, name[len] == ':' ? "; the port is the proxy's" : "");
+    spec_fault(r, value, "must be a bare domain name: use \"%.*s\"%s", (int)len, name, name[len] == ':' ? "; the proxy determines the port" : "");
 }
 
 /* As it is stored: in small letters, without the dot that ends a full name. The caller frees; NULL after a fault. */
@@ -100,7 +100,7 @@ static char *read_domain(struct spec_reader *r, const struct spec_key *key, cons
   struct in6_addr address;
   char ascii[SPEC_DOMAIN_MAX], name[SPEC_DOMAIN_MAX], *stored = NULL;
   if (inet_pton(AF_INET, domain, &address) == 1 || inet_pton(AF_INET6, domain, &address) == 1)
-    spec_fault(r, value, "must be a name, not an address");
+    spec_fault(r, value, "must be a domain name, not an IP address");
   else if (strpbrk(domain, ":/?#"))
     address_fault(r, value, domain);
   else if (!spec_domain_ascii(domain, ascii) || !spec_dns_name(ascii + (is_wildcard(ascii) ? 2 : 0)))
@@ -123,7 +123,7 @@ void spec_read_cluster_domain(struct spec_reader *r, const struct spec_key *key,
   Model__ClusterSpec *cluster = target;
   char *domain = read_domain(r, key, value);
   if (domain && is_wildcard(domain))
-    spec_fault(r, value, "must be one name, without \"*.\"");
+    spec_fault(r, value, "must not be a wildcard domain");
   else if (domain && strlen(domain) + strlen(API_LABEL) >= SPEC_DOMAIN_MAX)
     spec_fault(r, value, "is too long");
   else if (domain) {

@@ -12,7 +12,7 @@
 #define SPEC_SEED_STATE ".orca-seed" /* SeedState, at the top of a volume */
 #define SPEC_SEED_INITIAL "initial"  /* the version of a directory that was uploaded without one */
 #define SPEC_SEED_MISSING "the files of this revision are not in the volume"
-#define SPEC_SEEDS_DIFFER "volume %s begins with other content in %s: write the same `seed` wherever it is named, or use two volumes"
+#define SPEC_SEEDS_DIFFER "volume %s has a different seed in %s: use the same `seed` everywhere, or use two volumes"
 
 /* The nth list of files of a spec: those of its seeds, its mounts and its sidecars' mounts. false: there are no more. */
 struct spec_file_list {

@@ -67,7 +67,7 @@ const char *spec_check_known_cap(const char *s) {
       "SETPCAP SETUID SYSLOG SYS_ADMIN SYS_BOOT SYS_CHROOT SYS_MODULE SYS_NICE SYS_PACCT SYS_PTRACE SYS_RAWIO SYS_RESOURCE SYS_TIME SYS_TTY_CONFIG "
       "WAKE_ALARM";
   char form[SPEC_OPTION_MAX];
-  return is_one_of(spec_cap_form(s, form), caps) ? NULL : "must be a capability's name, like \"NET_ADMIN\"";
+  return is_one_of(spec_cap_form(s, form), caps) ? NULL : "must be a Linux capability, like \"NET_ADMIN\"";
 }
 
 const char *spec_security_opt_form(const char *option, char out[SPEC_OPTION_MAX]) {
@@ -83,7 +83,7 @@ const char *spec_check_security_opt(const char *s) {
   if (is_one_of(form, "no-new-privileges=true no-new-privileges=false seccomp=unconfined systempaths=unconfined label=disable"))
     return NULL;
   if (after(form, "seccomp="))
-    return "a seccomp profile of its own is not supported: leave it out for Docker's default, or write \"seccomp=unconfined\"";
+    return "custom seccomp profiles are not supported: omit the option for Docker's default, or use \"seccomp=unconfined\"";
   if (valued && after(form, "apparmor=") && form[strlen("apparmor=")])
     return NULL;
   if (valued && label && strchr(label, ':') && is_among(label, strcspn(label, ":"), "user role type level filetype"))
@@ -96,7 +96,7 @@ const char *spec_check_namespace(const char *s) {
 }
 
 const char *spec_check_group(const char *s) {
-  return spec_check_user(s) || strchr(s, ':') ? "must be a group's name or number" : NULL;
+  return spec_check_user(s) || strchr(s, ':') ? "must be a group name or GID" : NULL;
 }
 
 static const char *device_number(const char *s, char end) {
@@ -111,7 +111,7 @@ const char *spec_check_device_rule(const char *s) {
 }
 
 const char *spec_check_oci_runtime(const char *s) {
-  return made_of(s, WORD ".") ? NULL : "must be the name of a runtime, as `docker info` lists it";
+  return made_of(s, WORD ".") ? NULL : "must be a runtime listed by `docker info`";
 }
 
 /* The same list as runc's. */
@@ -120,8 +120,8 @@ const char *spec_check_sysctl(const char *s) {
                     is_one_of(s, "kernel.msgmax kernel.msgmnb kernel.msgmni kernel.sem kernel.shmall kernel.shmmax kernel.shmmni "
                                  "kernel.shm_rmid_forced kernel.domainname");
   if (!made_of(s, WORD ".") || strstr(s, "..") || s[strlen(s) - 1] == '.')
-    return "must be that of a kernel parameter, like \"net.core.somaxconn\"";
-  return namespaced ? NULL : "is of the whole node, not of a container: set it in /etc/sysctl.d on the nodes";
+    return "must be a kernel parameter, like \"net.core.somaxconn\"";
+  return namespaced ? NULL : "refers to a host-wide parameter: set it in /etc/sysctl.d on the nodes";
 }
 
 /* ---- files, processors and processes ---- */
@@ -142,13 +142,13 @@ const char *spec_check_tmpfs(const char *s) {
                             : is_among(at, key, "size mode uid gid nr_inodes nr_blocks") && isdigit((unsigned char)at[key + 1]) &&
                                   key + 1 + strspn(at + key + 1, DIGITS "kKmMgGtT%") == len;
     if (!known)
-      wrong = "must be PATH or PATH:OPTIONS, with options of tmpfs like \"/run:size=64m,mode=1777,exec\"";
+      wrong = "must be PATH or PATH:OPTIONS with tmpfs options, like \"/run:size=64m,mode=1777,exec\"";
   }
   return wrong;
 }
 
 const char *spec_check_cpuset(const char *s) {
-  static const char wrong[] = "must be numbers of processors, like \"0-3,6\"";
+  static const char wrong[] = "must be a list of CPUs, like \"0-3,6\"";
   if (!made_of(s, DIGITS ",-"))
     return wrong;
   for (char *end; isdigit((unsigned char)*s); s = end + 1) {
@@ -172,7 +172,7 @@ uint32_t spec_platform_architecture(const char *platform) {
 }
 
 const char *spec_check_platform(const char *s) {
-  return spec_platform_architecture(s) ? NULL : "must be linux/ and an architecture, like \"linux/amd64\" or \"linux/arm/v7\"";
+  return spec_platform_architecture(s) ? NULL : "must be a Linux platform, like \"linux/amd64\" or \"linux/arm/v7\"";
 }
 
 static bool is_number_in(const char *s, long max) {
@@ -192,10 +192,10 @@ const char *spec_check_stop_signal(const char *s) {
 /* Compose and Swarm would take a container with their labels for one of their own. */
 const char *spec_check_container_label(const char *s) {
   if (after(s, "orca."))
-    return "labels that begin with orca. are orca's own";
+    return "must not start with the reserved prefix \"orca.\"";
   if (after(s, "com.docker.compose.") || after(s, "com.docker.swarm.") || after(s, "com.docker.stack."))
-    return "labels of Compose and Swarm are Docker's own";
-  return *s && strlen(s) <= 512 && !spec_check_header_value(s) && !strchr(s, '=') ? NULL : "must be 1 to 512 bytes without = and control characters";
+    return "is reserved for Docker Compose and Swarm";
+  return *s && strlen(s) <= 512 && !spec_check_header_value(s) && !strchr(s, '=') ? NULL : "must be 1 to 512 bytes, without = or control characters";
 }
 
 /* ---- the network ---- */
@@ -232,7 +232,7 @@ const char *spec_check_search_domain(const char *s) {
 
 const char *spec_check_dns_option(const char *s) {
   const char *dots = after(s, "ndots:");
-  return made_of(s, WORD ":") && (!dots || made_of(dots, DIGITS)) ? NULL : "must be an option of resolv.conf, like \"use-vc\" or \"timeout:2\"";
+  return made_of(s, WORD ":") && (!dots || made_of(dots, DIGITS)) ? NULL : "must be a resolv.conf option, like \"use-vc\" or \"timeout:2\"";
 }
 
 const char *spec_check_mac(const char *s) {

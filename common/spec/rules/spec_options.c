@@ -67,11 +67,11 @@ static void read_ulimit(struct spec_reader *r, const struct toml_entry *e, Model
     known |= is(e->key, ulimit_name(NULL, i)) && strlen(e->key) == e->key_len;
   const char *near = known ? NULL : nearest_word(e->key, ulimit_name, NULL);
   if (!known) {
-    spec_fault(r, v, "unknown limit: %s `%s`%s", near ? "did you mean" : "names are like", near ? near : "nofile", near ? "?" : "");
+    spec_fault(r, v, "unknown limit: %s `%s`%s", near ? "did you mean" : "expected a name like", near ? near : "nofile", near ? "?" : "");
   } else if (!is_limit(soft) || !is_limit(hard)) {
     spec_fault(r, v, "must be a number, -1 for no limit, or { soft = NUMBER, hard = NUMBER }");
   } else if ((uint64_t)soft->integer > (uint64_t)hard->integer) {
-    spec_fault(r, v, "the soft limit must not be above the hard one");
+    spec_fault(r, v, "the soft limit must not exceed the hard limit");
   } else {
     snprintf(text, sizeof text, "%" PRId64 ":%" PRId64, soft->integer, hard->integer);
     spec_pairs_add(&options->base, "ulimits", e->key, text);
@@ -176,7 +176,7 @@ void spec_finish_mount_target(struct spec_reader *r, const struct toml_value *ta
   else if (is_used_by_runtime(path) && !same_path(mount->source, path))
     KEY_FAULT(r, table, "target", "only the host's own %s can be mounted there", path);
   else if (!is_used_by_runtime(path) && spec_path_below(path, "/proc") && !is_statistics(path))
-    KEY_FAULT(r, table, "target", "Docker mounts nothing below /proc: take another place, like /host%s", path);
+    KEY_FAULT(r, table, "target", "Docker does not allow mounts under /proc: use another target, like /host%s", path);
 }
 
 static bool tmpfs_is_at(const char *entry, const char *target) {
@@ -199,7 +199,7 @@ static void check_tmpfs(struct spec_reader *r, const struct toml_value *table, c
     for (size_t k = 0; k < spec->n_assets; k++)
       taken |= tmpfs_is_at(o->tmpfs[i], PB_STR(spec->assets[k]->target));
     if (taken) {
-      KEY_FAULT(r, table, "tmpfs", "something else is mounted at %.*s: keep one of the two", (int)strcspn(o->tmpfs[i], ":"), o->tmpfs[i]);
+      KEY_FAULT(r, table, "tmpfs", "duplicate mount target %.*s: remove one of the mounts", (int)strcspn(o->tmpfs[i], ":"), o->tmpfs[i]);
       return;
     }
   }
@@ -211,17 +211,17 @@ static void check_sysctls(struct spec_reader *r, const struct toml_value *table,
     const char *name = PB_STR(o->sysctls[i]->key);
     const char *key = begins(name, "net.") ? "network" : is(name, "kernel.domainname") ? "uts" : "ipc";
     if (is(*key == 'n' ? spec->network : *key == 'u' ? o->uts : o->ipc, "host"))
-      KEY_FAULT(r, table, "sysctls", "with %s = \"host\", %s is the node's: set it in /etc/sysctl.d there", key, name);
+      KEY_FAULT(r, table, "sysctls", "with %s = \"host\", %s is a host-wide parameter: set it in /etc/sysctl.d on the node", key, name);
   }
 }
 
 static void check_mac(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   if (is(spec->network, "host"))
-    KEY_FAULT(r, table, "mac_address", "has no effect with network = \"host\": its interfaces are the node's");
+    KEY_FAULT(r, table, "mac_address", "has no effect with network = \"host\": the container uses the node's network stack");
   else if (spec->egress)
-    KEY_FAULT(r, table, "mac_address", "does not go with [service.egress], whose rules give the container an address of their own");
+    KEY_FAULT(r, table, "mac_address", "cannot be combined with [service.egress], which assigns the container's MAC address");
   else if (PB_GET(spec, replicas, 1) > 1 || spec->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_AUTO)
-    KEY_FAULT(r, table, "mac_address", "is for one instance: several on a node would take each other's packets");
+    KEY_FAULT(r, table, "mac_address", "requires a single instance: MAC addresses on a node must be unique");
 }
 
 void spec_check_options(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
@@ -233,9 +233,9 @@ void spec_check_options(struct spec_reader *r, const struct toml_value *table, c
   if (o->mac_address)
     check_mac(r, table, spec);
   if (is(o->uts, "host") && (o->hostname || o->domainname))
-    KEY_FAULT(r, table, o->hostname ? "hostname" : "domainname", "has no effect with uts = \"host\": the name is the node's");
+    KEY_FAULT(r, table, o->hostname ? "hostname" : "domainname", "has no effect with uts = \"host\": the container uses the node's hostname");
   if (o->n_dns > DNS_SERVERS_MAX)
-    KEY_FAULT(r, table, "dns", "%zu are too many: at most %u", o->n_dns, DNS_SERVERS_MAX);
+    KEY_FAULT(r, table, "dns", "%zu entries exceed the limit of %u", o->n_dns, DNS_SERVERS_MAX);
 }
 
 void spec_finish_options(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {

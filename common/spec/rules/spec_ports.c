@@ -62,18 +62,18 @@ static const char *port_map(const char *text, Model__PortMap *map) {
   char ip[INET6_ADDRSTRLEN] = "";
   if (!(s = port_range(port_address(text, &address, &address_len), &host, &host_count)) || *s != ':' ||
       !(s = port_range(s + 1, &container, &container_count)))
-    return "must be " FORM ", ports between 1 and 65535";
+    return "must be " FORM ", with ports between 1 and 65535";
   bool udp = strcmp(s, "/udp") == 0;
   if (*s && !udp && strcmp(s, "/tcp") != 0)
-    return "must be " FORM ": the protocol is tcp or udp";
+    return "must be " FORM ": the protocol must be tcp or udp";
   if (host_count != container_count)
     return "must have ranges of the same length on both sides";
   if (address_len && address_len < sizeof ip)
     memcpy(ip, address, address_len);
   if (address != text && !address_len)
-    return "must have an address in the [ ]";
+    return "must have an IPv6 address between the brackets";
   if (address_len && !is_address(ip))
-    return "must begin with an IP address, an IPv6 one in [ ]: a name such as localhost is none";
+    return "must start with an IP address (IPv6 in brackets), not a hostname such as localhost";
   PB_SET(map, host_port, host);
   PB_SET(map, container_port, container);
   map->has_protocol = udp;
@@ -110,7 +110,7 @@ void spec_read_node_ports(struct spec_reader *r, const struct spec_key *key, con
   const Model__ServiceSpec *spec = target;
   for (size_t i = 0; i < spec->n_node_ports; i++)
     if (spec->node_ports[i]->address)
-      spec_fault(r, value, "must have no address: the proxies listen on all addresses of each node");
+      spec_fault(r, value, "must not include an IP address: the proxy listens on all of a node's addresses");
 }
 
 static void print_range(struct buf *to, uint32_t first, uint32_t count) {

@@ -14,7 +14,7 @@ const char *spec_check_rate(const char *s) {
   size_t digits = strspn(s, DIGITS);
   bool ok =
       digits > 0 && digits < 7 && strspn(s, "0") < digits && s[digits] == '/' && strchr("smh", s[digits + 1]) && s[digits + 1] && !s[digits + 2];
-  return ok ? NULL : "must be a number of requests in a second, minute or hour, like \"100/s\", \"5/m\" or \"1000/h\"";
+  return ok ? NULL : "must be a number of requests per second, minute or hour, like \"100/s\", \"5/m\" or \"1000/h\"";
 }
 
 static bool is_bcrypt(const char *s, size_t len) {
@@ -24,7 +24,7 @@ static bool is_bcrypt(const char *s, size_t len) {
 
 /* Lines or comma-separated entries of USER:BCRYPT, as htpasswd -B writes them; or one reference to a secret that holds them. */
 const char *spec_check_basic_auth(const char *s) {
-  static const char wrong[] = "must be USER:HASH with a bcrypt hash, as `htpasswd -nB USER` prints it, or \"${secrets.NAME}\"";
+  static const char wrong[] = "must be USER:HASH with a bcrypt hash from `htpasswd -nB USER`, or \"${secrets.NAME}\"";
   if (strncmp(s, "${secrets.", 10) == 0)
     return strchr(s, '}') && !strchr(s, '}')[1] ? NULL : wrong;
   while (*s) {
@@ -49,7 +49,7 @@ const char *spec_check_http_url(const char *s) {
   for (const char *c = s; *c; c++)
     if ((unsigned char)*c <= ' ' || *c == 0x7f)
       return "must not contain spaces";
-  return host && strlen(s) <= 1024 && (!s[7 + host] || s[7 + host] == '/') ? NULL : "must be an address like \"http://auth:9000/verify\"";
+  return host && strlen(s) <= 1024 && (!s[7 + host] || s[7 + host] == '/') ? NULL : "must be a URL like \"http://auth:9000/verify\"";
 }
 
 /* Fields that frame a message, which the proxy writes itself. */
@@ -73,11 +73,11 @@ static const char *wrong_pattern(const char *s, bool may_have_host) {
   if (!may_have_host && strpbrk(s, "?#"))
     return "must be a path without a query";
   if (stars(s) > 1 || (stars(s) && s[strlen(s) - 1] != '*'))
-    return "may have one *, at its end";
+    return "may contain * only as the last character";
   if (path != s)
     path = strchr(path, '/');
   if (!path || *path != '/')
-    return may_have_host ? "must be a path like \"/old/*\", or an address like \"https://www.example.com/*\"" : "must be a path like \"/old/*\"";
+    return may_have_host ? "must be a path like \"/old/*\", or a URL like \"https://www.example.com/*\"" : "must be a path like \"/old/*\"";
   return strlen(s) > 2048 ? "must not be longer than 2048 bytes" : NULL;
 }
 
@@ -92,7 +92,7 @@ const char *spec_check_address_pattern(const char *s) {
 void spec_finish_path_rule(struct spec_reader *r, const struct toml_value *table, void *target) {
   const Model__PathRule *rule = target;
   if (rule->from && rule->to && stars(rule->to) > stars(rule->from))
-    spec_fault(r, table, "`to` has a * and `from` has none: nothing would stand for it");
+    spec_fault(r, table, "`to` can contain * only if `from` does");
   if (rule->status && rule->status != 301 && rule->status != 302 && rule->status != 303 && rule->status != 307 && rule->status != 308)
     spec_fault(r, table, "status must be 301, 302, 303, 307 or 308");
 }
@@ -100,15 +100,15 @@ void spec_finish_path_rule(struct spec_reader *r, const struct toml_value *table
 void spec_finish_proxy(struct spec_reader *r, const struct toml_value *table, void *target) {
   const Model__ProxyRules *p = target;
   if (p->rate_burst && !p->rate_limit)
-    spec_fault(r, table, "`rate_burst` needs `rate_limit`");
+    spec_fault(r, table, "`rate_burst` requires `rate_limit`");
   if (p->n_forward_auth_headers && !p->forward_auth)
-    spec_fault(r, table, "`forward_auth_headers` needs `forward_auth`");
+    spec_fault(r, table, "`forward_auth_headers` requires `forward_auth`");
   if (p->maintenance_page && !p->has_maintenance)
-    spec_fault(r, table, "`maintenance_page` needs `maintenance = true`, or false to keep the page for later");
+    spec_fault(r, table, "`maintenance_page` requires `maintenance = true`, or false to keep the page for later");
 }
 
 const char *spec_check_fallback(const char *s) {
-  static const char wrong[] = "must be http:// and an IP address, like \"http://192.0.2.10:80\"";
+  static const char wrong[] = "must be an http:// URL with an IP address, like \"http://192.0.2.10:80\"";
   char host[64];
   struct cidr one;
   if (strncmp(s, "http://", 7) != 0)
@@ -125,7 +125,7 @@ const char *spec_check_fallback(const char *s) {
 }
 
 const char *spec_check_client_ca(const char *s) {
-  return *s == '.' || strstr(s, "-----BEGIN CERTIFICATE-----") ? NULL : "must be a PEM file in the infra directory, or its text";
+  return *s == '.' || strstr(s, "-----BEGIN CERTIFICATE-----") ? NULL : "must be a PEM file in the infra directory, or inline PEM";
 }
 
 /* Of grpc in probes: "shop.Stock". */
@@ -147,13 +147,13 @@ static char *load(struct spec_reader *r, const struct toml_value *at, const char
   struct err err;
   char *copy = NULL;
   if (!r->load) {
-    spec_fault(r, at, "must be the content: orcactl puts it in place of a file's name");
+    spec_fault(r, at, "must be inline content: only orcactl resolves file names");
     return NULL;
   }
   if (r->load(r, path, &content, &err) < 0) {
     spec_fault(r, at, "%s: %s", path, err.msg);
   } else if (memchr(buf_str(&content), 0, content.len)) {
-    spec_fault(r, at, "%s: is no text", path);
+    spec_fault(r, at, "%s: not a text file", path);
   } else {
     for (const char *c = buf_str(&content); *c; c++) {
       if (c[0] == '$' && c[1] == '{')
@@ -222,7 +222,7 @@ void spec_read_error_pages(struct spec_reader *r, const struct spec_key *key, co
     found++;
   }
   if (!r->load)
-    spec_fault(r, value, "must be a table of pages by status: orcactl puts it in place of a folder's name");
+    spec_fault(r, value, "must be a table that maps status codes to pages: only orcactl resolves directory names");
   else if (!found)
-    spec_fault(r, value, "%s has no page like 502.html", folder);
+    spec_fault(r, value, "%s contains no error pages, such as 502.html", folder);
 }

@@ -42,19 +42,19 @@ void spec_finish_scale(struct spec_reader *r, const struct toml_value *table, vo
   const Model__ScaleRules *scale = target;
   uint32_t min = PB_GET(scale, min, 1);
   if (scale->has_max && min > scale->max)
-    KEY_FAULT(r, table, "min", "is above `max`, which is %u", scale->max);
+    KEY_FAULT(r, table, "min", "must not exceed `max` (%u)", scale->max);
   for (size_t i = 0; scale->has_max && i < scale->n_schedule; i++)
     if (PB_GET(scale->schedule[i], min, 0) > scale->max)
-      KEY_FAULT(r, table, "schedule", "the `min` of entry %zu is above `max`, which is %u", i + 1, scale->max);
+      KEY_FAULT(r, table, "schedule", "`min` in entry %zu must not exceed `max` (%u)", i + 1, scale->max);
   if (scale->n_schedule > 64)
     KEY_FAULT(r, table, "schedule", "more than 64 entries");
   if (min == 0 && !PB_GET(scale, wake, false))
-    KEY_FAULT(r, table, "min", "0 needs `wake = true`: nothing else would start an instance again");
+    KEY_FAULT(r, table, "min", "0 requires `wake = true`, so that a request can start an instance");
   if (min > 0 && PB_GET(scale, wake, false))
     KEY_FAULT(r, table, "wake", "has no effect without min = 0");
   if (!scale->has_cpu_percent && !scale->has_cpu_node_percent && !scale->has_memory_percent && !scale->has_rps && !scale->has_latency_ms &&
       !scale->n_schedule && !PB_GET(scale, wake, false) && !r->partial)
-    spec_fault(r, table, "names no figure to follow: cpu_percent, cpu_node_percent, memory_percent, rps, latency_ms or schedule");
+    spec_fault(r, table, "requires at least one of cpu_percent, cpu_node_percent, memory_percent, rps, latency or schedule");
 }
 
 void spec_check_scaling(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
@@ -62,21 +62,21 @@ void spec_check_scaling(struct spec_reader *r, const struct toml_value *table, c
   const struct toml_value *scale_table = toml_get(table, "scale");
   const Model__ScaleRules *scale = spec->scale;
   if (mode == MODEL__REPLICAS_MODE__REPLICAS_AUTO && !scale_table)
-    KEY_FAULT(r, table, "replicas", "\"auto\" needs [service.scale] with `max` and a figure to follow");
+    KEY_FAULT(r, table, "replicas", "\"auto\" requires [service.scale] with `max` and a scaling metric");
   if (mode != MODEL__REPLICAS_MODE__REPLICAS_AUTO && scale_table)
     KEY_FAULT(r, table, "scale", "has no effect without replicas = \"auto\"");
   if (mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE && spec->placement && *PB_STR(spec->placement->node))
-    KEY_FAULT(r, table, "replicas", "\"per-node\" contradicts placement.node, which names one node");
+    KEY_FAULT(r, table, "replicas", "\"per-node\" cannot be combined with placement.node");
   if (!scale || mode != MODEL__REPLICAS_MODE__REPLICAS_AUTO)
     return;
   size_t mark = spec_path_push(r, ".scale");
   bool requests = scale->has_rps || scale->has_latency_ms || PB_GET(scale, wake, false);
   if (requests && !spec->n_domains)
-    spec_fault(r, scale_table, "rps, latency_ms and wake need a `domain`, whose requests the proxies count");
+    spec_fault(r, scale_table, "rps, latency and wake require a `domain`, because requests are measured at the proxy");
   if (scale->has_cpu_percent && !(spec->resources && PB_GET(spec->resources, cpu_milli, 0)))
-    KEY_FAULT(r, scale_table, "cpu_percent", "needs [service.resources] cpu, of which it is a part");
+    KEY_FAULT(r, scale_table, "cpu_percent", "requires a `cpu` limit in [service.resources]");
   if (scale->has_memory_percent && !(spec->resources && PB_GET(spec->resources, memory, 0)))
-    KEY_FAULT(r, scale_table, "memory_percent", "needs [service.resources] memory, of which it is a part");
+    KEY_FAULT(r, scale_table, "memory_percent", "requires a `memory` limit in [service.resources]");
   spec_path_pop(r, mark);
 }
 
@@ -94,7 +94,7 @@ void spec_read_steps(struct spec_reader *r, const struct spec_key *key, const st
   for (size_t i = 0; i < value->array.count; i++) {
     const struct toml_value *step = value->array.items[i];
     if (step->type != TOML_INTEGER || step->integer <= last || step->integer > 99) {
-      spec_fault(r, step, "expected a weight between %u and 99, in percent: each is higher than the one before", last + 1);
+      spec_fault(r, step, "expected a percentage between %u and 99: weights must be in increasing order", last + 1);
       free(steps);
       return;
     }
@@ -123,11 +123,11 @@ void spec_finish_deploy(struct spec_reader *r, const struct toml_value *table, v
     if (toml_get(table, of_canary[i]) && deploy->strategy != MODEL__DEPLOY_STRATEGY__CANARY)
       KEY_FAULT(r, table, of_canary[i], "has no effect without strategy = \"canary\"");
   if (deploy->has_canary_weight && deploy->n_steps)
-    KEY_FAULT(r, table, "canary_weight", "has no effect beside `steps`");
+    KEY_FAULT(r, table, "canary_weight", "has no effect with `steps`");
   if (deploy->has_keep_ms && deploy->strategy != MODEL__DEPLOY_STRATEGY__BLUE_GREEN)
     KEY_FAULT(r, table, "keep", "has no effect without strategy = \"blue-green\"");
   if (deploy->has_max_surge && deploy->max_surge == 0 && deploy->max_unavailable == 0 && deploy->strategy == MODEL__DEPLOY_STRATEGY__ROLLING)
-    KEY_FAULT(r, table, "max_surge", "0 needs a `max_unavailable` of at least 1: otherwise no instance could ever be replaced");
+    KEY_FAULT(r, table, "max_surge", "0 requires a `max_unavailable` of at least 1: otherwise no instance could ever be replaced");
 }
 
 void spec_check_strategy(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
@@ -136,11 +136,11 @@ void spec_check_strategy(struct spec_reader *r, const struct toml_value *table, 
   bool blue_green = spec->deploy && spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN;
   size_t mark = spec_path_push(r, ".deploy");
   if (canary && !spec->n_domains)
-    KEY_FAULT(r, deploy, "strategy", "\"canary\" needs a `domain`, whose requests are shared out");
+    KEY_FAULT(r, deploy, "strategy", "\"canary\" requires a `domain` to split traffic");
   else if ((canary || blue_green) && spec_binds_node_resource(spec))
-    KEY_FAULT(r, deploy, "strategy", "\"%s\" needs two revisions side by side: not with volumes, or ports of the node",
+    KEY_FAULT(r, deploy, "strategy", "\"%s\" runs two revisions side by side, so it cannot be combined with volumes or host ports",
               canary ? "canary" : "blue-green");
   else if ((canary || blue_green) && PB_GET(spec, replicas_mode, MODEL__REPLICAS_MODE__REPLICAS_FIXED) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
-    KEY_FAULT(r, deploy, "strategy", "\"%s\" is not possible with replicas = \"per-node\"", canary ? "canary" : "blue-green");
+    KEY_FAULT(r, deploy, "strategy", "\"%s\" cannot be combined with replicas = \"per-node\"", canary ? "canary" : "blue-green");
   spec_path_pop(r, mark);
 }

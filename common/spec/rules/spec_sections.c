@@ -31,10 +31,10 @@ Model__ClusterSpec *spec_merge_cluster(const Model__ClusterSpec *stored, const M
   struct spec_faults faults = {0};
   Model__ClusterSpec *cluster = NULL;
   if (!body) {
-    err_set(err, ERR_MEMORY, "no memory for the cluster's settings");
+    err_set(err, ERR_MEMORY, "out of memory for the cluster's settings");
   } else if (spec_set_from_json(body, &set, &faults) < 0) {
     spec_faults_err(&faults, err);
-    err_context(err, "the cluster's settings, as they would be after this");
+    err_context(err, "the resulting cluster settings");
   } else {
     cluster = set.cluster;
     for (size_t i = 0; i < cluster->n_sections; i++)

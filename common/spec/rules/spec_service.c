@@ -36,8 +36,9 @@ static void strip_prefix(struct spec_reader *r, const struct toml_value *table, 
   for (size_t i = 0; i < spec->n_routes; i++)
     same &= strncmp(spec->routes[i], value->string.data, len) == 0 && strspn(spec->routes[i] + len, "/*") == strlen(spec->routes[i] + len);
   if (!same)
-    KEY_FAULT(r, table, "strip_prefix", "takes off what stands before the * of each route: write routes = [\"%.*s/*\"] and strip_prefix = true",
-              (int)len, value->string.data);
+    KEY_FAULT(r, table, "strip_prefix",
+              "must be a boolean, because the prefix comes from the route: set routes = [\"%.*s/*\"] and strip_prefix = true", (int)len,
+              value->string.data);
 }
 
 void spec_read_health(struct spec_reader *r, const struct spec_key *key, const struct toml_value *value, void *target) {
@@ -113,16 +114,16 @@ void spec_finish_resources(struct spec_reader *r, const struct toml_value *table
   if (res->has_cpu_milli && res->has_cpu_request_milli && res->cpu_request_milli > res->cpu_milli)
     KEY_FAULT(r, table, "cpu_request", "must not be more than `cpu`");
   if (res->memory_swap > 0 && !toml_get(table, "memory"))
-    KEY_FAULT(r, table, "memory_swap", "needs `memory`: it is the limit of memory and swap together");
+    KEY_FAULT(r, table, "memory_swap", "requires `memory`, because it limits memory and swap combined");
   else if (res->memory_swap > 0 && (uint64_t)res->memory_swap < res->memory)
-    KEY_FAULT(r, table, "memory_swap", "must not be less than `memory`: it is the limit of memory and swap together");
+    KEY_FAULT(r, table, "memory_swap", "must not be less than `memory`, because it limits memory and swap combined");
 }
 
 void spec_finish_release(struct spec_reader *r, const struct toml_value *table, void *target) {
   const struct toml_value *command = toml_get(table, "command");
   (void)target;
   if (command && command->type == TOML_ARRAY && command->array.count == 0)
-    KEY_FAULT(r, table, "command", "must name a command");
+    KEY_FAULT(r, table, "command", "must specify a command");
 }
 
 void spec_finish_probe(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -134,17 +135,17 @@ void spec_finish_probe(struct spec_reader *r, const struct toml_value *table, vo
               (tcp && (tcp->type != TOML_BOOL || tcp->boolean));
   const struct toml_value *exec = toml_get(table, "exec");
   if (kinds != 1)
-    spec_fault(r, table, "%s: path, tcp = true, grpc, or exec", kinds ? "exactly one way of probing" : "a way of probing is missing");
+    spec_fault(r, table, "%s: path, tcp = true, grpc, or exec", kinds ? "set only one probe type" : "a probe type is required");
   else if (exec && exec->type == TOML_ARRAY && (exec->array.count == 0 || (probe->n_exec == exec->array.count && !*probe->exec[0])))
-    KEY_FAULT(r, table, "exec", "must name a program");
+    KEY_FAULT(r, table, "exec", "must specify a command");
   else if (exec && exec->type == TOML_STRING && !exec->string.len)
-    KEY_FAULT(r, table, "exec", "must name a program");
+    KEY_FAULT(r, table, "exec", "must specify a command");
   else if (exec && toml_get(table, "port"))
     KEY_FAULT(r, table, "port", "has no effect with `exec`");
   else if (probe->n_headers && !probe->path)
     KEY_FAULT(r, table, "headers", "has no effect without `path`");
   else if (probe->n_headers > SPEC_PROBE_HEADERS)
-    KEY_FAULT(r, table, "headers", "must not be more than 32");
+    KEY_FAULT(r, table, "headers", "must not have more than 32 entries");
 }
 
 static bool probe_needs_port(const Model__Probe *probe) {
@@ -170,17 +171,21 @@ static void one_target(struct spec_reader *r, const struct toml_value *table, co
       const char *b = j < spec->n_mounts ? spec->mounts[j]->target : spec->volumes[j - spec->n_mounts]->target;
       if (!b || strcmp(a, b) != 0)
         continue;
-      KEY_FAULT(r, table, i < spec->n_mounts ? "mounts" : toml_get(table, "volumes") ? "volumes" : "volume", "two of them have the target %s", a);
+      KEY_FAULT(r, table, i < spec->n_mounts ? "mounts" : toml_get(table, "volumes") ? "volumes" : "volume", "duplicate mount target %s", a);
       return;
     }
   }
+}
+
+static const char *host_ports_key(const struct toml_value *table) {
+  return toml_get(table, "extra_ports") ? "extra_ports" : "host_ports";
 }
 
 static void one_host_port(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   uint64_t count = 0;
   Model__PortMap a, b;
   if (spec->n_extra_ports > SPEC_PORTS_MAX) { /* before each is compared with each */
-    KEY_FAULT(r, table, "extra_ports", "more than %d ports", SPEC_PORTS_MAX);
+    KEY_FAULT(r, table, host_ports_key(table), "more than %d ports", SPEC_PORTS_MAX);
     return;
   }
   bool on_host = spec->network && strcmp(spec->network, "host") == 0; /* there `extra_ports` is a fault of its own */
@@ -190,24 +195,24 @@ static void one_host_port(struct spec_reader *r, const struct toml_value *table,
       uint32_t port = spec_port_maps_overlap(&a, &b);
       if (!port)
         continue;
-      KEY_FAULT(r, table, "extra_ports", "port %u of the node is named twice%s", port,
-                a.address || b.address ? ": one without an address is on all of them" : "");
+      KEY_FAULT(r, table, host_ports_key(table), "host port %u is published twice%s", port,
+                a.address || b.address ? ": a mapping without an IP address conflicts with every address" : "");
       return;
     }
   }
   if (count > SPEC_PORTS_MAX)
-    KEY_FAULT(r, table, "extra_ports", "%llu ports are too many: Docker runs a process for each, so at most %d; network = \"host\" needs none",
+    KEY_FAULT(r, table, host_ports_key(table), "%llu ports exceed the limit of %d (Docker runs a process per port): use network = \"host\" instead",
               (unsigned long long)count, SPEC_PORTS_MAX);
 }
 
 static void check_networks(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
   if (toml_get(table, "networks") && toml_get(table, "network"))
-    KEY_FAULT(r, table, "networks", "takes the place of `network`: write only one of the two");
+    KEY_FAULT(r, table, "networks", "cannot be combined with `network`: set only one of them");
   if (spec->n_networks > SPEC_NETWORKS_MAX)
-    KEY_FAULT(r, table, "networks", "%zu are too many: at most %u", spec->n_networks, SPEC_NETWORKS_MAX);
+    KEY_FAULT(r, table, "networks", "%zu entries exceed the limit of %u", spec->n_networks, SPEC_NETWORKS_MAX);
   for (size_t i = 0; i < spec->n_networks; i++)
     if (strcmp(spec->networks[i], "host") == 0 || strcmp(spec->networks[i], "none") == 0)
-      KEY_FAULT(r, table, "networks", "\"%s\" is no network of containers: for the node's own, write network = \"host\"", spec->networks[i]);
+      KEY_FAULT(r, table, "networks", "\"%s\" is not a container network: for host networking, set network = \"host\"", spec->networks[i]);
 }
 
 /* A key that could have no effect beside the others is a fault: nothing is taken and then ignored. */
@@ -215,28 +220,28 @@ static void without_effect(struct spec_reader *r, const struct toml_value *table
   const struct toml_value *domains = toml_get(table, "domains");
   bool named = toml_get(table, "domain") || (domains && (domains->type != TOML_ARRAY || domains->array.count));
   if (toml_get(table, "health") && toml_get(table, "readiness") && toml_get(table, "liveness"))
-    KEY_FAULT(r, table, "health", "has no effect beside [service.readiness] and [service.liveness], which it is short for");
+    KEY_FAULT(r, table, "health", "has no effect when both [service.readiness] and [service.liveness] are set");
   if (!named && spec->n_routes)
-    KEY_FAULT(r, table, "routes", "needs a `domain` whose paths they are");
+    KEY_FAULT(r, table, "routes", "requires a `domain`");
   if (!named && spec->has_strip_prefix && spec->strip_prefix)
-    KEY_FAULT(r, table, "strip_prefix", "needs a `domain`, and `routes`");
+    KEY_FAULT(r, table, "strip_prefix", "requires a `domain` and `routes`");
   if (spec->network && strcmp(spec->network, "none") == 0)
-    KEY_FAULT(r, table, "network", "\"none\" is not supported: a container without a network; another name gives a network of its own");
+    KEY_FAULT(r, table, "network", "\"none\" is not supported: to isolate the service, use a network name that no other service uses");
   check_networks(r, table, spec);
   if (!spec->network || strcmp(spec->network, "host") != 0)
     return;
   if (PB_GET(spec, internal, false))
-    KEY_FAULT(r, table, "internal", "has no effect with network = \"host\": it is on no network of containers");
+    KEY_FAULT(r, table, "internal", "has no effect with network = \"host\": the container uses the node's network stack");
   if (spec->has_host_port)
-    KEY_FAULT(r, table, "host_port", "has no effect with network = \"host\": `port` is the node's");
+    KEY_FAULT(r, table, "host_port", "has no effect with network = \"host\": `port` is already bound on the node");
   if (spec->n_extra_ports)
-    KEY_FAULT(r, table, "extra_ports", "has no effect with network = \"host\": its ports are the node's");
+    KEY_FAULT(r, table, host_ports_key(table), "has no effect with network = \"host\": the container binds ports directly on the node");
   if (spec->n_aliases)
-    KEY_FAULT(r, table, "aliases", "has no effect with network = \"host\": there are no names on it");
+    KEY_FAULT(r, table, "aliases", "has no effect with network = \"host\", which has no service discovery");
   if (spec->names_before_ready)
-    KEY_FAULT(r, table, "names_before_ready", "has no effect with network = \"host\": there are no names on it");
+    KEY_FAULT(r, table, "names_before_ready", "has no effect with network = \"host\", which has no service discovery");
   if (spec->egress)
-    KEY_FAULT(r, table, "egress", "has no effect with network = \"host\": its packets are the node's");
+    KEY_FAULT(r, table, "egress", "has no effect with network = \"host\": the container uses the node's network stack");
 }
 
 static bool in_secrets(const char *target) {
@@ -248,13 +253,13 @@ void spec_check_secret_files(struct spec_reader *r, const struct toml_value *tab
   for (size_t i = 0; i < spec->n_secret_files; i++)
     for (size_t j = 0; j < i; j++)
       if (strcmp(spec->secret_files[i], spec->secret_files[j]) == 0)
-        KEY_FAULT(r, table, "secret_files", "%s is named twice", spec->secret_files[i]);
+        KEY_FAULT(r, table, "secret_files", "%s is listed twice", spec->secret_files[i]);
   for (size_t i = 0; i < spec->n_mounts && spec->n_secret_files; i++)
     if (in_secrets(spec->mounts[i]->target))
-      KEY_FAULT(r, table, "secret_files", "a mount or volume has %s: secrets are there", spec->mounts[i]->target);
+      KEY_FAULT(r, table, "secret_files", "a mount or volume at %s conflicts with the secret files", spec->mounts[i]->target);
   for (size_t i = 0; i < spec->n_volumes && spec->n_secret_files; i++)
     if (in_secrets(spec->volumes[i]->target))
-      KEY_FAULT(r, table, "secret_files", "a mount or volume has %s: secrets are there", spec->volumes[i]->target);
+      KEY_FAULT(r, table, "secret_files", "a mount or volume at %s conflicts with the secret files", spec->volumes[i]->target);
 }
 
 void spec_finish_service(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -264,23 +269,23 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   if (shorthand && shorthand->type == TOML_STRING && !spec_check_http_path(shorthand->string.data))
     health(spec, shorthand);
   if (toml_get(table, "domain") && toml_get(table, "domains"))
-    KEY_FAULT(r, table, "domain", "is short for `domains`: write only one of the two");
+    KEY_FAULT(r, table, "domain", "is shorthand for `domains`: set only one of them");
   if (toml_get(table, "volume") && toml_get(table, "volumes"))
-    KEY_FAULT(r, table, "volume", "is an older spelling of `volumes`: write only one of the two");
+    KEY_FAULT(r, table, "volume", "is shorthand for `volumes`: set only one of them");
   for (size_t i = 0; i < spec->n_domains; i++) {
     struct spec_domain domain;
     spec_domain_forms(spec->domains[i], &domain);
     for (size_t j = 0; j < i; j++)
       if (spec_domain_is(&domain, spec->domains[j]))
-        KEY_FAULT(r, table, "domains", "%s is named twice", spec->domains[i]);
+        KEY_FAULT(r, table, "domains", "%s is listed twice", spec->domains[i]);
   }
   if (!spec->tls_cert != !spec->tls_key)
-    KEY_FAULT(r, table, spec->tls_cert ? "tls_cert" : "tls_key", "needs `%s` too", spec->tls_cert ? "tls_key" : "tls_cert");
+    KEY_FAULT(r, table, spec->tls_cert ? "tls_cert" : "tls_key", "requires `%s`", spec->tls_cert ? "tls_key" : "tls_cert");
   else if (spec->tls_cert && !spec->n_domains && !r->partial)
-    KEY_FAULT(r, table, "tls_cert", "needs a `domain`");
+    KEY_FAULT(r, table, "tls_cert", "requires a `domain`");
   struct image_ref ref;
   if (spec->update && spec->image && image_ref_parse(spec->image, &ref) == 0 && !image_update_is_version(ref.tag))
-    KEY_FAULT(r, table, "update", "needs a version in the image's tag, like 1.4.2: `%s` has no newer ones", ref.tag);
+    KEY_FAULT(r, table, "update", "requires a version tag like 1.4.2, but the image tag is `%s`", ref.tag);
   if (spec->has_restart_with_anchor && spec->restart_with_anchor && !spec->anchor && !r->partial)
     KEY_FAULT(r, table, "restart_with_anchor", "has no effect without `anchor`");
   if (PB_GET(spec, restart_on_anchor_crash, false) && !spec->anchor && !r->partial)
@@ -310,22 +315,22 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
   if (spec->has_port || toml_get(table, "port")) /* a faulty port is one fault, not three */
     return;
   if (spec->n_domains)
-    KEY_FAULT(r, table, toml_get(table, "domain") ? "domain" : "domains", "needs a `port` to send requests to");
+    KEY_FAULT(r, table, toml_get(table, "domain") ? "domain" : "domains", "requires a `port` to send requests to");
   if (spec->has_host_port)
-    KEY_FAULT(r, table, "host_port", "needs a `port` to lead to");
+    KEY_FAULT(r, table, "host_port", "requires a `port` to forward to");
   if (spec->has_node_port)
-    KEY_FAULT(r, table, "node_port", "needs a `port` to lead to");
+    KEY_FAULT(r, table, "node_port", "requires a `port` to forward to");
   if (shorthand) {
     if (probe_needs_port(spec->readiness) || probe_needs_port(spec->liveness))
-      KEY_FAULT(r, table, "health", "needs a `port`");
+      KEY_FAULT(r, table, "health", "requires a `port`");
     return;
   }
   if (probe_needs_port(spec->readiness))
-    KEY_FAULT(r, table, "readiness", "needs a `port`, its own or the service's");
+    KEY_FAULT(r, table, "readiness", "requires a `port` on the probe or the service");
   if (probe_needs_port(spec->startup))
-    KEY_FAULT(r, table, "startup", "needs a `port`, its own or the service's");
+    KEY_FAULT(r, table, "startup", "requires a `port` on the probe or the service");
   if (probe_needs_port(spec->liveness))
-    KEY_FAULT(r, table, "liveness", "needs a `port`, its own or the service's");
+    KEY_FAULT(r, table, "liveness", "requires a `port` on the probe or the service");
 }
 
 void spec_finish_job(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -345,7 +350,7 @@ void spec_read_services(struct spec_reader *r, const struct spec_key *key, const
   if (value->type == TOML_ARRAY)
     spec_read_items(r, key, value, target, spec_set_add);
   else
-    spec_fault(r, value, "expected an array of tables: write [[%s]]", key->table == &spec_job_table ? "job" : "service");
+    spec_fault(r, value, "expected an array of tables: use [[%s]]", key->table == &spec_job_table ? "job" : "service");
 }
 
 /* ---- cluster.toml ---- */
@@ -354,7 +359,7 @@ void spec_finish_api(struct spec_reader *r, const struct toml_value *table, void
   const Model__ClusterSpec *cluster = target;
   for (size_t i = 0; !(cluster->has_api_tls && cluster->api_tls) && i < cluster->n_api_listen; i++)
     if (!spec_listen_is_loopback(cluster->api_listen[i]))
-      KEY_FAULT(r, table, "listen", "%s is not loopback: it needs `tls = true`", cluster->api_listen[i]);
+      KEY_FAULT(r, table, "listen", "%s is not a loopback address: set `tls = true`", cluster->api_listen[i]);
 }
 
 void spec_finish_node(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -369,7 +374,7 @@ void spec_read_networks(struct spec_reader *r, const struct spec_key *key, const
   const struct spec_table table = {.desc = &model__cluster_spec__descriptor};
   plain.read = NULL;
   if (value->type == TOML_TABLE)
-    spec_fault(r, value, "write [[network]] for one that projects share, or [overlay] for the one between nodes");
+    spec_fault(r, value, "use [[network]] for a network shared between projects, or [overlay] for the private network between nodes");
   else
     spec_read_key(r, &plain, value, &table, target);
 }
@@ -377,11 +382,11 @@ void spec_read_networks(struct spec_reader *r, const struct spec_key *key, const
 void spec_finish_git(struct spec_reader *r, const struct toml_value *table, void *target) {
   const Model__GitRepo *git = target;
   if (git->require_signed && !git->n_signers)
-    KEY_FAULT(r, table, "require_signed", "needs `signers`: the SSH public keys of those who sign commits");
+    KEY_FAULT(r, table, "require_signed", "requires `signers`, the SSH public keys of trusted commit signers");
   if (git->host && !git->status_token)
-    KEY_FAULT(r, table, "host", "needs `status_token`, which sets commit statuses there");
+    KEY_FAULT(r, table, "host", "requires a `status_token` to set commit statuses");
   if (git->status_token && !git->host)
-    KEY_FAULT(r, table, "status_token", "needs `host`: github, gitlab or gitea");
+    KEY_FAULT(r, table, "status_token", "requires `host`: github, gitlab or gitea");
 }
 
 void spec_finish_network(struct spec_reader *r, const struct toml_value *table, void *target) {
@@ -390,5 +395,5 @@ void spec_finish_network(struct spec_reader *r, const struct toml_value *table, 
   for (size_t i = 0; network->name && i < network->n_projects; i++)
     taken |= strcmp(network->name, network->projects[i]) == 0;
   if (taken)
-    KEY_FAULT(r, table, "name", "%s is a project's own network, or the node's: take another name", network->name);
+    KEY_FAULT(r, table, "name", "%s is a reserved network name: choose another name", network->name);
 }

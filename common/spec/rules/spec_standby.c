@@ -12,13 +12,13 @@ void spec_check_standby(struct spec_reader *r, const struct toml_value *table, c
     if (!volume->replicate_ms)
       continue;
     if (spec_volume_storage(volume) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
-      KEY_FAULT(r, table, key, "%s: `replicate` is for volumes without `driver`, `options` and `shared`", volume->source);
+      KEY_FAULT(r, table, key, "%s: `replicate` cannot be combined with `driver`, `options` or `shared`", volume->source);
     else if (spec->identity)
-      KEY_FAULT(r, table, key, "%s: `replicate` is not possible with identity = true: members copy their data among themselves", volume->source);
+      KEY_FAULT(r, table, key, "%s: `replicate` cannot be combined with identity = true: members replicate their own data", volume->source);
     else if (spec->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
-      KEY_FAULT(r, table, key, "%s: `replicate` is not possible with replicas = \"per-node\": each volume belongs to its node", volume->source);
+      KEY_FAULT(r, table, key, "%s: `replicate` cannot be combined with replicas = \"per-node\": each volume belongs to its node", volume->source);
     else if (spec->placement && spec->placement->node && *spec->placement->node)
-      KEY_FAULT(r, table, key, "%s: `replicate` needs a second node, and [service.placement] `node` allows one: choose them by `labels`",
+      KEY_FAULT(r, table, key, "%s: `replicate` requires a second node, but [service.placement] `node` allows only one: use `labels` instead",
                 volume->source);
   }
 }

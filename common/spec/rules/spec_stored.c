@@ -38,7 +38,7 @@ static const char *take_out_of_job(Model__ServiceSpec *spec) {
     pb_free(spec->extra_ports[i]);
   spec->n_extra_ports = 0;
   if (spec->job->tz && !zone_name_valid(spec->job->tz))
-    return "tz: must be a time zone's name, like \"Europe/Berlin\"";
+    return "tz: must be a time zone name, like \"Europe/Berlin\"";
   free(spec->job->tz);
   spec->job->tz = NULL;
   return NULL;
@@ -83,7 +83,7 @@ static int read_again(const Model__ServiceSpec *spec, struct err *err) {
   if (faults.count)
     err_set(err, ERR_UNPROCESSABLE, "%s: %s", faults.list[0].path, faults.list[0].message);
   else if (!pb_equal(&spec->base, &copy->base))
-    err_set(err, ERR_UNPROCESSABLE, "%s: holds what cannot be written in a service.toml", first_difference(spec, copy));
+    err_set(err, ERR_UNPROCESSABLE, "%s: contains a value that is not valid in service.toml", first_difference(spec, copy));
   else
     rc = 0;
   pb_free(copy);

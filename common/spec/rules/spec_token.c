@@ -22,7 +22,7 @@ const char *spec_check_token_value(const char *text) {
     seen[(unsigned char)*p] = true;
   }
   if (len < TEXT_MIN || distinct < DISTINCT_MIN)
-    return "is too weak for a token: it takes at least 32 random characters (`openssl rand -hex 32` makes such)";
+    return "is too weak for a token: use at least 32 random characters, for example from `openssl rand -hex 32`";
   return len > TEXT_MAX ? "must have at most 200 characters" : NULL;
 }
 
@@ -56,7 +56,7 @@ struct toml_value *spec_write_token_hash(struct toml_doc *doc, const struct spec
 void spec_finish_token(struct spec_reader *r, const struct toml_value *table, void *target) {
   (void)target;
   if (!toml_get(table, "value") == !toml_get(table, "hash"))
-    spec_fault(r, table, "`value` is needed, or `hash` in its place");
+    spec_fault(r, table, "requires exactly one of `value` and `hash`");
 }
 
 static int hash_one(Model__TokenDecl *token, struct err *err) {

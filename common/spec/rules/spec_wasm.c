@@ -19,8 +19,7 @@ const char *spec_check_trigger(const char *text) {
   if (strncmp(text, "queue:", 6) == 0)
     return spec_check_name(text + 6);
   if (strncmp(text, "event:", 6) == 0)
-    return text[6] && strspn(text + 6, "abcdefghijklmnopqrstuvwxyz_.") == strlen(text + 6) ? NULL
-                                                                                           : "must be event: and a kind, like event:rollout.failed";
+    return text[6] && strspn(text + 6, "abcdefghijklmnopqrstuvwxyz_.") == strlen(text + 6) ? NULL : "must be event:KIND, like event:rollout.failed";
   return "must be http:/PATH, cron:SCHEDULE, queue:NAME or event:KIND";
 }
 
@@ -40,7 +39,7 @@ static void routes_of_triggers(struct spec_reader *r, const struct toml_value *t
       routes[count++] = xstrdup(spec->triggers[i] + sizeof http - 1);
   if (!count || spec->n_routes || !spec->n_domains) {
     if (count && spec->n_routes && !same_routes(routes, count, spec))
-      KEY_FAULT(r, table, "routes", "are those of the http: triggers: write them there only");
+      KEY_FAULT(r, table, "routes", "must match the http: triggers: set the paths only in `triggers`");
     for (size_t i = 0; i < count; i++)
       free(routes[i]);
     free(routes);
@@ -49,9 +48,9 @@ static void routes_of_triggers(struct spec_reader *r, const struct toml_value *t
     spec->n_routes = count;
   }
   if (count && !spec->n_domains && !r->partial)
-    KEY_FAULT(r, table, "triggers", "http: needs a `domain` whose path it is");
+    KEY_FAULT(r, table, "triggers", "an http: trigger requires a `domain`");
   else if (!count && spec->n_triggers && spec->n_domains)
-    KEY_FAULT(r, table, "domains", "needs an http: trigger");
+    KEY_FAULT(r, table, "domains", "requires an http: trigger");
 }
 
 /* Modules see files by their folder, and the root folder is not for them. */
@@ -59,7 +58,7 @@ static void files_in_folders(struct spec_reader *r, const struct toml_value *tab
   for (size_t i = 0; i < spec->n_mounts; i++)
     if (spec->mounts[i]->target && spec->mounts[i]->n_files == 1 && !spec->mounts[i]->files[0]->path &&
         strrchr(spec->mounts[i]->target, '/') == spec->mounts[i]->target)
-      KEY_FAULT(r, table, "mounts", "a module sees a file by its folder: the target needs one, like /files/NAME");
+      KEY_FAULT(r, table, "mounts", "a module accesses files through their directory: use a target like /files/NAME");
 }
 
 /* ---- the module ---- */
@@ -100,13 +99,13 @@ static void mount_module(struct spec_reader *r, const struct toml_value *table, 
 static const struct {
   const char *key, *why;
 } without_effect[] = {
-    {"image", "has no effect with runtime = \"wasm\": `module` is what runs"},
-    {"entrypoint", "has no effect with runtime = \"wasm\": `command` has the module's arguments"},
+    {"image", "has no effect with runtime = \"wasm\": use `module`"},
+    {"entrypoint", "has no effect with runtime = \"wasm\": pass arguments in `command`"},
     {"user", "has no effect with runtime = \"wasm\""},
     {"workdir", "has no effect with runtime = \"wasm\""},
     {"pull", "has no effect with runtime = \"wasm\""},
-    {"update", "has no effect with runtime = \"wasm\": it is for images"},
-    {"build", "has no effect with runtime = \"wasm\": it is for images"},
+    {"update", "has no effect with runtime = \"wasm\": it applies only to images"},
+    {"build", "has no effect with runtime = \"wasm\": it applies only to images"},
     {"release", "is not supported with runtime = \"wasm\""},
     {"privileged", "is not supported with runtime = \"wasm\""},
     {"devices", "is not supported with runtime = \"wasm\""},
@@ -118,18 +117,18 @@ static void finish_module(struct spec_reader *r, const struct toml_value *table,
     if (toml_get(table, without_effect[i].key))
       KEY_FAULT(r, table, without_effect[i].key, "%s", without_effect[i].why);
   if (spec->has_port && spec->port != SPEC_WASM_PORT)
-    KEY_FAULT(r, table, "port", "is always 8080 with runtime = \"wasm\": leave it out");
+    KEY_FAULT(r, table, "port", "is always 8080 with runtime = \"wasm\": remove it");
   PB_SET(spec, port, SPEC_WASM_PORT);
   routes_of_triggers(r, table, spec);
   files_in_folders(r, table, spec);
   if (!toml_get(table, "module"))
-    spec_fault(r, table, "`module` is missing: write module = \"./hello.wasm\", a file in the infra directory");
+    spec_fault(r, table, "`module` is missing: set it to a file in the infra directory, like module = \"./hello.wasm\"");
   else if (spec->module && r->collect && !strstr(spec->module, "://"))
     mount_module(r, table, spec);
   if (spec->module && is_url(spec->module) && !spec->module_sha256)
-    KEY_FAULT(r, table, "module", "an https URL needs `module_sha256`, so that nobody can replace it: `sha256sum FILE` prints it");
+    KEY_FAULT(r, table, "module", "an https URL requires `module_sha256` to verify the download: compute it with `sha256sum FILE`");
   else if (spec->module && !strstr(spec->module, "://") && spec->module_sha256)
-    KEY_FAULT(r, table, "module_sha256", "is for modules that are not in the infra directory");
+    KEY_FAULT(r, table, "module_sha256", "applies only to remote modules");
 }
 
 void spec_finish_wasm(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
@@ -141,10 +140,10 @@ void spec_finish_wasm(struct spec_reader *r, const struct toml_value *table, Mod
     return;
   }
   if (spec_is_wasm(spec))
-    KEY_FAULT(r, table, "runtime", "\"wasm\" is for services");
+    KEY_FAULT(r, table, "runtime", "\"wasm\" is not supported for jobs");
   else
     spec_finish_build(r, table, spec);
   for (size_t i = 0; i < COUNT(keys) && !spec->job; i++)
     if (toml_get(table, keys[i]))
-      KEY_FAULT(r, table, keys[i], "needs runtime = \"wasm\"");
+      KEY_FAULT(r, table, keys[i], "requires runtime = \"wasm\"");
 }

@@ -31,9 +31,9 @@ static int add_bucket(const struct postgres_wish *wish, struct buf *to, struct e
   while (path_len && path[path_len - 1] == '/')
     path_len--;
   if (!host_len || !bucket_len || !is_made_of(host, PLAIN ":/") || strstr(host, "//"))
-    return err_set(err, ERR_INVALID, "--archive: want https://HOST/BUCKET, without a login; the keys become secrets");
+    return err_set(err, ERR_INVALID, "--archive: expected https://HOST/BUCKET without credentials; the access keys are stored as secrets");
   if (!is_made_of(region, PLAIN))
-    return err_set(err, ERR_INVALID, "--region: want a name like eu-central-1");
+    return err_set(err, ERR_INVALID, "--region: expected a name like eu-central-1");
   buf_printf(to,
              "PGBACKREST_REPO1_TYPE = \"s3\"\nPGBACKREST_REPO1_S3_ENDPOINT = \"https://%.*s\"\nPGBACKREST_REPO1_S3_BUCKET = \"%.*s\"\n"
              "PGBACKREST_REPO1_S3_REGION = \"%s\"\nPGBACKREST_REPO1_S3_URI_STYLE = \"path\"\nPGBACKREST_REPO1_PATH = \"/%.*s\"\n",
@@ -46,9 +46,9 @@ static int add_archive(const struct postgres_wish *wish, const char *prefix, str
   static const char *const keys[][2] = {{"KEY", "S3_ACCESS_KEY"}, {"KEY_SECRET", "S3_SECRET_KEY"}};
   bool is_bucket = strncmp(wish->archive, "https://", 8) == 0;
   if (strncmp(wish->archive, "http://", 7) == 0)
-    return err_set(err, ERR_INVALID, "--archive: pgBackRest speaks to S3 over TLS only: want https://");
+    return err_set(err, ERR_INVALID, "--archive: pgBackRest requires TLS for S3: use an https:// URL");
   if (!is_bucket && (*wish->archive != '/' || !is_made_of(wish->archive, PLAIN "/")))
-    return err_set(err, ERR_INVALID, "--archive: want https://HOST/BUCKET, or a folder that all nodes mount, like /mnt/archive");
+    return err_set(err, ERR_INVALID, "--archive: expected https://HOST/BUCKET, or a directory mounted on all nodes, like /mnt/archive");
   if (is_bucket && add_bucket(wish, to, err) < 0)
     return -1;
   for (size_t i = 0; is_bucket && i < 2; i++) {
@@ -85,26 +85,24 @@ int postgres_text(const struct postgres_wish *wish, struct buf *to, json_t *give
 
 int postgres_check_members(unsigned members, struct err *err) {
   if (members == 2)
-    return err_set(err, ERR_INVALID,
-                   "--replicas 2: of two members neither can go on alone, so they would fail more often than one: want 1, or 3 to %d",
-                   POSTGRES_MEMBERS_MAX);
-  return members && members <= POSTGRES_MEMBERS_MAX ? 0 : err_set(err, ERR_INVALID, "--replicas: want 1, or 3 to %d", POSTGRES_MEMBERS_MAX);
+    return err_set(err, ERR_INVALID, "--replicas 2: two members lose quorum if either one fails: use 1, or 3 to %d", POSTGRES_MEMBERS_MAX);
+  return members && members <= POSTGRES_MEMBERS_MAX ? 0 : err_set(err, ERR_INVALID, "--replicas: expected 1, or 3 to %d", POSTGRES_MEMBERS_MAX);
 }
 
 int postgres_check_wish(const struct postgres_wish *wish, struct err *err) {
   if (!spec_name_valid(wish->name) || strlen(wish->name) > DATABASE_NAME_MAX)
-    return err_set(err, ERR_INVALID, "%.64s: want a name of at most %d small letters, digits and -", wish->name, DATABASE_NAME_MAX);
+    return err_set(err, ERR_INVALID, "%.64s: the name must be at most %d lowercase letters, digits or hyphens", wish->name, DATABASE_NAME_MAX);
   if (wish->major < OLDEST_MAJOR || wish->major > 99)
-    return err_set(err, ERR_INVALID, "--major: want a version from %d on, like %d", OLDEST_MAJOR, POSTGRES_DEFAULT_MAJOR);
+    return err_set(err, ERR_INVALID, "--major: expected version %d or later, like %d", OLDEST_MAJOR, POSTGRES_DEFAULT_MAJOR);
   return postgres_check_members(wish->members, err);
 }
 
 int database_text(const char *kind, const char *name, struct buf *to, struct err *err) {
   char prefix[64];
   if (!spec_name_valid(name) || strlen(name) > DATABASE_SINGLE_NAME_MAX)
-    return err_set(err, ERR_INVALID, "%.64s: want a name of at most %d small letters, digits and -", name, DATABASE_SINGLE_NAME_MAX);
+    return err_set(err, ERR_INVALID, "%.64s: the name must be at most %d lowercase letters, digits or hyphens", name, DATABASE_SINGLE_NAME_MAX);
   if (template_read("db", kind, to, err) < 0)
-    return err->code != ERR_NOT_FOUND ? -1 : err_set(err, ERR_NOT_FOUND, "%.64s: want postgres, mysql, mariadb, redis or mongodb", kind);
+    return err->code != ERR_NOT_FOUND ? -1 : err_set(err, ERR_NOT_FOUND, "%.64s: expected postgres, mysql, mariadb, redis or mongodb", kind);
   database_secret_prefix(name, prefix);
   template_replace(to, "db-name", name);
   template_replace(to, "DB_NAME", prefix);

@@ -19,7 +19,7 @@ int template_folder(char out[PATH_MAX], struct err *err) {
   ssize_t len = readlink("/proc/self/exe", program, sizeof program - 1);
   char *slash = len > 0 ? memrchr(program, '/', (size_t)len) : NULL;
   if (!slash)
-    return err_set(err, ERR_IO, "cannot find the folder of this program");
+    return err_set(err, ERR_IO, "cannot find the directory of this executable");
   *slash = 0;
   for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
     snprintf(path, sizeof path, "%s/%s", program, places[i]);
@@ -70,7 +70,7 @@ int template_read(const char *folder, const char *name, struct buf *to, struct e
     return -1;
   snprintf(path, sizeof path, "%s/%s%s%.64s.toml", root, folder, *folder ? "/" : "", name);
   if (!spec_name_valid(name) || access(path, F_OK) < 0)
-    return err_set(err, ERR_NOT_FOUND, "there is no template %.64s", name);
+    return err_set(err, ERR_NOT_FOUND, "template %.64s not found", name);
   return file_read(path, 0, to, err);
 }
 
@@ -99,7 +99,7 @@ json_t *template_random_secrets(const struct spec_set *set, json_t *given, struc
   json_t *random = json_object();
   for (size_t i = 0; i < set->service_count; i++)
     if (spec_secret_names(set->services[i], add_secret, random) < 0) {
-      err_set(err, ERR_INTERNAL, "cannot make a random secret");
+      err_set(err, ERR_INTERNAL, "failed to generate a random secret");
       json_decref(random);
       return NULL;
     }

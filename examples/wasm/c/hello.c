@@ -1,4 +1,4 @@
-/* A function that greets: build it with
+/* A hello-world function. Build it with:
  *   clang --target=wasm32-wasi --sysroot=/usr -O2 -o hello.wasm hello.c */
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +7,6 @@ int main(void) {
   const char *name = getenv("QUERY_STRING");
   printf("Content-Type: text/plain\n\n"); /* headers, an empty line, then the body */
   printf("Hello, %s!\n", name && *name ? name : "world");
-  fprintf(stderr, "greeted somebody\n"); /* the log */
+  fprintf(stderr, "greeted somebody\n"); /* stderr goes to the service log */
   return 0;
 }

@@ -1,4 +1,4 @@
-// A handler of wasi:http that greets: build it with
+// A hello-world wasi:http handler. Build it with:
 //   rustup target add wasm32-wasip2
 //   cargo build --release --target wasm32-wasip2
 use std::io::Write;
@@ -21,6 +21,6 @@ impl wasi::exports::http::incoming_handler::Guest for Hello {
         stream.flush().unwrap();
         drop(stream);
         OutgoingBody::finish(body, None).unwrap();
-        eprintln!("greeted somebody"); // the log
+        eprintln!("greeted somebody"); // stderr goes to the service log
     }
 }

@@ -1,4 +1,4 @@
-// A function that greets: build it with
+// A hello-world function. Build it with:
 //   rustup target add wasm32-wasip1
 //   rustc --target wasm32-wasip1 -O -o hello.wasm hello.rs
 use std::env;
@@ -7,5 +7,5 @@ fn main() {
     let name = env::var("QUERY_STRING").unwrap_or_default();
     println!("Content-Type: text/plain\n"); // headers, an empty line, then the body
     println!("Hello, {}!", if name.is_empty() { "world" } else { &name });
-    eprintln!("greeted somebody"); // the log
+    eprintln!("greeted somebody"); // stderr goes to the service log
 }

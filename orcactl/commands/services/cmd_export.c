@@ -168,7 +168,7 @@ static int write_service(struct exporter *e, const char *id, const char *file, c
 
 static int add_service(struct exporter *e, const json_t *deployed, struct err *err) {
   const char *id = json_text(deployed, "service");
-  const struct spec_patch patch = {.is_job = json_flag(deployed, "job"), .after = json_object_get(deployed, "spec")};
+  const struct spec_patch patch = {.is_job = json_flag(deployed, "job"), .after = json_object_get(deployed, "spec"), .adds_preferred = true};
   if (!spec_name_valid(json_text(patch.after, "project")))
     return err_set(err, ERR_INVALID, "the server sent an invalid project name");
   if (e->ctl->without_infra)
@@ -229,7 +229,8 @@ static int update_service(struct exporter *e, const json_t *deployed, struct err
     return 0;
 
   AUTO_JSON json_t *after = spec_fields_merge(before, json_object_get(deployed, "spec"), taken);
-  const struct spec_patch patch = {.is_job = json_flag(local, "job"), .before = before, .after = after, .protects_variables = true};
+  const struct spec_patch patch = {
+      .is_job = json_flag(local, "job"), .before = before, .after = after, .protects_variables = true, .adds_preferred = true};
   if (write_service(e, id, file, &patch, err) < 0)
     return -1;
 

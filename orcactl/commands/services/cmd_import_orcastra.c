@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/file.h"
 #include "common/json.h"
+#include "common/spec/formats/spec_spelling.h"
 #include "common/spec/spec.h"
 #include "common/yaml/yaml_read.h"
 #include "orcactl/core/ctl.h"
@@ -51,7 +52,7 @@ static int add_settings(const char *dir, const json_t *cluster, bool dry, struct
   struct buf old = BUF_INIT(YAML_FILE_MAX), new = BUF_INIT(YAML_FILE_MAX);
   snprintf(path, sizeof path, "%s/cluster.toml", dir);
   int rc = file_read(path, 0, &old, err);
-  if (rc == 0 && spec_json_to_toml(cluster, &new) < 0)
+  if (rc == 0 && spec_file_to_toml(&spec_cluster_file, cluster, &new) < 0)
     rc = err_set(err, ERR_MEMORY, "out of memory");
   bool there = strstr(buf_str(&old), "[[node]]") || strstr(buf_str(&old), "[rebalance]");
   if (rc == 0 && new.len) {

@@ -317,7 +317,7 @@ def test_files_that_others_can_read_are_refused(cluster):
     key = cluster.run / "keys/keeper.key"
     key.chmod(0o440)
     cluster.kill("keeper")
-    wait_for(lambda: "keeper.key can be read by its group (mode 0440): chmod 0400" in cluster.log("keeper"))
+    wait_for(lambda: "keeper.key can be read by its group (mode 0440): run `chmod 0400`" in cluster.log("keeper"))
     key.chmod(0o400)
     wait_for(lambda: os.kill(cluster.pid("keeper"), 0) is None)
 

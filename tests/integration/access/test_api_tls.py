@@ -291,7 +291,7 @@ def test_what_is_not_ours_and_what_is_taken_is_said(c):
     wait_for(lambda: refused(c.host, port), message="it is closed")
     bad = c.ctl("-C", str(c.infra), "deploy", check=False) if not (c.infra / "cluster.toml").write_text(
         '[cluster]\nname = "test"\n[api]\nlisten = ["0.0.0.0:7777"]\ntls = true\n') else None
-    assert bad is None or "must name an address" in bad.stderr + bad.stdout
+    assert bad is None or "must be a specific node address" in bad.stderr + bad.stdout
     set_listen(c, f"{c.host}:{c.tls_port}")
 
 

@@ -56,7 +56,7 @@ class Watch:
             new = c.log(d)[self.logs[d]:]
             assert len(new.splitlines()) < lines, f"{d} logs a flood"
             assert not re.search(r"[\x00-\x08\x0b-\x1f]", new), f"{d} logs what a peer said as it was said"
-            peers = collections.Counter(re.findall(r'msg="refused on the bus".* peer=(\S+)', new))
+            peers = collections.Counter(re.findall(r'msg="bus connection rejected".* peer=(\S+)', new))
             assert all(n <= 2 for n in peers.values()), f"{d} names {peers}"
         now = metrics(c)
         for name in counted:

@@ -62,12 +62,12 @@ CASES = {
     "volumes.driver": Case(VOLUME.replace('"d"', '"d1"') + 'driver = "other"', "allow_volume_drivers", "preview"),
     "volumes.options": Case(VOLUME.replace('"d"', '"d2"') + 'options = { type = "none", o = "bind", device = "/srv/orca-test" }', "allow_host_paths", "preview"),
     "volumes.copy_from": Case(VOLUME + 'copy_from = "any"', "can read any volume", "preview"),
-    "volumes.seed": Case(VOLUME + 'seed = "/srv/orca-test"', "folder of the infra directory"),
+    "volumes.seed": Case(VOLUME + 'seed = "/srv/orca-test"', "subdirectory of the infra directory"),
     "volumes.seed_files.sha256": Case(VOLUME + f'seed = "services/shop/d"\nseed_files = [{{ folder = true }}, {{ path = "f", sha256 = "{FILE}" }}]', "was not uploaded"),
-    "host_port": Case("host_port = @PORT@", "port of orca's API", "preview"),
-    "extra_ports": Case('extra_ports = ["@PORT@:80"]', "port of orca's API", "preview", task={"portBindings": {"80/tcp": "@PORT@"}}),
-    "node_port": Case("node_port = @PORT@", "port of orca's API", "preview"),
-    "node_ports": Case('node_ports = ["@PORT@:80"]', "port of orca's API", "preview"),
+    "host_port": Case("host_port = @PORT@", "reserved for orca's API", "preview"),
+    "extra_ports": Case('extra_ports = ["@PORT@:80"]', "reserved for orca's API", "preview", task={"portBindings": {"80/tcp": "@PORT@"}}),
+    "node_port": Case("node_port = @PORT@", "reserved for orca's API", "preview"),
+    "node_ports": Case('node_ports = ["@PORT@:80"]', "reserved for orca's API", "preview"),
     "assets.url": Case('assets = [{ url = "https://files.invalid/a", target = "/a" }]', None),
     "module": Case('runtime = "wasm"\nmodule = "./services/bank/f"', "module"),
     "env": Case('env.X = "${secrets.S3_KEY}"', "S3_KEY belongs to the cluster", task={"env": {"X": "${secrets.S3_KEY}"}}),
@@ -104,8 +104,11 @@ def reaching_keys():
     for line in (ROOT / "docs/reference/configuration.md").read_text().splitlines():
         if heading := re.match(r"### `\[+(?:service|job)\.?([a-z_.]*)\]+`", line):
             table = heading[1]
-        elif "*Reaches " in line:
-            found.add(".".join(filter(None, (table, re.match(r"\| `(\w+)`", line)[1]))))
+        elif line.startswith("## "):
+            table = None
+        elif "*Can access " in line:
+            json_name = re.search(r"Alias: `(\w+)`", line) or re.match(r"\| `(\w+)`", line)
+            found.add(".".join(filter(None, (table, json_name[1]))))
     return found
 
 

@@ -55,18 +55,18 @@ def test_ports_of_the_daemons_and_volumes_of_other_hosts(cluster):
         assert done.returncode == (1 if done.stderr else 0)
         return done.stderr
 
-    assert "host_port: 6880 is the port of orca's API: take another one" in said("port = 80\nhost_port = 6880")
+    assert "host_port: port 6880 is reserved for orca's API: choose another port" in said("port = 80\nhost_port = 6880")
     assert "orca's API" in said(f'extra_ports = ["{cluster.ports["api"]}:80"]')
-    assert "name a `domain`" in said(f'port = 80\nhost_port = {cluster.ports["http"]}')
+    assert "set a `domain`" in said(f'port = 80\nhost_port = {cluster.ports["http"]}')
     answer = cluster.api("POST", "/tasks", {"image": APP, "portBindings": {"80/tcp": "6881"}})
     assert answer.status == 403 and "orca's node gateway" in answer.text
     assert "allow_volume_drivers" in said(table='[[service.volumes]]\nsource = "v"\ntarget = "/v"\ndriver = "example/driver:1"\n')
-    assert "the driver nfs of v is refused" in said(table=nfs.format("v"))
+    assert "driver nfs for v is denied" in said(table=nfs.format("v"))
     assert said(table=nfs.format("v"), policy='allow_volume_drivers = ["local", "nfs"]') == ""
     # What was deployed before there was the key stays; nothing like it is added.
     assert said("stop_grace = \"2s\"", nfs.format("v")) == ""
-    assert "the driver nfs of w is refused" in said(table=nfs.format("v") + nfs.format("w").replace("/v", "/w"))
-    assert "the driver nfs of v is refused" in said(table=nfs.format("v"), policy='allow_volume_drivers = ["local"]')
+    assert "driver nfs for w is denied" in said(table=nfs.format("v") + nfs.format("w").replace("/v", "/w"))
+    assert "driver nfs for v is denied" in said(table=nfs.format("v"), policy='allow_volume_drivers = ["local"]')
 
 
 def test_policy_allows_what_it_names(cluster, tmp_path):
@@ -78,9 +78,9 @@ def test_policy_allows_what_it_names(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("spec,words", [
-    ('replicas = "auto"', "needs [service.scale]"),
+    ('replicas = "auto"', "requires [service.scale]"),
     ("[service.scale]\nmin = 1", "has no effect without replicas"),
-    ('workdir = "/${secrets.Y}"', "is not for here"),
+    ('workdir = "/${secrets.Y}"', "is not allowed here"),
 ])
 def test_what_does_not_exist_yet_is_said(cluster, spec, words):
     done = cluster.deploy("shop", f'[[service]]\nname = "web"\nimage = "{APP}"\n{spec}\n', check=False)

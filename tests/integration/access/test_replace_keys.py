@@ -142,7 +142,7 @@ def test_a_node_does_not_trust_a_masters_old_key_of_its_node_toml(cluster):
     n2.start()
     wait_for(lambda: "handshake" in (n2.run / "log/agent.log").read_text(), message="the worker has tried")
     with pytest.raises(AssertionError):
-        wait_for(lambda: "reports go to this master" in (n2.run / "log/agent.log").read_text(), 3)
+        wait_for(lambda: "reporting to this master" in (n2.run / "log/agent.log").read_text(), 3)
     n2.stop()
     c.ctl("keys", "fetch", "--root", str(n2.run))
     n2.start()

@@ -219,7 +219,7 @@ X = "a${{secrets.ODD}}"
 """
     set_secret(c, "ODD", b"a\0b")
     c.deploy("shop", text, "--no-wait")
-    wait_for(lambda: "secret ODD has a NUL byte: it can only be in secret_files" in state(c)["last_error"])
+    wait_for(lambda: "secret ODD contains a NUL byte, so it can only be used in secret_files" in state(c)["last_error"])
     set_secret(c, "ODD", b"\xff\xfe")
     c.ctl("redeploy", "web")
     wait_for(lambda: "is not UTF-8 text" in state(c)["last_error"], 40)
@@ -247,8 +247,8 @@ def test_refusals(cluster):
     # all together are bounded, so that they can be sealed anew at once
     big = {"secrets": {f"BIG{n}": "x" * 65536 for n in range(60)}}
     assert c.api("POST", "/api/v1/secrets?project=shop", big).status == 413
-    for text, fault in (("A=1\nA=2\n", "line 2: A was there before"), ("A='x\n", "line 1: its quote is never closed"), ("=x\n", "line 1: want NAME=VALUE"),
-                        ('A="\\q"\n', "line 1: after a"), ("", "the file is empty")):
+    for text, fault in (("A=1\nA=2\n", "line 2: A is already defined"), ("A='x\n", "line 1: unterminated quoted value"), ("=x\n", "line 1: expected NAME=VALUE"),
+                        ('A="\\q"\n', "line 1: invalid escape"), ("", "the file is empty")):
         (c.dir / "x.env").write_text(text)
         done = c.ctl("secrets", "import", "-f", "x.env", check=False)
         assert done.returncode == 1 and fault in done.stderr, (text, done.stderr)

@@ -260,7 +260,7 @@ def test_policy_is_checked_here_too():
         a.status("shop/fine.1", phase="running")
         assert "allow_host_network" in a.status("shop/host.1", phase="failed")["reason"]
         assert "does not allow" in a.status("shop/link.1", phase="failed")["reason"]
-        assert "host_port: 6880 is the port of orca's API" in a.status("shop/port.1", phase="failed")["reason"]
+        assert "host_port: port 6880 is reserved for orca's API" in a.status("shop/port.1", phase="failed")["reason"]
         assert len(a.containers()) == 1
 
 

@@ -16,7 +16,7 @@ def test_a_crash_loop_goes_on_where_it_was():
         why = c.api("GET", "/api/v1/services/loop/explain").json()["instances"][0]["last_end"]
         c.kill("agent")
         began = time.monotonic()
-        wait_for(lambda: c.log("agent").count("reports go to this master") >= 2, 20, message="a new agent")
+        wait_for(lambda: c.log("agent").count("reporting to this master") >= 2, 20, message="a new agent")
         # The pause doubles: 100 ms x 2^5 at least. An agent that had forgotten would be past five more starts in it.
         while time.monotonic() - began < 6:
             now = c.instances("loop")[0]

@@ -105,7 +105,7 @@ def test_what_is_no_module_is_refused_with_the_reason(shared, module):
         assert done.returncode == 1
         return done.stdout + done.stderr
 
-    assert "no WebAssembly module" in said(b"#!/bin/sh\n")
+    assert "not a WebAssembly module" in said(b"#!/bin/sh\n")
     assert "image: has no effect" in said(module, 'image = "x"')
     named = {"name": "bad", "project": "bad", "runtime": "wasm", "module": "oci://registry.test/hello:1", "domains": ["bad.test"]}
     assert "the module is missing from the request" in shared.api("POST", "/api/v1/deploy", {"services": [named]}).text
@@ -159,7 +159,7 @@ def test_a_module_of_a_url_must_have_its_hash(shared, module, tmp_path, monkeypa
     text = (f'[[service]]\nname = "remote"\nruntime = "wasm"\nmodule = "https://localhost:{server.server_port}/f.wasm"\nmodule_sha256 = "{{}}"\n'
             'domain = "remote.test"\n[service.deploy]\nmin_ready = "0s"\n')
     done = shared.deploy("remote", text.format("0" * 64), "remote", check=False)
-    assert done.returncode == 1 and "not that of module_sha256" in done.stderr
+    assert done.returncode == 1 and "does not match module_sha256" in done.stderr
     shared.deploy("remote", text.format(hashlib.sha256(module).hexdigest()), "remote")
     assert shared.get("remote.test").text == "- /? -\n"
     server.shutdown()
@@ -193,7 +193,7 @@ def test_a_module_of_a_registry_is_fetched_by_the_clusters_login(shared, module)
         # The same content, as another kind of artifact.
         registry.push_artifact("fn/stored:1", [("text/plain", b"a text"), ("application/wasm", module)])
         assert "Nothing to change" in deploy_from(first).stdout
-        assert "not that of module_sha256" in refused(first, f'module_sha256 = "{"0" * 64}"')
+        assert "does not match module_sha256" in refused(first, f'module_sha256 = "{"0" * 64}"')
         assert "not found in the registry" in refused(first + "2")
         assert "has 2 layers, but none of type application/wasm" in refused(registry.push_artifact("fn/other:1", [("text/plain", b"a")] * 2))
     shutil.rmtree(shared.infra / "services/stored")

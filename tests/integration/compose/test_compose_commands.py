@@ -133,7 +133,7 @@ def test_a_deploy_without_env_file_reports_changed_values(c, tmp_path):
     for verb in ("plan", "deploy"):
         output = project.ctl(verb)
         assert all(text in output for text in expected) and output.count("check .env") == len(expected), output
-        assert "the cluster's value is kept" in output and "nothing stands" not in output and "Real-1" not in output
+        assert "the cluster's value is kept" in output and "defaults to an empty string" not in output and "Real-1" not in output
 
     assert "check .env" not in project.ctl("deploy")
 

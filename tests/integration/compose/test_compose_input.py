@@ -93,12 +93,12 @@ def test_in_the_infra_directory(c, tmp_path):
     assert plan()[0] == {"blog/web": 1, "blog/cache": 1}
     (folder / "compose.yaml").write_text(f"services: {{web: {{image: '{APP}'}}}}")  # what a service.toml was imported from
     changes, said = plan()
-    assert changes == {"blog/cache": 1} and "the file is not read, since a service.toml is beside it" in said
+    assert changes == {"blog/cache": 1} and "the file is ignored because its directory also has a service.toml" in said
     (folder / "service.toml").unlink()
     assert "x-orca" in c.ctl("-C", str(tmp_path), "db", "create", "redis", "cache", "-p", "blog", check=False).stderr
     (tmp_path / "services/other.env").write_text("A=of-another-project\n")
     (folder / "linked.env").symlink_to("../other.env")
-    for path, why in (("../other.env", "outside of the project's folder"), ("linked.env", "symbolic link")):
+    for path, why in (("../other.env", "outside the project directory"), ("linked.env", "symbolic link")):
         (folder / "compose.yaml").write_text(WEB + f"    env_file: {path}\n")
         said = c.ctl("-C", str(tmp_path), "plan", check=False)
         assert said.returncode == 1 and why in said.stderr and "of-another-project" not in said.stdout
@@ -113,7 +113,7 @@ def test_by_rest(c):
     answer = c.api("POST", "/api/v1/deploy", body, token=own)
     assert answer.json()["deployed"] == ["rest/web"] and any(text.startswith("compose.yaml:10: web.cgroup_parent") for text in answer.json()["warnings"])
     wait_for(lambda: "hi Of-the-request-3" in c.get("rest.test").text)
-    for files, why in (({"compose.yaml": WEB + "    env_file: /etc/hostname\n"}, "outside of the project's folder"), ({"../compose.yaml": WEB}, "within the project's folder"),
+    for files, why in (({"compose.yaml": WEB + "    env_file: /etc/hostname\n"}, "outside the project directory"), ({"../compose.yaml": WEB}, "inside the project directory"),
                        ({"compose.yaml": WEB + "    privileged: true\n"}, "compose.yaml:10: rest/web.privileged")):
         refused = c.api("POST", "/api/v1/deploy", {"compose": {"project": "rest", "files": files}})
         assert refused.status in (400, 422) and why in refused.text, refused.text
@@ -137,4 +137,4 @@ def test_by_a_push(cluster, tmp_path):
         assert ended(cluster, second)["result"] == "deployed" and "pushed Second-value-2" in cluster.get("shop.test").text
         third = repo.push({"services/shop/compose.yaml": compose + "    env_file: ../../../../../../../../etc/hostname\n"})
         notify(cluster, third)
-        assert "outside of the project's folder" in ended(cluster, third)["message"]
+        assert "outside the project directory" in ended(cluster, third)["message"]

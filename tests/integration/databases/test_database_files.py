@@ -29,11 +29,11 @@ def test_the_keys_of_a_bucket_are_the_projects_and_are_not_made_up(c):
 
 @pytest.mark.parametrize("options, remedy", [
     (("--replicas", "3"), "3 members need 3 nodes, but the cluster has 1"),
-    (("--replicas", "2"), "want 1, or 3 to 9"),
-    (("--archive", "http://s3.example.com/bucket"), "over TLS only"),
-    (("--archive", "https://key:secret@s3.example.com/bucket"), "without a login"),
-    (("--archive", '/mnt/a"b'), "a folder that all nodes mount"),
-    (("--major", "9"), "from 14 on"),
+    (("--replicas", "2"), "use 1, or 3 to 9"),
+    (("--archive", "http://s3.example.com/bucket"), "requires TLS"),
+    (("--archive", "https://key:secret@s3.example.com/bucket"), "without credentials"),
+    (("--archive", '/mnt/a"b'), "a directory mounted on all nodes"),
+    (("--major", "9"), "version 14 or later"),
 ])
 def test_a_refusal_writes_nothing(c, options, remedy):
     refused = create(c, "refused", *options)

@@ -16,7 +16,7 @@ def deploy_template(c, name, image):
     file = c.infra / "services/shop/service.toml"
     images = iter([image, engine_image("postgres")])
     text = re.sub(r"(?m)^image = .*", lambda _: f'image = "{next(images)}"', file.read_text())
-    file.write_text(re.sub(r"(?m)^(domain|extra_ports) = .*\n", "", text))
+    file.write_text(re.sub(r"(?m)^(domain|host_ports) = .*\n", "", text))
 
     c.ctl("secrets", "import", "-f", str(file.with_name(".env")), "-p", "shop")
     c.ctl("-C", str(c.infra), "deploy", timeout=900)

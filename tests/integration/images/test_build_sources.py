@@ -90,7 +90,7 @@ def test_submodules_are_fetched(c, host, tmp_path):
     assert found["theme/style.css"] == b"pinned" and found["theme/deep/icons/a.svg"] == b"icon" and "theme/.git" not in found
     host.private.add("acme/icons")
     assert "submodule theme/deep/icons: " in next_build(c, "modules")["error"]
-    for url, commit, cause in [("../theme.git", "1" * 40, "has no commit 1111111111"), (str(host.root / "acme/theme.git"), pinned, "must be a git address")]:
+    for url, commit, cause in [("../theme.git", "1" * 40, "has no commit 1111111111"), (str(host.root / "acme/theme.git"), pinned, "must be a Git URL")]:
         repo.add_submodule("theme", url, commit)
         repo.push({})
         error = next_build(c, "modules")["error"]

@@ -84,7 +84,7 @@ def test_a_build_stays_in_its_folder_and_project(c, tmp_path):
     (tmp_path / "Dockerfile").write_text(BASE)
     (tmp_path / "sent/Dockerfile").symlink_to(tmp_path / "Dockerfile")
     refused = c.deploy("bounds", idle("web", 'context = "web"\ndockerfile = "../Dockerfile"'), "bounds/web", "--build", str(tmp_path / "sent"), check=False)
-    assert refused.returncode == 1 and "leads out of" in refused.stderr, refused.stderr
+    assert refused.returncode == 1 and "points outside" in refused.stderr, refused.stderr
     token = c.api("POST", "/api/v1/tokens", {"name": "ci", "role": "deployer", "projects": ["bounds"]}).json()["value"]
 
     def ask(project, build, archive=""):

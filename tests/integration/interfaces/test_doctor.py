@@ -50,7 +50,7 @@ def test_what_is_well_and_what_is_not(cluster):
         taken.listen()
         port = taken.getsockname()[1]
         cluster.deploy("shop", SPEC.format(image=APP, port=port), "--no-wait")
-        wait_for(lambda: any(f"port {port}, which shop/db.1 declares, is taken" in text for text in texts(doctor(cluster)[1], "wrong")), 20, 0.5, "said")
+        wait_for(lambda: any(f"port {port}, required by shop/db.1, is in use" in text for text in texts(doctor(cluster)[1], "wrong")), 20, 0.5, "said")
 
 
 def test_who_has_the_proxys_ports(cluster):
@@ -61,7 +61,7 @@ def test_who_has_the_proxys_ports(cluster):
         port = taken.getsockname()[1]
         (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[proxy]\nhttp_port = {port}\n')
         cluster.ctl("-C", str(cluster.infra), "deploy")
-        held = wait_for(lambda: [t for t in texts(doctor(cluster)[1], "wrong") if t.startswith(f"port {port}, which orca-proxy needs for HTTP, is taken by ")], 20, 0.5, "who has it")
+        held = wait_for(lambda: [t for t in texts(doctor(cluster)[1], "wrong") if t.startswith(f"port {port}, which orca-proxy needs for HTTP, is in use by ")], 20, 0.5, "who has it")
         assert "python" in held[0] or "pytest" in held[0], held
     wait_for(lambda: f"orca-proxy listens on port {port} for HTTP" in texts(doctor(cluster)[1], "well"), 20, 0.5, "the proxy has it now")
 
@@ -78,4 +78,4 @@ def test_the_apis_certificate(cluster):
     address, port = machine_address()
     (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[api]\nlisten = ["{address}:{port}"]\ntls = true\n')
     cluster.deploy("shop", SPEC.format(image=APP, port=0).replace("host_port = 0\n", ""))
-    wait_for(lambda: any(t.startswith("the API's certificate on n1 is good for ") for t in texts(doctor(cluster)[1], "well")), 20, 0.5, "its certificate is looked at")
+    wait_for(lambda: any(t.startswith("the API's certificate on n1 expires in ") for t in texts(doctor(cluster)[1], "well")), 20, 0.5, "its certificate is looked at")

@@ -152,12 +152,12 @@ def test_files_that_only_look_like_service_files_are_named(tmp_path):
     (infra / "services/shop/notes.toml").write_text("[notes]\n")
     (infra / "cluster.toml").write_text('[cluster]\nname = "c"\n')
     expected = [f"warning: {line}" for line in (
-        "services/api.toml is not read: rename it to services/api/service.toml",
-        "services/app/services.toml is not read: rename it to services/app/service.toml",
-        "services/db/service.yml is not read: write it as TOML in services/db/service.toml",
-        "services/shop/extra.toml is not read: move its services into services/shop/service.toml",
-        "services.toml is not read: rename it to services/PROJECT/service.toml",
-        "web/service.toml is not read: rename it to services/web/service.toml")]
+        "services/api.toml is ignored: rename it to services/api/service.toml",
+        "services/app/services.toml is ignored: rename it to services/app/service.toml",
+        "services/db/service.yml is ignored: convert it to TOML in services/db/service.toml",
+        "services/shop/extra.toml is ignored: move its services into services/shop/service.toml",
+        "services.toml is ignored: rename it to services/PROJECT/service.toml",
+        "web/service.toml is ignored: rename it to services/web/service.toml")]
     assert sorted(orcactl(tmp_path, "-C", "infra", "plan").stderr.splitlines()[:-1]) == sorted(expected)
     refused = orcactl(tmp_path, "-C", "infra", "--yes", "deploy", "--prune")
     assert refused.returncode == 1 and "--prune would remove the services of a file that was not read: nothing was changed" in refused.stderr

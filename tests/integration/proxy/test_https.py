@@ -85,11 +85,11 @@ def test_a_certificate_of_ones_own(served):
         'env = { TEXT = "own" }\n[service.deploy]\nmin_ready = "0s"\n'
     own_certificate(served.infra / "tls", ["other.test"])
     done = served.deploy("own", service, check=False)
-    assert done.returncode == 1 and "tls_cert" in done.stderr and "the certificate is not for own.test" in done.stderr, done.stderr
+    assert done.returncode == 1 and "tls_cert" in done.stderr and "the certificate is not valid for own.test" in done.stderr, done.stderr
     shutil.copy(served.infra / "tls/own.key", served.infra / "tls/another.key")
     root, served.root = served.root, own_certificate(served.infra / "tls", ["own.test", "*.own.test"])
     try:
-        assert "the key is not the certificate's own" in served.deploy("own", service.replace("tls/own.key", "tls/another.key"), check=False).stderr
+        assert "the private key does not match the certificate" in served.deploy("own", service.replace("tls/own.key", "tls/another.key"), check=False).stderr
         served.deploy("own", service)
         wait_for(lambda: secure(served, "own.test") == (200, "own\n") and secure(served, "a.own.test") == (200, "own\n"), 10, message="the certificate of one's own")
     finally:

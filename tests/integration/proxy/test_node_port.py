@@ -65,9 +65,9 @@ def test_connections_through_the_port_of_a_node(cluster):
         # Another service can't have the port, in whichever way.
         for key in ("node_port", "host_port"):
             done = cluster.deploy("zoo", f'[[service]]\nname = "web"\nimage = "{orca.APP}"\nport = 80\n{key} = {port}\n', check=False)
-            assert done.returncode == 1 and f"zoo/web: {key}: port {port} is taken on every node by `node_port` of shop/echo: take another one" in done.stderr, done.stderr
+            assert done.returncode == 1 and f"zoo/web: {key}: port {port} is already used on every node by `node_port` of shop/echo: choose another port" in done.stderr, done.stderr
         done = cluster.deploy("zoo", f'[[service]]\nname = "web"\nimage = "{orca.APP}"\nport = 80\nnode_port = {cluster.ports["http"]}\n', check=False)
-        assert done.returncode == 1 and "is the port of orca-proxy (http)" in done.stderr, done.stderr
+        assert done.returncode == 1 and "is reserved for orca-proxy (http)" in done.stderr, done.stderr
         (cluster.infra / "services/zoo/service.toml").unlink()
 
         # Nor can the proxies have it for HTTP, also when another repository has the service.
@@ -144,4 +144,4 @@ UDP_PORT = "5000"
     left = orca.wait_for(lambda: len(now := {(ask(cluster, port, b"z", client) or [None])[0] for client in clients}) == 1 and now, message="one instance is left")
     assert left <= set(hosts)
     done = cluster.deploy("zoo", f'[[service]]\nname = "dns"\nimage = "{orca.APP}"\nnode_ports = ["{port + 1}:53/udp"]\n', check=False)
-    assert f"zoo/dns: node_ports: port {port + 1} is taken on every node by `node_ports` of shop/game" in done.stderr, done.stderr
+    assert f"zoo/dns: node_ports: port {port + 1} is already used on every node by `node_ports` of shop/game" in done.stderr, done.stderr

@@ -35,7 +35,7 @@ def test_a_cache_follows_its_database():
         orca.wait_for(lambda: nodes(c, "db") and nodes(c, "cache"), message="both run again")
 
         refused = c.deploy("shop", SERVICE.replace('name = "db"', 'name = "db"\nanchor = "cache"').replace('anchor = "db"', 'anchor = "db"\ndepends_on = ["none"]'), check=False)
-        assert "a circle: shop/db → shop/cache → shop/db" in refused.stderr and "there is no service none" in refused.stderr
+        assert "dependency cycle: shop/db → shop/cache → shop/db" in refused.stderr and "service none does not exist" in refused.stderr
 
 
 @pytest.mark.long

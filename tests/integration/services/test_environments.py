@@ -10,7 +10,7 @@ def test_an_environment_changes_the_keys_that_its_file_has(cluster):
     (c.infra / "services/shop/service.staging.toml").write_text('[[service]]\nname = "api"\nreplicas = 1\ndomain = "staging.test"\n[service.env]\nMODE = "staging"\n')
     infra = ["-C", str(c.infra)]
     done = c.ctl(*infra, "deploy", "--env", "staging", "--prune", "--yes")
-    assert "is not read" not in done.stderr
+    assert "is ignored" not in done.stderr
     assert c.get("staging.test").status == 200 and c.get("api.test").status == 404
     assert len(c.running("shop/api")) == 1 and "MODE=staging" in c.running("shop/api")[0]["Config"]["Env"]
     assert "Nothing to do" in c.ctl(*infra, "plan", "--env", "staging").stdout

@@ -203,8 +203,8 @@ def test_hostile_tasks_are_refused(shared, bad):
 
 
 @pytest.mark.parametrize("line, says", [
-    ("port = 80", "is of a [[service]]"), ('restart = "always"', "is of a [[service]]"), ("replicas = 2", "is of a [[service]]"),
-    ('domain = "x.test"', "is of a [[service]]"), ('schedule = "* * *"', "must be cron"), ('schedule = "0 0 0 30 2 *"', "never happens"),
+    ("port = 80", "is only valid in a [[service]]"), ('restart = "always"', "is only valid in a [[service]]"), ("replicas = 2", "is only valid in a [[service]]"),
+    ('domain = "x.test"', "is only valid in a [[service]]"), ('schedule = "* * *"', "must be a cron expression"), ('schedule = "0 0 0 30 2 *"', "never runs"),
     ('schedule = "@daily"\ntz = "Mars/Olympus"', "time zone"), ('schedule = "@daily"\ntz = "../../etc/passwd"', "time zone"), ('tz = "UTC"', "without a `schedule`"),
     ("privileged = true", "allow_privileged"), ('mounts = ["/:/host"]', "allow_host_paths"), ('mounts = ["/var/run/docker.sock:/s"]', "allow_host_paths"),
     ('network = "host"', "allow_host_network"), ('caps = ["SYS_ADMIN"]', "allow_caps"), ('devices = ["/dev/kmsg"]', "allow_devices"), ("retries = -1", "between"),
@@ -226,7 +226,7 @@ def test_a_name_is_a_jobs_or_a_services(shared):
     shared.deploy("clash", job("both", "true"))
     done = shared.deploy("clash", text, check=False)
     shared.write("clash", job("both", "true"))
-    assert done.returncode == 1 and "is deployed as a job" in done.stderr
+    assert done.returncode == 1 and "is already deployed as a job" in done.stderr
 
 
 def test_a_job_waits_for_a_node_that_fits(shared):

@@ -73,10 +73,10 @@ def test_templates_keep_secrets_and_refuse_bad_input(w):
     w.c.api("PUT", "/api/v1/secrets/OLD_PASSWORD?project=shop", {"value": "kept"})
     answer = w.c.api("POST", "/api/v1/templates/databases/mysql", {"project": "shop", "name": "old"}).json()
     assert answer["kept_secrets"] == ["OLD_PASSWORD"] and not answer["initial_secrets"]
-    for path, body, text in [("nothing", {"domain": "a.test"}, "there is no template"), ("gitea", {"domain": 'a"b'}, "expected a domain"), ("gitea", {"domain": "a..b"}, "domain"),
-                             ("gitea", {"domian": "a.test"}, "`domian`: unknown key"), ("databases/postgres", {"name": "db", "replicas": 2}, "of two members"),
-                             ("databases/postgres", {"name": "db", "replicas": "3"}, "`replicas`"), ("databases/postgres", {"name": "db", "replicas": 2**32 + 3}, "replicas: want"),
-                             ("databases/redis", {"name": "db", "replicas": 3}, "apply only to postgres"), ("databases/redis", {"name": "A b"}, "want a name")]:
+    for path, body, text in [("nothing", {"domain": "a.test"}, "template nothing not found"), ("gitea", {"domain": 'a"b'}, "expected a domain"), ("gitea", {"domain": "a..b"}, "domain"),
+                             ("gitea", {"domian": "a.test"}, "`domian`: unknown key"), ("databases/postgres", {"name": "db", "replicas": 2}, "two members lose quorum"),
+                             ("databases/postgres", {"name": "db", "replicas": "3"}, "`replicas`"), ("databases/postgres", {"name": "db", "replicas": 2**32 + 3}, "replicas: expected"),
+                             ("databases/redis", {"name": "db", "replicas": 3}, "apply only to postgres"), ("databases/redis", {"name": "A b"}, "the name must be")]:
         answer = w.c.api("POST", f"/api/v1/templates/{path}", {"project": "shop", **body})
         assert answer.status in (400, 404) and text in answer.json()["error"], answer.text
 
@@ -160,7 +160,7 @@ def test_the_outline_of_a_repository(w):
 
     assert outline().items() >= {"branch": "trunk", "subject": "Begin", "builder": "dockerfile", "port": 3000}.items()
     assert outline(context="site")["builder"] == "static" and outline(context="api")["builder"] == "nixpacks"
-    assert "no folder web" in outline(context="web")["error"] and "must be a folder" in outline(context="..")["error"]
+    assert "no folder web" in outline(context="web")["error"] and "must be a directory" in outline(context="..")["error"]
     assert "branch not found" in outline(branch="main")["error"]
     assert "is the infra repository" in outline(repo=f"{w.host.url}/acme/infra.git")["error"]
     w.host.private.add("acme/app")

@@ -102,7 +102,7 @@ def test_who_may_join(cluster):
 def test_a_removed_node_joins_again(cluster):
     n2 = cluster.join("n2")
     cluster.ctl("node", "rm", "n2")
-    wait_for(lambda: "refuses our key" in (n2.run / "log/agent.log").read_text(), message="its keys are revoked")
+    wait_for(lambda: "rejected this node's key" in (n2.run / "log/agent.log").read_text(), message="its keys are revoked")
     line = cluster.ctl("token", "create", "--join", "--yes").stdout.split()[-1]
     refused = cluster.ctl("join", line, "--root", str(n2.run), "--name", "n3", check=False)
     assert refused.returncode and "is node n2" in refused.stderr

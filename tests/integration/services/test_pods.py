@@ -124,5 +124,5 @@ def test_faults_are_all_told_at_once(pod):
     text = SERVICE.replace("port = 9100", "port = 8080").replace('name = "tools"', 'name = "metrics"').replace("data:/shared", "other:/shared")
     refused = pod.deploy("shop", text, check=False)
     assert refused.returncode == 1
-    for fault in ("port 8080 of metrics is taken by the service's own container", "metrics is there twice", "the service has no volume other"):
+    for fault in ("port 8080 of metrics is already used by the main container", "metrics is defined twice", "the service has no volume other"):
         assert fault in refused.stderr, refused.stderr

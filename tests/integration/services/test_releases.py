@@ -94,4 +94,4 @@ def test_a_canary_gets_its_share_until_it_is_promoted(cluster):
 def test_a_release_without_a_command_is_refused(cluster):
     refused = cluster.deploy("shop", spec("one", "x").replace('command = ["x"]', "command = []"), check=False)
     assert refused.returncode == 1, refused.stderr
-    assert "service.toml" in refused.stderr and "must name a command" in refused.stderr
+    assert "service.toml" in refused.stderr and "must specify a command" in refused.stderr

@@ -41,7 +41,7 @@ def test_a_container_is_what_the_file_says(cluster):
     # A second one that wants a port of the range finds no node, and says which port.
     other = SERVICE.replace('"web"', '"other"').replace(".test", ".late") % (APP, PORT + 10, PORT + 5, PORT + 9)
     cluster.deploy("late", other, "--no-wait")
-    wait_for(lambda: f"port: {PORT + 5}/udp is taken" in cluster.ctl("explain", "other").stdout)
+    wait_for(lambda: f"port: {PORT + 5}/udp is in use" in cluster.ctl("explain", "other").stdout)
 
 
 def test_projects_share_a_network_that_is_declared(cluster):

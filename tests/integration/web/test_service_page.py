@@ -72,7 +72,7 @@ def test_variables_and_secrets(b, c):
     b.click("Paste .env")
     b.fill("[name=variables]", "A=1\nnonsense")
     b.click("Continue")
-    b.sees(".env:2: want NAME=VALUE")
+    b.sees(".env:2: expected NAME=VALUE")
     b.errors[:] = [error for error in b.errors if "/env-file/parse" not in error]
     b.fill("[name=variables]", "# a comment\nexport A=1 # one\nB=\"two # words\\n\"\nC='$x'")
     b.click("Continue")

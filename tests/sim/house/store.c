@@ -329,7 +329,7 @@ static void answer(void *arg) {
   struct err err;
   op_free(arg);
   bool late = !copy.decided || time_now() > copy.deadline;
-  err_set(&err, late ? ERR_TIMEOUT : ERR_NOT_FOUND, late ? "the store did not answer in time" : "the lease has ended");
+  err_set(&err, late ? ERR_TIMEOUT : ERR_NOT_FOUND, late ? "the store did not respond in time" : "the lease has ended");
   copy.done(copy.arg, copy.succeeded, copy.revision, late || copy.lease_ended ? &err : NULL);
 }
 

@@ -53,7 +53,7 @@ static void a_validation_gets_the_hash(void **state) {
                    "acme-tls/1",
                    &why);
   assert_non_null(cert);
-  assert_string_equal(why, "an ACME validation has ended"); /* the connection carries nothing else */
+  assert_string_equal(why, "ACME validation finished"); /* the connection carries nothing else */
   assert_int_equal(X509_check_host(cert, "a.example.com", 0, 0, NULL), 1);
   ASN1_OBJECT *id = OBJ_txt2obj("1.3.6.1.5.5.7.1.31", 1);
   X509_EXTENSION *extension = X509_get_ext(cert, X509_get_ext_by_OBJ(cert, id, -1));

@@ -32,20 +32,20 @@ static void clocks(void **state) {
   doctor_check_clock(&r, &(struct doctor_clock){.known = true, .synchronised = true, .error_us = 3000});
   SAYS(&r, DOCTOR_WELL, "within 3 ms");
   doctor_check_clock(&r, &(struct doctor_clock){.known = true});
-  SAYS(&r, DOCTOR_WARNING, "not synchronised");
+  SAYS(&r, DOCTOR_WARNING, "not synchronized");
   size_t before = r.count;
   doctor_check_clock(&r, &(struct doctor_clock){0}); /* a unit may hide it */
   assert_int_equal(r.count, before);
   doctor_check_clock(&r, &(struct doctor_clock){.known = true, .synchronised = true, .error_us = 5000000});
-  SAYS(&r, DOCTOR_WARNING, "5.0 s off");
+  SAYS(&r, DOCTOR_WARNING, "off by 5.0 s");
   doctor_check_skew(&r, "n2", 20, 5);
-  SAYS(&r, DOCTOR_WELL, "n2 agrees with the master's");
+  SAYS(&r, DOCTOR_WELL, "n2 is in sync with the master");
   doctor_check_skew(&r, "n2", -900, 5);
   SAYS(&r, DOCTOR_WARNING, "0.9 s behind");
   doctor_check_skew(&r, "n2", 3600000, 5);
   SAYS(&r, DOCTOR_WRONG, "3600.0 s ahead");
   doctor_check_skew(&r, "n2", 700, 600); /* the way there took as long */
-  SAYS(&r, DOCTOR_WELL, "agrees with the master's");
+  SAYS(&r, DOCTOR_WELL, "is in sync with the master");
   doctor_free(&r);
 }
 
@@ -105,10 +105,11 @@ static void dockers(void **state) {
   for (size_t i = 0; i < r.count; i++)
     warnings += r.list[i].level == DOCTOR_WARNING;
   assert_int_equal(warnings, 3);
-  SAYS(&r, DOCTOR_WARNING, "not limit memory");
+  SAYS(&r, DOCTOR_WARNING, "limits on this kernel: memory");
   d.memory_limit = true;
   doctor_check_docker(&r, &d);
-  SAYS(&r, DOCTOR_WELL, "driver `local`, for `orcactl logs`; Docker's default, gelf,"); /* it is not what orca's containers use */
+  SAYS(&r, DOCTOR_WELL,
+       "`local` logging driver for `orcactl logs`; other containers use Docker's default (gelf)"); /* it is not what orca's containers use */
   d.selinux = true;
   doctor_check_docker(&r, &d);
   SAYS(&r, DOCTOR_WARNING, "under SELinux");
@@ -141,7 +142,7 @@ static void limits(void **state) {
   doctor_check_forward(&r, true, false);
   SAYS(&r, DOCTOR_WRONG, "ip_forward is off");
   doctor_check_forward(&r, true, true);
-  SAYS(&r, DOCTOR_WELL, "forwards");
+  SAYS(&r, DOCTOR_WELL, "forwarding is enabled");
   doctor_free(&r);
 }
 
@@ -167,13 +168,13 @@ static void sockets(void **state) {
   const struct doctor_port ports[] = {{"orca-apiserver", 6880, true, false}, {"orca-store", 6882, true, false}, {"shop/db.1", 5432, false, true}};
   doctor_check_sockets(&r, list, count, ports, 3, true);
   assert_int_equal(r.count, 4);
-  assert_string_equal(r.list[0].text, "nobody listens on port 6882, where orca-store should");
-  assert_string_equal(r.list[1].text, "port 5432, which shop/db.1 declares, is taken by somebody else");
+  assert_string_equal(r.list[0].text, "nothing is listening on port 6882 (expected orca-store)");
+  assert_string_equal(r.list[1].text, "port 5432, required by shop/db.1, is in use by another process");
   assert_int_equal(r.list[1].level, DOCTOR_WRONG);
-  assert_string_equal(r.list[2].text, "1 of orca's and its services' ports are listened on");
-  assert_string_equal(r.list[3].text, "not of orca, and reachable from outside: 0.0.0.0:22, [::]:8080");
+  assert_string_equal(r.list[2].text, "orca and its services are listening on 1 ports");
+  assert_string_equal(r.list[3].text, "externally reachable ports not managed by orca: 0.0.0.0:22, [::]:8080");
   doctor_check_sockets(&r, NULL, 0, NULL, 0, false);
-  SAYS(&r, DOCTOR_WARNING, "could not be read");
+  SAYS(&r, DOCTOR_WARNING, "failed to list");
   doctor_free(&r);
   /* What is not a line of it is passed over, and room is kept. */
   assert_int_equal(doctor_parse_sockets("", false, list, 16), 0);
@@ -191,17 +192,17 @@ static void ports_of_the_proxy(void **state) {
                              nginx = {.found = true, .program = "nginx", .guessed = true, .user = "root"}, unknown = {.found = true, .user = "bob"},
                              container = {.found = true, .program = "docker-proxy", .user = "root"};
   doctor_check_proxy_port(&r, "http_port", 80, true, &nobody);
-  SAYS(&r, DOCTOR_WRONG, "nobody listens on port 80, where orca-proxy should for HTTP");
+  SAYS(&r, DOCTOR_WRONG, "nothing is listening on port 80 (expected orca-proxy for HTTP)");
   doctor_check_proxy_port(&r, "https_port", 443, false, &nobody);
-  SAYS(&r, DOCTOR_WELL, "port 443 is free: orca-proxy takes HTTPS there once there is a certificate");
+  SAYS(&r, DOCTOR_WELL, "port 443 is free: orca-proxy will serve HTTPS on it once there is a certificate");
   doctor_check_proxy_port(&r, "http_port", 80, true, &proxy);
   SAYS(&r, DOCTOR_WELL, "orca-proxy listens on port 80 for HTTP");
   doctor_check_proxy_port(&r, "https_port", 443, true, &hidden);
   SAYS(&r, DOCTOR_WELL, "orca-proxy listens on port 443 for HTTPS");
   doctor_check_proxy_port(&r, "http_port", 80, true, &nginx);
-  SAYS(&r, DOCTOR_WRONG, "port 80, which orca-proxy needs for HTTP, is taken by nginx, it seems, of user root");
+  SAYS(&r, DOCTOR_WRONG, "port 80, which orca-proxy needs for HTTP, is in use by nginx (probably) running as root");
   doctor_check_proxy_port(&r, "https_port", 443, false, &unknown);
-  SAYS(&r, DOCTOR_WARNING, "port 443, which orca-proxy needs for HTTPS, is taken by a program of user bob");
+  SAYS(&r, DOCTOR_WARNING, "port 443, which orca-proxy needs for HTTPS, is in use by a program running as bob");
   assert_non_null(strstr(r.list[r.count - 1].advice, "[proxy] https_port"));
   doctor_check_proxy_port(&r, "http_port", 80, true, &container);
   assert_non_null(strstr(r.list[r.count - 1].advice, "docker ps --filter publish=80"));
@@ -240,13 +241,13 @@ static void keys_and_certificates(void **state) {
   doctor_check_key(&r, &(struct doctor_key){.path = "/k/agent.key", .error = ENOENT}, 0);
   assert_int_equal(r.count, before);
   doctor_check_certificate(&r, "the CA", 1000 + 30 * 86400, 1000, 7, "");
-  SAYS(&r, DOCTOR_WELL, "good for 30 days");
+  SAYS(&r, DOCTOR_WELL, "expires in 30 days");
   doctor_check_certificate(&r, "the CA", 1000 + 3 * 86400, 1000, 7, "");
-  SAYS(&r, DOCTOR_WARNING, "good for 3 days");
+  SAYS(&r, DOCTOR_WARNING, "expires in 3 days");
   doctor_check_certificate(&r, "the CA", 1000, 1000 + 2 * 86400, 7, "");
-  SAYS(&r, DOCTOR_WRONG, "ended 2 days ago");
-  doctor_check_certificate(&r, "the CA", 0, 1000, 7, "it holds no certificate");
-  SAYS(&r, DOCTOR_WRONG, "holds no certificate");
+  SAYS(&r, DOCTOR_WRONG, "expired 2 days ago");
+  doctor_check_certificate(&r, "the CA", 0, 1000, 7, "the file contains no certificate");
+  SAYS(&r, DOCTOR_WRONG, "contains no certificate");
   doctor_free(&r);
 }
 
@@ -257,7 +258,7 @@ static void stores(void **state) {
                      &(struct doctor_store){.reachable = true, .fault = "", .keys = 7, .db_used = 1 << 20, .revision = 10, .compact_revision = 3});
   SAYS(&r, DOCTOR_WELL, "7 keys, 1.0 MiB used");
   doctor_check_store(&r, &(struct doctor_store){.error = "timeout"});
-  SAYS(&r, DOCTOR_WRONG, "does not answer: timeout");
+  SAYS(&r, DOCTOR_WRONG, "is not responding: timeout");
   doctor_check_store(&r, &(struct doctor_store){.reachable = true, .fault = "disk full: writes are refused"});
   assert_int_equal(r.list[r.count - 2].level, DOCTOR_WRONG);
   doctor_check_store(&r, &(struct doctor_store){.reachable = true, .fault = "", .db_used = UINT64_C(8) << 30});
@@ -279,7 +280,7 @@ static void bounded(void **state) {
   doctor_probe_sockets(&r, NULL, 0);
   doctor_probe_pem(&r, "none", "/nonexistent", 0);
   doctor_probe_pem(&r, "none", "/dev/null", 0);
-  SAYS(&r, DOCTOR_WRONG, "holds no certificate");
+  SAYS(&r, DOCTOR_WRONG, "contains no certificate");
   doctor_free(&r);
 }
 

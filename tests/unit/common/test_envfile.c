@@ -66,28 +66,29 @@ static void test_utf16(void **state) {
   assert_int_equal(envfile_parse(big, sizeof big - 1, note, &b, &err), 0);
   assert_string_equal(buf_str(&b), "1 A=[\u00fc]\n2 B=[2]\n1 A=[1]\n");
   buf_free(&b);
-  refused(little, sizeof little - 2, "byte 17 is no character of UTF-16: save the file as UTF-8");
+  refused(little, sizeof little - 2, "byte 17 is not valid UTF-16: save the file as UTF-8");
 }
 
 static void test_faults(void **state) {
   (void)state;
 #define REFUSED(text, why) refused((text), sizeof(text) - 1, (why))
-  REFUSED("\n1A=1", "line 2: want NAME=VALUE: a name is a letter or _, then letters, digits, _ . -");
-  REFUSED("A", "line 1: want NAME=VALUE: a name is a letter or _, then letters, digits, _ . -");
-  REFUSED("export ", "line 1: want NAME=VALUE: a name is a letter or _, then letters, digits, _ . -");
-  REFUSED("\nA=\u201cx\u201d\n", "line 2: its value begins or ends with a curly quote: write a plain one, or put the value in '' if it is meant");
+  REFUSED("\n1A=1", "line 2: expected NAME=VALUE, where NAME starts with a letter or _ and contains only letters, digits, _ . and -");
+  REFUSED("A", "line 1: expected NAME=VALUE, where NAME starts with a letter or _ and contains only letters, digits, _ . and -");
+  REFUSED("export ", "line 1: expected NAME=VALUE, where NAME starts with a letter or _ and contains only letters, digits, _ . and -");
+  REFUSED("\nA=\u201cx\u201d\n",
+          "line 2: the value starts or ends with a curly quote: use the ASCII character, or single-quote the value to keep it");
   REFUSED("A=x\u00a0\n",
-          "line 1: its value begins or ends with a no-break or invisible space: write a plain one, or put the value in '' if it is meant");
-  REFUSED("A='1' 2", "line 1: something follows the closing quote");
-  REFUSED("A=1\nB=\"x\n\n", "line 2: its quote is never closed");
-  REFUSED("A=\"\\x\"", "line 1: after a \\ want one of n r t \" \\ $");
-  REFUSED("A=\"\\", "line 1: after a \\ want one of n r t \" \\ $");
-  REFUSED("A=1\nB=2\nA=3", "line 3: A was there before");
-  REFUSED("A=x\0y", "line 1: its value has a NUL byte");
+          "line 1: the value starts or ends with a no-break or invisible space: use the ASCII character, or single-quote the value to keep it");
+  REFUSED("A='1' 2", "line 1: unexpected text after the closing quote");
+  REFUSED("A=1\nB=\"x\n\n", "line 2: unterminated quoted value");
+  REFUSED("A=\"\\x\"", "line 1: invalid escape: \\ must be followed by one of n r t \" \\ $");
+  REFUSED("A=\"\\", "line 1: invalid escape: \\ must be followed by one of n r t \" \\ $");
+  REFUSED("A=1\nB=2\nA=3", "line 3: A is already defined");
+  REFUSED("A=x\0y", "line 1: the value contains a NUL byte");
   char name[200] = "";
   memset(name, 'A', 129);
   snprintf(name + 129, sizeof name - 129, "=1");
-  refused(name, strlen(name), "line 1: a name has at most 128 characters");
+  refused(name, strlen(name), "line 1: the name exceeds 128 characters");
 }
 
 int main(void) {

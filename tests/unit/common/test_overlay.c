@@ -27,7 +27,7 @@ static void test_subnets_that_are_refused(void **state) {
   refused("fd00::/8", "not an IPv4 range");
   refused("10.64.0.0/16", "/8 to /14");
   refused("10.0.0.0/99999999999999999999", "/8 to /14");
-  refused("10.65.0.0/11", "write 10.64.0.0/11");
+  refused("10.65.0.0/11", "use 10.64.0.0/11");
   refused("11.0.0.0/8", "not a private range");
   refused("172.0.0.0/8", "not a private range");
 }

@@ -139,7 +139,7 @@ static void test_requests_that_are_refused(void **state) {
   assert_int_equal(err.code, ERR_INVALID);
   len = request_of(EVP_RSA_gen(2048), der, sizeof der);
   assert_int_equal(sign_it(&ca, der, len, &err), -1);
-  assert_non_null(strstr(err.msg, "neither P-256 nor Ed25519"));
+  assert_non_null(strstr(err.msg, "must be P-256 or Ed25519"));
   len = request_of(EVP_EC_gen("P-256"), der, sizeof der);
   assert_int_equal(sign_it(&ca, der, len, &err), 0);
   assert_int_equal(sign_it(&ca, der, len - 1, &err), -1);
@@ -148,7 +148,7 @@ static void test_requests_that_are_refused(void **state) {
   assert_int_equal(sign_it(&ca, der, sizeof der, &err), -1);
   der[len - 5] ^= 1;
   assert_int_equal(sign_it(&ca, der, len, &err), -1);
-  assert_non_null(strstr(err.msg, "not signed by its own key"));
+  assert_non_null(strstr(err.msg, "invalid signature"));
   der[len - 5] ^= 1;
   memcpy(ca.key, other.key, sizeof ca.key);
   assert_int_equal(sign_it(&ca, der, len, &err), -1);
@@ -365,10 +365,10 @@ static void test_a_users_own_certificate_is_checked(void **state) {
   issue(&i, &ca);
   const char *chain = buf_str(&i.chain), *key = buf_str(&i.key), *name = "orca.example.com";
   assert_int_equal(tls_pair_check(chain, strlen(chain), key, strlen(key), name, time(NULL), &err), 0);
-  assert_pair_refused(key, key, name, 0, "the certificate is not a PEM text");
-  assert_pair_refused(chain, chain, name, 0, "the key is not a PEM text");
-  assert_pair_refused(chain, ca.key, name, 0, "not the certificate's own");
-  assert_pair_refused(chain, key, "example.com", 0, "not for example.com");
+  assert_pair_refused(key, key, name, 0, "the certificate must be in PEM format");
+  assert_pair_refused(chain, chain, name, 0, "the key must be in unencrypted PEM format");
+  assert_pair_refused(chain, ca.key, name, 0, "does not match the certificate");
+  assert_pair_refused(chain, key, "example.com", 0, "not valid for example.com");
   assert_pair_refused(chain, key, name, 91, "expired");
   assert_pair_refused(chain, key, name, -30, "not valid yet");
   buf_printf(&reversed, "%s%s", ca.pem, chain);

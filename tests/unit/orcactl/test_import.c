@@ -171,7 +171,7 @@ static void test_kamal(void **state) {
   static const char *const wanted[] = {
       "name = \"web\"\nimage = \"acme/shop\"\nreplicas = 2\nport = 3000\ndomain = \"shop.example.com\"\nhealth = \"/up\"\n",
       "name = \"job\"\nimage = \"acme/shop\"\ncommand = [\"bin/jobs\"]\n", "KEY = \"${secrets.RAILS_MASTER_KEY}\"\n",
-      "extra_ports = [\"127.0.0.1:5432:5432\"]\naliases = [\"shop-db\"]\nvolumes = [\"data:/var/lib/postgresql/data\"]\n"};
+      "host_ports = [\"127.0.0.1:5432:5432\"]\naliases = [\"shop-db\"]\nvolumes = [\"data:/var/lib/postgresql/data\"]\n"};
   char text[] = "service: shop\nimage: acme/shop\nservers:\n  web: [10.0.0.1, 10.0.0.2]\n  job: {hosts: [10.0.0.1], cmd: bin/jobs}\n"
                 "proxy: {host: shop.example.com, app_port: 3000}\nenv: {clear: {DB_HOST: shop-db}, secret: [\"KEY:RAILS_MASTER_KEY\"]}\n"
                 "accessories:\n  db: {image: \"postgres:16\", port: \"127.0.0.1:5432:5432\", directories: [\"data:/var/lib/postgresql/data\"]}\n";
@@ -203,7 +203,7 @@ static void test_orbit(void **state) {
                                        "aliases = [\"hello-main\", \"hello-front\"]\n",
                                        "mounts = [\"services/hello/conf/nginx.conf:/etc/nginx/nginx.conf\"]\n",
                                        "[[service.containers]]\nname = \"main\"\nimage = \"acme/app:2\"\nport = 80\n",
-                                       "memory_percent = 30\nlatency_ms = 100\n"};
+                                       "memory_percent = 30\nlatency = \"100ms\"\n"};
   char text[] = "name: hello\ncpu_limit: 0.5\nmemory_limit: 100M\nresource_thresholds: {memory_percentage: 30}\ncodel: {target: 100ms}\n"
                 "instance_count: {min: 2, max: 10}\nrolling_update_config: {max_surge: 1, timeout: 5m}\n"
                 "spec:\n  containers:\n  - {name: main, image: \"acme/app:2\", ports: [{port: 80}]}\n"

@@ -63,7 +63,7 @@ static void test_orbit(void **state) {
                  "  - {name: side, image: \"i:1\", memory_limit: 2, privileged: true, ports: [{port: 81, target_port: 8081}], network_limit: "
                  "{egress_rate: 5Mbps}}\n",
                  "memory = \"512Mi\"\nmemory = \"2Gi\"\ncpu_percent = 40\nnode_port = 30080\nnode_ports = [\"30053:53/udp\"]\n"
-                 "extra_ports = [\"0.0.0.0:8081:81\"]\ninterval_secs = 5\nprivileged = true\n",
+                 "host_ports = [\"0.0.0.0:8081:81\"]\ninterval = \"5s\"\nprivileged = true\n",
                  "image_check_interval resource_thresholds.metrics_strategy health_check.startup_timeout containers.network_limit ");
   expect_of_file(import_orbit,
                  "name: a\ninstance_count: {min: 2, max: 3}\nresource_thresholds: {cpu_percentage: 80, metrics_strategy: max}\n"

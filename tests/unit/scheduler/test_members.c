@@ -273,13 +273,13 @@ static void nothing_starts_empty_beside_data_of_the_other_kind(void **state) {
   deploy(r, 1, 2, true);
   assert_string_equal(members(r), "?"
                                   "?-");
-  assert_has(member(r, 2)->reason, "members would begin with empty ones");
+  assert_has(member(r, 2)->reason, "members would start with empty volumes");
   put_slot(r, "1", 1, "2", READY);
   rig_run(r);
   assert_string_equal(members(r), "21-");
   deploy(r, 2, 3, false);
   assert_string_equal(member(r, 0)->node, "");
-  assert_has(member(r, 0)->reason, "has its data in those of members");
+  assert_has(member(r, 0)->reason, "its data is in member volumes");
 }
 
 int main(void) {

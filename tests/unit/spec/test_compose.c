@@ -71,46 +71,45 @@ static void test_faults_of_yaml(void **state) {
   REFUSED("services:\n\u00a0\u00a0web:\n    image: web\n", "compose.yaml:2:1: this line has a no-break space");
   REFUSED(WEB("    user:\u00a0a\n    tty: true\n"), "compose.yaml:4: not valid YAML: this line has a no-break space");
   REFUSED(WEB("    ports:\n      -\u00a080:80\n"), "compose.yaml:5:7: this line has a no-break space");
-  REFUSED("```yaml\n" WEB(""), "compose.yaml:1: not valid YAML: this line has the mark of a code block");
+  REFUSED("```yaml\n" WEB(""), "compose.yaml:1: not valid YAML: this line has a Markdown code fence");
   REFUSED(WEB("    user: caf\xe9\n"), "compose.yaml:4: ");
-  REFUSED("[a]", "compose.yaml:1: want a map with `services`");
-  REFUSED(WEB("    image: other\n"), "compose.yaml:4: the key image is there twice, first on line 3");
-  REFUSED("services: {a: *b}", "this alias (*) has no anchor");
-  REFUSED("services: {a: &a {image: *a}}", "this alias (*) has no anchor");
+  REFUSED("[a]", "compose.yaml:1: expected a map with `services`");
+  REFUSED(WEB("    image: other\n"), "compose.yaml:4: duplicate key image, first defined on line 3");
+  REFUSED("services: {a: *b}", "this alias (*) has no preceding anchor");
+  REFUSED("services: {a: &a {image: *a}}", "this alias (*) has no preceding anchor");
   GIVES("\xef\xbb\xbfservices:\r\n  web:\r\n    image: web\r\n    environment: {A: \"b:\u00a0c\"}\r\n", NULL, "'A':'b:\u00a0c'");
 }
 
 static void test_faults_of_compose(void **state) {
   (void)state;
   REFUSED("version: '3'", "`services` is missing");
-  REFUSED("services: {web: a}", "compose.yaml:1: web: want a map of keys");
-  REFUSED(WEB("    volume: [data:/data]\n"), "compose.yaml:4: web.volume: Compose has no such key: did you mean `volumes`?");
-  REFUSED(WEB("    domain: a.example.com\n    x-y: 1\n"), "compose.yaml:4: web.domain: Compose has no such key");
-  REFUSED(WEB("    environment:\n      - A: b\n"), "compose.yaml:5: web.environment: want NAME=value");
-  REFUSED(WEB("    mem_limit: much\n"), "compose.yaml:4: web.mem_limit: want a size");
-  REFUSED(WEB("    ports:\n      - 80\n      - 99999:80\n"), "compose.yaml:6: want a port like");
-  REFUSED(WEB("    command: echo 'a\n"), "compose.yaml:4: this command cannot be split into words");
-  REFUSED(WEB("    user: ${X:-y\n"), "compose.yaml:4: the } of a variable is missing");
-  REFUSED(WEB("    user: ${X!y}\n"), "a variable must be written");
-  REFUSED(WEB("    user: ${WHO:?name one}\n"),
-          "compose.yaml:4: the variable WHO is required and has no value: set it, or write it into .env (name one)");
-  REFUSED(WEB("    depends_on: [bd]\n"), "compose.yaml:4: web.depends_on: there is no service bd");
+  REFUSED("services: {web: a}", "compose.yaml:1: web: expected a map");
+  REFUSED(WEB("    volume: [data:/data]\n"), "compose.yaml:4: web.volume: unknown Compose key: did you mean `volumes`?");
+  REFUSED(WEB("    domain: a.example.com\n    x-y: 1\n"), "compose.yaml:4: web.domain: unknown Compose key");
+  REFUSED(WEB("    environment:\n      - A: b\n"), "compose.yaml:5: web.environment: expected NAME=value");
+  REFUSED(WEB("    mem_limit: much\n"), "compose.yaml:4: web.mem_limit: expected a size");
+  REFUSED(WEB("    ports:\n      - 80\n      - 99999:80\n"), "compose.yaml:6: expected a port like");
+  REFUSED(WEB("    command: echo 'a\n"), "compose.yaml:4: cannot split the command into arguments");
+  REFUSED(WEB("    user: ${X:-y\n"), "compose.yaml:4: variable is missing its closing }");
+  REFUSED(WEB("    user: ${X!y}\n"), "invalid interpolation");
+  REFUSED(WEB("    user: ${WHO:?name one}\n"), "compose.yaml:4: required variable WHO has no value: set it in the environment or in .env (name one)");
+  REFUSED(WEB("    depends_on: [bd]\n"), "compose.yaml:4: web.depends_on: service bd does not exist");
   REFUSED(WEB("    networks: [back]\n"), "web.networks: back is not declared");
   REFUSED(WEB("    env_file: a.env\n"), "compose.yaml:4: env_file: a.env does not exist");
-  REFUSED("services: {a: {extends: b}, b: {extends: a}}", "`extends` leads in a circle");
-  REFUSED("services: {a: {extends: {file: compose.yaml, service: a}}}", "`extends` leads in a circle");
-  REFUSED("services: {a: {extends: c}}", "names a service that does not exist: c");
-  REFUSED("include: [compose.yaml]\n" WEB(""), "do files include each other?");
+  REFUSED("services: {a: {extends: b}, b: {extends: a}}", "circular `extends` reference");
+  REFUSED("services: {a: {extends: {file: compose.yaml, service: a}}}", "circular `extends` reference");
+  REFUSED("services: {a: {extends: c}}", "refers to a service that does not exist: c");
+  REFUSED("include: [compose.yaml]\n" WEB(""), "circular include");
   REFUSED("include: [other.yaml]\n" WEB(""), "compose.yaml:1: other.yaml: No such file");
-  REFUSED("services: {a_b: {image: a}, a-b: {image: a}}", "another service is called a-b in orca");
-  expect(-1, WEB(""), LIST(".env", "A=1\nB='Of-the-shop\n"), LIST(".env:2: the quote of this value is not closed", "!Of-the-shop"));
+  REFUSED("services: {a_b: {image: a}, a-b: {image: a}}", "another service also maps to the orca name a-b");
+  expect(-1, WEB(""), LIST(".env", "A=1\nB='Of-the-shop\n"), LIST(".env:2: unterminated quoted value", "!Of-the-shop"));
 }
 
 static void test_faults_of_orca_name_the_line(void **state) {
   (void)state;
   REFUSED(WEB("    dns:\n      - 192.0.2.1\n      - none\n"), "compose.yaml:6: web.dns[1]: ");
   REFUSED(WEB("    x-orca:\n      port: 80\n      replica: 2\n"), "compose.yaml:6: web.replica: unknown key: did you mean `replicas`?");
-  REFUSED(WEB("    x-orca:\n      env: {A: \"${secrets.A}\"}\n"), "compose.yaml:5: Compose reads ${…} as a variable of its own");
+  REFUSED(WEB("    x-orca:\n      env: {A: \"${secrets.A}\"}\n"), "compose.yaml:5: Compose interpolates ${…}");
 }
 
 static void test_nothing_outside_is_read(void **state) {
@@ -125,7 +124,7 @@ static void test_nothing_outside_is_read(void **state) {
                                       "include: [/etc/a.yaml]\n" WEB(""),
                                       "include: [{path: compose.yml, env_file: ../a}]\n" WEB("")};
   for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-    REFUSED(files[i], "outside of the project's folder");
+    REFUSED(files[i], "outside the project directory");
 }
 
 static void test_limits(void **state) {
@@ -134,7 +133,7 @@ static void test_limits(void **state) {
   buf_add_str(&text, "x-0: &x0 [a]\n"); /* each level has ten of the one below */
   for (int i = 1; i <= 10; i++)
     buf_printf(&text, "x-%1$d: &x%1$d [*x%2$d, *x%2$d, *x%2$d, *x%2$d, *x%2$d, *x%2$d, *x%2$d, *x%2$d, *x%2$d, *x%2$d]\n", i, i - 1);
-  REFUSED(buf_str(&text), "the aliases of this file make it too large");
+  REFUSED(buf_str(&text), "the file is too large after expanding aliases");
   buf_reset(&text);
   buf_add_str(&text, "x-0: &x0 [a]\n");
   for (int i = 1; i <= 100; i++)
@@ -148,7 +147,7 @@ static void test_limits(void **state) {
   buf_add_str(&text, "A=aaaaaaaaaa\n");
   for (int i = 0; i < 40; i++)
     buf_add_str(&text, "A=$A$A\n");
-  expect(-1, WEB(""), LIST(".env", buf_str(&text)), LIST("too long once its variables are filled in"));
+  expect(-1, WEB(""), LIST(".env", buf_str(&text)), LIST("too long after variable interpolation"));
   buf_free(&text);
 }
 

@@ -70,8 +70,9 @@ static void test_specs(void **state) {
   PB_SET(&spec, host_port, 7880);
   assert_int_equal(daemon_ports_check(&node, NULL, &spec, &key, &err), -1);
   assert_string_equal(key, "host_port");
-  assert_string_equal(err.msg,
-                      "7880 is the port of orca's API: take another one, or move the API: [ports] api in node.toml, [api] listen in cluster.toml");
+  assert_string_equal(
+      err.msg,
+      "port 7880 is reserved for orca's API: choose another port, or move the API with [ports] api in node.toml or [api] listen in cluster.toml");
   spec.has_host_port = 0;
   PB_SET(&map, host_port, 8000);
   PB_SET(&map, count, 100);
@@ -79,7 +80,7 @@ static void test_specs(void **state) {
   spec.n_extra_ports = 1;
   assert_int_equal(daemon_ports_check(&node, NULL, &spec, &key, &err), -1);
   assert_string_equal(key, "extra_ports");
-  assert_non_null(strstr(err.msg, "8080 is the port of orca-proxy (http)"));
+  assert_non_null(strstr(err.msg, "port 8080 is reserved for orca-proxy (http)"));
 }
 
 static void test_node_port(void **state) {
@@ -91,9 +92,8 @@ static void test_node_port(void **state) {
   assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), 0);
   PB_SET(&spec, node_port, 6884);
   assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), -1);
-  assert_string_equal(
-      err.msg,
-      "6884 is the port of orca-agent: take another one, or move the agent: set [ports] gossip in node.toml on every node, and restart orca there");
+  assert_string_equal(err.msg, "port 6884 is reserved for orca-agent: choose another port, or move the agent: set [ports] gossip in node.toml on "
+                               "every node, and restart orca there");
   PB_SET(&spec, node_port, 53);
   assert_int_equal(daemon_ports_check_proxied(&node, NULL, &spec, &err), -1);
   assert_non_null(strstr(err.msg, "orca's DNS server"));

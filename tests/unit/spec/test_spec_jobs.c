@@ -94,21 +94,21 @@ static void defaults(void **state) {
 
 static void refusals(void **state) {
   (void)state;
-  refused("port = 80", "f:4:1: job[0].port: is of a [[service]]");
-  refused("replicas = 2", "f:4:1: job[0].replicas: is of a [[service]]");
-  refused("domain = \"a.test\"", "is of a [[service]]");
-  refused("health = \"/\"", "is of a [[service]]");
-  refused("restart = \"always\"", "is of a [[service]]");
-  refused("[job.readiness]\ntcp = true", "is of a [[service]]");
-  refused("[job.deploy]\nmax_surge = 1", "is of a [[service]]");
-  refused("host_port = 80", "is of a [[service]]");
-  refused("schedule = \"61 * * * * *\"", "f:4:12: job[0].schedule: must be cron");
-  refused("schedule = \"* * *\"", "must be cron");
-  refused("schedule = \"0 0 0 31 2 *\"", "never happens");
-  refused("schedule = \"${env.X}\"", "must be cron");
-  refused("schedule = \"@daily\"\ntz = \"/etc/passwd\"", "f:5:6: job[0].tz: must be a time zone's name");
-  refused("schedule = \"@daily\"\ntz = \"../x\"", "must be a time zone's name");
-  refused("schedule = \"@daily\"\ntz = \"Nowhere/Land\"", "is not a time zone");
+  refused("port = 80", "f:4:1: job[0].port: is only valid in a [[service]]");
+  refused("replicas = 2", "f:4:1: job[0].replicas: is only valid in a [[service]]");
+  refused("domain = \"a.test\"", "is only valid in a [[service]]");
+  refused("health = \"/\"", "is only valid in a [[service]]");
+  refused("restart = \"always\"", "is only valid in a [[service]]");
+  refused("[job.readiness]\ntcp = true", "is only valid in a [[service]]");
+  refused("[job.deploy]\nmax_surge = 1", "is only valid in a [[service]]");
+  refused("host_port = 80", "is only valid in a [[service]]");
+  refused("schedule = \"61 * * * * *\"", "f:4:12: job[0].schedule: must be a cron expression");
+  refused("schedule = \"* * *\"", "must be a cron expression");
+  refused("schedule = \"0 0 0 31 2 *\"", "never runs");
+  refused("schedule = \"${env.X}\"", "must be a cron expression");
+  refused("schedule = \"@daily\"\ntz = \"/etc/passwd\"", "f:5:6: job[0].tz: must be a time zone name");
+  refused("schedule = \"@daily\"\ntz = \"../x\"", "must be a time zone name");
+  refused("schedule = \"@daily\"\ntz = \"Nowhere/Land\"", "is not in this machine's time zone database");
   refused("tz = \"UTC\"", "without a `schedule`");
   refused("overlap = \"forbit\"", "did you mean \"forbid\"");
   refused("retries = -1", "must be between");
@@ -120,7 +120,7 @@ static void refusals(void **state) {
   struct spec_faults faults = {0};
   const char *text = "[[service]]\nname = \"a\"\nimage = \"x\"\nschedule = \"@daily\"\n";
   assert_int_equal(spec_parse_services("f", text, strlen(text), "shop", &set, &faults), -1);
-  assert_non_null(strstr(faults.list[0].message, "is of a [[job]]"));
+  assert_non_null(strstr(faults.list[0].message, "is only valid in a [[job]]"));
   spec_faults_free(&faults);
 }
 
@@ -145,7 +145,7 @@ static void with_others(void **state) {
   struct buf all = BUF_INIT(8192);
   spec_check_set(&set, NULL, 0, NULL, &faults);
   print_faults(&faults, &all);
-  assert_non_null(strstr(buf_str(&all), "f:4:1: shop/j.name: shop/j is there twice, as a service and as a job, first at f:1:1"));
+  assert_non_null(strstr(buf_str(&all), "f:4:1: shop/j.name: shop/j is defined twice, as a service and as a job, first at f:1:1"));
   spec_faults_free(&faults);
   spec_set_free(&set);
   faults = (struct spec_faults){0};
@@ -155,10 +155,10 @@ static void with_others(void **state) {
   spec_check_set(&set, other.services, 1, NULL, &faults);
   buf_reset(&all);
   print_faults(&faults, &all);
-  assert_non_null(strstr(buf_str(&all), "shop/j is deployed as a job"));
-  assert_non_null(strstr(buf_str(&all), "j2 is a job with a schedule"));
-  assert_non_null(strstr(buf_str(&all), "a circle: shop/k → shop/j2 → shop/k"));
-  assert_non_null(strstr(buf_str(&all), "shop/j2.privileged: refused by [policy]"));
+  assert_non_null(strstr(buf_str(&all), "shop/j is already deployed as a job"));
+  assert_non_null(strstr(buf_str(&all), "j2 is a scheduled job"));
+  assert_non_null(strstr(buf_str(&all), "dependency cycle: shop/k → shop/j2 → shop/k"));
+  assert_non_null(strstr(buf_str(&all), "shop/j2.privileged: denied by [policy]"));
   spec_faults_free(&faults);
   spec_set_free(&set);
   spec_set_free(&other);

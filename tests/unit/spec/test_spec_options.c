@@ -89,7 +89,7 @@ static void test_a_list_that_exists_is_not_shown(void **state) {
   Model__ClusterSpec *cluster = cluster_with(policy);
   struct err err;
   assert_int_equal(spec_check_policy(set.services[0], cluster, &err), -1);
-  assert_string_equal(err.msg, "caps: net_raw is refused by [policy]: allow_caps does not name it; add \"NET_RAW\" to it in cluster.toml");
+  assert_string_equal(err.msg, "caps: net_raw is denied by [policy]: allow_caps does not list it; add \"NET_RAW\" to it in cluster.toml");
   model__cluster_spec__free_unpacked(cluster, NULL);
   json_decref(policy);
   spec_set_free(&set);
@@ -99,29 +99,29 @@ static void test_faults(void **state) {
   (void)state;
   static const char *const cases[][2] = {
       {"ulimits = { nofiles = 1 }", "did you mean `nofile`?"},
-      {"ulimits = { nofile = { soft = -1, hard = 5 } }", "not be above"},
+      {"ulimits = { nofile = { soft = -1, hard = 5 } }", "not exceed the hard limit"},
       {"ulimits = { nofile = { soft = 1 } }", "must be a number"},
-      {"security_opt = [\"seccomp=./profile.json\"]", "profile of its own"},
+      {"security_opt = [\"seccomp=./profile.json\"]", "custom seccomp profiles"},
       {"security_opt = [\"apparmor\"]", "must be no-new-privileges"},
-      {"sysctls = { \"vm.max_map_count\" = \"1\" }", "of the whole node"},
+      {"sysctls = { \"vm.max_map_count\" = \"1\" }", "host-wide parameter"},
       {"sysctls = { \"net.ipv4.tcp_/../ip_forward\" = \"1\" }", "kernel parameter"},
-      {"network = \"host\"\nsysctls = { \"net.core.somaxconn\" = \"1\" }", "is the node's"},
-      {"tmpfs = [\"/a:bind\"]", "options of tmpfs"},
-      {"tmpfs = [\"/proc\"]", "must not be /proc"},
-      {"tmpfs = [\"/a/\"]\nvolumes = [\"v:/a\"]", "something else is mounted"},
+      {"network = \"host\"\nsysctls = { \"net.core.somaxconn\" = \"1\" }", "is a host-wide parameter"},
+      {"tmpfs = [\"/a:bind\"]", "tmpfs options"},
+      {"tmpfs = [\"/proc\"]", "must not be in /proc"},
+      {"tmpfs = [\"/a/\"]\nvolumes = [\"v:/a\"]", "duplicate mount target"},
       {"mounts = [\"/srv/x:/dev\"]", "only the host's own /dev"},
-      {"mounts = [\"/proc/sys:/proc/sys\"]", "nothing below /proc"},
+      {"mounts = [\"/proc/sys:/proc/sys\"]", "does not allow mounts under /proc"},
       {"extra_hosts = [\"a:b\"]", "IP address"},
       {"mac_address = \"01:00:00:00:00:01\"", "multicast"},
-      {"mac_address = \"02:00:00:00:00:01\"\nreplicas = 2", "for one instance"},
+      {"mac_address = \"02:00:00:00:00:01\"\nreplicas = 2", "requires a single instance"},
       {"uts = \"host\"\nhostname = \"a\"", "no effect"},
-      {"platform = \"windows/amd64\"", "must be linux/"},
-      {"resources.memory_swap = \"1Gi\"", "needs `memory`"},
-      {"resources.cpuset = \"3-1\"", "numbers of processors"},
+      {"platform = \"windows/amd64\"", "must be a Linux platform"},
+      {"resources.memory_swap = \"1Gi\"", "requires `memory`"},
+      {"resources.cpuset = \"3-1\"", "a list of CPUs"},
       {"device_cgroup_rules = [\"c 189 rmw\"]", "MAJOR:MINOR"},
-      {"readiness.exec = [\"\", \"a\"]", "must name a program"},
-      {SIDECAR "dns = [\"192.0.2.1\"]", "write it in [[service]]"},
-      {SIDECAR "secret_files = [\"A\"]\ntmpfs = [\"/run/secrets\"]", "something else is mounted"},
+      {"readiness.exec = [\"\", \"a\"]", "must specify a command"},
+      {SIDECAR "dns = [\"192.0.2.1\"]", "set it in [[service]]"},
+      {SIDECAR "secret_files = [\"A\"]\ntmpfs = [\"/run/secrets\"]", "duplicate mount target"},
   };
   EACH(one, cases) {
     struct spec_faults faults = {0};

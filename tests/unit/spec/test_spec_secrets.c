@@ -75,10 +75,10 @@ static void test_values(void **state) {
   resolves("${secrets.EMPTY}${secrets.EMPTY}", "", NULL);
   resolves("$$${secrets.A}", "$${secrets.A}", NULL);
   resolves("${secrets.NONE}", NULL, "secret NONE is missing");
-  resolves("${secrets.NUL}", NULL, "secret NUL has a NUL byte: it can only be in secret_files");
-  resolves("${env.X}", NULL, "an unresolved ${ is left");
-  resolves("${secrets.A", NULL, "an unresolved ${ is left");
-  resolves("x${secrets.}", NULL, "an unresolved ${ is left");
+  resolves("${secrets.NUL}", NULL, "secret NUL contains a NUL byte, so it can only be used in secret_files");
+  resolves("${env.X}", NULL, "unresolved ${ reference");
+  resolves("${secrets.A", NULL, "unresolved ${ reference");
+  resolves("x${secrets.}", NULL, "unresolved ${ reference");
 }
 
 static void test_templates(void **state) {

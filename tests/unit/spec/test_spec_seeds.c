@@ -132,15 +132,15 @@ static void test_a_volume_has_one_seed(void **state) {
   read_text(SERVICE("a") "volumes = [\"v:/v\", \"v:/w\"]\n" SERVICE("b") SEED("one") SERVICE("c") SEED("./one/"), "");
   assert_int_equal(first_volume()->n_seed_files, 2);
   assert_string_equal(set.services[0]->volumes[1]->seed, "one");
-  read_text(SERVICE("a") SEED("one") SERVICE("b") SEED("two"), "volume v begins with other content in a");
+  read_text(SERVICE("a") SEED("one") SERVICE("b") SEED("two"), "volume v has a different seed in a");
   read_text(SERVICE("a") SEED("one") SERVICE("b") "project = \"other\"\n" SEED("two"), "");
-  read_text(SERVICE("a") SEED("one") "shared = true\n", "is for volumes without");
-  read_text(SERVICE("a") SEED("one/a"), "is no folder");
-  read_text(SERVICE("a") SEED("../one"), "must not lead out");
-  read_text(SERVICE("a") SEED("one") "subpath = \"a/../..\"\n", "without empty parts");
+  read_text(SERVICE("a") SEED("one") "shared = true\n", "cannot be combined with `driver`");
+  read_text(SERVICE("a") SEED("one/a"), "is not a directory");
+  read_text(SERVICE("a") SEED("../one"), "must not point outside");
+  read_text(SERVICE("a") SEED("one") "subpath = \"a/../..\"\n", "empty, . or .. path segments");
   assert_int_equal(symlink("/etc", in_root("link")), 0);
   read_text(SERVICE("a") SEED("link"), "is a symbolic link");
-  read_text(SERVICE("a") SEED("link/ssl"), "leads over a symbolic link");
+  read_text(SERVICE("a") SEED("link/ssl"), "contains a symbolic link");
 }
 
 static void test_mounts_have_parts_links_and_empty_folders(void **state) {

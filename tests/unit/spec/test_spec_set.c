@@ -66,39 +66,41 @@ static void refused(const char *text, const char *part) {
 static void test_names_of_roles(void **state) {
   (void)state;
   check(SERVICE("db") ROLE("db") ROLE("read"), SERVICE("db") ROLE("read"), "", "");
-  check(SERVICE("db") ROLE("web"), SERVICE("web"), "", "f:1:1: shop/db.roles: web is a name of shop/web already: take another one");
-  check(SERVICE("db") ROLE("read"), SERVICE("b") ROLE("read"), "", "f:1:1: shop/db.roles: read is a name of shop/b already: take another one");
-  check(SERVICE("db") ROLE("b-2"), SERVICE("b") "identity = true\n", "", "f:1:1: shop/db.roles: b-2 is a name of shop/b already: take another one");
+  check(SERVICE("db") ROLE("web"), SERVICE("web"), "", "f:1:1: shop/db.roles: the name web is already used by shop/web: choose another name");
+  check(SERVICE("db") ROLE("read"), SERVICE("b") ROLE("read"), "",
+        "f:1:1: shop/db.roles: the name read is already used by shop/b: choose another name");
+  check(SERVICE("db") ROLE("b-2"), SERVICE("b") "identity = true\n", "",
+        "f:1:1: shop/db.roles: the name b-2 is already used by shop/b: choose another name");
   check(SERVICE("a") "aliases = [\"Read\"]\n", SERVICE("db") ROLE("read"), "",
-        "f:1:1: shop/a.name: read is a role of shop/db already: take another name");
-  refused(SERVICE("db") ROLE("a") ROLE("a"), "two of them have the name a");
+        "f:1:1: shop/a.name: read is already a role of shop/db: choose another name");
+  refused(SERVICE("db") ROLE("a") ROLE("a"), "duplicate name a");
   refused(SERVICE("db") "identity = true\n" ROLE("db-1"), "db-1 is the name of a member");
-  refused(SERVICE("db") "aliases = [\"a\"]\n" ROLE("a"), "a is one of the service's `aliases` too");
-  refused(SERVICE("db") "network = \"host\"\n" ROLE("a"), "there are no names on it");
-  refused("[[service]]\nname = \"db\"\nimage = \"i:1\"\n" ROLE("a"), "a needs a `port`");
+  refused(SERVICE("db") "aliases = [\"a\"]\n" ROLE("a"), "a is also an alias of the service");
+  refused(SERVICE("db") "network = \"host\"\n" ROLE("a"), "has no service discovery");
+  refused("[[service]]\nname = \"db\"\nimage = \"i:1\"\n" ROLE("a"), "a requires a `port`");
 }
 
 static void test_set(void **state) {
   (void)state;
   check(SERVICE("a") SERVICE("b") "depends_on = [\"a\", \"shop/a\"]\n", "", "", "");
-  check(SERVICE("a") SERVICE("a"), "", "", "f:5:1: shop/a.name: shop/a is there twice, first at f:1:1");
-  check(SERVICE("a") "depends_on = [\"db\"]\n", "", "", "f:1:1: shop/a.depends_on: there is no service db");
+  check(SERVICE("a") SERVICE("a"), "", "", "f:5:1: shop/a.name: shop/a is defined twice, first at f:1:1");
+  check(SERVICE("a") "depends_on = [\"db\"]\n", "", "", "f:1:1: shop/a.depends_on: service db does not exist");
   check(SERVICE("a") "depends_on = [\"db\"]\n", SERVICE("db"), "", "");
-  check(SERVICE("a") "depends_on = [\"a\"]\n", "", "", "f:1:1: shop/a.depends_on: a circle: shop/a → shop/a");
+  check(SERVICE("a") "depends_on = [\"a\"]\n", "", "", "f:1:1: shop/a.depends_on: dependency cycle: shop/a → shop/a");
   check(SERVICE("a") "depends_on = [\"b\"]\n" SERVICE("b") "depends_on = [\"c\"]\n" SERVICE("c") "depends_on = [\"b\"]\n", "", "",
-        "f:6:1: shop/b.depends_on: a circle: shop/b → shop/c → shop/b");
+        "f:6:1: shop/b.depends_on: dependency cycle: shop/b → shop/c → shop/b");
   check(SERVICE("a") "depends_on = [\"b\"]\n", SERVICE("b") "depends_on = [\"a\"]\n", "",
-        "f:1:1: shop/a.depends_on: a circle: shop/a → shop/b → shop/a");
-  check(SERVICE("a") "domain = \"x.y\"\n" SERVICE("b") "domain = \"x.y\"\n", "", "", "f:6:1: shop/b.domains: x.y/* leads to shop/a already");
+        "f:1:1: shop/a.depends_on: dependency cycle: shop/a → shop/b → shop/a");
+  check(SERVICE("a") "domain = \"x.y\"\n" SERVICE("b") "domain = \"x.y\"\n", "", "", "f:6:1: shop/b.domains: x.y/* already routes to shop/a");
   check(SERVICE("a") "domain = \"x.y\"\n" SERVICE("b") "domain = \"x.y\"\nroutes = [\"/api/*\"]\n", "", "", "");
-  check(SERVICE("a") "domain = \"x.y\"\n", SERVICE("b") "domains = [\"x.y\", \"z\"]\n", "", "f:1:1: shop/a.domains: x.y/* leads to shop/b already");
+  check(SERVICE("a") "domain = \"x.y\"\n", SERVICE("b") "domains = [\"x.y\", \"z\"]\n", "", "f:1:1: shop/a.domains: x.y/* already routes to shop/b");
   check(SERVICE("a") "domain = \"x.y\"\n", SERVICE("a") "domain = \"x.y\"\n", "", ""); /* its own past is no other */
   check(SERVICE("a") "host_port = 80\n" SERVICE("b") "host_port = 80\n", "", "", "");
   check(SERVICE("a") "host_port = 80\nplacement.node = \"n1\"\n" SERVICE("b") "extra_ports = [\"80:1\"]\nplacement.node = \"n1\"\n", "", "",
-        "f:7:1: shop/b.extra_ports: port 80 of n1 is taken by shop/a");
+        "f:7:1: shop/b.extra_ports: port 80 on n1 is already used by shop/a");
   check(SERVICE("a") "host_port = 80\nplacement.node = \"n1\"\n" SERVICE("b") "extra_ports = [\"80:1/udp\"]\nplacement.node = \"n1\"\n", "", "", "");
   check(SERVICE("a") "extra_ports = [\"9:9\"]\nplacement.node = \"n1\"\n" SERVICE("b") "extra_ports = [\"5-9:5-9\"]\nplacement.node = \"n1\"\n", "",
-        "", "f:7:1: shop/b.extra_ports: port 9 of n1 is taken by shop/a");
+        "", "f:7:1: shop/b.extra_ports: port 9 on n1 is already used by shop/a");
   check(SERVICE("a") "extra_ports = [\"127.0.0.1:9:9\"]\nplacement.node = \"n1\"\n" SERVICE(
             "b") "extra_ports = [\"10.0.0.1:9:9\"]\nplacement.node = \"n1\"\n",
         "", "", "");
@@ -216,7 +218,7 @@ static void test_policy(void **state) {
   (void)state;
   policy("", "", "");
   policy("privileged = false\ncaps = []", "", "");
-  policy("privileged = true", "", "privileged: refused by [policy]: allow_privileged");
+  policy("privileged = true", "", "privileged: denied by [policy]: allow_privileged");
   policy("privileged = true", "allow_privileged = true", "");
   policy("network = \"host\"", "", "allow_host_network");
   policy("network = \"host\"", "allow_host_network = true", "");
@@ -388,8 +390,8 @@ static void test_env(void **state) {
   spec_set_free(&set);
   set = parse(SERVICE("a") "domain = \"${env.BAD}\"\n[service.env]\nA = \"${env.NOPE}\"\n" SERVICE("b") "domain = \"${env.BAD}\"\n");
   assert_int_equal(spec_resolve_env(&set, lookup, &faults), -1);
-  expect(&faults, "f: shop/a.env.A: the environment has no variable NOPE\n"
-                  "f: shop/b.domains[0]: must be a domain name like \"shop.example.com\", or \"*.example.com\" for every name below it");
+  expect(&faults, "f: shop/a.env.A: environment variable NOPE is not set\n"
+                  "f: shop/b.domains[0]: must be a domain name like \"shop.example.com\", or a wildcard like \"*.example.com\"");
   spec_set_free(&set);
 }
 
@@ -490,21 +492,23 @@ static void test_infra(void **state) {
   folder_put_text(root, "services/UP/service.toml", "");
   folder_put_text(root, "cluster.toml", "[clutser]\n");
   assert_int_equal(read_infra(&set, &faults), -1);
-  expect(&faults,
-         "cluster.toml:1:2: clutser: unknown key: did you mean `cluster`?\n"
-         "services/UP/service.toml: the folder names a project: it must be 1 to 63 small letters, digits and -, with no - at either end\n"
-         "services/blog/service.toml:1:1: service[0]: `image` is missing\n"
-         "services/blog/service.toml:2:8: service[0].name: must be 1 to 63 small letters, digits and -, with no - at either end\n"
-         "services/shop/service.toml:5:11: service[0].mounts[0]: link is a symbolic link that leads out of the folder: only relative links within it "
-         "are shipped\n"
-         "services/shop/service.toml:5:38: service[0].mounts[1]: services/shop/linked/a.conf leads over a symbolic link: links are not shipped\n"
-         "services/shop/service.toml:5:72: service[0].mounts[2]: nope: No such file or directory\n"
-         "services/shop/service.toml:5:83: service[0].mounts[3]: the whole infra directory cannot be mounted: name a part of it\n"
-         "services/shop/service.toml:6:1: service[0].mounts[4]: services/shop/big/x is larger than 80 MiB: put it into a volume, with `seed` in "
-         "[[service.volumes]]\n"
-         "services/shop/service.toml:6:25: service[0].mounts[5]: with it, the files of all mounts are larger than 64 MiB: put it into a volume, with "
-         "`seed` in [[service.volumes]]\n"
-         "services/shop/service.toml:7:1: service[0].nope: unknown key");
+  expect(
+      &faults,
+      "cluster.toml:1:2: clutser: unknown key: did you mean `cluster`?\n"
+      "services/UP/service.toml: the directory name is used as the project name, and must be 1 to 63 lowercase letters, digits or hyphens, with no "
+      "leading or trailing hyphen\n"
+      "services/blog/service.toml:1:1: service[0]: `image` is missing\n"
+      "services/blog/service.toml:2:8: service[0].name: must be 1 to 63 lowercase letters, digits or hyphens, with no leading or trailing hyphen\n"
+      "services/shop/service.toml:5:11: service[0].mounts[0]: link is a symbolic link that points outside the directory: only relative links within "
+      "it are uploaded\n"
+      "services/shop/service.toml:5:38: service[0].mounts[1]: the path services/shop/linked/a.conf contains a symbolic link: links are not uploaded\n"
+      "services/shop/service.toml:5:72: service[0].mounts[2]: nope: No such file or directory\n"
+      "services/shop/service.toml:5:83: service[0].mounts[3]: the whole infra directory cannot be mounted: specify a subdirectory\n"
+      "services/shop/service.toml:6:1: service[0].mounts[4]: services/shop/big/x is larger than 80 MiB: use a volume with `seed` in "
+      "[[service.volumes]] instead\n"
+      "services/shop/service.toml:6:25: service[0].mounts[5]: mounted files exceed the total limit of 64 MiB: use a volume with `seed` in "
+      "[[service.volumes]] instead\n"
+      "services/shop/service.toml:7:1: service[0].nope: unknown key");
   folder_remove(root);
 }
 
@@ -513,13 +517,13 @@ static void test_node_ports(void **state) {
   (void)state;
   check(SERVICE("a") "node_port = 9000\nhost_port = 9001\n", SERVICE("b") "node_port = 9002\nextra_ports = [\"9000:1/udp\"]\n", "", "");
   check(SERVICE("a") "node_port = 9000\n", SERVICE("b") "node_port = 9000\n", "",
-        "f:1:1: shop/a.node_port: port 9000 is taken on every node by `node_port` of shop/b: take another one");
+        "f:1:1: shop/a.node_port: port 9000 is already used on every node by `node_port` of shop/b: choose another port");
   check(SERVICE("a") "node_port = 9000\n" SERVICE("b") "host_port = 9000\n", "", "",
-        "f:6:1: shop/b.host_port: port 9000 is taken on every node by `node_port` of shop/a: take another one");
+        "f:6:1: shop/b.host_port: port 9000 is already used on every node by `node_port` of shop/a: choose another port");
   check(SERVICE("a") "node_port = 9005\n", SERVICE("b") "extra_ports = [\"127.0.0.1:9000-9010:1-11\"]\n", "",
-        "f:1:1: shop/a.node_port: port 9005 is taken on every node by `extra_ports` of shop/b: take another one");
+        "f:1:1: shop/a.node_port: port 9005 is already used on every node by `extra_ports` of shop/b: choose another port");
   check(SERVICE("a") "network = \"host\"\nnode_port = 80\n", "", "[cluster]\nname = \"c\"\n[policy]\nallow_host_network = true\n",
-        "f:1:1: shop/a.node_port: 80 is the service's own `port` too: take another one");
+        "f:1:1: shop/a.node_port: port 80 is also used by this service's `port`: choose another port");
 }
 
 static void test_schema(void **state) {
@@ -536,7 +540,7 @@ static void test_schema(void **state) {
   json_decref(cluster);
   struct buf text = BUF_INIT(1u << 20);
   assert_int_equal(spec_reference_markdown(&text), 0);
-  assert_non_null(strstr(buf_str(&text), "| `restart_with_anchor` | true or false | `false` | Replaced when the anchor's instances are"));
+  assert_non_null(strstr(buf_str(&text), "| `restart_with_anchor` | boolean | `false` | Replace the instances whenever a restart"));
   assert_null(strstr(buf_str(&text), "supported yet"));
   assert_non_null(strstr(buf_str(&text), "### `[ports]`"));
   buf_free(&text);

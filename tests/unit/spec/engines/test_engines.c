@@ -183,7 +183,7 @@ static void a_dump_volume_that_cannot_work_is_refused(void **state) {
       {"postgres", "env = { PGDATA = '/elsewhere' }\n" DUMP, "its own named volume"},
       {"postgres", BACKUP "dump_volume = 'data'", "other than its data volume"},
       {"postgres", BACKUP "dump_volume = 'absent'", "volume of this service"},
-      {"postgres", DUMP "exclude = ['dump']", "in no backup"},
+      {"postgres", DUMP "exclude = ['dump']", "would not be backed up"},
       {"postgres", DUMP "pre_hook = 'save'", "remove the hooks"},
   };
   (void)state;
