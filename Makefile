@@ -145,27 +145,28 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 .PHONY: help up down test test-long bench clean deps-build docker-rights
 help:
 	@printf '%s\n' \
-	  'make              build everything into build/bin' \
-	  'make up           install what is missing, build, start a one-node cluster in .run/, deploy examples/hello; MASTERS=3 WORKERS=2: five nodes; STORE=etcd: its state is in etcd' \
-	  'make web          build the web page, which needs npm; `make up`, `make test` and `make deb` do' \
-	  'make wasm         fetch wasmtime, for services with runtime = "wasm"; `make up` and `make test` do' \
-	  'make down         end that cluster and remove what it made; VOLUMES=1: its volumes too' \
-	  'make test         install what is missing and pass every test (test-unit, test-integration, test-cluster, test-sim, test-sanitize, test-fuzz)' \
-	  'make test-long    what takes longer: coverage, daemons built with sanitizers, more seeds, longer fuzzing, MINUTES=30 of soak' \
-	  'make bench        figures beside those of the peers, as a table and as JSON in build/bench/' \
-	  'make fuzz TIME=60 every fuzzer for TIME seconds' \
-	  'make coverage     lines that unit tests, simulation and corpus run, of parsers and cores, against what is asked of them' \
-	  'make soak MINUTES=30  deploys, kills, scales and rolls at random, with a model beside it' \
-	  'make lint         clang-tidy, shellcheck, the rules of the house, the reference beside the table of keys' \
-	  'make docs         generate the configuration and command references in docs/reference' \
-	  'make picture      docs/cluster/tui.svg and docs/cluster/web*.png: orcactl tui and the web page on clusters with examples' \
-	  'make fmt          clang-format' \
-	  'make install DESTDIR=… PREFIX=…   programs, units, manual, completion, documents' \
-	  'make deb          packages for Debian, in build/deb; ARCH=arm64: for that architecture' \
-	  'make apt-repo URL=https://…  a signed repository of them, with install.sh, in build/apt' \
-	  'make release      packages, an archive for other distributions, changes, signed checksums, in build/release' \
-	  'make test-cluster machines with systemd, as containers: the packages installed, restarted and upgraded under load' \
-	  'make clean        remove build/'
+	  'make               build all programs into build/bin' \
+	  'make up            install dependencies, build, start a local cluster in .run/ and deploy examples/hello (options: MASTERS=3 WORKERS=2 STORE=etcd)' \
+	  'make down          stop and remove the local cluster (VOLUMES=1 also deletes its volumes)' \
+	  'make web           build the web UI (requires npm; included in up, test and deb)' \
+	  'make wasm          download wasmtime for WebAssembly services (included in up and test)' \
+	  'make test          install dependencies and run the tests (test-unit, test-integration, test-cluster, test-sim, test-sanitize, test-fuzz)' \
+	  'make test-long     run the slow tests: coverage, sanitized daemons, more seeds, longer fuzzing and a soak test (MINUTES=30)' \
+	  'make test-cluster  test package installation, restarts and upgrades under load, in systemd containers' \
+	  'make bench         run the benchmarks and write the results to build/bench/' \
+	  'make fuzz          run each fuzzer for TIME seconds (for example, TIME=60)' \
+	  'make coverage      check the line coverage of parsers and cores against their targets' \
+	  'make soak          run random deploys, kills and scaling, checked against a model (MINUTES=30)' \
+	  'make lint          run clang-tidy, shellcheck, the project style checks and the documentation checks' \
+	  'make fmt           format the C sources with clang-format' \
+	  'make docs          generate the configuration and command references in docs/reference' \
+	  'make docs-site     build the searchable documentation site with MkDocs' \
+	  'make picture       regenerate the screenshots of the TUI and web UI' \
+	  'make install       install programs, systemd units, man pages, completions and documentation (options: DESTDIR, PREFIX)' \
+	  'make deb           build Debian packages in build/deb (option: ARCH=arm64)' \
+	  'make apt-repo      build a signed APT repository and install.sh in build/apt (URL=https://...)' \
+	  'make release       build packages, a tarball, the changelog and signed checksums in build/release' \
+	  'make clean         remove build/'
 
 docker-rights:
 	@deploy/local/rights

@@ -240,9 +240,9 @@ const struct ctl_command ctl_commands[] = {
   {"build", "NAME", 1, 1, cmd_build, "build and deploy a service's image",
    "Builds the latest commit of the repository in `[service.build]` and streams the build log. Ctrl-C detaches without stopping the build. Exits\n"
    "with 1 if the build fails.",
-   "orcactl build shop/web\norcactl build shop/web --list\norcactl build shop/web --logs --number 3",
+   "orcactl build shop/web --wait\norcactl build shop/web --list\norcactl build shop/web --logs --number 3",
    {OF_PROJECT, {"logs", 0, NULL, "show the latest build log instead of starting a build"}, {"number", 0, "N", "build to show with --logs"},
-    {"list", 0, NULL, "list recent builds"}, {"no-wait", 0, NULL, "do not wait for the build to finish"}}},
+    {"list", 0, NULL, "list recent builds"}, UNTIL_DEPLOYED, {"no-wait", 0, NULL, "do not wait for the build to finish"}}},
   {"preview", "COMMAND", 0, 0, NULL, "manage previews of branches and pull requests",
    "A preview is a temporary copy of a project with its own domains, secrets and volumes.",
    NULL, {{0}}},
@@ -322,10 +322,11 @@ const struct ctl_command ctl_commands[] = {
    "Backups fail if a target has lost its previous contents, for example because its disk is not mounted. This command accepts the target in its\n"
    "current state and deletes nothing. TARGET is a directory or `https://ENDPOINT/BUCKET` from `[[backup.targets]]`.",
    "orcactl backup init /mnt/backups\norcactl backup init /var/backups/orca --node n2", {{"node", 0, "NODE", "initialize only this node's local directory"}}},
-  {"backup verify", "ID", 1, 1, cmd_backup_verify, "verify a backup with a restore test",
+  {"backup verify", "ID | PROJECT/NAME", 1, 1, cmd_backup_verify, "verify a backup with a restore test",
+   "PROJECT/NAME selects the latest complete backup of a service or job.\n"
    "Reads the entire backup from each target, restores it into a sandbox, starts the service there and checks its database. For a service that\n"
    "manages its own backups, runs its `verify_command`.",
-   "orcactl backup verify shop.db.7", {{0}}},
+   "orcactl backup verify shop/db\norcactl backup verify shop.db.7", {{0}}},
   {"backup key", "", 0, 0, cmd_backup_key, "create a recovery key and print it once",
    "Enables backups of the cluster state and keys. Anyone with the recovery key and access to a backup target can restore the cluster and read its\n"
    "secrets. If you create a new key, earlier backups still require the previous key.",

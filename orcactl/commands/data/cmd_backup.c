@@ -88,14 +88,38 @@ int cmd_backup_create(struct ctl *ctl) {
   return worst;
 }
 
-int cmd_backup_verify(struct ctl *ctl) {
+static int verify(struct ctl *ctl, const char *id) {
   char path[512];
   struct err err;
-  if (strchr(ctl->argv[0], '/'))
-    return ctl_error(ctl, ERR_NOT_FOUND, "specify a backup ID from `orcactl backup list %.130s`", ctl->argv[0]);
-  if (backup_path(ctl->argv[0], "/verify", path, &err) < 0 || api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
+  if (backup_path(id, "/verify", path, &err) < 0 || api_call(ctl, "POST", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
-  return backup_follow(ctl, ctl->argv[0], "verify", "verified; the restored files match the backup");
+  return backup_follow(ctl, id, "verify", "verified; the restored files match the backup");
+}
+
+/* A per-node or stateful service has a latest backup for each node or member. */
+static int verify_latest(struct ctl *ctl) {
+  AUTO_BUF struct buf path = BUF_INIT(1024);
+  AUTO_JSON json_t *reply = NULL;
+  const char *name;
+  struct err err;
+  if (backup_list_path(ctl, true, &path, &name, &err) < 0 || api_call(ctl, "GET", buf_str(&path), NULL, &reply, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  bool found = false;
+  int worst = CTL_OK;
+  json_each(backup, json_object_get(reply, "backups")) {
+    if (!json_flag(backup, "newest"))
+      continue;
+
+    int code = verify(ctl, json_text(backup, "id"));
+    worst = code == CTL_OK ? worst : code;
+    found = true;
+  }
+  return found ? worst : ctl_error(ctl, ERR_CONFLICT, "%s has no complete backup: run `orcactl backup create %s`", ctl->argv[0], ctl->argv[0]);
+}
+
+int cmd_backup_verify(struct ctl *ctl) {
+  return strchr(ctl->argv[0], '/') ? verify_latest(ctl) : verify(ctl, ctl->argv[0]);
 }
 
 /* ---- targets ---- */

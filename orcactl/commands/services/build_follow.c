@@ -36,8 +36,10 @@ static int print_result(const struct following *f, const char *service) {
     ctl_print_json(f->ctl, f->done);
   else if (failed)
     view_say(stderr, "orcactl: build %lld of %s failed: %s", json_int(f->done, "number"), service, json_text(f->done, "error"));
+  else if (strcmp(state, "succeeded") == 0 && ctl_flag(f->ctl, "logs"))
+    view_say(stdout, "build %lld of %s succeeded", json_int(f->done, "number"), service);
   else if (strcmp(state, "succeeded") == 0)
-    view_say(stdout, "build %lld of %s succeeded and is being deployed: run `orcactl status` to check the rollout", json_int(f->done, "number"),
+    view_say(stdout, "build %lld of %s succeeded; not waiting for the rollout: follow it with `orcactl status --watch`", json_int(f->done, "number"),
              service);
   else
     view_say(stdout, "build %lld of %s: %s", json_int(f->done, "number"), service, state);
@@ -50,7 +52,7 @@ static int follow_build(struct ctl *ctl, const char *service, uint64_t number, b
   struct err err;
   snprintf(query, sizeof query, number ? "follow=%s&build=%" PRIu64 : "follow=%s", follow ? "true" : "false", number);
   if (follow)
-    ctl_set_interrupt_note("the build continues: run `orcactl build NAME --logs` to follow it");
+    ctl_set_interrupt_note("the build continues: run `orcactl build NAME --logs` to see its log");
   if (api_service_path(service, "/build-output", query, path, &err) < 0 ||
       (api_stream(ctl, "GET", path, NULL, no_id, on_event, &f, &err) < 0 && !f.done))
     return ctl_fail(ctl, &err);

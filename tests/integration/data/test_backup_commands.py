@@ -53,6 +53,8 @@ def test_the_first_backup_comes_by_itself_and_failures_are_seen(cluster):
     assert "Not healthy" not in c.ctl("status").stdout
     backups.inside(c, "touch", "/data/broken")
     assert "its verify_command failed with exit code 1" in c.ctl("backup", "verify", "shop.db.3", check=False).stderr
+    assert "shop.db.3: " in c.ctl("backup", "verify", "shop/db", check=False).stderr
+    assert "has no complete backup" in c.ctl("backup", "verify", "shop/other", check=False).stderr
     assert "can't be restored" in c.ctl("status").stdout
     c.ctl("stop", "db")
     assert "start it first" in c.ctl("backup", "create", "db", check=False).stderr

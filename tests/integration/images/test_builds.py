@@ -260,3 +260,21 @@ def test_a_build_pulls_a_public_image_with_an_anonymous_token(cluster, tmp_path)
         said = build(cluster, tmp_path / "work", f"{BUSYBOX}COPY --from={name}/library/base:1 /app /app\n")
         public.shutdown()
     assert said.returncode == 0, said.stdout + said.stderr
+
+
+def test_build_wait_reports_the_rollout(cluster, tmp_path):
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        repo = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy(ROOT / "build/tests/image/app", tmp_path / "shop/app")
+        repo.push({"Dockerfile": dockerfile("first")})
+        cluster.deploy("shop", service(url, 'target = "base"\n'))
+
+        repo.push({"Dockerfile": dockerfile("second")})
+        assert json.loads(cluster.ctl("build", "web", "--wait", "-o", "json").stdout)["ok"]
+        assert cluster.get("shop.example.com").text == "second none\n"
+        assert "build 3 of web succeeded" in cluster.ctl("build", "web", "--wait").stdout
+
+        repo.push({"Dockerfile": dockerfile("third").replace("ENV ", "ENV EXIT_AFTER_MS=1 START_DELAY_MS=9999 ")})
+        crashed = cluster.ctl("build", "web", "--wait", check=False, timeout=120)
+        assert crashed.returncode == 1 and "rolled back" in crashed.stdout, crashed

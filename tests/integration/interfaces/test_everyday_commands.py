@@ -5,6 +5,7 @@ import subprocess
 import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, BIN, Cluster
+from terminal import Terminal
 
 pytestmark = pytest.mark.xdist_group("everyday-commands")  # they share the cluster
 
@@ -73,6 +74,13 @@ def test_shell_prefers_bash_and_reports_an_image_without_a_shell(c):
 
     done = run(c, "shell", "site")
     assert done.returncode == 1 and "neither bash nor sh" in done.stderr
+
+
+def test_shell_on_a_terminal(c):
+    with Terminal(c, "shell", "shop/web") as terminal:
+        terminal.sees("/ #")
+        terminal.type("busybox stty size; exit 5\r", "24 80")
+        assert terminal.program.wait(10) == 5
 
 
 def test_open_passes_only_a_url_to_the_browser(c):

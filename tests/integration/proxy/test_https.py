@@ -94,7 +94,7 @@ def test_a_certificate_of_ones_own(served):
         wait_for(lambda: secure(served, "own.test") == (200, "own\n") and secure(served, "a.own.test") == (200, "own\n"), 10, message="the certificate of one's own")
     finally:
         served.root = root
-    assert "renew it yourself" in served.ctl("cert", "list").stdout
+    assert "renew manually" in served.ctl("cert", "list").stdout
     key = (served.infra / "tls/own.key").read_text()
     for daemon in ("apiserver", "proxy"):
         assert key.splitlines()[1] not in served.log(daemon)
