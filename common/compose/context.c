@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/compose/reader.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 
 #define FILES_MAX 2000
 #define BYTES_MAX ((size_t)16 << 20)
@@ -58,7 +59,7 @@ struct tree_node *compose_refuse(struct compose *c, const struct tree_node *at, 
   char why[sizeof c->err->msg];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(why, sizeof why, fmt, ap);
+  text_vformat_elided(why, sizeof why, fmt, ap);
   va_end(ap);
   err_set(c->err, ERR_INVALID, "%s", why);
   if (at && at->file)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/text_elide.h"
 
 #define DAY_S INT64_C(86400)
 #define GIB ((double)(UINT64_C(1) << 30))
@@ -39,7 +40,7 @@ void doctor_add(struct doctor_report *r, enum doctor_level level, const char *ch
   snprintf(f->advice, sizeof f->advice, "%s", level == DOCTOR_WELL ? "" : advice);
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(f->text, sizeof f->text, fmt, ap);
+  text_vformat_elided(f->text, sizeof f->text, fmt, ap);
   va_end(ap);
   printable(f->text);
   printable(f->advice);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/alloc.h"
+#include "common/text_elide.h"
 
 void spec_faults_free(struct spec_faults *faults) {
   if (!faults)
@@ -22,7 +23,7 @@ void spec_fault_add(struct spec_faults *faults, const char *file, unsigned line,
   char message[1024];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
+  text_vformat_elided(message, sizeof message, fmt, ap);
   va_end(ap);
   ARRAY_PUSH(faults->list, faults->count, faults->size) =
       (struct spec_fault){xstrdup(file ? file : ""), line, column, xstrdup(path ? path : ""), xstrdup(message)};

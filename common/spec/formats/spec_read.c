@@ -13,6 +13,7 @@
 #include "common/spec/formats/spec_spelling.h"
 #include "common/spec/ids.h"
 #include "common/spec/spec_units.h"
+#include "common/text_elide.h"
 
 #define STRING_MAX 65536
 
@@ -21,7 +22,7 @@
 static void add_fault(struct spec_reader *r, unsigned line, unsigned column, const char *fmt, va_list ap) __attribute__((format(printf, 4, 0)));
 static void add_fault(struct spec_reader *r, unsigned line, unsigned column, const char *fmt, va_list ap) {
   char message[640];
-  vsnprintf(message, sizeof message, fmt, ap);
+  text_vformat_elided(message, sizeof message, fmt, ap);
   const char *file = spec_layer_file(r, &line);
   spec_fault_add(r->faults, file, line, column, buf_str(&r->path), "%s", message);
 }

@@ -11,6 +11,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_options.h"
+#include "common/text_elide.h"
 
 #define DRIVERS "allow_volume_drivers"
 #define REMEDY_MAX 300 /* bytes of a list in a message */
@@ -289,7 +290,7 @@ static void refuse_err(void *arg, const char *key, const char *fmt, ...) {
     return;
   first->any = true;
   va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
+  text_vformat_elided(message, sizeof message, fmt, ap);
   va_end(ap);
   err_set(first->err, ERR_DENIED, "%s: %s", key, message);
 }

@@ -11,6 +11,7 @@
 #include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_set.h"
+#include "common/text_elide.h"
 
 #define FULL_NAME_MAX 160
 
@@ -133,7 +134,7 @@ static void set_fault(void *arg, const char *key, const char *fmt, ...) {
   char path[256], message[640];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(message, sizeof message, fmt, ap);
+  text_vformat_elided(message, sizeof message, fmt, ap);
   va_end(ap);
   if (*place->file)
     snprintf(path, sizeof path, "%s/%s.%s", s->project, s->name, key);

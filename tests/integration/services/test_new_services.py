@@ -122,8 +122,8 @@ def test_new_services_become_commits(w):
     ("shop", {"service.toml": "# nothing\n"}, {}, "no service"),
     ("shop", {"service.toml": service("x"), "service.staging.toml": ""}, {}, "can't be committed"),
     ("shop", {"service.toml": service("x"), "a/../../mail/x": ""}, {}, "can't be committed"),
-    ("shop", {"service.toml": service("x"), "service.toml/x": ""}, {}, "has services/shop/service.toml already"),
-    ("shop", {"compose.yaml": compose()}, {}, "has services/shop already"),
+    ("shop", {"service.toml": service("x"), "service.toml/x": ""}, {}, "already contains services/shop/service.toml"),
+    ("shop", {"compose.yaml": compose()}, {}, "already contains services/shop"),
     ("mail", {"service.toml": service("x")}, {}, "would hide mail/web"),
     ("wiki", {"compose.yaml": compose('    environment: {A: "${PRIVATE}"}')}, {}, "would differ from the plan"),
     ("wiki", {"compose.yaml": compose('    environment: {A: "${URL}"}')}, {"environment": {"URL": "postgres://a:b@db/x"}}, "would differ from the plan"),
@@ -160,7 +160,7 @@ def test_the_outline_of_a_repository(w):
 
     assert outline().items() >= {"branch": "trunk", "subject": "Begin", "builder": "dockerfile", "port": 3000}.items()
     assert outline(context="site")["builder"] == "static" and outline(context="api")["builder"] == "nixpacks"
-    assert "no folder web" in outline(context="web")["error"] and "must be a directory" in outline(context="..")["error"]
+    assert "no directory web" in outline(context="web")["error"] and "must be a directory" in outline(context="..")["error"]
     assert "branch not found" in outline(branch="main")["error"]
     assert "is the infra repository" in outline(repo=f"{w.host.url}/acme/infra.git")["error"]
     w.host.private.add("acme/app")
