@@ -116,7 +116,7 @@ const struct ctl_command ctl_commands[] = {
   {"undelete", "[NAME...]", 0, -1, cmd_undo, "restore deleted services",
    "Redeploys services that `down`, `rm --purge` or `deploy --prune` deleted in the last 7 days, with their previous specs and volumes. Without\n"
    "names, restores all services from the most recent deletion. Jobs are not restored. To revert a deploy, use `orcactl rollback`.",
-   "orcactl undelete\norcactl undelete shop/web", {{0}}},
+   "orcactl undelete -p shop\norcactl undelete shop/web", {OF_PROJECT}},
   {"run", "IMAGE [--] [COMMAND...]", 1, -1, cmd_run, "run a one-off task in a new container",
    "Streams the output and waits for the container to exit. Ctrl-C stops the container. Use `orcactl job history` to view the result later. Exits\n"
    "with the command's exit code, 1 if the command could not be started, or 130 after Ctrl-C.",

@@ -87,7 +87,8 @@ static int take_down(struct ctl *ctl, const char *project) {
   json_each(name, json_object_get(reply, "removed")) {
     view_say(stdout, "%s: removed", json_as_text(name));
   }
-  puts("Volumes and secrets were kept. Run `orcactl deploy` to recreate the project, or `orcactl undelete` to restore its services.");
+  printf("Volumes and secrets were kept. Run `orcactl deploy` to recreate the project, or `orcactl undelete -p %s` to restore its services.\n",
+         project);
   return CTL_OK;
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
 
@@ -12,6 +13,31 @@ static bool is_named(const struct ctl *ctl, const json_t *service) {
     if (strcmp(ctl->argv[i], strchr(ctl->argv[i], '/') ? full : json_text(service, "name")) == 0)
       return true;
   return false;
+}
+
+static json_t *filter_by_project(const json_t *list, const char *project) {
+  json_t *matching = json_array();
+  json_each(service, list) {
+    if (!project || strcmp(json_text(service, "project"), project) == 0)
+      json_array_append(matching, service);
+  }
+
+  return matching;
+}
+
+/* Returns an argument that matches deleted services in several projects, or NULL. */
+static const char *find_ambiguous_name(const struct ctl *ctl, const json_t *list) {
+  for (int i = 0; i < ctl->argc; i++) {
+    size_t matches = 0;
+    json_each(service, list) {
+      matches += strcmp(json_text(service, "name"), ctl->argv[i]) == 0;
+    }
+
+    if (matches > 1)
+      return ctl->argv[i];
+  }
+
+  return NULL;
 }
 
 /* The named ones; without names, all of the last removal. */
@@ -35,20 +61,26 @@ static int deploy(struct ctl *ctl, const json_t *chosen, struct err *err) {
 
 int cmd_undo(struct ctl *ctl) {
   struct err err;
-  json_t *reply;
+  AUTO_JSON json_t *reply = NULL;
   if (api_call(ctl, "GET", "/api/v1/removed", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  json_t *chosen = choose(ctl, json_object_get(reply, "removed"));
-  int rc = json_array_size(chosen)
-               ? deploy(ctl, chosen, &err)
-               : err_set(&err, ERR_NOT_FOUND,
-                         ctl->argc ? "no such service was deleted in the last seven days" : "no service was deleted in the last seven days");
-  if (rc == 0) {
-    ctl_print_done(ctl, "restored", json_incref(chosen));
-    json_each(service, chosen) if (ctl->output != CTL_JSON)
-        printf("%s/%s: restored with its previous spec and volumes\n", json_text(service, "project"), json_text(service, "name"));
+
+  AUTO_JSON json_t *deleted = filter_by_project(json_object_get(reply, "removed"), ctl_value(ctl, "project"));
+  const char *ambiguous = find_ambiguous_name(ctl, deleted);
+  if (ambiguous)
+    return ctl_error(ctl, ERR_CONFLICT, "%s was deleted in several projects: specify PROJECT/%s", ambiguous, ambiguous);
+
+  AUTO_JSON json_t *chosen = choose(ctl, deleted);
+  if (!json_array_size(chosen))
+    return ctl_error(ctl, ERR_NOT_FOUND, "no %s was deleted in the last seven days", ctl->argc ? "such service" : "service");
+
+  if (deploy(ctl, chosen, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  ctl_print_done(ctl, "restored", json_incref(chosen));
+  json_each(service, chosen) {
+    ctl_say(ctl, "%s/%s: restored with its previous spec and volumes\n", json_text(service, "project"), json_text(service, "name"));
   }
-  json_decref(chosen);
-  json_decref(reply);
-  return rc == 0 ? CTL_OK : ctl_fail(ctl, &err);
+
+  return CTL_OK;
 }

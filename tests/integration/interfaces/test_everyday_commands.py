@@ -176,3 +176,18 @@ def test_down_of_a_compose_project(c, tmp_path):
     assert "project other has no services" in c.ctl("down", "--yes", "-f", "other.yaml", cwd=tmp_path).stdout
     assert "wiki/web: removed" in c.ctl("down", "--yes", cwd=tmp_path).stdout
     assert deployed(c) == before
+
+
+def test_undelete_stays_within_one_project(c):
+    before = deployed(c)
+    for name in ("shop/web", "blog/web"):
+        c.ctl("rm", name, "--purge", "--yes")
+
+    assert "several projects" in run(c, "undelete", "web").stderr
+    assert deployed(c) == before - {"shop/web", "blog/web"}
+
+    c.ctl("undelete", "-p", "shop")
+    assert deployed(c) == before - {"blog/web"}
+
+    c.ctl("undelete", "blog/web")
+    assert deployed(c) == before
