@@ -148,7 +148,7 @@ void agent_event(struct agent *a, const struct agent_event *ev) {
   }
   a->queue.count = a->queue_at = 0;
   if (a->queue.failed)
-    log_error("too many actions at once: some were left out");
+    log_error("too many concurrent actions: some were dropped");
   a->queue.failed = false;
   a->draining = false;
   set_tick(a);

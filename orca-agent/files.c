@@ -93,9 +93,9 @@ static bool has_hash(const void *data, size_t len, const char *sha256) {
 int files_put(struct files *f, const char *sha256, const void *content, size_t len, struct err *err) {
   char path[PATH_MAX];
   if (!sha_valid(sha256) || len > FILES_MAX)
-    return err_set(err, ERR_INVALID, "a file's name is not a SHA-256, or it is too large");
+    return err_set(err, ERR_INVALID, "a file is too large, or its name is not a SHA-256 digest");
   if (!has_hash(content, len, sha256))
-    return err_set(err, ERR_CORRUPT, "the content of %.12s… is not what its name says", sha256);
+    return err_set(err, ERR_CORRUPT, "the content of %.12s… does not match its digest", sha256);
   if (path_join(path, err, "%s/content/%s", f->dir, sha256) < 0)
     return -1;
   return file_write_unsynced(path, content, len, 0600, err);
@@ -104,13 +104,13 @@ int files_put(struct files *f, const char *sha256, const void *content, size_t l
 static int read_content(const struct files *f, const char *sha256, struct buf *to, struct err *err) {
   char path[PATH_MAX];
   if (!sha_valid(sha256))
-    return err_set(err, ERR_INVALID, "a file's name is not a SHA-256");
+    return err_set(err, ERR_INVALID, "a file name is not a SHA-256 digest");
   if (path_join(path, err, "%s/content/%s", f->dir, sha256) < 0 || file_read(path, FILE_NO_LINK, to, err) < 0)
     return -1;
   if (has_hash(buf_str(to), to->len, sha256))
     return 0;
   unlink(path); /* damaged on disk: it will be fetched again */
-  return err_set(err, ERR_CORRUPT, "the stored content of %.12s… was damaged", sha256);
+  return err_set(err, ERR_CORRUPT, "the stored content of %.12s… is corrupt", sha256);
 }
 
 /* Returns whether the path stays below its mount: it is relative, without empty parts, "." or "..". */
@@ -150,7 +150,7 @@ int files_join(const struct files *f, Model__MountFile *const *entries, size_t c
   for (size_t n = 0; rc == 0 && n < count && (!n || entries[n]->has_part); n++) {
     struct buf content = BUF_INIT(FILES_MAX);
     if (PB_GET(entries[n], part, 0) != n || strcmp(PB_STR(entries[n]->path), PB_STR(entries[0]->path)) != 0)
-      rc = err_set(err, ERR_INVALID, "the parts of a file are not in their order");
+      rc = err_set(err, ERR_INVALID, "file parts are out of order");
     else if ((rc = read_content(f, PB_STR(entries[n]->sha256), &content, err)) == 0 && file_write_all(fd, content.data, content.len) < 0)
       rc = err_errno(err, errno, "write %s", path);
     if (sha256)
@@ -182,7 +182,7 @@ static int lay_one(struct files *f, const char *root, const Model__Mount *mount,
   if ((n && file->has_part) || (file->folder && !*relative))
     return 0;
   if (!relative_valid(relative))
-    return err_set(err, ERR_INVALID, "mount %s: a file's path leaves it", PB_STR(mount->target));
+    return err_set(err, ERR_INVALID, "mount %s: a file path escapes the mount", PB_STR(mount->target));
   if (file->folder)
     return make_folders(root, relative, err);
   if (make_parents(root, relative, err) < 0 || path_join(path, err, "%s/%s", root, relative) < 0)
@@ -212,7 +212,7 @@ static int lay_links(const char *root, const Model__Mount *mount, struct err *er
     if (!file->link)
       continue;
     if (is_single(mount) || file->has_part || file->folder)
-      return err_set(err, ERR_INVALID, "a link is something else, too");
+      return err_set(err, ERR_INVALID, "a symbolic link entry has conflicting attributes");
     if (path_join(path, err, "%s/%s", root, PB_STR(file->path)) < 0)
       return -1;
     if (symlink(file->link, path) < 0)
@@ -249,7 +249,8 @@ int files_source(const struct files *f, const char *container, size_t index, con
     return path_join(out, err, is_single(mount) ? "%s/mounts/%s/%zu/file" : "%s/mounts/%s/%zu", f->dir, container, index);
   const char *source = PB_STR(mount->source);
   if (source[0] != '/')
-    return err_set(err, ERR_UNPROCESSABLE, "mount %s: \"%s\" is neither an absolute path nor came with files", PB_STR(mount->target), source);
+    return err_set(err, ERR_UNPROCESSABLE, "mount %s: \"%s\" is not an absolute path, and no files were uploaded for it", PB_STR(mount->target),
+                   source);
   return host_path_resolve(source, cluster, out, err) < 0 ? err_context(err, "mount %s", PB_STR(mount->target)) : 0;
 }
 

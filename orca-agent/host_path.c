@@ -171,10 +171,9 @@ int host_path_find_link(const char *path, struct err *err) {
     return 0;
   if (error == ELOOP)
     return err_set(err, ERR_DENIED,
-                   "a symbolic link has taken the place of %s, or of a folder above it: deploy or restart the service to have it judged anew", path);
+                   "%s or a parent directory was replaced by a symbolic link: deploy or restart the service to validate the path again", path);
   if (error != EACCES || !seen)
-    return err_errno(err, error, "%s can't be checked for symbolic links", path);
-  err_set(err, ERR_DENIED, "%s can't be checked for symbolic links: let the agent search the folder, `setfacl -m u:orca-agent:x %.*s`", path, seen,
-          path);
+    return err_errno(err, error, "cannot check %s for symbolic links", path);
+  err_set(err, ERR_DENIED, "cannot check %s for symbolic links: grant the agent access with `setfacl -m u:orca-agent:x %.*s`", path, seen, path);
   return seen;
 }

@@ -37,7 +37,7 @@ int main(int argc, char **argv) {
   /* A drop-in may give it for Docker's log files; it is not for the programs that are started. */
   if (prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_IS_SET, CAP_DAC_READ_SEARCH, 0, 0) == 1 &&
       prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_LOWER, CAP_DAC_READ_SEARCH, 0, 0) < 0) {
-    err_errno(&err, errno, "CAP_DAC_READ_SEARCH can't be kept from other programs");
+    err_errno(&err, errno, "failed to drop CAP_DAC_READ_SEARCH for child processes");
     daemon_fail(&d, &err);
     daemon_fini(&d);
     return d.exit_code;

@@ -56,7 +56,7 @@ static int read_status(const uint8_t *answer, size_t len) {
 }
 
 static void conclude(struct grpc_health *h) {
-  static const char *const states[] = {"its state is unknown", "", "it does not serve", "it does not know this service"};
+  static const char *const states[] = {"serving status unknown", "", "not serving", "unknown service"};
   char reason[200] = "";
   int status = read_status(h->answer, h->answer_len);
   if (h->grpc_status > 0)
@@ -64,7 +64,7 @@ static void conclude(struct grpc_health *h) {
   else if (h->http_status != 200)
     snprintf(reason, sizeof reason, "http %d", h->http_status);
   else if (status < 0)
-    snprintf(reason, sizeof reason, "its answer is not understood");
+    snprintf(reason, sizeof reason, "invalid response");
   else
     snprintf(reason, sizeof reason, "%s", states[status]);
   h->done(h->arg, !*reason, reason);
@@ -162,7 +162,7 @@ static void on_event(void *arg, uint32_t events) {
     return;
   }
   if (n > 0 && nghttp2_session_mem_recv(h->session, data, (size_t)n) < 0) {
-    h->done(h->arg, false, "it does not speak HTTP/2");
+    h->done(h->arg, false, "the server does not support HTTP/2");
     return;
   }
   if (h->ended)
@@ -203,7 +203,7 @@ struct grpc_health *grpc_health_start(struct loop *loop, const struct sockaddr *
   struct grpc_health *h = xcalloc(1, sizeof *h);
   if (strlen(service) > SERVICE_MAX) {
     free(h);
-    err_set(err, ERR_INVALID, "the service's name is too long");
+    err_set(err, ERR_INVALID, "the service name is too long");
     return NULL;
   }
   h->loop = loop;
@@ -216,7 +216,7 @@ struct grpc_health *grpc_health_start(struct loop *loop, const struct sockaddr *
   if (h->fd < 0 || (connect(h->fd, to, len) < 0 && errno != EINPROGRESS)) {
     err_errno(err, errno, "connect");
   } else if (make_session(h, authority) < 0) {
-    err_set(err, ERR_MEMORY, "no memory");
+    err_set(err, ERR_MEMORY, "out of memory");
   } else if (loop_io_add(loop, &h->io, h->fd, EPOLLOUT, err) == 0) {
     return h;
   }

@@ -52,9 +52,9 @@ static int load_library(struct err *err) {
   FUNCTIONS(X)
 #undef X
   if (!found)
-    return err_set(err, ERR_UNSUPPORTED, "%s can't be loaded: install OpenSSL", LIBRARY);
+    return err_set(err, ERR_UNSUPPORTED, "failed to load %s: install OpenSSL", LIBRARY);
   lib.ctx = lib.SSL_CTX_new(lib.TLS_client_method());
-  return lib.ctx ? 0 : err_set(err, ERR_MEMORY, "no memory for TLS");
+  return lib.ctx ? 0 : err_set(err, ERR_MEMORY, "out of memory for TLS");
 }
 
 /* Returns the status of the final answer; 0: more must come; -1: it is not HTTP. Removes interim answers. */
@@ -80,7 +80,7 @@ static void wait_or_fail(struct https_status *h, int rc) {
   if (what == SSL_ERROR_SYSCALL && sys_errno)
     h->done(h->arg, 0, strerror(sys_errno));
   else if (what != SSL_ERROR_WANT_READ && what != SSL_ERROR_WANT_WRITE)
-    h->done(h->arg, 0, h->request.len ? "the TLS handshake has failed" : "the connection was closed without an answer");
+    h->done(h->arg, 0, h->request.len ? "the TLS handshake failed" : "the connection was closed without a response");
   else if (loop_io_change(h->loop, &h->io, what == SSL_ERROR_WANT_READ ? EPOLLIN : EPOLLOUT, &err) < 0)
     h->done(h->arg, 0, err.msg);
 }
@@ -108,7 +108,7 @@ static void on_io(void *arg, uint32_t events) {
     if (!status && ++h->reads == READS_MAX)
       status = -1;
   }
-  h->done(h->arg, status < 0 ? 0 : status, "the answer is not HTTP");
+  h->done(h->arg, status < 0 ? 0 : status, "the response is not HTTP");
 }
 
 static int write_request(struct buf *out, const struct https_status_request *r, struct err *err) {
@@ -119,7 +119,7 @@ static int write_request(struct buf *out, const struct https_status_request *r, 
     buf_printf(out, "%s\r\n", *header);
   }
   buf_add_str(out, "\r\n");
-  return clean && !buf_failed(out) ? 0 : err_set(err, ERR_INVALID, "a header field has a line end, or they are too long");
+  return clean && !buf_failed(out) ? 0 : err_set(err, ERR_INVALID, "the headers are too long or contain a line break");
 }
 
 static int connect_to(struct https_status *h, const struct https_status_request *r, struct err *err) {
@@ -132,7 +132,7 @@ static int connect_to(struct https_status *h, const struct https_status_request 
   bool is_name = *name && inet_pton(AF_INET, name, &ip) != 1;
   if (!(h->ssl = lib.SSL_new(lib.ctx)) || lib.SSL_set_fd(h->ssl, h->fd) != 1 ||
       (is_name && lib.SSL_ctrl(h->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name) != 1))
-    return err_set(err, ERR_MEMORY, "no memory for TLS");
+    return err_set(err, ERR_MEMORY, "out of memory for TLS");
   lib.SSL_set_connect_state(h->ssl);
   return loop_io_add(h->loop, &h->io, h->fd, EPOLLOUT, err);
 }

@@ -312,9 +312,9 @@ static void start_probing(struct item *item) {
 
 int keeper_set_target(struct keeper *k, const Keeper__Target *target, struct err *err) {
   if (!target->instance || !*target->instance)
-    return err_set(err, ERR_INVALID, "a target without an instance");
+    return err_set(err, ERR_INVALID, "a probe target has no instance");
   if (target->has_started_ms && (target->started_ms < 0 || target->started_ms > INT64_MAX / NS_PER_MS))
-    return err_set(err, ERR_INVALID, "%.120s: started at an impossible time", target->instance);
+    return err_set(err, ERR_INVALID, "%.120s: invalid start time", target->instance);
   struct item **at = bucket_slot(k, target->instance), *item = *at;
   if (item && pb_equal(&item->wire->base, &target->base)) {
     item->list_seen = k->list_number;

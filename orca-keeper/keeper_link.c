@@ -41,7 +41,7 @@ static void apply_targets(struct keeper_link *r, const Keeper__Targets *targets)
     keeper_remove_target(r->keeper, targets->removed[i]);
   for (size_t i = 0; i < targets->n_set; i++)
     if (keeper_set_target(r->keeper, targets->set[i], &err) < 0)
-      log_warn("a target was refused", "error", err.msg);
+      log_warn("rejected a probe target", "error", err.msg);
   if (full)
     keeper_full_end(r->keeper);
   for (size_t i = 0; targets->pauses && i < targets->pauses->n_list; i++)
@@ -54,11 +54,11 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Keeper__Item *item = (Keeper__Item *)pb_unpack(&keeper__item__descriptor, body, len, &err);
   if (!item)
-    log_warn("an item of the agent is not understood", "error", err.msg);
+    log_warn("invalid message from the agent", "error", err.msg);
   else if (item->body_case == KEEPER__ITEM__BODY_TARGETS)
     apply_targets(r, item->targets);
   else
-    log_warn("an item of the agent says nothing this version knows");
+    log_warn("unsupported message from the agent");
   pb_free(item);
 }
 
@@ -66,7 +66,7 @@ static void hello_failed(void *arg, const struct err *why) {
   struct keeper_link *r = arg;
   r->hello = NULL;
   if (bus_conn_is_up(r->conn)) {
-    log_warn("the agent does not tell its targets", "error", why->msg);
+    log_warn("failed to get probe targets from the agent", "error", why->msg);
     retry_later(r);
   }
 }
@@ -104,7 +104,7 @@ static void reports_failed(void *arg, const struct err *why) {
   r->report_call = NULL;
   keeper_reports_lost(r->keeper);
   if (bus_conn_is_up(r->conn)) {
-    log_warn("the agent did not take the verdicts", "error", why->msg);
+    log_warn("failed to report probe results to the agent", "error", why->msg);
     retry_later(r);
   }
 }
@@ -175,7 +175,7 @@ static void on_retry(void *arg) {
 static void on_up(void *arg, struct bus_conn *conn) {
   (void)conn;
   struct keeper_link *r = arg;
-  log_info("in touch with the agent");
+  log_info("connected to the agent");
   if (!r->hello)
     send_hello(r);
   backup_link_up(r->backups);
@@ -184,7 +184,7 @@ static void on_up(void *arg, struct bus_conn *conn) {
 static void on_down(void *arg, struct bus_conn *conn, const struct err *why) {
   (void)arg;
   (void)conn;
-  log_warn("the agent is away", "error", why ? why->msg : NULL);
+  log_warn("the agent is unreachable", "error", why ? why->msg : NULL);
 }
 
 struct keeper_link *keeper_link_new(struct loop *loop, struct bus *bus, const struct bus_address *agent, struct err *err) {

@@ -123,7 +123,7 @@ static void on_answer(void *arg, const struct http_answer *answer, const struct 
   if (t->passed || (!err && answer->status >= 200 && answer->status < 400)) {
     finish(t, KEEPER_PASSED, "");
   } else if (err) {
-    snprintf(reason, sizeof reason, "http %.100s: %.120s", t->subject, err->code == ERR_TIMEOUT ? "no answer in time" : err->msg);
+    snprintf(reason, sizeof reason, "http %.100s: %.120s", t->subject, err->code == ERR_TIMEOUT ? "timed out" : err->msg);
     finish(t, err->code == ERR_TOO_LARGE ? KEEPER_REFUSED : unanswered(err->msg), reason); /* only the body of an error is collected */
   } else {
     snprintf(reason, sizeof reason, "http %d from %.120s", answer->status, t->subject);
@@ -174,7 +174,7 @@ static int start_https(struct probe_attempt *t, const struct probe_attempt_param
   union socket_address to;
   char authority[96];
   if (!socket_address_set(&to, params->address, port))
-    return err_set(err, ERR_INVALID, "https: there is no address to connect to");
+    return err_set(err, ERR_INVALID, "https: the container has no IP address");
   snprintf(authority, sizeof authority, strchr(params->address, ':') ? "[%.64s]:%u" : "%.64s:%u", params->address, port);
   const struct https_status_request request = {.to = &to, .host = host ? host : authority, .path = params->probe->path, .headers = headers};
   if (!(t->https = https_status_start(t->context.loop, &request, on_https_status, t, err)))
@@ -189,7 +189,7 @@ static void start_http(struct probe_attempt *t, const struct probe_attempt_param
   char url[1280];
   snprintf(t->subject, sizeof t->subject, "%.120s", path);
   if (!path_usable(path)) {
-    finish_in_loop(t, false, "the path cannot be asked for");
+    finish_in_loop(t, false, "invalid probe path");
     return;
   }
   snprintf(url, sizeof url, strchr(params->address, ':') ? "http://[%.64s]:%u%s" : "http://%.64s:%u%s", params->address, port, path);
@@ -230,7 +230,7 @@ static void on_connected(void *arg, uint32_t events) {
   if (getsockopt(t->fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0)
     error = errno;
   if (error == ECONNREFUSED)
-    tcp_failed(t, KEEPER_REFUSED, "connection refused: nothing listens there, or on 127.0.0.1 only");
+    tcp_failed(t, KEEPER_REFUSED, "connection refused: nothing is listening on the port, or only on 127.0.0.1");
   else if (error)
     tcp_failed(t, KEEPER_NO_ANSWER, strerror_r(error, text, sizeof text));
   else
@@ -243,7 +243,7 @@ static void connect_to(struct probe_attempt *t, uint32_t port) {
   char text[96], reason[REASON];
   snprintf(t->subject, sizeof t->subject, "port %u", port);
   if (!socket_address_set(&to, t->address, port)) {
-    finish_in_loop(t, false, "tcp: there is no address to connect to");
+    finish_in_loop(t, false, "tcp: the container has no IP address");
     return;
   }
   t->fd = socket(to.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -277,11 +277,11 @@ static void on_timer(void *arg) {
   if (t->immediate)
     finish(t, t->immediate_outcome, t->immediate_reason);
   else if (t->https)
-    on_https_status(t, 0, "no answer in time");
+    on_https_status(t, 0, "timed out");
   else if (t->health)
-    grpc_ended(t, KEEPER_NO_ANSWER, "no answer in time");
+    grpc_ended(t, KEEPER_NO_ANSWER, "timed out");
   else
-    tcp_failed(t, KEEPER_NO_ANSWER, "no answer in time");
+    tcp_failed(t, KEEPER_NO_ANSWER, "timed out");
 }
 
 /* ---- grpc ---- */
@@ -303,7 +303,7 @@ static void start_grpc(struct probe_attempt *t, const struct probe_attempt_param
   snprintf(t->subject, sizeof t->subject, "%.60s port %u", params->probe->grpc, port);
   snprintf(authority, sizeof authority, strchr(params->address, ':') ? "[%.64s]:%u" : "%.64s:%u", params->address, port);
   if (!socket_address_set(&to, params->address, port)) {
-    finish_in_loop(t, false, "grpc: there is no address to connect to");
+    finish_in_loop(t, false, "grpc: the container has no IP address");
     return;
   }
   t->health = grpc_health_start(t->context.loop, &to.sa, socket_address_len(&to), authority, params->probe->grpc, on_health, t, &err);
@@ -325,13 +325,13 @@ static void exec_done(void *arg, const uint8_t *body, size_t len) {
   Keeper__Reply *reply = (Keeper__Reply *)pb_unpack(&keeper__reply__descriptor, body, len, &err);
   enum keeper_outcome outcome = KEEPER_NO_ANSWER;
   if (!reply || reply->body_case != KEEPER__REPLY__BODY_EXEC) {
-    snprintf(reason, sizeof reason, "exec: the agent's answer is not understood");
+    snprintf(reason, sizeof reason, "exec: invalid response from the agent");
   } else {
     const Keeper__ExecResult *result = reply->exec;
     const char *output = PB_STR(result->output);
     outcome = PB_GET(result, timed_out, 0) ? KEEPER_NO_ANSWER : PB_GET(result, exit_code, -1) == 0 ? KEEPER_PASSED : KEEPER_REFUSED;
     if (PB_GET(result, timed_out, 0))
-      snprintf(reason, sizeof reason, "exec %.60s: not done in time", t->subject);
+      snprintf(reason, sizeof reason, "exec %.60s: timed out", t->subject);
     else
       snprintf(reason, sizeof reason, "exec %.60s: exit %d%s%.120s", t->subject, PB_GET(result, exit_code, -1), *output ? ": " : "", output);
   }
@@ -385,7 +385,7 @@ struct probe_attempt *probe_attempt_start(const struct probe_attempt_context *co
   else if (params->probe->path && *params->probe->path)
     start_http(t, params, port);
   else
-    finish_in_loop(t, false, "the probe asks for nothing");
+    finish_in_loop(t, false, "the probe defines no check");
   return t;
 }
 

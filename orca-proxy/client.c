@@ -273,7 +273,7 @@ static bool check_first_byte(struct worker *w, struct client *c) {
     c->sock.tls = NULL;
     c->sock.layered = c->https = false;
     leave_handshake(w, c);
-    exchange_refuse(w, c, NULL, &(struct refusal){.status = 400, .why = "this port speaks TLS: the address begins with https://"});
+    exchange_refuse(w, c, NULL, &(struct refusal){.status = 400, .why = "this port requires TLS: use an https:// URL"});
     return false;
   }
   client_close(w, c);
@@ -453,7 +453,7 @@ void client_run(struct worker *w, struct client *c) {
 void client_timeout(struct worker *w, struct client *c) {
   switch (c->state) {
   case CLIENT_HEAD:
-    exchange_refuse(w, c, NULL, &(struct refusal){.status = 408, .why = "the head of the request did not come within 10 s"});
+    exchange_refuse(w, c, NULL, &(struct refusal){.status = 408, .why = "the request headers were not received within 10 s"});
     break;
   case CLIENT_BUSY:
     exchange_timeout(w, c->exchange);

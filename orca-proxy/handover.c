@@ -133,5 +133,5 @@ void handover_ask(const char *run_dir, struct listen_sockets *sockets) {
   if (!any)
     return;
   unlink(at.sun_path);
-  log_info("took the sockets of the proxy before this one", "sockets", log_u64(sockets->count));
+  log_info("inherited sockets from the previous proxy", "sockets", log_u64(sockets->count));
 }

@@ -308,7 +308,7 @@ int listen_share(const struct listen_sockets *s, unsigned worker, unsigned worke
     unsigned turns = of_address > workers ? of_address : workers;
     for (unsigned turn = index; turn < turns; turn += of_address)
       if (turn % workers == worker && s->list[i].claimed && give(&s->list[i], ret, &count) < 0) {
-        err_errno(err, errno, "sockets of a worker");
+        err_errno(err, errno, "worker sockets");
         while (count)
           close(ret[--count].fd);
         return -1;

@@ -9,9 +9,9 @@
 #include "orca-proxy/control/control.h"
 #include "orca-proxy/worker.h"
 
-static const char help[] = "orca-proxy also takes\n"
-                           "  --workers N                    threads that carry bytes (default: one for each core, at most 4)\n"
-                           "  --access-log json|common|off   a line for each request, on stdout (default: off)\n";
+static const char help[] = "Additional orca-proxy options:\n"
+                           "  --workers N                    number of worker threads (default: one per core, at most 4)\n"
+                           "  --access-log json|common|off   log each request to stdout (default: off)\n";
 
 static bool set_option(struct control_options *o, const char *name, const char *value) {
   if (strcmp(name, "--workers") == 0) {
@@ -73,7 +73,7 @@ int main(int argc, char **argv) {
   daemon_ready(&d, status);
   /* Without a key or an apiserver it still serves the saved routes. */
   if (control_connect(control, &err) < 0)
-    log_error("no routes from an apiserver", "error", err.msg);
+    log_error("cannot receive routes from an API server", "error", err.msg);
   int rc = daemon_run(&d);
   if (d.stop_signal == SIGTERM)
     control_hand_over(control);

@@ -38,7 +38,7 @@ struct state *state_open(const char *state_dir, struct err *err) {
   struct state *s = xmalloc(sizeof *s);
   *s = (struct state){-1, -1};
   if (snprintf(path, sizeof path, "%s/proxy", state_dir) >= (int)sizeof path) {
-    err_set(err, ERR_INVALID, "the path of the state folder is too long");
+    err_set(err, ERR_INVALID, "the state directory path is too long");
     goto fail;
   }
   if ((mkdir(state_dir, 0755) < 0 && errno != EEXIST) || (mkdir(path, 0700) < 0 && errno != EEXIST) ||
@@ -67,7 +67,7 @@ int state_write(struct state *s, const char *name, const struct buf *data, mode_
   char new[64];
   snprintf(new, sizeof new, "%s.new", name);
   if (s->lock < 0)
-    return err_set(err, ERR_CONFLICT, "%s: the folder is another proxy's by now", name);
+    return err_set(err, ERR_CONFLICT, "%s: another proxy has taken over the directory", name);
   unlinkat(s->dir, new, 0); /* delete an old file: it may belong to another user */
   int fd = openat(s->dir, new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (fd < 0)

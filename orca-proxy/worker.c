@@ -503,7 +503,7 @@ struct worker *worker_new(struct worker_shared *shared, unsigned index, const st
   struct worker *w = calloc(1, sizeof *w);
   struct listener_set *set = set_new(listeners, count);
   if (!w || !set) {
-    err_set(err, ERR_MEMORY, "no memory for a worker");
+    err_set(err, ERR_MEMORY, "out of memory for a worker");
     goto fail;
   }
   w->shared = shared;
@@ -552,7 +552,7 @@ int worker_start(struct worker *w, struct err *err) {
 int worker_listen(struct worker *w, const struct worker_listener *listeners, unsigned count, struct err *err) {
   struct listener_set *set = set_new(listeners, count);
   if (!set)
-    return err_set(err, ERR_MEMORY, "no memory to listen anew");
+    return err_set(err, ERR_MEMORY, "out of memory while updating listeners");
   set_free(atomic_exchange_explicit(&w->next_listeners, set, memory_order_acq_rel)); /* a set that the worker had not taken yet */
   worker_wake(w);
   return 0;

@@ -67,7 +67,7 @@ static void on_changed(void *arg, bool compacted) {
 /* Durability is no longer guaranteed: end at once, without answering any request. */
 static void on_fatal(void *arg, const struct err *why) {
   struct app *app = arg;
-  log_error("the store cannot go on", "error", why->msg, "code", err_code_text(why->code));
+  log_error("fatal store error", "error", why->msg, "code", err_code_text(why->code));
   if (why->code == ERR_CORRUPT && crash_file[0])
     close(open(crash_file, O_CREAT | O_WRONLY | O_CLOEXEC, 0600)); /* the next start rebuilds the map */
   (void)app;
@@ -167,21 +167,21 @@ static void on_reload(void *arg) {
   struct app *app = arg;
   struct err err;
   if (acl_load(&app->acl, app->d.config.key_dir, &err) < 0) {
-    log_warn("the keys were not read again", "error", err.msg);
+    log_warn("failed to reload the keys", "error", err.msg);
     return;
   }
   if (app->etcd)
     etcd_recheck(app->etcd);
   else
     store_rpc_recheck(app->rpc);
-  log_info("read the keys again");
+  log_info("reloaded the keys");
 }
 
 static void on_etcd(void *arg, const char *text) {
   struct app *app = arg;
   struct err err;
   if (existed_forget(&app->d.config, &err) < 0)
-    log_warn("the state can't move back from etcd while this file exists", "error", err.msg);
+    log_warn("the state cannot be migrated back from etcd while this file exists", "error", err.msg);
   daemon_ready(&app->d, text);
 }
 
@@ -206,7 +206,7 @@ static int open_store(struct app *app, const struct store_options *options, stru
   if (watch_for_faults(options->dir, err) < 0 || !(app->store = store_open(options, err)))
     return -1;
   if (existed_mark(c, err) < 0) /* a whole store is not kept from its work for that */
-    log_error("if this store's folder is emptied, that will not be noticed", "error", err->msg);
+    log_error("failed to write the marker that detects an emptied store directory", "error", err->msg);
   return 0;
 }
 

@@ -131,7 +131,7 @@ static int link_into_target(const struct assets *all, const Model__ServiceSpec *
 static void renew_link(const struct assets *all, const Model__ServiceSpec *spec, size_t n) {
   struct err err;
   if (link_into_target(all, spec, n, &err) < 0)
-    log_warn("an asset was not renewed in its target", "error", err.msg);
+    log_warn("failed to update an asset at its target path", "error", err.msg);
 }
 
 /* ---- one fetch ---- */
@@ -139,7 +139,7 @@ static void renew_link(const struct assets *all, const Model__ServiceSpec *spec,
 static void on_signalled(void *arg, const struct docker_reply *reply) {
   (void)arg;
   if (reply->code != ERR_NONE)
-    log_warn("a container did not get the signal about its new asset", "error", reply->message);
+    log_warn("failed to signal a container about an updated asset", "error", reply->message);
 }
 
 static void tell_instance(struct agent *a, const struct agent_instance *i, const Model__Asset *asset) {
@@ -151,7 +151,7 @@ static void tell_instance(struct agent *a, const struct agent_instance *i, const
   } else if (asset->on_change == MODEL__ASSET_CHANGE__ASSET_CHANGE_RESTART) {
     struct agent_event ev = {.kind = AGENT_EV_VERDICT, .instance = i->id, .container_id = i->c.id, .started_ms = i->c.started_ns / NS_PER_MS};
     ev.verdict = i->verdict;
-    snprintf(ev.verdict.reason, sizeof ev.verdict.reason, "its asset %.100s has changed", PB_STR(asset->url));
+    snprintf(ev.verdict.reason, sizeof ev.verdict.reason, "asset %.100s changed", PB_STR(asset->url));
     agent_event(a, &ev);
   }
 }
@@ -182,11 +182,11 @@ static void end_fetch(struct fetch *f, bool changed, const char *cause) {
   LIST_UNLINK(all->fetches, f);
   unfinished_path_of(all, f->asset, path);
   if (unlink(path) < 0 && errno != ENOENT)
-    log_warn("an unfinished asset was not removed", "path", path, "error", strerror(errno));
+    log_warn("failed to remove a partial asset download", "path", path, "error", strerror(errno));
   snprintf(why, sizeof why, "asset %.90s: %.390s", PB_STR(f->asset->url), cause);
   pb_make_utf8(why);
   if (!f->waiters && *cause) {
-    log_warn("an asset was not fetched again", "error", why);
+    log_warn("failed to refresh an asset", "error", why);
   } else if (!f->waiters && changed && !all->a->closing) {
     log_info("an asset has changed", "url", f->asset->url);
     tell_users(all, f->asset);
@@ -203,13 +203,13 @@ static void end_fetch(struct fetch *f, bool changed, const char *cause) {
 static void on_ended(void *fetch, const struct child_result *result) {
   struct fetch *f = fetch;
   char text[400], from[PATH_MAX], to[PATH_MAX];
-  snprintf(text, sizeof text, "%.390s", result->late ? "it takes longer than an hour" : result->output);
+  snprintf(text, sizeof text, "%.390s", result->late ? "the download timed out after 1 hour" : result->output);
   text[strcspn(text, "\n")] = 0;
   unfinished_path_of(f->all, f->asset, from);
   path_of(f->all, f->asset, to);
   bool changed = strcmp(text, "changed") == 0;
   if (result->late || result->status != 0 || (!changed && strcmp(text, "same") != 0))
-    end_fetch(f, false, *text ? text : PROGRAM " has failed");
+    end_fetch(f, false, *text ? text : PROGRAM " failed");
   else if (changed && rename(from, to) < 0)
     end_fetch(f, false, strerror(errno));
   else
@@ -266,7 +266,9 @@ static int start(struct fetch *f, int64_t promised, struct err *err) {
   f->room = asset_room(stored, promised);
   if (!f->room)
     return promised ? 0
-                    : err_set(err, ERR_NO_SPACE, "this node has %" PRId64 " GiB of assets: use fewer, or another node. Unused ones go after a day",
+                    : err_set(err, ERR_NO_SPACE,
+                              "this node has reached its asset limit of %" PRId64
+                              " GiB: use fewer assets or another node. Unused assets are deleted after a day",
                               ASSETS_BYTES_MAX >> 30);
   unfinished_path_of(f->all, f->asset, path);
   /* A new file: the program of an earlier agent may still write to the one that is there. */
@@ -437,7 +439,7 @@ void assets_close(struct assets *all) {
     return;
   while (all->fetches) {
     child_cancel(&all->fetches->process);
-    end_fetch(all->fetches, false, "the agent ends");
+    end_fetch(all->fetches, false, "the agent is shutting down");
   }
   loop_timer_cancel(all->a->loop, &all->turn_timer);
   loop_timer_cancel(all->a->loop, &all->refresh_timer);

@@ -77,14 +77,14 @@ static unsigned work_bit(const Node__BackupTask *task) {
 
 int backup_task_check(const Node__BackupTask *task, struct err *err) {
   if (!work_bit(task))
-    return err_set(err, ERR_INVALID, "not a backup's task that this agent knows");
+    return err_set(err, ERR_INVALID, "this agent does not support the backup task");
   if (task->n_repositories > REPOSITORIES_MAX || (task->work == WORK(LOAD)) != !task->n_repositories)
-    return err_set(err, ERR_INVALID, "a backup needs 1 to %u targets", REPOSITORIES_MAX);
+    return err_set(err, ERR_INVALID, "a backup requires 1 to %u targets", REPOSITORIES_MAX);
   if (task->n_volumes > VOLUMES_MAX || (task->work == WORK(SCAN)) != !task->n_volumes)
-    return err_set(err, ERR_INVALID, "a backup has 1 to %u volumes", VOLUMES_MAX);
+    return err_set(err, ERR_INVALID, "a backup requires 1 to %u volumes", VOLUMES_MAX);
   for (size_t i = 0; i < task->n_volumes; i++)
     if (!volume_name_valid(PB_STR(task->volumes[i]->name)))
-      return err_set(err, ERR_INVALID, "not a volume's name: %.64s", PB_STR(task->volumes[i]->name));
+      return err_set(err, ERR_INVALID, "invalid volume name: %.64s", PB_STR(task->volumes[i]->name));
   return 0;
 }
 
@@ -130,13 +130,13 @@ int backup_step_check(const Node__BackupTask *task, const Keeper__BackupStep *st
       (task->interrupted && !(allowed[kind].works & IN_INTERRUPTED)) || (kind == STEP(COPY_STATE) && !task->cluster) ||
       (kind == STEP(SNAPSHOT) && !backup_needs_snapshot(task)) || (step->create && task->work != WORK(BACKUP)) ||
       ((backup_step_is_hook(step) || kind == STEP(VERIFY_HOOK)) && !hook_words(task, step->kind, &hook)))
-    return err_set(err, ERR_DENIED, "step %zu is not one of this task", kind);
+    return err_set(err, ERR_DENIED, "step %zu is not valid for this task", kind);
   if (step->repository >= (task->n_repositories ? task->n_repositories : 1) || step->n_words < allowed[kind].least_words ||
       step->n_words > allowed[kind].most_words)
-    return err_set(err, ERR_INVALID, "step %zu has a wrong target or number of words", kind);
+    return err_set(err, ERR_INVALID, "step %zu has an invalid target or argument count", kind);
   for (size_t i = 0; i < step->n_words; i++)
     if (!is_word_allowed(task, step, i))
-      return err_set(err, ERR_DENIED, "word %zu of step %zu is not allowed", i, kind);
+      return err_set(err, ERR_DENIED, "argument %zu of step %zu is not allowed", i, kind);
   return 0;
 }
 

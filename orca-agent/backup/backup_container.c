@@ -53,7 +53,7 @@ json_t *backup_container_volumes(const struct agent *a, const Node__BackupTask *
                                                                  : NULL;
     if (json_array_append_new(mounts, mount) < 0) {
       err_set(err, ERR_DENIED, "the volume %s %s", PB_STR(task->volumes[i]->name),
-              permit ? "has a device that the cluster does not allow" : "is no longer held for this task");
+              permit ? "has a device that the cluster does not allow" : "is no longer locked for this task");
       json_decref(mounts);
       return NULL;
     }
@@ -102,7 +102,7 @@ json_t *backup_container_json(const struct agent *a, const Node__BackupTask *tas
     add_target(&a->core, task, step, mounts, host);
   json_t *body = tool_container_json(&a->core, "/usr/bin/sleep", json_pack("[s]", LONGEST), mounts, host);
   if (!body)
-    err_set(err, ERR_INVALID, "a path of its container is not UTF-8");
+    err_set(err, ERR_INVALID, "a path in the backup container is not valid UTF-8");
   return body;
 }
 

@@ -219,13 +219,13 @@ static void run_command(struct backup_engine_step *s, const char *container) {
 static void on_throttled(void *arg, const struct docker_reply *reply) {
   struct backup_engine_step *s = arg;
   if (s->aborted || s->a->closing) {
-    finish(s, "the backup was cancelled");
+    finish(s, "the backup was canceled");
     return;
   }
 
   run_command(s, s->throttled);
   if (reply->code != ERR_NONE) {
-    log_info("a backup repository gets restic's default key derivation cost", "error", reply->message);
+    log_info("using restic's default key derivation cost for a backup repository", "error", reply->message);
     s->throttled[0] = 0;
   }
 }
@@ -305,7 +305,7 @@ static int check_sqlite(struct backup_engine_step *s, struct err *err) {
 static void on_sqlite_killed(void *arg, const struct docker_reply *reply) {
   (void)arg;
   if (!is_gone(reply) && reply->code != ERR_CONFLICT)
-    log_warn("the SQLite check of a cancelled verification keeps running", "error", reply->message);
+    log_warn("failed to stop the SQLite check of a canceled verification", "error", reply->message);
 }
 
 static void abort_sqlite_check(const struct backup_engine_step *s) {

@@ -89,7 +89,7 @@ static int write_journal(const struct backup_relay *r, const Node__BackupTask *t
   pb_free(plain);
   if (rc == 0 || has_post_hook(task) || task->work == WORK(VERIFY))
     return rc;
-  log_warn("a backup's task runs without its journal", "error", err->msg);
+  log_warn("running a backup task without a journal", "error", err->msg);
   return 0;
 }
 
@@ -120,7 +120,7 @@ static void tidy_up(void *arg) {
     return;
   if (!r->left_container && !r->left_scratch && !r->owes_hook) {
     if (backup_journal_write(r->a->daemon->config.state_dir, NULL, &err) < 0)
-      log_warn("the journal of a backup's task stays", "error", err.msg);
+      log_warn("failed to delete the backup task journal", "error", err.msg);
     drop_task(r);
     return;
   }
@@ -146,7 +146,7 @@ static void drop_step(struct backup_relay *r) {
 /* A post_hook that runs is left to its end. The master begins the task again after ERR_UNAVAILABLE. */
 static void interrupt(struct backup_relay *r, const char *why) {
   if (r->ordered)
-    log_warn("a backup's task is interrupted", "project", PB_STR(r->task->project), "service", PB_STR(r->task->service), "reason", why);
+    log_warn("backup task interrupted", "project", PB_STR(r->task->project), "service", PB_STR(r->task->service), "reason", why);
   if (!r->result)
     reply_error(&r->master, ERR_UNAVAILABLE, "%s", why);
   reply_error(&r->step, ERR_CANCELLED, "%s", why);
@@ -170,7 +170,7 @@ static void on_master_cancelled(void *arg) {
   pb_free(r->result);
   r->result = NULL;
   if (!had_result)
-    interrupt(r, "its master has cancelled it, or is gone");
+    interrupt(r, "the master canceled the task or disconnected");
 }
 
 static void send_result(void *arg) {
@@ -194,12 +194,12 @@ static int check_volumes(const struct agent *a, const Node__BackupTask *task, st
     const char *copy = PB_STR(task->volumes[i]->copy), *name = PB_STR(task->volumes[i]->name);
     const Node__VolumeTask *permit = volume_tasks_permit(a, copy, write);
     if (!permit)
-      return err_set(err, ERR_BUSY, "it has not been told yet that volume %s/%s is held for this", PB_STR(task->project), name);
+      return err_set(err, ERR_BUSY, "the node has not yet received the lock on volume %s/%s", PB_STR(task->project), name);
     if (host_directory_is_copy_of(permit) &&
         host_directory_check_contents(permit, a->core.cluster, docker_engine(a->docker)->root, a->daemon->config.state_dir, err) < 0)
       return -1;
     if (!write && !permit->definition && !volume_list_has(a, copy)) /* Docker would make an empty one */
-      return err_set(err, ERR_NOT_FOUND, "it has no volume %s/%s", PB_STR(task->project), name);
+      return err_set(err, ERR_NOT_FOUND, "volume %s/%s does not exist on the node", PB_STR(task->project), name);
   }
   return 0;
 }
@@ -207,15 +207,16 @@ static int check_volumes(const struct agent *a, const Node__BackupTask *task, st
 /* After ERR_BUSY nothing has begun, and the master asks again. */
 static int check_assignment(const struct backup_relay *r, const Node__BackupTask *task, struct err *err) {
   if (!r)
-    return err_set(err, ERR_UNSUPPORTED, "this agent makes no backups");
+    return err_set(err, ERR_UNSUPPORTED, "this agent does not support backups");
   if (backup_task_check(task, err) < 0)
     return -1;
   if (!r->orders)
-    return err_set(err, ERR_BUSY, "its keeper is not connected: `systemctl status orca-keeper` there");
+    return err_set(err, ERR_BUSY, "the keeper is not connected: run `systemctl status orca-keeper` on the node");
   if (!has_docker(r->a))
-    return err_set(err, ERR_BUSY, "its Docker does not answer");
+    return err_set(err, ERR_BUSY, "Docker is not responding");
   if (backup_relay_is_busy(r))
-    return err_set(err, ERR_BUSY, r->master ? "another backup runs there" : "it ends an interrupted backup: see the log of its keeper");
+    return err_set(err, ERR_BUSY,
+                   r->master ? "another backup is in progress on the node" : "the node is cleaning up an interrupted backup: see the keeper's log");
   return check_volumes(r->a, task, err);
 }
 
@@ -232,7 +233,7 @@ void backup_relay_assign(struct backup_relay *r, struct bus_call *call, const No
   bus_answer_on(call, &ops, r);
   order(r);
   if (!r->ordered)
-    interrupt(r, "its keeper takes no orders");
+    interrupt(r, "the keeper is not accepting tasks");
 }
 
 bool backup_relay_is_busy(const struct backup_relay *r) {
@@ -266,7 +267,7 @@ static void send_output(void *arg) {
 static void on_output(void *arg, int stream, const uint8_t *data, size_t len) {
   struct backup_relay *r = arg;
   if (r->step && buf_add(stream == 1 ? &r->out : &r->errors, data, len) < 0)
-    interrupt(r, "its keeper does not read what restic writes");
+    interrupt(r, "the keeper is not reading restic's output");
   send_output(r);
 }
 
@@ -281,7 +282,7 @@ static void hook_is_paid(struct backup_relay *r) {
   r->owes_hook = false;
   drop_post_hook(r->task);
   if (write_journal(r, r->task, &err) < 0)
-    log_warn("the journal of a backup's task was not written", "error", err.msg);
+    log_warn("failed to write the backup task journal", "error", err.msg);
 }
 
 static void on_ended(void *arg, const Keeper__StepEnd *end) {
@@ -297,9 +298,9 @@ static void on_ended(void *arg, const Keeper__StepEnd *end) {
   else if (r->running_kind == STEP(POST_HOOK) && !docker_lost)
     hook_is_paid(r);
   if (failed && (r->running_kind == STEP(REMOVE) || r->running_kind == STEP(REMOVE_SCRATCH)))
-    log_warn("what a backup's task has made is not removed yet", "error", end->error);
+    log_warn("failed to clean up after a backup task", "error", end->error);
   if (docker_lost)
-    interrupt(r, "its Docker or its agent was stopped");
+    interrupt(r, "Docker or the agent was stopped");
   answer_step(r, end);
   tidy_up(r);
 }
@@ -334,7 +335,7 @@ static const char *container_for(struct backup_relay *r, const Keeper__BackupSte
   if (i && (i->ready || step->last_try || (post && !r->task->interrupted)))
     return i->c.id;
   PB_SET(&end, not_ready, expected);
-  end.error = PB_BORROW("no container of the service runs");
+  end.error = PB_BORROW("the service has no running container");
   if (post && (!expected || step->last_try))
     hook_is_paid(r);
   answer_step(r, &end);
@@ -344,14 +345,14 @@ static const char *container_for(struct backup_relay *r, const Keeper__BackupSte
 static void on_step_cancelled(void *arg) {
   struct backup_relay *r = arg;
   r->step = NULL;
-  interrupt(r, "its keeper was stopped");
+  interrupt(r, "the keeper was stopped");
 }
 
 static int check_step(const struct backup_relay *r, const Keeper__BackupStep *step, struct err *err) {
   if (!r->ordered || step->run != r->run)
-    return err_set(err, ERR_CANCELLED, "that task is over");
+    return err_set(err, ERR_CANCELLED, "the task has already finished");
   if (r->running || r->step)
-    return err_set(err, ERR_BUSY, "another step runs");
+    return err_set(err, ERR_BUSY, "another step is in progress");
   if (step->kind >= STEP(READ_CONFIG) && step->kind != STEP(SNAPSHOT) && step->kind != STEP(CHECK_SQLITE) &&
       (!r->container[0] || step->repository != r->repository))
     return err_set(err, ERR_CONFLICT, "the task has no container for this target");
@@ -407,13 +408,13 @@ static void take_report(struct backup_relay *r, const Keeper__BackupReport *repo
 static void on_keeper_gone(void *arg) {
   struct backup_relay *r = arg;
   r->orders = NULL;
-  interrupt(r, "its keeper was stopped");
+  interrupt(r, "the keeper was stopped");
 }
 
 static void take_keeper(struct backup_relay *r, struct bus_call *call) {
   static const struct bus_answer_ops ops = {.cancelled = on_keeper_gone};
   reply_error(&r->orders, ERR_CONFLICT, "another keeper has connected");
-  interrupt(r, "its keeper was restarted");
+  interrupt(r, "the keeper was restarted");
   r->orders = call;
   bus_answer_on(call, &ops, r);
   tidy_up(r);
@@ -423,7 +424,7 @@ void backup_relay_serve(struct backup_relay *r, struct bus_call *call, const Kee
   Keeper__Done done = KEEPER__DONE__INIT;
   Keeper__Reply reply = {PROTOBUF_C_MESSAGE_INIT(&keeper__reply__descriptor), .body_case = KEEPER__REPLY__BODY_DONE, .done = &done};
   if (!r) {
-    reply_error(&call, ERR_UNSUPPORTED, "this agent makes no backups");
+    reply_error(&call, ERR_UNSUPPORTED, "this agent does not support backups");
   } else if (m->body_case == KEEPER__CALL__BODY_TAKE_BACKUPS) {
     take_keeper(r, call);
   } else if (m->body_case == KEEPER__CALL__BODY_BACKUP_STEP) {
@@ -439,7 +440,7 @@ struct backup_relay *backup_relay_open(struct agent *a) {
   struct err err;
   *r = (struct backup_relay){.a = a, .timer = {.cb = tidy_up, .arg = r}, .out = BUF_INIT(UNSENT_MAX), .errors = BUF_INIT(UNSENT_MAX)};
   if (backup_journal_read(a->daemon->config.state_dir, &r->task, &err) < 0 || (r->task && backup_task_check(r->task, &err) < 0)) {
-    log_warn("the journal of a backup's task can't be used", "error", err.msg);
+    log_warn("failed to load the backup task journal", "error", err.msg);
     drop_task(r);
   }
   r->left_container = r->task != NULL;
@@ -452,7 +453,7 @@ void backup_relay_close(struct backup_relay *r) {
   if (!r)
     return;
   loop_timer_cancel(r->a->loop, &r->timer);
-  reply_error(&r->master, ERR_UNAVAILABLE, "its agent was stopped");
+  reply_error(&r->master, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->step, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->orders, ERR_UNAVAILABLE, "the agent was stopped");
   drop_step(r);

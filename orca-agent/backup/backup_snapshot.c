@@ -15,7 +15,7 @@ static void snapshot_name(const struct agent *a, const Node__BackupTask *task, c
 /* The master repeats the task, which then reads the volumes directly. */
 static void on_disk_full(void *arg) {
   struct agent *a = arg;
-  backup_relay_interrupt(a->backups, "its snapshot was removed because the disk is nearly full");
+  backup_relay_interrupt(a->backups, "the snapshot was removed because the disk is nearly full");
 }
 
 int backup_snapshot_take(struct agent *a, const Node__BackupTask *task, snapshot_fn *done, void *arg, struct err *err) {

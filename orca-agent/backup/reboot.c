@@ -30,7 +30,7 @@ static void finish(struct reboot *r, const char *error) {
   result.error = text;
   item.result = &result;
   if (*error)
-    log_warn("the machine was not rebooted", "error", text);
+    log_warn("failed to reboot the server", "error", text);
   if (r->call) {
     bus_push(r->call, NODE_ITEM(BACKUP, .backup = &item)); /* the first item: there is credit */
     bus_reply(r->call, NULL);
@@ -41,7 +41,7 @@ static void finish(struct reboot *r, const char *error) {
 static void on_ended(void *arg, const struct exec_result *result) {
   char error[600] = "";
   if (result->err || result->timed_out)
-    snprintf(error, sizeof error, "%s", result->err ? result->err->msg : "it took too long");
+    snprintf(error, sizeof error, "%s", result->err ? result->err->msg : "timed out");
   else if (result->exit_code)
     snprintf(error, sizeof error, "exit code %d: %s", result->exit_code, result->output);
   finish(arg, error);
@@ -78,9 +78,9 @@ static bool is_loopback(const char *address) {
 void reboot_run(struct agent *a, struct bus_call *call, const Node__RunBackup *order) {
   char name[AGENT_NAME_MAX];
   if (order->work != NODE__BACKUP_WORK__WORK_REBOOT) {
-    reply_error(&call, ERR_BUSY, "it has a newer release than the leading master: finish `orcactl update`");
+    reply_error(&call, ERR_BUSY, "the node runs a newer release than the leader: finish `orcactl update`");
   } else if (backup_relay_is_busy(a->backups)) {
-    reply_error(&call, ERR_BUSY, "a backup runs on this node");
+    reply_error(&call, ERR_BUSY, "a backup is in progress on this node");
   } else if (is_loopback(a->daemon->config.address)) {
     reply_error(&call, ERR_CONFLICT, "other nodes may share this machine");
   } else {

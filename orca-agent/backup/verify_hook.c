@@ -37,7 +37,7 @@ static void finish(void *arg, const struct docker_reply *reply) {
 
 static void call(struct verify_hook *h, const char *method, const char *tail, int64_t timeout, docker_done_fn *done) {
   if (h->a->closing) {
-    snprintf(h->error, sizeof h->error, "the agent ends");
+    snprintf(h->error, sizeof h->error, "the agent is shutting down");
     finish(h, NULL);
   } else {
     docker_ask(h->a->docker, done, h, timeout, NULL, method, "/containers/%s%s", h->name, tail);
@@ -75,9 +75,9 @@ static void on_exit_code(void *arg, const struct docker_reply *reply) {
   char path[AGENT_NAME_MAX + 64];
   h->wait = NULL;
   if (reply->code == ERR_TIMEOUT) {
-    fail(h, "it ran longer than hook_timeout, and was ended");
+    fail(h, "killed after exceeding hook_timeout");
   } else if (reply->code != ERR_NONE || !json_is_integer(code)) {
-    fail(h, reply->code != ERR_NONE ? reply->message : "Docker names no exit code");
+    fail(h, reply->code != ERR_NONE ? reply->message : "Docker reported no exit code");
   } else if (json_integer_value(code) == 0) {
     call(h, "DELETE", "?force=1&v=1", QUICK, finish);
   } else {
@@ -92,7 +92,7 @@ static void on_started(void *arg, const struct docker_reply *reply) {
   struct verify_hook *h = arg;
   int64_t timeout_ms = (int64_t)PB_GET(h->task->rules, hook_timeout_ms, SPEC_BACKUP_HOOK_TIMEOUT_MS);
   if (reply->code != ERR_NONE || h->aborted)
-    fail(h, h->aborted ? "it was cancelled" : reply->message);
+    fail(h, h->aborted ? "the hook was canceled" : reply->message);
   else
     h->wait = docker_ask(h->a->docker, on_exit_code, h, timeout_ms * NS_PER_MS, NULL, "POST", "/containers/%s/wait", h->name);
 }
@@ -153,5 +153,5 @@ void verify_hook_abort(struct verify_hook *h) {
     return;
   docker_cancel(h->wait);
   h->wait = NULL;
-  fail(h, "it was cancelled");
+  fail(h, "the hook was canceled");
 }

@@ -63,11 +63,11 @@ static void saved_path(const struct balancer *b, char out[PATH_MAX]) {
 static void save(void *arg) {
   struct balancer *b = arg;
   struct buf packed = BUF_INIT(RULES_MAX);
-  struct err err = {.msg = "there are too many"};
+  struct err err = {.msg = "too many service addresses"};
   char path[PATH_MAX];
   saved_path(b, path);
   if (pb_pack(&b->targets->base, &packed) < 0 || file_write(path, packed.data, packed.len, 0600, &err) < 0) {
-    log_warn("the addresses of services were not saved: after a reboot they wait for a master", "error", err.msg);
+    log_warn("failed to save service addresses: after a reboot they are unavailable until a master is reachable", "error", err.msg);
     loop_timer_in(b->a->loop, &b->save, REPLACE_EVERY);
   }
   buf_free(&packed);
@@ -81,7 +81,7 @@ static void load(struct balancer *b) {
   if (file_read(path, FILE_NO_LINK, &packed, &err) == 0)
     b->targets = (Node__ServiceTargets *)pb_unpack(&node__service_targets__descriptor, packed.data, packed.len, &err);
   if (err.code != ERR_NONE && err.sys_errno != ENOENT)
-    log_warn("the addresses of services cannot be read", "file", path, "error", err.msg);
+    log_warn("failed to read the saved service addresses", "file", path, "error", err.msg);
   buf_free(&packed);
 }
 
@@ -106,7 +106,7 @@ static void on_ports(void *arg) {
   struct balancer *b = arg;
   struct err err;
   if (allow_hairpins(b, &err) < 0)
-    log_warn("containers may not reach themselves by the name of their service", "error", err.msg);
+    log_warn("containers may be unable to reach themselves by their service name", "error", err.msg);
 }
 
 static void on_kernel_change(void *arg) {
@@ -209,7 +209,7 @@ static int change_kernel(struct balancer *b, const struct balancer_table *table,
     balancer_write_changes(table, &b->applied, wanted, &commands);
   else if (wanted->range.prefix || !nftables_lacks_chain(table->name, BALANCER_CHAIN))
     balancer_write_all(table, wanted, &commands);
-  int rc = buf_failed(&commands) ? err_set(err, ERR_MEMORY, "no memory for rules")
+  int rc = buf_failed(&commands) ? err_set(err, ERR_MEMORY, "out of memory for firewall rules")
            : commands.len        ? nftables_run(b->a->bus, buf_str(&commands), err)
                                  : 0;
   buf_free(&commands);
@@ -237,7 +237,7 @@ static int end_flows(struct balancer *b, const struct balanced *wanted, struct e
   int rc = sweeps ? resets_sweep(b->resets, &b->applied, wanted, err) : 0;
   b->sweep_is_due &= !sweeps || rc < 0;
   if ((sweeps || balanced_has_lost(&b->applied, wanted)) && flows_forget(IPPROTO_UDP, has_left, &(struct change){&b->applied, wanted}, &why) < 0)
-    log_warn("datagrams may still go to instances that have left", "error", why.msg);
+    log_warn("UDP traffic may still be routed to removed instances", "error", why.msg);
   return rc;
 }
 
@@ -264,12 +264,12 @@ static void report(struct balancer *b, const struct err *error) {
     node_fault_clear(b->a, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, NULL);
   } else if (!b->failing_since) {
     b->failing_since = now;
-    log_error("the addresses of services do not lead to their present instances", "error", error->msg);
+    log_error("failed to update service address routing", "error", error->msg);
   } else if (now - b->failing_since >= FAULT_AFTER) {
-    snprintf(text, sizeof text, "the addresses of services do not lead its containers to the present instances: %.255s", error->msg);
+    snprintf(text, sizeof text, "service address routing is out of date: %.255s", error->msg);
     pb_make_utf8(text);
     node_fault_set(b->a, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "", text,
-                   "repair what the error names, or write service_addresses = false in [overlay] of cluster.toml");
+                   "fix the error, or set [overlay] service_addresses = false in cluster.toml");
   }
 }
 

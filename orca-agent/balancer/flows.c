@@ -104,7 +104,7 @@ int flows_forget(uint8_t protocol, bool (*ends)(void *arg, const struct flow *fl
   struct sweep s = {protocol, ends, arg, listing ? mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC) : NULL};
   struct nlmsghdr *message = put_request(space, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
   put_filter(message, protocol);
-  int rc = !s.deleting || exchange(listing, message, on_flow, &s) < 0 ? err_errno(err, errno, "the kernel's list of connections") : 0;
+  int rc = !s.deleting || exchange(listing, message, on_flow, &s) < 0 ? err_errno(err, errno, "reading the conntrack table") : 0;
   if (s.deleting)
     mnl_socket_close(s.deleting);
   if (listing)

@@ -58,7 +58,7 @@ static void send_round(void *arg) {
   }
   r->count = kept;
   if (client_error)
-    log_warn("a silent client may not notice that its connection has ended", "error", strerror(client_error));
+    log_warn("an idle client may not notice that its connection was reset", "error", strerror(client_error));
   if (instance_error)
     log_debug("an instance may not notice that a connection has ended", "error", strerror(instance_error));
   if (r->count)
@@ -80,8 +80,8 @@ static int open_socket(struct resets *r, struct err *err) {
     return 0;
   r->fd = socket(AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_RAW);
   if (r->fd < 0)
-    return err_errno(err, errno, "ending connections needs a raw socket, and so CAP_NET_RAW");
-  return setsockopt(r->fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size) < 0 ? err_errno(err, errno, "the buffer of a raw socket") : 0;
+    return err_errno(err, errno, "resetting connections requires a raw socket (CAP_NET_RAW)");
+  return setsockopt(r->fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size) < 0 ? err_errno(err, errno, "setting the raw socket buffer size") : 0;
 }
 
 int resets_sweep(struct resets *r, const struct balanced *before, const struct balanced *now, struct err *err) {
@@ -93,7 +93,7 @@ int resets_sweep(struct resets *r, const struct balanced *before, const struct b
     rc = -1;
   r->before = r->now = NULL;
   if (r->count > earlier) {
-    log_info("ending connections to instances that have lost a role", "count", log_u64(r->count - earlier));
+    log_info("resetting connections to instances that lost a role", "count", log_u64(r->count - earlier));
     send_round(r);
   }
   return rc;

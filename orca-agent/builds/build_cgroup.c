@@ -44,11 +44,11 @@ int build_cgroup_find(const char *controller, const char *container, const char 
   char group[GROUP_MAX];
   int version = group_of(container, controller, group);
   if (!version || !*group)
-    return err_set(err, ERR_UNSUPPORTED, "containers have no control group with the %s controller", controller);
+    return err_set(err, ERR_UNSUPPORTED, "the %s cgroup controller is not available to containers", controller);
   const char *suffix = strrchr(group, '.');
   bool systemd = suffix && strcmp(suffix, ".scope") == 0;
   if (systemd && group_of(dockerd, controller, group) != version)
-    return err_set(err, ERR_NOT_FOUND, "the control group of dockerd was not found");
+    return err_set(err, ERR_NOT_FOUND, "the cgroup of dockerd was not found");
   if (!systemd || version == 2)
     to_parent(group);
   *ret = (struct build_cgroup){.v2 = version == 2, .shared = systemd};

@@ -74,7 +74,7 @@ static bool on_logs(void *arg, const uint8_t *data, size_t len) {
 static void on_logs_done(void *arg, const struct docker_reply *reply) {
   struct build_limiter *l = arg;
   l->logs = NULL;
-  give_up(l, reply->code == ERR_NONE ? "the container that sets them has ended" : reply->message);
+  give_up(l, reply->code == ERR_NONE ? "the container that applies the limits exited" : reply->message);
 }
 
 /* ---- its life ---- */

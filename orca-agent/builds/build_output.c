@@ -145,17 +145,19 @@ static unsigned find_heredoc(const char *text, size_t len) {
 }
 
 void build_output_explain(struct build_output *o, const struct build_setting *setting) {
-  static const char remedy[] = "begin the Dockerfile with the line `# syntax=docker/dockerfile:1`, or install";
+  static const char remedy[] = "start the Dockerfile with `# syntax=docker/dockerfile:1`, or install";
   char said[sizeof o->error];
   memcpy(said, o->error, sizeof said);
   bool syntax = strcasestr(said, "parse error");
   unsigned heredoc = syntax && setting->api < API_WITH_HEREDOCS ? find_heredoc(setting->dockerfile, setting->dockerfile_len) : 0;
   if (strstr(said, "exit code: 137") || strstr(said, "did not complete successfully: cannot allocate memory"))
-    snprintf(o->error, sizeof o->error, "a step was killed, most likely since it was out of memory: [build] memory allows %" PRIu64 " MiB",
+    snprintf(o->error, sizeof o->error,
+             "a build step was killed, probably because it ran out of memory: raise [build] memory (currently %" PRIu64 " MiB)",
              setting->memory >> 20);
   else if (heredoc)
-    snprintf(o->error, sizeof o->error, "line %u of the Dockerfile has a heredoc, which Docker %.40s does not know: %s Docker 23 or newer (%.250s)",
-             heredoc, setting->version, remedy, said);
+    snprintf(o->error, sizeof o->error,
+             "line %u of the Dockerfile uses a heredoc, which Docker %.40s does not support: %s Docker 23 or newer (%.250s)", heredoc,
+             setting->version, remedy, said);
   else if (syntax && strcasestr(said, "unknown flag"))
     snprintf(o->error, sizeof o->error, "%.250s: if the flag is newer than Docker %.40s, %s a newer Docker", said, setting->version, remedy);
   else if (o->failed_step[0] && !strstr(said, "exit code: ")) /* the error of a pull does not name the image */

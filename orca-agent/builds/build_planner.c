@@ -30,7 +30,7 @@ static int unpack(struct err *err) {
     return err_errno(err, errno, SOURCES);
   if (subprocess_start(&tar, &(struct subprocess_options){.argv = argv, .output_max = 4096}, err) < 0)
     return -1;
-  return subprocess_wait(&tar, UNPACK_MS, NULL) == 0 ? 0 : err_set(err, ERR_IO, "tar could not unpack the build's files for nixpacks");
+  return subprocess_wait(&tar, UNPACK_MS, NULL) == 0 ? 0 : err_set(err, ERR_IO, "failed to unpack the build context for nixpacks");
 }
 
 int build_planner_main(void) {
@@ -77,9 +77,9 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
   json_int_t status = json_int(reply->json, "StatusCode");
   p->wait = NULL;
   if (reply->code != ERR_NONE)
-    snprintf(error, sizeof error, "nixpacks was lost: %.400s", reply->message);
+    snprintf(error, sizeof error, "failed to wait for nixpacks: %.400s", reply->message);
   else if (status && (status != EXPLAINED || file_read_start(p->archive, error, sizeof error) <= 0))
-    snprintf(error, sizeof error, "the container of nixpacks has ended with exit code %lld: do the files fit into [build] memory?", status);
+    snprintf(error, sizeof error, "the nixpacks container exited with code %lld: check that the build context fits in [build] memory", status);
   p->done(p->arg, reply->code != ERR_NONE || status ? error : NULL);
 }
 
@@ -101,7 +101,7 @@ static void on_started(void *arg, const char *id, const char *error) {
   if (p->stopped) {
     remove_container(p);
   } else if (*error) {
-    snprintf(p->error, sizeof p->error, "nixpacks can't be started: %.400s", error);
+    snprintf(p->error, sizeof p->error, "failed to start nixpacks: %.400s", error);
     loop_timer_in(p->a->loop, &p->timer, 0);
   } else {
     p->wait = docker_ask(p->a->docker, on_ended, p, 0, NULL, "POST", "/containers/%s/wait", id); /* the build has a deadline */
@@ -111,8 +111,7 @@ static void on_started(void *arg, const char *id, const char *error) {
 struct build_planner *build_planner_start(struct agent *a, const char *archive, uint64_t memory, build_planner_fn *done, void *arg, struct err *err) {
   if (access("/usr/local/bin/nixpacks", X_OK) < 0 && access("/usr/bin/nixpacks", X_OK) < 0) {
     err_set(err, ERR_NOT_FOUND,
-            "there is no Dockerfile in the build's context, which is not a static site either: add one, or install nixpacks in "
-            "/usr/local/bin of node %s",
+            "the build context has no Dockerfile and is not a static site: add a Dockerfile, or install nixpacks in /usr/local/bin on node %s",
             a->core.node);
     return NULL;
   }

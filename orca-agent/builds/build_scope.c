@@ -49,5 +49,5 @@ int build_scope_apply(const char *built, const struct context_file *dockerfile, 
   }
 
   buf_add(out, dockerfile->data + copied, dockerfile->size - copied);
-  return buf_failed(out) ? err_set(err, ERR_MEMORY, "no memory for the Dockerfile") : 0;
+  return buf_failed(out) ? err_set(err, ERR_MEMORY, "out of memory for the Dockerfile") : 0;
 }

@@ -333,7 +333,7 @@ static void on_io(void *arg, uint32_t events) {
   ssize_t n = events & (EPOLLIN | EPOLLHUP | EPOLLERR) ? recv(s->fd, data, sizeof data, MSG_DONTWAIT) : -1;
   bool failed = n == 0 || (n < 0 && events & (EPOLLHUP | EPOLLERR) && errno != EAGAIN) || (n > 0 && take(s, data, (size_t)n) < 0) || write_out(s) < 0;
   if (failed)
-    end(s, "Docker has refused the session that BuildKit needs: see `journalctl -u docker` on the node");
+    end(s, "Docker rejected the BuildKit session: see `journalctl -u docker` on the node");
   else if (s->upgraded)
     report_ready(s, NULL);
 }

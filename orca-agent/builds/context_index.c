@@ -62,7 +62,7 @@ static struct entry *find(const struct reader *r, const char *path) {
 /* ---- the archive ---- */
 
 static int damaged(struct err *err) {
-  return err_set(err, ERR_INVALID, "the build's files are not a complete tar archive, plain or with gzip");
+  return err_set(err, ERR_INVALID, "the build context is not a complete tar or tar.gz archive");
 }
 
 static bool read_octal(const char *field, size_t len, uint64_t *ret) {
@@ -188,7 +188,7 @@ static int read_archive(struct reader *r, const uint8_t *archive, size_t size, s
     if (kind < 0 || !read_octal(h->size, sizeof h->size, &len) || len > size - at || !read_item(r, h, archive + at, (size_t)len))
       return damaged(err);
     if (r->bytes > PATHS_MAX)
-      return err_set(err, ERR_TOO_LARGE, "the build's context has too many files: leave some out with .dockerignore");
+      return err_set(err, ERR_TOO_LARGE, "the build context has too many files: exclude some with .dockerignore");
     at += ((size_t)len + BLOCK - 1) / BLOCK * BLOCK;
   }
   return damaged(err);
@@ -284,7 +284,7 @@ static int make_index(struct context_index *ret, struct reader *r, const char *d
   if (!file && strcmp(dockerfile, "Dockerfile") == 0)
     file = open_file(r, "dockerfile", "");
   if (!file)
-    return err_set(err, ERR_NOT_FOUND, "there is no file %.200s in the build's context: [service.build] dockerfile names it", dockerfile);
+    return err_set(err, ERR_NOT_FOUND, "%.200s not found in the build context: check [service.build] dockerfile", dockerfile);
   if (!rules)
     rules = open_file(r, "", IGNORE_FILE);
   if (rules && rules->size > IGNORE_MAX)

@@ -35,7 +35,7 @@ struct context_spool *context_spool_new(const char *folder, struct err *err) {
   free(own);
   if (spool->fd >= 0)
     return spool;
-  err_errno(err, errno, "the build's files can't be stored in %s", folder);
+  err_errno(err, errno, "failed to store the build context in %s", folder);
   context_spool_free(spool);
   return NULL;
 }
@@ -46,9 +46,9 @@ const char *context_spool_path(const struct context_spool *spool) {
 
 static int append(struct context_spool *spool, const void *data, size_t len, struct err *err) {
   if (len > ARCHIVE_MAX - spool->size)
-    return err_set(err, ERR_TOO_LARGE, "the build's files have more than %zu MiB", ARCHIVE_MAX >> 20);
+    return err_set(err, ERR_TOO_LARGE, "the build context exceeds the limit of %zu MiB", ARCHIVE_MAX >> 20);
   if (file_write_all(spool->fd, data, len) < 0)
-    return err_errno(err, errno, "the build's files can't be stored on the node");
+    return err_errno(err, errno, "failed to store the build context on the node");
   spool->size += len;
   return 0;
 }
@@ -66,7 +66,7 @@ static int append_unpacked(struct context_spool *spool, const void *data, size_t
     if (code == Z_STREAM_END) /* another part may follow */
       code = inflateReset(z);
     if (code != Z_OK && code != Z_BUF_ERROR)
-      return err_set(err, ERR_INVALID, "the build's files are a damaged gzip archive");
+      return err_set(err, ERR_INVALID, "the build context is a corrupt gzip archive");
     if (append(spool, piece, sizeof piece - z->avail_out, err) < 0)
       return -1;
   } while (z->avail_in || !z->avail_out);
@@ -76,7 +76,7 @@ static int append_unpacked(struct context_spool *spool, const void *data, size_t
 int context_spool_add(struct context_spool *spool, const void *data, size_t len, struct err *err) {
   if (!spool->size && !spool->is_gzip && len >= 2 && memcmp(data, "\x1f\x8b", 2) == 0) {
     if (inflateInit2(&spool->gzip, GZIP_ONLY) != Z_OK)
-      return err_set(err, ERR_MEMORY, "no memory to unpack the build's files");
+      return err_set(err, ERR_MEMORY, "out of memory while unpacking the build context");
     spool->is_gzip = true;
   }
   return spool->is_gzip ? append_unpacked(spool, data, len, err) : append(spool, data, len, err);
@@ -94,7 +94,7 @@ const struct context_index *context_spool_index(struct context_spool *spool, con
   unmap(spool);
   void *map = fstat(spool->fd, &st) < 0 ? MAP_FAILED : st.st_size ? mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, spool->fd, 0) : NULL;
   if (map == MAP_FAILED) {
-    err_errno(err, errno, "the build's files can't be read on the node");
+    err_errno(err, errno, "failed to read the build context on the node");
     return NULL;
   }
   spool->map = map;

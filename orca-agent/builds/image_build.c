@@ -98,7 +98,7 @@ static void build_free(struct image_build *b) {
 }
 
 static void on_cancelled(void *arg) {
-  log_info("a build was cancelled");
+  log_info("build canceled");
   build_free(arg);
 }
 
@@ -137,11 +137,11 @@ static void on_ready(void *arg) {
 static void finish(struct image_build *b) {
   stop(b);
   if (!b->output.error[0] && !b->output.image[0])
-    snprintf(b->output.error, sizeof b->output.error, "Docker has built no image");
+    snprintf(b->output.error, sizeof b->output.error, "Docker did not produce an image");
   if (!b->output.error[0])
     buf_printf(&b->text, "Successfully built %.12s\n", b->output.image + strlen("sha256:"));
   pb_make_utf8(b->output.error);
-  log_info("a build has ended", "error", b->output.error[0] ? b->output.error : NULL);
+  log_info("build finished", "error", b->output.error[0] ? b->output.error : NULL);
   b->over = true;
   flush(b);
 }
@@ -160,7 +160,7 @@ static bool on_line(void *arg, const char *text, size_t len) {
   struct buf none = BUF_INIT((size_t)1 << 20);
   build_output_read(&b->output, json, room ? &b->text : &none);
   if (!room && !b->left_out)
-    buf_add_str(&b->text, "\n[output is left out: it comes faster than it can be sent]\n");
+    buf_add_str(&b->text, "\n[output dropped: the build writes faster than its log can be sent]\n");
   b->left_out = !room;
   buf_free(&none);
   json_decref(json);
@@ -190,7 +190,7 @@ static void on_done(void *arg, const struct docker_reply *reply) {
 
 static void on_deadline(void *arg) {
   struct image_build *b = arg;
-  snprintf(b->output.error, sizeof b->output.error, "it was ended after %" PRIu64 " s, which is [build] timeout", b->timeout_ms / 1000);
+  snprintf(b->output.error, sizeof b->output.error, "timed out after %" PRIu64 " s: raise [build] timeout", b->timeout_ms / 1000);
   finish(b);
 }
 
@@ -302,7 +302,7 @@ bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecI
   if (!b || b->session != PB_GET(m, session, 0) || b->conn != bus_call_conn(call))
     return false;
   if (b->context || b->planner || b->over || m->data.len > EXEC_INPUT_MAX) {
-    err_set(&err, ERR_CONFLICT, "the build takes no more input");
+    err_set(&err, ERR_CONFLICT, "the build no longer accepts input");
     bus_fail(call, &err);
   } else if (take_input(b, m, &err) < 0) {
     bus_fail(call, &err);
@@ -343,7 +343,7 @@ static void on_network(void *arg, const struct docker_reply *reply) {
   else if (reply->code != ERR_NOT_FOUND)
     rc = err_set(&err, reply->code, "%s", reply->message);
   if (rc < 0) {
-    err_context(&err, "its steps can't be put behind the firewall of node %s", b->a->core.node);
+    err_context(&err, "failed to apply the firewall to build steps on node %s", b->a->core.node);
     fail(b, err.msg);
     return;
   }
@@ -393,7 +393,7 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
   struct err err;
   struct image_build *b = a->build ? NULL : xcalloc(1, sizeof *b);
   if (!b) {
-    err_set(&err, ERR_BUSY, "node %s builds another image", a->core.node);
+    err_set(&err, ERR_BUSY, "node %s is building another image", a->core.node);
     bus_fail(call, &err);
     return;
   }
@@ -408,14 +408,14 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
   b->deadline = (struct loop_timer){.cb = on_deadline, .arg = b};
   a->build = b;
   int rc = image_ref_parse(PB_STR(m->build->name), &ref) < 0 || strncmp(m->build->name, IMAGE_REF_BUILT, sizeof IMAGE_REF_BUILT - 1) != 0
-               ? err_set(&err, ERR_INVALID, "what is built can't be named so")
+               ? err_set(&err, ERR_INVALID, "invalid image name for a build")
                : start(b, m->build, &err);
   if (rc < 0) {
     bus_fail(call, &err);
     build_free(b);
     return;
   }
-  log_info("a build has started", "image", m->build->name);
+  log_info("build started", "image", m->build->name);
   bus_answer_on(call, &ops, b);
 }
 

@@ -42,7 +42,7 @@ void agent_docker_do(struct agent *a, const struct agent_action *act) {
 
 static void on_up(void *arg, const char *version) {
   struct agent *a = arg;
-  log_info("Docker answers", "version", version);
+  log_info("connected to Docker", "version", version);
   snprintf(a->docker_version, sizeof a->docker_version, "%s", version);
   a->docker_error[0] = 0;
   a->node.has_docker_ok = 1;
@@ -55,12 +55,12 @@ static void on_up(void *arg, const char *version) {
 
 static void on_down(void *arg, const char *why) {
   struct agent *a = arg;
-  log_error("Docker does not answer", "error", why);
+  log_error("Docker is not responding", "error", why);
   snprintf(a->docker_error, sizeof a->docker_error, "%s", why);
   pb_make_utf8(a->docker_error);
   a->node.docker_ok = 0;
   a->report.node_dirty = true;
-  daemon_status(a->daemon, "Docker does not answer");
+  daemon_status(a->daemon, "Docker is not responding");
   agent_event(a, &(struct agent_event){.kind = AGENT_EV_DOCKER_DOWN, .text = a->docker_error});
 }
 

@@ -71,7 +71,7 @@ static int fetch_missing(struct prepare *p, struct err *err) {
       if (file->folder || file->link)
         continue;
       if (!*PB_STR(file->sha256))
-        return err_set(err, ERR_INVALID, "a file without a hash");
+        return err_set(err, ERR_INVALID, "a file has no hash");
       if (files_have(p->a->files, file->sha256))
         continue;
       p->fetching = file->sha256;
@@ -137,7 +137,7 @@ static int list_host_paths(const struct prepare *p, json_t *paths, struct err *e
     if (files_source(p->a->files, p->container, n, p->spec->mounts[n], p->a->core.cluster, path, err) < 0)
       return err->sys_errno == ENOENT ? explain_missing(err) : -1;
     if (json_array_append_new(paths, json_string(path)) < 0)
-      return err_set(err, ERR_UNPROCESSABLE, "mount %s: the path that it leads to is not UTF-8", PB_STR(p->spec->mounts[n]->target));
+      return err_set(err, ERR_UNPROCESSABLE, "mount %s: the resolved path is not valid UTF-8", PB_STR(p->spec->mounts[n]->target));
   }
   for (size_t n = 0; n < p->spec->n_volumes; n++) {
     json_t *options = volume_docker_options(&p->a->core, p->spec->volumes[n], err);

@@ -139,7 +139,7 @@ static void on_secrets(void *arg, Node__Secrets *values, const struct err *why) 
   char container[AGENT_NAME_MAX];
   if (!spec || i->assigned->instance->revision != f->revision) {
     secret_values_free(values);
-    fetched(f, ERR_CONFLICT, "it is another revision now");
+    fetched(f, ERR_CONFLICT, "the revision has changed");
     return;
   }
   agent_container_name(&a->core, i, container);
@@ -195,7 +195,7 @@ static void warn_root(const struct starting *s, const char *why) {
   snprintf(event.service, sizeof event.service, "%s", i->service);
   event.number = i->number;
   snprintf(event.text, sizeof event.text,
-           "its secret files are root's, and its user may not be able to read them: %.120s; a number as `user` always works", why);
+           "secret files are owned by root, so the container's user may be unable to read them: %.120s; set `user` to a numeric ID", why);
   log_warn(event.name, "instance", event.instance, "detail", event.text);
   report_event(&s->a->report, &event, s->a->core.node, loop_wall(s->a->loop) / NS_PER_MS);
 }
@@ -225,7 +225,7 @@ static void on_passwd(void *arg, const struct docker_reply *reply) {
   }
   if (reply->code != ERR_NONE || secret_user_in_archive(s->passwd.data, s->passwd.len, s->user, &uid) < 0) {
     char why[160];
-    snprintf(why, sizeof why, "user %.40s is not to be found in its /etc/passwd%s%.60s", s->user, reply->code == ERR_NONE ? "" : ": ",
+    snprintf(why, sizeof why, "user %.40s not found in the image's /etc/passwd%s%.60s", s->user, reply->code == ERR_NONE ? "" : ": ",
              reply->code == ERR_NONE ? "" : reply->message);
     warn_root(s, why);
     uid = 0;
@@ -258,7 +258,7 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     find_user(s);
     return;
   case SECRET_USER_BAD:
-    warn_root(s, "what it runs as is no user's name");
+    warn_root(s, "the container's user name is invalid");
     set_owner(s, 0);
     return;
   }
@@ -293,7 +293,7 @@ bool agent_secrets_before_start(struct agent *a, const struct agent_action *act)
   else if (spec)
     agent_secrets_fetch(a, act->instance, on_files_restored, s);
   else
-    start_end(s, ERR_UNAVAILABLE, "its secret files are gone, and no master has been heard yet");
+    start_end(s, ERR_UNAVAILABLE, "secret files are missing, and no master has been reached yet");
   return true;
 }
 

@@ -45,7 +45,8 @@ static void on_simple(void *arg, const struct docker_reply *reply) {
 
 static void on_disconnected(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
-  log_warn("a dead endpoint stood in the way of a start", "instance", d->act.instance, "error", reply->code == ERR_NONE ? NULL : reply->message);
+  log_warn("a stale network endpoint blocked a container start", "instance", d->act.instance, "error",
+           reply->code == ERR_NONE ? NULL : reply->message);
   operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_INTERNAL, d->act.text);
   free(d);
 }
@@ -69,8 +70,9 @@ static void on_started(void *arg, const struct docker_reply *reply) {
     return;
   }
   if (reply->code != ERR_NONE && program_is_secret(i) && (strstr(reply->message, "exec") || strstr(reply->message, "has no program"))) {
-    operation_answer(d->a, &d->act, AGENT_EV_DONE, reply->code,
-                     "its program can't be started, and is not shown, since it has a secret: see the first word of `entrypoint` or `command`");
+    operation_answer(
+        d->a, &d->act, AGENT_EV_DONE, reply->code,
+        "failed to start the program (its name is hidden because it contains a secret): check the first argument of `entrypoint` or `command`");
     free(d);
     return;
   }
@@ -88,7 +90,7 @@ static void on_started(void *arg, const struct docker_reply *reply) {
 static void on_joined(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   if (reply->code != ERR_NONE) /* it has its own network; only instances that are older than that one don't reach it */
-    log_warn("an earlier network was not joined", "instance", d->act.instance, "error", reply->message);
+    log_warn("failed to join a previous network", "instance", d->act.instance, "error", reply->message);
   operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_NONE, d->act.container);
   free(d);
 }
@@ -112,7 +114,7 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE) {
     operation_answer(d->a, &d->act, AGENT_EV_DONE, reply->code, reply->message);
   } else if (!id || strlen(id) >= AGENT_CONTAINER_ID) {
-    operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_CONFLICT, "Docker's answer names no container");
+    operation_answer(d->a, &d->act, AGENT_EV_DONE, ERR_CONFLICT, "Docker's response has no container ID");
   } else {
     snprintf(d->act.container, sizeof d->act.container, "%s", id);
     image_volumes_note_created(d->a->image_volumes, id);
@@ -177,7 +179,7 @@ static int find_local_dns(const struct agent *a, const Model__ServiceSpec *spec,
       *ret = bridges[n].address;
   free(bridges);
   if (*ret && spec_options(spec)->n_dns && !balancer_has_addresses(a->balancer))
-    return err_set(err, ERR_UNSUPPORTED, "dns: with local_dns in node.toml, it needs [overlay] service_addresses = true");
+    return err_set(err, ERR_UNSUPPORTED, "dns: requires [overlay] service_addresses = true when node.toml sets local_dns");
   return 0;
 }
 
@@ -200,7 +202,7 @@ static void do_create(struct agent *a, const struct agent_action *act) {
   agent_container_name(&a->core, i, name);
   const Node__Secrets *secrets = agent_secrets_held(a, act->instance);
   if ((!secrets && spec_names_secrets(spec)) || (spec->n_secret_files && secret_files_path(&a->secret_files, name, secrets_dir, &err) < 0)) {
-    operation_answer(a, act, AGENT_EV_DONE, ERR_INTERNAL, "its secrets are not at hand");
+    operation_answer(a, act, AGENT_EV_DONE, ERR_INTERNAL, "the service's secrets are not available");
     return;
   }
   char **sources = xcalloc(spec->n_mounts + 1, sizeof *sources);
@@ -339,7 +341,7 @@ void container_action_do(struct agent *a, const struct agent_action *act) {
 
 static void on_stray(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
-  log_warn("removed a second container of an instance", "container", d->act.container, "error", reply->code == ERR_NONE ? NULL : reply->message);
+  log_warn("removed a duplicate container", "container", d->act.container, "error", reply->code == ERR_NONE ? NULL : reply->message);
   free(d);
 }
 

@@ -103,7 +103,7 @@ static json_t *env(const Model__ServiceSpec *spec, const Node__Secrets *secrets,
     struct buf value = BUF_INIT(MAX_VALUE);
     if (!*PB_STR(pair->key) || strchr(pair->key, '=')) {
       *ok = false;
-      err_set(err, ERR_UNPROCESSABLE, "env: a name is empty or has a =");
+      err_set(err, ERR_UNPROCESSABLE, "env: a variable name is empty or contains =");
     } else if (secret_resolve(PB_STR(pair->value), secrets, &value, err) < 0) {
       *ok = false;
       err_context(err, "env.%s", pair->key); /* show only the name: the value may be a secret */
@@ -364,7 +364,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   char network[AGENT_NAME_MAX], name[MEMBER_NAME_MAX];
   uint32_t member = member_of(i, name);
   bool ok = true;
-  err_set(err, ERR_UNPROCESSABLE, "a path or another text of the container is not UTF-8");
+  err_set(err, ERR_UNPROCESSABLE, "a path or other container setting is not valid UTF-8");
   json_t *bindings = json_object(), *exposed = json_object(), *root = json_object();
   agent_network_name(core, spec, network);
   /* Containers on the host's network use the node's ports: nothing to publish. */

@@ -22,7 +22,7 @@ struct removal {
 static void on_volume_removed(void *arg, const struct docker_reply *reply) {
   (void)arg;
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
-    log_warn("an anonymous volume was not removed", "error", reply->message);
+    log_warn("failed to remove an anonymous volume", "error", reply->message);
 }
 
 static void on_removed(void *arg, const struct docker_reply *reply) {

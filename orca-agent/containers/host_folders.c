@@ -30,11 +30,11 @@ static void on_made(void *arg, int exit_code, const char *error) {
   struct making *m = arg;
   struct err err;
   if (exit_code == 0) {
-    log_info("made a folder for a mount", "path", m->path);
+    log_info("created a directory for a bind mount", "path", m->path);
     make_next(m);
     return;
   }
-  err_set(&err, m->a->closing ? ERR_CANCELLED : ERR_IO, "%.200s is missing and can't be made%s%s: make the folder on the node", m->path,
+  err_set(&err, m->a->closing ? ERR_CANCELLED : ERR_IO, "%.200s does not exist and cannot be created%s%s: create the directory on the node", m->path,
           *error ? ": " : "", error);
   finish(m, err.code, err.msg);
 }

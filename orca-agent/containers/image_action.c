@@ -37,7 +37,7 @@ static int check_architecture(const struct agent *a, const json_t *image, struct
   char own[ARCHITECTURE_TEXT];
   if (architecture_fits(architecture_hosts_of_one(architecture), &a->node) || is_emulated(architecture))
     return 0;
-  return err_set(err, ERR_UNSUPPORTED, "it is for the architecture %.32s, and node %s is %s", architecture, a->core.node,
+  return err_set(err, ERR_UNSUPPORTED, "the image is built for %.32s, but node %s is %s", architecture, a->core.node,
                  architecture_text(architecture_parse(a->node.arch), own));
 }
 
@@ -73,7 +73,7 @@ void image_action_inspect(struct agent *a, const struct agent_action *act) {
   struct image_ref ref;
   /* The name becomes part of a URL path: only valid ones are allowed. */
   if (!image_ref_is_id(act->name) && image_ref_parse(act->name, &ref) < 0) {
-    operation_answer(a, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "not a name of an image");
+    operation_answer(a, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "invalid image name");
     return;
   }
   docker_ask(a->docker, image_ref_is_id(act->name) ? on_image_by_id : on_image, operation_new(a, act), QUICK, NULL, "GET", "/images/%s/json",
@@ -98,7 +98,7 @@ struct pulling {
 static void pull_end(struct pulling *p, enum err_code code, const char *why) {
   char text[400];
   if (code != ERR_NONE && *p->login.why) /* the cause comes first, because messages are truncated at their end */
-    snprintf(text, sizeof text, "the registry's login cannot be used: %.200s; Docker: %.150s", p->login.why, why);
+    snprintf(text, sizeof text, "failed to load registry credentials: %.200s; Docker: %.150s", p->login.why, why);
   else
     snprintf(text, sizeof text, "%.390s", why);
   operation_answer(p->a, &p->act, AGENT_EV_IMAGE_PULLED, code, text);
@@ -159,12 +159,11 @@ static void on_registry_answer(void *arg, const struct docker_reply *reply) {
   if (!at)
     p->login.why[0] = 0;
   if (p->a->closing)
-    pull_end(p, ERR_CANCELLED, "the agent ends");
+    pull_end(p, ERR_CANCELLED, "the agent is shutting down");
   else if (reply->code == ERR_NONE && at)
-    on_fetched(p, ERR_DENIED, "the registry has this tag: if you have built the image yourself, give it another name");
+    on_fetched(p, ERR_DENIED, "this tag exists in the registry: if you built the image yourself, rename it");
   else if (reply->code == ERR_NONE)
-    pull_end(p, ERR_DENIED,
-             "another node has its own image with a name that the registry has too: write pull = \"always\", or give yours another name");
+    pull_end(p, ERR_DENIED, "a local image on another node has the same name as one in the registry: set pull = \"always\", or rename your image");
   else
     image_fetch(p->a, gateway_for_call(p->a->gateway), at ? at + 1 : p->act.name, on_fetched, p);
 }
@@ -196,7 +195,7 @@ static void on_pulled_image(void *arg, const struct docker_reply *reply) {
   struct pulling *p = arg;
   struct err err;
   if (reply->code != ERR_NONE || image_copies_mark_pulled(files_dir(p->a->files), json_text(reply->json, "Id"), &err) < 0)
-    log_warn("an image was not recorded as pulled", "image", p->act.name, "error", reply->code != ERR_NONE ? reply->message : err.msg);
+    log_warn("failed to record an image pull", "image", p->act.name, "error", reply->code != ERR_NONE ? reply->message : err.msg);
 
   pull_end(p, ERR_NONE, "");
 }
@@ -209,7 +208,7 @@ static void record_pull(struct pulling *p) {
 static void on_pull_done(void *arg, const struct docker_reply *reply) {
   struct pulling *p = arg;
   if (reply->code == ERR_CANCELLED)
-    pull_end(p, ERR_INVALID, "Docker's answer is not understood");
+    pull_end(p, ERR_INVALID, "invalid response from Docker");
   else if (reply->code != ERR_NONE)
     on_pull_failed(p, reply->code, reply->message);
   else if (p->pull.error[0])
@@ -229,7 +228,7 @@ static void begin_pull(struct pulling *p) {
   }
   snprintf(name, sizeof name, "%s/%s", p->ref.registry, p->ref.path);
   if (http_escape(name, escaped, sizeof escaped) < 0) {
-    pull_end(p, ERR_INVALID, "the image's name is too long");
+    pull_end(p, ERR_INVALID, "the image name is too long");
     return;
   }
   const char *headers[] = {p->login.header, NULL}, *platform = agent_core_image_platform(&a->core, p->act.op);
@@ -273,7 +272,7 @@ static void use_own_login(struct pulling *p, const char *registry) {
 static void on_cluster_login(void *arg, const char *user, const char *password) {
   struct pulling *p = arg;
   if (p->a->closing) {
-    pull_end(p, ERR_CANCELLED, "the agent ends");
+    pull_end(p, ERR_CANCELLED, "the agent is shutting down");
   } else if (user) {
     p->login.header = docker_auth_header(p->ref.registry, user, password);
     begin_pull(p);
@@ -306,7 +305,7 @@ void image_action_pull(struct agent *a, const struct agent_action *act) {
   *p = (struct pulling){.a = a, .act = *act, .lines = DOCKER_LINES_INIT};
   p->idle = (struct loop_timer){.cb = on_pull_idle, .arg = p};
   if (image_ref_parse(name, &p->ref) < 0)
-    pull_end(p, ERR_INVALID, "not a name of an image");
+    pull_end(p, ERR_INVALID, "invalid image name");
   else if (a->gateway)
     gateway_get_login(a->gateway, name, on_cluster_login, p);
   else

@@ -39,7 +39,7 @@ static void listing_part(struct listing *l) {
                            .networks = l->networks,
                            .network_count = l->network_count};
   if (l->err.code != ERR_NONE && l->err.code != ERR_CANCELLED)
-    log_warn("Docker could not be listed", "error", l->err.msg);
+    log_warn("failed to list Docker resources", "error", l->err.msg);
   agent_event(l->a, &ev);
   if (!l->a->closing)
     agent_secrets_sweep(l->a);

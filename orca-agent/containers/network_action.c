@@ -35,7 +35,7 @@ static void on_twin_removed(void *arg, const struct docker_reply *reply) {
     return;
   }
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
-    log_warn("a second network of the same name could not be removed", "error", reply->message);
+    log_warn("failed to remove a duplicate network", "error", reply->message);
   free(t);
 }
 
@@ -62,7 +62,7 @@ static void on_network_found(void *arg, const struct docker_reply *reply) {
   const char *cluster = json_text_or_null(labels, AGENT_LABEL_CLUSTER), *node = json_text_or_null(labels, AGENT_LABEL_NODE);
   bool cluster_ok = cluster && strcmp(cluster, d->a->self.cluster_id) == 0;
   if (reply->code == ERR_NONE && !cluster_ok)
-    network_answer(d->a, &d->act, ERR_CONFLICT, "its name is taken by a network that is not this cluster's", false);
+    network_answer(d->a, &d->act, ERR_CONFLICT, "the name is in use by a network outside this cluster", false);
   else
     network_answer(d->a, &d->act, reply->code, reply->message, cluster_ok && node && strcmp(node, d->a->self.node) == 0);
   free(d);
@@ -113,7 +113,7 @@ void network_action_create(struct agent *a, const struct agent_action *act) {
 static void on_network_removed(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   if (reply->code != ERR_NONE && reply->code != ERR_DENIED && reply->code != ERR_NOT_FOUND)
-    log_warn("network not removed", "network", d->act.name, "error", reply->message);
+    log_warn("failed to remove a network", "network", d->act.name, "error", reply->message);
   network_answer(d->a, &d->act, reply->code, reply->message, true);
   free(d);
 }

@@ -33,7 +33,7 @@ static bool is_taken(const struct agent_core *core, const json_t *list, const ch
 json_t *own_addresses_read(const struct agent_core *core, struct err *err) {
   struct ifaddrs *all;
   if (getifaddrs(&all) < 0) {
-    err_errno(err, errno, "the addresses of this machine");
+    err_errno(err, errno, "listing the server's IP addresses");
     return NULL;
   }
   json_t *list = allocated(json_array());

@@ -63,7 +63,7 @@ static void remove_tools(void *arg, const struct docker_reply *reply) {
   struct subpath_hold *h = arg;
   char name[AGENT_NAME_MAX];
   if (reply && reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND) /* it ends by itself, and is removed before the next with its name */
-    log_warn("a container that held subpaths was not removed", "instance", h->act.instance, "error", reply->message);
+    log_warn("failed to remove a subpath helper container", "instance", h->act.instance, "error", reply->message);
   if (h->tools && !h->a->closing) {
     tool_name(h, --h->tools, name);
     docker_ask(h->a->docker, remove_tools, h, QUICK, NULL, "DELETE", "/containers/%s?force=1", name);
@@ -144,8 +144,7 @@ static void on_volume(void *arg, const struct docker_reply *reply) {
   int rc = 0;
   snprintf(name, sizeof name, SUBPATH_LINK, h->linked);
   if (reply->code != ERR_NONE || *top != '/' || h->a->closing)
-    rc = err_set(&err, ERR_IO, "%s",
-                 reply->code != ERR_NONE ? reply->message : "the driver of a volume with a subpath does not say where it is mounted");
+    rc = err_set(&err, ERR_IO, "%s", reply->code != ERR_NONE ? reply->message : "cannot mount a subpath: the volume driver reports no mount point");
   else if (files_scratch(h->a->files, h->container, name, link, &err) < 0)
     rc = -1;
   else if (symlink(folder, link) < 0)
@@ -196,7 +195,7 @@ static void on_container(void *arg, const struct docker_reply *reply) {
     const json_t *labels = json_object_get(json_object_get(mount, "VolumeOptions"), "Labels");
     const char *volume = json_text(labels, SUBPATH_LABEL_VOLUME), *anonymous = anonymous_at(reply->json, json_text(mount, "Target"));
     if (*volume && !*anonymous) {
-      fail(h, ERR_CONFLICT, "Docker does not name the volume of a subpath");
+      fail(h, ERR_CONFLICT, "cannot mount a subpath: Docker did not report its volume");
       return;
     }
     if (*volume)

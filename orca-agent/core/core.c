@@ -289,8 +289,8 @@ static void apply_desired(struct agent_step *s, const Node__DesiredState *d) {
     agent_sidecars_assign(s, i);
   }
   if (ignored)
-    agent_add_event(s, NULL, "node.assignment_refused", "error",
-                    "%zu assigned by a master ignored: of another node, or without a valid project and service", ignored);
+    agent_add_event(s, NULL, "node.assignment_refused", "error", "ignored %zu assignments from a master: wrong node, or invalid project or service",
+                    ignored);
   for (size_t n = 0; n < d->n_removed; n++) {
     struct agent_instance *i = agent_core_find(core, d->removed[n]);
     if (i) {

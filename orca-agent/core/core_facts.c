@@ -110,7 +110,7 @@ void agent_instance_listed(struct agent_step *s, struct agent_instance *i, const
     return; /* the instance has changed since the list was requested */
   if (!found) {
     if (i->c.state == AGENT_C_RUNNING)
-      agent_add_event(s, i, "instance.lost", "warn", "its container is gone");
+      agent_add_event(s, i, "instance.lost", "warn", "the container no longer exists");
     if (i->c.state != AGENT_C_NONE)
       clear_container(i);
     return;
@@ -135,7 +135,7 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
   if (ev->code == ERR_NOT_FOUND) {
     clear_container(i);
     if (name_taken)
-      agent_instance_fail(s, i, "create", "its container name is taken, and Docker shows no container that has it");
+      agent_instance_fail(s, i, "create", "the container name is in use, but Docker lists no such container");
     return;
   }
   if (ev->code != ERR_NONE) {
@@ -152,7 +152,7 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
     if (i->want == AGENT_WANT_STOP || i->want == AGENT_WANT_NONE)
       return;
     i->c.state = AGENT_C_UNKNOWN;
-    agent_instance_fail(s, i, "create", "its container name is taken by a container that is not this node's");
+    agent_instance_fail(s, i, "create", "the container name is in use by a container that this node does not manage");
     return;
   }
   struct agent_container before = i->c;
@@ -182,7 +182,7 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
       if (++i->address_tries > ADDRESS_TRIES) {
         i->restart_wanted = true;
         i->next_try = 0;
-        agent_copy(i->restart_reason, sizeof i->restart_reason, "it has no address on its network");
+        agent_copy(i->restart_reason, sizeof i->restart_reason, "the container has no IP address on its network");
       }
       return;
     }
@@ -281,7 +281,7 @@ static void on_stopped(struct agent_step *s, struct agent_instance *i, const str
   }
   i->stop_tries++;
   if (i->stop_tries <= 2)
-    agent_add_event(s, i, "instance.stuck", "warn", "it does not stop: %s", ev->text);
+    agent_add_event(s, i, "instance.stuck", "warn", "failed to stop the container: %s", ev->text);
 }
 
 static void on_removed(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev) {
@@ -412,7 +412,7 @@ void agent_instance_container_event(struct agent_step *s, struct agent_instance 
     if (i->op != AGENT_OP_NONE)
       agent_instance_op_end(s, i);
     if (i->want == AGENT_WANT_RUN || i->want == AGENT_WANT_KEEP)
-      agent_add_event(s, i, "instance.lost", "warn", "its container was removed by another hand");
+      agent_add_event(s, i, "instance.lost", "warn", "the container was removed outside orca");
     clear_container(i);
     break;
   }

@@ -195,7 +195,7 @@ static void warn_not_pulled(struct agent_step *s, const struct agent_image *imag
     const struct agent_instance *i = s->core->instances[n];
     if (!agent_image_is_of(image, i))
       continue;
-    agent_add_event(s, i, "image.not_pulled", "warn", "this node's own %.100s is used, since its pull failed: %.100s", image->ref, image->error);
+    agent_add_event(s, i, "image.not_pulled", "warn", "using the local image %.100s because the pull failed: %.100s", image->ref, image->error);
     return;
   }
 }
@@ -219,7 +219,7 @@ static void on_inspected(struct agent_step *s, struct agent_image *image, const 
     image->by_id = true;
     request(s, image, AGENT_ACT_IMAGE_INSPECT);
   } else if (image->pulled) {
-    on_failed(s, image, "the image is not there after its pull");
+    on_failed(s, image, "the image is missing after the pull");
   } else if (image->policy == MODEL__PULL_POLICY__PULL_NEVER) {
     on_failed(s, image, "the image is not on this node, and pull = \"never\"");
   } else {

@@ -219,9 +219,9 @@ static int check_assigned(const struct agent_step *s, struct agent_instance *i, 
     return i->checked ? 0 : -1;
   }
   if (!belongs_to(i, revision->project, revision->name) || !belongs_to(i, revision->spec->project, revision->spec->name))
-    return err_set(err, ERR_UNPROCESSABLE, "name: the assigned revision is another service's");
+    return err_set(err, ERR_UNPROCESSABLE, "name: the assigned revision belongs to another service");
   if (*image && !image_ref_is_id(image) && image_ref_parse(image, &ref) < 0)
-    return err_set(err, ERR_UNPROCESSABLE, "image: what it was resolved to is no image's name");
+    return err_set(err, ERR_UNPROCESSABLE, "image: resolved to an invalid image name");
   if (spec_check_all(revision->spec, s->core->cluster, err) < 0)
     return -1;
   i->checked = true;
@@ -243,7 +243,7 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   if (!*i->sidecar && agent_network_awaits_subnet(s->core, spec)) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%s",
                              s->core->overlay.message && s->core->overlay.message->n_networks >= OVERLAY_NETWORKS - 1
-                                 ? "its network has no subnet: the cluster has as many networks as it can have"
+                                 ? "its network has no subnet: the cluster has reached its network limit"
                                  : "its network is being set up");
     return;
   }
@@ -355,15 +355,15 @@ static const char *remark_on_exit(const struct agent_instance *i) {
   if (agent_instance_was_interrupted(i))
     return ", after it was stopped";
   if (!i->completed)
-    return "; a program that ends by itself is written as a [[job]]";
-  return spec && !spec->job && spec_serves(spec) ? ": nobody serves its ports" : "";
+    return "; use a [[job]] for a program that runs to completion";
+  return spec && !spec->job && spec_serves(spec) ? ": nothing is serving its ports" : "";
 }
 
 static void restart_or_finish(struct agent_step *s, struct agent_instance *i) {
   const char *more = remark_on_exit(i);
   bool interrupted = agent_instance_was_interrupted(i);
   if (interrupted && !i->assigned && !i->forced_restart) { /* only the masters know whether it had completed before the agent started */
-    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "it has ended: waiting for a master");
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "exited: waiting for a master");
     return;
   }
   bool stays_ended = MUTANT(STAY_DOWN) || i->completed || agent_instance_is_job(i) ||
@@ -387,7 +387,7 @@ static void run_instance(struct agent_step *s, struct agent_instance *i) {
   /* A container that runs goes on without it: a deleted service has no revisions any more while its instances drain. */
   bool runs = i->c.state == AGENT_C_RUNNING || i->c.state == AGENT_C_UNKNOWN;
   if (i->want == AGENT_WANT_RUN && !agent_instance_spec(i) && !runs) {
-    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its revision is not known here yet");
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "the node has not received the revision yet");
     return;
   }
   if (agent_instance_mismatch(i) && i->c.state != AGENT_C_NONE && i->c.state != AGENT_C_UNKNOWN) {
@@ -405,7 +405,7 @@ static void run_instance(struct agent_step *s, struct agent_instance *i) {
     return;
   case AGENT_C_NONE:
     if (i->ran || i->completed) /* these run only once, even if their container was removed */
-      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_EXITED, "its container is gone");
+      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_EXITED, "the container no longer exists");
     else if (i->want == AGENT_WANT_RUN)
       create(s, i);
     return;
@@ -447,8 +447,9 @@ bool agent_instance_stops_on_partition(const struct agent_instance *i) {
 
 /* Another node may run it soon: it ends at once, and starts again only when the masters know that this node is back, and leave it here. */
 static void end_cut_off(struct agent_step *s, struct agent_instance *i) {
-  const char *why = s->core->have_desired && !s->core->cut_off_at ? "the masters do not know yet that this node is back: it may run on another one"
-                                                                  : "no master answers: it may run on another node";
+  const char *why = s->core->have_desired && !s->core->cut_off_at
+                        ? "waiting for the masters to confirm that this node is back: the instance may be running on another node"
+                        : "no master is reachable: the instance may be running on another node";
   if (i->c.state == AGENT_C_RUNNING) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_STOPPING, "%s", why);
     i->forced_restart = true;

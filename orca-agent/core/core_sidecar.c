@@ -154,11 +154,11 @@ bool agent_sidecar_may_act(struct agent_step *s, struct agent_instance *sidecar)
   if (!i || sidecar->c.state == AGENT_C_UNKNOWN)
     return i != NULL;
   if (sidecar->c.joined[0] && i->c.id[0] && strcmp(sidecar->c.joined, i->c.id) != 0 && sidecar->want == AGENT_WANT_RUN) {
-    end(s, sidecar, true, "its instance has another container now");
+    end(s, sidecar, true, "the main container was replaced");
     return false;
   }
   if (state == AGENT_C_EXITED && i->phase == MODEL__PHASE__PHASE_EXITED) {
-    end(s, sidecar, false, "its instance has ended");
+    end(s, sidecar, false, "the main container exited");
     return false;
   }
   if (state != AGENT_C_RUNNING || !i->c.detailed)
@@ -168,7 +168,7 @@ bool agent_sidecar_may_act(struct agent_step *s, struct agent_instance *sidecar)
     return wait_for(s, sidecar, missing);
   if (sidecar->c.state == AGENT_C_RUNNING && sidecar->c.detailed && sidecar->c.joined[0] && !has_run(sidecar, i)) {
     sidecar->restart_wanted = sidecar->rejoins = true;
-    agent_copy(sidecar->restart_reason, sizeof sidecar->restart_reason, "its instance was restarted");
+    agent_copy(sidecar->restart_reason, sizeof sidecar->restart_reason, "the main container was restarted");
   } else if (sidecar->c.state == AGENT_C_EXITED && sidecar->rejoins) { /* no crash: it starts at once */
     sidecar->rejoins = false;
     sidecar->next_try = 0;

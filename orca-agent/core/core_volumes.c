@@ -111,7 +111,7 @@ bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance
     if (named && (!binding->wait || (fill && may_fill)))
       continue;
     agent_instance_set_phase(s, i, named && fill ? MODEL__PHASE__PHASE_CREATING : MODEL__PHASE__PHASE_WAITING, "%s",
-                             binding->wait ? binding->wait : "the name of a volume's copy is not valid");
+                             binding->wait ? binding->wait : "invalid volume copy name");
     i->prepared &= named && fill;
     return true;
   }
@@ -135,7 +135,7 @@ bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_ins
     const struct agent_instance *other = s->core->instances[n];
     bool may_run = other->c.state == AGENT_C_RUNNING || other->c.state == AGENT_C_UNKNOWN || other->op == AGENT_OP_START;
     if (other->want == AGENT_WANT_NONE && may_run && strcmp(other->project, i->project) == 0 && shares_own_volume(s->core, i, &other->c)) {
-      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%.100s, which has the same volume, is being stopped", other->id);
+      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "waiting for %.100s to stop: it uses the same volume", other->id);
       i->next_try = s->now.mono_ns + AGENT_LOST_RETRY;
       return true;
     }
@@ -154,12 +154,12 @@ bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instanc
   int64_t until = s->core->first_list_ns + AGENT_VOLUMES_WAIT;
   /* AGENT_EV_REPORTED brings the next try. */
   if (agent_instance_has_standby(i) && !s->core->counted) {
-    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "it may run on a standby copy of its volumes by now: it waits for a master");
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "waiting for a master: the service may have failed over to a standby copy");
     return true;
   }
   if (i->want != AGENT_WANT_KEEP || !i->c.volume_count || s->now.mono_ns >= until)
     return false;
-  agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its volumes may have been restored elsewhere: it waits for a master");
+  agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "waiting for a master: the volumes may have been restored elsewhere");
   i->next_try = until;
   return true;
 }

@@ -13,7 +13,7 @@
 /* Beyond the time that attempts may take. */
 #define ROLE_SLACK_SECS 5
 #define CHECK_SLACK_SECS 20
-#define STALE_REASON "it has had no result for too long: see whether orca-keeper and Docker run on its node"
+#define STALE_REASON "no recent probe result: check that orca-keeper and Docker are running on the node"
 
 static bool is_role(const struct agent_named *named) {
   return named->key[0] == AGENT_ROLE_MARK;
@@ -88,9 +88,9 @@ static void record_change(struct agent_step *s, const struct agent_instance *i, 
   else if (is_role(named))
     agent_add_event(s, i, "instance.role_lost", "info", "no longer has the role %s: %s", name, why);
   else if (named->listed)
-    agent_add_event(s, i, "instance.check_failed", "warn", "the check %s fails", name);
+    agent_add_event(s, i, "instance.check_failed", "warn", "check %s is failing", name);
   else if (named->passes && !named->stale)
-    agent_add_event(s, i, "instance.check_passed", "info", "the check %s passes again", name);
+    agent_add_event(s, i, "instance.check_passed", "info", "check %s is passing again", name);
 }
 
 /* why: of a loss. NULL: the change is no event. */
@@ -113,7 +113,7 @@ static void drop_ended(struct agent_step *s, struct agent_instance *i) {
   for (size_t n = 0; n < i->named_count; n++) {
     struct agent_named *named = &i->named[n];
     if (ended || (!is_role(named) && i->phase != MODEL__PHASE__PHASE_RUNNING))
-      set_listed(s, i, named, false, is_role(named) ? "its container has ended" : NULL);
+      set_listed(s, i, named, false, is_role(named) ? "the container exited" : NULL);
     else
       i->named[kept++] = *named;
   }
@@ -134,7 +134,8 @@ static void refresh(struct agent_step *s, struct agent_instance *i) {
     named->stale = stale;
     if (!stale && (!s->core->stale_at || at < s->core->stale_at))
       s->core->stale_at = at;
-    set_listed(s, i, named, belongs_in_status(i, named), named->passes ? "its node was away, so it is probed anew" : named->reason);
+    set_listed(s, i, named, belongs_in_status(i, named),
+               named->passes ? "the node was unreachable, so the role is being probed again" : named->reason);
   }
 }
 

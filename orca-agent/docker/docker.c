@@ -212,7 +212,7 @@ void docker_list(struct docker *d, docker_done_fn *done, void *arg, const char *
 int docker_connect(const char *socket_path, struct err *err) {
   struct sockaddr_un to = {.sun_family = AF_UNIX};
   if (strlen(socket_path) >= sizeof to.sun_path)
-    return err_set(err, ERR_INVALID, "%s: too long for a socket's path", socket_path);
+    return err_set(err, ERR_INVALID, "%s: socket path is too long", socket_path);
   memcpy(to.sun_path, socket_path, strlen(socket_path) + 1);
   int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd >= 0 && connect(fd, (struct sockaddr *)&to, sizeof to) == 0)
@@ -264,7 +264,7 @@ void docker_free(struct docker *d) {
     if (call->arg == d) /* the link's own */
       docker_cancel(call);
   }
-  end_all(d, ERR_CANCELLED, "closed from this side");
+  end_all(d, ERR_CANCELLED, "closed by the agent");
   while (d->calls)
     docker_cancel(d->calls);
   loop_timer_cancel(d->loop, &d->retry);
@@ -332,7 +332,7 @@ static void on_events_end(void *arg, const struct docker_reply *reply) {
   d->events->generation = UINT64_MAX; /* so that link_lost() leaves it alone */
   d->events = NULL;
   char why[256];
-  snprintf(why, sizeof why, "the connection was lost (%s)", reply->code == ERR_NONE ? "its events ended" : reply->message);
+  snprintf(why, sizeof why, "the connection was lost (%s)", reply->code == ERR_NONE ? "the event stream ended" : reply->message);
   link_lost(d, why);
 }
 
@@ -376,7 +376,7 @@ static void read_events(struct docker *d) {
 static void find_images(struct docker_engine *engine) {
   char config[16384]; /* `root` comes before its first table */
   if (file_read_start(DOCKER_CONTAINERD_CONFIG, config, sizeof config) < 0 && errno != ENOENT && engine->containerd_store)
-    log_warn("containerd's default folder is taken for that of the images", "file", DOCKER_CONTAINERD_CONFIG, "error", strerror(errno));
+    log_warn("assuming that images are stored in containerd's default directory", "file", DOCKER_CONTAINERD_CONFIG, "error", strerror(errno));
   docker_engine_containerd(config, engine);
 }
 

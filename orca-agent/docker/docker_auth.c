@@ -147,7 +147,7 @@ void docker_auth_read(const char *registry, struct docker_auth *ret) {
       memcpy(ret->why, why, sizeof why);
     }
   } else { /* the parser's message may contain part of the file */
-    snprintf(ret->why, sizeof ret->why, "%s:%d: it is not JSON", path, config ? 1 : fault.line);
+    snprintf(ret->why, sizeof ret->why, "%s:%d: invalid JSON", path, config ? 1 : fault.line);
   }
   json_decref(config);
 }

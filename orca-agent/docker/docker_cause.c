@@ -24,7 +24,7 @@ static bool explain_program(const char *message, char *out, size_t size) {
   int len = end - program < 120 ? (int)(end - program) : 120;
   if (strstr(end, "executable file not found") || strstr(end, "no such file or directory"))
     snprintf(out, size, "the image has no program \"%.*s\": change `entrypoint` or `command`%s", len, program,
-             memchr(program, ' ', (size_t)len) ? ", which take each argument as a string of its own" : "");
+             memchr(program, ' ', (size_t)len) ? ", and pass each argument as a separate string" : "");
   else if (strstr(end, "permission denied") || strstr(end, "is a directory"))
     snprintf(out, size, "\"%.*s\" in the image is not executable: change its mode, or `entrypoint` or `command`", len, program);
   else

@@ -24,17 +24,17 @@ static bool is_podman(const json_t *version) {
 int docker_engine_version(const json_t *version, struct docker_engine *engine, struct err *err) {
   const char *name = json_text(version, "Version");
   if (!*name)
-    return err_set(err, ERR_INVALID, "what answers is not Docker");
+    return err_set(err, ERR_INVALID, "the socket is not a Docker socket");
   if (is_podman(version))
     return err_set(err, ERR_UNSUPPORTED,
-                   "this is Podman's socket, and orca works with Docker Engine only: install Docker, and name its socket as docker in node.toml");
+                   "this is a Podman socket, but orca requires Docker Engine: install Docker, and set `docker` in node.toml to its socket");
   unsigned newest = minor_of(json_text(version, "ApiVersion")), oldest = minor_of(json_text(version, "MinAPIVersion"));
   if (newest && newest < DOCKER_API_OLDEST)
-    return err_set(err, ERR_UNSUPPORTED, "Docker %.40s is too old (its API is 1.%u, orca needs 1.%u): install Docker 20.10 or newer", name, newest,
+    return err_set(err, ERR_UNSUPPORTED, "Docker %.40s is too old (API 1.%u, orca requires 1.%u): install Docker 20.10 or newer", name, newest,
                    DOCKER_API_OLDEST);
   if (oldest > DOCKER_API_NEWEST)
-    return err_set(err, ERR_UNSUPPORTED, "Docker %.40s no longer accepts the API version of this orca (1.%u, it wants 1.%u): install a newer orca",
-                   name, DOCKER_API_NEWEST, oldest);
+    return err_set(err, ERR_UNSUPPORTED, "Docker %.40s no longer supports orca's API version (1.%u, minimum 1.%u): install a newer orca", name,
+                   DOCKER_API_NEWEST, oldest);
   *engine = (struct docker_engine){.api = !newest ? DOCKER_API_OLDEST : newest < DOCKER_API_NEWEST ? newest : DOCKER_API_NEWEST};
   snprintf(engine->version, sizeof engine->version, "%s", name);
   return 0;
@@ -55,8 +55,8 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
     const char *text = json_string_value(option);
     if (text && strncmp(text, "name=rootless", 13) == 0)
       return err_set(err, ERR_UNSUPPORTED,
-                     "this Docker runs rootless, so that its containers cannot be reached from this machine: start the system's Docker, and name its "
-                     "socket as docker in node.toml");
+                     "rootless Docker is not supported because the host cannot reach its containers: start the system Docker daemon, and set "
+                     "`docker` in node.toml to its socket");
     if (text && strncmp(text, "name=userns", 11) == 0)
       engine->remaps_users = true;
   }
@@ -67,7 +67,7 @@ int docker_engine_info(const json_t *info, struct docker_engine *engine, struct 
   unsigned gid;
   int end = 0;
   if (!slash || sscanf(slash, "/%9u.%9u%n", &engine->root_uid, &gid, &end) != 2 || slash[end])
-    return err_set(err, ERR_UNSUPPORTED, "Docker remaps users (userns-remap), and its root folder %.100s does not say to which", root);
+    return err_set(err, ERR_UNSUPPORTED, "Docker uses userns-remap, but the ID mapping cannot be determined from its root directory %.100s", root);
   return 0;
 }
 

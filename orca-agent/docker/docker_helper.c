@@ -49,14 +49,14 @@ static void on_end(void *arg, const struct child_result *result) {
   struct docker_helper *h = arg;
   char why[160];
   if (result->late) {
-    snprintf(why, sizeof why, "docker-credential-%s has not answered in %d s", h->name, (int)(DOCKER_HELPER_TIMEOUT / NS_PER_SEC));
+    snprintf(why, sizeof why, "docker-credential-%s timed out after %d s", h->name, (int)(DOCKER_HELPER_TIMEOUT / NS_PER_SEC));
     finish(h, NULL, NULL, why);
   } else if (result->status != 0) {
     failed(h, result->status, result->output);
   } else {
     json_t *json = docker_parse_json(result->output, result->len);
     const char *user = json_text_or_null(json, "Username"), *secret = json_text_or_null(json, "Secret");
-    snprintf(why, sizeof why, "docker-credential-%s did not print a login", h->name);
+    snprintf(why, sizeof why, "docker-credential-%s returned no credentials", h->name);
     finish(h, user && secret ? user : NULL, secret, user && secret ? "" : why);
     if (secret)
       crypto_wipe((void *)(uintptr_t)secret, strlen(secret));
@@ -67,7 +67,7 @@ static void on_end(void *arg, const struct child_result *result) {
 int docker_helper_get(struct docker_helpers *list, const char *name, const char *server, docker_helper_fn *done, void *arg, struct err *err) {
   static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
   if (!*name || strlen(name) >= DOCKER_HELPER_NAME || strspn(name, letters) != strlen(name))
-    return err_set(err, ERR_INVALID, "the name of a credential helper is not one: %.64s", name);
+    return err_set(err, ERR_INVALID, "invalid credential helper name: %.64s", name);
   struct docker_helper *h = xcalloc(1, sizeof *h);
   *h = (struct docker_helper){.list = list, .done = done, .arg = arg, .next = list->running};
   char program[DOCKER_HELPER_NAME + 32];
@@ -85,6 +85,6 @@ int docker_helper_get(struct docker_helpers *list, const char *name, const char 
 void docker_helpers_close(struct docker_helpers *list) {
   while (list->running) {
     child_cancel(&list->running->process);
-    finish(list->running, NULL, NULL, "closed from this side");
+    finish(list->running, NULL, NULL, "closed by the agent");
   }
 }

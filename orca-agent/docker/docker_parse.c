@@ -165,7 +165,7 @@ static void read_volumes(const json_t *mounts, struct agent_container *c) {
 int docker_parse_list(const json_t *json, const struct docker_self *self, struct agent_container **ret, size_t *ret_count, struct err *err) {
   size_t count = json_array_size(json);
   if (!json_is_array(json) || count > MAX_ITEMS)
-    return err_set(err, ERR_INVALID, "Docker's list of containers is not a list, or too long");
+    return err_set(err, ERR_INVALID, "Docker's container list is invalid or too long");
   struct agent_container *list = xcalloc(count, sizeof *list);
   size_t n = 0;
   for (size_t at = 0; at < count; at++) {
@@ -207,7 +207,7 @@ int docker_parse_inspect(const json_t *json, const struct docker_self *self, str
   const char *id = json_text(json, "Id"), *name = json_text(json, "Name");
   const json_t *state = json_object_get(json, "State");
   if (!hex_id(id) || !json_is_object(state))
-    return err_set(err, ERR_INVALID, "Docker's answer does not describe a container");
+    return err_set(err, ERR_INVALID, "Docker's response does not describe a container");
   copy_whole(c.id, sizeof c.id, id);
   copy_whole(c.name, sizeof c.name, name + (*name == '/'));
   read_labels(json_object_get(json_object_get(json, "Config"), "Labels"), self, &c);
@@ -230,7 +230,7 @@ int docker_parse_inspect(const json_t *json, const struct docker_self *self, str
 int docker_parse_networks(const json_t *json, const struct docker_self *self, struct agent_found_network **ret, size_t *ret_count, struct err *err) {
   size_t count = json_array_size(json);
   if (!json_is_array(json) || count > MAX_ITEMS)
-    return err_set(err, ERR_INVALID, "Docker's list of networks is not a list, or too long");
+    return err_set(err, ERR_INVALID, "Docker's network list is invalid or too long");
   struct agent_found_network *list = xcalloc(count, sizeof *list);
   size_t n = 0;
   for (size_t at = 0; at < count; at++) {
@@ -255,7 +255,7 @@ int docker_parse_networks(const json_t *json, const struct docker_self *self, st
 int docker_parse_image(const json_t *json, const char *ref, char id[AGENT_IMAGE_MAX], char digest[AGENT_IMAGE_MAX], struct err *err) {
   const char *found = json_text(json, "Id");
   if (!image_ref_is_id(found))
-    return err_set(err, ERR_INVALID, "Docker's answer does not describe an image");
+    return err_set(err, ERR_INVALID, "Docker's response does not describe an image");
   copy_whole(id, AGENT_IMAGE_MAX, found);
   digest[0] = 0;
   const json_t *digests = json_object_get(json, "RepoDigests");

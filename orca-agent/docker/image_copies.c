@@ -68,7 +68,7 @@ static void name_and_expire(const char *dir, Node__FindNeeded *stored) {
       continue;
     if (fstatat(dirfd(folder), entry->d_name, &link, AT_SYMLINK_NOFOLLOW) == 0 && link.st_mtime < time(NULL) - YOUNG_S &&
         unlinkat(dirfd(folder), entry->d_name, 0) < 0)
-      log_warn("the record of a removed image stays", "image", entry->d_name, "error", strerror(errno));
+      log_warn("failed to delete the record of a removed image", "image", entry->d_name, "error", strerror(errno));
   }
   closedir(folder);
 }

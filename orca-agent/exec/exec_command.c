@@ -103,14 +103,14 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     return;
   }
   if (e->timed_out && e->docker && !exec_process_pid(reply->json)) { /* it keeps its mark: it may still start */
-    fail(e, ERR_TIMEOUT, "Docker does not start the command");
+    fail(e, ERR_TIMEOUT, "Docker did not start the command");
     return;
   }
   if (e->timed_out && running)
     exec_process_signal(e->container, exec_process_pid(reply->json), SIGKILL);
   e->finished = !running || e->timed_out;
   if (!e->finished) {
-    fail(e, ERR_IO, "the command's output ended before it did");
+    fail(e, ERR_IO, "the output stream closed before the command exited");
     return;
   }
   end(e, NULL, code >= INT32_MIN && code <= INT32_MAX ? (int32_t)code : -1);
@@ -137,7 +137,7 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
   const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE || !id || strlen(id) >= sizeof e->id || strspn(id, "0123456789abcdef") != strlen(id)) {
-    fail(e, reply->code != ERR_NONE ? reply->code : ERR_INVALID, reply->code != ERR_NONE ? reply->message : "Docker's answer names no exec");
+    fail(e, reply->code != ERR_NONE ? reply->code : ERR_INVALID, reply->code != ERR_NONE ? reply->message : "Docker's response has no exec ID");
     return;
   }
   snprintf(e->id, sizeof e->id, "%s", id);

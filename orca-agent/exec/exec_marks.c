@@ -49,14 +49,14 @@ void exec_mark(struct exec_marks *m, const char *exec_id, const char *container)
   int fd = openat(m->dir, exec_id, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   bool ok = fd >= 0 && dprintf(fd, "%s\n", container) > 0;
   if (!ok)
-    log_warn("a command would outlive a killed agent", "container", container, "error", strerror(errno));
+    log_warn("failed to record an exec command: it will keep running if the agent is killed", "container", container, "error", strerror(errno));
   if (fd >= 0)
     close(fd);
 }
 
 void exec_unmark(struct exec_marks *m, const char *exec_id) {
   if (unlinkat(m->dir, exec_id, 0) < 0 && errno != ENOENT)
-    log_warn("the mark of a command that has ended stays", "exec", exec_id, "error", strerror(errno));
+    log_warn("failed to delete the record of a finished exec command", "exec", exec_id, "error", strerror(errno));
 }
 
 /* Returns false when the file is unusable, as after a full disk. */
@@ -75,7 +75,7 @@ static bool read_mark(const struct exec_marks *m, const char *name, char contain
 void exec_marks_each(struct exec_marks *m, void (*each)(void *arg, const char *exec_id, const char *container), void *arg) {
   DIR *dir = file_open_dir(m->dir, ".");
   if (!dir) {
-    log_warn("commands that were left behind are not looked for", "error", strerror(errno));
+    log_warn("failed to scan for orphaned exec commands", "error", strerror(errno));
     return;
   }
   size_t told = 0;

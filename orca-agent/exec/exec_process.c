@@ -31,8 +31,8 @@ bool exec_process_signal(const char *container, pid_t pid, int signo) {
   if (group < 0)
     return false;
   if (!is_of_container(container, pid)) {
-    log_warn("a command that nobody listens to was left alone", "container", container, "pid", log_i64(pid), "error",
-             "its process is not known to be of the container");
+    log_warn("an orphaned exec command was left running", "container", container, "pid", log_i64(pid), "error",
+             "cannot verify that the process belongs to the container");
     return false;
   }
   pid_t to = group == pid ? -pid : pid;
@@ -41,6 +41,6 @@ bool exec_process_signal(const char *container, pid_t pid, int signo) {
     return true;
   }
   if (errno != ESRCH)
-    log_warn("a command that nobody listens to could not be ended", "container", container, "pid", log_i64(pid), "error", strerror(errno));
+    log_warn("failed to terminate an orphaned exec command", "container", container, "pid", log_i64(pid), "error", strerror(errno));
   return false;
 }

@@ -12,9 +12,9 @@
 int exec_request_check(const Node__StartExec *m, struct err *err) {
   size_t text = 0;
   if (!PB_GET(m, session, 0))
-    return err_set(err, ERR_INVALID, "an exec needs a session");
+    return err_set(err, ERR_INVALID, "exec requires a session");
   if (!m->n_argv || m->n_argv > EXEC_ARGS_MAX || !*m->argv[0])
-    return err_set(err, ERR_INVALID, "an exec needs a command, of at most %u words", EXEC_ARGS_MAX);
+    return err_set(err, ERR_INVALID, "exec requires a command with at most %u arguments", EXEC_ARGS_MAX);
   if (m->n_env > EXEC_ARGS_MAX)
     return err_set(err, ERR_INVALID, "more than %u variables", EXEC_ARGS_MAX);
   for (size_t n = 0; n < m->n_argv; n++)
@@ -22,15 +22,15 @@ int exec_request_check(const Node__StartExec *m, struct err *err) {
   for (size_t n = 0; n < m->n_env; n++) {
     const char *equals = strchr(m->env[n], '=');
     if (!equals || equals == m->env[n])
-      return err_set(err, ERR_INVALID, "a variable must read KEY=VALUE");
+      return err_set(err, ERR_INVALID, "an environment variable must have the form KEY=VALUE");
     text += strlen(m->env[n]);
   }
   if (text > EXEC_TEXT_MAX || strlen(PB_STR(m->user)) > 256 || strlen(PB_STR(m->workdir)) > 4096)
     return err_set(err, ERR_TOO_LARGE, "the command is too long");
   if (*PB_STR(m->workdir) && *m->workdir != '/')
-    return err_set(err, ERR_INVALID, "the working directory must begin with /");
+    return err_set(err, ERR_INVALID, "the working directory must be an absolute path");
   if (PB_GET(m, rows, 0) > SIDE_MAX || PB_GET(m, cols, 0) > SIDE_MAX)
-    return err_set(err, ERR_INVALID, "a terminal has at most %u rows and columns", SIDE_MAX);
+    return err_set(err, ERR_INVALID, "the terminal size exceeds the limit of %u rows or columns", SIDE_MAX);
   return 0;
 }
 

@@ -117,7 +117,7 @@ static struct session *session_new(struct exec_sessions *execs, const char *cont
 
 static void session_free(struct session *s) {
   struct exec_sessions *execs = s->execs;
-  reply_error(&s->input, ERR_NOT_FOUND, "the command has ended");
+  reply_error(&s->input, ERR_NOT_FOUND, "the command has exited");
   if (s->exec_id[0] && (s->over || s->have_exit))
     exec_unmark(execs->a->exec_marks, s->exec_id);
   docker_cancel(s->docker);
@@ -157,7 +157,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE) {
     s->over = reply->code == ERR_NOT_FOUND;
     if (!s->over)
-      log_warn("a command that nobody listens to may go on", "container", s->container, "error", reply->message);
+      log_warn("an orphaned exec command may still be running", "container", s->container, "error", reply->message);
     session_free(s);
     return;
   }
@@ -214,7 +214,7 @@ static void update_events(struct session *s) {
   bool writes = s->state == STARTING ? s->request.len > 0 : s->to_docker.len > 0;
   uint32_t events = (s->unsent.len ? 0u : (uint32_t)EPOLLIN) | (writes ? (uint32_t)EPOLLOUT : 0u);
   if (s->fd >= 0 && loop_io_set(s->execs->a->loop, &s->io, s->fd, events, NULL) < 0)
-    log_error("epoll refuses a stream of Docker's");
+    log_error("failed to add a Docker stream to epoll");
 }
 
 static int push(struct session *s, int stream, const uint8_t *data, size_t len) {
@@ -310,7 +310,7 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
 static void on_stream_end(struct session *s) {
   close_stream(s);
   loop_timer_cancel(s->execs->a->loop, &s->timer);
-  reply_error(&s->input, ERR_NOT_FOUND, "the command takes no more input");
+  reply_error(&s->input, ERR_NOT_FOUND, "the command no longer accepts input");
   docker_cancel(s->docker); /* attempts to get its pid */
   s->docker = NULL;
   buf_free(&s->to_docker);
@@ -365,9 +365,9 @@ static bool write_out(struct session *s) {
       input_taken(s);
   } else if (s->state == RUNNING) { /* the read will report the closed connection */
     buf_reset(from);
-    reply_error(&s->input, ERR_NOT_FOUND, "the command takes no more input");
+    reply_error(&s->input, ERR_NOT_FOUND, "the command no longer accepts input");
   } else {
-    give_up(s, ERR_UNAVAILABLE, "Docker has closed the connection");
+    give_up(s, ERR_UNAVAILABLE, "Docker closed the connection");
     return false;
   }
   return true;
@@ -390,7 +390,7 @@ static void refused(struct session *s) {
                                                : ERR_INTERNAL;
   json_t *json = docker_parse_json(buf_str(&s->head.body), s->head.body.len);
   const char *message = json_text_or_null(json, "message");
-  give_up(s, code, message ? message : "Docker did not start it, and gave no reason");
+  give_up(s, code, message ? message : "Docker failed to start the command and gave no reason");
   json_decref(json);
 }
 
@@ -410,7 +410,7 @@ static bool take_head(struct session *s, const uint8_t *data, size_t len) {
   case HTTP_UPGRADE_BAD:
     break;
   }
-  give_up(s, ERR_UNAVAILABLE, len ? "Docker's answer is not one to an exec" : "Docker has closed the connection");
+  give_up(s, ERR_UNAVAILABLE, len ? "invalid exec response from Docker" : "Docker closed the connection");
   return false;
 }
 
@@ -433,7 +433,7 @@ static void on_io(void *arg, uint32_t events) {
       return;
     }
     if (s->bad_frames || buf_failed(&s->unsent) || buf_failed(&s->item)) {
-      give_up(s, ERR_UNAVAILABLE, s->bad_frames ? "Docker's stream is not what it should be" : "no memory");
+      give_up(s, ERR_UNAVAILABLE, s->bad_frames ? "invalid stream from Docker" : "out of memory");
       return;
     }
   }
@@ -446,11 +446,11 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE) {
     bool ended = reply->code == ERR_CONFLICT && strstr(reply->message, "is not running"); /* since find() */
-    give_up(s, reply->code, ended ? "the instance has just ended: its log and `orcactl explain` may say why" : reply->message);
+    give_up(s, reply->code, ended ? "the instance just exited: check its logs and `orcactl explain`" : reply->message);
     return;
   }
   if (!id || !*id || strlen(id) >= sizeof s->exec_id || strspn(id, "0123456789abcdef") != strlen(id)) {
-    give_up(s, ERR_INTERNAL, "Docker's answer names no exec");
+    give_up(s, ERR_INTERNAL, "Docker's response has no exec ID");
     return;
   }
   snprintf(s->exec_id, sizeof s->exec_id, "%s", id);
@@ -482,7 +482,7 @@ static void on_timer(void *arg) {
   case CREATING: /* has no timer */
     break;
   case STARTING:
-    give_up(s, ERR_TIMEOUT, "Docker does not start it");
+    give_up(s, ERR_TIMEOUT, "Docker did not start the command");
     break;
   case RUNNING:
     inspect(s, on_pid_known);
@@ -505,9 +505,9 @@ static const struct agent_instance *find(struct agent *a, const char *instance, 
   if (!i && *sidecar && agent_core_find(&a->core, instance))
     err_set(err, ERR_NOT_FOUND, "%.120s has no container %.64s", instance, sidecar);
   else if (!i || !i->assigned)
-    err_set(err, ERR_NOT_FOUND, "%.120s is not an instance of this node", id);
+    err_set(err, ERR_NOT_FOUND, "instance %.120s not found on this node", id);
   else if (!i->c.id[0] || i->c.state != AGENT_C_RUNNING)
-    err_set(err, ERR_CONFLICT, "%s does not run", id);
+    err_set(err, ERR_CONFLICT, "%s is not running", id);
   else
     return i;
   return NULL;
@@ -534,9 +534,9 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
     return 0;
   }
   if (by_id(execs, bus_call_conn(call), m->session))
-    return err_set(err, ERR_CONFLICT, "this session is open already");
+    return err_set(err, ERR_CONFLICT, "this session is already open");
   if (execs->count >= EXEC_SESSIONS_MAX)
-    return err_set(err, ERR_BUSY, "node %s has %u commands open already", a->core.node, EXEC_SESSIONS_MAX);
+    return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", a->core.node, EXEC_SESSIONS_MAX);
   struct session *s = session_new(execs, held ? held : i->c.id);
   s->id = m->session;
   s->conn = bus_call_conn(call);
@@ -559,13 +559,13 @@ void exec_sessions_start(struct exec_sessions *execs, struct bus_call *call, con
 
 static int input(struct session *s, struct bus_call *call, const Node__ExecInput *m, struct err *err) {
   if (!s || s->state == ENDED || s->state == HANGUP)
-    return err_set(err, ERR_NOT_FOUND, "the command has ended");
+    return err_set(err, ERR_NOT_FOUND, "the command has exited");
   if (s->input)
-    return err_set(err, ERR_BUSY, "the input before this one is not taken yet");
+    return err_set(err, ERR_BUSY, "the previous input is still pending");
   if (m->data.len && (!s->stdin_open || s->eof))
     return err_set(err, ERR_CONFLICT, "the command's input is closed");
   if (m->data.len > EXEC_INPUT_MAX || buf_add(&s->to_docker, m->data.data, m->data.len) < 0)
-    return err_set(err, ERR_TOO_LARGE, "that is too much at once");
+    return err_set(err, ERR_TOO_LARGE, "the input chunk is too large");
   s->eof = s->eof || PB_GET(m, eof, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
   reply_later(&s->input, call);

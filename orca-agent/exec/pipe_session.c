@@ -53,7 +53,7 @@ struct pipe_sessions {
 
 static void session_free(struct pipe_session *s) {
   struct pipe_sessions *all = s->all;
-  reply_error(&s->input, ERR_NOT_FOUND, "the connection has ended");
+  reply_error(&s->input, ERR_NOT_FOUND, "the connection was closed");
   loop_io_remove(all->a->loop, &s->io);
   loop_timer_cancel(all->a->loop, &s->timer);
   if (s->fd >= 0)
@@ -92,7 +92,7 @@ static int push(struct pipe_session *s, const uint8_t *data, size_t len, bool en
 static void update_events(struct pipe_session *s) {
   uint32_t events = (s->held.len || s->over ? 0u : (uint32_t)EPOLLIN) | (s->out.len || !s->connected ? (uint32_t)EPOLLOUT : 0u);
   if (loop_io_set(s->all->a->loop, &s->io, s->fd, events, NULL) < 0)
-    log_error("epoll refuses a stream of a container");
+    log_error("failed to add a container stream to epoll");
 }
 
 /* Returns false when the session has ended. */
@@ -134,7 +134,7 @@ static bool refused(struct pipe_session *s) {
        : s->status == 400 ? ERR_INVALID
        : s->status == 403 ? ERR_DENIED
                           : ERR_CONFLICT,
-       message ? message : "Docker refuses it, and gives no reason");
+       message ? message : "Docker rejected the request and gave no reason");
   json_decref(json);
   return false;
 }
@@ -142,7 +142,7 @@ static bool refused(struct pipe_session *s) {
 /* Returns false when the session has ended. */
 static bool take_head(struct pipe_session *s, const uint8_t *data, size_t len) {
   if (buf_add(&s->head, data, len) < 0 || buf_add_byte(&s->head, 0) < 0) {
-    fail(s, ERR_UNAVAILABLE, "Docker's answer is not understood");
+    fail(s, ERR_UNAVAILABLE, "invalid response from Docker");
     return false;
   }
   s->head.len--;
@@ -164,7 +164,7 @@ static bool on_end(struct pipe_session *s) {
     return finish(s);
   if (s->status)
     return refused(s);
-  fail(s, ERR_UNAVAILABLE, "Docker has closed the connection");
+  fail(s, ERR_UNAVAILABLE, "Docker closed the connection");
   return false;
 }
 
@@ -199,7 +199,7 @@ static bool write_out(struct pipe_session *s) {
     socklen_t size = sizeof error;
     char why[200];
     if (getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 || error) {
-      snprintf(why, sizeof why, "the container does not accept connections there: %s", strerror(error));
+      snprintf(why, sizeof why, "the container does not accept connections on that port: %s", strerror(error));
       fail(s, ERR_CONFLICT, why);
       return false;
     }
@@ -235,7 +235,7 @@ static void on_io(void *arg, uint32_t events) {
       send_on(s, piece, (size_t)n);
     }
     if (buf_failed(&s->held)) {
-      fail(s, ERR_MEMORY, "no memory");
+      fail(s, ERR_MEMORY, "out of memory");
       return;
     }
   }
@@ -243,7 +243,7 @@ static void on_io(void *arg, uint32_t events) {
 }
 
 static void on_timeout(void *arg) {
-  fail(arg, ERR_TIMEOUT, "the container does not answer on that port");
+  fail(arg, ERR_TIMEOUT, "the container is not responding on that port");
 }
 
 /* ---- opening ---- */
@@ -251,7 +251,7 @@ static void on_timeout(void *arg) {
 static int connect_port(struct pipe_session *s, const struct agent_instance *i, uint32_t port, struct err *err) {
   union socket_address to;
   if (!socket_address_set(&to, i->c.host_network ? s->all->a->daemon->config.address : i->c.address, port))
-    return err_set(err, ERR_INVALID, "%s has no address, or %u is no port", i->id, port);
+    return err_set(err, ERR_INVALID, "%s has no IP address, or port %u is invalid", i->id, port);
   s->fd = socket(to.sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (s->fd < 0 || (connect(s->fd, &to.sa, socket_address_len(&to)) < 0 && errno != EINPROGRESS))
     return err_errno(err, errno, "%s port %u", i->id, port);
@@ -266,10 +266,10 @@ static int write_url(const struct agent *a, const struct agent_instance *i, cons
     /* A copy in the classic store has lost the manifest by which the receiver would recognise it. */
     char copy[IMAGE_ID_SIZE];
     buf_printf(to, "/images/%s/get", docker_engine(a->docker)->containerd_store ? image_copies_find(files_dir(a->files), m->image, copy) : m->image);
-    return image_ref_is_id(m->image) ? 0 : err_set(err, ERR_INVALID, "an image is asked for by its id");
+    return image_ref_is_id(m->image) ? 0 : err_set(err, ERR_INVALID, "an image ID is required");
   }
   if (*m->path != '/' || http_escape(m->path, escaped, sizeof escaped) < 0)
-    return err_set(err, ERR_INVALID, "a path in a container begins with /, and has at most 4096 bytes");
+    return err_set(err, ERR_INVALID, "a container path must be absolute and at most 4096 bytes long");
   buf_printf(to, "/containers/%s/archive?path=%s", i->c.id, escaped);
   return 0;
 }
@@ -309,7 +309,7 @@ void pipe_session_start(struct pipe_sessions *pipes, struct bus_call *call, cons
   struct err err;
   struct pipe_session *s = PB_GET(m, session, 0) ? session_new(pipes) : NULL;
   if (!s) {
-    reply_error(&call, ERR_BUSY, "node %s has %u such streams open already", pipes->a->core.node, PIPE_SESSIONS_MAX);
+    reply_error(&call, ERR_BUSY, "node %s has reached the limit of %u open streams", pipes->a->core.node, PIPE_SESSIONS_MAX);
     return;
   }
   s->kind = PB_GET(m, port, 0) ? TO_PORT : PB_GET(m, write, false) ? TO_PATH : FROM_PATH;
@@ -333,12 +333,12 @@ bool pipe_session_input(struct pipe_sessions *pipes, struct bus_call *call, cons
     return false;
   bool closes = PB_GET(m, eof, false);
   if (s->input || s->eof || s->over || s->kind == FROM_PATH || m->data.len > EXEC_INPUT_MAX) {
-    reply_error(&call, ERR_CONFLICT, "the stream takes no more input");
+    reply_error(&call, ERR_CONFLICT, "the stream no longer accepts input");
     return true;
   }
   s->eof = closes;
   if (add_input(s, m->data.data, m->data.len) < 0) {
-    reply_error(&call, ERR_MEMORY, "no memory");
+    reply_error(&call, ERR_MEMORY, "out of memory");
     return true;
   }
   reply_later(&s->input, call);

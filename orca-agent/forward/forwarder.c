@@ -96,7 +96,7 @@ static void save_positions(struct target *t) {
   if (t->requests_sent.ns)
     positions_set(&t->positions, REQUESTS, &t->requests_sent);
   if (positions_save(&t->positions, &err) < 0)
-    log_warn("how far logs were forwarded was not written", "target", t->url, "error", err.msg);
+    log_warn("failed to save the log forwarding position", "target", t->url, "error", err.msg);
 }
 
 static void wake_sources(struct target *t) {
@@ -132,16 +132,16 @@ static void on_sent(void *arg, int status, const char *why) {
        never = status >= 400 && status < 500 && status != 401 && status != 403 && status != 408 && status != 429;
   if (taken || never) {
     if (never)
-      log_warn("a log target refuses lines, which are left out", "target", t->url, "status", text, "error", why);
+      log_warn("a log target rejected lines; dropping them", "target", t->url, "status", text, "error", why);
     else if (t->failures)
-      log_info("a log target takes lines again", "target", t->url);
+      log_info("a log target is accepting lines again", "target", t->url);
     t->failures = 0;
     end_body(t);
     work(t);
     return;
   }
   if (!t->failures++)
-    log_warn("a log target takes no lines; they are kept", "target", t->url, "status", status ? text : NULL, "error", why);
+    log_warn("a log target is unavailable; buffering lines", "target", t->url, "status", status ? text : NULL, "error", why);
   if (t->from_spool) { /* it is still on disk */
     buf_reset(&t->body);
     t->from_spool = false;
@@ -219,7 +219,7 @@ static bool spool_body(struct target *t) {
   struct err err;
   if (spool_add(&t->spool, &t->body, limit_of(t->forwarder), &err) < 0) {
     if (err.code != ERR_NO_SPACE)
-      log_warn("forwarded logs can't be kept on disk", "target", t->url, "error", err.msg);
+      log_warn("failed to buffer forwarded logs on disk", "target", t->url, "error", err.msg);
     return false;
   }
   end_body(t);
@@ -236,7 +236,7 @@ static void work(struct target *t) {
     ;
   if (!rests && !t->body.len && t->spool.first != t->spool.next) {
     if (spool_read(&t->spool, &t->body, &err) < 0) {
-      log_warn("a file of forwarded logs can't be read, and is left out", "target", t->url, "error", err.msg);
+      log_warn("skipping an unreadable log buffer file", "target", t->url, "error", err.msg);
       spool_remove(&t->spool);
       buf_free(&t->body);
       t->body = BUF_INIT(BATCH_MAX);
@@ -300,11 +300,11 @@ static int on_push(void *arg, const Node__LogChunk *chunk) {
     return 1;
   }
   if (chunk->lost)
-    log_warn("lines of a log were rotated away before they were forwarded: raise [logs] max_size", "instance", s->instance, "target", t->url);
+    log_warn("log lines were rotated away before they were forwarded: raise [logs] max_size", "instance", s->instance, "target", t->url);
   const struct whole_lines before = s->lines;
   whole_lines_add(&s->lines, chunk, add_lines, s);
   if (buf_failed(&t->filling)) {
-    log_error("no memory to forward logs", "target", t->url);
+    log_error("out of memory for log forwarding", "target", t->url);
     s->lines.read = before.read;
     s->lines.passed = before.passed;
     return 1;
@@ -346,9 +346,9 @@ static bool read_requests(struct target *t) {
   struct err err;
   int rc = request_files_read(t->forwarder->a->daemon->config.run_dir, &t->requests_seen, &lines, &err);
   if (rc < 0 && !t->requests_failed)
-    log_warn("the request log is not forwarded", "error", err.msg);
+    log_warn("failed to forward the request log", "error", err.msg);
   if (rc > 0)
-    log_warn("lines of the request log were removed before they were forwarded", "target", t->url);
+    log_warn("request log lines were removed before they were forwarded", "target", t->url);
   t->requests_failed = rc < 0;
   size_t at = 0;
   while (t->filling.len < BATCH && request_files_next_line(&lines, &at, &request))
@@ -397,7 +397,7 @@ static void open_source(struct target *t, const struct agent_instance *i) {
   if (mark)
     s->lines.read = s->lines.passed = s->sent = *mark;
   if (start_reader(s, &err) < 0) {
-    log_warn("a log is not forwarded", "instance", s->instance, "error", err.msg);
+    log_warn("failed to forward a log", "instance", s->instance, "error", err.msg);
     free(s);
     return;
   }
@@ -530,7 +530,7 @@ static void follow_settings(struct forwarder *f) {
     if (t)
       continue;
     if (!(t = new_target(f, logs->forward[i], &err))) {
-      log_warn("logs are not forwarded", "target", PB_STR(logs->forward[i]->url), "error", err.msg);
+      log_warn("failed to set up log forwarding", "target", PB_STR(logs->forward[i]->url), "error", err.msg);
       continue;
     }
     t->next = f->targets;

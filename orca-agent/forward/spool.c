@@ -43,7 +43,7 @@ int spool_open(struct spool *s, const char *dir, struct err *err) {
 int spool_add(struct spool *s, const struct buf *body, uint64_t limit, struct err *err) {
   char path[PATH_MAX];
   if (s->bytes + body->len > limit)
-    return err_set(err, ERR_NO_SPACE, "its buffer on disk is full");
+    return err_set(err, ERR_NO_SPACE, "the disk buffer is full");
   path_of(s, s->next, path);
   if (file_write_unsynced(path, body->data, body->len, 0600, err) < 0)
     return -1;

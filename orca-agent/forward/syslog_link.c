@@ -147,7 +147,7 @@ struct syslog_link *syslog_link_new(struct loop *loop, const char *url, syslog_d
   *l = (struct syslog_link){.loop = loop, .io = {.cb = on_io, .arg = l, .fd = -1}, .timer = {.cb = on_timer, .arg = l}, .done = done, .arg = arg};
   if (syslog_address(url, &l->address) == 0)
     return l;
-  err_set(err, ERR_INVALID, "%.200s: not an address like tcp://10.0.0.5:514", url);
+  err_set(err, ERR_INVALID, "%.200s: expected a URL such as tcp://10.0.0.5:514", url);
   free(l);
   return NULL;
 }

@@ -33,7 +33,7 @@ void alone_set(const char *state_dir, int64_t since) {
     return;
   if (!since) {
     if (unlink(path) < 0 && errno != ENOENT)
-      log_warn("not deleted", "file", path, "error", strerror(errno));
+      log_warn("failed to delete a file", "file", path, "error", strerror(errno));
     return;
   }
   daemon_boot(boot);
@@ -42,5 +42,5 @@ void alone_set(const char *state_dir, int64_t since) {
   if (f)
     ok = fclose(f) == 0 && ok;
   if (!ok)
-    log_warn("not written", "file", path, "error", strerror(errno));
+    log_warn("failed to write a file", "file", path, "error", strerror(errno));
 }

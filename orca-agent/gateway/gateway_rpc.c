@@ -135,7 +135,7 @@ static int follow_masters(struct gateway *g, const Node__Masters *masters, struc
   for (size_t i = 0; masters && i < masters->n_masters; i++) {
     const Node__MasterAddress *m = masters->masters[i];
     if (!master_list_add_with_next(&list, PB_STR(m->name), PB_STR(m->address), PB_STR(m->gateway_key), PB_STR(m->next_gateway_key)))
-      log_warn("a master can't be used", "name", PB_STR(m->name), "address", PB_STR(m->address));
+      log_warn("ignoring an unusable master", "name", PB_STR(m->name), "address", PB_STR(m->address));
   }
   return master_links_follow(g->masters, &list, err);
 }
@@ -151,7 +151,7 @@ static void choose_heartbeat(const struct agent *a) {
 static void on_desired(struct gateway *g, Node__DesiredState *d) {
   struct agent_event ev = {.kind = AGENT_EV_DESIRED, .desired = d};
   if (!is_in_order(g, d)) {
-    log_warn("refused from the master", "error", "a part of a desired state is missing");
+    log_warn("rejected a message from the master", "error", "the desired state is incomplete");
     cut_primary(g);
     return;
   }
@@ -179,7 +179,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Item *item = (Node__Item *)pb_unpack(&node__item__descriptor, body, len, &err);
   if (!item) {
-    log_warn("refused from the master", "error", err.msg);
+    log_warn("rejected a message from the master", "error", err.msg);
     cut_primary(g);
     return;
   }
@@ -188,7 +188,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   else if (item->body_case == NODE__ITEM__BODY_TARGETS)
     balancer_take(g->a->balancer, item->targets);
   else
-    log_warn("refused from the master", "error", "an item that is not for agents");
+    log_warn("rejected a message from the master", "error", "unexpected item type for an agent");
   node__item__free_unpacked(item, NULL);
 }
 
@@ -207,7 +207,7 @@ static void on_hello_failed(void *arg, const struct err *why) {
   if (!primary(g))
     return;
   if (!g->said_hello_failed)
-    log_warn("the master ended the conversation", "error", why->msg);
+    log_warn("the master closed the stream", "error", why->msg);
   g->said_hello_failed = true;
   if (is_unable(why)) {
     if (master_links_move(g->masters, why))
@@ -267,7 +267,7 @@ static void on_report_failed(void *arg, const struct err *why) {
   g->a->report.full = !MUTANT(LOSE_REPORT);
   if (!primary(g))
     return;
-  log_warn("a report was refused", "error", why->msg);
+  log_warn("the master rejected a status report", "error", why->msg);
   if (!is_unable(why) || !master_links_move(g->masters, why))
     retry_later(g);
 }
@@ -386,7 +386,7 @@ static void on_lost(void *arg, struct bus_conn *conn, const struct err *why) {
   }
   g->reporting = NULL;
   if (!master_links_connected(g->masters, 0)) {
-    log_warn("no master", "error", why->msg);
+    log_warn("no master is reachable", "error", why->msg);
     set_live(g, false);
   }
 }
@@ -501,7 +501,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case NODE__CALL__BODY_CLEAN_UP:
     if (said->clean_up->n_volumes)
-      reply_error(&call, ERR_UNSUPPORTED, "volumes are removed by their records: update the masters");
+      reply_error(&call, ERR_UNSUPPORTED, "this volume removal request is no longer supported: update the masters");
     else
       cleaner_run(g->a->cleaner, said->clean_up, call);
     break;
@@ -515,7 +515,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     reply_done(&call);
     break;
   default:
-    err_set(&err, ERR_UNSUPPORTED, "not a call for an agent");
+    err_set(&err, ERR_UNSUPPORTED, "the agent does not support this call");
     bus_fail(call, &err);
     break;
   }

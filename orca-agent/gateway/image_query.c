@@ -83,7 +83,7 @@ static void on_manifest(void *arg, const struct docker_reply *reply) {
     json_each(platform, json_object_get(reply->json, "Platforms"))
         add_architecture(found, json_text(platform, "os"), json_text(platform, "architecture"));
   } else {
-    found->error = xstrndup(*reply->message ? reply->message : "no answer", 200);
+    found->error = xstrndup(*reply->message ? reply->message : "no response", 200);
     pb_make_utf8(found->error);
   }
   ask_next(q);

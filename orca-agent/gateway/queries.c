@@ -32,7 +32,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   Node__Reply *reply = (Node__Reply *)pb_unpack(&node__reply__descriptor, body, len, &err);
   bool fits = reply && reply->body_case == q->expected && (q->expected != NODE__REPLY__BODY_FILE || reply->file->has_content);
   if (reply && !fits)
-    err_set(&err, ERR_INVALID, "the master's answer does not hold what was asked for");
+    err_set(&err, ERR_INVALID, "the master's response is missing the requested data");
   q->deliver(q, fits ? reply : NULL, fits ? NULL : &err);
   pb_free(reply);
   free(q);
@@ -108,7 +108,7 @@ int agent_get_target_login(struct agent *a, const char *url, agent_login_fn *don
 static void deliver_needed(const struct query *q, Node__Reply *reply, const struct err *why) {
   struct err err = {0};
   if (why)
-    err_set(&err, why->code, "no master says which images are needed: %.300s", why->msg);
+    err_set(&err, why->code, "failed to get the list of required images from a master: %.300s", why->msg);
   q->needed(q->arg, reply ? reply->needed : NULL, &err);
 }
 

@@ -67,9 +67,9 @@ static void finish(struct cleaning *run, const struct err *why) {
   struct cleaner *c = run->cleaner;
   struct err err;
   if (!c->a->closing && gc_record_save(&c->record, &err) < 0)
-    log_warn("the record of used images was not written", "error", err.msg);
+    log_warn("failed to save image usage records", "error", err.msg);
   if (why && !run->call)
-    log_warn("unused images were not removed", "error", why->msg);
+    log_warn("failed to remove unused images", "error", why->msg);
   if (run->call && why)
     bus_fail(run->call, why);
   else if (run->call)
@@ -101,7 +101,10 @@ static void add_item(struct cleaning *run, const char *kind, const char *name, u
     pb_make_utf8(item->error);
   PB_SET(item, bytes, bytes);
   c->items[c->n_items++] = item;
-  log_info(run->dry_run ? "unused, and would be removed" : error ? "unused, but not removed" : "removed", "kind", kind, "name", name, "error", error);
+  log_info(run->dry_run ? "would remove an unused resource"
+           : error      ? "failed to remove an unused resource"
+                        : "removed",
+           "kind", kind, "name", name, "error", error);
 }
 
 /* ---- removing, one after the other ---- */
@@ -128,7 +131,7 @@ static void end_item(struct cleaning *run, const char *error) {
 static void on_removed(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
   if (run->cleaner->a->closing)
-    fail(run, ERR_CANCELLED, "the agent ends");
+    fail(run, ERR_CANCELLED, "the agent is shutting down");
   else
     end_item(run, reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND ? NULL : reply->message);
 }
@@ -142,7 +145,7 @@ static void remove_name(struct cleaning *run);
 static void on_name_removed(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
   if (run->cleaner->a->closing)
-    fail(run, ERR_CANCELLED, "the agent ends");
+    fail(run, ERR_CANCELLED, "the agent is shutting down");
   else if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     end_item(run, reply->message);
   else
@@ -155,7 +158,7 @@ static void on_name_inspected(void *arg, const struct docker_reply *reply) {
   const struct gc_item *item = &run->usage.items[run->at];
   const char *id = json_text_or_null(reply->json, "Id"), *name = disk_usage_image_name(&run->usage, item->id, run->name++);
   if (run->cleaner->a->closing)
-    fail(run, ERR_CANCELLED, "the agent ends");
+    fail(run, ERR_CANCELLED, "the agent is shutting down");
   else if (!id || strcmp(id, item->id) != 0)
     remove_name(run);
   else
@@ -172,7 +175,7 @@ static void remove_name(struct cleaning *run) {
     return;
   }
   if (strlen(name) >= AGENT_IMAGE_MAX || image_ref_parse(name, &ref) < 0) {
-    end_item(run, "it has a name that is not one of an image");
+    end_item(run, "invalid image name");
     return;
   }
   docker_ask(run->cleaner->a->docker, on_name_inspected, run, REMOVE_TIMEOUT, NULL, "GET", "/images/%s/json", name);
@@ -255,7 +258,7 @@ static void on_needed(void *arg, const Node__Needed *needed, const struct err *e
   struct cleaning *run = arg;
   int64_t now_ms = loop_wall(run->cleaner->a->loop) / NS_PER_MS;
   if (!needed || run->cleaner->a->closing) {
-    fail(run, ERR_UNAVAILABLE, err ? err->msg : "the agent ends");
+    fail(run, ERR_UNAVAILABLE, err ? err->msg : "the agent is shutting down");
     return;
   }
   mark(run, needed, now_ms);
@@ -291,9 +294,9 @@ static const Model__GcPolicy *policy_of(const struct agent *a) {
 
 static int start(struct cleaner *c, bool dry_run, struct err *err) {
   if (c->run)
-    return err_set(err, ERR_BUSY, "a cleanup of this node is under way already: try again later");
+    return err_set(err, ERR_BUSY, "a cleanup is already in progress on this node: try again later");
   if (c->a->core.docker != AGENT_DOCKER_UP)
-    return err_set(err, ERR_UNAVAILABLE, "Docker does not answer");
+    return err_set(err, ERR_UNAVAILABLE, "Docker is not responding");
   struct cleaning *run = xcalloc(1, sizeof *run);
   *run = (struct cleaning){.cleaner = c, .dry_run = dry_run, .rules = gc_rules_for(policy_of(c->a), PB_GET(&c->a->node, disk_percent, 0))};
   node__cleaned__init(&run->cleaned);
@@ -343,13 +346,13 @@ void cleaner_note(struct cleaner *c, const json_t *containers) {
   struct err err;
   json_each(container, containers) note_image(c, container, now_ms);
   if (!c->run && gc_record_save(&c->record, &err) < 0)
-    log_warn("the record of used images was not written", "error", err.msg);
+    log_warn("failed to save image usage records", "error", err.msg);
   if (c->run || !c->a->core.have_desired || !is_due(c, now_ms))
     return;
   c->last_ms = now_ms;
   const Model__GcPolicy *policy = policy_of(c->a);
   if (start(c, policy && PB_GET(policy, dry_run, false), &err) < 0)
-    log_warn("unused images were not removed", "error", err.msg);
+    log_warn("failed to remove unused images", "error", err.msg);
 }
 
 void cleaner_adopt_image(struct cleaner *c, const char *id) {

@@ -209,7 +209,7 @@ int disk_usage_read(struct disk_usage *ret, json_t *answer, const struct agent_c
                     struct err *err) {
   *ret = (struct disk_usage){.images = listed(answer, "Images"), .volumes = listed(answer, "Volumes"), .containers = listed(answer, "Containers")};
   if (!json_is_array(json_object_get(answer, "Images")))
-    return err_set(err, ERR_CONFLICT, "Docker's answer about its disk usage lists no images");
+    return err_set(err, ERR_CONFLICT, "Docker's disk usage response has no image list");
   ret->items = xcalloc(ret->images + ret->volumes + ret->containers + 1, sizeof *ret->items);
   ret->answer = json_incref(answer);
   for (size_t i = 0; i < record->count; i++)

@@ -68,7 +68,7 @@ static void on_changed(void *arg, uint64_t member, bool failed) {
   const struct peer *p = find_peer(g, member);
   if (!p)
     return;
-  log_info(failed ? "an agent does not answer" : "an agent answers again", "node", p->name);
+  log_info(failed ? "an agent is not responding" : "an agent is responding again", "node", p->name);
   if (failed)
     g->failed(g->arg, p->name);
 }
@@ -93,8 +93,8 @@ static void take_datagram(struct gossip *g, const uint8_t *data, size_t len, str
     return;
   char address[INET_ADDRSTRLEN];
   g->log_after = now + LOG_EVERY;
-  log_warn("refused a gossip packet that its node has not sealed", "node", p->name, "from", inet_ntop(AF_INET, &from, address, sizeof address),
-           "total", log_u64(g->refused));
+  log_warn("rejected an unauthenticated gossip packet", "node", p->name, "from", inet_ntop(AF_INET, &from, address, sizeof address), "total",
+           log_u64(g->refused));
 }
 
 /* Reads before it looks at the time: answers may have arrived while this process was busy. */
@@ -124,7 +124,7 @@ static int open_port(struct gossip *g, struct err *err) {
   if (g->io.active)
     return 0;
   if (inet_pton(AF_INET, node_listen_address(config), &own.sin_addr) != 1)
-    return err_set(err, ERR_UNSUPPORTED, "%s is no IPv4 address", config->address);
+    return err_set(err, ERR_UNSUPPORTED, "%s is not an IPv4 address", config->address);
   int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd >= 0 && bind(fd, (const struct sockaddr *)&own, sizeof own) == 0 && loop_io_add(g->d->loop, &g->io, fd, EPOLLIN, err) == 0)
     return 0;
@@ -173,7 +173,7 @@ void gossip_follow(struct gossip *g, const Node__GossipGroup *group) {
   if (!group->n_members && !g->count)
     return;
   if (crypto_random(&seed, sizeof seed, &err) < 0 || bus_key_load(g->d->config.key_dir, g->d->name, &own, &err) < 0) {
-    log_warn("no gossip with other agents: failures of nodes are noticed later", "error", err.msg);
+    log_warn("gossip is unavailable: node failures take longer to detect", "error", err.msg);
     return;
   }
   if (!g->swim.self)
@@ -182,7 +182,7 @@ void gossip_follow(struct gossip *g, const Node__GossipGroup *group) {
   crypto_wipe(&own, sizeof own);
   g->group_since = loop_now(g->d->loop);
   if (open_port(g, &err) < 0)
-    log_warn("no gossip with other agents until the port can be opened", "error", err.msg);
+    log_warn("gossip is unavailable until its port can be opened", "error", err.msg);
   loop_timer_in(g->d->loop, &g->timer, 0);
 }
 

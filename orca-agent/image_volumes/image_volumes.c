@@ -66,7 +66,7 @@ static void save(struct image_volumes *all) {
   struct err err;
   all->unsaved = ledger_save(all->ledger, all->path, &err) < 0;
   if (all->unsaved)
-    log_warn("the list of image volumes was not saved", "error", err.msg);
+    log_warn("failed to save the image volume list", "error", err.msg);
 }
 
 static void changed(struct image_volumes *all) {
@@ -153,7 +153,7 @@ static void on_scanned(void *arg, const char *answer) {
   if (strlen(answer) == json_array_size(scanned) && strspn(answer, "01") == strlen(answer)) {
     apply_scan(all, scanned, answer);
   } else if (!all->watching || !all->outdated) {
-    log_warn("image volumes were not scanned", "error", answer);
+    log_warn("failed to scan image volumes", "error", answer);
     all->next_scan = loop_now(all->a->loop) + RETRY;
   }
 
@@ -231,7 +231,7 @@ static void on_deleted(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND)
     image_volumes_forget(deletion->all, deletion->name);
   else if (reply->code != ERR_CANCELLED)
-    log_warn("an expired image volume was not removed", "volume", deletion->name, "error", reply->message);
+    log_warn("failed to remove an expired image volume", "volume", deletion->name, "error", reply->message);
 }
 
 static bool is_still_unadopted(void *arg) {
@@ -406,7 +406,7 @@ struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(st
   struct err err;
   all->ledger = ledger_load(all->path, &err);
   if (!all->ledger) {
-    log_warn("the list of image volumes is unreadable, and is rebuilt", "error", err.msg);
+    log_warn("the image volume list is unreadable; rebuilding it", "error", err.msg);
     all->ledger = pb_new(&model__image_volumes__descriptor);
   }
   return all;

@@ -49,7 +49,7 @@ void image_archive_fini(struct image_archive *archive) {
 }
 
 static int refuse(struct err *err, const char *what) {
-  return err_set(err, ERR_DENIED, "the archive from another node is not that of one image without names: %s", what);
+  return err_set(err, ERR_DENIED, "the archive from another node is not a single untagged image: %s", what);
 }
 
 static bool matches(const char *text, const char *pattern) {
@@ -148,7 +148,7 @@ static int end_entry(struct image_archive *a, struct err *err) {
   buf_free(&a->text);
   a->text = BUF_INIT(TEXT_MAX);
   a->entry = ARCHIVE_OPAQUE;
-  return ok ? 0 : refuse(err, "it has names, further images or unknown fields");
+  return ok ? 0 : refuse(err, "it has tags, additional images or unknown fields");
 }
 
 /* ---- headers ---- */
@@ -218,7 +218,7 @@ int image_archive_check(struct image_archive *a, const uint8_t *data, size_t len
 }
 
 int image_archive_check_end(const struct image_archive *a, struct err *err) {
-  return a->ended ? 0 : refuse(err, "its end is missing");
+  return a->ended ? 0 : refuse(err, "it is truncated");
 }
 
 bool image_archive_has(const struct image_archive *a, const char *wanted, const char *loaded) {

@@ -168,7 +168,7 @@ static void on_fetch_failed(void *arg, const struct err *why) {
 }
 
 static void on_stalled(void *arg) {
-  skip_image(arg, "its transfer made no progress for 10 minutes");
+  skip_image(arg, "the transfer made no progress for 10 minutes");
 }
 
 static void fetch_next(struct image_backup *backup) {
@@ -222,7 +222,7 @@ static void on_hashed(void *arg, const struct child_result *result) {
     return;
   }
 
-  log_warn("deleting a damaged part of a cached image", "path", path);
+  log_warn("deleting a corrupt part of a cached image", "path", path);
   run_tool(backup, (const char *const[]){"rm", "-f", "--", path, NULL}, on_damaged_part_deleted);
 }
 
@@ -286,7 +286,7 @@ static void evict(struct image_backup *backup) {
 static void on_trimmed(void *arg, const struct child_result *result) {
   (void)arg;
   if (result->status)
-    log_warn("unused images were not deleted from the image cache", "error", result->late ? "rm timed out" : result->output);
+    log_warn("failed to delete unused images from the image cache", "error", result->late ? "rm timed out" : result->output);
 }
 
 void image_backup_trim(struct image_backup *backup, const Node__BackupImages *keep) {
@@ -295,14 +295,14 @@ void image_backup_trim(struct image_backup *backup, const Node__BackupImages *ke
     return;
 
   if (delete_unused(backup, keep, on_trimmed, &err) < 0 && err.sys_errno != ENOENT) /* most masters have no cache */
-    log_warn("unused images were not deleted from the image cache", "error", err.msg);
+    log_warn("failed to delete unused images from the image cache", "error", err.msg);
 }
 
 static int check_task(const struct image_backup *backup, const Node__BackupTask *task, struct err *err) {
   if (backup->task)
-    return err_set(err, ERR_BUSY, "it is collecting images for another backup");
+    return err_set(err, ERR_BUSY, "the node is collecting images for another backup");
   if (!task->cluster || !task->label)
-    return err_set(err, ERR_INVALID, "only a backup of the cluster contains images");
+    return err_set(err, ERR_INVALID, "only cluster backups contain images");
 
   for (size_t i = 0; i < task->images->n_ids; i++)
     if (!image_ref_is_id(task->images->ids[i]))
@@ -397,7 +397,7 @@ void image_backup_close(struct image_backup *backup) {
   if (!backup)
     return;
 
-  reply_error(&backup->call, ERR_UNAVAILABLE, "its agent was stopped");
+  reply_error(&backup->call, ERR_UNAVAILABLE, "the agent was stopped");
   reset(backup);
   free(backup->directory);
   free(backup);

@@ -57,7 +57,7 @@ static void end(struct image_fetch *f, enum err_code code, const char *why) {
 }
 
 static void on_stalled(void *arg) {
-  end(arg, ERR_TIMEOUT, "its transfer from another node made no progress for 20 minutes");
+  end(arg, ERR_TIMEOUT, "the transfer from another node made no progress for 20 minutes");
 }
 
 /* ---- Docker, which loads it ---- */
@@ -83,13 +83,13 @@ static void on_loaded(void *arg, const struct docker_reply *reply) {
   struct image_fetch *f = arg;
   struct err err;
   f->load = NULL;
-  log_info("an image was taken from another node", "bytes", log_u64(f->bytes), "error", f->error[0] ? f->error : NULL);
+  log_info("copied an image from another node", "bytes", log_u64(f->bytes), "error", f->error[0] ? f->error : NULL);
   if (reply->code != ERR_NONE)
     end(f, reply->code, reply->message);
   else if (f->error[0])
     end(f, ERR_INTERNAL, f->error);
   else if (!image_ref_is_id(f->loaded) || !image_archive_has(&f->archive, f->id, f->loaded))
-    end(f, ERR_DENIED, "another node has sent a different image");
+    end(f, ERR_DENIED, "another node sent a different image");
   else if (image_copies_add(files_dir(f->a->files), f->id, f->loaded, &err) < 0)
     end(f, err.code, err.msg);
   else
@@ -114,18 +114,18 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   if (out)
     rc = image_archive_check(&f->archive, out->out.data, out->out.len, &err);
   else if (item)
-    err_set(&err, ERR_INVALID, "the master sent something else than a part of the image");
+    err_set(&err, ERR_INVALID, "the master sent an unexpected message during the image transfer");
   if (rc == 0 && out->out.len && f->load) {
     f->bytes += out->out.len;
     if (docker_upload(f->load, out->out.data, out->out.len) < 0)
-      rc = err_set(&err, ERR_MEMORY, "no memory for an image");
+      rc = err_set(&err, ERR_MEMORY, "out of memory for an image");
     else
       bus_call_hold(f->stream); /* until Docker has it */
   }
   if (rc == 0 && out->has_exit_code)
     rc = image_archive_check_end(&f->archive, &err);
   if (rc == 0 && out->has_exit_code && f->load && docker_upload(f->load, NULL, 0) < 0)
-    rc = err_set(&err, ERR_MEMORY, "no memory for an image");
+    rc = err_set(&err, ERR_MEMORY, "out of memory for an image");
   pb_free(item);
   if (rc < 0)
     end(f, err.code, err.msg);
@@ -141,7 +141,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
   struct image_fetch *f = arg;
   char text[400];
   f->stream = NULL;
-  snprintf(text, sizeof text, "it was not taken from another node: %.300s", why->msg);
+  snprintf(text, sizeof text, "failed to copy the image from another node: %.300s", why->msg);
   end(f, why->code, text);
 }
 

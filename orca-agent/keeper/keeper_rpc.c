@@ -306,9 +306,9 @@ static void exec(struct keeper_link *k, struct bus_conn *conn, struct bus_call *
   if (!i || strcmp(i->c.id, m->container_id) != 0 || strncmp(i->id, PB_STR(m->instance), strlen(i->id)) != 0)
     err_set(&err, ERR_NOT_FOUND, "no such container");
   else if (!m->n_argv || m->n_argv > MAX_ARGS)
-    err_set(&err, ERR_INVALID, "an exec needs a command");
+    err_set(&err, ERR_INVALID, "exec requires a command");
   else if (!is_probe(i, m, &of_spec)) {
-    err_set(&err, ERR_DENIED, "not the command of a probe of %s", i->id);
+    err_set(&err, ERR_DENIED, "the command does not match any probe of %s", i->id);
     bus_conn_refused(conn, err.msg);
   } else {
     exec_run(k->a, call, m, of_spec);
@@ -351,7 +351,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     break;
   case KEEPER__CALL__BODY__NOT_SET:
   case _KEEPER__CALL__BODY__CASE_IS_INT_SIZE:
-    err_set(&err, ERR_UNSUPPORTED, "not a call this agent knows");
+    err_set(&err, ERR_UNSUPPORTED, "the agent does not support this call");
     bus_fail(call, &err);
     break;
   }

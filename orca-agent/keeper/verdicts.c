@@ -200,7 +200,7 @@ static void save(struct verdicts *v) {
   bool same = text.len == v->written.len && (!text.len || memcmp(text.data, v->written.data, text.len) == 0);
   if (!same && !buf_failed(&text)) {
     if (write_whole(v, &text) < 0)
-      log_warn("verdicts not written", "file", v->path, "error", strerror(errno));
+      log_warn("failed to save probe results", "file", v->path, "error", strerror(errno));
     buf_free(&v->written);
     v->written = text;
     return;

@@ -56,7 +56,7 @@ static bool read_head(struct docker_logs *d, size_t got) {
   char *head = (char *)d->buf, *end = memmem(head, d->head_len, "\r\n\r\n", 4);
   if (!end) {
     if (d->head_len >= HEAD_MAX)
-      fail(d, ERR_INVALID, "the head of the answer is too long");
+      fail(d, ERR_INVALID, "the response headers are too large");
     return false;
   }
   size_t len = (size_t)(end - head) + 4;
@@ -65,12 +65,12 @@ static bool read_head(struct docker_logs *d, size_t got) {
   long status = is_http ? strtol(head + 9, NULL, 10) : 0;
   if (status != 200) {
     char text[64];
-    snprintf(text, sizeof text, is_http ? "status %ld" : "what answers is not Docker", status);
+    snprintf(text, sizeof text, is_http ? "status %ld" : "the socket is not a Docker socket", status);
     fail(d, is_http ? code_of(status) : ERR_INVALID, text);
     return false;
   }
   if (!strcasestr(head, "\r\nTransfer-Encoding: chunked\r\n")) {
-    fail(d, ERR_INVALID, "the answer is not in chunks");
+    fail(d, ERR_INVALID, "the response is not chunked");
     return false;
   }
   size_t rest = d->head_len - len;
@@ -94,7 +94,7 @@ static void hand_on(struct docker_logs *d) {
     d->why.code = ERR_NONE;
     finish(d);
   } else if (complete) {
-    fail(d, ERR_INVALID, "it ends inside of a message");
+    fail(d, ERR_INVALID, "the last message is truncated");
   } else if (!d->io.active && loop_io_add(d->loop, &d->io, d->io.fd, EPOLLIN, &d->why) < 0) {
     finish(d);
   }
@@ -177,7 +177,7 @@ static void on_timer(void *arg) {
   } else if (d->have_head) {
     hand_on(d);
   } else if (d->io.fd >= 0) {
-    fail(d, ERR_TIMEOUT, "Docker does not answer");
+    fail(d, ERR_TIMEOUT, "Docker is not responding");
   } else if (begin(d, &d->why) < 0) {
     finish(d);
   }

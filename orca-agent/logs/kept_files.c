@@ -36,7 +36,7 @@ static bool read_entry(DIR *dir, const char *name, struct kept_file *f) {
 
 static void delete_entry(DIR *dir, const char *name) {
   if (unlinkat(dirfd(dir), name, 0) < 0 && errno != ENOENT)
-    log_warn("a kept log can't be deleted", "file", name, "error", strerror(errno));
+    log_warn("failed to delete a retained log", "file", name, "error", strerror(errno));
 }
 
 static int by_time(const void *a, const void *b) {

@@ -81,7 +81,7 @@ static void on_end(void *arg, const struct err *why) {
   if (why)
     log_debug("the log of a container that is removed was not read to its end", "container", s->file.container, "error", why->msg);
   if (s->count && write_file(s, &err) < 0)
-    log_warn("the log of a container that is removed is not kept", "container", s->file.container, "error", err.msg);
+    log_warn("failed to retain the log of a removed container", "container", s->file.container, "error", err.msg);
   if (s->count && k->prune.at > loop_now(k->a->loop) + PRUNE_SOON)
     loop_timer_in(k->a->loop, &k->prune, PRUNE_SOON);
   for (size_t i = s->first; i < s->count; i++)
@@ -137,7 +137,7 @@ static void open_next(struct reading *r) {
   pb_free(r->open);
   r->open = file_read(path, FILE_NO_LINK, &packed, &err) < 0 ? NULL : (void *)pb_unpack(&node__log_chunk__descriptor, packed.data, packed.len, &err);
   if (!r->open)
-    log_warn("a kept log can't be read", "file", path, "error", err.msg);
+    log_warn("failed to read a retained log", "file", path, "error", err.msg);
   r->at = r->open && r->open->n_lines > r->tail ? r->open->n_lines - r->tail : 0;
   while (r->open && r->at < r->open->n_lines && r->open->lines[r->at]->ns < r->since_ns)
     r->at++;
@@ -177,7 +177,7 @@ void kept_logs_read(struct kept_logs *k, struct bus_call *call, const Node__Read
   static const struct bus_answer_ops ops = {.cancelled = reading_free, .ready = send_lines};
   size_t count;
   if (k->readers == READERS_MAX) {
-    reply_error(&call, ERR_BUSY, "%u kept logs are read on this node at once already", READERS_MAX);
+    reply_error(&call, ERR_BUSY, "this node has reached the limit of %u retained log streams", READERS_MAX);
     return;
   }
   struct reading *r = xmalloc(sizeof *r);

@@ -96,7 +96,7 @@ ssize_t log_file_read(struct log_file *f, void *to, size_t size, size_t rest, st
     if (n < 0 || fstat(f->fd, &st) < 0)
       return err_errno(err, errno, "%s", f->path);
     if (st.st_size < f->at)
-      return err_set(err, ERR_NOT_FOUND, "%s was emptied", f->path);
+      return err_set(err, ERR_NOT_FOUND, "%s was truncated", f->path);
     if (!rotated) {
       if (is_at(f, 0, &st) || !exists(f, 0))
         return 0;

@@ -85,7 +85,7 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
 static void on_started(void *arg, const char *id, const char *error) {
   struct log_files *f = arg;
   if (*error && !f->a->closing)
-    log_warn("log files are not rotated", "error", error);
+    log_warn("failed to rotate log files", "error", error);
   if (*error || f->a->closing)
     wait_for(f, EVERY);
   else

@@ -57,7 +57,7 @@ static bool chunk_byte(struct log_lines *l, uint8_t c) {
     if (c == '\n')
       break;
     if (c != '\r' && c != ';' && c != ' ')
-      return bad(l, "a chunk's size is no number");
+      return bad(l, "invalid chunk size");
     l->state = LOG_CHUNK_EXTENSION;
     l->trailer = 0;
     return true;
@@ -70,7 +70,7 @@ static bool chunk_byte(struct log_lines *l, uint8_t c) {
     if (c == '\r')
       return true;
     if (c != '\n')
-      return bad(l, "a chunk is longer than it said");
+      return bad(l, "a chunk exceeds its declared size");
     l->state = LOG_CHUNK_SIZE;
     l->left = 0;
     l->digits = 0;
@@ -83,10 +83,10 @@ static bool chunk_byte(struct log_lines *l, uint8_t c) {
     } else if (c != '\r') {
       l->digits++;
     }
-    return ++l->trailer < TRAILER_MAX || bad(l, "its trailer is too long");
+    return ++l->trailer < TRAILER_MAX || bad(l, "the trailer is too long");
   case LOG_CHUNK_OVER:
   case LOG_CHUNK_DATA:
-    return bad(l, "there is more behind its end");
+    return bad(l, "unexpected data after the last chunk");
   }
   l->state = l->left ? LOG_CHUNK_DATA : LOG_CHUNK_TRAILER;
   l->digits = l->trailer = 0;
@@ -184,7 +184,7 @@ static void drop_carriage_return(struct log_line *line) {
 static int next_of_terminal(struct log_lines *l, const uint8_t *head, size_t have, struct log_line *ret) {
   bool over = l->state == LOG_CHUNK_OVER;
   if (!(ret->text = after_time(l, head, have, &ret->ns)))
-    return have < TIME_MAX && !over ? 0 : bad(l, "a message has no time") - 1;
+    return have < TIME_MAX && !over ? 0 : bad(l, "a message has no timestamp") - 1;
   size_t rest = have - (size_t)(ret->text - head), seen = rest < LOG_PIECE ? rest : LOG_PIECE;
   const uint8_t *end = memchr(ret->text, '\n', seen);
   size_t len = end ? (size_t)(end - ret->text) : seen;
@@ -205,7 +205,7 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
   if (l->records) {
     int size = log_record_parse(head, have, ret);
     if (size < 0)
-      return bad(l, "a file has no records that this orca knows") - 1;
+      return bad(l, "unsupported log file format") - 1;
     l->at += (size_t)size;
     if (size)
       drop_carriage_return(ret);
@@ -219,7 +219,7 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
     return 0;
   uint32_t len = (uint32_t)head[4] << 24 | (uint32_t)head[5] << 16 | (uint32_t)head[6] << 8 | head[7];
   if (head[0] < 1 || head[0] > 3 || head[1] || head[2] || head[3])
-    return bad(l, "these are no frames") - 1;
+    return bad(l, "invalid frame header") - 1;
   if (len > MESSAGE_MAX)
     return bad(l, "a message is too long") - 1;
   if (have - FRAME < len)
@@ -231,7 +231,7 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
     return -1;
   }
   if (!(ret->text = after_time(l, text, len, &ret->ns)))
-    return bad(l, "a message has no time") - 1;
+    return bad(l, "a message has no timestamp") - 1;
   ret->err = head[0] == 2;
   ret->len = len - (size_t)(ret->text - text);
   bool has_end = ret->len && ret->text[ret->len - 1] == '\n';

@@ -230,7 +230,7 @@ static int push_some(struct log_stream *s) {
     n++;
   }
   if (rc < 0 && s->file.fd >= 0) {
-    log_warn("a log is read through Docker's API, which is slow", "instance", s->instance, "reason", from->fault);
+    log_warn("falling back to the slower Docker API to read a log", "instance", s->instance, "reason", from->fault);
     *s = before;
     stop_reading(s);
     leave_file(s);
@@ -494,7 +494,7 @@ static void on_cancelled(void *arg) {
 
 static struct log_stream *stream_new(struct log_streams *all, const char *instance, const Node__ReadLogs *what, struct err *err) {
   if (what->has_after_ns && (what->after_ns <= 0 || !PB_GET(what, after_count, 0))) {
-    err_set(err, ERR_INVALID, "no place in a log");
+    err_set(err, ERR_INVALID, "invalid log position");
     return NULL;
   }
   struct log_stream *s = xcalloc(1, sizeof *s);
@@ -527,11 +527,11 @@ void log_streams_read(struct log_streams *all, struct bus_call *call, const Node
   struct log_stream *s = NULL;
   snprintf(instance, sizeof instance, "%.190s%s%.64s", PB_STR(what->instance), *sidecar ? "/" : "", sidecar);
   if (*sidecar && !agent_core_find(&all->a->core, instance) && agent_core_find(&all->a->core, PB_STR(what->instance)))
-    err_set(&err, ERR_NOT_FOUND, "there is no container %.64s", sidecar);
+    err_set(&err, ERR_NOT_FOUND, "container %.64s not found", sidecar);
   else if (!agent_core_find(&all->a->core, instance))
-    err_set(&err, ERR_NOT_FOUND, "no such instance here");
+    err_set(&err, ERR_NOT_FOUND, "no such instance on this node");
   else if (all->count >= LOG_STREAMS_MAX)
-    err_set(&err, ERR_BUSY, "%u logs are read on this node at once already", LOG_STREAMS_MAX);
+    err_set(&err, ERR_BUSY, "this node has reached the limit of %u log streams", LOG_STREAMS_MAX);
   else
     s = stream_new(all, instance, what, &err);
   if (!s) {
@@ -647,7 +647,7 @@ void log_streams_close(struct log_streams *all) {
     return;
   release(all, true, NULL);
   struct err err;
-  err_set(&err, ERR_UNAVAILABLE, "the agent is ending");
+  err_set(&err, ERR_UNAVAILABLE, "the agent is shutting down");
   while (all->streams)
     end_stream(all->streams, &err);
   free(all);

@@ -55,7 +55,7 @@ static int rotate(const char *path, int file, const struct stat *st, unsigned ke
 
 int rotate_files(const char *pattern, uint64_t max_size, unsigned keep, struct err *err) {
   glob_t found = {0};
-  int rc = glob(pattern, GLOB_NOSORT, NULL, &found) == GLOB_NOSPACE ? err_set(err, ERR_MEMORY, "no memory for %s", pattern) : 0;
+  int rc = glob(pattern, GLOB_NOSORT, NULL, &found) == GLOB_NOSPACE ? err_set(err, ERR_MEMORY, "out of memory for %s", pattern) : 0;
   for (size_t i = 0; i < found.gl_pathc && rc == 0; i++) {
     const char *path = found.gl_pathv[i];
     struct stat st;

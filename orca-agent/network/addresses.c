@@ -115,7 +115,7 @@ static void on_hook_end(void *arg, const struct child_result *result) {
   const struct hook *hook = arg;
   struct addresses *all = hook->all;
   bool failed = result->late || result->status;
-  const char *why = result->late ? "it did not end within 30 seconds" : result->len ? result->output : "it failed";
+  const char *why = result->late ? "timed out after 30 seconds" : result->len ? result->output : "the command failed";
   if (failed)
     report(all, "address.hook_failed", "error", "%s %s %s: %.*s", HOOK, hook->takes ? "take" : "release", hook->ip, (int)strcspn(why, "\n"), why);
   for (size_t i = 0; failed && hook->takes && i < all->count; i++) {
@@ -168,7 +168,7 @@ static int ask_neighbours(const struct shared *s, struct err *err) {
   struct kernel_state has = {0};
   int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   bool ready = fd >= 0 && bind(fd, (const struct sockaddr *)&own, sizeof own) == 0 && rtnetlink_read(s->all->rtnetlink, &has, err) == 0;
-  int rc = ready ? 0 : err_errno(err, errno, "a socket");
+  int rc = ready ? 0 : err_errno(err, errno, "creating a socket");
   for (size_t i = 0; ready && i < s->all->other_count; i++)
     rc |= ask_neighbour(s, fd, s->all->others[i], err);
   for (size_t i = 0; ready && i < has.entry_count; i++)
@@ -186,7 +186,7 @@ static void announce(struct shared *s) {
     return;
   s->announce--;
   if (ask_neighbours(s, &err) < 0 && !s->announce)
-    log_warn("a shared address was not announced: neighbours find it when they ask again", "ip", s->ip, "error", err.msg);
+    log_warn("failed to announce a floating IP: neighbors will find it when their caches expire", "ip", s->ip, "error", err.msg);
 }
 
 static struct kernel_entry entry_of(const struct shared *s) {
@@ -201,7 +201,7 @@ static int add_address(struct shared *s, struct err *err) {
     device_of(s->address, device);
   s->link = device[0] ? (int)if_nametoindex(device) : 0;
   if (!s->link)
-    return err_set(err, ERR_NOT_FOUND, "no network device of this node has a network with %s: set `device`", s->ip);
+    return err_set(err, ERR_NOT_FOUND, "no network interface on this node is in the subnet of %s: set `device`", s->ip);
   if (!s->all->rtnetlink && !(s->all->rtnetlink = rtnetlink_open(err)))
     return -1;
   struct kernel_entry entry = entry_of(s);
@@ -211,7 +211,7 @@ static int add_address(struct shared *s, struct err *err) {
 static void take(struct shared *s) {
   struct err err;
   if (!s->by_hook && add_address(s, &err) < 0) {
-    report(s->all, "address.failed", "error", "%s can't be taken: %.300s", s->ip, err.msg);
+    report(s->all, "address.failed", "error", "failed to acquire floating IP %s: %.300s", s->ip, err.msg);
     s->unable_until = loop_now(s->all->a->loop) + AGAIN;
     return;
   }
@@ -220,19 +220,19 @@ static void take(struct shared *s) {
   announce(s);
   run_hook(s, true);
   update_status(s->all);
-  report(s->all, "address.taken", "info", "this node has %s now", s->ip);
+  report(s->all, "address.taken", "info", "acquired floating IP %s", s->ip);
 }
 
 static void release(struct shared *s) {
   struct err err;
   struct kernel_entry entry = entry_of(s);
   if (s->link && (s->all->rtnetlink || (s->all->rtnetlink = rtnetlink_open(&err))) && rtnetlink_remove(s->all->rtnetlink, &entry, &err) < 0)
-    report(s->all, "address.failed", "error", "%s can't be given back: %.300s", s->ip, err.msg);
+    report(s->all, "address.failed", "error", "failed to release floating IP %s: %.300s", s->ip, err.msg);
   s->election.holds = false;
   s->link = 0;
   run_hook(s, false);
   update_status(s->all);
-  report(s->all, "address.released", "info", "this node has %s no longer", s->ip);
+  report(s->all, "address.released", "info", "released floating IP %s", s->ip);
 }
 
 /* An earlier process may have taken it. */
@@ -352,7 +352,7 @@ static void check_proxy(struct addresses *all) {
   all->proxy_answers =
       inet_pton(AF_INET, config->address, &own) == 1 && proxy_check_run(&all->proxy, ntohl(own.s_addr), port, loop_now(all->a->loop));
   if (before && !all->proxy_answers)
-    report(all, "address.proxy_silent", "warning", "the proxy takes no connections on port %u: shared addresses go to other nodes", port);
+    report(all, "address.proxy_silent", "warning", "the proxy is not accepting connections on port %u: moving floating IPs to other nodes", port);
 }
 
 static void on_time(void *arg) {
@@ -464,7 +464,7 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   all->count = count;
   update_status(all);
   if (count && gossip_share_port(all->a->gossip, on_message, all, &err) < 0)
-    log_error("shared addresses don't move: this node can't speak with the others", "error", err.msg);
+    log_error("floating IP failover is unavailable: this node cannot communicate with the others", "error", err.msg);
   if (!count) {
     loop_timer_cancel(all->a->loop, &all->beat);
     proxy_check_stop(&all->proxy);
@@ -478,7 +478,7 @@ int addresses_step_back(struct addresses *all, const char *ip, int64_t ns, struc
       all->list[i]->unable_until = loop_now(all->a->loop) + ns;
       return 0;
     }
-  return err_set(err, ERR_NOT_FOUND, "this node does not have %.40s", ip);
+  return err_set(err, ERR_NOT_FOUND, "this node does not hold %.40s", ip);
 }
 
 /* ---- life ---- */

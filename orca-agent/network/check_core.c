@@ -64,9 +64,9 @@ static void check_names(const struct round *r) {
     r->actions->send(r->actions->arg, packet, check_packet_query(check_address(facts->subnet, facts->node), proxy, (uint16_t)r->core->round, packet));
   overlay_print_address(proxy, own);
   overlay_print(overlay_node_slice(facts->subnet, facts->node), slice);
-  snprintf(text, sizeof text, "its containers can't resolve names: the proxy does not answer DNS queries at %s", own);
+  snprintf(text, sizeof text, "containers cannot resolve names: the proxy is not responding to DNS queries at %s", own);
   snprintf(remedy, sizeof remedy,
-           "on that node, see `systemctl status orca-proxy`; if it runs without errors, let the firewall accept UDP and TCP port 53 from %s", slice);
+           "run `systemctl status orca-proxy` on the node; if the proxy is healthy, allow UDP and TCP port 53 from %s in the firewall", slice);
   report(r, MODEL__NODE_FAULT_KIND__FAULT_NAMES, "", check->failed ? text : NULL, remedy);
 }
 
@@ -136,20 +136,18 @@ static void report_path(const struct round *r, const struct check_path *path, co
   const struct check_facts *facts = r->facts;
   char text[TEXT_SIZE], remedy[TEXT_SIZE];
   if (facts->forwarding_is_off) {
-    snprintf(text, sizeof text, "its containers can't reach node %s: IP forwarding is off", path->node);
-    snprintf(remedy, sizeof remedy, "on %.63s, run `sysctl -w net.ipv4.ip_forward=1`, and remove what turns it off from /etc/sysctl.d",
+    snprintf(text, sizeof text, "containers cannot reach node %s: IP forwarding is off", path->node);
+    snprintf(remedy, sizeof remedy, "on %.63s, run `sysctl -w net.ipv4.ip_forward=1`, and remove any setting in /etc/sysctl.d that disables it",
              PB_STR(self->name));
   } else if (path->only_small) {
-    snprintf(text, sizeof text, "only small packets pass between its containers and node %s: those of %zu bytes are lost", path->node,
+    snprintf(text, sizeof text, "large packets between containers and node %s are dropped (tested with %zu bytes)", path->node,
              full_size(facts, peer));
     snprintf(remedy, sizeof remedy,
-             "lower the MTU of the network interfaces of %.63s and %s to what the network between them carries (`ip link set DEVICE mtu 1400`), "
-             "then restart their services",
+             "lower the MTU on %.63s and %s to match the network between them (`ip link set DEVICE mtu 1400`), then restart their services",
              PB_STR(self->name), path->node);
   } else {
-    snprintf(text, sizeof text, "no packets pass between its containers and node %s", path->node);
-    snprintf(remedy, sizeof remedy,
-             "open UDP port %u between %.40s and %.40s, in both directions, in the firewalls of the nodes and of their provider",
+    snprintf(text, sizeof text, "containers have no connectivity to node %s", path->node);
+    snprintf(remedy, sizeof remedy, "open UDP port %u between %.40s and %.40s, in both directions, in the host and provider firewalls",
              facts->encrypted ? OVERLAY_WIREGUARD_PORT : OVERLAY_UDP_PORT, PB_STR(self->address), PB_STR(peer->address));
   }
   report(r, MODEL__NODE_FAULT_KIND__FAULT_PATH, path->node, text, remedy);
@@ -165,10 +163,10 @@ static bool check_own_address(const struct round *r) {
     lost &= !r->core->paths[n].full.passes;
   count(&r->core->address, !lost);
   overlay_print_address(r->facts->missing_address, address);
-  snprintf(text, sizeof text, "the machine no longer has the node's address %s", address);
+  snprintf(text, sizeof text, "the server no longer has the node's address %s", address);
   if (lost || !r->core->address.failed)
     report(r, MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, "", r->core->address.failed ? text : NULL,
-           "give the machine that address again, or run `orcactl node address NEW` on it");
+           "restore that IP address, or run `orcactl node address NEW` on the server");
   return lost;
 }
 
@@ -181,13 +179,13 @@ static void check_overlay(const struct round *r) {
   count(check, error->code == ERR_NONE);
   check->failed |= colon && !is_part; /* no reason to wait, and instances would be placed on a node that has just joined */
   snprintf(text, sizeof text, "%s: %.*s",
-           !is_part ? "it is not part of the private network"
-           : colon  ? "it will not be part of the private network after a reboot"
-                    : "its part of the private network can't be repaired",
+           !is_part ? "not connected to the private network"
+           : colon  ? "will not rejoin the private network after a reboot"
+                    : "failed to repair the private network",
            colon && colon - error->msg < 200 ? (int)(colon - error->msg) : 200, error->msg);
   if (error->code != ERR_NONE || !check->failed)
     report(r, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, "", check->failed ? text : NULL,
-           colon ? colon + 2 : "remove that cause on the node, whose agent tries again every second; `journalctl -u orca-agent` has the whole error");
+           colon ? colon + 2 : "fix the cause on the node (the agent retries every second); see `journalctl -u orca-agent` for the full error");
 }
 
 /* ---- events ---- */

@@ -137,7 +137,7 @@ void checks_set_up(struct checks *c, const struct network_plan *plan, struct rtn
   c->facts.missing_address = plan->has_address || c->a->daemon->config.behind_nat ? 0 : plan->members[0];
   c->facts.can_send = set_up_device(c, plan, rtnetlink, has, &err) == 0;
   if (!c->facts.can_send && !c->has_warned)
-    log_warn("this node does not check names and the paths to other nodes", "error", err.msg);
+    log_warn("DNS and connectivity checks are disabled on this node", "error", err.msg);
   c->has_warned = !c->facts.can_send;
 }
 

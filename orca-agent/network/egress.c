@@ -65,7 +65,7 @@ static void on_found(void *arg, const struct child_result *result) {
   egress_name_resolved(e->asked, failed ? NULL : result->output, now);
 
   if (e->asked->denied && !was_unknown && egress_name_is_unknown(e->asked, now))
-    log_warn("the DNS lookup of a denied hostname fails, so its ports are blocked on all external servers; check the node's resolver", "hostname",
+    log_warn("failed to resolve a denied hostname, so its ports are blocked on all external servers; check the node's resolver", "hostname",
              e->asked->text);
 
   egress_follow(e);
@@ -88,7 +88,7 @@ static void look_up_next(void *arg) {
   const char *const argv[] = {"/proc/self/exe", "resolve", n->text, NULL};
   n->due = now + EGRESS_LOOKUP_EVERY;
   if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
-    log_warn("names of [service.egress] can't be looked up", "error", err.msg);
+    log_warn("failed to resolve [service.egress] hostnames", "error", err.msg);
     return;
   }
 
@@ -219,7 +219,7 @@ static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struc
     free(memory[i]);
   free(memory);
   free(list);
-  return !buf_failed(to) ? 0 : err_set(err, ERR_MEMORY, "no memory for rules");
+  return !buf_failed(to) ? 0 : err_set(err, ERR_MEMORY, "out of memory for firewall rules");
 }
 
 /* ---- the table ---- */
@@ -238,7 +238,7 @@ static void remember(const struct egress *e, bool needed) {
   if (fd >= 0)
     close(fd);
   else if (needed)
-    log_warn("after a reboot without a master, [service.egress] limits nothing", "file", path);
+    log_warn("[service.egress] will not be enforced after a reboot until a master is reachable", "file", path);
   else
     unlink(path);
 }
@@ -271,7 +271,7 @@ static void arm(struct egress *e) {
     remember(e, true);
   e->armed = true;
   if (!e->watching && change_watch_open(&e->watch, e->a->loop, on_change, e, &err) < 0)
-    log_warn("changes of [service.egress] by others are seen after 10 s only", "error", err.msg);
+    log_warn("external changes to [service.egress] rules take up to 10 s to detect", "error", err.msg);
   else
     e->watching = true;
   if (!loop_timer_is_set(&e->compare))
@@ -310,7 +310,7 @@ void egress_follow(struct egress *e) {
   if (!e->a->core.have_desired) /* the specs are not known yet: the table stays as it is */
     return;
   if (apply(e, false, &err) < 0)
-    log_error("[service.egress] does not allow what it should", "error", err.msg);
+    log_error("failed to update [service.egress] rules: allowed traffic may be blocked", "error", err.msg);
   look_up_next(e);
 }
 
@@ -326,13 +326,13 @@ static void on_compare(void *arg) {
   struct err err;
   e->watch.rules_changed = false;
   if (list_table(e, &now, &err) < 0) {
-    log_warn("the rules of [service.egress] can't be read", "error", err.msg);
+    log_warn("failed to read [service.egress] rules", "error", err.msg);
   } else if (e->rules.len && strcmp(buf_str(&now), buf_str(&e->listed)) != 0) {
     struct buf again = BUF_INIT(RULES_MAX);
     buf_add(&again, e->rules.data, e->rules.len);
-    log_info("the rules of [service.egress] are repaired");
+    log_info("repairing [service.egress] rules");
     if (replace(e, &again, &err) < 0)
-      log_error("the rules of [service.egress] can't be repaired", "error", err.msg);
+      log_error("failed to repair [service.egress] rules", "error", err.msg);
     buf_free(&again);
   }
   buf_free(&now);
@@ -356,7 +356,7 @@ struct egress *egress_open(struct agent *a) {
     int there = list_table(e, &listed, &err);
     egress_write(a->core.cluster_id, NULL, 0, &rules);
     if (there < 0 || (there == 0 && nftables_run(e->a->bus, buf_str(&rules), &err) < 0))
-      log_error("[service.egress] limits nothing", "error", err.msg);
+      log_error("[service.egress] is not enforced", "error", err.msg);
     e->armed = there >= 0;
   }
   buf_free(&listed);

@@ -57,7 +57,7 @@ static void write_rules(const struct hairpin *h, struct buf *to) {
 }
 
 static void report_failure(struct hairpin *h, const char *error) {
-  log_warn("containers may not reach the ports that this node publishes", "error", error);
+  log_warn("containers may be unable to reach this node's published ports", "error", error);
   free(TAKE(h->rules));
 }
 

@@ -66,11 +66,11 @@ static void saved_path(const struct network *network, char out[PATH_MAX]) {
 
 static void save(const struct network *network) {
   struct buf packed = BUF_INIT(MAX_MESSAGE);
-  struct err err = {.msg = "there are too many"};
+  struct err err = {.msg = "too many nodes"};
   char path[PATH_MAX];
   saved_path(network, path);
   if ((network->wanted && pb_pack(&network->wanted->base, &packed) < 0) || file_write(path, packed.data, packed.len, 0600, &err) < 0)
-    log_warn("the private network's nodes were not saved: after a reboot containers wait for a master", "error", err.msg);
+    log_warn("failed to save private network peers: after a reboot, containers will wait for a master", "error", err.msg);
   buf_free(&packed);
 }
 
@@ -82,7 +82,7 @@ static void load(struct network *network) {
   if (file_read(path, FILE_NO_LINK, &packed, &err) == 0 && packed.len)
     network->wanted = (Node__Overlay *)pb_unpack(&node__overlay__descriptor, packed.data, packed.len, &err);
   if (err.code != ERR_NONE && err.sys_errno != ENOENT)
-    log_warn("the private network's nodes cannot be read", "file", path, "error", err.msg);
+    log_warn("failed to read the saved private network peers", "file", path, "error", err.msg);
   buf_free(&packed);
 }
 
@@ -106,7 +106,7 @@ static int list_tables(const struct network *network, bool v6, struct buf *liste
 
 /* Removes the rule that drops connections until their address can be translated. */
 static int disable_client_ip(struct network *network, const char *table, const struct err *cause, struct err *err) {
-  AUTO_FREE char *text = xasprintf("its services see a node's address instead of client IP addresses: %s", cause->msg);
+  AUTO_FREE char *text = xasprintf("services see a node's address instead of client IP addresses: %s", cause->msg);
   node_fault_set(network->a, CLIENT_IP_FAULT, "", text, "check that the kernel has the module nft_nat; the agent retries automatically");
   network->client_ip_retry_at = loop_now(network->a->loop) + CLIENT_IP_RETRY;
 
@@ -140,7 +140,7 @@ static int replace_rules(struct network *network, struct buf *rules, bool v6, st
   int exists = load_rules(network, buf_str(rules), err) < 0 ? -1 : list_tables(network, v6, &listed, err);
   if (exists <= 0) {
     buf_free(&listed);
-    return exists < 0 ? -1 : err_set(err, ERR_INTERNAL, "nft does not list the rules that were just made");
+    return exists < 0 ? -1 : err_set(err, ERR_INTERNAL, "nft does not list the newly created rules");
   }
   buf_free(&network->rules_listed);
   buf_free(&network->rules);
@@ -158,7 +158,7 @@ static int compare_rules(struct network *network, const struct network_plan *pla
   bool same = network->rules_listed.len && strcmp(buf_str(&rules), buf_str(&network->rules)) == 0;
   int changed = 0;
   if (buf_failed(&rules))
-    changed = err_set(err, ERR_MEMORY, "no memory for rules");
+    changed = err_set(err, ERR_MEMORY, "out of memory for firewall rules");
   else if (!same || client_ip_needs_repair(network))
     changed = replace_rules(network, &rules, plan->v6, err);
   else if (!network->rules_are_right && (changed = list_tables(network, plan->v6, &listed, err)) >= 0)
@@ -201,7 +201,7 @@ static bool repair_host_chains(struct network *network, const struct network_pla
   struct err err;
   int changed = compare_host_chains(network, plan, &err);
   if (changed < 0 && !network->host_chains_failed)
-    log_warn("the firewall rules of Docker or of this machine may block the private network", "error", err.msg);
+    log_warn("Docker or host firewall rules may block the private network", "error", err.msg);
   network->host_chains_failed = changed < 0;
   return changed > 0;
 }
@@ -214,7 +214,7 @@ static void restore_table(struct network *network) {
   if (!network->announced.subnet.prefix || !nftables_lacks_chain(name, FIREWALL_CHAIN))
     return;
   if (load_rules(network, buf_str(&network->rules), &err) < 0)
-    log_warn("the private network's rules were removed, and are not back yet", "error", err.msg);
+    log_warn("the private network's firewall rules were removed and have not been restored yet", "error", err.msg);
   else
     log_info("private network repaired", "firewall", "restored");
 }
@@ -304,7 +304,7 @@ static int set_up(struct network *network, struct agent_overlay *ret, struct err
   if (rules || tunnel || links || bridges || chains)
     log_info(network->was_set_up ? "private network repaired" : "private network set up", "nodes", log_u64(plan.member_count), "firewall",
              rules ? "replaced" : NULL, "WireGuard", tunnel ? "changed" : NULL, "links", links ? "changed" : NULL, "bridges",
-             bridges ? "brought back" : NULL, "other_chains", chains ? "admit it" : NULL);
+             bridges ? "restored" : NULL, "other_chains", chains ? "updated" : NULL);
   checks_set_up(network->checks, &plan, network->rtnetlink, &network->has);
   network->was_set_up = true;
   *ret = (struct agent_overlay){.subnet = plan.subnet, .node = plan.node, .mtu = plan.link.mtu, .v6 = plan.v6, .message = network->wanted};
@@ -316,7 +316,7 @@ static void announce(struct network *network, const struct agent_overlay *overla
   struct agent_overlay *before = &network->announced;
   if (strcmp(before->error, overlay->error) != 0) {
     if (overlay->error[0])
-      log_error(overlay->subnet.prefix ? "the private network was not repaired" : "this node is not part of the private network", "error",
+      log_error(overlay->subnet.prefix ? "failed to repair the private network" : "this node is not connected to the private network", "error",
                 overlay->error);
     a->report.node_dirty = true;
   }
@@ -343,7 +343,7 @@ static void compare(struct network *network) {
         overlay.message = network->wanted;
       }
       if (err.sys_errno == EPERM)
-        err_context(&err, "the agent needs CAP_NET_ADMIN, which the unit orca-agent.service gives it");
+        err_context(&err, "the agent needs CAP_NET_ADMIN, which orca-agent.service grants");
       snprintf(overlay.error, sizeof overlay.error, "%.255s", err.msg);
       pb_make_utf8(overlay.error);
     }
@@ -408,7 +408,7 @@ int network_guard_builds(struct network *network, const char *bridge, bool v6, s
   if (!network->wanted || !*PB_STR(network->wanted->subnet))
     return 0;
   if (!*bridge || strlen(bridge) >= sizeof network->builders.bridge || bridge[strspn(bridge, letters)])
-    return err_set(err, ERR_UNAVAILABLE, "Docker's default network has no bridge with a plain name");
+    return err_set(err, ERR_UNAVAILABLE, "Docker's default network has no valid bridge name");
   loop_timer_cancel(network->a->loop, &network->builders_gone);
   snprintf(network->builders.bridge, sizeof network->builders.bridge, "%s", bridge);
   network->builders.v6 |= v6;

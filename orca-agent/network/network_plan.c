@@ -105,8 +105,8 @@ static int parse_node(const Node__OverlayNode *node, uint32_t *ret_index, uint32
   struct in_addr in;
   uint32_t index = PB_GET(node, index, 0);
   if (!index || index >= OVERLAY_NODES)
-    return err_set(err, ERR_INVALID, "node %.63s has no place in the private network: its index is %u of 1 to %u", PB_STR(node->name), index,
-                   OVERLAY_NODES - 1);
+    return err_set(err, ERR_INVALID, "node %.63s cannot join the private network: its index %u is outside the range 1 to %u", PB_STR(node->name),
+                   index, OVERLAY_NODES - 1);
   if (inet_pton(AF_INET, PB_STR(node->address), &in) != 1)
     return err_set(err, ERR_INVALID, "node %.63s has the address %.100s: the private network needs an IPv4 address", PB_STR(node->name),
                    PB_STR(node->address));
@@ -233,7 +233,7 @@ int network_plan_make(const Node__Overlay *overlay, const char *node, const char
     if (parse_node(overlay->nodes[n], &index, &address, NULL) < 0) /* that node's agent reports it */
       continue;
     if (index == plan.node)
-      return err_set(err, ERR_INVALID, "node %.63s has the same place in the private network: %u", PB_STR(overlay->nodes[n]->name), index);
+      return err_set(err, ERR_INVALID, "node %.63s has the same private network index: %u", PB_STR(overlay->nodes[n]->name), index);
     if (taken[index])
       continue;
     taken[index] = true;

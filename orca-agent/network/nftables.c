@@ -20,13 +20,13 @@ static int run(struct bus *bus, const char *const *argv, const char *input, stru
   if (bus)
     bus_keep_alive(bus);
   if (subprocess_start(&nft, &(struct subprocess_options){.argv = argv, .input = input, .output_max = OUTPUT_MAX, .errors_too = true}, err) < 0)
-    return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "there is no program nft on this node: install the package nftables") : -1;
+    return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "nft not found on this node: install the package nftables") : -1;
   int status = subprocess_wait(&nft, DEADLINE_MS, output);
   if (status < 0)
-    return err_set(err, ERR_TIMEOUT, "nft has not ended after %d s, and was killed", DEADLINE_MS / 1000);
+    return err_set(err, ERR_TIMEOUT, "nft timed out after %d s and was killed", DEADLINE_MS / 1000);
   if (buf_failed(output))
     return err_set(err, ERR_TOO_LARGE, "nft printed more than %zu bytes", output->cap);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_INTERNAL, "nft was ended by signal %d", WTERMSIG(status));
+  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_INTERNAL, "nft was killed by signal %d", WTERMSIG(status));
 }
 
 static int refused(struct buf *output, struct err *err) {

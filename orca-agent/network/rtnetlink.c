@@ -264,7 +264,7 @@ int rtnetlink_read(struct rtnetlink *nl, struct kernel_state *ret, struct err *e
                {"forwarding entries", RTM_GETNEIGH, AF_BRIDGE, on_neighbour},
                {"IPv6 addresses", RTM_GETADDR, AF_INET6, on_address},
                {"IPv6 routes", RTM_GETROUTE, AF_INET6, on_route},
-               {"IPv6 neighbours", RTM_GETNEIGH, AF_INET6, on_neighbour}};
+               {"IPv6 neighbors", RTM_GETNEIGH, AF_INET6, on_neighbour}};
   ret->link_count = ret->entry_count = 0;
   memcpy(ret->v6, nl->v6, sizeof ret->v6);
   for (size_t n = 0; n < sizeof dumps / sizeof *dumps && (ret->v6[0] || dumps[n].family != AF_INET6); n++) {
@@ -277,7 +277,7 @@ int rtnetlink_read(struct rtnetlink *nl, struct kernel_state *ret, struct err *e
       failed = dump(nl, dumps[n].type, dumps[n].family, dumps[n].each, ret);
     }
     if (failed)
-      return err_errno(err, failed, "this machine's %s", dumps[n].name);
+      return err_errno(err, failed, "listing this server's %s", dumps[n].name);
   }
   return 0;
 }
@@ -436,8 +436,7 @@ static void put_neighbour(const struct rtnetlink *nl, struct nlmsghdr *message, 
 }
 
 static int change_entry(struct rtnetlink *nl, const struct kernel_entry *entry, uint32_t source, bool add, struct err *err) {
-  static const char *const names[] = {"address",          "route",          "neighbour",         "forwarding entry",
-                                      "IPv6 address for", "IPv6 route for", "IPv6 neighbour for"};
+  static const char *const names[] = {"address", "route", "neighbour", "forwarding entry", "IPv6 address for", "IPv6 route for", "IPv6 neighbor for"};
   char space[MESSAGE_SIZE], range[20];
   struct nlmsghdr *message = mnl_nlmsg_put_header(space);
   switch (entry->kind) {

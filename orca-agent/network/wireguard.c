@@ -96,7 +96,7 @@ static void rotate(struct wireguard *w, const Node__Overlay *overlay) {
       told = PB_STR(overlay->nodes[i]->wireguard_key);
   if (!w->next_public[0] && read_key(w, "key", unused, w->public_key) > INT64_C(86400) * KEY_DAYS) {
     if (make_key(w, "next", &err) < 0 || read_key(w, "next", unused, w->next_public) < 0)
-      log_warn("the node keeps its old WireGuard key", "error", err.msg);
+      log_warn("failed to rotate the WireGuard key", "error", err.msg);
     report_key(w);
   }
   if (w->next_public[0] && strcmp(told, w->next_public) == 0) {
@@ -104,7 +104,7 @@ static void rotate(struct wireguard *w, const Node__Overlay *overlay) {
     key_path(w, "key", to);
     if (rename(from, to) == 0 && read_key(w, "key", w->private_key, w->public_key) >= 0) {
       w->next_public[0] = 0;
-      log_info("the node has a new WireGuard key");
+      log_info("rotated the WireGuard key");
       report_key(w);
     }
   }
@@ -125,7 +125,7 @@ static int ask_for_fallback(const struct wireguard *w, const char *device, struc
     close(fd);
   if (!ok)
     return err_errno(err, why, "%s", path);
-  return err_set(err, ERR_UNAVAILABLE, "the kernel has no WireGuard: install the package wireguard-go, which orca-wireguard.service runs");
+  return err_set(err, ERR_UNAVAILABLE, "the kernel does not support WireGuard: install the package wireguard-go, which orca-wireguard.service runs");
 }
 
 static int configure(const char *device, struct buf *config, struct err *err) {
@@ -133,11 +133,11 @@ static int configure(const char *device, struct buf *config, struct err *err) {
   struct subprocess wg;
   struct buf output = BUF_INIT(4097);
   if (subprocess_start(&wg, &(struct subprocess_options){.argv = argv, .input = buf_str(config), .output_max = 4096, .errors_too = true}, err) < 0)
-    return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "there is no program wg on this node: install the package wireguard-tools") : -1;
+    return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "wg not found on this node: install the package wireguard-tools") : -1;
   bool ok = subprocess_wait(&wg, DEADLINE_MS, &output) == 0;
   const char *said = buf_str(&output);
   if (!ok)
-    err_set(err, ERR_INTERNAL, "wg: %.*s", (int)strcspn(said, "\n"), *said ? said : "it did not end in time");
+    err_set(err, ERR_INTERNAL, "wg: %.*s", (int)strcspn(said, "\n"), *said ? said : "timed out");
   buf_free(&output);
   return ok ? 0 : -1;
 }
@@ -182,7 +182,7 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
   struct buf config = BUF_INIT(CONFIG_MAX);
   wireguard_config(overlay, plan, w->private_key, &config);
   if (index != w->index || strcmp(buf_str(&config), buf_str(&w->applied)) != 0) {
-    changed = buf_failed(&config) ? err_set(err, ERR_MEMORY, "no memory for WireGuard") : configure(device, &config, err) < 0 ? -1 : 1;
+    changed = buf_failed(&config) ? err_set(err, ERR_MEMORY, "out of memory for WireGuard") : configure(device, &config, err) < 0 ? -1 : 1;
     if (changed > 0) {
       struct buf before = w->applied;
       w->applied = config;

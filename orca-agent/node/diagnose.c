@@ -122,15 +122,15 @@ static void check_gossip(const struct agent *a, struct doctor_report *r) {
     gossip_list_silent(a->gossip, &silent);
   if (silent.len)
     doctor_add(r, DOCTOR_WARNING, "gossip",
-               "if these nodes run, open the port between all nodes: without it, a failed machine gets requests for 3 s longer",
-               "no answer on UDP port %u from %.150s", a->daemon->config.port_gossip, buf_str(&silent));
+               "if these nodes are running, open the port between all nodes; otherwise a failed node receives requests for 3 s longer",
+               "no response on UDP port %u from %.150s", a->daemon->config.port_gossip, buf_str(&silent));
   buf_free(&silent);
 }
 
 static void check_tun(const struct agent *a, struct doctor_report *r) {
   if (a->core.overlay.subnet.prefix && access("/dev/net/tun", R_OK | W_OK) < 0)
-    doctor_add(r, DOCTOR_WARNING, "network", "`modprobe tun`, or give this machine the device; then `systemctl restart orca-agent`",
-               "without /dev/net/tun, names and the paths to other nodes are not checked");
+    doctor_add(r, DOCTOR_WARNING, "network", "run `modprobe tun` or pass the device through to this server, then run `systemctl restart orca-agent`",
+               "DNS and connectivity checks are disabled because /dev/net/tun is unavailable");
 }
 
 /* ---- the whole report ---- */
@@ -143,7 +143,7 @@ static void check_all(struct diagnosis *d, struct doctor_report *r) {
   doctor_read_clock(&clock);
   doctor_check_clock(r, &clock);
   doctor_read_disk(c->state_dir, &disk);
-  doctor_check_disk(r, "state folder", &disk);
+  doctor_check_disk(r, "state directory", &disk);
   diagnose_docker(r, d->info, d->version, d->error);
   const char *images = docker_engine(d->a->docker)->image_root;
   if (*images)
@@ -182,7 +182,7 @@ static void answer(struct diagnosis *d) {
 
 static void finish(struct diagnosis *d) {
   if (d->a->closing)
-    reply_error(&d->call, ERR_UNAVAILABLE, "the agent ends");
+    reply_error(&d->call, ERR_UNAVAILABLE, "the agent is shutting down");
   if (d->call)
     answer(d);
   json_decref(d->info);

@@ -33,7 +33,7 @@ void node_fault_set(struct agent *a, Model__NodeFaultKind kind, const char *peer
   }
   node->faults[at] = fault;
   a->report.node_dirty = true;
-  log_warn("a check of this node fails", "fault", fault->text, "remedy", fault->remedy);
+  log_warn("node check failed", "fault", fault->text, "remedy", fault->remedy);
 }
 
 void node_fault_clear(struct agent *a, Model__NodeFaultKind kind, const char *peer) {
@@ -45,7 +45,7 @@ void node_fault_clear(struct agent *a, Model__NodeFaultKind kind, const char *pe
       node->faults[kept++] = fault;
       continue;
     }
-    log_info("a check of this node passes again", "fault", fault->text);
+    log_info("node check recovered", "fault", fault->text);
     a->report.node_dirty = true;
     pb_free(fault);
   }

@@ -77,8 +77,8 @@ static void check_disks(struct node_checks *c) {
     node_fault_clear(a, MODEL__NODE_FAULT_KIND__FAULT_DISK, NULL);
   } else if (c->disk_failures >= FAILURES) {
     char text[256];
-    snprintf(text, sizeof text, "the disk of %.200s is full", full);
-    node_fault_set(a, MODEL__NODE_FAULT_KIND__FAULT_DISK, "", text, "make room there: `orcactl cleanup` removes unused images");
+    snprintf(text, sizeof text, "the disk containing %.200s is full", full);
+    node_fault_set(a, MODEL__NODE_FAULT_KIND__FAULT_DISK, "", text, "free some disk space: `orcactl cleanup` removes unused images");
   }
 }
 
@@ -87,8 +87,8 @@ static void check_disks(struct node_checks *c) {
 static void on_silence(void *arg) {
   const struct node_checks *c = arg;
   struct agent *a = c->a;
-  snprintf(a->docker_error, sizeof a->docker_error, "a request has been open for more than %d s", DOCKER_SILENCE_S);
-  log_error("Docker does not answer", "error", a->docker_error);
+  snprintf(a->docker_error, sizeof a->docker_error, "a request has been pending for more than %d s", DOCKER_SILENCE_S);
+  log_error("Docker is not responding", "error", a->docker_error);
   a->node.docker_ok = false;
   a->report.node_dirty = true;
 }
@@ -100,7 +100,7 @@ static void on_answer(void *arg, const struct docker_reply *reply) {
   loop_timer_cancel(a->loop, &c->silence);
   if (!reply->status || a->node.docker_ok || !docker_is_up(a->docker)) /* a lost connection is reported by the link */
     return;
-  log_info("Docker answers again");
+  log_info("Docker is responding again");
   a->docker_error[0] = 0;
   a->node.docker_ok = true;
   a->report.node_dirty = true;
@@ -121,8 +121,8 @@ static void check_keeper(struct node_checks *c) {
   if (!c->keeper_failures)
     node_fault_clear(c->a, MODEL__NODE_FAULT_KIND__FAULT_PROBES, NULL);
   else if (c->keeper_failures > FAILURES)
-    node_fault_set(c->a, MODEL__NODE_FAULT_KIND__FAULT_PROBES, "", "its keeper is not connected, so that no probes and no backups run",
-                   "`systemctl restart orca-keeper` there; `journalctl -u orca-keeper` has the reason");
+    node_fault_set(c->a, MODEL__NODE_FAULT_KIND__FAULT_PROBES, "", "the keeper is not connected, so health checks and backups are not running",
+                   "run `systemctl restart orca-keeper` on the node; see `journalctl -u orca-keeper` for the cause");
 }
 
 static void on_timer(void *arg) {

@@ -67,7 +67,7 @@ static void read_found(struct packages *p) {
   if (package_file_read(PACKAGE_FOUND_FILE, text, NULL) < 0 || package_found_parse(text, &found, NULL) < 0 || found.number != p->search_number) {
     if (loop_wall(p->a->loop) / NS_PER_MS - (int64_t)p->search_number < FIND_TIMEOUT_MS)
       return;
-    reply_error(&p->search, ERR_TIMEOUT, "orca-update has not answered: see `journalctl -u orca-update` on %s", p->a->core.node);
+    reply_error(&p->search, ERR_TIMEOUT, "orca-update did not respond: see `journalctl -u orca-update` on %s", p->a->core.node);
   } else if (!*found.newest) {
     reply_error(&p->search, ERR_UNPROCESSABLE, "%s: %s", p->a->core.node, found.remark);
   } else {
@@ -148,8 +148,8 @@ static int confirm(uint64_t number, struct err *err) {
 
 static int check(const struct packages *p, struct err *err) {
   if (!p->present)
-    return err_set(err, ERR_UNSUPPORTED, "orca was not installed as packages on %s: update it by hand", p->a->core.node);
-  return is_working(p) || p->search || has_order() ? err_set(err, ERR_BUSY, "packages of %s are being changed", p->a->core.node) : 0;
+    return err_set(err, ERR_UNSUPPORTED, "orca was not installed from packages on %s: update it manually", p->a->core.node);
+  return is_working(p) || p->search || has_order() ? err_set(err, ERR_BUSY, "a package operation is in progress on %s", p->a->core.node) : 0;
 }
 
 void packages_change(struct packages *p, const Node__ChangePackages *what, struct bus_call *call) {
@@ -159,7 +159,7 @@ void packages_change(struct packages *p, const Node__ChangePackages *what, struc
   snprintf(order.version, sizeof order.version, "%s", PB_STR(what->version));
   snprintf(order.channel, sizeof order.channel, "%s", PB_STR(what->channel));
   if (PB_GET(what, confirm, false)) {
-    rc = p->work.order == order.number ? confirm(order.number, &err) : err_set(&err, ERR_NOT_FOUND, "not an order of this node");
+    rc = p->work.order == order.number ? confirm(order.number, &err) : err_set(&err, ERR_NOT_FOUND, "invalid package request for this node");
   } else if (order.number != p->ordered && order.number != p->work.order) {
     uint64_t before = p->ordered;
     rc = check(p, &err);

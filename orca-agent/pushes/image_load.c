@@ -50,7 +50,7 @@ static void load_free(struct load *l) {
 }
 
 static void fail(struct load *l, enum err_code code, const char *why) {
-  reply_error(&l->call, code, "the image was not loaded: %s", why);
+  reply_error(&l->call, code, "failed to load the image: %s", why);
   docker_cancel(l->docker);
   load_free(l);
 }
@@ -132,7 +132,7 @@ static int open_layer(struct load *l, struct err *err) {
 static int read_layer(struct load *l, struct err *err) {
   ssize_t n = l->left ? buf_read(&l->out, l->fd, l->left < PIECE ? (size_t)l->left : PIECE) : 0;
   if (l->left && n <= 0)
-    return err_set(err, ERR_IO, "the file of a layer can't be read");
+    return err_set(err, ERR_IO, "failed to read a layer file");
   if ((l->left -= (uint64_t)n))
     return 0;
   add_zeros(&l->out, l->padding);
@@ -150,7 +150,7 @@ static void on_room(void *arg) {
   if (rc < 0)
     fail(l, err.code, err.msg);
   else if (buf_failed(&l->out) || docker_upload(l->docker, l->out.data, l->out.len) < 0) /* nothing: the end */
-    fail(l, ERR_MEMORY, "no memory");
+    fail(l, ERR_MEMORY, "out of memory");
   else
     buf_reset(&l->out);
 }
@@ -199,7 +199,7 @@ static void remove_layers(const struct load *l) {
   char path[PATH_MAX];
   for (size_t n = 0; n < l->config.layer_count; n++)
     if (layer_file_path(files_dir(l->a->files), l->project, l->config.layers[n], path, NULL) == 0 && unlink(path) < 0 && errno != ENOENT)
-      log_warn("a pushed layer was not removed", "layer", l->config.layers[n], "error", strerror(errno));
+      log_warn("failed to remove a pushed layer", "layer", l->config.layers[n], "error", strerror(errno));
 }
 
 static void on_loaded(void *arg, const struct docker_reply *reply) {

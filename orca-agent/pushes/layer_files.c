@@ -19,7 +19,7 @@
 
 int layer_file_path(const char *dir, const char *project, const char *layer, char out[PATH_MAX], struct err *err) {
   if (!spec_name_valid(project) || !image_ref_is_id(layer))
-    return err_set(err, ERR_INVALID, "not a layer of a project");
+    return err_set(err, ERR_INVALID, "invalid project or layer digest");
   snprintf(out, PATH_MAX, FOLDER "/%.63s/%.71s", dir, project, layer);
   return 0;
 }
@@ -57,7 +57,7 @@ static uint64_t sweep_project(const char *dir, const char *project, const struct
     if (sweep->dry_run || unlinkat(dirfd(folder), entry->d_name, 0) == 0)
       freed += (uint64_t)file.st_size;
     else
-      log_warn("a pushed layer was not removed", "layer", entry->d_name, "error", strerror(errno));
+      log_warn("failed to remove a pushed layer", "layer", entry->d_name, "error", strerror(errno));
   }
   closedir(folder);
   return freed;

@@ -70,7 +70,7 @@ static void end_upload(struct layer_upload *u, const struct err *why) {
 
 static void abandon(struct layer_upload *u) {
   struct err err;
-  err_set(&err, ERR_UNAVAILABLE, "the upload of the layer was given up: push the image again");
+  err_set(&err, ERR_UNAVAILABLE, "the layer upload was aborted: push the image again");
   end_upload(u, &err);
 }
 
@@ -152,7 +152,7 @@ static struct layer_upload *find_upload(struct agent *a, const Node__PutLayer *p
     return begin_upload(a, piece, err);
   if (u && !u->has_piece && u->size == piece->offset)
     return u;
-  err_set(err, ERR_CONFLICT, "the upload of the layer does not continue at byte %" PRIu64 ": push the image again", piece->offset);
+  err_set(err, ERR_CONFLICT, "cannot resume the layer upload at byte %" PRIu64 ": push the image again", piece->offset);
   return NULL;
 }
 
@@ -161,12 +161,12 @@ static int write_piece(struct layer_upload *u, const ProtobufCBinaryData *data, 
   if (fstatvfs(u->fd, &disk) < 0)
     return err_errno(err, errno, "%.300s", u->part);
   if (disk.f_bavail < disk.f_blocks / 10 && (uint64_t)disk.f_bavail * disk.f_frsize < RESERVE_MAX)
-    return err_set(err, ERR_NO_SPACE, "its disk is almost full: `orcactl cleanup` removes what is unused");
+    return err_set(err, ERR_NO_SPACE, "the disk is almost full: run `orcactl cleanup` to free space");
   if ((u->size += data->len) > LAYER_MAX)
-    return err_set(err, ERR_TOO_LARGE, "a layer may have 8 GiB in gzip");
+    return err_set(err, ERR_TOO_LARGE, "the compressed layer exceeds the limit of 8 GiB");
   if (file_write_all(u->fd, data->data, data->len) < 0)
     return err_errno(err, errno, "%.300s", u->part);
-  return buf_add(&u->piece, data->data, data->len) < 0 ? err_set(err, ERR_MEMORY, "no memory for a layer") : 0;
+  return buf_add(&u->piece, data->data, data->len) < 0 ? err_set(err, ERR_MEMORY, "out of memory for a layer") : 0;
 }
 
 void layer_upload_put(struct agent *a, struct bus_call *call, const Node__PutLayer *piece) {

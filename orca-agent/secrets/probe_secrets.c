@@ -50,7 +50,7 @@ static int add_one(void *arg, const char *name, bool file) {
   if (rc == 0)
     json_array_append_new(a->env, allocated(json_sprintf(PREFIX "%s=%s", name, buf_str(&value))));
   buf_wipe(&value);
-  return rc < 0 ? err_context(a->err, "a probe's exec") : 0;
+  return rc < 0 ? err_context(a->err, "probe command") : 0;
 }
 
 int probe_secrets_add(const Model__ServiceSpec *spec, const Node__Secrets *secrets, json_t *env, struct err *err) {

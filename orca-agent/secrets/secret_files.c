@@ -33,7 +33,7 @@ static int open_base(struct secret_files *f, struct err *err) {
     return err_errno(err, errno, "secret_files: %s", f->base);
   if (fstat(fd, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077)) {
     close(fd);
-    return err_set(err, ERR_DENIED, "secret_files: %s is somebody else's, or others can enter it: remove it", f->base);
+    return err_set(err, ERR_DENIED, "secret_files: %s is owned by or accessible to another user: remove it", f->base);
   }
   f->fd = fd;
   return 0;
@@ -60,7 +60,7 @@ void secret_files_open(struct secret_files *f, const char *run_dir, const char *
   } else if (in_memory("/dev/shm")) {
     n = snprintf(f->base, sizeof f->base, "/dev/shm/orca-%s-%s", cluster8, node);
   } else {
-    err_set(&f->why, ERR_UNAVAILABLE, "secret_files need memory to lie in: neither %s nor /dev/shm is a tmpfs", run_dir);
+    err_set(&f->why, ERR_UNAVAILABLE, "secret_files requires an in-memory filesystem, but neither %s nor /dev/shm is a tmpfs", run_dir);
     return;
   }
   if (n >= 0 && n < (int)sizeof f->base) {
@@ -115,7 +115,7 @@ static int write_one(int folder, const char *name, mode_t mode, const uint8_t *d
 int secret_files_lay(struct secret_files *f, const char *container, const Model__ServiceSpec *spec, const Node__Secrets *values,
                      const struct secret_template *templates, size_t template_count, struct err *err) {
   if (!name_ok(container))
-    return err_set(err, ERR_INVALID, "not a container's name");
+    return err_set(err, ERR_INVALID, "invalid container name");
   secret_files_drop(f, container);
   if (make_base(f, err) < 0)
     return -1;
@@ -127,7 +127,7 @@ int secret_files_lay(struct secret_files *f, const char *container, const Model_
   for (size_t n = 0; n < spec->n_secret_files && rc == 0; n++) {
     const Node__SecretValue *value = secret_value_of(values, spec->secret_files[n]);
     bool valid = spec_secret_name_valid(spec->secret_files[n], strlen(spec->secret_files[n]));
-    rc = !valid  ? err_set(err, ERR_INVALID, "secret_files: not a name of a secret")
+    rc = !valid  ? err_set(err, ERR_INVALID, "secret_files: invalid secret name")
          : value ? write_one(folder, spec->secret_files[n], mode, value->value.data, value->value.len, err)
                  : err_set(err, ERR_UNPROCESSABLE, "secret %s is missing", spec->secret_files[n]);
   }

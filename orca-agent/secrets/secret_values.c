@@ -109,8 +109,9 @@ bool secret_lookup(void *arg, const char *name, const uint8_t **value, size_t *l
 int secret_resolve(const char *value, const Node__Secrets *secrets, struct buf *to, struct err *err) {
   if (spec_resolve_secrets(value, secret_lookup, (void *)(uintptr_t)secrets, to, err) < 0)
     return -1;
-  return pb_utf8_valid(buf_str(to), to->len) ? 0
-                                             : err_set(err, ERR_UNPROCESSABLE, "a secret in it is not UTF-8 text: it can only be in secret_files");
+  return pb_utf8_valid(buf_str(to), to->len)
+             ? 0
+             : err_set(err, ERR_UNPROCESSABLE, "a referenced secret is not UTF-8 text: use secret_files for binary secrets");
 }
 
 void secret_values_free(Node__Secrets *secrets) {

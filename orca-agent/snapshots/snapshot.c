@@ -57,7 +57,7 @@ static bool report_cancellation(struct snapshot *s) {
   if (!s->aborted && !s->a->closing)
     return false;
 
-  report(s, "the snapshot was cancelled");
+  report(s, "the snapshot was canceled");
   return true;
 }
 
@@ -99,7 +99,7 @@ static void note_tool_failure(struct snapshot *s, const struct exec_result *resu
   else if (result->err)
     note_error(s, result->err->msg);
   else
-    note_error(s, *result->output ? result->output : "its process was killed");
+    note_error(s, *result->output ? result->output : "the snapshot process was killed");
 }
 
 static void abandon_as_too_slow(struct snapshot *s) {
@@ -287,7 +287,7 @@ static void on_checked(void *arg, const struct exec_result *result) {
 
 int snapshot_check_unchanged(struct snapshot *s, snapshot_fn *done, void *arg, struct err *err) {
   if (!s || !*s->mark)
-    return err_set(err, ERR_CONFLICT, "changes of the volumes were not tracked");
+    return err_set(err, ERR_CONFLICT, "volume changes were not tracked");
 
   assert(!s->done);
   s->done = done;

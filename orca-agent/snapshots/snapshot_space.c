@@ -28,11 +28,11 @@ static uint64_t reserved_inodes(const struct statvfs *fs) {
 int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err) {
   uint64_t needed = bytes + reserved_bytes(fs);
   if (free_bytes(fs) < needed)
-    return err_set(err, ERR_NO_SPACE, "there is no disk space for a snapshot: free at least %" PRIu64 " MiB on Docker's disk",
+    return err_set(err, ERR_NO_SPACE, "not enough disk space for a snapshot: free at least %" PRIu64 " MiB on Docker's disk",
                    ((needed - free_bytes(fs)) >> 20) + 1);
 
   if (fs->f_favail < reserved_inodes(fs))
-    return err_set(err, ERR_NO_SPACE, "there are too few inodes for a snapshot: delete files on Docker's disk");
+    return err_set(err, ERR_NO_SPACE, "not enough inodes for a snapshot: delete files on Docker's disk");
   return 0;
 }
 

@@ -123,7 +123,7 @@ bool snapshot_store_is_removing(const struct snapshot_store *store) {
 static void on_evicted(void *arg, const char *error) {
   (void)arg;
   if (*error)
-    log_warn("a cached snapshot was not removed", "error", error);
+    log_warn("failed to remove a cached snapshot", "error", error);
 }
 
 static bool has_instance(const struct agent_core *core, const char *owner) {

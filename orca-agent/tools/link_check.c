@@ -31,9 +31,9 @@ static void finish(struct check *c, enum err_code code, const char *why) {
 static void on_tested(void *arg, int exit_code, const char *error) {
   struct check *c = arg;
   if (c->a->closing)
-    err_set(&c->err, ERR_CANCELLED, "the agent ends");
+    err_set(&c->err, ERR_CANCELLED, "the agent is shutting down");
   else if (exit_code == 1)
-    err_set(&c->err, ERR_DENIED, "%s is missing, or has a symbolic link where the agent can't follow it: name the path that the link leads to",
+    err_set(&c->err, ERR_DENIED, "%s is missing or contains a symbolic link that the agent cannot follow: specify the link's target instead",
             c->path);
   else if (*error)
     err_context(&c->err, "%.100s", error);

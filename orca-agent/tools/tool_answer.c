@@ -68,7 +68,7 @@ static void on_output_read(void *arg, const struct docker_reply *reply) {
   else if (reply->code != ERR_NONE)
     finish(q, reply->message);
   else if (q->ended || loop_now(q->a->loop) > q->deadline)
-    finish(q, "the agent's program has given no answer in its container");
+    finish(q, "the agent's helper container returned no result");
   else
     wait_for_it(q);
 }

@@ -54,7 +54,7 @@ static void call(struct tool *t, struct docker_options *o, docker_done_fn *done)
   o->arg = t;
   if (t->a->closing) {
     json_decref(o->body);
-    finish(t, "Docker can't be asked");
+    finish(t, "Docker is unavailable");
   } else {
     docker_call(t->a->docker, o);
   }
@@ -83,7 +83,7 @@ static void on_created(void *arg, const struct docker_reply *reply) {
              .method = "POST", .path = "/images/create?fromSrc=-&repo=orca-empty&tag=1", .raw = archive, .raw_len = sizeof archive},
          on_imported);
   } else if (reply->code != ERR_NONE || !id || strlen(id) >= sizeof t->id) {
-    finish(t, reply->code != ERR_NONE ? reply->message : "Docker's answer names no container");
+    finish(t, reply->code != ERR_NONE ? reply->message : "Docker's response has no container ID");
   } else {
     snprintf(t->id, sizeof t->id, "%s", id);
     snprintf(path, sizeof path, "/containers/%s/start", id);
@@ -109,7 +109,7 @@ static void on_old_removed(void *arg, const struct docker_reply *reply) {
 
 static void begin(struct agent *a, const char *name, json_t *body, bool start, tool_container_fn *done, void *arg) {
   if (!body) {
-    done(arg, "", "a path or argument of its container is not UTF-8");
+    done(arg, "", "a path or argument of the helper container is not valid UTF-8");
     return;
   }
 

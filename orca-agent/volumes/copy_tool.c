@@ -98,7 +98,7 @@ static int run_rsync(const char *const *options, const struct volumes *v, const 
     free(words[--count]);
   if (error)
     return err_errno(err, error, COPY_RSYNC);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_IO, "rsync was ended by signal %d", WTERMSIG(status));
+  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_IO, "rsync was killed by signal %d", WTERMSIG(status));
 }
 
 /* ---- before the rounds ---- */
@@ -151,7 +151,7 @@ static int get_text(char out[PATH_MAX], struct err *err) {
   bool ok = read_exactly(head, sizeof head);
   size_t len = (size_t)head[0] << 8 | head[1];
   if (!ok || len >= PATH_MAX || !read_exactly(out, len))
-    return err_set(err, ERR_IO, "the sender has ended before its round began");
+    return err_set(err, ERR_IO, "the sender exited before the transfer started");
   out[len] = 0;
   return (int)len;
 }
@@ -164,7 +164,7 @@ static int write_to_disk(const struct volumes *v, struct err *err) {
     if (top >= 0)
       close(top);
     if (rc < 0)
-      return err_errno(err, error, "writing %s to the disk", v->list[i]->d_name);
+      return err_errno(err, error, "flushing %s to disk", v->list[i]->d_name);
   }
   return 0;
 }
@@ -217,7 +217,7 @@ static int send_round(const struct volumes *v, const char *kind, const char *mar
     return -1;
   put_text(stdout, "");
   if (fflush(stdout) != 0 || ferror(stdout) || readlink("/proc/self/exe", self, sizeof self - 1) < 0)
-    return err_errno(err, errno, "beginning the round");
+    return err_errno(err, errno, "starting the transfer");
   snprintf(rsh, sizeof rsh, "--rsh='%s' volume relay", self);
   snprintf(to, sizeof to, "receiver:%.2000s", v->root);
   /* In place, a large file costs only the blocks that have changed. With --sparse rsync writes in small pieces, which is slow. */
@@ -290,7 +290,7 @@ static int receive(const char *root_path, struct err *err) {
     execv(words[0], words);
     err_errno(err, errno, COPY_RSYNC);
   } else if (len >= 0) {
-    err_set(err, ERR_INVALID, "the sender's command is not that of rsync's server");
+    err_set(err, ERR_INVALID, "the sender did not request an rsync server");
   }
   while (count)
     free(words[--count]);

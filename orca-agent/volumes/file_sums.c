@@ -71,7 +71,7 @@ struct file_sums *file_sums_load(const char *path, struct err *err) {
 
 int file_sums_save(struct file_sums *sums, const char *path, struct err *err) {
   if (buf_failed(&sums->stored))
-    return err_errno(err, ENOMEM, "keeping the checksums");
+    return err_errno(err, ENOMEM, "saving the checksums");
   qsort(sums->stored.data + COPY_MARK_MAX, count_of(sums), sizeof(struct file_sum), by_inode);
   return file_write_unsynced(path, sums->stored.data, sums->stored.len, 0600, err);
 }

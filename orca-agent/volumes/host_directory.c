@@ -33,7 +33,7 @@ static int check_replaceable(const char *path, struct err *err) {
 int host_directory_resolve(const Node__VolumeTask *task, const Model__ClusterSpec *cluster, char out[PATH_MAX], struct err *err) {
   const char *path = task->definition ? spec_volume_option(task->definition, "device") : "";
   if (*path != '/')
-    return err_set(err, ERR_NOT_FOUND, "no service mounts %s any more: deploy the service again", PB_STR(task->volume));
+    return err_set(err, ERR_NOT_FOUND, "no service mounts %s anymore: deploy the service again", PB_STR(task->volume));
 
   size_t existing;
   bool missing = task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR && host_path_may_be_missing(path, cluster, out, &existing);

@@ -62,7 +62,7 @@ static bool succeeded(struct answer answer, struct err *err) {
   bool ok = answer.status >= 200 && answer.status < 300;
   if (!ok)
     err_set(err, answer.status ? ERR_CONFLICT : ERR_TIMEOUT, "%.200s",
-            answer.status ? json_text(answer.json, "message") : "it has taken too long, or Docker does not answer");
+            answer.status ? json_text(answer.json, "message") : "timed out, or Docker is not responding");
   json_decref(answer.json);
   return ok;
 }
@@ -107,7 +107,7 @@ int pause_tool_main(const char *text) {
   json_t *plan = json_loads(text, 0, NULL);
   const json_t *hooks = json_object_get(plan, "hooks"), *ids = json_object_get(plan, "pause");
   const struct timespec limit = {json_int(plan, "limit_ms") / 1000, json_int(plan, "limit_ms") % 1000 * 1000000};
-  struct err err = {.msg = "the plan is not understood"};
+  struct err err = {.msg = "invalid pause plan"};
   size_t hooked = 0, paused = 0;
   bool ok = plan != NULL;
   sigset_t end;

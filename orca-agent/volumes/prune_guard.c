@@ -82,7 +82,7 @@ static void finish_deletion(void *arg, const struct docker_reply *reply) {
 static void start_deletion(struct deletion *deletion) {
   struct agent *a = deletion->guard->a;
   if (a->closing || (deletion->confirm && !deletion->confirm(deletion->arg))) {
-    finish_deletion(deletion, &(struct docker_reply){.code = ERR_CANCELLED, .message = "the deletion was cancelled"});
+    finish_deletion(deletion, &(struct docker_reply){.code = ERR_CANCELLED, .message = "the deletion was canceled"});
     return;
   }
 
@@ -95,7 +95,7 @@ static void start_deletion(struct deletion *deletion) {
 /* Deletions are attempted even after a failure: Docker refuses those whose volume is still mounted. */
 static void end_round(struct prune_guard *guard, const struct docker_reply *result) {
   if (result->code != ERR_NONE && !guard->a->closing)
-    log_warn("the protection of volumes from pruning was not updated", "error", result->message);
+    log_warn("failed to update volume prune protection", "error", result->message);
   if (result->code != ERR_NONE || json_object_size(guard->seen))
     loop_timer_in(guard->a->loop, &guard->check, CHECK_INTERVAL);
 

@@ -284,7 +284,7 @@ static enum seed_result run_update(int top, struct update u) {
   const Model__SeedOrder *order = u.order;
   const Model__SeedUser *user = order->user;
   if ((!order->n_files && !order->streamed && !u.checked) || !user || !user->name || !user->digest || spec_check_seed_version(user->digest))
-    return err_set(u.err, ERR_INVALID, "the order is not complete");
+    return err_set(u.err, ERR_INVALID, "the sync request is incomplete");
 
   AUTO(seed_volume_close) struct seed_volume volume = SEED_VOLUME_INIT;
   if (seed_commit_open(&volume, top, u.err) < 0)

@@ -320,7 +320,7 @@ json_t *seed_stage(int top, int input, struct err *err) {
   const Model__SeedRequest *choices = request.header->request;
   if (!choices || spec_check_seed_version(PB_STR(request.header->digest)) || spec_check_seed_version(PB_STR(choices->deployed)) ||
       !seed_manifest_find(&request.files, "")) {
-    err_set(err, ERR_INVALID, "the sync request is not complete");
+    err_set(err, ERR_INVALID, "the sync request is incomplete");
     return NULL;
   }
 

@@ -59,7 +59,7 @@ static const Model__Volume *find_awaited(const struct agent_core *core, const ch
 /* ---- its end ---- */
 
 static void upload_free(struct seed_upload *u) {
-  reply_error(&u->call, ERR_CONFLICT, "another deploy sends the same volume's files");
+  reply_error(&u->call, ERR_CONFLICT, "another deploy is uploading files to the same volume");
   if (u->unpacking)
     docker_cancel(u->unpacking);
   loop_timer_cancel(u->a->loop, &u->idle);
@@ -73,14 +73,14 @@ static void upload_free(struct seed_upload *u) {
 static void on_discarded(void *arg, enum err_code code, const char *why) {
   struct seed_upload *u = arg;
   if (code != ERR_NONE) /* it stays partial, and the next upload removes it */
-    log_warn("half of a volume was not removed", "volume", name_of(u), "error", why);
+    log_warn("failed to remove a partially seeded volume", "volume", name_of(u), "error", why);
   u->discarded = true;
   if (u->failure.code == ERR_NONE)
     upload_free(u);
 }
 
 static void fail(struct seed_upload *u, enum err_code code, const char *why) {
-  log_warn("a volume has not got the files of its seed", "volume", name_of(u), "error", why);
+  log_warn("failed to seed a volume", "volume", name_of(u), "error", why);
   if (!u->call)
     err_set(&u->failure, code, "%s", why);
   reply_error(&u->call, code, "%s", why);
@@ -95,7 +95,7 @@ static void fail(struct seed_upload *u, enum err_code code, const char *why) {
 }
 
 static void on_idle(void *arg) {
-  fail(arg, ERR_TIMEOUT, "the rest was not sent");
+  fail(arg, ERR_TIMEOUT, "the upload is incomplete");
 }
 
 static void on_synced(void *arg, const char *line) {
@@ -104,11 +104,11 @@ static void on_synced(void *arg, const char *line) {
   if (strcmp(line, TOOL_OK) != 0) {
     fail(u, ERR_IO, tool_answer_error(line) ? tool_answer_error(line) : line);
   } else if (!find_awaited(&u->a->core, u->copy, id)) {
-    fail(u, ERR_CONFLICT, "no instance on this node waits for it any more");
+    fail(u, ERR_CONFLICT, "no instance on this node is waiting for the upload anymore");
   } else if (volume_copy_set_whole(u->a, name_of(u)) < 0) {
-    fail(u, ERR_IO, "the agent's folder can't be written");
+    fail(u, ERR_IO, "failed to write to the agent's state directory");
   } else {
-    log_info("a volume has got the files of its seed", "volume", name_of(u));
+    log_info("seeded a volume", "volume", name_of(u));
     volume_list_refresh(u->a);
     reply_done(&u->call);
     upload_free(u);
@@ -120,7 +120,7 @@ static void on_unpacked(void *arg, const struct docker_reply *reply) {
   struct seed_upload *u = arg;
   u->unpacking = NULL;
   if (reply->code != ERR_NONE || !u->top || u->a->closing) {
-    fail(u, ERR_IO, reply->code != ERR_NONE ? reply->message : "the archive has ended before its last piece");
+    fail(u, ERR_IO, reply->code != ERR_NONE ? reply->message : "the archive ended before its last chunk");
     return;
   }
   loop_timer_cancel(u->a->loop, &u->idle);
@@ -150,7 +150,7 @@ static void on_room(void *arg) {
   }
   pb_free(piece);
   if (rc < 0)
-    fail(u, ERR_IO, "Docker takes no more of the archive");
+    fail(u, ERR_IO, "Docker stopped accepting the archive");
 }
 
 static void on_container(void *arg, const char *id, const char *error) {
@@ -183,7 +183,7 @@ static struct seed_upload *upload_new(struct agent *a, const Node__PutSeed *piec
   char id[VOLUME_ID_MAX];
   const Model__Volume *definition = find_awaited(&a->core, PB_STR(piece->copy), id);
   if (!definition || (earlier && !earlier->unpacking && !earlier->discarded)) {
-    err_set(err, ERR_BUSY, definition ? "an earlier upload is not over yet" : "no instance on this node waits for it");
+    err_set(err, ERR_BUSY, definition ? "an earlier upload is still in progress" : "no instance on this node is waiting for the upload");
     return NULL;
   }
   json_t *volume = volume_docker_json(&a->core, piece->copy, id, definition, err);
@@ -203,7 +203,7 @@ void seed_upload_put(struct agent *a, struct bus_call *call, const Node__PutSeed
   struct seed_upload *u = a->seed_uploads;
   while (u && strcmp(u->copy, PB_STR(piece->copy)) != 0)
     u = u->next;
-  err_set(&err, ERR_CONFLICT, "the upload does not continue at byte %" PRIu64, piece->offset);
+  err_set(&err, ERR_CONFLICT, "cannot resume the upload at byte %" PRIu64, piece->offset);
   if (u && u->id == piece->upload && u->failure.code != ERR_NONE)
     err = u->failure;
   if (!piece->offset)

@@ -76,8 +76,7 @@ static void on_copied(void *arg, const struct docker_reply *reply) {
   char why[300];
   long long status = json_int(reply->json, "StatusCode");
   if (reply->code != ERR_NONE || status) {
-    snprintf(why, sizeof why, "the data of volume %.100s was not copied: %.150s", c->from,
-             reply->code != ERR_NONE ? reply->message : "is the disk full?");
+    snprintf(why, sizeof why, "failed to copy volume %.100s: %.150s", c->from, reply->code != ERR_NONE ? reply->message : "is the disk full?");
     finish(c, reply->code != ERR_NONE ? reply->code : ERR_IO, why);
     return;
   }
@@ -87,10 +86,10 @@ static void on_copied(void *arg, const struct docker_reply *reply) {
     return;
   }
   if (remove_marker(c) < 0) {
-    finish(c, ERR_IO, "the agent's folder can't be written");
+    finish(c, ERR_IO, "failed to write to the agent's state directory");
     return;
   }
-  log_info("copied the data of a volume", "from", c->from, "to", c->to);
+  log_info("copied volume data", "from", c->from, "to", c->to);
   docker_ask(c->a->docker, on_removed, c, QUICK, NULL, "DELETE", "/containers/%s?force=1", c->id);
 }
 
@@ -130,7 +129,7 @@ static void on_dropped(void *arg, const struct docker_reply *reply) {
   else if (*c->from || c->by_caller)
     docker_ask(c->a->docker, on_created, c, QUICK, json_incref(c->body), "POST", "/volumes/create");
   else if (remove_marker(c) < 0)
-    finish(c, ERR_IO, "the agent's folder can't be written");
+    finish(c, ERR_IO, "failed to write to the agent's state directory");
   else
     finish(c, ERR_NONE, "");
 }
@@ -167,10 +166,10 @@ static void on_users(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
   } else if (name) {
-    snprintf(why, sizeof why, "volume %.100s is in use: stop its container, `docker stop %.100s`, and its data is copied", c->from, name);
+    snprintf(why, sizeof why, "volume %.100s is in use: run `docker stop %.100s` so that its data can be copied", c->from, name);
     finish(c, ERR_CONFLICT, why);
   } else if (put_marker(c) < 0) {
-    finish(c, ERR_IO, "the agent's folder can't be written");
+    finish(c, ERR_IO, "failed to write to the agent's state directory");
   } else {
     drop_target(c);
   }
@@ -196,16 +195,16 @@ static const char *refusal(const struct copy *c, const json_t *source) {
   bool is_orcas = strncmp(c->from, prefix, strlen(prefix)) == 0;
   json_object_foreach(json_object_get(source, "Labels"), key, value) is_orcas |= strncmp(key, "orca.", 5) == 0;
   if (strcmp(json_text(source, "Name"), c->from) != 0)
-    return "is not described by Docker";
+    return "could not be inspected";
   if (is_foreign_image_volume(c, json_text(own, AGENT_LABEL_PROJECT)))
     return "belongs to another project: remove copy_from, and copy the data with `orcactl cp`";
   if (is_orcas &&
       (strcmp(json_text(labels, AGENT_LABEL_CLUSTER), json_text(own, AGENT_LABEL_CLUSTER)) != 0 ||
        strcmp(json_text(labels, AGENT_LABEL_PROJECT), json_text(own, AGENT_LABEL_PROJECT)) != 0 || !*json_text(labels, AGENT_LABEL_VOLUME)))
-    return "is orca's, and not of this project: remove copy_from, and bring the data with `orcactl cp`";
+    return "is managed by orca outside this project: remove copy_from, and copy the data with `orcactl cp`";
   json_object_foreach(json_object_get(source, "Options"), key, value) {
     if (strcasecmp(key, "device") == 0)
-      return "stands for a device or a path: write its `options`, or `mounts`, in place of copy_from";
+      return "is backed by a device or host path: use `options` or `mounts` instead of copy_from";
   }
   return NULL;
 }
@@ -233,9 +232,9 @@ static void on_target(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND) {
     finish(c, reply->code, reply->message);
   } else if (reply->code == ERR_NONE && access(c->marker, F_OK) < 0) {
-    finish(c, c->by_caller ? ERR_CONFLICT : ERR_NONE, c->by_caller ? "it has its content already" : "");
+    finish(c, c->by_caller ? ERR_CONFLICT : ERR_NONE, c->by_caller ? "the volume is already populated" : "");
   } else if (c->by_caller && put_marker(c) < 0) {
-    finish(c, ERR_IO, "the agent's folder can't be written");
+    finish(c, ERR_IO, "failed to write to the agent's state directory");
   } else if (!*c->from) {
     drop_target(c);
   } else {
@@ -251,7 +250,7 @@ static void begin(struct agent *a, const char *from, bool by_caller, json_t *bod
   snprintf(c->to, sizeof c->to, "%s", to);
   marker_path(a, "", c->marker);
   if (mkdir(c->marker, 0700) < 0 && errno != EEXIST) {
-    finish(c, ERR_IO, "the agent's folder can't be written");
+    finish(c, ERR_IO, "failed to write to the agent's state directory");
     return;
   }
   marker_path(a, to, c->marker);

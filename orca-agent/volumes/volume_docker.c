@@ -21,7 +21,7 @@ static const struct {
 } mirror_steps[] = {
     {"/usr/bin/find", {"/to", "-mindepth", "1", "-delete"}, "emptied"},
     {"/usr/bin/cp", {"--archive", "--reflink=auto", "/from/.", "/to"}, "copied"},
-    {"/usr/bin/sync", {"--file-system", "/to"}, "written to the disk"},
+    {"/usr/bin/sync", {"--file-system", "/to"}, "flushed to disk"},
 };
 
 struct run {
@@ -66,7 +66,7 @@ static void on_container_removed(void *arg, const struct docker_reply *reply) {
 
 static void end_mirror(struct run *run) {
   if (run->a->closing)
-    finish(run, "the agent has ended");
+    finish(run, "the agent was stopped");
   else
     docker_ask(run->a->docker, on_container_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
 }
@@ -127,7 +127,7 @@ static void start_step(struct run *run) {
 
   json_t *mounts = json_pack("[o, o]", volume_docker_mount(core, &source, "/from", false), volume_docker_mount(core, run->task, "/to", true));
   if (!mounts) {
-    on_step_started(run, "", "its device is not allowed by [security] of cluster.toml");
+    on_step_started(run, "", "its device is not allowed by [security] in cluster.toml");
     return;
   }
   json_t *args = json_array();
@@ -144,7 +144,7 @@ static void on_source(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE || (reply->code == ERR_NOT_FOUND && run->task->from_defined))
     start_step(run);
   else
-    finish(run, reply->code == ERR_NOT_FOUND ? "the copy that has the content is gone" : reply->message);
+    finish(run, reply->code == ERR_NOT_FOUND ? "the source copy no longer exists" : reply->message);
 }
 
 /* ---- tasks ---- */
@@ -156,7 +156,7 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   json_t *body;
   volume_docker_name(&run->a->core, PB_STR(task->from), from);
   if (run->a->closing || (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND))
-    finish(run, run->a->closing ? "the agent has ended" : reply->message);
+    finish(run, run->a->closing ? "the agent was stopped" : reply->message);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE)
     prune_guard_delete(run->a, run->name, LONGEST, NULL, on_last_call, run);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR)

@@ -49,7 +49,7 @@ static void forget(struct volume_hold *hold) {
 
 static void on_removed(void *hold, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE)
-    log_info("volumes are let go of");
+    log_info("released volume locks");
   if (hold)
     forget(hold);
 }
@@ -92,7 +92,7 @@ static json_t *mounts_of(const struct agent *a, const char *operation, struct er
   char project[64], name[VOLUME_NAME_MAX], slot[64], target[VOLUME_NAME_MAX + 16];
   json_t *mounts = json_array();
   size_t at = 0;
-  err_set(err, ERR_BUSY, "node %s does not know of the copying yet", a->core.node);
+  err_set(err, ERR_BUSY, "node %s has not been notified of the transfer yet", a->core.node);
   for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));) {
     bool write = permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE;
     if (permit->basis && !volume_list_has(a, permit->copy))
@@ -133,12 +133,12 @@ void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldV
   const char *operation = PB_STR(request->operation);
   struct err err;
   if (access(COPY_RSYNC, X_OK) < 0) {
-    reply_error(&call, ERR_UNSUPPORTED, "rsync is not installed: run `apt-get install rsync` there");
+    reply_error(&call, ERR_UNSUPPORTED, "rsync is not installed: run `apt-get install rsync` on the node");
     return;
   }
   /* The programs of a pass that was given up may still write to the same copy. */
   if (find(a, operation) || volume_holds_ending(a) || strlen(operation) >= sizeof a->volume_holds->operation) {
-    reply_error(&call, ERR_BUSY, "the volumes are still held for another copying");
+    reply_error(&call, ERR_BUSY, "the volumes are still locked by another transfer");
     return;
   }
   json_t *mounts = mounts_of(a, operation, &err);

@@ -52,7 +52,7 @@ json_t *volume_docker_options(const struct agent_core *core, const Model__Volume
   char real[PATH_MAX];
   json_t *options = json_object();
   int rc = 0;
-  err_set(err, ERR_UNPROCESSABLE, "an option, or the path that its device leads to, is not UTF-8");
+  err_set(err, ERR_UNPROCESSABLE, "a volume option or the resolved device path is not valid UTF-8");
   for (size_t i = 0; rc == 0 && definition && i < definition->n_options; i++) {
     char *value = xstrdup(PB_STR(definition->options[i]->value));
     spec_unescape_text(value);
@@ -72,7 +72,7 @@ json_t *volume_docker_options(const struct agent_core *core, const Model__Volume
 json_t *volume_docker_json(const struct agent_core *core, const char *copy, const char *volume, const Model__Volume *definition, struct err *err) {
   char name[AGENT_NAME_MAX], project[64], source[VOLUME_NAME_MAX], slot[64];
   if (!volume_copy_name_valid(copy) || !volume_id_parse(volume, project, source, slot)) {
-    err_set(err, ERR_INVALID, "not the name of a volume's copy");
+    err_set(err, ERR_INVALID, "invalid volume copy name");
     return NULL;
   }
   json_t *options = volume_docker_options(core, definition, err);
@@ -86,7 +86,7 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
                            AGENT_LABEL_CLUSTER, core->cluster_id, AGENT_LABEL_NODE, core->node, AGENT_LABEL_PROJECT, project, AGENT_LABEL_VOLUME,
                            source, AGENT_LABEL_SLOT, *slot ? slot : NULL);
   if (!body)
-    err_set(err, ERR_UNPROCESSABLE, "volume %s: the name of its driver is not UTF-8", source);
+    err_set(err, ERR_UNPROCESSABLE, "volume %s: the driver name is not valid UTF-8", source);
   return body;
 }
 
@@ -96,7 +96,7 @@ static json_t *host_directory_mount(const struct agent_core *core, const Node__V
   if (host_directory_resolve(permit, core->cluster, path, &err) == 0)
     return tool_container_bind(path, target, !write);
 
-  log_warn("a host path is not mounted for a task", "volume", PB_STR(permit->volume), "error", err.msg);
+  log_warn("failed to mount a host path for a task", "volume", PB_STR(permit->volume), "error", err.msg);
   return NULL;
 }
 
@@ -109,7 +109,7 @@ json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTas
   const char *path = volume_docker_host_path(json_object_get(body, "DriverOpts"));
   bool refused = !body || (path && host_path_find_link(path, &err) != 0);
   if (refused)
-    log_warn("a volume is not mounted for a task", "volume", PB_STR(permit->volume), "error", err.msg);
+    log_warn("failed to mount a volume for a task", "volume", PB_STR(permit->volume), "error", err.msg);
   json_t *mount = refused ? NULL
                           : json_pack("{s:s, s:O, s:s, s:b, s:{s:b, s:O, s:{s:O, s:O}}}", "Type", "volume", "Source", json_object_get(body, "Name"),
                                       "Target", target, "ReadOnly", !write, "VolumeOptions", "NoCopy", 1, "Labels", json_object_get(body, "Labels"),

@@ -106,7 +106,7 @@ static void note_exit(struct volume_pause *p, json_int_t code) {
     snprintf(p->error, sizeof p->error, "the last changes were not copied within %g s: raise `max_pause` in [service.standby]",
              (double)p->limit_ms / 1000);
   else if (code == PAUSE_TOOL_HOOK_FAILED)
-    snprintf(p->error, sizeof p->error, "post_hook has failed");
+    snprintf(p->error, sizeof p->error, "post_hook failed");
   else if (code != PAUSE_TOOL_HELD)
     snprintf(p->error, sizeof p->error, "a container was stopped or resumed during the pause");
 }
@@ -260,7 +260,7 @@ static bool must_wait(const struct volume_pause *p) {
 
 static void start(struct volume_pause *p) {
   if (p->unwanted) {
-    snprintf(p->error, sizeof p->error, "the pause was cancelled");
+    snprintf(p->error, sizeof p->error, "the pause was canceled");
     answer_end(p);
     return;
   }
@@ -335,9 +335,9 @@ void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__Pau
   const char *operation = PB_STR(request->operation);
   struct volume_pause *p = find(a, operation);
   if (!volume_hold_container(a, operation)) {
-    reply_error(&call, ERR_NOT_FOUND, "it does not hold the volumes any more");
+    reply_error(&call, ERR_NOT_FOUND, "the node no longer holds the volume locks");
   } else if (request->resume ? !p || p->call : p != NULL) {
-    reply_error(&call, ERR_CONFLICT, "its containers are %s", p ? "paused already" : "not paused");
+    reply_error(&call, ERR_CONFLICT, "the containers are %s", p ? "already paused" : "not paused");
   } else if (p) {
     reply_later(&p->call, call);
     resume(p);
@@ -383,7 +383,7 @@ void volume_pauses_remove_leftovers(struct agent *a, const json_t *containers) {
 
 void volume_pauses_close(struct agent *a) {
   while (a->volume_pauses) {
-    reply_error(&a->volume_pauses->call, ERR_UNAVAILABLE, "its agent was stopped");
+    reply_error(&a->volume_pauses->call, ERR_UNAVAILABLE, "the agent was stopped");
     forget(a->volume_pauses);
   }
 }

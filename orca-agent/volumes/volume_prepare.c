@@ -44,7 +44,7 @@ static bool is_mounted_device(const json_t *volume, const char *options) {
 static void on_removed(void *arg, const struct docker_reply *reply) {
   struct prepare *p = arg;
   char why[400];
-  snprintf(why, sizeof why, "the options of volume %s have changed, and another container has it: stop its services, then start them again",
+  snprintf(why, sizeof why, "the options of volume %s have changed, but another container is using it: stop its services, then start them again",
            p->volume);
   if (reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND)
     inspect(p);
@@ -58,16 +58,16 @@ static void check(struct prepare *p, const json_t *found) {
               same_options(json_object_get(found, "Options"), json_object_get(p->wanted, "DriverOpts"));
   if (!image_volume_is_anonymous(json_text(found, "Name")) &&
       strcmp(json_text(json_object_get(found, "Labels"), AGENT_LABEL_CLUSTER), p->a->core.cluster_id) != 0) {
-    finish(p, ERR_CONFLICT, "a volume's name is taken by one that is not this cluster's");
+    finish(p, ERR_CONFLICT, "the volume name is in use by a volume outside this cluster");
   } else if (same) {
     finish(p, ERR_NONE, "");
   } else if (!p->recreated && is_mounted_device(found, "Options") && is_mounted_device(p->wanted, "DriverOpts")) {
     p->recreated = true;
-    log_info("a volume is made again, with other options", "volume", p->volume);
+    log_info("recreating a volume with new options", "volume", p->volume);
     docker_ask(p->a->docker, on_removed, p, QUICK, NULL, "DELETE", "/volumes/%s", json_text(p->wanted, "Name"));
   } else {
-    snprintf(why, sizeof why, "volume %s exists with another device, driver, size or options: change them back, or give the new volume another name",
-             p->volume);
+    snprintf(why, sizeof why,
+             "volume %s already exists with a different device, driver, size or options: revert the change, or use a new volume name", p->volume);
     finish(p, ERR_CONFLICT, why);
   }
 }
@@ -77,12 +77,12 @@ static void on_volume(void *arg, const struct docker_reply *reply) {
   char why[400];
   const char *copy = volume_docker_copy(&p->a->core, json_text(p->wanted, "Name"));
   if (p->a->closing) {
-    finish(p, ERR_CANCELLED, "the agent ends");
+    finish(p, ERR_CANCELLED, "the agent is shutting down");
     return;
   }
   if ((reply->code == ERR_NONE) != volume_list_has(p->a, copy))
     volume_list_refresh(p->a);
-  snprintf(why, sizeof why, "volume %s is gone from this node: `orcactl status` says how to go on", p->volume);
+  snprintf(why, sizeof why, "volume %s is missing from this node: run `orcactl status` for recovery steps", p->volume);
   if (reply->code == ERR_NONE)
     check(p, reply->json);
   else
@@ -117,7 +117,7 @@ void volume_prepare(struct agent *a, const Node__Assignment *assigned, const Mod
   if (!p->wanted)
     finish(p, err.code, err.msg);
   else if (is_new && spec_seed_is_streamed(volume)) /* a master of an earlier release does not make it wait */
-    finish(p, ERR_CONFLICT, "a new volume waits for the files of its seed: finish `orcactl update`, and deploy again");
+    finish(p, ERR_CONFLICT, "a new volume is waiting for its seed files: finish `orcactl update`, and deploy again");
   else if (volume_copy_is_partial(a, json_text(p->wanted, "Name")) || (is_new && *PB_STR(volume->copy_from)))
     volume_copy_start(a, PB_STR(volume->copy_from), json_incref(p->wanted), on_copied, p);
   else

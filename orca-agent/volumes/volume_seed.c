@@ -137,7 +137,7 @@ static int handle_answer(const struct seeding *s, const char *line, struct err *
     return err_set(err, ERR_UNPROCESSABLE, "%.240s. %s", conflict, spec_seed_remedy(conflict));
 
   if (conflict)
-    log_warn("a directory was not synced", "volume", s->name, "conflict", conflict);
+    log_warn("failed to sync a directory", "volume", s->name, "conflict", conflict);
   if (kept)
     announce_kept(s, kept);
   if (set_note(s->a, KEPT_NOTES, s->name, kept, err) < 0)
@@ -177,7 +177,7 @@ static int add_file(const struct seeding *s, size_t n, const char *user, Model__
   if (!file->has_uid)
     choose_owner(file, user);
   if (seed_path_is_reserved(PB_STR(file->path)))
-    return err_set(err, ERR_INVALID, "names that begin with " SPEC_SEED_STATE " are orca's");
+    return err_set(err, ERR_INVALID, "names that begin with " SPEC_SEED_STATE " are reserved");
   if (!file->sha256)
     return 0;
   if (files_join(s->a->files, v->seed_files + n, v->n_seed_files - n, path, 0644, sha256, err) < 0)
@@ -228,7 +228,7 @@ static int write_order(struct seeding *s, const char *user, struct err *err) {
     rc = v->seed_files[n]->has_part ? 0 : add_file(s, n, user, order, err);
   snprintf(path, sizeof path, "%s/" VOLUME_TOOL_ORDER, s->folder);
   if (rc == 0 && pb_pack(&order->base, &packed) < 0)
-    rc = err_set(err, ERR_TOO_LARGE, "it has too many files");
+    rc = err_set(err, ERR_TOO_LARGE, "too many files");
   if (rc == 0)
     rc = file_write_unsynced(path, packed.data, packed.len, 0644, err);
   pb_free(order);

@@ -58,9 +58,9 @@ static void on_ended(void *arg, const char *error) {
     image_volumes_forget(t->a->image_volumes, t->order->copy);
   t->list = volume_list_refresh(t->a);
   if (*error)
-    log_warn("a task on a volume has failed", "volume", t->order->volume, "copy", t->order->copy, "error", error);
+    log_warn("volume task failed", "volume", t->order->volume, "copy", t->order->copy, "error", error);
   else if (t->order->kind == KIND(REMOVE))
-    log_info("a copy of a volume was removed", "volume", t->order->volume, "copy", t->order->copy);
+    log_info("removed a volume copy", "volume", t->order->volume, "copy", t->order->copy);
 }
 
 static bool may_begin(const struct volume_tasks *all, const struct task *t) {
@@ -169,7 +169,7 @@ void volume_tasks_follow(struct agent *a, const Node__DesiredState *desired) {
     if (is_valid(orders->tasks[i]))
       want(a, orders->tasks[i]);
     else
-      log_warn("refused from the master", "error", "a task on a volume that is not valid");
+      log_warn("rejected a message from the master", "error", "invalid volume task");
   image_volumes_follow(a->image_volumes, orders);
   volume_holds_follow(a);
   volume_tasks_step(a);

@@ -78,11 +78,11 @@ static enum seed_result set_top(int top, char **numbers, struct err *err) {
   gid_t gid = (gid_t)strtoul(numbers[1], NULL, 10);
 
   if (fchown(top, uid, gid) < 0 || fchmod(top, (mode_t)strtoul(numbers[2], NULL, 10) & 07777) < 0)
-    return err_errno(err, errno, "its owner");
+    return err_errno(err, errno, "setting the owner");
   if (seed_volume_encrypt_state(top, err) < 0)
     return SEED_FAILED;
 
-  return syncfs(top) < 0 ? err_errno(err, errno, "writing it to the disk") : SEED_APPLIED;
+  return syncfs(top) < 0 ? err_errno(err, errno, "flushing to disk") : SEED_APPLIED;
 }
 
 static int prepare_subpath(size_t n, const char *subpath, bool make, struct err *err) {
@@ -95,7 +95,7 @@ static int prepare_subpath(size_t n, const char *subpath, bool make, struct err 
   int fd = volume_open_folder(top, subpath, strlen(subpath), make);
   snprintf(path, sizeof path, VOLUME_TOOL_PART, n);
   if (fd < 0 && errno == ENOTDIR)
-    rc = err_set(err, ERR_DENIED, "subpath %.200s is a file or leads over a symbolic link: only a folder of the volume is mounted", subpath);
+    rc = err_set(err, ERR_DENIED, "subpath %.200s is a file or contains a symbolic link: specify a directory in the volume", subpath);
   else if (fd < 0 || (!make && (fstat(fd, &inside) < 0 || stat(path, &mounted) < 0)))
     rc = err_errno(err, errno, "subpath %.200s", subpath);
   else if (!make && (inside.st_dev != mounted.st_dev || inside.st_ino != mounted.st_ino))

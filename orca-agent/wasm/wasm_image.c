@@ -58,11 +58,11 @@ struct import {
 static void on_ended(void *arg, const struct child_result *result) {
   struct import *i = arg;
   if (result->late)
-    i->done(i->arg, ERR_TIMEOUT, "Docker has not taken the image of orca-wasm within a minute");
+    i->done(i->arg, ERR_TIMEOUT, "importing the orca-wasm image into Docker timed out after 1 minute");
   else if (result->status == 0)
     i->done(i->arg, ERR_NONE, "");
   else
-    i->done(i->arg, ERR_INTERNAL, *result->output ? result->output : PROGRAM " failed to make its image");
+    i->done(i->arg, ERR_INTERNAL, *result->output ? result->output : PROGRAM " failed to create its image");
   free(i);
 }
 
@@ -76,7 +76,7 @@ void wasm_image_import(struct loop *loop, const char *docker_socket, const char 
   if (subprocess_beside(PROGRAM, program, &err) == 0 && child_start(&i->process, loop, &options, TIMEOUT, on_ended, i, &err) == 0)
     return;
   if (err.sys_errno == ENOENT)
-    err_set(&err, ERR_NOT_FOUND, "this node can't run WebAssembly: install the package orca-wasm on it");
+    err_set(&err, ERR_NOT_FOUND, "this node cannot run WebAssembly: install the package orca-wasm on it");
   done(arg, err.code, err.msg);
   free(i);
 }

@@ -37,7 +37,7 @@ static const char *const step_names[] = {
     [STEP(LIST)] = "listing the snapshots",
     [STEP(LIST_VOLUMES)] = "listing a snapshot's volumes",
     [STEP(FORGET)] = "removing old backups",
-    [STEP(CHECK)] = "reading every byte",
+    [STEP(CHECK)] = "verifying all data",
     [STEP(CLEAR)] = "emptying the new volumes",
     [STEP(RESTORE)] = "restoring",
     [STEP(SYNC)] = "writing to disk",
@@ -86,7 +86,7 @@ char *backup_core_failure(const struct backup_core *c, const Keeper__StepEnd *en
   bool of_restic = kind >= STEP(READ_CONFIG) && kind != STEP(COPY_STATE) && kind != STEP(FIND_FILES) && kind != STEP(CLEAR) && kind != STEP(SYNC);
   restic_reason(c->no_space ? NO_SPACE : PB_STR(end->output), reason);
   if (end->timed_out)
-    return xasprintf("%s: it took too long, and was ended%s%s", step_name(c), of_restic && *PB_STR(end->output) ? ": " : "",
+    return xasprintf("%s: timed out%s%s", step_name(c), of_restic && *PB_STR(end->output) ? ": " : "",
                      of_restic && *PB_STR(end->output) ? reason : "");
   if (*PB_STR(end->error) || of_restic)
     return xasprintf("%s: %.380s", step_name(c), *PB_STR(end->error) ? end->error : reason);

@@ -38,7 +38,7 @@ static void drop_order(struct backup_link *l) {
 
 /* The end of the stream of orders tells the agent that the task was interrupted. */
 static void give_up(struct backup_link *l, const char *why) {
-  log_warn("a backup's task was interrupted", "service", PB_STR(l->order->task->service), "reason", why);
+  log_warn("backup task interrupted", "service", PB_STR(l->order->task->service), "reason", why);
   drop_order(l);
   if (l->orders)
     bus_call_cancel(l->orders);
@@ -86,7 +86,7 @@ static void on_output(void *arg, const uint8_t *body, size_t len) {
   unsigned percent = l->core.save.percent;
   Keeper__Item *item = (Keeper__Item *)pb_unpack(&keeper__item__descriptor, body, len, &err);
   if (!item) {
-    log_warn("an item of the agent is not understood", "error", err.msg);
+    log_warn("invalid message from the agent", "error", err.msg);
   } else if (item->body_case == KEEPER__ITEM__BODY_OUTPUT && !l->step_ended) {
     l->step_ended = item->output->end != NULL;
     backup_core_feed(&l->core, item->output);
@@ -104,7 +104,7 @@ static void on_step_done(void *arg, const uint8_t *body, size_t len) {
   if (l->step_ended)
     loop_timer_in(l->loop, &l->next, l->core.delay_ms * NS_PER_MS);
   else
-    give_up(l, "the agent did not say how a step ended");
+    give_up(l, "the agent did not report the result of a step");
 }
 
 static void on_step_failed(void *arg, const struct err *why) {
@@ -119,7 +119,7 @@ static void on_next(void *arg) {
   const char *error = l->core.result->error;
   report(l);
   if (l->core.over) {
-    log_at(error ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, l->order->task->interrupted ? "an interrupted task was ended" : "a backup's task ended",
+    log_at(error ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, l->order->task->interrupted ? "cleaned up an interrupted backup task" : "backup task finished",
            "project", PB_STR(l->order->task->project), "service", PB_STR(l->order->task->service), "error", error);
     return;
   }
@@ -135,7 +135,7 @@ static void on_order(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Keeper__Item *item = (Keeper__Item *)pb_unpack(&keeper__item__descriptor, body, len, &err);
   if (!item) {
-    log_warn("an item of the agent is not understood", "error", err.msg);
+    log_warn("invalid message from the agent", "error", err.msg);
   } else if (item->body_case == KEEPER__ITEM__BODY_ORDER && item->order->task) {
     drop_order(l);
     l->order = (Keeper__BackupOrder *)pb_clone(&item->order->base);

@@ -15,7 +15,7 @@ static bool is_folder(const struct backup_core *c) {
 static void refuse_target(struct backup_core *c, const char *what) {
   const Node__BackupRepository *r = repository(c);
   const char *node = PB_STR(c->task->node);
-  backup_core_fail_target(c, xasprintf("%s%s%s: %s. If the target is really new or empty now: `orcactl backup init %s%s%s`", what,
+  backup_core_fail_target(c, xasprintf("%s%s%s: %s. If the target is intentionally new or empty, run `orcactl backup init %s%s%s`", what,
                                        is_folder(c) ? " on " : "", is_folder(c) ? node : "", is_folder(c) ? "mount its disk" : "check the bucket",
                                        PB_STR(r->target), r->declare_for_node ? " --node " : "", r->declare_for_node ? node : ""));
 }
@@ -29,12 +29,13 @@ static void refuse_repository(struct backup_core *c, const char *what) {
 void backup_core_not_found(struct backup_core *c) {
   const char *saver = PB_STR(label(c)->node), *node = PB_STR(c->task->node), *path = PB_STR(c->task->path);
   if (!is_folder(c))
-    backup_core_fail_target(c, xasprintf("the backup is not in %s there", path));
+    backup_core_fail_target(c, xasprintf("backup not found in %s on the target", path));
   else if (*saver && strcmp(saver, node) != 0)
-    backup_core_fail_target(c, xasprintf("the backup is not in this folder on %s: mount the folder that %s had there, or copy %s/%s from it", node,
-                                         saver, repository(c)->target, path));
+    backup_core_fail_target(c, xasprintf("backup not found in this directory on %s: mount the directory that %s used, or copy %s/%s from that node",
+                                         node, saver, repository(c)->target, path));
   else
-    backup_core_fail_target(c, xasprintf("the backup is not in this folder on %s: mount the disk that has %s/%s", node, repository(c)->target, path));
+    backup_core_fail_target(
+        c, xasprintf("backup not found in this directory on %s: mount the disk that contains %s/%s", node, repository(c)->target, path));
 }
 
 static void create_repository(struct backup_core *c, bool folder_exists) {
@@ -54,9 +55,9 @@ void backup_core_repository_missing(struct backup_core *c, bool folder_exists) {
   else if (is_work(c, WORK(SCAN)))
     backup_core_next_target(c);
   else if (guarded && r->needs_mount && !c->mounted)
-    refuse_target(c, "no disk is mounted for this folder");
+    refuse_target(c, "no disk is mounted for this directory");
   else if (guarded && r->n_witnesses && !folder_exists)
-    refuse_target(c, "the folder is missing");
+    refuse_target(c, "the directory is missing");
   else if (guarded && r->n_witnesses)
     run_with(c, STEP(FIND_WITNESS), r->witnesses[0]);
   else
@@ -97,13 +98,13 @@ void backup_core_config_ended(struct backup_core *c, const Keeper__StepEnd *end)
     return;
   }
   if (!restic_read_config(buf_str(&c->out), id)) {
-    backup_core_fail_target(c, xstrdup("restic shows no id of the repository"));
+    backup_core_fail_target(c, xstrdup("restic reported no repository ID"));
     return;
   }
   /* A restore takes its snapshot from any repository that has it. */
   bool must_be_known = is_work(c, WORK(SCAN)) || (is_work(c, WORK(BACKUP)) && !MUTANT(MISSING_IS_NEW));
   if (must_be_known && *PB_STR(r->id) && strcmp(r->id, id) != 0) {
-    refuse_repository(c, "is another one than before");
+    refuse_repository(c, "has been replaced");
     return;
   }
   if (*c->config_hash)

@@ -72,7 +72,8 @@ static void judge_files(struct backup_core *c) {
     return;
   }
   c->retagged = true;
-  backup_core_note_target_error(c, xasprintf("saving: %zu of the files can't be read, first %s", c->save.unreadable, c->save.first_unreadable));
+  backup_core_note_target_error(
+      c, xasprintf("saving: %zu of the files could not be read, starting with %s", c->save.unreadable, c->save.first_unreadable));
   PB_SET(c->result, gap, MODEL__BACKUP_GAP__GAP_FILES);
   run_with(c, STEP(TAG), c->save.snapshot);
   add_word(c, snapshot_gap_tag(MODEL__BACKUP_GAP__GAP_FILES));
@@ -83,7 +84,7 @@ void backup_core_save_ended(struct backup_core *c, const Keeper__StepEnd *end) {
   struct restic_save *s = &c->save;
   bool partial = !*PB_STR(end->error) && !end->timed_out && end->exit_code == EXIT_UNREADABLE;
   if ((!succeeded(end) && !partial) || !*s->snapshot) {
-    backup_core_note_target_error(c, succeeded(end) ? xstrdup("saving: restic names no snapshot") : backup_core_failure(c, end));
+    backup_core_note_target_error(c, succeeded(end) ? xstrdup("saving: restic reported no snapshot ID") : backup_core_failure(c, end));
     run(c, STEP(LIST)); /* retention may make room in a full target */
     return;
   }

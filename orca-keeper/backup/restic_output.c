@@ -169,7 +169,7 @@ void restic_reason(const char *errors, char out[RESTIC_REASON_MAX]) {
   for (const char *next = errors; (next = strstr(next, "Fatal: ")); next += 7)
     found = next + 7;
   if (restic_says_wrong_password(found))
-    found = "the repository there is of another cluster, or its key is damaged";
+    found = "the repository belongs to another cluster, or its key is corrupt";
   else if (!*found)
     found = "no reason was given";
   const char *end = strstr(found, NO_CONFIG);

@@ -27,7 +27,7 @@ static unsigned clients_for(unsigned workers) {
     return 256;
   r.rlim_cur = r.rlim_max;
   if (setrlimit(RLIMIT_NOFILE, &r) < 0)
-    log_warn("the limit of open files stays low");
+    log_warn("failed to raise the open file limit");
   rlim_t files = r.rlim_cur > 1048576 ? 1048576 : r.rlim_cur;
   rlim_t n = (files > 256 ? files - 192 : 64) / 3 / workers;
   return n > 65536 ? 65536 : (unsigned)n;
@@ -74,7 +74,7 @@ static void on_certificate(void *arg) {
 struct control *control_start(struct daemon *d, const struct control_options *o, struct err *err) {
   struct control *c = calloc(1, sizeof *c);
   if (!c) {
-    err_set(err, ERR_MEMORY, "no memory");
+    err_set(err, ERR_MEMORY, "out of memory");
     return NULL;
   }
   unsigned workers = o->workers < WORKER_MAX ? o->workers : WORKER_MAX;
@@ -101,7 +101,7 @@ struct control *control_start(struct daemon *d, const struct control_options *o,
   c->shared.spans = spans_new(); /* without it there are no spans */
   c->shared.passwords = passwords_new(worker_checked);
   if (!c->routes || !c->drain || !c->ids || !c->shared.waiting || !c->shared.rates || !c->shared.passwords || !c->shared.requests) {
-    err_set(err, ERR_MEMORY, "no memory");
+    err_set(err, ERR_MEMORY, "out of memory");
     goto fail;
   }
   if (!(c->state = state_open(d->config.state_dir, err)))
@@ -150,10 +150,10 @@ static void drain(struct control *c, int ask, uint64_t connections) {
   atomic_store_explicit(&c->shared.pausing, false, memory_order_release);
   atomic_store_explicit(&c->shared.draining, true, memory_order_release);
   if (c->shared.log && accesslog_resume(c->shared.log, &err) < 0)
-    log_error("the last lines of the access log are lost", "error", err.msg);
+    log_error("failed to flush the access log", "error", err.msg);
   for (unsigned i = 0; i < c->worker_count; i++)
     if (worker_start(c->workers[i], &err) < 0)
-      log_error("connections are lost", "error", err.msg);
+      log_error("connections were dropped", "error", err.msg);
   if (ask >= 0)
     handover_give(c->daemon->config.run_dir, ask, &c->sockets, HANDOVER_WAIT_MS);
   log_info("handed over", "connections", log_u64(connections), "process", log_i64(getpid()));
@@ -176,7 +176,7 @@ void control_hand_over(struct control *c) {
   c->ending = true;
   int ask = fdstore_has() ? -1 : handover_open(c->daemon->config.run_dir, &err);
   if (ask < 0 && !fdstore_has())
-    log_warn("the listening sockets can't be handed over", "error", err.msg);
+    log_warn("failed to hand over the listening sockets", "error", err.msg);
   control_link_close(c); /* the next process connects with the same identity */
   control_dns_close(c);  /* and answers at the same address */
   control_udp_hand_over(c);
@@ -197,14 +197,14 @@ void control_hand_over(struct control *c) {
   if (pid > 0)
     _exit(0);
   if (pid < 0)
-    log_error("what is in flight is ended before this process is", "error", strerror(errno));
+    log_error("in-flight requests must finish before this process exits", "error", strerror(errno));
   sigset_t all;
   sigfillset(&all);
   signal(SIGTERM, SIG_DFL); /* a second signal ends it at once */
   signal(SIGINT, SIG_DFL);
   sigprocmask(SIG_UNBLOCK, &all, NULL);
   drain(c, ask, connections);
-  log_info("nothing is in flight any more", "cut", log_u64(connections_of(c)));
+  log_info("all connections drained", "cut", log_u64(connections_of(c)));
   _exit(0);
 }
 

@@ -39,7 +39,7 @@ static void set_fault(struct control *c, const char *fault) {
     return;
   snprintf(c->dns.fault, sizeof c->dns.fault, "%.250s", fault);
   if (*fault)
-    log_error("containers can't resolve all names", "error", fault);
+    log_error("containers cannot resolve some names", "error", fault);
   control_link_ack(c);
 }
 
@@ -81,7 +81,7 @@ static int open_server(struct control *c, uint32_t address, struct err *err) {
   c->dns.address = address;
   fdstore_put(STORED, dns_server_socket(c->dns.server));
   overlay_print_address(address, text);
-  log_info("answering DNS", "address", text);
+  log_info("serving DNS", "address", text);
   return 0;
 }
 

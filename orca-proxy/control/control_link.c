@@ -103,7 +103,7 @@ static int follow_masters(struct control *c, const Node__Masters *masters, struc
   for (size_t i = 0; masters && i < masters->n_masters; i++) {
     const Node__MasterAddress *m = masters->masters[i];
     if (!master_list_add_with_next(&list, PB_STR(m->name), PB_STR(m->address), PB_STR(m->gateway_key), PB_STR(m->next_gateway_key)))
-      log_warn("a master can't be used", "name", PB_STR(m->name), "address", PB_STR(m->address));
+      log_warn("ignoring an unusable master", "name", PB_STR(m->name), "address", PB_STR(m->address));
   }
   return master_links_follow(c->link.masters, &list, err);
 }
@@ -115,13 +115,13 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   bool ok = item != NULL;
   if (ok && item->body_case == NODE__ITEM__BODY_SITES) {
     if (control_sites_apply(c, item->sites, &err) < 0)
-      log_error("the certificates were refused", "error", err.msg);
+      log_error("rejected the certificates", "error", err.msg);
     node__item__free_unpacked(item, NULL);
     return;
   }
   if (ok && item->body_case != NODE__ITEM__BODY_ROUTES) {
     ok = false;
-    err_set(&err, ERR_INVALID, "an item that is no route table");
+    err_set(&err, ERR_INVALID, "the message is not a route table");
   }
   if (ok)
     follow_masters(c, item->routes->masters, &err); /* in use also if it could not be saved */
@@ -141,7 +141,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     return;
   }
   /* Keep the current routes: a new stream sends a full table. */
-  log_error("the route table was refused", "error", err.msg);
+  log_error("rejected the route table", "error", err.msg);
   bus_call_cancel(c->link.stream);
   c->link.stream = NULL;
   retry_later(c);
@@ -160,7 +160,7 @@ static void stream_failed(void *arg, const struct err *why) {
   c->link.stream = NULL;
   if (!control_link_conn(c)) /* the next connection opens it again */
     return;
-  log_warn("the stream of routes has ended", "error", why->msg);
+  log_warn("the route stream closed", "error", why->msg);
   if (why->code != ERR_UNAVAILABLE || !master_links_move(c->link.masters, why))
     retry_later(c);
 }
@@ -216,7 +216,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
     reply.done = &done;
     bus_reply(call, &reply.base);
   } else {
-    err_set(&err, ERR_UNSUPPORTED, "not a call for a proxy");
+    err_set(&err, ERR_UNSUPPORTED, "the proxy does not support this call");
     bus_fail(call, &err);
   }
   node__call__free_unpacked(said, NULL);
@@ -238,7 +238,7 @@ static void on_lost(void *arg, struct bus_conn *conn, const struct err *why) {
   c->link.stream = NULL;
   certificate_connected(c->certificate, NULL);
   if (!control_link_connected(c, 0))
-    log_warn("no master: the routes stay as they are", "peer", bus_peer_name(conn), "error", why->msg);
+    log_warn("no master is reachable: keeping the current routes", "peer", bus_peer_name(conn), "error", why->msg);
 }
 
 static struct bus_call *standby_hello(void *arg, struct bus_conn *conn, const struct bus_call_ops *stream, void *stream_arg) {

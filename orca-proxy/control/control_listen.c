@@ -133,7 +133,7 @@ static void set_fault(struct control *c, const char *fault) {
     return;
   snprintf(c->listen.fault, sizeof c->listen.fault, "%.250s", fault);
   if (*fault)
-    log_error("not listening everywhere", "port", log_u64(c->listen.port), "error", fault);
+    log_error("failed to open some listeners", "port", log_u64(c->listen.port), "error", fault);
   control_link_ack(c);
 }
 
@@ -166,7 +166,7 @@ static void take_sockets(struct control *c) {
     if (!control_dns_adopt(c, fds[i]))
       listen_adopt(&c->sockets, fds[i]);
   if (n)
-    log_info("took the sockets that systemd kept", "sockets", log_u64(c->sockets.count));
+    log_info("inherited sockets from systemd", "sockets", log_u64(c->sockets.count));
   else
     handover_ask(c->daemon->config.run_dir, &c->sockets);
 }
@@ -178,7 +178,7 @@ int control_listen_open(struct control *c, struct err *err) {
   int rc = listen_for_http(c, port, true, err);
   if (rc < 0 && port != c->daemon->config.port_http) { /* the saved port is in use by another process: use the one of node.toml */
     snprintf(c->listen.fault, sizeof c->listen.fault, "%.250s", err->msg);
-    log_error("not on the port that cluster.toml names", "port", log_u64(port), "error", err->msg);
+    log_error("not listening on the port set in cluster.toml", "port", log_u64(port), "error", err->msg);
     port = c->daemon->config.port_http;
     rc = listen_for_http(c, port, true, err);
     if (rc == 0)

@@ -64,7 +64,7 @@ static void collect(const struct control *c, struct wanted_ports *wanted, struct
     }
   }
   if (!ok)
-    err_set(fault, ERR_TOO_LARGE, "listen on more than %d ports of services", SPEC_NODE_PORTS_MAX);
+    err_set(fault, ERR_TOO_LARGE, "listen on more than %d service ports", SPEC_NODE_PORTS_MAX);
 }
 
 bool control_ports_follow(struct control *c, bool wait_if_taken, struct err *fault) {
@@ -134,7 +134,7 @@ static void add_udp(struct control *c, const Node__Route *route, struct udp_rout
 static int start_udp(struct control *c, struct err *err) {
   struct buf before = BUF_INIT(UDP_CLIENTS_MAX);
   if (state_read(c->state, UDP_FILE, &before, err) < 0 && err->code != ERR_NOT_FOUND)
-    log_warn("conversations over UDP begin anew", "error", err->msg);
+    log_warn("failed to restore UDP sessions", "error", err->msg);
   c->udp = udp_relay_new(c->daemon->config.address, &before, err);
   buf_free(&before);
   return c->udp ? 0 : -1;
@@ -148,7 +148,7 @@ void control_udp_hand_over(struct control *c) {
   udp_relay_free(c->udp, &clients);
   c->udp = NULL;
   if (state_write(c->state, UDP_FILE, &clients, 0600, &err) < 0)
-    log_warn("conversations over UDP are not handed over", "error", err.msg);
+    log_warn("failed to hand over UDP sessions", "error", err.msg);
   buf_free(&clients);
 }
 
@@ -161,7 +161,7 @@ void control_udp_follow(struct control *c, struct err *fault) {
     return;
   routes.ports = calloc(ports + 1, sizeof *routes.ports);
   routes.endpoints = calloc(endpoints + 1, sizeof *routes.endpoints);
-  int rc = routes.ports && routes.endpoints ? 0 : err_set(&err, ERR_MEMORY, "ports of UDP: out of memory");
+  int rc = routes.ports && routes.endpoints ? 0 : err_set(&err, ERR_MEMORY, "UDP ports: out of memory");
   for (size_t i = 0; rc == 0 && i < routes_count(c->routes); i++)
     add_udp(c, routes_list(c->routes)[i], &routes);
   if (rc == 0 && !c->udp)

@@ -30,7 +30,7 @@ void control_predecessor_become(struct control *c) {
   /* Appended: an earlier process may still run too. The descriptor stays open until this process and its child have ended. */
   int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (fd < 0 || flock(fd, LOCK_SH | LOCK_NB) < 0 || file_write_all(fd, text.data, text.len) < 0)
-    log_warn("instances may be stopped under the last requests of this process", "path", path, "error", strerror(errno));
+    log_warn("instances may be stopped before this process finishes its requests", "path", path, "error", strerror(errno));
   free(path);
   free(names);
   buf_free(&text);
@@ -66,7 +66,7 @@ void control_predecessor_open(struct control *c) {
   if (!still_runs(c))
     return;
   if (state_read(c->state, "in-use", &p->names, &err) < 0)
-    log_warn("instances may be stopped under the last requests of the process before this one", "error", err.msg);
+    log_warn("instances may be stopped before the previous process finishes its requests", "error", err.msg);
   for (size_t i = 0; i < p->names.len; i++)
     if (p->names.data[i] == '\n')
       p->names.data[i] = 0;

@@ -94,7 +94,7 @@ void control_requests_read(struct control *c, struct bus_call *call, const Node_
   static const struct bus_answer_ops ops = {.cancelled = reader_free, .ready = send_records};
   struct err err;
   if (c->requests.reader_count == READERS_MAX) {
-    err_set(&err, ERR_BUSY, "%u logs are read on this node at once already", READERS_MAX);
+    err_set(&err, ERR_BUSY, "this node has reached the limit of %u log streams", READERS_MAX);
     bus_fail(call, &err);
     return;
   }
@@ -122,14 +122,14 @@ void control_requests_flush(struct control *c) {
   struct buf lines = request_log_take_lines(c->shared.requests, &dropped);
   clock_gettime(CLOCK_REALTIME, &now); /* after a handover the loop's clock stands still */
   if (buf_failed(&lines))
-    err_set(&err, ERR_MEMORY, "no memory");
+    err_set(&err, ERR_MEMORY, "out of memory");
   else if ((!lines.len || request_files_append(c->daemon->config.run_dir, &lines, now.tv_sec * NS_PER_SEC + now.tv_nsec, &err) == 0) && dropped)
-    err_set(&err, ERR_BUSY, "requests come faster than they are written");
+    err_set(&err, ERR_BUSY, "requests are arriving faster than they can be logged");
   buf_free(&lines);
   if (err.code == ERR_NONE || loop_now(c->loop) < c->requests.warns_again)
     return;
   c->requests.warns_again = loop_now(c->loop) + WARN_EVERY;
-  log_warn("lines of the request log are not forwarded", "error", err.msg);
+  log_warn("failed to forward request log lines", "error", err.msg);
 }
 
 /* ---- life ---- */

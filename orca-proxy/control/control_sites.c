@@ -30,13 +30,13 @@ static void save(const struct control *c, const Node__Sites *message) {
   struct buf packed = BUF_INIT(SITES_FILE_MAX), file = BUF_INIT(SITES_FILE_MAX + 64);
   int rc = sealing_key(c, "proxy", key, &err);
   if (rc == 0 && pb_pack(&message->base, &packed) < 0)
-    rc = err_set(&err, ERR_MEMORY, "no memory");
+    rc = err_set(&err, ERR_MEMORY, "out of memory");
   if (rc == 0)
     rc = crypto_seal(key, SITES_FILE, strlen(SITES_FILE), packed.data, packed.len, &file, &err);
   if (rc == 0)
     rc = state_write(c->state, SITES_FILE, &file, 0600, &err);
   if (rc < 0)
-    log_error("the certificates are not kept on disk", "error", err.msg);
+    log_error("failed to save the certificates", "error", err.msg);
   crypto_wipe(key, sizeof key);
   if (packed.data)
     crypto_wipe(packed.data, packed.size);
@@ -56,7 +56,7 @@ static void save_tickets(const struct control *c, const struct tls_ticket_keys *
   struct buf file = BUF_INIT(1024);
   if (sealing_key(c, "proxy", key, &err) < 0 || crypto_seal(key, TICKETS_FILE, strlen(TICKETS_FILE), keys, sizeof *keys, &file, &err) < 0 ||
       state_write(c->state, TICKETS_FILE, &file, 0600, &err) < 0)
-    log_warn("the keys of TLS tickets are not kept on disk", "error", err.msg);
+    log_warn("failed to save the TLS ticket keys", "error", err.msg);
   crypto_wipe(key, sizeof key);
   buf_free(&file);
 }
@@ -83,7 +83,7 @@ static void rotate_tickets(void *arg) {
   struct err err;
   int rc = tls_tickets_rotate(c->tickets, loop_wall(c->loop) / NS_PER_SEC, &keys, &err);
   if (rc < 0)
-    log_error("no new key for TLS tickets", "error", err.msg);
+    log_error("failed to rotate the TLS ticket key", "error", err.msg);
   if (rc > 0)
     save_tickets(c, &keys);
   crypto_wipe(&keys, sizeof keys);
@@ -118,7 +118,7 @@ static int use_sites(struct control *c, const Node__Sites *message, struct err *
   if (sites_tls(sites))
     tls_server_use_tickets(sites_tls(sites), c->tickets);
   if (skipped)
-    log_warn("certificates can't be used", "count", log_u64(skipped));
+    log_warn("some certificates are unusable", "count", log_u64(skipped));
   sites_free(c->sites);
   c->sites = sites;
   for (unsigned i = 0; i < c->worker_count; i++)
@@ -149,7 +149,7 @@ void control_sites_open(struct control *c) {
   Node__Sites *message = rc == 0 ? (Node__Sites *)pb_unpack(&node__sites__descriptor, packed.data, packed.len, &err) : NULL;
   if (!message || use_sites(c, message, &err) < 0) {
     if (err.code != ERR_NOT_FOUND)
-      log_error("the saved certificates can't be used", "error", err.msg);
+      log_error("failed to load the saved certificates", "error", err.msg);
   }
   if (message)
     node__sites__free_unpacked(message, NULL);

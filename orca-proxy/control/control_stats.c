@@ -224,7 +224,7 @@ static void report_now(void *arg) {
 void control_stats_waiting(void *arg) {
   struct control *c = arg;
   if (loop_post(c->loop, report_now, c) < 0)
-    log_warn("a waiting request is reported late", "error", "out of memory");
+    log_warn("reporting of a queued request is delayed", "error", "out of memory");
 }
 
 void control_stats_start(struct control *c) {

@@ -168,10 +168,10 @@ static int publish(struct control *c, const Node__RouteTable *change, struct err
     t = build_table(c, &ids, &skipped);
   if (!t) {
     free(old);
-    return err_set(err, ERR_MEMORY, "no memory for the route table");
+    return err_set(err, ERR_MEMORY, "out of memory for the route table");
   }
   if (skipped)
-    log_warn("parts of the route table can't be used", "version", log_u64(routes_version(c->routes)), "parts", log_u64(skipped));
+    log_warn("parts of the route table are unusable", "version", log_u64(routes_version(c->routes)), "parts", log_u64(skipped));
   t->version = routes_version(c->routes);
   t->seq = ++c->tables.seq;
   if (old) {
@@ -244,7 +244,7 @@ int control_tables_open(struct control *c, struct err *err) {
   struct err why;
   c->tables.save = (struct loop_timer){.cb = on_save, .arg = c};
   if (load(c, &why) < 0 && why.code != ERR_NOT_FOUND)
-    log_error("the saved route table can't be used", "error", why.msg);
+    log_error("failed to load the saved route table", "error", why.msg);
   return publish(c, NULL, err);
 }
 
@@ -315,7 +315,7 @@ static void hand_over(struct control *c, unsigned worker, bool switched, uint64_
   }
   if (!h || loop_post(c->loop, take_over, h) < 0) {
     /* No memory for the event: the next table acknowledges this one too. Until then instances drain longer than necessary. */
-    log_error("no memory to report a switch of tables");
+    log_error("out of memory while reporting a route table switch");
     free(h);
   }
 }

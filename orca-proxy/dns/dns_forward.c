@@ -62,7 +62,7 @@ static void read_resolvers(struct dns_forwarder *f) {
     return;
   struct buf text = BUF_INIT(FILE_MAX);
   if (spec_read_file(AT_FDCWD, f->resolv_conf, &text, &err) < 0)
-    log_warn("containers get no names from outside the cluster, unless this node runs a DNS server itself", "error", err.msg);
+    log_warn("containers cannot resolve external names unless this node runs its own DNS server", "error", err.msg);
   f->server_count = dns_resolvers_parse(buf_str(&text), f->port, f->own, f->servers);
   f->read = now;
   buf_free(&text);

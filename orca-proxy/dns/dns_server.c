@@ -134,8 +134,8 @@ static int open_socket(struct dns_server *s, struct loop_io *io, int type, struc
   int e = errno;
   if (fd >= 0)
     close(fd);
-  return err_errno(err, e, "answer DNS at %s, %s port %u%s", address, type == SOCK_DGRAM ? "UDP" : "TCP", s->options.port,
-                   e == EADDRINUSE ? " (let the DNS server of this node listen on its other addresses only)" : "");
+  return err_errno(err, e, "serve DNS at %s, %s port %u%s", address, type == SOCK_DGRAM ? "UDP" : "TCP", s->options.port,
+                   e == EADDRINUSE ? " (configure this node's DNS server not to listen on this address)" : "");
 }
 
 static bool is_bound_to(int fd, const struct dns_server_options *o) {
@@ -160,7 +160,7 @@ static int open_udp(struct dns_server *s, struct err *err) {
 static int configure_udp(int fd, struct err *err) {
   int size = RECEIVE_BUFFER, on = 1;
   if (setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size) < 0 || setsockopt(fd, IPPROTO_IP, IP_RECVTOS, &on, sizeof on) < 0)
-    return err_errno(err, errno, "the socket for DNS queries");
+    return err_errno(err, errno, "opening the DNS query socket");
   return 0;
 }
 
@@ -174,7 +174,7 @@ static void close_socket(struct dns_server *s, struct loop_io *io) {
 struct dns_server *dns_server_open(struct loop *loop, const struct dns_server_options *o, struct err *err) {
   struct dns_server *s = calloc(1, sizeof *s);
   if (!s) {
-    err_set(err, ERR_MEMORY, "no memory to answer DNS");
+    err_set(err, ERR_MEMORY, "out of memory for the DNS server");
     return NULL;
   }
   s->loop = loop;
@@ -184,7 +184,7 @@ struct dns_server *dns_server_open(struct loop *loop, const struct dns_server_op
   s->forwarder = dns_forwarder_new(loop, o->resolv_conf, o->port, o->address, on_answered, s);
   s->connections = dns_connections_new(loop, answer, s);
   if (!s->forwarder || !s->connections)
-    err_set(err, ERR_MEMORY, "no memory to answer DNS");
+    err_set(err, ERR_MEMORY, "out of memory for the DNS server");
   else if (open_udp(s, err) == 0 && configure_udp(s->udp.fd, err) == 0)
     return s;
   dns_server_close(s);

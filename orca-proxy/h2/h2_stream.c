@@ -96,7 +96,7 @@ void h2_stream_prepare(struct h2_stream *st, bool ended) {
   st->to_head = strcmp(h->request.method, "HEAD") == 0;
   st->in_ended = ended;
   c->sock.readable = ended;
-  struct refusal no = {.status = 431, .why = "the head is too large"};
+  struct refusal no = {.status = 431, .why = "the request headers are too large"};
   if (!len) {
     exchange_refuse(w, c, NULL, &no);
     return;

@@ -189,7 +189,7 @@ struct accesslog *accesslog_new(enum accesslog_format format, int fd, struct err
   struct accesslog *log = calloc(1, sizeof *log);
   char *fill = malloc(BUFFER), *spare = malloc(BUFFER);
   if (!log || !fill || !spare) {
-    err_set(err, ERR_MEMORY, "no memory for the access log");
+    err_set(err, ERR_MEMORY, "out of memory for the access log");
     goto fail;
   }
   *log = (struct accesslog){.format = format, .fd = fd, .fill = fill, .spare = spare};

@@ -35,9 +35,9 @@ static bool check_client(const struct request *q) {
     return true;
   rules_client_address(q->h, q->w->table->trusted, q->w->table->trusted_count, q->c->addr, addr);
   if (q->r->from->n_allow && !cidr_has(q->r->allow, q->r->allow_count, addr))
-    return refuse(q, 403, "your address is not allowed here", NULL);
+    return refuse(q, 403, "access from your IP address is not allowed", NULL);
   uint32_t wait = q->r->rate.gap_us ? rate_take(q->w->shared->rates, &q->r->rate, q->s->id, addr, q->w->now_us) : 0;
-  return !wait || refuse_for(q, 429, "too many requests from your address", wait);
+  return !wait || refuse_for(q, 429, "too many requests from your IP address", wait);
 }
 
 static bool redirect(const struct request *q) {
@@ -50,7 +50,7 @@ static bool redirect(const struct request *q) {
       continue;
     memcpy(out, field, at);
     memcpy(out + at + len, "\r\n", 3);
-    refuse(q, r->status, "this address has moved", out);
+    refuse(q, r->status, "this URL has moved", out);
     return true;
   }
   return false;
@@ -85,10 +85,10 @@ static struct span authorization(const struct head *h) {
 static bool check_password(const struct request *q, struct admission *a) {
   const char *users = users_of(q);
   if (!users)
-    return refuse(q, 503, "the secret with the passwords of this service is missing", NULL);
+    return refuse(q, 503, "the basic authentication secret for this service is missing", NULL);
   struct password_check *check = password_check_new(authorization(q->h), users);
   if (!check)
-    return refuse(q, 401, "a name and a password are needed", PASSWORD_CHALLENGE);
+    return refuse(q, 401, "a username and password are required", PASSWORD_CHALLENGE);
   if (password_cache_has(&q->w->passwords, check->digest)) {
     password_check_free(check);
     return true;
@@ -115,17 +115,17 @@ static uint64_t sticky_of(const struct request *q) {
 static bool check_breaker(const struct request *q) {
   struct service_state *state = q->r->breaker.errors_percent ? state_of(q->w, q->s->id) : NULL;
   uint32_t wait = state ? breaker_refuses(&state->breaker, &q->r->breaker, q->w->now_ms) : 0;
-  return !wait || refuse_for(q, 503, "the service has failed too often, and gets time to recover", wait);
+  return !wait || refuse_for(q, 503, "the service is temporarily unavailable after repeated failures", wait);
 }
 
 /* What the instance learns of forward_auth, a client must not be able to say itself. */
 static bool prepare_question(const struct request *q, struct admission *a, const struct serial_peer *peer) {
   if (!q->r->auth_addr.sa.sa_family)
-    return refuse(q, 503, "the service that decides on requests is not ready", NULL);
+    return refuse(q, 503, "the authentication service is not ready", NULL);
   a->ask = ask_new(q->w, q->r, q->h, q->t, peer);
   for (size_t i = 0; i < q->r->from->n_forward_auth_headers; i++)
     rules_drop_field(q->h, q->r->from->forward_auth_headers[i]);
-  return a->ask || refuse(q, 431, "the head of the request is too large", NULL);
+  return a->ask || refuse(q, 431, "the request headers are too large", NULL);
 }
 
 bool admit(struct worker *w, const struct client *c, struct head *h, const struct target *t, const struct table_service *s, struct admission *a,
@@ -133,10 +133,10 @@ bool admit(struct worker *w, const struct client *c, struct head *h, const struc
   struct serial_peer peer = exchange_peer(w, c);
   struct request q = {.w = w, .c = c, .h = h, .t = t, .s = s, .r = s->rules, .https = serial_is_https(h, &peer), .no = no};
   if (h->size > q.r->max_header)
-    return refuse(&q, 431, "the head of the request is larger than this service takes", NULL);
+    return refuse(&q, 431, "the request headers exceed this service's size limit", NULL);
   if (q.r->from->client_ca &&
       c->certified_for != crypto_table_hash(t->host, t->host_len)) /* 421: the client tries again on a connection of its own */
-    return refuse(&q, q.https ? 421 : 403, "this service needs HTTPS with a client certificate", NULL);
+    return refuse(&q, q.https ? 421 : 403, "this service requires HTTPS with a client certificate", NULL);
   if (!check_client(&q) || redirect(&q))
     return false;
   if (PB_GET(q.r->from, maintenance, false))

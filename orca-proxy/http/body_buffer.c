@@ -52,12 +52,12 @@ static const char *add_to_file(struct body_buffer *b, const uint8_t *data, size_
   uint64_t before = file_size(b);
   b->size += len;
   if (atomic_fetch_add_explicit(&shared->buffered, len, memory_order_relaxed) + len > BODY_BUFFER_FILES_MAX)
-    return "this node holds 2 GiB of bodies already";
+    return "this node's 2 GiB request buffer is full";
   if (b->sock.fd < 0 && (b->sock.fd = open_file(shared->state_dir)) < 0)
     return strerrordesc_np(errno);
   bool looks = !before || before / LOOK_EVERY != file_size(b) / LOOK_EVERY;
   if (looks && (fstatvfs(b->sock.fd, &disk) < 0 || (uint64_t)disk.f_bavail * disk.f_frsize < DISK_RESERVE))
-    return "the disk of this node is nearly full";
+    return "this node's disk is nearly full";
   return file_write_all(b->sock.fd, data, len) < 0 ? strerrordesc_np(errno) : NULL;
 }
 

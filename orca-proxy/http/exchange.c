@@ -179,17 +179,17 @@ static bool wait_for_instance(struct worker *w, struct exchange *x, const struct
                             : waiting_add(w, x, WAKE_REQUESTS_MAX, LIMIT_WAKE);
   if (waits)
     return true;
-  return exchange_send_page(w, x, 503, "%s is starting, and too many requests wait for it", s->name);
+  return exchange_send_page(w, x, 503, "%s is starting, and its request queue is full", s->name);
 }
 
 bool exchange_connect(struct worker *w, struct exchange *x) {
   const struct table_service *s = table_service(w->table, x->service);
   if (s && s == w->table->api && s->count == 0)
-    return exchange_send_page(w, x, 503, "the API runs on the cluster's masters only, and its name leads to another node");
+    return exchange_send_page(w, x, 503, "the API is served only by masters, but its hostname points to another node");
   if (s && s->count == 0 && waiting_is_expected(w, s))
     return wait_for_instance(w, x, s);
   if (!s || s->count == 0)
-    return exchange_send_page(w, x, 503, s ? "no instance of %s is ready" : "%s is gone", s ? s->name : "the service");
+    return exchange_send_page(w, x, 503, s ? "no instance of %s is ready" : "%s no longer exists", s ? s->name : "the service");
   bool full;
   struct endpoint *e = choose_endpoint(w, x, s, &full);
   if (full && s->rules && s->rules->queue_size && waiting_add(w, x, s->rules->queue_size, s->rules->queue_ms))
@@ -255,7 +255,7 @@ static bool send_request(struct worker *w, struct exchange *x) {
     if (n < 0)
       return attempt_failed(w, x, u->state == UPSTREAM_CONNECTING ? FAILED_TO_CONNECT : FAILED_UNANSWERED, 502,
                             u->state != UPSTREAM_CONNECTING ? "the connection was closed"
-                            : u->sock.tls                   ? "the connection was refused, or it does not speak TLS"
+                            : u->sock.tls                   ? "the connection was refused, or the instance does not support TLS"
                                                             : "the connection was refused");
     if (n == 0)
       return true;
@@ -308,9 +308,9 @@ static bool was_asked_for(const struct exchange *x, const struct head *h) {
 
 static bool start_tunnel(struct worker *w, struct exchange *x, const struct head *h, uint8_t *rest, size_t len) {
   if (!was_asked_for(x, h))
-    return exchange_send_page(w, x, 502, "%s: it switched protocols, but not to one that was asked for", x->endpoint->instance);
+    return exchange_send_page(w, x, 502, "%s: switched to a protocol that was not requested", x->endpoint->instance);
   if (!x->body.in_done || flow_blocked(&x->body))
-    return exchange_send_page(w, x, 502, "%s: it switched protocols before the end of the request", x->endpoint->instance);
+    return exchange_send_page(w, x, 502, "%s: switched protocols before the end of the request", x->endpoint->instance);
   struct serial_answer how = {.keep_alive = true};
   size_t n = serial_answer(w->out, BLOCK_SIZE, h, &how);
   struct client *c = x->client;
@@ -373,7 +373,7 @@ static bool start_final_answer(struct worker *w, struct exchange *x, struct head
   flow_start(&x->answer, &x->up->sock, &c->sock, h->body, out, h->length);
   x->answer.compressor = compressor;
   if (n == 0)
-    return exchange_send_page(w, x, 502, "%s: the head of its answer is too large", x->endpoint->instance);
+    return exchange_send_page(w, x, 502, "%s: the response headers are too large", x->endpoint->instance);
   x->state = EXCHANGE_ANSWERING;
   if (!forward_head(w, x, n, rest, len))
     return false;
@@ -385,7 +385,7 @@ static bool start_final_answer(struct worker *w, struct exchange *x, struct head
 /* Forwards interim answers (1xx) to HTTP/1.1 clients, 100 Continue only if the client expects it. */
 static bool interim_answer(struct worker *w, struct exchange *x, const struct head *h) {
   if (++x->interim > INTERIM_MAX)
-    return exchange_send_page(w, x, 502, "%s: too many interim answers", x->endpoint->instance);
+    return exchange_send_page(w, x, 502, "%s: too many interim responses", x->endpoint->instance);
   if (x->minor == 0 || (h->status == 100 && !x->expects_continue))
     return true;
   struct serial_answer how = {.keep_alive = true};
@@ -399,7 +399,7 @@ static bool interim_answer(struct worker *w, struct exchange *x, const struct he
 static bool answer_failed(struct worker *w, struct exchange *x) {
   bool nothing = x->up->in_len == 0 && x->interim == 0;
   return attempt_failed(w, x, nothing ? FAILED_UNANSWERED : FAILED_ANSWER, 502,
-                        nothing ? "the connection was closed without an answer" : "the connection was closed within the answer's head");
+                        nothing ? "the connection was closed without a response" : "the connection was closed while reading the response headers");
 }
 
 /* Reads until the head of the final answer is complete. Returns whether the exchange continues. */
@@ -425,7 +425,7 @@ static bool read_answer(struct worker *w, struct exchange *x) {
       r = len ? head_parse_answer(&w->head, data, len, x->to_head) : HEAD_PARTIAL;
       if (r == HEAD_BAD) {
         balance_failed(&x->endpoint->balance, w->now_ms);
-        return exchange_send_page(w, x, 502, "%s: its answer is not valid HTTP: %s", x->endpoint->instance, w->head.why);
+        return exchange_send_page(w, x, 502, "%s: the response is not valid HTTP: %s", x->endpoint->instance, w->head.why);
       }
       if (r == HEAD_PARTIAL)
         break;
@@ -484,7 +484,7 @@ static bool pump_body(struct worker *w, struct exchange *x, bool *more) {
     return false;
   case FLOW_TO_FAILED:
     if (x->state == EXCHANGE_COLLECTING)
-      return exchange_send_page(w, x, 503, "the body can't be buffered: %s", x->buffer->fault ? x->buffer->fault : "out of memory");
+      return exchange_send_page(w, x, 503, "failed to buffer the request body: %s", x->buffer->fault ? x->buffer->fault : "out of memory");
     /* The instance may have answered without reading the whole body: the answer is still valid. */
     x->replayable = false;
     x->body.state = FLOW_DONE;
@@ -562,18 +562,18 @@ void exchange_timeout(struct worker *w, struct exchange *x) {
     exchange_send_page(w, x, 503, s && s->count ? "all instances of %s are busy" : "no instance of %s became ready in time",
                        s ? s->name : "the service");
   else if (x->state == EXCHANGE_CHECKING)
-    exchange_send_page(w, x, 503, "the check of who may enter takes too long");
+    exchange_send_page(w, x, 503, "authentication timed out");
   else if (x->state == EXCHANGE_SENDING || (x->state == EXCHANGE_WAITING && deadline_of(x) == x->answer_by_ms) ||
            (x->state == EXCHANGE_WAITING && flow_blocked(&x->body)))
-    exchange_send_page(w, x, 504, "%s: no answer within %llu ms", instance, (unsigned long long)x->timeout_ms);
+    exchange_send_page(w, x, 504, "%s: no response within %llu ms", instance, (unsigned long long)x->timeout_ms);
   else if (x->state == EXCHANGE_WAITING || x->state == EXCHANGE_COLLECTING)
-    exchange_send_page(w, x, 408, "the body of the request did not come");
+    exchange_send_page(w, x, 408, "timed out waiting for the request body");
   else
     reset_client(w, x);
 }
 
 void exchange_connect_timeout(struct worker *w, struct exchange *x) {
-  if (attempt_failed(w, x, FAILED_TO_CONNECT, 504, "no connection in time"))
+  if (attempt_failed(w, x, FAILED_TO_CONNECT, 504, "the connection timed out"))
     advance(w, x);
 }
 

@@ -42,7 +42,7 @@ bool exchange_collected(struct worker *w, struct exchange *x) {
   enum body_kind kind = rest ? BODY_LENGTH : BODY_NONE;
   int len = snprintf(w->fields, sizeof w->fields, "Content-Length: %llu\r\n", (unsigned long long)length);
   if (!add_fields(w, x, (size_t)len))
-    return exchange_send_page(w, x, 431, "the head of the request is too large");
+    return exchange_send_page(w, x, 431, "the request headers are too large");
   flow_fini(w, &x->body);
   flow_start(&x->body, &x->buffer->sock, NULL, kind, kind, rest);
   x->body.state = FLOW_OFF;
@@ -118,13 +118,13 @@ void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, u
   x->ask = NULL;
   x->state = EXCHANGE_SENDING;
   if (!answer || answer->status < 200 || !r)
-    exchange_send_page(w, x, 503, "the service that decides on requests does not answer");
+    exchange_send_page(w, x, 503, "the authentication service is not responding");
   else if (answer->status >= 300)
     pass_refusal(w, x, answer, body, len);
   else if (add_asked_fields(w, x, r, answer))
     send_on(w, x);
   else
-    exchange_send_page(w, x, 431, "the head of the request is too large");
+    exchange_send_page(w, x, 431, "the request headers are too large");
   ask_free(w, ask); /* the answer is a part of it */
 }
 
@@ -138,10 +138,10 @@ void exchange_checked(struct worker *w, struct exchange *x) {
     ask_or_send(w, x);
   } else if (skipped) {
     x->page_fields = "Retry-After: 1\r\n";
-    exchange_send_page(w, x, 503, "too many passwords wait for their check");
+    exchange_send_page(w, x, 503, "too many pending authentication requests");
   } else {
     x->page_fields = PASSWORD_CHALLENGE;
-    exchange_send_page(w, x, 401, "the name or the password is wrong");
+    exchange_send_page(w, x, 401, "incorrect username or password");
   }
 }
 

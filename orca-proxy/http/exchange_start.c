@@ -173,7 +173,8 @@ const char *exchange_too_large(struct worker *w, const struct table_service *s, 
     unit++;
   bool has_key = s && s != w->table->api && s != w->table->fallback;
   snprintf(w->fields, sizeof w->fields,
-           has_key ? "the body is larger than this service takes: [service.proxy] max_body = \"%llu%s\"" : "the body is larger than %llu %sB",
+           has_key ? "the request body exceeds this service's limit: [service.proxy] max_body = \"%llu%s\""
+                   : "the request body is larger than %llu %sB",
            (unsigned long long)limit, units[unit]);
   return w->fields;
 }
@@ -193,7 +194,7 @@ static struct exchange *prepare(struct worker *w, struct client *c, struct head 
     return refused(no, 413, exchange_too_large(w, s, max_body));
   struct service_state *state = state_of(w, s->id);
   if (!state || (state->open > BLOCKS_MAX / 2 && blocks_are_scarce(w)))
-    return refused(no, 503, "too many requests wait for this service");
+    return refused(no, 503, "the request queue for this service is full");
   struct admission a = {.path = t->path};
   if (s->strip_prefix && t->path.at[0] == '/') {
     a.path = target_strip(t->path, m.prefix_len);
@@ -234,7 +235,7 @@ static struct exchange *prepare(struct worker *w, struct client *c, struct head 
   x->head_len = x->request_len;
   if (!x->request_len) {
     discard(w, x);
-    return refused(no, 431, "the head is too large");
+    return refused(no, 431, "the request headers are too large");
   }
   x->body.limit = h->body == BODY_CHUNKED ? max_body : 0;
   flow_start(&x->body, &c->sock, x->buffer ? &x->buffer->sock : NULL, h->body, x->buffer ? BODY_LENGTH : h->body, h->length);
@@ -274,7 +275,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   struct target t;
   *used = 0;
   if (h->method_id == HTTP_CONNECT || h->method_id == HTTP_TRACE)
-    return refused(no, 405, "CONNECT and TRACE are not spoken here");
+    return refused(no, 405, "CONNECT and TRACE are not supported");
   const char *why;
   if (!target_parse(&t, h, w->path, &why))
     return refused(no, 400, why);
@@ -287,9 +288,9 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
     s = port ? table_service(w->table, w->table->http_default.service) : w->table->fallback;
   struct serial_peer peer = exchange_peer(w, c);
   if (s && s == w->table->api && !serial_is_https(h, &peer))
-    return refused(no, 403, "the API is served over HTTPS only: `orcactl cert list` says whether it has a certificate");
+    return refused(no, 403, "the API is served over HTTPS only: check its certificate with `orcactl cert list`");
   if (!s)
-    return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service has this host name");
+    return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service is configured for this hostname");
   m.service = s;
   struct exchange *x = prepare(w, c, h, &t, m, &peer, rest, len, used, no);
   if (x)

@@ -218,9 +218,9 @@ static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, con
     h->size = (size_t)((const uint8_t *)llhttp_get_error_pos(p) - data);
     return HEAD_OK;
   case HPE_OK:
-    return len >= HEAD_MAX ? bad(h, 431, "the head is larger than 64 KiB") : HEAD_PARTIAL;
+    return len >= HEAD_MAX ? bad(h, 431, "the headers are larger than 64 KiB") : HEAD_PARTIAL;
   case HPE_INVALID_VERSION:
-    return bad(h, 505, "HTTP/1.0 or HTTP/1.1 is spoken here");
+    return bad(h, 505, "expected HTTP/1.0 or HTTP/1.1");
   case HPE_USER:
     return HEAD_BAD;
   default:
@@ -233,7 +233,7 @@ static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, con
 static enum head_result walk_fields(struct head *h, const uint8_t *data, const uint8_t *line) {
   const uint8_t *end = data + h->size - 2; /* the blank line */
   if (h->size < 4 || memcmp(end - 2, "\r\n\r\n", 4) != 0)
-    return bad(h, 400, "lines end in CR LF");
+    return bad(h, 400, "lines must end in CRLF");
   for (unsigned i = 0; i < h->count; i++) {
     struct head_field *f = &h->fields[i];
     if (f->name.at != line || f->name.len == 0 || line[f->name.len] != ':')
@@ -377,7 +377,7 @@ enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t 
   if (r != HEAD_OK)
     return r;
   if (p.http_major != 1 || p.http_minor > 1)
-    return bad(h, 505, "HTTP/1.0 or HTTP/1.1 is spoken here");
+    return bad(h, 505, "expected HTTP/1.0 or HTTP/1.1");
   h->minor = p.http_minor;
   h->method_id = p.method;
   const char *name = llhttp_method_name((llhttp_method_t)p.method);
@@ -399,11 +399,11 @@ enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t 
   struct counts n = {0};
   count_fields(h, &n);
   if (n.host > 1)
-    return bad(h, 400, "more than one Host");
+    return bad(h, 400, "more than one Host header");
   if (n.host)
     h->host = head_value(h, FIELD_HOST);
   else if (h->minor == 1)
-    return bad(h, 400, "HTTP/1.1 needs a Host");
+    return bad(h, 400, "HTTP/1.1 requires a Host header");
   if (read_framing(h, &n) < 0)
     return bad(h, 400, "ambiguous or unknown body framing");
 
@@ -412,7 +412,7 @@ enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t 
   h->keep_alive = h->minor == 1 ? !o.close : o.keep_alive && !o.close;
   if (n.expect && h->minor == 1) {
     if (n.expect > 1 || !span_is_nocase(head_value(h, FIELD_EXPECT), "100-continue"))
-      return bad(h, 417, "only 100-continue can be expected");
+      return bad(h, 417, "only Expect: 100-continue is supported");
     h->expects_continue = h->body != BODY_NONE;
   }
   if (o.upgrade && h->minor == 1 && n.upgrade == 1)
@@ -447,7 +447,7 @@ enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t l
   h->minor = p.http_minor;
   h->status = p.status_code;
   if (p.http_major != 1 || p.http_minor > 1 || h->status < 100 || h->status > 599)
-    return bad(h, 502, "not an HTTP/1 answer");
+    return bad(h, 502, "not an HTTP/1 response");
   /* HTTP/1.x SP status [SP reason] CRLF */
   const uint8_t *eol = memchr(data, '\n', h->size);
   if (!eol || eol - data < 13 || eol[-1] != '\r' || memcmp(data, p.http_minor ? "HTTP/1.1 " : "HTTP/1.0 ", 9) != 0)
@@ -466,7 +466,7 @@ enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t l
   struct counts n = {0};
   count_fields(h, &n);
   if (read_framing(h, &n) < 0)
-    return bad(h, 502, "ambiguous or unknown body framing in the answer");
+    return bad(h, 502, "ambiguous or unknown body framing in the response");
   struct connection_options o = {0};
   read_connection(h, &o);
   h->keep_alive = h->minor == 1 ? !o.close : o.keep_alive && !o.close;

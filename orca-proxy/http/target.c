@@ -94,7 +94,7 @@ static bool normalise(struct span *path, uint8_t *room, const char **why) {
       int high = path->len - i > 2 ? hex(path->at[i + 1]) : -1;
       int low = path->len - i > 2 ? hex(path->at[i + 2]) : -1;
       if (high < 0 || low < 0) {
-        *why = "broken percent-encoding in the path";
+        *why = "invalid percent-encoding in the path";
         return false;
       }
       uint8_t v = (uint8_t)(high << 4 | low);
@@ -119,7 +119,7 @@ static bool normalise(struct span *path, uint8_t *room, const char **why) {
       dots = true;
   }
   if (dots && !remove_dots(room, &n)) {
-    *why = "the path climbs above the root";
+    *why = "the path escapes the root";
     return false;
   }
   *path = (struct span){room, n};
@@ -134,7 +134,7 @@ static bool absolute_form(struct target *t, struct span *rest, const char **why)
   else if (rest->len > 8 && strncasecmp((const char *)rest->at, "https://", 8) == 0)
     scheme = 8;
   else {
-    *why = "the request target is neither a path nor an http address";
+    *why = "the request target is neither a path nor an HTTP URL";
     return false;
   }
   rest->at += scheme;
@@ -174,7 +174,7 @@ static bool check_characters(struct span *rest, uint8_t *room, bool *plain, cons
     if ((c >= 'a' && c <= 'z') || (c >= '/' && c <= '='))
       continue;
     if (c == '#' || c <= 0x20 || c == 0x7f || (c == '\\' && !in_query)) {
-      *why = "a character that may not stand in a request target";
+      *why = "invalid character in the request target";
       return false;
     }
     if (!in_query && (c == '%' || (c == '.' && i && rest->at[i - 1] == '/')))
@@ -195,14 +195,14 @@ bool target_parse(struct target *t, const struct head *h, uint8_t *room, const c
   t->host[0] = 0;
   if (rest.len == 1 && rest.at[0] == '*') {
     if (h->method_id != HTTP_OPTIONS) {
-      *why = "only OPTIONS may ask for *";
+      *why = "the request target * is only valid for OPTIONS";
       return false;
     }
   } else if (rest.at[0] != '/' && !absolute_form(t, &rest, why)) {
     return false;
   }
   if (t->authority.at && !target_host(t->authority, t->host, &t->host_len)) {
-    *why = "the host is not a valid name";
+    *why = "invalid hostname";
     return false;
   }
   bool plain;

@@ -477,7 +477,7 @@ static void apply(void *arg) {
       r->places[r->place_count++] = place;
       continue;
     }
-    log_error("no memory for a port of UDP", "port", log_u64(place->port));
+    log_error("out of memory for a UDP port", "port", log_u64(place->port));
     close(fd);
     free(place);
   }
@@ -493,7 +493,7 @@ int udp_relay_set(struct udp_relay *r, struct udp_routes *routes, struct err *er
   uint64_t wanted[(UINT16_MAX + 1) / 64] = {0};
   int rc = 0;
   if (!change)
-    return err_set(err, ERR_MEMORY, "listen on ports of UDP: out of memory");
+    return err_set(err, ERR_MEMORY, "listen on UDP ports: out of memory");
   *change = (struct change){.relay = r, .routes = *routes};
   *routes = (struct udp_routes){0};
   for (size_t i = 0; i < change->routes.port_count; i++) {
@@ -522,7 +522,7 @@ int udp_relay_set(struct udp_relay *r, struct udp_routes *routes, struct err *er
   }
   free(change->opened);
   free(change);
-  return err_set(err, ERR_MEMORY, "listen on ports of UDP: out of memory");
+  return err_set(err, ERR_MEMORY, "listen on UDP ports: out of memory");
 }
 
 /* ---- life ---- */
@@ -532,7 +532,7 @@ static void *run(void *arg) {
   struct err err;
   pthread_setname_np(pthread_self(), "udp");
   if (loop_run(r->loop, &err) < 0)
-    log_error("datagrams are no longer passed on", "error", err.msg);
+    log_error("UDP forwarding stopped", "error", err.msg);
   return NULL;
 }
 
@@ -543,7 +543,7 @@ static void stop(void *arg) {
 struct udp_relay *udp_relay_new(const char *node_address, const struct buf *clients, struct err *err) {
   struct udp_relay *r = calloc(1, sizeof *r);
   if (!r) {
-    err_set(err, ERR_MEMORY, "no memory to pass on datagrams");
+    err_set(err, ERR_MEMORY, "out of memory for UDP forwarding");
     return NULL;
   }
   snprintf(r->address, sizeof r->address, "%s", node_address);
@@ -562,7 +562,7 @@ struct udp_relay *udp_relay_new(const char *node_address, const struct buf *clie
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (why == 0)
       return r;
-    err_errno(err, why, "a thread to pass on datagrams");
+    err_errno(err, why, "starting the UDP forwarding thread");
   }
   if (r->loop)
     loop_free(r->loop);

@@ -37,7 +37,7 @@ static void check_exchange(struct worker *w, struct exchange *x, const struct en
   if ((endless && (e->lost_role || age >= LIMIT_ENDLESS)) || ((streams || x->grpc) && (e->lost_role || age >= LIMIT_OPEN_ENDED)))
     exchange_end_stream(w, x);
   else if (e->unreachable || age >= LIMIT_OPEN_ENDED)
-    exchange_try_elsewhere(w, x, e->unreachable ? "its node does not answer" : "it is being replaced");
+    exchange_try_elsewhere(w, x, e->unreachable ? "its node is not responding" : "the instance is being replaced");
 }
 
 static void check_stream(struct worker *w, struct stream *s, const struct endpoint *e) {

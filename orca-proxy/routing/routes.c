@@ -141,10 +141,10 @@ static char **copy_texts(char *const *list, size_t count) {
 int routes_apply(struct routes *r, const Node__RouteTable *t, struct err *err) {
   bool full = PB_GET(t, full, false), settings = full || PB_GET(t, settings_changed, false);
   if (!full && !r->begun)
-    return err_set(err, ERR_CONFLICT, "a change of routes came before any table");
+    return err_set(err, ERR_CONFLICT, "received a route update before the first route table");
   for (size_t i = 0; i < t->n_routes; i++)
     if (!t->routes[i]->project || !*t->routes[i]->project || !t->routes[i]->service || !*t->routes[i]->service)
-      return err_set(err, ERR_INVALID, "a route without a name");
+      return err_set(err, ERR_INVALID, "a route has no name");
   size_t kept = 0;
   Node__Route **list = calloc(t->n_routes + 1, sizeof *list);
   Node__Route **longer = full ? NULL : reallocarray(r->list, r->count + t->n_routes + 1, sizeof *longer);
@@ -212,7 +212,7 @@ fail:
   free(api_domain);
   free(fallback);
   free_overlay(overlay);
-  return err_set(err, ERR_MEMORY, "no memory for the routes");
+  return err_set(err, ERR_MEMORY, "out of memory for the routes");
 }
 
 bool routes_reshaped(const struct routes *r) {
@@ -314,18 +314,18 @@ int routes_to_file(const struct routes *r, struct buf *file, struct err *err) {
 
 Node__RouteTable *routes_from_file(const uint8_t *data, size_t len, struct err *err) {
   if (len < MAGIC_LEN + 8 || memcmp(data, magic, MAGIC_LEN) != 0) {
-    err_set(err, ERR_CORRUPT, "not a file of routes of this version");
+    err_set(err, ERR_CORRUPT, "unsupported route file format");
     return NULL;
   }
   const uint8_t *head = data + MAGIC_LEN, *body = head + 8;
   size_t body_len = len - MAGIC_LEN - 8;
   if (get_u32(head + 4) != body_len || crypto_crc32c(0, body, body_len) != get_u32(head)) {
-    err_set(err, ERR_CORRUPT, "its checksum is wrong");
+    err_set(err, ERR_CORRUPT, "checksum mismatch");
     return NULL;
   }
   Node__RouteTable *t = (Node__RouteTable *)pb_unpack(&node__route_table__descriptor, body, body_len, err);
   if (t && !PB_GET(t, full, false)) {
-    err_set(err, ERR_CORRUPT, "it holds no full table");
+    err_set(err, ERR_CORRUPT, "the file does not contain a full route table");
     node__route_table__free_unpacked(t, NULL);
     return NULL;
   }

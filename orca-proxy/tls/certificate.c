@@ -89,7 +89,7 @@ static int use_pem(struct certificate *c, const char *chain, size_t chain_len, c
   if (!server || buf_add(&copy, chain, chain_len) < 0) {
     tls_server_free(server);
     buf_free(&copy);
-    return server ? err_set(err, ERR_MEMORY, "no memory for a certificate") : -1;
+    return server ? err_set(err, ERR_MEMORY, "out of memory for a certificate") : -1;
   }
   tls_server_free(c->server);
   buf_free(&c->chain);
@@ -111,9 +111,9 @@ static void load(struct certificate *c) {
     /* Stores key and chain in one PEM file: each parser skips the other's blocks. */
     const char *from = strstr(buf_str(&text), "-----BEGIN CERTIFICATE-----");
     if (!from || use_pem(c, from, strlen(from), buf_str(&text), text.len, &err) < 0)
-      log_warn("the cached certificate of the API can't be used", "error", from ? err.msg : "there is none in its file");
+      log_warn("failed to load the cached API certificate", "error", from ? err.msg : "the file contains no certificate");
   } else if (err.code != ERR_NOT_FOUND) {
-    log_warn("the cached certificate of the API can't be used", "error", err.msg);
+    log_warn("failed to load the cached API certificate", "error", err.msg);
   }
   tls_wipe(&text);
 }
@@ -124,9 +124,9 @@ static void save(struct certificate *c) {
   buf_add(&text, c->key.data, c->key.len);
   buf_add(&text, c->chain.data, c->chain.len);
   if (buf_failed(&text))
-    err_set(&err, ERR_MEMORY, "no memory");
+    err_set(&err, ERR_MEMORY, "out of memory");
   if (buf_failed(&text) || state_write(c->state, FILE_NAME, &text, 0400, &err) < 0)
-    log_warn("the certificate of the API was not cached", "error", err.msg); /* not saved: the next process requests a new one */
+    log_warn("failed to cache the API certificate", "error", err.msg); /* not saved: the next process requests a new one */
   tls_wipe(&text);
 }
 
@@ -156,13 +156,13 @@ static void on_signed(void *arg, const uint8_t *body, size_t len) {
   Node__Reply *reply = (Node__Reply *)pb_unpack(&node__reply__descriptor, body, len, &err);
   int rc = reply ? 0 : -1;
   if (reply && (reply->body_case != NODE__REPLY__BODY_CERTIFICATE || !reply->certificate->has_chain_pem))
-    rc = err_set(&err, ERR_INVALID, "an answer without a certificate");
+    rc = err_set(&err, ERR_INVALID, "the response contains no certificate");
   if (rc == 0)
     rc = use_pem(c, (const char *)reply->certificate->chain_pem.data, reply->certificate->chain_pem.len, (const char *)c->key.data, c->key.len, &err);
   if (rc == 0)
     save(c);
   if (rc == 0 && is_of_another_ca(c)) { /* the master, or this proxy, has not heard of the newest one yet */
-    rc = err_set(&err, ERR_CONFLICT, "the apiserver has signed it with another CA than the cluster's");
+    rc = err_set(&err, ERR_CONFLICT, "the certificate from the API server is not signed by the cluster CA");
     wake_at(c, c->again);
     c->changed(c->arg); /* the context that it has borrowed is gone */
   }
@@ -173,15 +173,15 @@ static void on_signed(void *arg, const uint8_t *body, size_t len) {
     failed(c, &err);
     return;
   }
-  log_info("a certificate for the API", "days", log_u64((uint64_t)(c->not_after_s - now_s(c)) / 86400));
+  log_info("received an API certificate", "days", log_u64((uint64_t)(c->not_after_s - now_s(c)) / 86400));
   const char *missing = NULL;
   for (size_t i = 0; i < c->wanted_count && !missing; i++)
     if (!certificate_covers(c, c->wanted[i]))
       missing = c->wanted[i];
   c->again = AGAIN_FIRST;
   if (missing) {
-    snprintf(c->fault, sizeof c->fault, "the apiserver signed no certificate for %.63s: it is another node's address", missing);
-    log_warn("not the certificate that is wanted", "error", c->fault);
+    snprintf(c->fault, sizeof c->fault, "the API server did not sign a certificate for %.63s: it is another node's address", missing);
+    log_warn("the API certificate does not match the request", "error", c->fault);
     wake_at(c, AGAIN_MOST);
   } else {
     c->fault[0] = 0;
@@ -238,7 +238,7 @@ int certificate_want(struct certificate *c, const char *const *addresses, size_t
   size_t n = 0;
   for (size_t i = 0; i < count; i++) {
     if (n == ADDRESSES_MAX || strlen(addresses[i]) >= sizeof c->wanted[0])
-      return err_set(err, ERR_TOO_LARGE, "more addresses of the API than %u", ADDRESSES_MAX);
+      return err_set(err, ERR_TOO_LARGE, "the API has more than %u addresses", ADDRESSES_MAX);
     snprintf(c->wanted[n++], sizeof c->wanted[0], "%s", addresses[i]);
   }
   c->wanted_count = n;
@@ -265,7 +265,7 @@ void certificate_connected(struct certificate *c, struct bus_conn *conn) {
 struct certificate *certificate_new(struct loop *loop, struct state *state, void (*changed)(void *arg), void *arg, struct err *err) {
   struct certificate *c = calloc(1, sizeof *c);
   if (!c) {
-    err_set(err, ERR_MEMORY, "no memory");
+    err_set(err, ERR_MEMORY, "out of memory");
     return NULL;
   }
   *c = (struct certificate){.loop = loop, .state = state, .changed = changed, .arg = arg, .again = AGAIN_FIRST};

@@ -46,7 +46,7 @@ int handshakes_start(struct worker *w, struct err *err) {
   h->ending = false;
   int rc = pthread_create(&h->thread, NULL, run, w);
   h->started = rc == 0;
-  return rc ? err_errno(err, rc, "a thread for handshakes") : 0;
+  return rc ? err_errno(err, rc, "starting a TLS handshake thread") : 0;
 }
 
 void handshakes_stop(struct handshakes *h) {

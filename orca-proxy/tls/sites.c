@@ -24,7 +24,7 @@ struct site_secret {
 static struct tls_server *tls_of(const struct sites *before, const Node__Sites *message, size_t *skipped, struct err *err) {
   struct tls_site *list = calloc(message->n_sites + 1, sizeof *list);
   if (!list) {
-    err_set(err, ERR_MEMORY, "no memory for certificates");
+    err_set(err, ERR_MEMORY, "out of memory for certificates");
     return NULL;
   }
   for (size_t i = 0; i < message->n_sites; i++) {
@@ -72,14 +72,14 @@ struct sites *sites_new(const struct sites *before, const Node__Sites *message, 
   struct sites *s = calloc(1, sizeof *s);
   *skipped = 0;
   if (!s) {
-    err_set(err, ERR_MEMORY, "no memory for certificates");
+    err_set(err, ERR_MEMORY, "out of memory for certificates");
     return NULL;
   }
   atomic_init(&s->count, 1);
   s->version = PB_GET(message, version, 0);
   s->port = https_port;
   if (keep_secrets(s, message) < 0) {
-    err_set(err, ERR_MEMORY, "no memory for secrets");
+    err_set(err, ERR_MEMORY, "out of memory for secrets");
     sites_free(s);
     return NULL;
   }

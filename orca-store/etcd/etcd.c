@@ -121,7 +121,7 @@ static void ask(struct request *r, const struct step *step, ProtobufCMessage *me
   if (up)
     err_set(&err, ERR_MEMORY, "out of memory");
   else
-    err_set(&err, ERR_UNAVAILABLE, "etcd can't be reached: %s", r->e->why);
+    err_set(&err, ERR_UNAVAILABLE, "etcd is unreachable: %s", r->e->why);
   request_fail(r, &err);
 }
 
@@ -152,7 +152,7 @@ static void txn_done(struct request *r) {
   reply.body_case = STORE__REPLY__BODY_TXN;
   reply.txn = convert_txn_reply(r->e->prefix, (Etcd__TxnResponse *)r->answer);
   if (!reply.txn) {
-    err_set(&err, ERR_UNAVAILABLE, "etcd's answer to a transaction can't be used");
+    err_set(&err, ERR_UNAVAILABLE, "invalid transaction response from etcd");
     request_fail(r, &err);
     return;
   }
@@ -174,7 +174,7 @@ static void start_txn(struct request *r) {
     return;
   }
   if (!r->e->mark_lease) {
-    err_set(&err, ERR_UNAVAILABLE, "etcd has granted no lease yet: %s", r->e->why);
+    err_set(&err, ERR_UNAVAILABLE, "etcd has not granted a lease yet: %s", r->e->why);
     request_fail(r, &err);
     return;
   }
@@ -321,7 +321,7 @@ static void reply_status(struct request *r, const Etcd__StatusResponse *a) {
     if (a->n_errors)
       snprintf(fault, sizeof fault, "etcd: %s", a->errors[0]);
   } else {
-    snprintf(fault, sizeof fault, "etcd can't be reached: %s", e->why);
+    snprintf(fault, sizeof fault, "etcd is unreachable: %s", e->why);
   }
   status.fault = *fault ? fault : NULL;
   reply.body_case = STORE__REPLY__BODY_STATUS;
@@ -357,7 +357,7 @@ static int check_call(struct etcd *e, enum acl_role role, const Store__Call *q, 
   case STORE__CALL__BODY_COMPACT:
     if (call_need_operator(role, "compact", err) < 0)
       return -1;
-    return PB_GET(q->compact, revision, 0) ? 0 : err_set(err, ERR_COMPACTED, "history begins later than revision 0 already");
+    return PB_GET(q->compact, revision, 0) ? 0 : err_set(err, ERR_COMPACTED, "revision 0 is already compacted");
   case STORE__CALL__BODY_LEASE_LIST:
     return call_need_operator(role, "list leases", err);
   case STORE__CALL__BODY_LOG_LEVEL:
@@ -376,7 +376,7 @@ static int check_call(struct etcd *e, enum acl_role role, const Store__Call *q, 
   case STORE__CALL__BODY_MEMBER_TRANSFER:
     return err_set(err, ERR_UNSUPPORTED, "the cluster's state is in etcd: use etcdctl for its snapshots and members");
   default:
-    return err_set(err, ERR_UNSUPPORTED, "this orca-store does not know that call");
+    return err_set(err, ERR_UNSUPPORTED, "this orca-store does not support the call");
   }
 }
 
@@ -474,7 +474,7 @@ static void grant_ended(void *arg, int status, const char *why) {
     snprintf(e->why, sizeof e->why, "%.255s", err.msg);
   } else if (!e->served) {
     e->served = true;
-    snprintf(text, sizeof text, "serving from etcd, keys below %s", e->o.config->store_prefix);
+    snprintf(text, sizeof text, "serving from etcd, key prefix %s", e->o.config->store_prefix);
     e->o.up(e->o.arg, text);
   }
 }
@@ -494,14 +494,14 @@ static void grant_mark_lease(void *arg) {
 static void on_up(void *arg) {
   struct etcd *e = arg;
   if (e->served)
-    log_info("etcd is back");
+    log_info("etcd is reachable again");
   grant_mark_lease(e);
 }
 
 static void on_down(void *arg, const char *why) {
   struct etcd *e = arg;
   if (strcmp(e->why, why) != 0)
-    log_warn("etcd can't be reached", "error", why);
+    log_warn("etcd is unreachable", "error", why);
   snprintf(e->why, sizeof e->why, "%s", why);
 }
 
@@ -528,7 +528,7 @@ static int open_etcd(struct etcd *e, struct err *err) {
 
 struct etcd *etcd_new(const struct etcd_options *options, struct err *err) {
   struct etcd *e = xcalloc(1, sizeof *e);
-  *e = (struct etcd){.o = *options, .why = "it was not connected to yet", .grant_again = {.cb = grant_mark_lease, .arg = e}};
+  *e = (struct etcd){.o = *options, .why = "not connected yet", .grant_again = {.cb = grant_mark_lease, .arg = e}};
   if (open_etcd(e, err) == 0)
     return e;
   etcd_free(e);

@@ -20,8 +20,8 @@ int etcd_error(int status, const char *why, struct err *err) {
     return err_set(err, ERR_NO_SPACE, "etcd: %s: compact and defragment it with etcdctl, then disarm its alarm", why);
   case GRPC_DENIED:
   case GRPC_UNAUTHENTICATED:
-    return err_set(err, ERR_DENIED, "etcd: %s: [store] cert and key name a client that may write below the prefix", why);
+    return err_set(err, ERR_DENIED, "etcd: %s: set [store] cert and key to a client with write access to the prefix", why);
   default:
-    return err_set(err, ERR_UNAVAILABLE, "etcd: %s", *why ? why : "no answer");
+    return err_set(err, ERR_UNAVAILABLE, "etcd: %s", *why ? why : "no response");
   }
 }

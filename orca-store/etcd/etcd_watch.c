@@ -234,7 +234,7 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
     if (PB_GET(r, compact_revision, 0))
       err_set(&err, ERR_COMPACTED, "revision %" PRIu64 " was compacted: history begins at %" PRId64, start, r->compact_revision);
     else
-      err_set(&err, ERR_UNAVAILABLE, "etcd ended the watch: %s", PB_STR(r->cancel_reason));
+      err_set(&err, ERR_UNAVAILABLE, "etcd canceled the watch: %s", PB_STR(r->cancel_reason));
     etcd__watch_response__free_unpacked(r, NULL);
     watching_fail(w, &err);
     return;
@@ -249,7 +249,7 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
   add_events(w, r);
   etcd__watch_response__free_unpacked(r, NULL);
   if (drain(w) && w->count > MAX_WAITING) {
-    err_set(&err, ERR_BUSY, "the watch has %zu changes that were not taken and was cut: resume from revision %" PRIu64, w->count,
+    err_set(&err, ERR_BUSY, "the watch was canceled with %zu unread changes: resume from revision %" PRIu64, w->count,
             w->first->item->watch->revision);
     watching_fail(w, &err);
   }
@@ -271,7 +271,7 @@ static void on_ended(void *arg, int status, const char *why) {
 int etcd_watch_check(const struct etcd_watches *all, enum acl_role role, const Store__WatchRequest *q, struct err *err) {
   if (call_check_watch(role, q, err) < 0)
     return -1;
-  return all->count < MAX_WATCHES ? 0 : err_set(err, ERR_BUSY, "there are %u watches, no more are taken", MAX_WATCHES);
+  return all->count < MAX_WATCHES ? 0 : err_set(err, ERR_BUSY, "reached the limit of %u watches", MAX_WATCHES);
 }
 
 static void watching_cancelled(void *arg) {
@@ -300,7 +300,7 @@ void etcd_watch_start(struct etcd_watches *all, struct bus_call *call, const Sto
   request.request_case = ETCD__WATCH_REQUEST__REQUEST_CREATE;
   request.create = &create;
   if (!(w->remote = grpc_start(all->grpc, "/etcdserverpb.Watch/Watch", &request.base, true, &ops, w))) {
-    err_set(&err, ERR_UNAVAILABLE, "etcd can't be reached");
+    err_set(&err, ERR_UNAVAILABLE, "etcd is unreachable");
     watching_fail(w, &err);
   }
 }

@@ -173,7 +173,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
   if (buf_failed(&call->in))
     return 0;
   if (buf_add(&call->in, data, len) < 0) {
-    snprintf(call->why, sizeof call->why, "an answer is larger than %zu MiB", GRPC_MESSAGE_MAX >> 20);
+    snprintf(call->why, sizeof call->why, "a response is larger than %zu MiB", GRPC_MESSAGE_MAX >> 20);
     return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL) == 0 ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
   }
   while (call->in.len >= 5) { /* whether it is compressed, which is never asked for; its length */
@@ -244,7 +244,7 @@ static void on_connected(struct grpc *g) {
     return;
   }
   if (new_session(g) < 0) {
-    disconnect(g, "no memory");
+    disconnect(g, "out of memory");
     return;
   }
   g->up = true;
@@ -281,13 +281,13 @@ static void on_timer(void *arg) {
   struct grpc *g = arg;
   if (!g->up) {
     if (g->connecting)
-      disconnect(g, "no connection within 5 s");
+      disconnect(g, "the connection timed out after 5 s");
     else
       connect_next(g);
     return;
   }
   if (loop_now(g->o.loop) - g->heard > SILENT_MAX) {
-    disconnect(g, "it did not answer for 15 s");
+    disconnect(g, "no response for 15 s");
     return;
   }
   nghttp2_submit_ping(g->session, NGHTTP2_FLAG_NONE, NULL);
@@ -324,7 +324,7 @@ static void connect_next(struct grpc *g) {
     setsockopt(g->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   g->connecting = true;
   if (failed || (strncmp(url, "https:", 6) == 0 && start_tls(g, host) < 0) || loop_io_add(g->o.loop, &g->io, g->fd, EPOLLOUT, &err) < 0)
-    disconnect(g, rc ? gai_strerror(rc) : "it can't be connected to");
+    disconnect(g, rc ? gai_strerror(rc) : "failed to connect");
   else
     again(g, PING_EVERY);
 }
@@ -332,14 +332,14 @@ static void connect_next(struct grpc *g) {
 static int load_tls(struct grpc *g, struct err *err) {
   const struct grpc_options *o = &g->o;
   if (!(g->tls = SSL_CTX_new(TLS_client_method())))
-    return err_set(err, ERR_MEMORY, "no memory for TLS");
+    return err_set(err, ERR_MEMORY, "out of memory for TLS");
   SSL_CTX_set_min_proto_version(g->tls, TLS1_2_VERSION);
   SSL_CTX_set_mode(g->tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   SSL_CTX_set_verify(g->tls, SSL_VERIFY_PEER, NULL);
   if ((*o->ca ? SSL_CTX_load_verify_file(g->tls, o->ca) : SSL_CTX_set_default_verify_paths(g->tls)) != 1)
-    return err_set(err, ERR_INVALID, "[store] ca: %s is no certificate", o->ca);
+    return err_set(err, ERR_INVALID, "[store] ca: %s is not a certificate", o->ca);
   if (*o->cert && (SSL_CTX_use_certificate_chain_file(g->tls, o->cert) != 1 || SSL_CTX_use_PrivateKey_file(g->tls, o->key, SSL_FILETYPE_PEM) != 1))
-    return err_set(err, ERR_INVALID, "[store] cert and key: %s and %s are no pair", o->cert, o->key);
+    return err_set(err, ERR_INVALID, "[store] cert and key: %s and %s are not a valid key pair", o->cert, o->key);
   return 0;
 }
 

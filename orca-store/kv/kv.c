@@ -92,7 +92,8 @@ static int read_state(struct kv *kv, MDB_txn *txn, struct err *err) {
   if (le32toh(crc) != crypto_crc32c(0, p + 4, v.mv_size - 4))
     return kv_corrupt(err, KV_META, &k);
   if (le32toh(format) > KV_FORMAT)
-    return err_set(err, ERR_UNSUPPORTED, "%s has format %u of a newer orca-store; this one knows up to %u", kv->dir, le32toh(format), KV_FORMAT);
+    return err_set(err, ERR_UNSUPPORTED, "%s has format %u from a newer orca-store; this version supports up to %u", kv->dir, le32toh(format),
+                   KV_FORMAT);
   if (v.mv_size != 8 + 8 * STATE_NUMBERS)
     return kv_corrupt(err, KV_META, &k);
   uint64_t n[STATE_NUMBERS];
@@ -147,7 +148,7 @@ static int lock_in_memory(const char *dir, char path[4096], struct err *err) {
   char target[64];
   int fd = memfd_create("orca-store-readers", MFD_CLOEXEC);
   if (fd < 0)
-    return err_errno(err, errno, "memory for the readers of %s", dir);
+    return err_errno(err, errno, "allocating readers for %s", dir);
   int n = snprintf(path, 4096, "%s/lock.mdb", dir);
   snprintf(target, sizeof target, "/proc/self/fd/%d", fd);
   if (n < 4096 && (unlink(path) == 0 || errno == ENOENT) && symlink(target, path) == 0)
@@ -390,7 +391,7 @@ int kv_room(struct kv *kv, size_t bytes, size_t changes, struct err *err) {
   uint64_t end = end_of_map(kv), need = 8 * (uint64_t)bytes + (192 + changes * 2 * PAGES_PER_ENTRY) * kv->page_size;
   uint64_t allowed = kv->map_size - kv->slack;
   if (end + need > allowed && end - free_pages(kv) * kv->page_size + need > allowed)
-    return err_set(err, ERR_NO_SPACE, "the store holds %zu MiB, all that it may: delete something", (size_t)(allowed >> 20));
+    return err_set(err, ERR_NO_SPACE, "the store has reached its size limit of %zu MiB: delete unused data", (size_t)(allowed >> 20));
   uint64_t before = kv->batch_need;
   int rc = kv_reserve(kv, need, err);
   kv->batch_need = before;
@@ -457,7 +458,7 @@ int kv_del(struct kv *kv, enum kv_table table, const void *key, size_t key_len, 
   MDB_val k = {key_len, (void *)(uintptr_t)key};
   int rc = mdb_del(kv->batch, kv->dbi[table], &k, NULL);
   if (rc == MDB_NOTFOUND)
-    return err_set(err, ERR_CORRUPT, "a record that must be in table %s is not", kv_table_name(table));
+    return err_set(err, ERR_CORRUPT, "a required record is missing from table %s", kv_table_name(table));
   return rc ? kv_mdb_error(rc, err, "deleting") : 0;
 }
 

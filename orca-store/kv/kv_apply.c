@@ -84,7 +84,7 @@ static int delete_key(struct kv *kv, const struct kv_slice *key, struct err *err
   struct kv_event e = {.deleted = true, .has_prev = true, .key = *key};
   int found = kv_get_record(kv, kv->batch, key, &e.prev, err);
   if (found <= 0)
-    return found < 0 ? -1 : err_set(err, ERR_CORRUPT, "a key that must be there is not");
+    return found < 0 ? -1 : err_set(err, ERR_CORRUPT, "a required key is missing");
   uint64_t lease = e.prev.lease;
   if (write_history(kv, &e, err) < 0 || kv_del(kv, KV_KEYS, key->data, key->len, err) < 0)
     return -1;
@@ -217,7 +217,7 @@ static int check_branch(struct kv *kv, Store__Op *const *ops, size_t n, struct k
       if (lease && !lease_known(kv, lease, err, &rc)) {
         if (rc < 0)
           return -1;
-        err_set(&result->err, ERR_NOT_FOUND, "lease %llx has ended or never was", (unsigned long long)lease);
+        err_set(&result->err, ERR_NOT_FOUND, "lease %llx has expired or does not exist", (unsigned long long)lease);
         return 1;
       }
       struct kv_record old;
@@ -256,7 +256,7 @@ static int check_branch(struct kv *kv, Store__Op *const *ops, size_t n, struct k
       const Store__RangeRequest *r = ops[i]->range;
       uint64_t revision = PB_GET(r, revision, 0);
       if (revision > kv->next.revision) {
-        err_set(&result->err, ERR_INVALID, "revision %llu is yet to come: the store is at %llu", (unsigned long long)revision,
+        err_set(&result->err, ERR_INVALID, "revision %llu is in the future: the store is at %llu", (unsigned long long)revision,
                 (unsigned long long)kv->next.revision);
         return 1;
       }
@@ -267,7 +267,7 @@ static int check_branch(struct kv *kv, Store__Op *const *ops, size_t n, struct k
       }
     }
     if (events > KV_MAX_EVENTS || bytes > KV_MAX_CHANGES) {
-      err_set(&result->err, ERR_TOO_LARGE, "txn: it changes more than %zu keys or %zu MiB at once", KV_MAX_EVENTS, KV_MAX_CHANGES >> 20);
+      err_set(&result->err, ERR_TOO_LARGE, "txn: changes exceed the limit of %zu keys or %zu MiB", KV_MAX_EVENTS, KV_MAX_CHANGES >> 20);
       return 1;
     }
   }
@@ -319,7 +319,7 @@ static int run_op(struct kv *kv, const Store__Op *op, bool *opened, size_t *budg
   case _STORE__OP__OP__CASE_IS_INT_SIZE:
     break;
   }
-  return err_set(err, ERR_INTERNAL, "an operation that was checked is not one");
+  return err_set(err, ERR_INTERNAL, "invalid operation after validation");
 }
 
 static Store__Reply *new_reply(void) {
@@ -374,13 +374,13 @@ static int apply_grant(struct kv *kv, const Store__LeaseGrant *g, struct kv_resu
   if (kv_check_grant(g, &ret->err) < 0)
     return 0;
   if (lease_known(kv, id, err, &rc)) {
-    err_set(&ret->err, ERR_CONFLICT, "lease %llx exists already", (unsigned long long)id);
+    err_set(&ret->err, ERR_CONFLICT, "lease %llx already exists", (unsigned long long)id);
     return 0;
   }
   if (rc < 0)
     return -1;
   if (kv->next.leases >= KV_MAX_LEASES) {
-    err_set(&ret->err, ERR_NO_SPACE, "there are %zu leases, no more are granted", KV_MAX_LEASES);
+    err_set(&ret->err, ERR_NO_SPACE, "reached the limit of %zu leases", KV_MAX_LEASES);
     return 0;
   }
   uint8_t key[8];
@@ -418,7 +418,7 @@ static int apply_revoke(struct kv *kv, const Store__LeaseRevoke *r, struct kv_re
   if (!id || !lease_known(kv, id, err, &rc)) {
     if (id && rc < 0)
       return -1;
-    err_set(&ret->err, ERR_NOT_FOUND, "lease %llx has ended or never was", (unsigned long long)id);
+    err_set(&ret->err, ERR_NOT_FOUND, "lease %llx has expired or does not exist", (unsigned long long)id);
     return 0;
   }
   /* Deletes all its keys in one revision, or in several if there are too many for one message to watchers. */
@@ -444,7 +444,7 @@ static int apply_revoke(struct kv *kv, const Store__LeaseRevoke *r, struct kv_re
     struct kv_record rec;
     int found = kv_get_record(kv, kv->batch, &key, &rec, err);
     if (found <= 0)
-      return found < 0 ? -1 : err_set(err, ERR_CORRUPT, "lease %llx is bound to a key that is not there", (unsigned long long)id);
+      return found < 0 ? -1 : err_set(err, ERR_CORRUPT, "lease %llx is bound to a missing key", (unsigned long long)id);
     size_t cost = key.len + rec.value.len;
     if (opened && (kv->sub >= KV_MAX_EVENTS || bytes + cost > BOUND_CHUNK_BYTES)) {
       opened = false;
@@ -470,12 +470,12 @@ static int apply_revoke(struct kv *kv, const Store__LeaseRevoke *r, struct kv_re
 static int apply_compact(struct kv *kv, const Store__Compact *c, struct kv_result *ret) {
   uint64_t revision = PB_GET(c, revision, 0);
   if (revision > kv->next.revision) {
-    err_set(&ret->err, ERR_INVALID, "revision %llu is yet to come: the store is at %llu", (unsigned long long)revision,
+    err_set(&ret->err, ERR_INVALID, "revision %llu is in the future: the store is at %llu", (unsigned long long)revision,
             (unsigned long long)kv->next.revision);
     return 0;
   }
   if (revision <= kv->next.compact_revision) {
-    err_set(&ret->err, ERR_COMPACTED, "history begins at revision %llu already", (unsigned long long)kv->next.compact_revision);
+    err_set(&ret->err, ERR_COMPACTED, "history is already compacted to revision %llu", (unsigned long long)kv->next.compact_revision);
     return 0;
   }
   kv->next.compact_revision = revision;
@@ -510,17 +510,17 @@ static int apply_call(struct kv *kv, const Store__Call *call, struct kv_result *
   case _STORE__CALL__BODY__CASE_IS_INT_SIZE:
     break;
   }
-  err_set(&ret->err, ERR_UNSUPPORTED, "not a command of the log");
+  err_set(&ret->err, ERR_UNSUPPORTED, "invalid log command");
   return 0;
 }
 
 int kv_apply(struct kv *kv, uint64_t index, uint64_t term, const uint8_t *entry, size_t len, struct kv_result *ret, struct err *err) {
   *ret = (struct kv_result){0};
   if (index != kv->next.applied_index + 1)
-    return err_set(err, ERR_INTERNAL, "entry %llu does not follow on %llu", (unsigned long long)index, (unsigned long long)kv->next.applied_index);
+    return err_set(err, ERR_INTERNAL, "entry %llu does not follow %llu", (unsigned long long)index, (unsigned long long)kv->next.applied_index);
   if (len) {
     if (len < COMMAND_HEAD || entry[0] != COMMAND_FORMAT)
-      return err_set(err, ERR_UNSUPPORTED, "entry %llu is of format %u, this orca-store knows up to %u", (unsigned long long)index,
+      return err_set(err, ERR_UNSUPPORTED, "entry %llu has format %u, but this orca-store supports up to %u", (unsigned long long)index,
                      len ? entry[0] : 0, COMMAND_FORMAT);
     uint64_t t;
     memcpy(&t, entry + 4, 8);

@@ -10,14 +10,14 @@ int kv_check_range(const Store__RangeRequest *r, struct err *err) {
   if (!r->has_key || r->key.len == 0)
     return err_set(err, ERR_INVALID, "range: the key is missing");
   if (r->key.len > KV_MAX_KEY || r->range_end.len > KV_MAX_KEY)
-    return err_set(err, ERR_TOO_LARGE, "range: a key has at most %zu bytes", KV_MAX_KEY);
+    return err_set(err, ERR_TOO_LARGE, "range: the key exceeds the limit of %zu bytes", KV_MAX_KEY);
   return 0;
 }
 
 int kv_check_grant(const Store__LeaseGrant *g, struct err *err) {
   uint64_t ttl = PB_GET(g, ttl_ms, 0);
   if (!ttl || ttl > KV_MAX_TTL_MS)
-    return err_set(err, ERR_INVALID, "lease: a time to live is from 1 ms to %llu ms", (unsigned long long)KV_MAX_TTL_MS);
+    return err_set(err, ERR_INVALID, "lease: the TTL must be between 1 ms and %llu ms", (unsigned long long)KV_MAX_TTL_MS);
   return 0;
 }
 
@@ -25,7 +25,7 @@ static int check_key(const char *what, const ProtobufCBinaryData *key, const Pro
   if (key->len == 0)
     return err_set(err, ERR_INVALID, "%s: the key is missing", what);
   if (key->len > KV_MAX_KEY || (end && end->len > KV_MAX_KEY))
-    return err_set(err, ERR_TOO_LARGE, "%s: a key has at most %zu bytes, this one %zu", what, KV_MAX_KEY,
+    return err_set(err, ERR_TOO_LARGE, "%s: the key exceeds the limit of %zu bytes (got %zu)", what, KV_MAX_KEY,
                    key->len > KV_MAX_KEY ? key->len : end->len);
   return 0;
 }
@@ -72,7 +72,7 @@ static int check_twice(Store__Op *const *ops, size_t n, struct err *err) {
 
 static int check_ops(Store__Op *const *ops, size_t n, struct err *err) {
   if (n > KV_MAX_OPS)
-    return err_set(err, ERR_TOO_LARGE, "txn: at most %zu operations, this one has %zu", KV_MAX_OPS, n);
+    return err_set(err, ERR_TOO_LARGE, "txn: exceeds the limit of %zu operations (got %zu)", KV_MAX_OPS, n);
   for (size_t i = 0; i < n; i++) {
     const Store__Op *op = ops[i];
     switch (op->op_case) {
@@ -84,7 +84,7 @@ static int check_ops(Store__Op *const *ops, size_t n, struct err *err) {
       if (check_key("put", &op->put->key, NULL, err) < 0)
         return -1;
       if (op->put->value.len > KV_MAX_VALUE)
-        return err_set(err, ERR_TOO_LARGE, "put: a value has at most %zu bytes, this one %zu", KV_MAX_VALUE, op->put->value.len);
+        return err_set(err, ERR_TOO_LARGE, "put: the value exceeds the limit of %zu bytes (got %zu)", KV_MAX_VALUE, op->put->value.len);
       break;
     case STORE__OP__OP_DELETE_RANGE:
       if (check_key("delete", &op->delete_range->key, &op->delete_range->range_end, err) < 0)
@@ -92,7 +92,7 @@ static int check_ops(Store__Op *const *ops, size_t n, struct err *err) {
       break;
     case STORE__OP__OP__NOT_SET:
     case _STORE__OP__OP__CASE_IS_INT_SIZE:
-      return err_set(err, ERR_INVALID, "txn: an operation is empty or of a newer kind");
+      return err_set(err, ERR_INVALID, "txn: empty or unsupported operation");
     }
   }
   return check_twice(ops, n, err);
@@ -102,14 +102,14 @@ int kv_check_txn(const Store__TxnRequest *txn, struct err *err) {
   if (txn->has_id && txn->id.len != 16)
     return err_set(err, ERR_INVALID, "txn: the id has %zu bytes instead of 16", txn->id.len);
   if (txn->n_compare > KV_MAX_OPS)
-    return err_set(err, ERR_TOO_LARGE, "txn: at most %zu compares, this one has %zu", KV_MAX_OPS, txn->n_compare);
+    return err_set(err, ERR_TOO_LARGE, "txn: exceeds the limit of %zu comparisons (got %zu)", KV_MAX_OPS, txn->n_compare);
   for (size_t i = 0; i < txn->n_compare; i++) {
     if (check_key("compare", &txn->compare[i]->key, &txn->compare[i]->range_end, err) < 0)
       return -1;
     if (txn->compare[i]->target_case == STORE__COMPARE__TARGET__NOT_SET)
-      return err_set(err, ERR_INVALID, "txn: a compare has no target");
+      return err_set(err, ERR_INVALID, "txn: a comparison has no target");
     if ((unsigned)PB_GET(txn->compare[i], result, STORE__COMPARE_RESULT__EQUAL) > STORE__COMPARE_RESULT__GREATER)
-      return err_set(err, ERR_INVALID, "txn: a compare is of a newer kind");
+      return err_set(err, ERR_INVALID, "txn: unsupported comparison");
   }
   if (check_ops(txn->success, txn->n_success, err) < 0 || check_ops(txn->failure, txn->n_failure, err) < 0)
     return -1;

@@ -80,7 +80,7 @@ int kv_dedup_load(struct kv *kv, struct err *err) {
   int rc = mdb_cursor_open(txn, kv->dbi[KV_TXNS], &c);
   if (rc) {
     kv_read_end(kv);
-    return kv_mdb_error(rc, err, "reading the ids of transactions");
+    return kv_mdb_error(rc, err, "reading transaction IDs");
   }
   MDB_val k, v;
   int result = 0;
@@ -93,7 +93,7 @@ int kv_dedup_load(struct kv *kv, struct err *err) {
       seen_add(kv, saved.id, seq);
   }
   if (result == 0 && rc != MDB_NOTFOUND)
-    result = kv_mdb_error(rc, err, "reading the ids of transactions");
+    result = kv_mdb_error(rc, err, "reading transaction IDs");
   mdb_cursor_close(c);
   kv_read_end(kv);
   return result;
@@ -109,7 +109,7 @@ static int forget_oldest(struct kv *kv, struct err *err) {
   struct kv_saved saved;
   uint64_t seq;
   if (rc)
-    return kv_mdb_error(rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc, err, "reading the ids of transactions");
+    return kv_mdb_error(rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc, err, "reading transaction IDs");
   if (!kv_saved_decode(&k, &v, &seq, &saved))
     return kv_corrupt(err, KV_TXNS, &k);
   kv->next_txn_bytes -= kv->next_txn_bytes < v.mv_size ? kv->next_txn_bytes : v.mv_size;
@@ -129,7 +129,7 @@ static int forget_old(struct kv *kv, struct err *err) {
       uint64_t seq;
       int rc = mdb_get(kv->batch, kv->dbi[KV_TXNS], &k, &v);
       if (rc)
-        return kv_mdb_error(rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc, err, "reading the ids of transactions");
+        return kv_mdb_error(rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc, err, "reading transaction IDs");
       if (!kv_saved_decode(&k, &v, &seq, &saved))
         return kv_corrupt(err, KV_TXNS, &k);
       if (saved.time_ms + KV_DEDUPE_MS >= kv->next.time_ms)
@@ -177,7 +177,7 @@ int kv_dedup_answer(struct kv *kv, uint64_t seq, struct kv_result *ret, struct e
   struct kv_saved saved;
   int rc = mdb_get(kv->batch, kv->dbi[KV_TXNS], &k, &v);
   if (rc)
-    return kv_mdb_error(rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc, err, "reading the ids of transactions");
+    return kv_mdb_error(rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc, err, "reading transaction IDs");
   uint64_t same;
   if (!kv_saved_decode(&k, &v, &same, &saved))
     return kv_corrupt(err, KV_TXNS, &k);

@@ -205,7 +205,7 @@ Store__RangeReply *kv_range_in(struct kv *kv, MDB_txn *txn, const struct kv_stat
   if (kv_check_range(q, err) < 0)
     return NULL;
   if (revision > state->revision) {
-    err_set(err, ERR_INVALID, "revision %llu is yet to come: the store is at %llu", (unsigned long long)revision,
+    err_set(err, ERR_INVALID, "revision %llu is in the future: the store is at %llu", (unsigned long long)revision,
             (unsigned long long)state->revision);
     return NULL;
   }
@@ -433,7 +433,7 @@ static void verify_record(struct verifying *w, enum kv_table table, const MDB_va
       memcpy(bound + 8, key.data, key.len < KV_MAX_KEY ? key.len : KV_MAX_KEY);
       MDB_val bk = {8 + key.len, bound}, bv;
       if (mdb_get(w->txn, w->kv->dbi[KV_BOUND], &bk, &bv))
-        say(w, "a key is bound to lease %llx, which does not know it", (unsigned long long)rec.lease);
+        say(w, "a key is bound to lease %llx, which does not reference it", (unsigned long long)rec.lease);
     }
     break;
   case KV_HISTORY:
@@ -460,7 +460,7 @@ static void verify_record(struct verifying *w, enum kv_table table, const MDB_va
       struct kv_slice bound = {key.data + 8, key.len - 8};
       struct err ignored;
       if (kv_get_record(w->kv, w->txn, &bound, &rec, &ignored) != 1 || rec.lease != kv_get_be64(key.data))
-        say(w, "lease %llx is bound to a key that does not know it", (unsigned long long)kv_get_be64(key.data));
+        say(w, "lease %llx is bound to a key that does not reference it", (unsigned long long)kv_get_be64(key.data));
     }
     break;
   case KV_TABLE_COUNT:
@@ -500,9 +500,9 @@ int kv_verify(struct kv *kv, kv_fault_fn *fault, void *arg, uint64_t *ret_record
   if (result < 0)
     return -1;
   if (w.counts[KV_KEYS] != kv->state.keys)
-    say(&w, "%llu keys are there, %llu were counted", (unsigned long long)w.counts[KV_KEYS], (unsigned long long)kv->state.keys);
+    say(&w, "found %llu keys, expected %llu", (unsigned long long)w.counts[KV_KEYS], (unsigned long long)kv->state.keys);
   if (w.counts[KV_LEASES] != kv->state.leases)
-    say(&w, "%llu leases are there, %llu were counted", (unsigned long long)w.counts[KV_LEASES], (unsigned long long)kv->state.leases);
+    say(&w, "found %llu leases, expected %llu", (unsigned long long)w.counts[KV_LEASES], (unsigned long long)kv->state.leases);
   if (w.last_revision && w.last_revision != kv->state.revision)
     say(&w, "history ends at revision %llu, the store is at %llu", (unsigned long long)w.last_revision, (unsigned long long)kv->state.revision);
   *ret_records = records;

@@ -193,5 +193,5 @@ int kv_corrupt(struct err *err, enum kv_table table, const MDB_val *key) {
     n = n < 20 ? n : 20;
     crypto_hex(p, n, text);
   }
-  return err_set(err, ERR_CORRUPT, "the record of %s in table %s is damaged", text, kv_table_name(table));
+  return err_set(err, ERR_CORRUPT, "the record of %s in table %s is corrupt", text, kv_table_name(table));
 }

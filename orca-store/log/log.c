@@ -25,7 +25,7 @@ static int check_poison(struct dlog *log, struct err *err) {
   pthread_mutex_lock(&log->lock);
   bool poisoned = log->poisoned;
   pthread_mutex_unlock(&log->lock);
-  return poisoned ? err_set(err, ERR_IO, "%s: an earlier sync or write failed: nobody knows what is on disk; restart", log->dir) : 0;
+  return poisoned ? err_set(err, ERR_IO, "%s: an earlier sync or write failed, so the state on disk is unknown: restart orca-store", log->dir) : 0;
 }
 
 int dlog_segment_path(const struct dlog *log, uint64_t number, char *out, size_t cap, struct err *err) {
@@ -55,12 +55,12 @@ int dlog_make_segment(struct dlog *log, uint64_t number, uint64_t size, struct d
   if (rc < 0) {
     log->disk->close(log->disk, fd);
     log->disk->unlink(log->disk, tmp); /* if that fails, the next start removes it */
-    return err_errno(err, -rc, "%s: making a segment", path);
+    return err_errno(err, -rc, "%s: creating a segment", path);
   }
   rc = log->disk->sync_dir(log->disk, log->dir);
   if (rc < 0) {
     log->disk->close(log->disk, fd);
-    err_errno(err, -rc, "%s: syncing the folder", log->dir);
+    err_errno(err, -rc, "%s: syncing the directory", log->dir);
     return poison(log);
   }
   *ret = (struct dlog_segment){.number = number, .size = size, .used = DLOG_HEADER, .synced = DLOG_HEADER, .fd = fd};
@@ -122,7 +122,7 @@ static int rotate(struct dlog *log, uint64_t need, struct err *err) {
 
 int dlog_reserve(struct dlog *log, size_t n, size_t bytes, struct err *err) {
   if (bytes > BATCH_MAX || n > BATCH_MAX / DLOG_RECORD_OVERHEAD)
-    return err_set(err, ERR_TOO_LARGE, "log: %zu entries with %zu bytes at once", n, bytes);
+    return err_set(err, ERR_TOO_LARGE, "log: batch too large (%zu entries, %zu bytes)", n, bytes);
   if (check_poison(log, err) < 0)
     return -1;
   uint64_t need = n * (DLOG_RECORD_OVERHEAD + 7) + bytes + FIRST_RECORD;
@@ -143,7 +143,7 @@ static int check_sequence(struct dlog *log, const struct raft_entry *entries, si
   for (size_t i = 0; i < n; i++) {
     const struct raft_entry *e = &entries[i];
     if (e->index <= s->base_index || e->index > last + 1 || (i > 0 && e->index != last + 1) || e->len > RAFT_ENTRY_MAX || e->term == 0)
-      return err_set(err, ERR_INVALID, "log: entry %" PRIu64 " of term %" PRIu64 " behind %" PRIu64, e->index, e->term, last);
+      return err_set(err, ERR_INVALID, "log: entry %" PRIu64 " of term %" PRIu64 " cannot follow %" PRIu64, e->index, e->term, last);
     last = e->index;
   }
   return 0;
@@ -162,7 +162,7 @@ static int write_batch(struct dlog *log, size_t size, struct err *err) {
   if (disk_write_at(log->disk, seg->fd, log->batch, size, (int64_t)seg->used) < 0) {
     /* The zeros could not be written, and the partial data may remain: only a restart can repair the log. */
     poison(log);
-    return err_set(err, ERR_IO, "%s: the disk is full and what was half written can't be taken back", log->dir);
+    return err_set(err, ERR_IO, "%s: the disk is full, and a partial write cannot be rolled back", log->dir);
   }
   return -1;
 }
@@ -176,7 +176,7 @@ static int put(struct dlog *log, const struct raft_hard *hard, const struct dlog
   for (size_t i = 0; i < n; i++)
     size += dlog_record_size(entries[i].len);
   if (size > 2 * (size_t)BATCH_MAX || dlog_active(log)->number >= UINT32_MAX - 1)
-    return err_set(err, ERR_TOO_LARGE, "log: a batch of %zu bytes", size);
+    return err_set(err, ERR_TOO_LARGE, "log: batch too large (%zu bytes)", size);
   if (dlog_active(log)->used + size + (dlog_active(log)->used == DLOG_HEADER ? FIRST_RECORD : 0) > dlog_active(log)->size &&
       rotate(log, size, err) < 0)
     return -1;
@@ -333,9 +333,9 @@ static int entry_damaged(const struct dlog *log, uint64_t number, uint64_t offse
 int dlog_read(struct dlog *log, uint64_t index, struct raft_entry *entry, struct buf *data, struct err *err) {
   const struct dlog_state *s = &log->state;
   if (index <= s->base_index)
-    return err_set(err, ERR_COMPACTED, "log: entry %" PRIu64 " was cut, the first is %" PRIu64, index, s->base_index + 1);
+    return err_set(err, ERR_COMPACTED, "log: entry %" PRIu64 " was compacted; the first entry is %" PRIu64, index, s->base_index + 1);
   if (index > s->last)
-    return err_set(err, ERR_NOT_FOUND, "log: entry %" PRIu64 " is not there, the last is %" PRIu64, index, s->last);
+    return err_set(err, ERR_NOT_FOUND, "log: entry %" PRIu64 " does not exist; the last entry is %" PRIu64, index, s->last);
   uint64_t position = s->positions[index - s->base_index - 1], number = position >> 32, offset = position & UINT32_MAX;
   const struct dlog_segment *seg = by_number(log, number);
   uint8_t small[4096], *bytes = small;
@@ -348,7 +348,7 @@ int dlog_read(struct dlog *log, uint64_t index, struct raft_entry *entry, struct
   size_t size = dlog_record_size(len);
   int rc = 0;
   if (size > seg->used - offset) {
-    rc = entry_damaged(log, number, offset, index, "its length was changed", err);
+    rc = entry_damaged(log, number, offset, index, "length mismatch", err);
   } else if (size > sizeof small) {
     bytes = xmalloc(size);
     n = disk_read_at(log->disk, seg->fd, bytes, size, (int64_t)offset);
@@ -356,11 +356,11 @@ int dlog_read(struct dlog *log, uint64_t index, struct raft_entry *entry, struct
       rc = read_failed(log, number, (int)-n, err);
   }
   struct dlog_record rec;
-  const char *text = "ends too early";
+  const char *text = "unexpected end of file";
   if (rc == 0) {
     enum dlog_seen seen = dlog_get_record(bytes, (size_t)n, offset, number, offset, &rec, &text);
     if (seen != DLOG_SEEN_RECORD || rec.type != DLOG_ENTRY || rec.index != index)
-      rc = entry_damaged(log, number, offset, index, seen == DLOG_SEEN_RECORD ? "another record" : text, err);
+      rc = entry_damaged(log, number, offset, index, seen == DLOG_SEEN_RECORD ? "unexpected record" : text, err);
   }
   if (rc == 0) {
     *entry = (struct raft_entry){.index = index, .term = rec.term, .type = rec.entry_type, .len = rec.len};
@@ -458,15 +458,15 @@ int dlog_follow_snapshot(struct dlog *log, uint64_t index, uint64_t term, struct
   const struct dlog_state *s = &log->state;
   if (s->hard.term < term)
     return err_set(err, ERR_CORRUPT,
-                   "%s: the log ends in term %" PRIu64 ", the newest snapshot is of term %" PRIu64
-                   ": the log was replaced by an older one, or is gone",
+                   "%s: the log ends in term %" PRIu64 ", but the newest snapshot has term %" PRIu64
+                   ": the log is missing or was replaced by an older one",
                    log->dir, s->hard.term, term);
   if (s->last < index)
     return dlog_reset(log, index, term, err);
   if (s->base_index > index)
     return err_set(err, ERR_CORRUPT,
-                   "%s: the log begins at entry %" PRIu64 ", the newest whole snapshot ends at %" PRIu64 ": what is between is missing", log->dir,
-                   s->base_index + 1, index);
+                   "%s: the log begins at entry %" PRIu64 ", but the newest intact snapshot ends at %" PRIu64 ": the entries in between are missing",
+                   log->dir, s->base_index + 1, index);
   uint64_t there = s->base_term;
   if (s->base_index < index) {
     struct raft_entry e;

@@ -98,7 +98,7 @@ enum dlog_seen dlog_get_record(const uint8_t *bytes, size_t size, uint64_t begin
   uint32_t len = get32(at + 4);
   size_t total = dlog_record_size(len), padded = total - DLOG_RECORD_OVERHEAD;
   if (total > size - (offset - begin)) {
-    *text = "record goes on behind the end of the file";
+    *text = "record extends past the end of the file";
     return DLOG_SEEN_TORN;
   }
   const uint8_t *end = at + DLOG_RECORD_HEADER + padded;
@@ -110,7 +110,7 @@ enum dlog_seen dlog_get_record(const uint8_t *bytes, size_t size, uint64_t begin
   struct dlog_record out = {
       .type = at[8], .index = get64(at + 16), .term = get64(at + 24), .synced = get64(at + 32), .data = at + DLOG_RECORD_HEADER, .len = len};
   /* Both checksums match, so an invalid value was written as it is. */
-  *text = "record makes no sense, though its checksums hold";
+  *text = "record is invalid despite matching checksums";
   switch (out.type) {
   case DLOG_HARD:
     if (len != DLOG_HARD_PAYLOAD)
@@ -165,11 +165,11 @@ int dlog_check_header(const uint8_t *seg, size_t size, uint64_t number, const ui
     return err_set(err, ERR_CORRUPT, "segment header checksum does not match");
   uint32_t version = get32(seg + 8);
   if (version > DLOG_FORMAT)
-    return err_set(err, ERR_UNSUPPORTED, "written by a newer orca-store: log format %u, this one knows up to %d", version, DLOG_FORMAT);
+    return err_set(err, ERR_UNSUPPORTED, "written by a newer orca-store: log format %u, but this version supports up to %d", version, DLOG_FORMAT);
   if (version == 0 || get32(seg + 12) != DLOG_HEADER)
-    return err_set(err, ERR_CORRUPT, "segment header makes no sense");
+    return err_set(err, ERR_CORRUPT, "invalid segment header");
   if (get64(seg + 32) != number)
-    return err_set(err, ERR_CORRUPT, "this is segment %llu under another's name", (unsigned long long)get64(seg + 32));
+    return err_set(err, ERR_CORRUPT, "the file name does not match segment %llu", (unsigned long long)get64(seg + 32));
   if (cluster_id && memcmp(seg + 16, cluster_id, DLOG_CLUSTER_ID) != 0)
     return err_set(err, ERR_INVALID, "this log belongs to another cluster");
   return 0;

@@ -19,7 +19,7 @@ int dlog_take_lock(struct dlog *log, struct err *err) {
   if (rc == -EWOULDBLOCK) {
     ssize_t n = disk_read_at(log->disk, log->lock_fd, pid, sizeof pid - 1, 0);
     pid[n > 0 ? strspn(pid, "0123456789") : 0] = '\0';
-    return err_set(err, ERR_CONFLICT, "%s is held by process %s", log->dir, pid[0] ? pid : "(unknown)");
+    return err_set(err, ERR_CONFLICT, "%s is locked by process %s", log->dir, pid[0] ? pid : "(unknown)");
   }
   if (rc == 0)
     rc = log->disk->truncate(log->disk, log->lock_fd, 0);
@@ -41,10 +41,10 @@ static void each_fault(void *arg, const struct dlog_fault *f) {
   struct faults *c = arg;
   if (f->torn) {
     c->found->torn = true;
-    snprintf(c->found->torn_text, sizeof c->found->torn_text, "%s: offset %" PRIu64 ", behind entry %" PRIu64 ": %s", f->file, f->offset, f->index,
+    snprintf(c->found->torn_text, sizeof c->found->torn_text, "%s: offset %" PRIu64 ", after entry %" PRIu64 ": %s", f->file, f->offset, f->index,
              f->text);
   } else if (c->first.code == ERR_NONE) {
-    err_set(&c->first, ERR_CORRUPT, "%s/%s: offset %" PRIu64 ", behind entry %" PRIu64 ": %s", c->dir, f->file, f->offset, f->index, f->text);
+    err_set(&c->first, ERR_CORRUPT, "%s/%s: offset %" PRIu64 ", after entry %" PRIu64 ": %s", c->dir, f->file, f->offset, f->index, f->text);
   } else {
     c->more++;
   }
@@ -63,7 +63,7 @@ static int cut_tail(struct dlog *log, struct dlog_segment *seg, uint64_t offset,
     memset(chunk, 0, sizeof chunk);
     int rc = disk_write_at(log->disk, seg->fd, chunk, (size_t)n, (int64_t)at);
     if (rc < 0)
-      return err_errno(err, -rc, "%s: cutting the tail of segment %" PRIu64, log->dir, seg->number);
+      return err_errno(err, -rc, "%s: truncating segment %" PRIu64, log->dir, seg->number);
   }
   return 0;
 }
@@ -84,7 +84,7 @@ static int drop_behind(struct dlog *log, uint64_t number, struct err *err) {
       return -1;
     rc = log->disk->unlink(log->disk, path);
   }
-  return rc < 0 ? err_errno(err, -rc, "%s: dropping what lies behind the tail", log->dir) : 0;
+  return rc < 0 ? err_errno(err, -rc, "%s: discarding data after the tail", log->dir) : 0;
 }
 
 /* After a failed sync the kernel marks pages as clean although they never reached the disk, and the next sync succeeds without writing them. So write
@@ -149,7 +149,7 @@ int dlog_recover(struct dlog *log, struct dlog_found *found, struct err *err) {
   if (rc == 0 && r.damaged > 0) {
     if (err)
       *err = faults.first;
-    rc = faults.more ? err_context(err, "damaged in %zu places", faults.more + 1) : -1;
+    rc = faults.more ? err_context(err, "corrupt in %zu places", faults.more + 1) : -1;
   }
   if (rc == 0 && dlog_path(tmp, sizeof tmp, log->dir, "next.tmp", err) == 0) {
     int gone = log->disk->unlink(log->disk, tmp);

@@ -94,7 +94,7 @@ static int read_whole(struct dlog_replay *r, uint64_t number, struct bytes *ret,
   if (rc < 0)
     rc = err_errno(err, -rc, "%s", path);
   else if (len > DLOG_SEGMENT_MAX)
-    rc = err_set(err, ERR_CORRUPT, "%s: %" PRId64 " bytes, more than a segment has", path, len);
+    rc = err_set(err, ERR_CORRUPT, "%s: %" PRId64 " bytes exceeds the maximum segment size", path, len);
   if (rc == 0 && (!r->disk->written || r->disk->written(r->disk, fd, &written) < 0 || written > len))
     written = len;
   /* The mapping before does, unless something of it would be left behind what is read now. */
@@ -124,7 +124,7 @@ static const char *follow(struct dlog_replay *r, const struct dlog_record *rec, 
     if (r->records == 0)
       dlog_state_reset(s, rec->index, rec->last_term);
     else if (!broken && rec->prev_end != 0 && rec->index != s->last)
-      return "does not follow the segment before";
+      return "does not follow the previous segment";
     if (rec->term < s->hard.term || (rec->term == s->hard.term && s->hard.vote != 0 && rec->vote != s->hard.vote))
       return "hard state goes backwards";
     s->hard = (struct raft_hard){rec->term, rec->vote};
@@ -140,7 +140,7 @@ static const char *follow(struct dlog_replay *r, const struct dlog_record *rec, 
     if (rec->index <= s->base_index || (broken && rec->index > s->last + 1))
       dlog_state_reset(s, rec->index - 1, 0);
     if (rec->index > s->last + 1)
-      return empty ? "first entry does not follow what was cut" : "entry does not follow the one before";
+      return empty ? "first entry does not follow the compacted entries" : "entry does not follow the previous entry";
     dlog_state_add(s, rec->index, rec->term, dlog_position(place->number, offset));
     if (rec->index > place->max_index)
       place->max_index = rec->index;
@@ -229,7 +229,7 @@ static int read_segment(struct pass *p, size_t i, bool *broken, struct err *err)
   }
   for (;;) {
     struct dlog_record rec;
-    const char *text = "ends too early";
+    const char *text = "unexpected end of file";
     enum dlog_seen seen = dlog_get_record(data, size, 0, number, offset, &rec, &text);
     if (seen == DLOG_SEEN_RECORD) {
       text = follow(r, &rec, place, offset, *broken);

@@ -72,14 +72,15 @@ static int meta_decode(const uint8_t *p, size_t len, struct snapshot_meta *ret, 
   if (len < META_FIXED + 4 || memcmp(p, magic, sizeof magic) != 0 || get32(p + 12) != len || get32(p + len - 4) != crypto_crc32c(0, p, len - 4))
     return err_set(err, ERR_CORRUPT, "metadata checksum does not match");
   if (get32(p + 8) > META_FORMAT)
-    return err_set(err, ERR_UNSUPPORTED, "written by a newer orca-store: snapshot format %u, this one knows up to %d", get32(p + 8), META_FORMAT);
+    return err_set(err, ERR_UNSUPPORTED, "written by a newer orca-store: snapshot format %u, but this version supports up to %d", get32(p + 8),
+                   META_FORMAT);
   struct snapshot_meta m = {
       .raft.index = get64(p + 32), .raft.term = get64(p + 40), .revision = get64(p + 48), .size = get64(p + 56), .data_format = get32(p + 96)};
   memcpy(m.cluster_id, p + 16, sizeof m.cluster_id);
   memcpy(m.sha256, p + 64, sizeof m.sha256);
   size_t members = get32(p + 100);
   if (get32(p + 8) == 0 || members != len - META_FIXED - 4 || m.raft.index == 0 || m.raft.term == 0)
-    return err_set(err, ERR_CORRUPT, "metadata makes no sense, though its checksum holds");
+    return err_set(err, ERR_CORRUPT, "metadata is invalid despite a matching checksum");
   if (raft_members_decode(p + META_FIXED, members, &m.raft.members, err) < 0)
     return -1;
   *ret = m;
@@ -132,12 +133,12 @@ static int check_contents(struct disk *disk, const char *dir, const char *name, 
     return -1;
   int fd = disk->open(disk, path, DISK_READ);
   if (fd < 0)
-    return fd == -ENOENT ? err_set(err, ERR_CORRUPT, "%s is missing, its .meta is there", path) : err_errno(err, -fd, "%s", path);
+    return fd == -ENOENT ? err_set(err, ERR_CORRUPT, "%s is missing, but its .meta file exists", path) : err_errno(err, -fd, "%s", path);
   int rc = disk->size(disk, fd, &there);
   if (rc < 0)
     rc = err_errno(err, -rc, "%s", path);
   else if ((uint64_t)there != m->size)
-    rc = err_set(err, ERR_CORRUPT, "%s: %" PRId64 " bytes, %" PRIu64 " were written", path, there, m->size);
+    rc = err_set(err, ERR_CORRUPT, "%s: found %" PRId64 " bytes, expected %" PRIu64 "", path, there, m->size);
   else if (whole && hash(disk, fd, &size, sha256, err) < 0)
     rc = err_context(err, "%s", path);
   else if (whole && memcmp(sha256, m->sha256, sizeof sha256) != 0)
@@ -153,7 +154,7 @@ static int check(struct disk *disk, const char *dir, const char *name, bool whol
     return -1;
   meta_name(m, own);
   if (strcmp(own, name) != 0)
-    return err_set(err, ERR_CORRUPT, "%s/%s.meta: this is %s under another's name", dir, name, own);
+    return err_set(err, ERR_CORRUPT, "%s/%s.meta: the file name does not match snapshot %s", dir, name, own);
   return check_contents(disk, dir, name, m, whole, err);
 }
 
@@ -179,7 +180,7 @@ static int sync_contents(struct disk *disk, const char *path, struct snapshot_me
   else if (hash(disk, fd, &m->size, m->sha256, err) < 0)
     rc = err_context(err, "%s", path);
   else if (expect && memcmp(expect, m->sha256, sizeof m->sha256) != 0)
-    rc = err_set(err, ERR_CORRUPT, "%s: SHA-256 is not the sender's", path);
+    rc = err_set(err, ERR_CORRUPT, "%s: SHA-256 does not match the sender's", path);
   disk->close(disk, fd);
   return rc;
 }
@@ -201,7 +202,7 @@ int snapshot_commit(struct disk *disk, const char *dir, const char *path, struct
   char name[NAME_LEN + 1], snap[SNAPSHOT_PATH_MAX], tmp[SNAPSHOT_PATH_MAX], final[SNAPSHOT_PATH_MAX];
   struct snapshot_meta there;
   if (meta->raft.index == 0 || meta->raft.term == 0 || meta->raft.members.n == 0)
-    return err_set(err, ERR_INVALID, "snapshot: of index %" PRIu64 ", term %" PRIu64 ", with %zu members", meta->raft.index, meta->raft.term,
+    return err_set(err, ERR_INVALID, "invalid snapshot: index %" PRIu64 ", term %" PRIu64 ", %zu members", meta->raft.index, meta->raft.term,
                    meta->raft.members.n);
   meta_name(meta, name);
   if (join(snap, dir, name, ".snap", err) < 0 || join(final, dir, name, ".meta", err) < 0 || join(tmp, dir, "meta.tmp", "", err) < 0 ||
@@ -304,7 +305,7 @@ int snapshot_newest(struct disk *disk, const char *dir, const uint8_t *cluster_i
       rc = err_errno(&why, -synced, "%s", dir);
   }
   if (rc == 0 && l.n > 0)
-    rc = err_context(&why, "no whole snapshot among %zu", l.n);
+    rc = err_context(&why, "no intact snapshot among %zu", l.n);
   if (rc < 0 && err)
     *err = why;
   free(l.names);

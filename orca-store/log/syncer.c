@@ -73,7 +73,7 @@ struct syncer *syncer_start(struct loop *loop, struct dlog *log, syncer_ended_fn
   *s = (struct syncer){.loop = loop, .log = log, .ended = ended, .arg = arg, .lock = PTHREAD_MUTEX_INITIALIZER, .wake = PTHREAD_COND_INITIALIZER};
   int rc = pthread_create(&s->thread, NULL, run, s);
   if (rc) {
-    err_errno(err, rc, "a thread for syncs");
+    err_errno(err, rc, "starting the sync thread");
     free(s);
     return NULL;
   }

@@ -38,9 +38,9 @@ int existed_check(const struct node_config *config, const char *dir, struct err 
   if (access(mark, F_OK) < 0)
     return errno == ENOENT ? 0 : err_errno(err, errno, "%s", mark);
   return err_set(err, ERR_CONFLICT,
-                 "%.90s has no log, but this store has existed: it does not start empty. If its disk is not mounted, mount it. If other masters are "
-                 "left, run `orcactl master rm %.63s` on one of them, purge orca here, and join again: `orcactl token create --join --master`. If "
-                 "this was the only master, use `orcactl restore-cluster`. See docs/cluster/recovery.md",
+                 "%.90s has no log, but this store was initialized before: refusing to start empty. Check that its disk is mounted. If other masters "
+                 "remain, run `orcactl master rm %.63s` on one, purge orca here, and rejoin with `orcactl token create --join --master`. If this was "
+                 "the only master, use `orcactl restore-cluster`. See docs/cluster/recovery.md",
                  dir, config->name);
 }
 
@@ -52,7 +52,7 @@ int existed_mark(const struct node_config *config, struct err *err) {
   if (access(mark, F_OK) == 0)
     return 0;
   if (mkdir(folder, 0700) < 0 && errno != EEXIST)
-    return err_errno(err, errno, "%s must be a folder that orca-store may write to", folder);
+    return err_errno(err, errno, "%s must be a directory that orca-store can write to", folder);
   return file_write(mark, text, sizeof text - 1, 0600, err) < 0 ? err_context(err, "orca-store must be able to write to %s", folder) : 0;
 }
 

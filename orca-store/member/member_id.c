@@ -32,7 +32,7 @@ int member_id_load(const char *dir, bool joins, const char *key, uint64_t *ret, 
     close(fd);
     text[got > 0 ? got : 0] = 0;
     *ret = strtoull(text, NULL, 10);
-    return *ret ? 0 : err_set(err, ERR_CORRUPT, "%s does not hold a member's id", path);
+    return *ret ? 0 : err_set(err, ERR_CORRUPT, "%s does not contain a valid member ID", path);
   }
   if (errno != ENOENT)
     return err_errno(err, errno, "%s", path);

@@ -38,13 +38,13 @@ static int take_meta(struct store *s, const Raft__SnapshotChunk *c, struct snaps
                                .data_format = PB_GET(c, data_format, 0),
                                .size = PB_GET(c, size, 0)};
   if (!c->members || c->sha256.len != sizeof meta.sha256 || !meta.raft.index || !meta.size)
-    return err_set(err, ERR_INVALID, "an incomplete chunk of a snapshot");
+    return err_set(err, ERR_INVALID, "incomplete snapshot chunk");
   if (meta.data_format > KV_FORMAT)
-    return err_set(err, ERR_UNSUPPORTED, "the leader's snapshot has format %u, this orca-store knows up to %u: upgrade it", meta.data_format,
+    return err_set(err, ERR_UNSUPPORTED, "the leader's snapshot has format %u, but this orca-store supports up to %u: upgrade it", meta.data_format,
                    KV_FORMAT);
   size_t len = protobuf_c_message_get_packed_size(&c->members->base);
   if (len > sizeof members)
-    return err_set(err, ERR_INVALID, "a snapshot with too many members");
+    return err_set(err, ERR_INVALID, "the snapshot has too many members");
   protobuf_c_message_pack(&c->members->base, members);
   memcpy(meta.sha256, c->sha256.data, sizeof meta.sha256);
   memcpy(meta.cluster_id, s->cluster_id, sizeof meta.cluster_id);
@@ -89,7 +89,7 @@ void snapshot_receive(struct store *s, const struct raft_msg *msg, const Raft__S
        begin(s, &meta, &err) < 0) ||
       write_chunk(s, chunk, &err) < 0) {
     stop_receiving(s);
-    s->ops->note(s->arg, "the leader's snapshot was not taken", err.msg);
+    s->ops->note(s->arg, "failed to install the leader's snapshot", err.msg);
     return;
   }
   /* The term must be durable before the snapshot is: see raft.h. */
@@ -106,7 +106,7 @@ void snapshot_receive(struct store *s, const struct raft_msg *msg, const Raft__S
   r->from = msg->from;
   r->term = msg->term;
   if (mark_put_file(s->dir, INSTALLING, text, (size_t)n, &err) < 0 || store_snapshots_take(s, r->path, &r->meta, &err) < 0)
-    s->ops->note(s->arg, "the leader's snapshot was not taken", err.msg);
+    s->ops->note(s->arg, "failed to install the leader's snapshot", err.msg);
 }
 
 static int follow(struct store *s, const struct snapshot_meta *meta, struct err *err) {

@@ -102,7 +102,7 @@ void snapshot_send(struct store *s, uint64_t to) {
   if (have > 0)
     sending->fd = disk_posix()->open(disk_posix(), path, DISK_READ);
   if (sending->fd >= 0)
-    s->ops->note(s->arg, "a member is too far behind for the log", "sending it a snapshot");
+    s->ops->note(s->arg, "a member is too far behind to catch up from the log", "sending it a snapshot");
   /* From the loop: the core is in the middle of a step. */
   store_set_timer(s, &sending->again, loop_now(s->loop));
 }

@@ -28,7 +28,7 @@ void store_note_fault(struct store *s, struct err *err) {
     snprintf(s->fault, sizeof s->fault, "writes are refused: %.200s", err->msg);
   } else if (err->code == ERR_NONE && s->fault[0]) {
     s->fault[0] = 0;
-    s->ops->note(s->arg, "writes are taken again", "there is room");
+    s->ops->note(s->arg, "writes are accepted again", "space is available");
   }
 }
 

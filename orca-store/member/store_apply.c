@@ -96,7 +96,7 @@ static bool apply_batch(struct store *s) {
       if (same) {
         mine.done(mine.arg, &results[i], NULL);
       } else {
-        err_set(&err, ERR_UNAVAILABLE, "another leader's entry took its place");
+        err_set(&err, ERR_UNAVAILABLE, "the entry was overwritten by another leader");
         mine.done(mine.arg, NULL, &err);
       }
       proposals_drop(&s->proposals, &mine);

@@ -37,7 +37,7 @@ static void propose_some(struct store *s) {
     p.index = s->step.actions.proposed_first + i;
     p.term = s->step.actions.proposed_term;
     if (said != ERR_NONE) {
-      err_set(&err, said, said == ERR_NO_LEADER ? "this store is not the leader" : "the proposal was not taken");
+      err_set(&err, said, said == ERR_NO_LEADER ? "this store is not the leader" : "the proposal was rejected");
       proposals_refuse(&s->proposals, &p, &err);
     } else {
       proposal_push(&s->proposals.waiting, &p);
@@ -78,12 +78,12 @@ void store_propose(struct store *s, const uint8_t *call, size_t len, size_t weig
   struct buf data = BUF_INIT(KV_MAX_TXN + 65536);
   struct proposal p = {.done = done, .arg = arg, .weight = weight};
   if (len > KV_MAX_TXN) {
-    err_set(&err, ERR_TOO_LARGE, "txn: at most %zu bytes, this one has %zu", KV_MAX_TXN, len);
+    err_set(&err, ERR_TOO_LARGE, "txn: exceeds the limit of %zu bytes (got %zu)", KV_MAX_TXN, len);
     done(arg, NULL, &err);
     return;
   }
   if (s->proposals.bytes + len > PENDING_MAX) {
-    err_set(&err, ERR_BUSY, "%zu MiB wait to be written: try again", PENDING_MAX >> 20);
+    err_set(&err, ERR_BUSY, "%zu MiB of writes are pending: try again", PENDING_MAX >> 20);
     done(arg, NULL, &err);
     return;
   }

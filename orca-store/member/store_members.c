@@ -43,13 +43,13 @@ static const char *refusal(const struct raft_change *c, enum err_code code) {
   case ERR_NO_LEADER:
     return "this store is not the leader";
   case ERR_BUSY:
-    return "another change of the members is not finished";
+    return "another membership change is in progress";
   case ERR_CONFLICT:
-    return c->type == RAFT_PROMOTE ? "it votes already, or has not caught up yet" : "a member with another key has this id";
+    return c->type == RAFT_PROMOTE ? "the member is already a voter, or has not caught up yet" : "this ID belongs to a member with a different key";
   case ERR_NOT_FOUND:
     return "there is no such member";
   case ERR_INVALID:
-    return c->type == RAFT_REMOVE ? "it is the only one that votes: promote another one first" : "there are too many members";
+    return c->type == RAFT_REMOVE ? "the member is the only voter: promote another one first" : "there are too many members";
   default:
     return "the change was not accepted";
   }

@@ -47,7 +47,7 @@ static void on_skipped_snapshot(void *arg, const char *file, const char *text) {
   struct store *s = arg;
   char line[512];
   snprintf(line, sizeof line, "%.200s: %.280s", file, text);
-  s->ops->note(s->arg, "damaged snapshot passed over", line);
+  s->ops->note(s->arg, "skipped a corrupt snapshot", line);
 }
 
 /* Rebuilds the map from the newest valid snapshot, or from the log alone if that is complete and begins at `first`. */
@@ -62,7 +62,7 @@ static int rebuild(struct store *s, uint64_t first, struct err *err) {
   uint64_t base = have > 0 ? meta.raft.index : 0;
   if (first > base + 1)
     return err_set(err, ERR_CORRUPT,
-                   "the log in %s begins at entry %" PRIu64 ", the newest whole snapshot ends at %" PRIu64 ": what is between them is lost",
+                   "the log in %s begins at entry %" PRIu64 ", but the newest intact snapshot ends at %" PRIu64 ": the entries in between are lost",
                    s->log_dir, first, base);
   if (kv_discard(s->kv_dir, err) < 0)
     return -1;
@@ -85,13 +85,13 @@ static int rebuild(struct store *s, uint64_t first, struct err *err) {
 static const char *discard_map(enum mark_trust trust) {
   switch (trust) {
   case MARK_NEW:
-    return "there is no mark of the last start";
+    return "the startup marker is missing";
   case MARK_REBOOTED:
-    return "the machine went down without a clean stop";
+    return "the server did not shut down cleanly";
   case MARK_CRASHED:
-    return "the last process died of a fault";
+    return "the previous process crashed";
   case MARK_UNREADABLE:
-    return "the mark of the last start cannot be read";
+    return "the startup marker is unreadable";
   case MARK_TRUSTED:
     break;
   }
@@ -113,7 +113,7 @@ static int open_state(struct store *s, const struct dlog_found *found, struct er
       snprintf(text, sizeof text, "%s", err->msg);
       why = text;
     } else if (kv_state(s->kv)->applied_index + 1 < found->first) {
-      why = "the map is older than the log reaches back";
+      why = "the map is older than the first log entry";
     }
   }
   if (why && found->last)
@@ -122,7 +122,7 @@ static int open_state(struct store *s, const struct dlog_found *found, struct er
     return -1;
   uint64_t last = found->last >= found->first ? found->last : found->base_index, applied = kv_state(s->kv)->applied_index;
   if (applied > last)
-    return err_set(err, ERR_CORRUPT, "the log in %s ends at entry %" PRIu64 ", but entries up to %" PRIu64 " had been applied: its end is lost",
+    return err_set(err, ERR_CORRUPT, "the log in %s ends at entry %" PRIu64 ", but entries up to %" PRIu64 " had been applied: the log is truncated",
                    s->log_dir, last, applied);
   return 0;
 }
@@ -194,7 +194,7 @@ int store_recover(struct store *s, bool joins, struct err *err) {
   if (dlog_open(&s->log, &options, &found, err) < 0)
     return -1;
   if (found.torn)
-    s->ops->note(s->arg, "an unfinished write at the end of the log was cut off", found.torn_text);
+    s->ops->note(s->arg, "discarded an incomplete write at the end of the log", found.torn_text);
   if (snapshot_is_installing(s->dir) && complete_install(s, &found, err) < 0)
     return -1;
   return open_state(s, &found, err) < 0 || open_raft(s, &found, err) < 0 ? -1 : 0;

@@ -65,7 +65,7 @@ static void *work(void *arg) {
 static int start_job(struct store *s, struct err *err) {
   int rc = pthread_create(&s->snapshots.worker, NULL, work, s);
   if (rc)
-    return err_errno(err, rc, "a thread for snapshots");
+    return err_errno(err, rc, "starting the snapshot thread");
   s->snapshots.runs = true;
   return 0;
 }
@@ -123,13 +123,13 @@ static void snapshot_made(struct store *s) {
   char text[96];
   snprintf(text, sizeof text, "entry %" PRIu64 ", revision %" PRIu64 ", %" PRIu64 " bytes", s->snapshots.newest, s->snapshots.job.meta.revision,
            s->snapshots.job.meta.size);
-  s->ops->note(s->arg, "snapshot made", text);
+  s->ops->note(s->arg, "snapshot created", text);
   if (s->snapshots.before && dlog_cut(s->log, s->snapshots.before, &err) < 0) {
     if (err.code != ERR_NO_SPACE) {
       store_fatal(s, &err);
       return;
     }
-    s->ops->note(s->arg, "the log was not cut", err.msg);
+    s->ops->note(s->arg, "failed to compact the log", err.msg);
   }
   struct raft_event ev = {.type = RAFT_EV_COMPACTED, .snapshot = &s->snapshots.job.meta.raft};
   store_step(s, &ev);
@@ -161,7 +161,7 @@ static void job_ended(void *arg) {
 
 int store_copy(struct store *s, store_copy_fn *done, void *arg, struct err *err) {
   if (s->snapshots.runs)
-    return err_set(err, ERR_BUSY, "a snapshot is being made: try again");
+    return err_set(err, ERR_BUSY, "a snapshot is in progress: try again");
   s->snapshots.job = (struct store_job){.kind = JOB_COPY_OUT, .fd = -1, .done = done, .arg = arg};
   if (snapshot_begin(disk_posix(), s->snap_dir, s->snapshots.job.path, err) < 0)
     return -1;

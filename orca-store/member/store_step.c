@@ -28,7 +28,7 @@ static void role_changed(struct store *s) {
   if (store_is_leader(s))
     return;
   struct err err;
-  err_set(&err, ERR_UNAVAILABLE, "this store is not the leader any more: the outcome is not known");
+  err_set(&err, ERR_UNAVAILABLE, "this store is no longer the leader: the outcome is not known");
   proposals_refuse_all(&s->proposals, &s->proposals.waiting, &err);
 }
 

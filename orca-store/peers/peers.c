@@ -94,7 +94,9 @@ static void on_message(void *arg, const uint8_t *body, size_t len) {
     protobuf_c_message_free_unpacked(&m->base, NULL);
     return;
   }
-  int rc = !m ? -1 : is_from(p, peer, m) ? wire_to_msg(m, &msg, &entries, &err) : err_set(&err, ERR_DENIED, "a message of another cluster or member");
+  int rc = !m                    ? -1
+           : is_from(p, peer, m) ? wire_to_msg(m, &msg, &entries, &err)
+                                 : err_set(&err, ERR_DENIED, "the message belongs to another cluster or member");
   if (rc < 0)
     bus_conn_refused(peer->conn, err.msg);
   else
@@ -180,7 +182,7 @@ static void on_listen(struct peers *p, struct peer *peer, struct bus_call *call,
     return;
   }
   if (peer->listener) {
-    err_set(&err, ERR_CONFLICT, "this member listens again");
+    err_set(&err, ERR_CONFLICT, "the member opened a new stream");
     struct bus_call *old = peer->listener;
     peer->listener = NULL;
     bus_fail(old, &err);
@@ -205,7 +207,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   } else if (q->body_case == RAFT__CALL__BODY_FORWARDED) {
     p->ops->forwarded(p->arg, call, PB_STR(q->forwarded->role), q->forwarded->call.data, q->forwarded->call.len);
   } else {
-    err_set(&err, ERR_UNSUPPORTED, "this orca-store does not know that call");
+    err_set(&err, ERR_UNSUPPORTED, "this orca-store does not support the call");
     bus_fail(call, &err);
   }
   if (q)
@@ -231,7 +233,7 @@ static void peer_free(struct peer *peer) {
     bus_call_cancel(peer->heard);
   bus_conn_free(peer->conn);
   if (peer->listener) {
-    err_set(&err, ERR_DENIED, "not a member any more");
+    err_set(&err, ERR_DENIED, "no longer a member");
     bus_fail(peer->listener, &err);
   }
   free(peer);
@@ -388,7 +390,7 @@ bool peers_is_connected(const struct peers *p, uint64_t id) {
 
 struct peers *peers_new(const struct peers_options *o, struct err *err) {
   if (o->cluster_id_len > sizeof(((struct peers *)NULL)->cluster_id)) {
-    err_set(err, ERR_INVALID, "the cluster's id is too long");
+    err_set(err, ERR_INVALID, "the cluster ID is too long");
     return NULL;
   }
   struct peers *p = xmalloc(sizeof *p);

@@ -160,5 +160,5 @@ int wire_to_msg(const Raft__Message *message, struct raft_msg *m, struct raft_en
   case _RAFT__MESSAGE__BODY__CASE_IS_INT_SIZE:
     break;
   }
-  return err_set(err, ERR_INVALID, "a message of a kind that this store does not know");
+  return err_set(err, ERR_INVALID, "unsupported message type");
 }

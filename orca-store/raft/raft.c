@@ -433,9 +433,9 @@ int raft_restore(struct raft *r, const struct raft_entry *e, struct err *err) {
   if (e->index <= r->shape.base_index)
     return 0;
   if (e->index != r->shape.last + 1 || e->term < raft_shape_last_term(&r->shape) || e->term > r->hard.term || e->term == 0)
-    return err_set(err, ERR_CORRUPT, "raft: entry %llu of term %llu behind entry %llu of term %llu, in term %llu", (unsigned long long)e->index,
-                   (unsigned long long)e->term, (unsigned long long)r->shape.last, (unsigned long long)raft_shape_last_term(&r->shape),
-                   (unsigned long long)r->hard.term);
+    return err_set(err, ERR_CORRUPT, "raft: entry %llu of term %llu cannot follow entry %llu of term %llu, in term %llu",
+                   (unsigned long long)e->index, (unsigned long long)e->term, (unsigned long long)r->shape.last,
+                   (unsigned long long)raft_shape_last_term(&r->shape), (unsigned long long)r->hard.term);
   if (is_members && raft_members_decode(e->data, e->len, &members, err) < 0)
     return err_context(err, "raft: entry %llu", (unsigned long long)e->index);
   raft_shape_push(&r->shape, e->term, e->len, is_members ? &members : NULL);

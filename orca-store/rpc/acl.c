@@ -53,7 +53,7 @@ int acl_load(struct acl *acl, const char *dir, struct err *err) {
       return -1;
   }
   if (!found)
-    return err_set(err, ERR_NOT_FOUND, "%s has none of apiserver.pub, scheduler.pub, admin.pub: nobody could speak to the store", dir);
+    return err_set(err, ERR_NOT_FOUND, "%s has none of apiserver.pub, scheduler.pub, admin.pub: no client could connect to the store", dir);
   *acl = loaded;
   return 0;
 }
@@ -96,7 +96,7 @@ static int check(const char *const *prefixes, enum acl_role role, const char *ve
   for (size_t i = 0; i < n; i++)
     text[i] = key->data[i] >= 0x20 && key->data[i] < 0x7f ? (char)key->data[i] : '?';
   text[n] = 0;
-  return err_set(err, ERR_DENIED, "%s may not %s %s%s", role_names[role], verb, text, b.single ? "" : " and what follows it");
+  return err_set(err, ERR_DENIED, "%s may not %s %s%s", role_names[role], verb, text, b.single ? "" : " and subsequent keys");
 }
 
 int acl_check_read(enum acl_role role, const ProtobufCBinaryData *key, const ProtobufCBinaryData *end, struct err *err) {

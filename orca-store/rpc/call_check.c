@@ -35,11 +35,11 @@ int call_check_txn(enum acl_role role, const Store__TxnRequest *t, struct err *e
 
 int call_check_watch(enum acl_role role, const Store__WatchRequest *q, struct err *err) {
   if (q->n_ranges == 0 || q->n_ranges > WATCH_MAX_RANGES)
-    return err_set(err, ERR_INVALID, "watch: from 1 to %u ranges", WATCH_MAX_RANGES);
+    return err_set(err, ERR_INVALID, "watch: requires 1 to %u ranges", WATCH_MAX_RANGES);
   for (size_t i = 0; i < q->n_ranges; i++) {
     const Store__KeyRange *r = q->ranges[i];
     if (r->key.len == 0 || r->key.len > KV_MAX_KEY || r->range_end.len > KV_MAX_KEY)
-      return err_set(err, ERR_INVALID, "watch: a key has from 1 to %zu bytes", KV_MAX_KEY);
+      return err_set(err, ERR_INVALID, "watch: a key must be 1 to %zu bytes long", KV_MAX_KEY);
     if (acl_check_read(role, &r->key, &r->range_end, err) < 0)
       return -1;
   }
@@ -53,8 +53,8 @@ int call_need_operator(enum acl_role role, const char *what, struct err *err) {
 int call_check_log_level(enum acl_role role, const Store__LogLevel *q, struct err *err) {
   enum log_level level;
   if (role != ACL_APISERVER && !acl_may_operate(role))
-    return err_set(err, ERR_DENIED, "%s may not set the log's level", acl_role_name(role));
-  return log_level_from_text(PB_STR(q->level), &level) < 0 ? err_set(err, ERR_INVALID, "level: trace, debug, info, warn or error") : 0;
+    return err_set(err, ERR_DENIED, "%s may not set the log level", acl_role_name(role));
+  return log_level_from_text(PB_STR(q->level), &level) < 0 ? err_set(err, ERR_INVALID, "level: must be trace, debug, info, warn or error") : 0;
 }
 
 void call_set_log_level(struct bus_call *call, const Store__LogLevel *q) {

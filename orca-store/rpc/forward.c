@@ -63,7 +63,7 @@ void forward_call(struct forwards *all, struct peers *peers, uint64_t leader, st
     bus_answer_on(call, &answer_ops, f);
     return;
   }
-  err_set(&err, ERR_NO_LEADER, "the stores have no leader that can be reached");
+  err_set(&err, ERR_NO_LEADER, "the store has no reachable leader");
   free(f);
   bus_fail(call, &err);
 }

@@ -10,7 +10,7 @@
 int member_rpc_find(const struct store *store, const char *name, uint64_t *ret, struct err *err) {
   const struct raft_member *m = membership_by_name(store_members(store, NULL), name);
   *ret = m ? m->id : 0;
-  return m || !*name ? 0 : err_set(err, ERR_NOT_FOUND, "no store runs on a node %.64s", name);
+  return m || !*name ? 0 : err_set(err, ERR_NOT_FOUND, "node %.64s is not a store member", name);
 }
 
 static bool is_there(const struct store *store, const struct peers *peers, uint64_t id) {
@@ -29,14 +29,13 @@ static int check_majority(const struct store *store, const struct peers *peers, 
   }
   if (there >= voters / 2 + 1)
     return 0;
-  return err_set(err, ERR_CONFLICT, "of the %zu voting members that would remain, %zu can be reached: nothing could be written any more", voters,
-                 there);
+  return err_set(err, ERR_CONFLICT, "the store would lose quorum: of the %zu remaining voting members, only %zu can be reached", voters, there);
 }
 
 static int add(const Store__MemberAdd *a, struct raft_change *ret, struct raft_member *m, struct err *err) {
   if (strlen(PB_STR(a->key)) != BUS_KEY_LEN || !*PB_STR(a->name) || strlen(a->name) >= sizeof m->name || !*PB_STR(a->address) ||
       strlen(a->address) >= sizeof m->address || (a->next_key && strlen(a->next_key) != BUS_KEY_LEN))
-    return err_set(err, ERR_INVALID, "a member has a name, an address and a public key of %d characters", BUS_KEY_LEN);
+    return err_set(err, ERR_INVALID, "a member requires a name, an address and a public key of %d characters", BUS_KEY_LEN);
   snprintf(m->name, sizeof m->name, "%s", a->name);
   snprintf(m->address, sizeof m->address, "%s", a->address);
   snprintf(m->key, sizeof m->key, "%s", a->key);
@@ -52,7 +51,7 @@ int member_rpc_change(const struct store *store, const struct peers *peers, cons
   if (q->body_case == STORE__CALL__BODY_MEMBER_ADD) {
     const struct raft_member *same = membership_by_name(store_members(store, NULL), PB_STR(q->member_add->name));
     if (same && same->key[0] && !raft_member_has_key(same, PB_STR(q->member_add->key)))
-      return err_set(err, ERR_CONFLICT, "there is a store on a node %s already: remove it first", same->name);
+      return err_set(err, ERR_CONFLICT, "node %s is already a store member: remove it first", same->name);
     int rc = add(q->member_add, ret, member, err);
     if (rc == 0 && same)
       ret->id = same->id;                                                               /* the founder's does not follow from its key */
@@ -62,7 +61,7 @@ int member_rpc_change(const struct store *store, const struct peers *peers, cons
   }
   const char *name = PB_STR(q->body_case == STORE__CALL__BODY_MEMBER_REMOVE ? q->member_remove->name : q->member_promote->name);
   if (!*name)
-    return err_set(err, ERR_INVALID, "which member? name its node");
+    return err_set(err, ERR_INVALID, "specify the member's node name");
   if (member_rpc_find(store, name, &ret->id, err) < 0)
     return -1;
   if (q->body_case == STORE__CALL__BODY_MEMBER_PROMOTE)

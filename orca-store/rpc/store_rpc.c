@@ -300,7 +300,7 @@ static void reply_status(struct store_rpc *rpc, struct bus_call *call) {
 /* Checks a call's arguments and permissions. */
 static int check_call(struct store_rpc *rpc, enum acl_role role, const Store__Call *q, size_t len, struct err *err) {
   if (len > MAX_CALL && q->body_case != STORE__CALL__BODY_TXN)
-    return err_set(err, ERR_TOO_LARGE, "a call that is no txn has at most %zu bytes", MAX_CALL);
+    return err_set(err, ERR_TOO_LARGE, "a call other than txn is limited to %zu bytes", MAX_CALL);
   switch (q->body_case) {
   case STORE__CALL__BODY_RANGE:
     return call_check_range(role, q->range, err);
@@ -332,7 +332,7 @@ static int check_call(struct store_rpc *rpc, enum acl_role role, const Store__Ca
   case _STORE__CALL__BODY__CASE_IS_INT_SIZE:
     break;
   }
-  return err_set(err, ERR_UNSUPPORTED, "this orca-store does not know that call");
+  return err_set(err, ERR_UNSUPPORTED, "this orca-store does not support the call");
 }
 
 static void later(struct store_rpc *rpc, struct bus_call *call, Store__Call *request, store_read_fn *fn) {
@@ -362,7 +362,7 @@ static void serve(struct store_rpc *rpc, struct bus_call *call, enum acl_role ro
   /* Its daemons would take the old state for the present one, and wait for their own changes. Without a store they leave the work to other masters.
    */
   if (may_forward && (role == ACL_APISERVER || role == ACL_SCHEDULER) && store_is_stuck(rpc->store)) {
-    err_set(&err, ERR_UNAVAILABLE, "the disk of this master's store is full");
+    err_set(&err, ERR_UNAVAILABLE, "the store's disk on this master is full");
     bus_fail(call, &err);
     bus_conn_cut(conn);
     return;

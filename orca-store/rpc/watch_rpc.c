@@ -158,7 +158,7 @@ static bool catch_up(struct watch_rpc *rpc, struct watching *w) {
   if (kv_history(store_kv(rpc->store), watch_next(w->watcher), rpc->published, CATCH_UP_EVENTS, replay_one, w, &next, &err) < 0) {
     store_check(rpc->store, &err);
     if (err.code == ERR_COMPACTED)
-      err_set(&err, ERR_COMPACTED, "revision %" PRIu64 " was compacted before it was told: history begins at %" PRIu64, watch_next(w->watcher),
+      err_set(&err, ERR_COMPACTED, "revision %" PRIu64 " was compacted before it was delivered: history begins at %" PRIu64, watch_next(w->watcher),
               kv_state(store_kv(rpc->store))->compact_revision);
     watching_fail(w, &err);
     return false;
@@ -211,7 +211,7 @@ static void check_stalled(void *arg, struct watcher *watcher) {
     return;
   }
   struct err err;
-  err_set(&err, ERR_BUSY, "the watch took nothing for %d s and was cut: resume from revision %" PRIu64, (int)(STALLED_NS / NS_PER_SEC),
+  err_set(&err, ERR_BUSY, "the watch was canceled after stalling for %d s: resume from revision %" PRIu64, (int)(STALLED_NS / NS_PER_SEC),
           watch_next(watcher));
   watching_fail(w, &err);
 }
@@ -230,7 +230,7 @@ int watch_rpc_check(struct watch_rpc *rpc, enum acl_role role, const Store__Watc
   if (start && start < compact)
     return err_set(err, ERR_COMPACTED, "revision %" PRIu64 " was compacted: history begins at %" PRIu64, start, compact);
   if (watch_count(rpc->watches) >= MAX_WATCHERS)
-    return err_set(err, ERR_BUSY, "there are %u watches, no more are taken", MAX_WATCHERS);
+    return err_set(err, ERR_BUSY, "reached the limit of %u watches", MAX_WATCHERS);
   return 0;
 }
 

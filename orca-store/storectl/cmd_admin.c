@@ -54,7 +54,7 @@ int sctl_compact(struct sctl *ctl) {
   Store__Compact c = STORE__COMPACT__INIT;
   uint64_t revision;
   if (ctl->argc != 1 || sctl_number(ctl->argv[0], 10, &revision) < 0)
-    return sctl_usage("compact: one REVISION");
+    return sctl_usage("compact: requires one REVISION");
   PB_SET(&c, revision, revision);
   call.body_case = STORE__CALL__BODY_COMPACT;
   call.compact = &c;
@@ -71,7 +71,7 @@ static int show_lease(struct sctl *ctl, const Store__Reply *reply) {
   else if (ttl)
     printf("%" PRIx64 " %" PRIu64 " ms\n", PB_GET(l, id, 0), ttl);
   else
-    printf("%" PRIx64 " has ended\n", PB_GET(l, id, 0));
+    printf("%" PRIx64 " has expired\n", PB_GET(l, id, 0));
   return ttl ? 0 : 1;
 }
 

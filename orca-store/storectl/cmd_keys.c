@@ -113,7 +113,7 @@ static int find_any(struct sctl *ctl, const Store__Reply *reply) {
   (void)ctl;
   if (!reply->range->n_kvs)
     return 0;
-  err_set(&err, ERR_CONFLICT, "the store has keys already: load them into an empty one, before the other daemons have started");
+  err_set(&err, ERR_CONFLICT, "the store is not empty: load the keys into an empty store before starting the other daemons");
   return sctl_fail(&err);
 }
 
@@ -174,14 +174,14 @@ int sctl_keys_load(struct sctl *ctl, FILE *file, uint64_t size, sctl_txn_fn *tak
   uint64_t count = 0, left = size - strlen(SCTL_KEYS_HEADER);
   struct err err;
   if (size < strlen(SCTL_KEYS_HEADER) || !fgets(header, sizeof header, file) || strcmp(header, SCTL_KEYS_HEADER) != 0) {
-    err_set(&err, ERR_INVALID, "that is no file of `keys save`");
+    err_set(&err, ERR_INVALID, "the file was not created by `keys save`");
     return sctl_fail(&err);
   }
   int rc = 0;
   for (; rc == 0 && left; left -= len, count++) {
     Store__KeyValue *kv = read_record(file, left, &len);
     if (!kv) {
-      err_set(&err, ERR_CORRUPT, "the file is damaged behind %" PRIu64 " keys", count);
+      err_set(&err, ERR_CORRUPT, "the file is corrupt after %" PRIu64 " keys", count);
       rc = sctl_fail(&err);
       break;
     }

@@ -44,13 +44,14 @@ static int show_range(struct sctl *ctl, const Store__Reply *reply) {
   if (ctl->json)
     putchar('\n');
   else if (PB_GET(reply->range, more, 0))
-    fprintf(stderr, "orca-storectl: %zu of %" PRIu64 " keys; go on behind the last one\n", reply->range->n_kvs, PB_GET(reply->range, count, 0));
+    fprintf(stderr, "orca-storectl: showing %zu of %" PRIu64 " keys; continue after the last key\n", reply->range->n_kvs,
+            PB_GET(reply->range, count, 0));
   return 0;
 }
 
 int sctl_range(struct sctl *ctl) {
   if (ctl->argc != 1)
-    return sctl_usage("range: one KEY");
+    return sctl_usage("range: requires one KEY");
   Store__Call call = STORE__CALL__INIT;
   Store__RangeRequest r = STORE__RANGE_REQUEST__INIT;
   sctl_key_range(ctl, ctl->argv[0], &r.key, &r.range_end);
@@ -130,7 +131,7 @@ static int one_op(struct sctl *ctl, Store__Op *op, sctl_show_fn *show) {
 
 int sctl_put(struct sctl *ctl) {
   if (ctl->argc != 2)
-    return sctl_usage("put: KEY VALUE");
+    return sctl_usage("put: requires KEY VALUE");
   struct buf value = BUF_INIT((size_t)8 << 20);
   bool from_stdin = strcmp(ctl->argv[1], "-") == 0;
   if (from_stdin ? sctl_read_stdin(&value) < 0 : buf_add_str(&value, ctl->argv[1]) < 0) {
@@ -153,7 +154,7 @@ int sctl_put(struct sctl *ctl) {
 
 int sctl_del(struct sctl *ctl) {
   if (ctl->argc != 1)
-    return sctl_usage("del: one KEY");
+    return sctl_usage("del: requires one KEY");
   Store__Op op = STORE__OP__INIT;
   Store__DeleteRange d = STORE__DELETE_RANGE__INIT;
   sctl_key_range(ctl, ctl->argv[0], &d.key, &d.range_end);
@@ -353,7 +354,7 @@ static int read_txn(char *text, Store__TxnRequest *txn) {
     else if (group == 2)
       added = append((void ***)&txn->failure, &txn->n_failure, read_op(line));
     if (!added) {
-      fprintf(stderr, "orca-storectl: txn: line %u is not understood\n", line_number);
+      fprintf(stderr, "orca-storectl: txn: line %u is invalid\n", line_number);
       return -1;
     }
   }
@@ -416,7 +417,7 @@ static void on_end(void *arg, const struct err *err) {
 
 int sctl_watch(struct sctl *ctl) {
   if (ctl->argc != 1)
-    return sctl_usage("watch: one KEY");
+    return sctl_usage("watch: requires one KEY");
   struct err err;
   Store__Call call = STORE__CALL__INIT;
   Store__WatchRequest watch = STORE__WATCH_REQUEST__INIT;

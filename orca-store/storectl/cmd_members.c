@@ -67,7 +67,7 @@ int sctl_transfer(struct sctl *ctl) {
   Store__Call call = STORE__CALL__INIT;
   Store__MemberTransfer transfer = STORE__MEMBER_TRANSFER__INIT;
   if (ctl->argc > 1)
-    return sctl_usage("transfer: the name of one node, or none");
+    return sctl_usage("transfer: accepts at most one node name");
   transfer.name = ctl->argc ? ctl->argv[0] : NULL;
   call.body_case = STORE__CALL__BODY_MEMBER_TRANSFER;
   call.member_transfer = &transfer;

@@ -50,7 +50,7 @@ static int keep(void *fd, const void *data, size_t len) {
   struct err err;
   if (file_write_all(*(int *)fd, data, len) == 0)
     return 0;
-  err_errno(&err, errno, "a copy of the keys");
+  err_errno(&err, errno, "copying the keys");
   return -sctl_fail(&err);
 }
 
@@ -87,7 +87,7 @@ static int copy_keys(struct sctl *ctl, const struct node_config *config) {
   uint64_t count;
   int fd = memfd_create("keys", MFD_CLOEXEC);
   if (fd < 0) {
-    err_errno(&err, errno, "a copy of the keys");
+    err_errno(&err, errno, "copying the keys");
     return sctl_fail(&err);
   }
   int rc = sctl_keys_save(ctl, keep, &fd, &count);
@@ -101,18 +101,18 @@ static int copy_keys(struct sctl *ctl, const struct node_config *config) {
 
 static const char *refusal(const struct node_config *from, const struct node_config *to) {
   if (strcmp(from->cluster_id, to->cluster_id) != 0 || strcmp(from->name, to->name) != 0)
-    return "migrate: that file is of another node: copy this node's node.toml, and change only [store]";
+    return "migrate: the file belongs to another node: copy this node's node.toml, and change only [store]";
   if (from->store_backend != STORE_ETCD && to->store_backend != STORE_ETCD)
     return "migrate: neither file has [store] backend = \"etcd\"";
   if (to->store_backend != STORE_ETCD && !node_config_founds(to))
-    return "migrate: run it on the first master that node.toml lists, since the others join its store";
+    return "migrate: run this command on the first master listed in node.toml, because the others join its store";
   return NULL;
 }
 
 int sctl_migrate(struct sctl *ctl) {
   struct node_config config;
   if (ctl->argc != 1 || ctl->json)
-    return sctl_usage("migrate: name a copy of node.toml that has the new [store]; there is no output as JSON");
+    return sctl_usage("migrate: specify a copy of node.toml with the new [store] section; JSON output is not supported");
   if (sctl_read_config(ctl->argv[0], &config) < 0)
     return 1;
   const char *why = refusal(&ctl->config, &config);
@@ -120,7 +120,7 @@ int sctl_migrate(struct sctl *ctl) {
   if (rc == 0)
     rc = copy_keys(ctl, &config);
   if (rc == 0)
-    printf("copied. On every master, give node.toml the new [store], then run `systemctl restart orca-master.target`\n");
+    printf("copied. On every master, update [store] in node.toml, then run `systemctl restart orca-master.target`\n");
   node_config_free(&config);
   return rc;
 }

@@ -30,7 +30,7 @@ static int make_folders(struct place *p, const char *state_dir, struct err *err)
   snprintf(p->snapshots, sizeof p->snapshots, "%s/snapshots", p->store);
   snprintf(p->kv, sizeof p->kv, "%s/kv", p->store);
   if (stat(p->log, &st) == 0 || stat(p->snapshots, &st) == 0 || stat(p->kv, &st) == 0)
-    return err_set(err, ERR_CONFLICT, "%s holds a state already: stop orca-store and move that folder away first", p->store);
+    return err_set(err, ERR_CONFLICT, "%s already contains data: stop orca-store and move that directory away first", p->store);
   if (mkdir(p->store, 0700) < 0 && errno != EEXIST)
     return err_errno(err, errno, "%s", p->store);
   return 0;
@@ -42,7 +42,7 @@ static int read_all(int fd, uint8_t *to, size_t len, const char *file, struct er
     if (n < 0)
       return err_errno(err, errno, "%s", file);
     if (n == 0)
-      return err_set(err, ERR_CORRUPT, "%s: it is shorter than it was", file);
+      return err_set(err, ERR_CORRUPT, "%s: the file was truncated while being read", file);
     got += (size_t)n;
   }
   return 0;
@@ -63,7 +63,7 @@ static int read_content(int in, uint64_t size, int out, const char *file, uint8_
     for (size_t put = 0; out >= 0 && put < n;) {
       ssize_t m = write(out, chunk + put, n - put);
       if (m < 0)
-        return err_errno(err, errno, "a copy of %s", file);
+        return err_errno(err, errno, "copying %s", file);
       put += (size_t)m;
     }
     left -= n;
@@ -83,19 +83,19 @@ static int check(const char *file, const char *cluster_id, int *ret_fd, uint64_t
   }
   if (!S_ISREG(st.st_mode) || st.st_size <= (off_t)sizeof *trailer || lseek(fd, -(off_t)sizeof *trailer, SEEK_END) < 0 ||
       read_all(fd, (uint8_t *)trailer, sizeof *trailer, file, err) < 0 || memcmp(trailer->magic, SCTL_TRAILER_MAGIC, sizeof trailer->magic) != 0) {
-    err_set(err, ERR_INVALID, "%s is not what `orca-storectl snapshot save` wrote, or not all of it", file);
+    err_set(err, ERR_INVALID, "%s is incomplete or was not created by `orca-storectl snapshot save`", file);
     goto failed;
   }
   crypto_sha256(cluster_id, strlen(cluster_id), cluster);
   if (memcmp(trailer->cluster, cluster, sizeof trailer->cluster) != 0) {
-    err_set(err, ERR_INVALID, "%s is of another cluster than node.toml: restore that and key_dir first", file);
+    err_set(err, ERR_INVALID, "%s and node.toml belong to different clusters: restore node.toml and key_dir first", file);
     goto failed;
   }
   *ret_size = (uint64_t)st.st_size - sizeof *trailer;
   if (read_content(fd, *ret_size, -1, file, sha256, err) < 0)
     goto failed;
   if (memcmp(sha256, trailer->sha256, sizeof sha256) != 0) {
-    err_set(err, ERR_CORRUPT, "%s is damaged: its SHA-256 is not what was written", file);
+    err_set(err, ERR_CORRUPT, "%s is corrupt: SHA-256 does not match", file);
     goto failed;
   }
   *ret_fd = fd;
@@ -180,7 +180,7 @@ static int write_map(struct sctl *ctl, const struct place *p, int fd, uint64_t s
   uint64_t count;
   int rc = r.kv ? 0 : -1;
   if (rc == 0 && sctl_keys_load(ctl, file, size, apply_txn, &r, &count) != 0)
-    rc = err_set(err, ERR_INVALID, "the keys can't be restored");
+    rc = err_set(err, ERR_INVALID, "failed to restore the keys");
   if (rc == 0 && (rc = snapshot_begin(disk_posix(), p->snapshots, path, err)) == 0 && (rc = kv_copy(r.kv, path, err)) == 0) {
     meta->revision = kv_state(r.kv)->revision;
     meta->raft.index = r.index;
@@ -192,7 +192,7 @@ static int write_map(struct sctl *ctl, const struct place *p, int fd, uint64_t s
     (void)fclose(file);
   /* The store makes its map anew, from the snapshot. */
   if (rc == 0 && (kv_discard(p->kv, err) < 0 || rmdir(p->kv) < 0))
-    rc = err_set(err, ERR_IO, "%s can't be removed", p->kv);
+    rc = err_set(err, ERR_IO, "failed to remove %s", p->kv);
   return rc;
 }
 
@@ -258,14 +258,15 @@ static int restore_map(struct sctl *ctl, const char *file, int fd, uint64_t size
     rc = is_keys(fd) ? write_map(ctl, &place, fd, size, &meta, &err) : write_snapshot(&place, file, fd, size, trailer, &meta, &err);
   if (rc < 0 || write_log(&place, &meta, &err) < 0 || set_owner(&place, &err) < 0)
     return sctl_fail(&err);
-  printf(ctl->json ? "{\"revision\":%" PRIu64 "}\n" : "the state is that of revision %" PRIu64 "\n", meta.revision);
+  printf(ctl->json ? "{\"revision\":%" PRIu64 "}\n" : "restored the state at revision %" PRIu64 "\n", meta.revision);
   return 0;
 }
 
 static int restore_to_etcd(struct sctl *ctl, const char *file, int fd, uint64_t size) {
   struct err err;
   if (!is_keys(fd)) {
-    err_set(&err, ERR_UNSUPPORTED, "%s is of a store without etcd: restore it without [store], then move the keys (docs/cluster/etcd.md)", file);
+    err_set(&err, ERR_UNSUPPORTED, "%s is a snapshot of the built-in store: restore it without [store], then migrate to etcd (docs/cluster/etcd.md)",
+            file);
     return sctl_fail(&err);
   }
   FILE *keys = open_keys(fd, &err);

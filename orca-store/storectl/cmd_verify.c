@@ -18,7 +18,7 @@ static void log_fault(void *arg, const struct dlog_fault *f) {
   if (!f->torn)
     v->faults++;
   printf("log/%s: offset %" PRIu64 ", entry %" PRIu64 ": %s%s\n", f->file, f->offset, f->index, f->text,
-         f->torn ? " (an unfinished write, no damage)" : "");
+         f->torn ? " (an incomplete write, not corruption)" : "");
 }
 
 static void snapshot_fault(void *arg, const char *file, uint64_t offset, const char *text) {
@@ -45,9 +45,9 @@ int sctl_verify(struct sctl *ctl) {
   char path[4096];
   struct stat st;
   if (ctl->argc != 1 || join(path, ctl->argv[0], "snapshots") < 0)
-    return sctl_usage("verify: one DIR");
+    return sctl_usage("verify: requires one DIR");
   if (join(path, ctl->argv[0], "log") < 0 || stat(path, &st) < 0) {
-    err_set(&err, ERR_NOT_FOUND, "%s is not a store's folder: it has no log/", ctl->argv[0]);
+    err_set(&err, ERR_NOT_FOUND, "%s is not a store directory: it has no log/", ctl->argv[0]);
     return sctl_fail(&err);
   }
   if (dlog_verify(disk_posix(), path, NULL, log_fault, &v, &log, &err) < 0)
@@ -57,7 +57,7 @@ int sctl_verify(struct sctl *ctl) {
   join(path, ctl->argv[0], "snapshots");
   if (stat(path, &st) == 0 && snapshot_verify(disk_posix(), path, snapshot_fault, &v, &whole, &err) < 0)
     return sctl_fail(&err);
-  printf("snapshots: %zu whole\n", whole);
+  printf("snapshots: %zu intact\n", whole);
   join(path, ctl->argv[0], "kv");
   struct kv *kv = kv_open_read(path, &err);
   uint64_t records = 0;
@@ -68,7 +68,7 @@ int sctl_verify(struct sctl *ctl) {
     if (kv_verify(kv, map_fault, &v, &records, &err) < 0)
       map_fault(&v, err.msg);
     if (s->applied_index > log.last && log.last >= log.first)
-      map_fault(&v, "it holds entries that the log does not have");
+      map_fault(&v, "contains entries that are missing from the log");
     printf("kv: %" PRIu64 " records, %" PRIu64 " keys, revision %" PRIu64 ", entry %" PRIu64 "\n", records, s->keys, s->revision, s->applied_index);
   }
   kv_close(kv);

@@ -18,30 +18,28 @@ static const struct verb {
   int (*run)(struct sctl *ctl);
   bool offline; /* no node.toml */
 } verbs[] = {
-    {"status", "", "what the store says of itself", sctl_status, false},
+    {"status", "", "show the store's status", sctl_status, false},
     {"range", "KEY [--prefix] [--rev N] [--limit N] [--keys-only] [--serializable]", "read keys", sctl_range, false},
     {"put", "KEY VALUE [--lease ID]", "write a key; VALUE - reads it from stdin", sctl_put, false},
     {"del", "KEY [--prefix]", "delete keys", sctl_del, false},
-    {"txn", "", "compares, then, else, from stdin: three groups of lines with an empty line between", sctl_txn, false},
-    {"watch", "KEY [--prefix] [--rev N]", "every change, from now on or from a revision", sctl_watch, false},
+    {"txn", "", "run a transaction from stdin: comparisons, success operations and failure operations, separated by empty lines", sctl_txn, false},
+    {"watch", "KEY [--prefix] [--rev N]", "stream changes, starting now or at a revision", sctl_watch, false},
     {"lease", "grant SECONDS | keep-alive ID | revoke ID | list", "leases", sctl_lease, false},
-    {"compact", "REVISION", "forget the history before it", sctl_compact, false},
-    {"members", "[list] | add NAME ADDRESS KEY | remove NAME [--force] | promote NAME", "the stores that hold the state, by the names of their nodes",
-     sctl_members, false},
-    {"transfer", "[NAME]", "hand the leadership to another member", sctl_transfer, false},
-    {"keys", "save FILE | load FILE", "all keys as a file; that file into an empty store, also into one with another backend", sctl_keys, false},
-    {"migrate", "NEW.toml", "copy the state to the backend that [store] of this other node.toml names: to etcd, or back", sctl_migrate, false},
+    {"compact", "REVISION", "discard the history before a revision", sctl_compact, false},
+    {"members", "[list] | add NAME ADDRESS KEY | remove NAME [--force] | promote NAME", "manage store members by node name", sctl_members, false},
+    {"transfer", "[NAME]", "transfer leadership to another member", sctl_transfer, false},
+    {"keys", "save FILE | load FILE", "export all keys to a file, or import them into an empty store with any backend", sctl_keys, false},
+    {"migrate", "NEW.toml", "copy the state to or from etcd, as configured by [store] in NEW.toml", sctl_migrate, false},
     {"snapshot", "save FILE | restore FILE",
-     "a consistent copy of the state; that copy as the state of this node's store, which must not run and have no state. With etcd it must run, and "
-     "etcd "
-     "have no keys of this cluster",
+     "save or restore a consistent snapshot. To restore, the store must be stopped and empty; with etcd, the store must be running and etcd must "
+     "contain no keys for this cluster",
      sctl_snapshot, false},
-    {"verify", "DIR", "check every record of a store's folder (STATE_DIR/store); the store need not run", sctl_verify, true},
+    {"verify", "DIR", "verify every record in a store directory (STATE_DIR/store); works offline", sctl_verify, true},
     {"bench", "[--reads] [--clients N] [--outstanding N] [--total N] [--value-size BYTES]", "measure", sctl_bench, false},
 };
 
 static void usage(FILE *to) {
-  fprintf(to, "usage: orca-storectl -c NODE.toml [-o json] [--timeout SECONDS] VERB\n");
+  fprintf(to, "usage: orca-storectl -c NODE.toml [-o json] [--timeout SECONDS] COMMAND\n");
   for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
     fprintf(to, "  %s%s%s\n      %s\n", verbs[i].name, *verbs[i].args ? " " : "", verbs[i].args, verbs[i].help);
 }
@@ -219,7 +217,7 @@ enum {
 static int number_option(const char *name, uint64_t *ret, int base) {
   if (sctl_number(optarg, base, ret) == 0)
     return 0;
-  fprintf(stderr, "orca-storectl: --%s %s: want a number\n", name, optarg);
+  fprintf(stderr, "orca-storectl: --%s %s: expected a number\n", name, optarg);
   return -1;
 }
 
@@ -250,7 +248,7 @@ static int read_options(struct sctl *ctl, int argc, char **argv, const char **fi
       break;
     case 'o':
       if (strcmp(optarg, "json") != 0)
-        return sctl_usage("-o: only json is known");
+        return sctl_usage("-o: only json is supported");
       ctl->json = true;
       break;
     case 'h':
@@ -327,7 +325,7 @@ int main(int argc, char **argv) {
   }
   if (!verb || (!file && !verb->offline)) {
     char text[160];
-    snprintf(text, sizeof text, verb ? "%.40s: say which node: -c NODE.toml" : "unknown verb: %.40s (-h lists them)", argv[optind]);
+    snprintf(text, sizeof text, verb ? "%.40s: specify the node with -c NODE.toml" : "unknown command: %.40s (see -h)", argv[optind]);
     return sctl_usage(text);
   }
   ctl.argc = argc - optind - 1;

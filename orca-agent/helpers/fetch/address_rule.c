@@ -15,11 +15,11 @@ static const struct {
     {"fe80::/10", "a link-local address"},
     {"224.0.0.0/3", "a multicast or reserved address"},
     {"ff00::/8", "a multicast or reserved address"},
-    {"fd00:ec2::/32", "a cloud's metadata address"},
-    {"fd20:ce::254", "a cloud's metadata address"},
-    {"100.100.100.200", "a cloud's metadata address"},
-    {"168.63.129.16", "a cloud's metadata address"},
-    {"192.0.0.192", "a cloud's metadata address"},
+    {"fd00:ec2::/32", "a cloud metadata address"},
+    {"fd20:ce::254", "a cloud metadata address"},
+    {"100.100.100.200", "a cloud metadata address"},
+    {"168.63.129.16", "a cloud metadata address"},
+    {"192.0.0.192", "a cloud metadata address"},
 };
 
 bool address_rule_parse(const char *words, struct address_rule *ret) {
@@ -47,11 +47,11 @@ const char *address_rule_refuses(const struct address_rule *rule, const struct s
     if (!cidr_parse(closed[i].range, &range) || cidr_has(&range, 1, bytes))
       return closed[i].what;
   if (cidr_has(rule->ranges, rule->range_count, bytes))
-    return "an address of the cluster's containers";
+    return "a container address in the cluster";
   uint16_t port = ntohs(address->sa_family == AF_INET ? ((const struct sockaddr_in *)(const void *)address)->sin_port
                                                       : ((const struct sockaddr_in6 *)(const void *)address)->sin6_port);
   for (unsigned i = 0; i < rule->port_count; i++)
     if (rule->ports[i] == port)
-      return "a port of orca's daemons";
+      return "an orca daemon port";
   return NULL;
 }

@@ -61,7 +61,7 @@ static int download_to(const char *url, struct target *t) {
   char why[CURL_ERROR_SIZE];
   CURL *curl = curl_easy_init();
   if (!curl)
-    return printf("no memory\n"), -1;
+    return printf("out of memory\n"), -1;
   curl_setup(curl, url, "https", why);
   curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
   curl_easy_setopt(curl, CURLOPT_MAXREDIRS, 5L);
@@ -78,9 +78,10 @@ static int download_to(const char *url, struct target *t) {
   if (rc == CURLE_OK)
     return 0;
   if (t->size > t->size_max)
-    printf("it is larger than %" PRId64 " MiB, the room that this node has for it: docs/services/assets.md has the limits\n", t->size_max >> 20);
+    printf("the file is larger than the %" PRId64 " MiB available for it on this node: see the limits in docs/services/assets.md\n",
+           t->size_max >> 20);
   else if (t->refused && rc == CURLE_COULDNT_CONNECT)
-    printf("it leads to %s, from which no asset is fetched: serve it at another address\n", t->refused);
+    printf("the URL points to %s, which is not allowed for assets: serve the file from another address\n", t->refused);
   else
     printf("%s\n", t->write_error ? strerror(t->write_error) : *why ? why : curl_easy_strerror(rc));
   return -1;
@@ -111,7 +112,7 @@ int main(void) {
   read_line(closed, sizeof closed);
   t.size_max = strtoll(most, NULL, 10);
   if (fcntl(NEW_FILE, F_GETFD) < 0 || !*closed || !address_rule_parse(closed, &t.rule))
-    return printf("orca-fetch got no valid task: restart orca-agent\n"), 1;
+    return printf("orca-fetch received an invalid task: restart orca-agent\n"), 1;
   hash_old(old);
   if (*wanted && strcmp(wanted, old) == 0)
     return printf("same\n") < 0;

@@ -51,7 +51,7 @@ int apt_run(const char *const *argv, struct buf *output, struct err *err) {
   char words[300];
   last_words(output, words);
   buf_free(&own);
-  return ok ? 0 : err_set(err, ERR_INTERNAL, "%s %s: %s", argv[0], argv[1], ready > 0 ? words : "still runs after an hour");
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "%s %s: %s", argv[0], argv[1], ready > 0 ? words : "timed out after 1 hour");
 }
 
 void apt_repair(void) {

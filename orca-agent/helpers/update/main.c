@@ -46,7 +46,7 @@ int main(int argc, char **argv) {
     return asked ? 0 : 2;
   }
   if (geteuid() != 0 || chdir(PACKAGE_RESULT_DIR) < 0) {
-    fprintf(stderr, "orca-update: needs root, and the folder %s: %s\n", PACKAGE_RESULT_DIR, strerror(errno));
+    fprintf(stderr, "orca-update: requires root and the directory %s: %s\n", PACKAGE_RESULT_DIR, strerror(errno));
     return 1;
   }
   int rc = package_file_read(PACKAGE_ORDER_FILE, text, &err) < 0 || package_order_parse(text, &order, &err) < 0 ? -1 : 0;

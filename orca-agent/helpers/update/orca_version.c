@@ -59,7 +59,7 @@ static int read_installed(struct installed *ret, struct err *err) {
     }
   }
   buf_free(&out);
-  return rc < 0 || *ret->version ? rc : err_set(err, ERR_NOT_FOUND, "orca is not installed as packages here");
+  return rc < 0 || *ret->version ? rc : err_set(err, ERR_NOT_FOUND, "orca was not installed from packages on this node");
 }
 
 /* The words "Suites: CHANNEL" in the repository's source. */
@@ -68,7 +68,7 @@ static int set_channel(const char *channel, struct err *err) {
   size_t len = 0;
   FILE *f = fopen(APT_SOURCE, "re");
   if (!f)
-    return err_set(err, ERR_NOT_FOUND, "no package repository: run the install.sh of one, which writes %s", APT_SOURCE);
+    return err_set(err, ERR_NOT_FOUND, "no package repository is configured: run the repository's install.sh, which creates %s", APT_SOURCE);
   while (fgets(line, sizeof line, f) && len < sizeof text)
     len += (size_t)(strncmp(line, "Suites:", 7) == 0 ? snprintf(text + len, sizeof text - len, "Suites: %s\n", channel)
                                                      : snprintf(text + len, sizeof text - len, "%s", line));
@@ -129,7 +129,7 @@ int orca_version_find(const char *channel, struct package_found *ret, struct err
   ret->newer = apt_run(compare, NULL, NULL) == 0;
   snprintf(ret->installed, sizeof ret->installed, "%s", now.version);
   if (ret->newer && format > now.state_format)
-    snprintf(ret->remark, sizeof ret->remark, "it changes the format of the cluster's state: the way back is to restore a backup");
+    snprintf(ret->remark, sizeof ret->remark, "this version changes the cluster state format: a downgrade requires restoring a backup");
   return 0;
 }
 
@@ -154,8 +154,8 @@ static int copy_carried(const char *package, const char *version, struct err *er
     if (dir)
       closedir(dir);
   }
-  return err_set(err, ERR_NOT_FOUND, "%s %s, to which it would return if the new version failed, is not in the repository: put its .deb into %s",
-                 package, version, folders[1]);
+  return err_set(err, ERR_NOT_FOUND, "%s %s is required for rollback but is not in the repository: copy its .deb to %s", package, version,
+                 folders[1]);
 }
 
 /* Into the current folder. */
@@ -264,7 +264,7 @@ static int check(uint64_t order, struct err *err) {
   for (unsigned i = 0; well < 3; i++) {
     well = daemons_run() ? well + 1 : 0;
     if (i >= START_SECONDS * 4)
-      return err_set(err, ERR_TIMEOUT, "a daemon does not start: see `journalctl -u 'orca-*'` on the node");
+      return err_set(err, ERR_TIMEOUT, "a daemon failed to start: see `journalctl -u 'orca-*'` on the node");
     nanosleep(&(struct timespec){.tv_nsec = 250000000}, NULL);
   }
   if (write_state(order, PACKAGE_CHECKING, err) < 0)
@@ -274,7 +274,7 @@ static int check(uint64_t order, struct err *err) {
       return 0;
     nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
   }
-  return err_set(err, ERR_TIMEOUT, "no master has confirmed within 3 minutes that the node works");
+  return err_set(err, ERR_TIMEOUT, "no master confirmed within 3 minutes that the node is healthy");
 }
 
 int orca_version_status(const struct package_status *about, struct err *err) {
@@ -299,8 +299,8 @@ int orca_version_install(const struct package_order *order, struct err *err) {
     if (update_lists(order->channel, err) < 0 || read_format(order->version, &format, err) < 0)
       return -1;
     if (format < now.state_format)
-      return err_set(err, ERR_UNSUPPORTED, "version %s can't read the cluster's state, which %s has written: restore a backup instead",
-                     order->version, now.version);
+      return err_set(err, ERR_UNSUPPORTED, "version %s cannot read the cluster state written by %s: restore a backup instead", order->version,
+                     now.version);
     can_return = format == now.state_format;
     if (save(&now, order->number, can_return, err) < 0)
       return -1;
@@ -309,8 +309,8 @@ int orca_version_install(const struct package_order *order, struct err *err) {
     return 0;
   why = *err;
   if (!can_return)
-    return err_set(err, why.code, "%.300s. It stays at %s, since the format of the state has changed", why.msg, order->version);
+    return err_set(err, why.code, "%.300s. The node remains on %s because the state format has changed", why.msg, order->version);
   if (go_back(err) < 0)
-    return err_context(err, "%.200s; and the way back failed", why.msg);
-  return err_set(err, why.code, "%.300s. The version before is back", why.msg);
+    return err_context(err, "%.200s; the rollback also failed", why.msg);
+  return err_set(err, why.code, "%.300s. Rolled back to the previous version", why.msg);
 }

@@ -9,7 +9,7 @@
 
 #define VARIABLES 16 /* besides headers */
 #define HEADERS_MAX 100
-#define NO_HEADERS "its output has no headers: print \"Content-Type: text/plain\" and an empty line before the text"
+#define NO_HEADERS "the output has no headers: print \"Content-Type: text/plain\" and an empty line before the body"
 
 /* ---- the environment ---- */
 
@@ -31,9 +31,9 @@ static int decode_path(const char *path, size_t len, struct buf *to, struct err 
     }
   }
   if (buf_failed(to))
-    return err_set(err, ERR_MEMORY, "no memory for a request");
+    return err_set(err, ERR_MEMORY, "out of memory for a request");
   if (memchr(to->data + start, 0, to->len - start) || !pb_utf8_valid((const char *)to->data + start, to->len - start))
-    return err_set(err, ERR_INVALID, "the path is no UTF-8 text");
+    return err_set(err, ERR_INVALID, "the path is not valid UTF-8");
   return buf_add_byte(to, 0);
 }
 
@@ -96,7 +96,7 @@ int cgi_env_make(const struct cgi_request *r, const struct cgi_env *own, struct 
   struct cgi_env env = {.names = calloc(count, sizeof *env.names), .values = calloc(count, sizeof *env.values)};
   const char *query = strchr(r->target, '?');
   if (!env.names || !env.values || buf_reserve(&text, room) < 0)
-    err_set(err, ERR_MEMORY, "no memory for a request");
+    err_set(err, ERR_MEMORY, "out of memory for a request");
   else if (decode_path(r->target, query ? (size_t)(query - r->target) : strlen(r->target), &text, err) == 0) {
     memcpy(env.names, own->names, own->count * sizeof *env.names);
     memcpy(env.values, own->values, own->count * sizeof *env.values);
@@ -124,7 +124,7 @@ int cgi_env_make(const struct cgi_request *r, const struct cgi_env *own, struct 
       *ret = env;
       return 0;
     }
-    err_set(err, ERR_MEMORY, "no memory for a request");
+    err_set(err, ERR_MEMORY, "out of memory for a request");
   }
   buf_free(&text);
   free(env.names);
@@ -139,7 +139,7 @@ int cgi_env_own(char *const *environment, struct cgi_env *ret, struct err *err) 
   struct cgi_env env = {.names = calloc(count + 1, sizeof *env.names), .values = calloc(count + 1, sizeof *env.values), .text = malloc(room + 1)};
   if (!env.names || !env.values || !env.text) {
     cgi_env_free(&env);
-    return err_set(err, ERR_MEMORY, "no memory for the environment");
+    return err_set(err, ERR_MEMORY, "out of memory for the environment");
   }
   char *at = env.text;
   for (size_t i = 0; i < count; i++) {
@@ -232,12 +232,12 @@ int cgi_answer_read(const uint8_t *output, size_t len, struct cgi_answer *ret, s
       break;
     }
     if (!is_token(at, name) || !is_value(value, value_len) || count == HEADERS_MAX) {
-      err_set(err, ERR_INVALID, "line %zu of its output is no header (\"Name: value\"): headers end with an empty line", count + 1);
+      err_set(err, ERR_INVALID, "output line %zu is not a header (\"Name: value\"): end the headers with an empty line", count + 1);
       break;
     }
     if (named(at, name, "Status")) {
       if (!(status = read_status(value, value_len))) {
-        err_set(err, ERR_INVALID, "its Status is none: write, for example, \"Status: 404 Not Found\"");
+        err_set(err, ERR_INVALID, "invalid Status header: use the form \"Status: 404 Not Found\"");
         break;
       }
     } else if (!named(at, name, "Content-Length") && !named(at, name, "Connection") && !named(at, name, "Transfer-Encoding") &&
@@ -252,7 +252,7 @@ int cgi_answer_read(const uint8_t *output, size_t len, struct cgi_answer *ret, s
     buf_printf(head, "HTTP/1.1 %d %s\r\n", status, reason_of(status));
     buf_add(head, headers.data, headers.len);
     if (buf_failed(&headers) || buf_failed(head))
-      rc = err_set(err, ERR_TOO_LARGE, "its headers are larger than %d KiB", 256);
+      rc = err_set(err, ERR_TOO_LARGE, "the response headers are larger than %d KiB", 256);
     *ret = (struct cgi_answer){.status = status, .body = (const uint8_t *)at, .body_len = (size_t)(end - at)};
   }
   buf_free(&headers);

@@ -119,6 +119,6 @@ void code_cache_put(const struct code_cache *cache, int compiled) {
   make_room(cache);
   if (copy_in(cache, compiled) == 0)
     return;
-  fprintf(stderr, "orca-wasm: the compiled module can't be kept, so the next start compiles it again: %s\n", strerror(errno));
+  fprintf(stderr, "orca-wasm: failed to cache the compiled module; it will be recompiled on the next start: %s\n", strerror(errno));
   unlinkat(cache->folder, UNFINISHED, 0);
 }

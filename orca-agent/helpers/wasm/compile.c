@@ -49,13 +49,13 @@ static int compile_here(const uint8_t *binary, size_t len, wasm_engine_t *engine
   wasm_byte_vec_t compiled;
   bool component = is_component(binary, len);
   if (!engine)
-    return err_set(err, ERR_UNSUPPORTED, "wasmtime does not start on this machine");
+    return err_set(err, ERR_UNSUPPORTED, "failed to initialize wasmtime");
   wasmtime_error_t *error =
       component ? wasmtime_component_new(engine, binary, len, &made.component) : wasmtime_module_new(engine, binary, len, &made.module);
   if (error)
-    return compile_error(error, "the module can't be compiled", err);
+    return compile_error(error, "failed to compile the module", err);
   if ((error = component ? wasmtime_component_serialize(made.component, &compiled) : wasmtime_module_serialize(made.module, &compiled)))
-    return compile_error(error, "the module can't be kept", err);
+    return compile_error(error, "failed to serialize the module", err);
   return write_all(to, compiled.data, compiled.size, err);
 }
 
@@ -68,7 +68,7 @@ static int failed(int from, int status, struct err *err) {
     err_set(err, ERR_UNPROCESSABLE, "%s", buf_str(&text));
   else
     err_set(err, ERR_UNPROCESSABLE,
-            "the module can't be compiled: the compiler was ended by signal %d, as when memory runs out: raise [service.resources] memory",
+            "failed to compile the module: the compiler was killed by signal %d, possibly out of memory: raise [service.resources] memory",
             WTERMSIG(status));
   buf_free(&text);
   return -1;
@@ -89,7 +89,7 @@ static int compile_in_child(const uint8_t *binary, size_t len, compile_engine_fn
   if (message[1] >= 0)
     close(message[1]);
   if (child < 0) {
-    err_errno(err, errno, "a process for the compiler");
+    err_errno(err, errno, "starting the compiler process");
   } else {
     while (waitpid(child, &status, 0) < 0 && errno == EINTR)
       continue;

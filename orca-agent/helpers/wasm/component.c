@@ -85,8 +85,8 @@ static wasmtime_error_t *on_call(void *data, wasmtime_context_t *context, const 
   if (error)
     return error;
   if (!import->function || !values_fit(import->function->takes, args, arg_count)) {
-    snprintf(why, sizeof why, "it uses %s%s", import->name,
-             import->function ? " with other types than WASI 0.2 has" : ", which components do not get");
+    snprintf(why, sizeof why, "the component uses %s%s", import->name,
+             import->function ? " with types that do not match WASI 0.2" : ", which is not available to components");
     return wasmtime_error_new(why);
   }
   value_t unwanted = {.kind = WASMTIME_COMPONENT_BOOL}; /* the component may have declared no result */
@@ -107,7 +107,7 @@ static wasmtime_error_t *add_function(wasmtime_component_linker_instance_t *to, 
   size_t base = base_len(interface, interface_len);
   struct import *import = malloc(sizeof *import + base + len + 2);
   if (!import)
-    return wasmtime_error_new("no memory");
+    return wasmtime_error_new("out of memory");
   import->function = find_function(host_system_functions, interface, base, name, len);
   if (!import->function)
     import->function = find_function(host_http_functions, interface, base, name, len);
@@ -236,11 +236,11 @@ static wasmtime_error_t *handle(struct host *h, const wasmtime_component_func_t 
   wasmtime_component_val_delete(&args[0]);
   wasmtime_component_val_delete(&args[1]);
   if (!error && !h->answered)
-    error = wasmtime_error_new("it ended without an answer");
+    error = wasmtime_error_new("the component exited without a response");
   if (!error && h->refused)
-    error = wasmtime_error_new("it answered with an error code");
+    error = wasmtime_error_new("the component returned an error code");
   if (!error && call->request->trigger && h->status >= 400)
-    error = wasmtime_error_new("it answered a trigger with a status of 400 or more");
+    error = wasmtime_error_new("the component responded to a trigger with status 400 or higher");
   if (!error && (buf_add(&call->output, h->answer.data, h->answer.len) < 0 || buf_add(&call->output, h->body.data, h->body.len) < 0))
     call->output_too_large = true;
   return error;
@@ -266,7 +266,7 @@ wasmtime_error_t *component_call(const struct component *c, wasmtime_context_t *
   state->host = &host;
   wasmtime_error_t *error = wasmtime_component_linker_instantiate(c->linker, context, c->compiled, &instance);
   if (!error && !wasmtime_component_instance_get_func(&instance, context, c->entry, &entry))
-    error = wasmtime_error_new("its entry is no function");
+    error = wasmtime_error_new("the entry point is not a function");
   if (!error && !only_try)
     error = c->http ? handle(&host, &entry) : run(&host, &entry);
   host_free(&host);

@@ -47,7 +47,7 @@ static wasmtime_error_t *fields_from_list(struct host *h, const value_t *args, v
     ok = add_entry(&r->fields, &pair[0].of.string, &pair[1]) == 0;
   }
   if (!r)
-    return wasmtime_error_new("it has too many open resources");
+    return wasmtime_error_new("too many open resources");
   if (!ok) {
     resource_drop(h, number);
     header_result(ret, false);
@@ -207,7 +207,7 @@ static wasmtime_error_t *request_headers(struct host *h, const value_t *args, va
   (void)args;
   for (size_t i = 0; !error && i < r->header_count; i++)
     if (fields_add(&fields->fields, r->headers[i].name, strlen(r->headers[i].name), r->headers[i].value, strlen(r->headers[i].value)) < 0)
-      error = wasmtime_error_new("the request has a header that can't be passed on");
+      error = wasmtime_error_new("the request has a header that cannot be forwarded");
   return error;
 }
 

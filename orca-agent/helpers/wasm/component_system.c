@@ -179,7 +179,7 @@ static wasmtime_error_t *poll_list(struct host *h, const value_t *args, value_t 
   const struct resource *pollables[256];
   wasmtime_error_t *error;
   if (count == 0 || count > sizeof pollables / sizeof *pollables)
-    return wasmtime_error_new("it polls an empty list, or one with more than 256 elements");
+    return wasmtime_error_new("a poll list must have 1 to 256 elements");
   for (size_t i = 0; i < count; i++)
     if (!(pollables[i] = resource_of(h, &args[0].of.list.data[i], RESOURCE_POLLABLE, NULL, &error)))
       return error;
@@ -391,7 +391,7 @@ static wasmtime_error_t *random_bytes(struct host *h, const value_t *args, value
   uint64_t len = args[0].of.u64;
   (void)h;
   if (len > RANDOM_MAX)
-    return wasmtime_error_new("it asks for more than 64 KiB of random bytes at once");
+    return wasmtime_error_new("the request for random bytes exceeds the limit of 64 KiB");
   value_list(ret, WASMTIME_COMPONENT_LIST, (size_t)len);
   for (size_t i = 0; i < len; i++)
     value_number(&ret->of.list.data[i], WASMTIME_COMPONENT_U8, random_number() & 255);

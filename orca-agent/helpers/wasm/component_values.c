@@ -90,7 +90,7 @@ struct resource *resource_of(struct host *h, const value_t *arg, enum resource_k
   struct resource *r = resource_at(h, arg->of.u32);
   if (number)
     *number = arg->of.u32;
-  *ret = r && r->kind == kind ? NULL : wasmtime_error_new("a resource was used after its end");
+  *ret = r && r->kind == kind ? NULL : wasmtime_error_new("a resource was used after it was dropped");
   return *ret ? NULL : r;
 }
 
@@ -173,7 +173,7 @@ wasmtime_error_t *value_resource(struct host *h, enum resource_kind kind, uint32
 wasmtime_error_t *value_new_resource(struct host *h, enum resource_kind kind, struct resource **made, value_t *ret) {
   uint32_t number = resource_new(h, kind);
   if (!number)
-    return wasmtime_error_new("it has too many open resources");
+    return wasmtime_error_new("too many open resources");
   if (made)
     *made = resource_at(h, number);
   return value_resource(h, kind, number, ret);

@@ -150,7 +150,7 @@ static void answer_text(struct connection *c, int status, const char *text) {
 /* The cause is for the log; clients learn only that it failed. Triggers are orca's own: they get the cause. */
 static int answer_failed(struct connection *c, const struct wasm_call *call, const char *why) {
   int status = call->outcome == WASM_TIMEOUT ? 504 : 500;
-  answer_text(c, status, c->trigger ? why : call->outcome == WASM_TIMEOUT ? "The function took too long.\n" : "The function failed.\n");
+  answer_text(c, status, c->trigger ? why : call->outcome == WASM_TIMEOUT ? "The function timed out.\n" : "The function failed.\n");
   return status;
 }
 
@@ -162,7 +162,7 @@ static int answer(struct connection *c, const struct wasm_call *call, char *why,
     return answer_failed(c, call, why);
   }
   if (call->output_too_large) {
-    snprintf(why, size, "its output is larger than %zu MiB", WASM_OUTPUT_MAX >> 20);
+    snprintf(why, size, "the output is larger than %zu MiB", WASM_OUTPUT_MAX >> 20);
     return answer_failed(c, call, why);
   }
   if (c->trigger) {
@@ -248,7 +248,7 @@ static void parse(struct connection *c) {
     return;
   }
   c->keep_alive = false;
-  answer_text(c, c->refused ? c->refused : 400, c->refused ? "The request is too large.\n" : "This is no valid HTTP request.\n");
+  answer_text(c, c->refused ? c->refused : 400, c->refused ? "The request is too large.\n" : "Invalid HTTP request.\n");
 }
 
 /* 1: all was sent; 0: the socket is full; -1: the connection is gone. */

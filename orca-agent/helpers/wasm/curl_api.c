@@ -20,5 +20,5 @@ int curl_load(struct err *err) {
   CURL_FUNCTIONS(X)
 #undef X
   loaded = curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
-  return loaded ? 0 : err_set(err, ERR_UNSUPPORTED, LIBRARY " does not start");
+  return loaded ? 0 : err_set(err, ERR_UNSUPPORTED, LIBRARY " failed to initialize");
 }

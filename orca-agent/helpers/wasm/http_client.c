@@ -176,9 +176,9 @@ const char *http_transfer_send(struct http_transfer *t) {
   if (t->error)
     return t->error;
   if (!t->authority)
-    return fail(t, "HTTP-request-URI-invalid", "it has no authority");
+    return fail(t, "HTTP-request-URI-invalid", "the request has no authority");
   if (t->scheme && strcasecmp(t->scheme, "http") != 0 && strcasecmp(t->scheme, "https") != 0)
-    return fail(t, "HTTP-request-URI-invalid", "its scheme is neither http nor https");
+    return fail(t, "HTTP-request-URI-invalid", "the scheme must be http or https");
   t->sent = true;
   return NULL;
 }
@@ -189,9 +189,9 @@ const char *http_transfer_write(struct http_transfer *t, const uint8_t *data, si
   if (t->done)
     return "HTTP-request-body-size";
   if (t->easy)
-    return fail(t, "HTTP-request-body-size", "its body went on after it was sent");
+    return fail(t, "HTTP-request-body-size", "the body was written to after it was sent");
   if (t->client->body_bytes + len > HTTP_BODIES_MAX || buf_add(&t->body, data, len) < 0)
-    return fail(t, "HTTP-request-body-size", "the bodies of one call's requests have at most 64 MiB");
+    return fail(t, "HTTP-request-body-size", "request bodies exceed the limit of 64 MiB per call");
   t->client->body_bytes += len;
   return NULL;
 }
@@ -203,7 +203,7 @@ static bool has_wrong_length(const struct http_transfer *t) {
 const char *http_transfer_finish_body(struct http_transfer *t) {
   t->body_state = HTTP_BODY_COMPLETE;
   if (!t->done && has_wrong_length(t))
-    return fail(t, "HTTP-request-body-size", "its body has another length than its Content-Length");
+    return fail(t, "HTTP-request-body-size", "the body length does not match Content-Length");
   return t->error;
 }
 
@@ -321,7 +321,7 @@ static bool configure(struct http_transfer *t) {
 static void start(struct http_transfer *t) {
   struct http_client *c = t->client;
   if (c->running == HTTP_TRANSFERS_MAX) {
-    fail(t, "connection-limit-reached", "one call has at most 64 requests at the same time");
+    fail(t, "connection-limit-reached", "exceeded the limit of 64 concurrent requests per call");
     return;
   }
   if (!c->multi)
@@ -330,29 +330,29 @@ static void start(struct http_transfer *t) {
   c->running += t->easy != NULL;
   t->heard_ns = clock_ns(CLOCK_MONOTONIC);
   if (!t->easy || !configure(t) || curl.multi_add_handle(c->multi, t->easy) != CURLM_OK)
-    fail(t, "internal-error", "there is no memory for it");
+    fail(t, "internal-error", "out of memory");
 }
 
 /* A component may wait for the response without finishing a body that has its declared length, or that the method does not need. */
 static void start_if_complete(struct http_transfer *t) {
   bool needs_none = !t->body.len && declared_length(t) < 0 && (has_method(t, "GET") || has_method(t, "HEAD"));
   if (t->body_state == HTTP_BODY_COMPLETE && has_wrong_length(t))
-    fail(t, "HTTP-request-body-size", "its body has another length than its Content-Length");
+    fail(t, "HTTP-request-body-size", "the body length does not match Content-Length");
   else if (t->body_state == HTTP_BODY_COMPLETE || needs_none || declared_length(t) == (long long)t->body.len)
     start(t);
   else if (t->body_state == HTTP_BODY_ABANDONED)
-    fail(t, "HTTP-protocol-error", "its body was dropped without outgoing-body.finish");
+    fail(t, "HTTP-protocol-error", "the body was dropped without outgoing-body.finish");
 }
 
 static void end(struct http_transfer *t, CURLcode code) {
   long os_errno = 0;
   curl.easy_getinfo(t->easy, CURLINFO_OS_ERRNO, &os_errno);
   if (code == CURLE_COULDNT_CONNECT && os_errno == EHOSTUNREACH)
-    fail(t, http_error_code(code, os_errno), "there is no route to it, or [service.egress] does not allow it");
+    fail(t, http_error_code(code, os_errno), "no route to the host, or [service.egress] does not allow it");
   else if (code != CURLE_OK)
     fail(t, http_error_code(code, os_errno), *t->why ? t->why : curl.easy_strerror(code));
   else if (!t->has_head)
-    fail(t, "HTTP-protocol-error", "it has no final response");
+    fail(t, "HTTP-protocol-error", "no final response was received");
   else
     stop(t);
 }
@@ -381,9 +381,9 @@ void http_client_run(struct http_client *c) {
   int64_t now = clock_ns(CLOCK_MONOTONIC);
   LIST_FOREACH(t, &c->transfers, link) {
     if (t->easy && rc != CURLM_OK)
-      fail(t, "internal-error", "libcurl has failed");
+      fail(t, "internal-error", "libcurl failed");
     else if (read_deadline(t) <= now)
-      fail(t, "connection-read-timeout", "nothing came within the timeout of its request-options");
+      fail(t, "connection-read-timeout", "the timeout in request-options expired");
   }
 }
 

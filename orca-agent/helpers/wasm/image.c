@@ -72,7 +72,7 @@ static int send_all(int fd, const void *data, size_t len, struct err *err) {
   for (size_t done = 0; done < len;) {
     ssize_t n = send(fd, (const char *)data + done, len - done, MSG_NOSIGNAL);
     if (n < 0 && errno != EINTR)
-      return err_errno(err, errno, "Docker does not take the image");
+      return err_errno(err, errno, "failed to send the image to Docker");
     done += n > 0 ? (size_t)n : 0;
   }
   return 0;
@@ -88,9 +88,9 @@ static int send_file(int fd, const struct file *f, struct err *err) {
   while ((uint64_t)at < f->size) {
     ssize_t n = sendfile(fd, f->fd, &at, f->size - (uint64_t)at);
     if (n == 0)
-      return err_set(err, ERR_IO, "%s became shorter", f->path);
+      return err_set(err, ERR_IO, "%s was truncated while being read", f->path);
     if (n < 0 && errno != EINTR)
-      return err_errno(err, errno, "Docker does not take the image");
+      return err_errno(err, errno, "failed to send the image to Docker");
   }
   return send_all(fd, zeroes, tar_padding(f->size), err);
 }
@@ -104,7 +104,7 @@ static int read_answer(int fd, struct err *err) {
   const char *text = buf_str(&answer), *error = strstr(text, "\"error\":\""), *message = strstr(text, "\"message\":\"");
   int rc = 0;
   if (n < 0)
-    rc = err_errno(err, errno, "Docker's answer");
+    rc = err_errno(err, errno, "reading Docker's response");
   else if (error)
     rc = err_set(err, ERR_INTERNAL, "Docker: %.*s", (int)strcspn(error + 9, "\""), error + 9);
   else if (strncmp(text, "HTTP/1.1 200", 12) != 0)
@@ -125,7 +125,7 @@ static int send_image(int fd, const struct image *image, const char *name, struc
                      "Connection: close\r\nContent-Length: %llu\r\n\r\n",
                      colon ? (int)(colon - name) : (int)strlen(name), name, colon ? colon + 1 : "latest", (unsigned long long)size);
   if (len >= (int)sizeof head)
-    return err_set(err, ERR_INVALID, "the image's name is too long");
+    return err_set(err, ERR_INVALID, "the image name is too long");
   int rc = send_all(fd, head, (size_t)len, err);
   for (size_t i = 0; rc == 0 && i < image->count; i++)
     rc = send_file(fd, &image->files[i], err);
@@ -139,7 +139,7 @@ int image_import(const char *docker_socket, const char *name, struct err *err) {
   struct image image = {.err = err};
   int fd = -1, rc = -1;
   if (strlen(docker_socket) >= sizeof address.sun_path)
-    return err_set(err, ERR_INVALID, "%s: the path of a socket that is too long", docker_socket);
+    return err_set(err, ERR_INVALID, "%s: socket path is too long", docker_socket);
   snprintf(address.sun_path, sizeof address.sun_path, "%s", docker_socket);
   if (add_file(&image, "/proc/self/exe", "orca-wasm") == 0 && dl_iterate_phdr(on_library, &image) == 0 && add_authorities(&image) == 0) {
     fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);

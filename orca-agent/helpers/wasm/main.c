@@ -22,21 +22,20 @@
 
 #define FOLDERS_MAX 256
 
-static const char usage[] =
-    "usage: orca-wasm serve [OPTION…] MODULE [ARGUMENT…]   answer HTTP requests, each by a new instance\n"
-    "       orca-wasm call [OPTION…] MODULE [ARGUMENT…]    run it once, with this program's stdin, stdout and stderr\n"
-    "       orca-wasm binary FILE.wat                      print the binary form of a module in text form\n"
-    "       orca-wasm import DOCKER_SOCKET NAME:TAG        give Docker the image in which agents run modules\n"
-    "MODULE: a file, or a folder with its parts\n"
-    "  --address IP          (serve) default 0.0.0.0\n"
-    "  --port N              (serve) default 8080\n"
-    "  --trigger-port N      (serve) where orca delivers events and messages; default none\n"
-    "  --memory BYTES        that an instance may use; default 16 MiB, of a component 64 MiB\n"
-    "  --fuel N              instructions, about, that a call may run; default unlimited\n"
-    "  --timeout-ms N        that a call may take; default 10000\n"
-    "  --concurrency N       calls at the same time; default 64\n"
-    "  --cache PATH          a folder of its own, where compiled modules are kept; default " SPEC_WASM_CACHE ", if it exists\n"
-    "  --folder PATH         that the module may use; may be repeated\n";
+static const char usage[] = "usage: orca-wasm serve [OPTION…] MODULE [ARGUMENT…]   serve HTTP, with a new instance per request\n"
+                            "       orca-wasm call [OPTION…] MODULE [ARGUMENT…]    run the module once, attached to stdin, stdout and stderr\n"
+                            "       orca-wasm binary FILE.wat                      convert a module from text to binary format\n"
+                            "       orca-wasm import DOCKER_SOCKET NAME:TAG        import the runtime image into Docker\n"
+                            "MODULE: a file, or a directory that contains its parts\n"
+                            "  --address IP          (serve) default 0.0.0.0\n"
+                            "  --port N              (serve) default 8080\n"
+                            "  --trigger-port N      (serve) port for events and messages; default none\n"
+                            "  --memory BYTES        memory limit per instance; default 16 MiB, or 64 MiB for a component\n"
+                            "  --fuel N              approximate instruction limit per call; default unlimited\n"
+                            "  --timeout-ms N        timeout per call; default 10000\n"
+                            "  --concurrency N       maximum concurrent calls; default 64\n"
+                            "  --cache PATH          dedicated cache directory for compiled modules; default " SPEC_WASM_CACHE ", if it exists\n"
+                            "  --folder PATH         directory that the module may access; repeatable\n";
 
 struct settings {
   struct wasm_options module;
@@ -116,7 +115,7 @@ static int read_options(int argc, char **argv, struct settings *s) {
     if (option == '?')
       return -1;
     if (set_option(s, option, optarg) < 0) {
-      fprintf(stderr, "orca-wasm: --%s %s: not a value for it\n", options[index].name, optarg);
+      fprintf(stderr, "orca-wasm: --%s %s: invalid value\n", options[index].name, optarg);
       return -1;
     }
   }
@@ -145,7 +144,7 @@ static int call_once(struct wasm_module *module, struct err *err) {
                            .output = BUF_INIT(WASM_OUTPUT_MAX),
                            .log = BUF_INIT(WASM_LOG_MAX)};
   if (n < 0) {
-    err_set(err, ERR_TOO_LARGE, "stdin can't be read, or has more than %zu MiB", SERVER_BODY_MAX >> 20);
+    err_set(err, ERR_TOO_LARGE, "stdin is unreadable or larger than %zu MiB", SERVER_BODY_MAX >> 20);
     return -1;
   }
   wasm_module_call(module, &call);
@@ -162,7 +161,7 @@ static int call_once(struct wasm_module *module, struct err *err) {
   buf_free(&call.log);
   buf_free(&input);
   cgi_env_free(&env);
-  return fflush(stdout) == 0 ? code : err_set(err, ERR_IO, "stdout can't be written");
+  return fflush(stdout) == 0 ? code : err_set(err, ERR_IO, "failed to write to stdout");
 }
 
 static int run(int argc, char **argv, struct err *err) {
@@ -194,7 +193,7 @@ static int print_binary(const char *path, struct err *err) {
   struct buf binary = BUF_INIT(MODULE_MAX);
   int rc = wasmtime_load(err) < 0 ? -1 : module_read(path, &binary, err);
   if (rc == 0 && (fwrite(binary.data, 1, binary.len, stdout) != binary.len || fflush(stdout) != 0))
-    rc = err_set(err, ERR_IO, "stdout can't be written");
+    rc = err_set(err, ERR_IO, "failed to write to stdout");
   buf_free(&binary);
   return rc;
 }

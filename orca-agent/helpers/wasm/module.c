@@ -77,12 +77,11 @@ static int load(struct wasm_module *m, const uint8_t *binary, size_t len, struct
   static const uint8_t magic[] = {0, 'a', 's', 'm'};
   struct compiled compiled;
   if (len < 8 || memcmp(binary, magic, sizeof magic) != 0)
-    return err_set(err, ERR_UNPROCESSABLE, "this is no WebAssembly module: it does not begin with \\0asm");
+    return err_set(err, ERR_UNPROCESSABLE, "not a WebAssembly module: the file does not start with \\0asm");
   if (is_component(binary, len) && has_folders(m))
-    return err_set(err, ERR_UNSUPPORTED,
-                   "components can't have files yet: leave out mounts, volumes and secret_files, or compile it for WASI preview 1");
+    return err_set(err, ERR_UNSUPPORTED, "components cannot access files: remove mounts, volumes and secret_files, or compile for WASI preview 1");
   if (!(m->engine = engine_new(&m->options)))
-    return err_set(err, ERR_UNSUPPORTED, "wasmtime does not start on this machine");
+    return err_set(err, ERR_UNSUPPORTED, "failed to initialize wasmtime");
   if (compile(binary, len, engine_new, &m->options, m->engine, &compiled, err) < 0)
     return -1;
   if (compiled.component)
@@ -95,7 +94,7 @@ static int load(struct wasm_module *m, const uint8_t *binary, size_t len, struct
   if (wasi_define(m->linker, has_folders(m), err) < 0)
     return -1;
   if ((error = wasmtime_linker_instantiate_pre(m->linker, m->module, &m->instance)))
-    return compile_error(error, "the module needs what WASI preview 1 does not have", err);
+    return compile_error(error, "the module has imports that WASI preview 1 does not provide", err);
   return 0;
 }
 
@@ -144,15 +143,15 @@ static int try_instance(struct wasm_module *m, struct err *err) {
   wasmtime_context_set_epoch_deadline(context, ticker_begin(m->ticker, m->options.timeout_ms));
   wasmtime_error_t *error = m->options.fuel ? wasmtime_context_set_fuel(context, m->options.fuel) : NULL;
   if (!error && has_folders(m) && !set_wasi(m, context, &call))
-    rc = err_set(err, ERR_INVALID, "one of its folders can't be opened");
+    rc = err_set(err, ERR_INVALID, "failed to open one of the module's directories");
   if (!error && m->component)
     error = component_call(m->component, context, &state, true);
   else if (!error && rc == 0)
     error = wasmtime_instance_pre_instantiate(m->instance, context, &instance, &trap);
   if (error)
-    rc = compile_error(error, "the module can't be instantiated", err);
+    rc = compile_error(error, "failed to instantiate the module", err);
   else if (trap)
-    rc = err_set(err, ERR_UNPROCESSABLE, "the module can't be instantiated: its start function failed");
+    rc = err_set(err, ERR_UNPROCESSABLE, "failed to instantiate the module: its start function failed");
   else if (rc == 0 && !m->component && !wasmtime_instance_export_get(context, &instance, "_start", 6, &start))
     rc = err_set(err, ERR_UNPROCESSABLE, "the module has no function _start: compile it as a program, not as a library");
   else if (rc == 0 && !m->component)
@@ -238,7 +237,7 @@ void wasm_module_call(struct wasm_module *m, struct wasm_call *call) {
   wasmtime_context_set_epoch_deadline(context, ticker_begin(m->ticker, m->options.timeout_ms));
   if (!error && has_folders(m) && !set_wasi(m, context, call)) {
     call->outcome = WASM_TRAPPED;
-    snprintf(call->why, sizeof call->why, "one of its folders can't be opened");
+    snprintf(call->why, sizeof call->why, "failed to open one of the module's directories");
   } else if (m->component) {
     judge(&state, error ? error : component_call(m->component, context, &state, false), NULL);
   } else {

@@ -68,16 +68,16 @@ void wasm_outcome_explain(const struct wasm_call *call, char *out, size_t size) 
     snprintf(out, size, "%s", "");
     break;
   case WASM_EXITED:
-    snprintf(out, size, "it exited with code %d", call->exit_code);
+    snprintf(out, size, "exited with code %d", call->exit_code);
     break;
   case WASM_TRAPPED:
     snprintf(out, size, "%s", call->why);
     break;
   case WASM_TIMEOUT:
-    snprintf(out, size, "it was ended after its timeout: see [service.wasm] timeout");
+    snprintf(out, size, "timed out: see [service.wasm] timeout");
     break;
   case WASM_OUT_OF_FUEL:
-    snprintf(out, size, "it was ended when its fuel was used up: see [service.wasm] fuel");
+    snprintf(out, size, "ran out of fuel: see [service.wasm] fuel");
     break;
   }
 }

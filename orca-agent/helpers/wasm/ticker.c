@@ -52,7 +52,7 @@ struct ticker *ticker_new(const wasm_engine_t *engine, struct err *err) {
   if (pthread_create(&t->thread, NULL, run, t) == 0)
     return t;
   free(t);
-  err_set(err, ERR_MEMORY, "a thread can't be started");
+  err_set(err, ERR_MEMORY, "failed to start a thread");
   return NULL;
 }
 

@@ -392,7 +392,7 @@ int wasi_define(wasmtime_linker_t *linker, bool files, struct err *err) {
     wasm_functype_delete(type);
     if (error) {
       wasmtime_error_delete(error);
-      return err_set(err, ERR_INTERNAL, "wasmtime refuses the function %s", f->name);
+      return err_set(err, ERR_INTERNAL, "wasmtime rejected the function %s", f->name);
     }
   }
   return 0;
