@@ -15,19 +15,19 @@ fail() { # CAUSE REMEDY
 }
 
 check_machine() { # DAEMONS: empty when only orcactl is installed
-  [ "$(id -u)" = 0 ] || fail 'this needs root' "Run it as root: curl -fsS $url/install.sh | sudo sh"
+  [ "$(id -u)" = 0 ] || fail 'root privileges are required' "Run it as root: curl -fsS $url/install.sh | sudo sh"
   command -v apt-get >/dev/null ||
-    fail "$(sed -n 's/^PRETTY_NAME="\{0,1\}\([^"]*\).*/\1/p' /etc/os-release 2>/dev/null || uname -s) does not use Debian's packages" \
+    fail "$(sed -n 's/^PRETTY_NAME="\{0,1\}\([^"]*\).*/\1/p' /etc/os-release 2>/dev/null || uname -s) does not use Debian packages" \
       "Install the archive for other distributions: $url/archive/"
   architecture=$(dpkg --print-architecture)
   case " $architectures " in
   *" $architecture "*) ;;
-  *) fail "there are no packages for $architecture, only for $architectures" 'Use a machine with one of these, or build orca there: make deb' ;;
+  *) fail "there are no packages for $architecture, only for $architectures" 'Use a supported architecture, or build orca from source: make deb' ;;
   esac
   [ -n "$1" ] || return 0
   [ -d /run/systemd/system ] || fail 'this machine does not run systemd' 'Use a server or virtual machine with Debian 12 or newer, or Ubuntu 24.04 or newer. A container has no systemd.'
   [ -e /sys/fs/cgroup/cgroup.controllers ] ||
-    echo 'Warning: this machine uses cgroup v1, which current versions of Docker give up. Remove systemd.unified_cgroup_hierarchy=0 from the kernel command line.' >&2
+    echo 'Warning: this machine uses cgroup v1, which Docker has deprecated. Remove systemd.unified_cgroup_hierarchy=0 from the kernel command line.' >&2
   check_docker
 }
 
@@ -37,7 +37,7 @@ check_docker() {
   *[Pp]odman*) fail '`docker` is Podman here, which orca does not support' 'Remove it: apt-get remove podman-docker. Docker is installed with orca.' ;;
   esac
   version=$(docker version -f '{{.Server.Version}}' 2>/dev/null) ||
-    fail 'Docker is installed, but does not answer' 'Start it: systemctl enable --now docker. `journalctl -u docker` says why it does not start.'
+    fail 'Docker is installed but is not responding' 'Start it: systemctl enable --now docker. If it fails to start, see `journalctl -u docker`.'
   major=${version%%.*} minor=${version#*.}
   minor=${minor%%.*}
   [ "$major" -gt 20 ] || { [ "$major" = 20 ] && [ "$minor" -ge 10 ]; } || fail "Docker is too old: $version" 'Install Docker 20.10 or newer: apt-get install docker.io'
@@ -71,7 +71,7 @@ main() {
     case $package in
     orca-master | orca-worker | orca-wasm) daemons=1 ;;
     orcactl) ;;
-    *) fail "there is no package $package" 'Name some of orca-master, orca-worker, orca-wasm, orcactl.' ;;
+    *) fail "unknown package $package" 'Specify one or more of orca-master, orca-worker, orca-wasm, orcactl.' ;;
     esac
   done
   check_machine "$daemons"
@@ -81,11 +81,11 @@ main() {
   echo "installing $*" >&2
   { apt-get update -q && apt-get install -y -q "$@"; } </dev/null >"$log" 2>&1 || {
     tail -n 20 "$log" >&2
-    fail 'apt-get failed, see above' "The whole output is in $log."
+    fail 'apt-get failed, see above' "The full output is in $log."
   }
   rm -f "$log"
   case " $* " in
-  *' orca-master '*) printf 'orca is installed. To begin a cluster:\n  orcactl init --address ADDRESS    # at which other machines reach this one\n  systemctl enable --now orca-master.target\n  orcactl web                       # prints a link to its web page\n' ;;
+  *' orca-master '*) printf 'orca is installed. To create a cluster:\n  orcactl init --address ADDRESS    # the IP address that other servers connect to\n  systemctl enable --now orca-master.target\n  orcactl web                       # prints a login link for the web UI\n' ;;
   *' orca-worker '*) echo 'orca is installed. To join a cluster, run `orcactl token create --join` on its master.' ;;
   *) echo 'orcactl is installed. To use a cluster: orcactl login HOST' ;;
   esac
