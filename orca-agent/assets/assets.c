@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/child.h"
@@ -183,7 +184,7 @@ static void end_fetch(struct fetch *f, bool changed, const char *cause) {
   unfinished_path_of(all, f->asset, path);
   if (unlink(path) < 0 && errno != ENOENT)
     log_warn("failed to remove a partial asset download", "path", path, "error", strerror(errno));
-  snprintf(why, sizeof why, "asset %.90s: %.390s", PB_STR(f->asset->url), cause);
+  text_format_elided(why, sizeof why, "asset %.90s: %s", PB_STR(f->asset->url), cause);
   pb_make_utf8(why);
   if (!f->waiters && *cause) {
     log_warn("failed to refresh an asset", "error", why);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
@@ -194,8 +195,8 @@ static void warn_root(const struct starting *s, const char *why) {
   snprintf(event.project, sizeof event.project, "%s", i->project);
   snprintf(event.service, sizeof event.service, "%s", i->service);
   event.number = i->number;
-  snprintf(event.text, sizeof event.text,
-           "secret files are owned by root, so the container's user may be unable to read them: %.120s; set `user` to a numeric ID", why);
+  text_format_elided(event.text, sizeof event.text,
+                     "secret files are owned by root, so the container's user may be unable to read them: %.120s; set `user` to a numeric ID", why);
   log_warn(event.name, "instance", event.instance, "detail", event.text);
   report_event(&s->a->report, &event, s->a->core.node, loop_wall(s->a->loop) / NS_PER_MS);
 }

@@ -37,7 +37,7 @@ static int check_architecture(const struct agent *a, const json_t *image, struct
   char own[ARCHITECTURE_TEXT];
   if (architecture_fits(architecture_hosts_of_one(architecture), &a->node) || is_emulated(architecture))
     return 0;
-  return err_set(err, ERR_UNSUPPORTED, "the image is built for %.32s, but node %s is %s", architecture, a->core.node,
+  return err_set(err, ERR_UNSUPPORTED, "the image architecture is %.32s, but node %s is %s", architecture, a->core.node,
                  architecture_text(architecture_parse(a->node.arch), own));
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/loop.h"
@@ -52,7 +53,7 @@ void agent_add_event(struct agent_step *s, const struct agent_instance *i, const
     len = (size_t)snprintf(act->text, sizeof act->text, "container %s: ", i->sidecar);
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(act->text + len, sizeof act->text - len, fmt, ap);
+  text_vformat_elided(act->text + len, sizeof act->text - len, fmt, ap);
   va_end(ap);
 }
 

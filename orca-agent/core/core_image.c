@@ -9,6 +9,7 @@
  *   never                     look */
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/core/core_internal.h"
@@ -153,7 +154,7 @@ static void on_failed(struct agent_step *s, struct agent_image *image, const cha
   image->state = AGENT_IMAGE_FAILED;
   image->next_try = s->now.mono_ns + agent_backoff_failure(&image->failure, FIRST_RETRY);
   if (why != image->error)
-    agent_copy(image->error, sizeof image->error, why);
+    text_format_elided(image->error, sizeof image->error, "%s", why);
 }
 
 static void on_ready(struct agent_step *s, struct agent_image *image, const struct agent_event *ev) {
@@ -233,7 +234,7 @@ static void on_pulled(struct agent_step *s, struct agent_image *image, const str
     image->pulled = true;
     request(s, image, AGENT_ACT_IMAGE_INSPECT);
   } else if (image->implicit && !image->given) {
-    agent_copy(image->error, sizeof image->error, ev->text);
+    text_format_elided(image->error, sizeof image->error, "%s", ev->text);
     image->fallback = true;
     request(s, image, AGENT_ACT_IMAGE_INSPECT);
   } else {

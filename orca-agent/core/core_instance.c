@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
@@ -195,7 +196,7 @@ static bool waits_for_secret(struct agent_step *s, struct agent_instance *i) {
     return false;
   char why[sizeof i->reason];
   const char *name = PB_STR(missing->name);
-  snprintf(why, sizeof why, "secret %.63s/%.80s is missing: orcactl secrets set %.80s --project %.63s", i->project, name, name, i->project);
+  text_format_elided(why, sizeof why, "secret %s/%s is missing: orcactl secrets set %s --project %s", i->project, name, name, i->project);
   bool said = i->phase == MODEL__PHASE__PHASE_WAITING && strcmp(i->reason, why) == 0;
   agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%s", why);
   if (!said)
@@ -257,7 +258,7 @@ static void create(struct agent_step *s, struct agent_instance *i) {
     if (i->phase != MODEL__PHASE__PHASE_FAILED || i->next_try < image->next_try) {
       agent_instance_fail(s, i, "image", image->error);
       i->next_try = image->next_try;
-      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_FAILED, "image %.100s: %.140s", image->ref, image->error);
+      agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_FAILED, "image %.100s: %s", image->ref, image->error);
     }
     return;
   }

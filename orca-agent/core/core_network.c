@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec_networks.h"
@@ -306,7 +307,7 @@ void agent_network_event(struct agent_step *s, const struct agent_event *ev) {
     network->failure.failures = 0;
   } else {
     network->state = AGENT_NETWORK_FAILED;
-    agent_copy(network->error, sizeof network->error, ev->text);
+    text_format_elided(network->error, sizeof network->error, "%s", ev->text);
     network->next_try = s->now.mono_ns + agent_backoff_failure(&network->failure, AGENT_BACKOFF_FIRST);
   }
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "orca-agent/core/core_internal.h"
+#include "common/text_elide.h"
 #include "orca-agent/core/probes.h"
 
 void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i) {
@@ -38,7 +39,7 @@ void agent_instance_set_phase(struct agent_step *s, struct agent_instance *i, Mo
   char reason[sizeof i->reason];
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(reason, sizeof reason, fmt, ap);
+  text_vformat_elided(reason, sizeof reason, fmt, ap);
   va_end(ap);
   bool waits = phase == MODEL__PHASE__PHASE_BACKOFF || phase == MODEL__PHASE__PHASE_FAILED;
   int64_t next_try_ms = waits && i->next_try > s->now.mono_ns ? s->now.wall_ms + (i->next_try - s->now.mono_ns) / NS_PER_MS : 0;

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-agent/core/core_internal.h"
@@ -187,7 +188,7 @@ bool agent_sidecars_complete(const struct agent_core *core, struct agent_instanc
   for (const struct agent_instance *sidecar; (sidecar = agent_core_next_sidecar(core, i, &at));) {
     if (sidecar->want == AGENT_WANT_NONE || (sidecar->ready && has_run(sidecar, i)))
       continue;
-    snprintf(why, 160, "container %s: %.110s", sidecar->sidecar, *sidecar->reason ? sidecar->reason : "not started yet");
+    text_format_elided(why, 160, "container %s: %s", sidecar->sidecar, *sidecar->reason ? sidecar->reason : "not started yet");
     return false;
   }
   i->sidecars_ran = i->c.state == AGENT_C_RUNNING && i->c.detailed;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
@@ -141,7 +142,7 @@ static void on_stream_failed(void *arg, const struct err *why) {
   struct image_fetch *f = arg;
   char text[400];
   f->stream = NULL;
-  snprintf(text, sizeof text, "failed to copy the image from another node: %.300s", why->msg);
+  text_format_elided(text, sizeof text, "failed to copy the image from another node: %s", why->msg);
   end(f, why->code, text);
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/child.h"
@@ -69,7 +70,7 @@ static void __attribute__((format(printf, 4, 5))) report(struct addresses *all, 
   struct agent_action event = {.kind = AGENT_ACT_EVENT, .severity = severity};
   va_list ap;
   va_start(ap, fmt);
-  vsnprintf(event.text, sizeof event.text, fmt, ap);
+  text_vformat_elided(event.text, sizeof event.text, fmt, ap);
   va_end(ap);
   pb_make_utf8(event.text);
   snprintf(event.name, sizeof event.name, "%s", kind);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
@@ -344,7 +345,7 @@ static void compare(struct network *network) {
       }
       if (err.sys_errno == EPERM)
         err_context(&err, "the agent needs CAP_NET_ADMIN, which orca-agent.service grants");
-      snprintf(overlay.error, sizeof overlay.error, "%.255s", err.msg);
+      text_format_elided(overlay.error, sizeof overlay.error, "%s", err.msg);
       pb_make_utf8(overlay.error);
     }
     compare_by(network, network->compared_at + (failed ? COMPARE_AFTER_ERROR : COMPARE_EVERY));

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/docker/docker_frames.h"
@@ -37,7 +38,7 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 
 static void finish(struct question *q, const char *error) {
   if (error)
-    snprintf(q->line, sizeof q->line, TOOL_ERROR "%.380s", error);
+    text_format_elided(q->line, sizeof q->line, TOOL_ERROR "%s", error);
   if (q->stays || q->a->closing)
     on_removed(q, NULL);
   else

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
@@ -76,7 +77,8 @@ static void on_copied(void *arg, const struct docker_reply *reply) {
   char why[300];
   long long status = json_int(reply->json, "StatusCode");
   if (reply->code != ERR_NONE || status) {
-    snprintf(why, sizeof why, "failed to copy volume %.100s: %.150s", c->from, reply->code != ERR_NONE ? reply->message : "is the disk full?");
+    text_format_elided(why, sizeof why, "failed to copy volume %.100s: %.150s", c->from,
+                       reply->code != ERR_NONE ? reply->message : "is the disk full?");
     finish(c, reply->code != ERR_NONE ? reply->code : ERR_IO, why);
     return;
   }
@@ -166,7 +168,7 @@ static void on_users(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
   } else if (name) {
-    snprintf(why, sizeof why, "volume %.100s is in use: run `docker stop %.100s` so that its data can be copied", c->from, name);
+    text_format_elided(why, sizeof why, "volume %.100s is in use: run `docker stop %.100s` so that its data can be copied", c->from, name);
     finish(c, ERR_CONFLICT, why);
   } else if (put_marker(c) < 0) {
     finish(c, ERR_IO, "failed to write to the agent's state directory");
@@ -214,11 +216,11 @@ static void on_source(void *arg, const struct docker_reply *reply) {
   char why[300];
   const char *refused = reply->code == ERR_NONE ? refusal(c, reply->json) : NULL;
   if (refused) {
-    snprintf(why, sizeof why, "copy_from: volume %.100s %s", c->from, refused);
+    text_format_elided(why, sizeof why, "copy_from: volume %.100s %s", c->from, refused);
     finish(c, ERR_DENIED, why);
   } else if (reply->code == ERR_NOT_FOUND) {
-    snprintf(why, sizeof why, "copy_from: node %.60s has no volume %.100s: place the service on the node that has it, or remove copy_from",
-             c->a->core.node, c->from);
+    text_format_elided(why, sizeof why, "copy_from: node %.60s has no volume %.100s: place the service on the node that has it, or remove copy_from",
+                       c->a->core.node, c->from);
     finish(c, ERR_NOT_FOUND, why);
   } else if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);

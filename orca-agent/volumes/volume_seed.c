@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
@@ -47,7 +48,7 @@ size_t volume_seed_next(const Model__ServiceSpec *spec, size_t from) {
 
 static void finish(struct seeding *s, enum err_code code, const char *why) {
   char text[500];
-  snprintf(text, sizeof text, "syncing volume %.64s: %.400s", PB_STR(s->volume->source), why);
+  text_format_elided(text, sizeof text, "syncing volume %.64s: %s", PB_STR(s->volume->source), why);
   if (*s->folder)
     file_remove_tree(s->folder);
   s->done(s->arg, code, code == ERR_NONE ? "" : text);

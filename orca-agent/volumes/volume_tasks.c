@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -52,7 +53,7 @@ static void on_ended(void *arg, const char *error) {
   if (t->a->closing)
     return;
   t->ended = true;
-  snprintf(t->error, sizeof t->error, "%s", error);
+  text_format_elided(t->error, sizeof t->error, "%s", error);
   t->retry_at = *error ? loop_now(t->a->loop) + RETRY : 0;
   if (!*error && t->order->kind == KIND(REMOVE))
     image_volumes_forget(t->a->image_volumes, t->order->copy);

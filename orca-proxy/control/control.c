@@ -197,7 +197,7 @@ void control_hand_over(struct control *c) {
   if (pid > 0)
     _exit(0);
   if (pid < 0)
-    log_error("in-flight requests must finish before this process exits", "error", strerror(errno));
+    log_error("failed to fork: draining connections before exiting", "error", strerror(errno));
   sigset_t all;
   sigfillset(&all);
   signal(SIGTERM, SIG_DFL); /* a second signal ends it at once */

@@ -24,7 +24,7 @@ static const struct verb {
     {"del", "KEY [--prefix]", "delete keys", sctl_del, false},
     {"txn", "", "run a transaction from stdin: comparisons, success operations and failure operations, separated by empty lines", sctl_txn, false},
     {"watch", "KEY [--prefix] [--rev N]", "stream changes, starting now or at a revision", sctl_watch, false},
-    {"lease", "grant SECONDS | keep-alive ID | revoke ID | list", "leases", sctl_lease, false},
+    {"lease", "grant SECONDS | keep-alive ID | revoke ID | list", "manage leases", sctl_lease, false},
     {"compact", "REVISION", "discard the history before a revision", sctl_compact, false},
     {"members", "[list] | add NAME ADDRESS KEY | remove NAME [--force] | promote NAME", "manage store members by node name", sctl_members, false},
     {"transfer", "[NAME]", "transfer leadership to another member", sctl_transfer, false},
@@ -35,7 +35,7 @@ static const struct verb {
      "contain no keys for this cluster",
      sctl_snapshot, false},
     {"verify", "DIR", "verify every record in a store directory (STATE_DIR/store); works offline", sctl_verify, true},
-    {"bench", "[--reads] [--clients N] [--outstanding N] [--total N] [--value-size BYTES]", "measure", sctl_bench, false},
+    {"bench", "[--reads] [--clients N] [--outstanding N] [--total N] [--value-size BYTES]", "run a benchmark", sctl_bench, false},
 };
 
 static void usage(FILE *to) {

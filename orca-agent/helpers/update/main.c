@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/text_elide.h"
 #include "common/daemon/daemon.h"
 #include "orca-agent/helpers/update/apt.h"
 #include "orca-agent/helpers/update/orca_version.h"
@@ -15,7 +16,7 @@ static int find(const struct package_order *order) {
   struct err err;
   if (orca_version_find(order->channel, &found, &err) < 0) {
     found.newest[0] = 0;
-    snprintf(found.remark, sizeof found.remark, "%.390s", err.msg);
+    text_format_elided(found.remark, sizeof found.remark, "%s", err.msg);
   }
   package_found_print(&found, text);
   return package_file_write(PACKAGE_FOUND_FILE, text, &err) < 0 ? apt_log(err.msg), -1 : 0;
@@ -28,7 +29,7 @@ static int work(const struct package_order *order) {
     return apt_log(err.msg), -1;
   if ((order->task == PACKAGE_ORCA ? orca_version_install(order, &err) : apt_upgrade_system(&err)) < 0) {
     status.state = PACKAGE_FAILED;
-    snprintf(status.error, sizeof status.error, "%.390s", err.msg);
+    text_format_elided(status.error, sizeof status.error, "%s", err.msg);
     apt_log(status.error);
   }
   char text[PACKAGE_TEXT_MAX];
