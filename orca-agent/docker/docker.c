@@ -264,7 +264,7 @@ void docker_free(struct docker *d) {
     if (call->arg == d) /* the link's own */
       docker_cancel(call);
   }
-  end_all(d, ERR_CANCELLED, "closed by the agent");
+  end_all(d, ERR_CANCELLED, "closed locally");
   while (d->calls)
     docker_cancel(d->calls);
   loop_timer_cancel(d->loop, &d->retry);

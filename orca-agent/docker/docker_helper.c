@@ -85,6 +85,6 @@ int docker_helper_get(struct docker_helpers *list, const char *name, const char 
 void docker_helpers_close(struct docker_helpers *list) {
   while (list->running) {
     child_cancel(&list->running->process);
-    finish(list->running, NULL, NULL, "closed by the agent");
+    finish(list->running, NULL, NULL, "closed locally");
   }
 }

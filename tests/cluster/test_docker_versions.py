@@ -174,7 +174,7 @@ def test_an_image_that_orca_builds_reaches_every_store(cluster, builder):
 
 def test_a_new_agent_knows_the_images_that_were_fetched(cluster):
     def fetches():
-        return [n.sh("journalctl -o cat -u orca-agent").count("an image was taken from another node") for n in (cluster.n2, cluster.n4)]
+        return [n.sh("journalctl -o cat -u orca-agent").count("copied an image from another node") for n in (cluster.n2, cluster.n4)]
     before = fetches()
     origins = {project: inside(cluster.n1, f"{project}/web", "cat /www/origin") for project in ("hand", "built")}
     for node in (cluster.n2, cluster.n4):
@@ -223,7 +223,7 @@ def test_volumes_logs_and_backups_in_another_data_root(cluster):
 
 @pytest.mark.parametrize("folder", [DATA_ROOT, IMAGE_ROOT])
 def test_a_full_disk_is_named(cluster, folder):
-    fault = f"the disk of {folder} is full"
+    fault = f"the disk containing {folder} is full"
     cluster.n2.sh(f"fallocate -l $(($(df --output=avail {folder} | tail -n 1) - 2000))K {folder}/filler")
     try:
         wait_for(lambda: fault in cluster.ctl("status", check=False), 60, every=0.5, message=fault)

@@ -206,7 +206,7 @@ def test_a_leader_with_a_full_disk_lets_another_lead(m):
     assert len(refused) <= 3 and f"master {full.name}: " in refused[0], refused
     other = next(n for n in m.all if n is not full)
     assert not re.search(f"{full.name} +leader", other.sh("orcactl master list"))
-    cause = f"node {full.name}: the disk of {store} is full"
+    cause = f"node {full.name}: the disk containing {store} is full"
     wait_for(lambda: cause in other.sh("orcactl status -o json", check=False), PROMISED_SECONDS, every=0.5, message="status names the machine")
     assert not json.loads(full.sh("orcactl status -o json", check=False))["well"]
     full.sh(f"rm {store}/ballast")

@@ -64,7 +64,7 @@ def test_vxlan_and_gossip_with_one_to_one_nat(machines):
     pair = machines[1]
     stays_healthy(pair)
     pair.n2.sh("systemctl kill -s STOP orca-agent")
-    wait_for(lambda: "an agent does not answer" in pair.n1.sh("journalctl -u orca-agent"), 20, every=0.2, message="gossip had its answers, and misses them")
+    wait_for(lambda: "an agent is not responding" in pair.n1.sh("journalctl -u orca-agent"), 20, every=0.2, message="gossip had its answers, and misses them")
     pair.n2.sh("systemctl kill -s CONT orca-agent")
 
 

@@ -44,7 +44,7 @@ def test_new_keys_and_a_new_ca():
             wait_for(lambda n=node: "trusts only this CA" in n.sh(f"orcactl context trust {ca}", check=False), message="the new CA is served")
             node.sh("umask 077; orcactl keys fetch")
             assert node.sh("cat /etc/orca/keys/ca.pem") == m.n1.sh("cat /etc/orca/keys/ca.pem")
-            assert "can't be used" not in node.sh("journalctl -u orca-agent -u orca-proxy")
+            assert not any("failed to load" in line or "unusable" in line for line in node.sh("journalctl -u orca-agent -u orca-proxy").splitlines())
         assert "with sudo" in m.n3.sh("setpriv --reuid nobody orcactl keys rotate 2>&1", check=False)
 
         for node in m.all:

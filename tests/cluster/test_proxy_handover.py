@@ -84,7 +84,7 @@ def test_a_killed_proxy_refuses_nobody(node):
         stop.set()
         thread.join()
     assert not refused, refused[:5]
-    assert "took the sockets that systemd kept" in node.sh("journalctl -u orca-proxy -o cat")
+    assert "inherited sockets from systemd" in node.sh("journalctl -u orca-proxy -o cat")
 
 
 def test_a_stop_gives_the_ports_back(node):

@@ -79,7 +79,7 @@ def test_names_and_paths_work_behind_ufw_with_any_resolver_options(pair):
     assert not pair.fetches(pair.n2, f"{pair.n2.address}:9000"), "ufw still guards the node from its containers"
     assert not any(pair.findings(n) for n in pair.all), "a node that joins is no fault"
     for n in pair.all:
-        assert "does not check" not in n.sh("journalctl -u orca-agent")
+        assert "checks are disabled" not in n.sh("journalctl -u orca-agent")
 
 
 def test_ufw_can_be_reloaded_and_the_node_rebooted(pair):
@@ -113,14 +113,14 @@ def test_short_failures_and_restarts_are_no_faults(pair):
 
 def test_a_closed_port_is_found(pair):
     drop(pair.n2, "udp dport 6885")
-    finds(pair, pair.n1, "no packets pass between its containers and node n2", f"open UDP port 6885 between {pair.n1.address} and {pair.n2.address}")
+    finds(pair, pair.n1, "containers have no connectivity to node n2", f"open UDP port 6885 between {pair.n1.address} and {pair.n2.address}")
     finds(pair, pair.n2, "and node n1")
     heal(pair, pair.n2)
 
 
 def test_lost_large_packets_are_found(pair):
     drop(pair.n2, "iifname eth0 udp dport 6885 ip length > 1400")
-    finds(pair, pair.n1, "only small packets pass", "MTU")
+    finds(pair, pair.n1, "large packets between containers", "MTU")
     assert not pair.works()
     heal(pair, pair.n2)
 
@@ -128,7 +128,7 @@ def test_lost_large_packets_are_found(pair):
 def test_blocked_names_are_found(pair):
     rule = "INPUT ! -i lo -p udp --dport 53 -m conntrack --ctstate NEW -j DROP"
     pair.n2.sh(f"iptables -I {rule}")
-    finds(pair, pair.n2, "can't resolve names", "port 53 from 10.66.0.0/16")
+    finds(pair, pair.n2, "cannot resolve names", "port 53 from 10.66.0.0/16")
     assert not pair.fetches(pair.n2, "on-n1:8080") and not pair.faults(pair.n1)
     pair.n2.sh(f"iptables -D {rule}")
     is_healthy(pair, "names work again")

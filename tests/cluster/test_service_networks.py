@@ -224,7 +224,7 @@ def test_a_deleted_table_returns_and_a_node_that_cannot_write_it_says_so(c):
     c.n2.sh("mv /usr/sbin/nft /usr/sbin/nft.away")
     try:
         c.n1.sh("orcactl restart shop/web")
-        wait_for(lambda: "addresses of services do not lead" in c.n1.sh("orcactl status 2>&1; orcactl doctor 2>&1", check=False), 60, every=1, message="the fault is shown")
+        wait_for(lambda: "service address routing is out of date" in c.n1.sh("orcactl status 2>&1; orcactl doctor 2>&1", check=False), 60, every=1, message="the fault is shown")
     finally:
         c.n2.sh("mv /usr/sbin/nft.away /usr/sbin/nft")
     wait_for(lambda: "Healthy" in c.n1.sh("orcactl status 2>&1", check=False) and len(hosts(c, "shop/web")) == 2, 90, every=1, message="the fault has ended")

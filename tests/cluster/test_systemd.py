@@ -168,7 +168,7 @@ def test_upgrade_under_load(node):
     pids = {d: node.pid(d) for d in DAEMONS}
     with Load(node, 64) as load:
         said = node.install(NEWER)
-    assert "did not come back" not in said, said
+    assert "failed to restart" not in said, said
     for daemon in DAEMONS:
         assert node.pid(daemon) not in (0, pids[daemon]), daemon
         assert "deleted" not in node.sh(f"readlink /proc/{node.pid(daemon)}/exe")

@@ -30,7 +30,7 @@ def machines():
         for n in (n1, n2):
             n.load()
         n1.install(DEBS)
-        assert "did not come back" not in n2.install(DEBS, ("orca-common", "orcactl", "orca-worker"))
+        assert "failed to restart" not in n2.install(DEBS, ("orca-common", "orcactl", "orca-worker"))
         n1.sh(f"orcactl init --name n1 --address {n1.address} && systemctl start orca-master.target")
         wait_for(lambda: "ready" in n1.sh("orcactl nodes", check=False), 30, every=0.2, message="n1 is ready")
         line = n1.sh("orcactl token create --join --yes").splitlines()[-1].split()[-1]

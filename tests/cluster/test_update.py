@@ -86,7 +86,7 @@ def test_a_version_that_does_not_work_is_taken_back(cluster, tmp_path):
     rebuild(DEBS, tmp_path / "broken", BROKEN, without_keeper)
     cluster.repo.publish(tmp_path / "broken")
     said = cluster.n1.sh(f"orcactl update --to {BROKEN} 2>&1; echo exit $?", timeout=400)
-    assert said.endswith("exit 1") and "a daemon does not start" in said and "The version before is back" in said, said
+    assert said.endswith("exit 1") and "a daemon failed to start" in said and "Rolled back to the previous version" in said, said
     assert said.count("not begun because the update of") == 2, said
     assert versions(cluster) == version
     assert containers(cluster) == before

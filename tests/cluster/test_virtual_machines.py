@@ -122,7 +122,7 @@ def build(pair, step):
 
 def test_steps_of_builds_have_their_limits(pair):
     said = build(pair, "/bin/busybox head -c 200000000 /dev/zero | /bin/busybox tail >/dev/null || exit")
-    assert "[build] memory allows 64 MiB" in said, said
+    assert "[build] memory (currently 64 MiB)" in said, said
     said = build(pair, "/bin/busybox time /bin/busybox timeout 10 /bin/busybox sh -c 'while :; do :; done'")
     real, user = (int(re.search(rf"{kind}\s+0m ?(\d+)", said)[1]) for kind in ("real", "user"))
     assert real >= 10 and user <= 0.6 * real, said

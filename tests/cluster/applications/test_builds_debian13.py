@@ -47,7 +47,7 @@ def test_heredocs_and_platforms(n):
 
 
 def test_a_step_is_limited(n):
-    assert "[build] memory allows 64 MiB" in build(n, "RUN head -c 300000000 /dev/zero | tail >/dev/null\n")
+    assert "[build] memory (currently 64 MiB)" in build(n, "RUN head -c 300000000 /dev/zero | tail >/dev/null\n")
 
 
 def test_a_user_reads_files_from_git_its_submodules_and_lfs(n, tmp_path):
@@ -104,5 +104,5 @@ def test_a_step_is_limited_with_the_cgroup_driver_of_systemd(n):
     n.sh("systemctl restart docker")
     wait_for(lambda: " succeeded" in build(n, ""), 60, every=1, message="the agent has found Docker again")
     said = build(n, "RUN cat /proc/self/cgroup && sleep 1 && head -c 300000000 /dev/zero | tail >/dev/null\n")
-    assert "[build] memory allows 64 MiB" in said and "warning" not in said, said
+    assert "[build] memory (currently 64 MiB)" in said and "warning" not in said, said
     assert n.sh("docker info -f '{{.CgroupDriver}}'") == "systemd"

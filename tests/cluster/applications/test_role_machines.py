@@ -192,7 +192,7 @@ def test_a_partition(shop):
     finally:
         m.n3.heal_network()
     try:
-        stays_with(shop, "n2", lambda: "its node was away" in m.n1.sh("orcactl events"))
+        stays_with(shop, "n2", lambda: "the node was unreachable, so the role" in m.n1.sh("orcactl events"))
     finally:
         m.n3.sh("systemctl start orca-keeper")
     assert shop.holders("db") == ["n2"]

@@ -104,13 +104,13 @@ def test_a_folder_of_each_node_follows_a_move_and_a_mounted_one_must_be_mounted(
         n1.write(f"{volume(n1, 'db')}/words", "first")
         n1.sh("orcactl backup create shop/db 2>&1 && orcactl volume move shop/db n2 --yes 2>&1 && orcactl backup create shop/db 2>&1")
         assert n1.sh("orcactl backup list").count("complete") == 2
-        assert "mount the folder that n1 had there" in n1.sh("orcactl backup restore shop.db.1 --yes 2>&1", check=False)
+        assert "mount the directory that n1 used" in n1.sh("orcactl backup restore shop.db.1 --yes 2>&1", check=False)
         n1.sh("orcactl backup restore shop.db.1 --node n1 --yes 2>&1")
         assert n1.sh(f"cat {volume(n1, 'db')}/words") == "first"
 
         n1.sh("mkdir /mnt/disk && mount --make-rshared / && systemctl restart orca-agent && mount -t tmpfs disk /mnt/disk && sed -i s,/mnt/backups,/mnt/disk/orca, /root/infra/cluster.toml")
         deploy(n1, db=None, files="n2")
         n1.sh("orcactl backup create shop/db 2>&1")
-        assert "no disk is mounted for this folder on n2" in n1.sh("orcactl backup create shop/files 2>&1", check=False)
+        assert "no disk is mounted for this directory on n2" in n1.sh("orcactl backup create shop/files 2>&1", check=False)
         assert n2.sh("ls /mnt") == "backups"
         n1.sh("orcactl backup init /mnt/disk/orca --node n2 --yes 2>&1 && orcactl backup create shop/files 2>&1")

@@ -123,7 +123,7 @@ def test_https_goes_on_while_the_proxy_with_a_new_key_has_no_master(cluster):
         assert "start again" in rotation.stdout.readline()
         with Master(c, c).frozen("apiserver"):
             wait_for(lambda: c.pid("proxy") != proxy and c.log("proxy").count("ready") > 1, message="the proxy has started again")
-            assert "the saved certificates can't be used" not in c.log("proxy") and c.get("web.test").status == 308
+            assert "failed to load the saved certificates" not in c.log("proxy") and c.get("web.test").status == 308
         assert rotation.wait(60) == 0
 
 

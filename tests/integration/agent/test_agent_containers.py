@@ -290,7 +290,7 @@ def test_no_link_leads_a_volume_out_of_what_is_allowed(tmp_path):
         # The volume stays what it was when the spec says something else, or nothing: whoever names it gets no host path by it.
         a.spec(service("other", extra='[[service.volumes]]\nsource = "data"\ntarget = "/v"'))
         a.assign("other")
-        assert "another device" in a.status("shop/other.1", phase="failed")["reason"]
+        assert "a different device" in a.status("shop/other.1", phase="failed")["reason"]
         # Docker follows the path again at each start.
         (allowed / "good").rename(allowed / "away")
         (allowed / "good").symlink_to("/etc")
@@ -319,12 +319,12 @@ def test_volumes_and_infra_files():
         a.gone("shop/db.1")
         assert docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={a.cluster}") == f"orca-{a.cluster[:8]}-shop.data"
         assert not list((a.dir / "state/agent/mounts").iterdir())
-        # A file whose content is not what its name says is refused.
+        # A file whose content is does not match its digest is refused.
         (a.dir / "files" / ("0" * 64)).write_bytes(b"something else")
         a.spec(service("liar", extra='[[service.mounts]]\nsource = "./x"\ntarget = "/x"'))
         a.send("file", "liar", 1, "/x", "-", "0" * 64)
         a.assign("liar")
-        assert "not what its name says" in a.status("shop/liar.1", phase="failed")["reason"]
+        assert "does not match its digest" in a.status("shop/liar.1", phase="failed")["reason"]
 
 
 def test_two_agents_with_one_state_folder():

@@ -10,10 +10,10 @@ def test_copy_from_takes_only_foreign_volumes_and_the_projects_own(tmp_path):
     with Agent() as a:
         ours = [f"--label=orca.cluster={a.cluster}", "--label=orca.volume=data"]
         sources = {
-            "bank": (ours + ["--label=orca.project=bank"], "not of this project"),
-            "scratch": (ours[:1], "not of this project"),
-            "cluster": (["--label=orca.cluster=another", "--label=orca.volume=data", "--label=orca.project=shop"], "not of this project"),
-            "device": (["--opt=type=none", "--opt=o=bind", f"--opt=device={tmp_path}"], "stands for a device"),
+            "bank": (ours + ["--label=orca.project=bank"], "outside this project"),
+            "scratch": (ours[:1], "outside this project"),
+            "cluster": (["--label=orca.cluster=another", "--label=orca.volume=data", "--label=orca.project=shop"], "outside this project"),
+            "device": (["--opt=type=none", "--opt=o=bind", f"--opt=device={tmp_path}"], "is backed by a device"),
             "own": (ours + ["--label=orca.project=shop"], None),
         }
         try:

@@ -85,7 +85,7 @@ def test_a_resolved_image_of_another_node_cannot_be_made_up(registry):
     host, config = registry
     with Agent() as a:
         shutil.copy(config, a.dir / "config.json")
-        for name, image, cause in (("web", "unknown:1", "not taken from another node"), ("api", "app:1", "the registry has too")):
+        for name, image, cause in (("web", "unknown:1", "failed to copy the image from another node"), ("api", "app:1", "same name as one in the registry")):
             a.spec(service(name).replace(IMAGE, f"{host}/{image}"))
             a.send("assign", "shop", name, 1, 1, 1, "run", "sha256:" + "a" * 64)
             assert cause in a.status(f"shop/{name}.1", phase="failed")["reason"]

@@ -105,7 +105,7 @@ def test_a_redirect_does_not_lead_to_loopback(c, server):
         server.files["/model"] = f"{local.url}/model"
         failed = c.deploy("shop", reader(f"{server.url}/model"), check=False)
         assert not local.asked
-        assert failed.returncode == 1 and "it leads to a loopback address" in failed.stdout + failed.stderr
+        assert failed.returncode == 1 and "the URL points to a loopback address" in failed.stdout + failed.stderr
 
 
 def test_orca_fetch_keeps_to_its_task(server, tmp_path):
@@ -117,7 +117,7 @@ def test_orca_fetch_keeps_to_its_task(server, tmp_path):
         local.files["/model"] = server.files["/model"] = b"x" * (1 << 20)
         server.files["/moved"] = f"{local.url}/model"
         assert fetch(f"{server.url}/model") == "changed\n"
-        assert "the room that this node has" in fetch(f"{server.url}/model", room=1000)
-        assert "a port of orca's daemons" in fetch(f"{server.url}/model", closed=server.url.rpartition(":")[2])
+        assert "available for it on this node" in fetch(f"{server.url}/model", room=1000)
+        assert "an orca daemon port" in fetch(f"{server.url}/model", closed=server.url.rpartition(":")[2])
         assert "a loopback address" in fetch(f"{local.url}/model") and "a loopback address" in fetch(f"{server.url}/moved")
         assert not local.asked

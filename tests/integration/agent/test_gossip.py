@@ -55,7 +55,7 @@ def test_a_silent_machine_leaves_the_routes_and_nothing_moves():
 
         # The master does not take the agents' word while the node's proxy answers.
         with n2.frozen("agent"):
-            wait_for(lambda: any("an agent does not answer" in line and "n2" in line for line in c.log("agent").splitlines()), message="gossip finds it")
+            wait_for(lambda: any("an agent is not responding" in line and "n2" in line for line in c.log("agent").splitlines()), message="gossip finds it")
             time.sleep(0.6)
             assert not suspected(c)
 
@@ -67,6 +67,6 @@ def test_a_node_without_the_port_works_and_doctor_names_it():
         c.join("n2")
         wait_for(lambda: f"UDP port {c.ports['gossip']}" in c.ctl("doctor", check=False).stdout, every=0.5, message="doctor names the port")
         assert not suspected(c)
-        assert "no gossip with other agents" in c.log("agent")
+        assert "gossip is unavailable" in c.log("agent")
         taken.close()
         wait_for(lambda: "UDP port" not in c.ctl("doctor", check=False).stdout, every=0.5, message="the agent has opened the port")

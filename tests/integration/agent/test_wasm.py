@@ -73,7 +73,7 @@ def test_a_module_answers_through_the_proxy_within_its_limits(shared, module):
         assert (answer.status, "secret-word" in answer.text) == (500, False), path
     assert shared.get("fn.test").status == 200
     assert shared.instances("fn")[0]["restarts"] == 0
-    causes = ["its timeout", "call stack exhausted", "no memory after 7 MiB", "exited with code 9", "exited with code 3", "has no headers"]
+    causes = ["timed out: see [service.wasm] timeout", "call stack exhausted", "no memory after 7 MiB", "exited with code 9", "exited with code 3", "has no headers"]
     wait_for(lambda: all(cause in shared.ctl("logs", "fn").stdout for cause in causes), message=f"{causes} in the log")
     container = shared.containers("fn/fn")[0]
     assert container["HostConfig"]["ReadonlyRootfs"] and container["HostConfig"]["CapDrop"] == ["ALL"] and container["Config"]["User"] == "65534:65534"
@@ -92,11 +92,11 @@ def test_a_component_handles_requests_within_its_limits(shared):
     assert [shared.get("component.test", path).status for path in ("/loop", "/nothing", "/trap", "/x")] == [504, 500, 500, 201]
     shared.ctl("queue", "push", "component/parts", "one")
     wait_for(lambda: "parts" not in shared.ctl("queue", "list").stdout, message="the message is taken")
-    causes = ["its timeout", "ended without an answer", "unreachable"]
+    causes = ["timed out: see [service.wasm] timeout", "exited without a response", "unreachable"]
     wait_for(lambda: all(cause in shared.ctl("logs", "component").stdout for cause in causes), message=f"{causes} in the log")
     (shared.infra / "page.txt").write_text("a file\n")
     with_files = deploy(shared, component, "component", 'mounts = ["./page.txt:/file/page.txt"]', check=False)
-    assert "components can't have files" in with_files.stdout + with_files.stderr
+    assert "components cannot access files" in with_files.stdout + with_files.stderr
 
 
 def test_what_is_no_module_is_refused_with_the_reason(shared, module):
@@ -124,8 +124,8 @@ def test_what_can_not_run_says_why(shared, module, tmp_path):
         (tmp_path / "x.wat").write_text(text)
         return subprocess.run([str(BIN / "orca-wasm"), "binary", str(tmp_path / "x.wat")], check=True, capture_output=True).stdout
 
-    assert "can't be compiled" in said(module[:-2000])
-    assert "needs what WASI preview 1 does not have" in said(assembled('(module (import "env" "alert" (func)) (func (export "_start")))'))
+    assert "failed to compile the module" in said(module[:-2000])
+    assert "has imports that WASI preview 1 does not provide" in said(assembled('(module (import "env" "alert" (func)) (func (export "_start")))'))
     assert "no function _start" in said(assembled("(module (memory 1))"))
     # Every pointer that a module gives is checked: 21 is WASI's errno for one that leads out of its memory.
     wild = [("fd_write", "1 -16 9 0"), ("fd_write", "1 0 1 -2"), ("fd_read", "0 -4 1 0"), ("environ_get", "-1 -1"), ("environ_sizes_get", "65533 0"),
@@ -249,7 +249,7 @@ def test_the_examples_greet(source, tmp_path):
 @pytest.mark.long
 def test_a_damaged_module_fails_its_rollout_with_the_reason(shared, module):
     done = deploy(shared, module[:-2000], "damaged", check=False)
-    assert done.returncode == 1 and "can't be compiled" in done.stdout + done.stderr
+    assert done.returncode == 1 and "failed to compile the module" in done.stdout + done.stderr
 
 
 def test_schedules_events_and_messages_start_a_module(shared, module):

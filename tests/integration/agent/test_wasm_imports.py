@@ -19,8 +19,8 @@ COMPONENT = """(component
 
 
 @pytest.mark.parametrize("interface, name, declared, core, args, said", [
-    ("wasi:io/poll", "poll", '(param "in" u64)', "(param i64)", "(i64.const 1)", "with other types"),
-    ("wasi:io/poll", "poll", "", "", "", "with other types"),
+    ("wasi:io/poll", "poll", '(param "in" u64)', "(param i64)", "(i64.const 1)", "with types that do not match"),
+    ("wasi:io/poll", "poll", "", "", "", "with types that do not match"),
     ("wasi:cli/environment", "get-arguments", "", "", "", ""),
 ], ids=["a number for a list", "no argument", "no result"])
 def test_an_import_with_wrong_types(tmp_path, interface, name, declared, core, args, said):

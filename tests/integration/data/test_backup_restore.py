@@ -62,7 +62,7 @@ def test_a_service_whose_node_is_lost_returns_with_one_command(cluster):
     wait_for(lambda: n2.state() != "ready", 40)
     (c.dir / "disk").rename(c.dir / "away")
     refused = c.ctl("backup", "restore", "shop/db", "--yes", check=False)
-    assert refused.returncode == 1 and "mount the folder that n2 had there" in refused.stderr and not (c.dir / "disk").exists()
+    assert refused.returncode == 1 and "mount the directory that n2 used" in refused.stderr and not (c.dir / "disk").exists()
     (c.dir / "away").rename(c.dir / "disk")
     assert "restored on n1" in c.ctl("backup", "restore", "shop/db", "--yes").stdout
     assert read(c, node="n1") == "precious"

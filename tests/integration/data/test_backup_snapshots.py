@@ -131,7 +131,7 @@ def test_snapshots_give_way_on_a_disk_that_fills_up():
 
         (data / "busy").touch()
         created = c.ctl("backup", "create", "shop/db", check=False)
-        assert "inconsistent: on n1, there is no disk space for a snapshot: free at least" in created.stderr
+        assert "inconsistent: on n1, not enough disk space for a snapshot: free at least" in created.stderr
         assert not list(disk.glob("volumes/*-snapshot-*")) and shutil.disk_usage(disk).free > 100 * MIB
 
         c.ctl("backup", "scan")

@@ -66,7 +66,7 @@ def test_another_repository_is_refused_and_an_earlier_one_is_found_again(cluster
     c.ctl("backup", "create", "shop/db")
     shutil.rmtree(disk)
     (c.dir / "away").rename(disk)
-    assert "another one than before" in refused(c)
+    assert "has been replaced" in refused(c)
     c.ctl("backup", "init", str(disk), "--yes")
     assert states(c)["shop.db.1"] == "complete"
     # A target that is added is new, and one that has another path is recognised.

@@ -115,7 +115,7 @@ def test_what_fails_is_a_failed_backup_and_says_why():
         assert refused.returncode == 1 and "pre_hook: exit code 1" in refused.stderr
         deploy(c, settings(local(disk)), service.format("sleep 60"))
         refused = c.ctl("backup", "create", "shop/db", check=False)
-        assert refused.returncode == 1 and "took too long" in refused.stderr
+        assert refused.returncode == 1 and "timed out" in refused.stderr
         assert [b["state"] for b in backups(c)] == ["failed", "failed"] and "last backup: none" in c.ctl("status").stdout
         deploy(c, settings(local(disk)), SERVICE)
         c.ctl("backup", "create", "shop/db")

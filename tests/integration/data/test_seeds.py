@@ -278,7 +278,7 @@ def test_a_subpath_is_a_folder_of_the_volume_and_never_a_link(c, tmp_path):
 
     sh(c, "sub/app", f"mv /files/inbox /files/kept; ln -s {tmp_path} /files/inbox")
     docker("kill", container["Id"])
-    wait_for(lambda: "leads over a symbolic link" in c.api("GET", "/api/v1/services/scanner?project=sub").text, 60, message="the start is refused")
+    wait_for(lambda: "is a file or contains a symbolic link" in c.api("GET", "/api/v1/services/scanner?project=sub").text, 60, message="the start is refused")
     assert subprocess.run(["docker", "start", container["Id"]], capture_output=True, check=False).returncode, "Docker does not mount it by itself"
     assert not c.running("sub/scanner")
     sh(c, "sub/app", "rm /files/inbox; mv /files/kept /files/inbox")

@@ -143,6 +143,6 @@ def test_a_move_that_ends_while_its_container_is_created_leaves_no_copy():
         orca.wait_for(lambda: c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_operation"], message="the move has ended")
         time.sleep(1)  # for a removal that comes too early
         slow.go_on.set()
-        orca.wait_for(lambda: "volumes are let go of" in (c.workers[0].run / "log/agent.log").read_text(), message="the container has come and gone")
+        orca.wait_for(lambda: "released volume locks" in (c.workers[0].run / "log/agent.log").read_text(), message="the container has come and gone")
         orca.wait_for(lambda: len(orca.docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={c.id}").split()) == 1, message="n2 has no copy")
         orca.wait_for(lambda: len(inspect(c)["copies"]) == 1, message="no other copy is listed")

@@ -146,7 +146,7 @@ def test_changed_options_take_effect_or_are_refused(cluster):
     c.deploy("shop", service())
     write(c, "kept")
     c.deploy("shop", service(more=memory % ("data", "1m")), "--no-wait")
-    wait_for(lambda: "volume shop/data exists with another device, driver, size or options" in json.dumps(c.instances("db")), message="the refusal")
+    wait_for(lambda: "volume shop/data already exists with a different device, driver, size or options" in json.dumps(c.instances("db")), message="the refusal")
     c.deploy("shop", service())
     assert read(c) == "kept"
 

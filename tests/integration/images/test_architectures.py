@@ -64,7 +64,7 @@ def nodes(c, name):
 def test_an_image_for_no_node_is_refused_by_name(cluster, registry, images):
     log_in(cluster, registry)
     done = cluster.deploy("shop", service("web", images["arm64"]), check=False)
-    assert done.returncode == 1 and "it is for the architecture arm64, and node n1 is amd64" in done.stdout + done.stderr
+    assert done.returncode == 1 and "the image architecture is arm64, but node n1 is amd64" in done.stdout + done.stderr
     assert "architecture" in cluster.ctl("status", check=False).stdout and "architecture" in cluster.ctl("explain", "web").stdout
     assert not cluster.containers()
     join_arm(cluster)

@@ -76,7 +76,7 @@ def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
         shown = c.ctl("build", "shop/web").stdout
         assert "Successfully built" in shown and "build 3 of shop/web succeeded" in shown, shown
         shutil.copy("/bin/busybox", tmp_path / "shop/busybox")
-        for command, cause in [('RUN ["/bin/busybox","tail","/dev/zero"]', "out of memory"), ("COPY nothing /", "nothing"), ('RUN ["/bin/busybox","sleep","1000"]', "ended after 2 s")]:
+        for command, cause in [('RUN ["/bin/busybox","tail","/dev/zero"]', "out of memory"), ("COPY nothing /", "nothing"), ('RUN ["/bin/busybox","sleep","1000"]', "timed out after 2 s")]:
             if "sleep" in command:
                 with open(c.infra / "cluster.toml", "a", encoding="utf-8") as settings:
                     settings.write('timeout = "2s"\n')
@@ -121,7 +121,7 @@ def test_a_working_directory_is_built(cluster, tmp_path):
     (work / "Dockerfile").rename(tmp_path / "made")
     c.env["PATH"] = "/usr/bin:/bin"
     missing = c.ctl("-C", str(c.infra), "deploy", "--build", str(work), check=False)
-    assert missing.returncode == 1 and "there is no Dockerfile" in missing.stderr
+    assert missing.returncode == 1 and "has no Dockerfile" in missing.stderr
     # As `nixpacks build FOLDER --out PLAN` does, it copies no sources, and has the values of variables only in a command.
     (tmp_path / "nixpacks").write_text(f"""#!/bin/sh -e
 mkdir "$4/.nixpacks"
@@ -160,7 +160,7 @@ def build(cluster, folder, dockerfile_text, project="shop", keys=""):
 def test_a_heredoc_is_run_or_refused(cluster, tmp_path):
     said = build(cluster, tmp_path / "work", BUSYBOX + 'SHELL ["/bin/busybox", "sh", "-c"]\nRUN <<EOF\nexit 17\nEOF\n')
     old = docker("version", "-f", "{{.Server.Version}}").startswith("20.")
-    causes = ["line 4 of the Dockerfile has a heredoc", "# syntax=docker/dockerfile:1"] if old else ["exit code: 17"]
+    causes = ["line 4 of the Dockerfile uses a heredoc", "# syntax=docker/dockerfile:1"] if old else ["exit code: 17"]
     assert said.returncode == 1 and all(cause in said.stderr for cause in causes), said.stderr
 
 

@@ -116,7 +116,7 @@ def test_projects_are_apart(c, tokens):
     assert c.api("POST", "/api/v1/images/check?project=other", body, token=other).json()["missing"] == [digest(layer) for layer in private.layers]
     for number, layer in enumerate(private.layers):
         refused = c.api("POST", f"/api/v1/images/layers/{digest(layer)[7:]}?project=other&node=n1&upload={number}&last=true", gzip.compress(b"x"), token=other)
-        assert refused.status == 400 and "another digest" in refused.text
+        assert refused.status == 400 and "does not match digest" in refused.text
     assert "was not sent" in c.api("POST", "/api/v1/images?project=other&node=n1", body, token=other).text
     for name in (private.id, docker("image", "inspect", "-f", "{{index .RepoTags 0}}", private.id)):
         c.write("other", service(name))

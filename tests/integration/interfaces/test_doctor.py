@@ -30,7 +30,7 @@ def test_what_is_well_and_what_is_not(cluster):
     wait_for(lambda: cluster.ctl("plan", "-C", str(cluster.infra), check=False).returncode in (0, 1))
     _, told = doctor(cluster)
     said = texts(told)
-    for part in ("Docker 2", "cgroup v", "state folder", "apiserver.key is private", "agent.key is private", "a scheduler is active", "the cluster's CA", "keys,"):
+    for part in ("Docker 2", "cgroup v", "state directory", "apiserver.key is private", "agent.key is private", "a scheduler is active", "the cluster's CA", "keys,"):
         assert any(part in text for text in said), (part, said)
     assert not any("no report from" in text for text in said)
     assert sum(text.startswith("the clock is ") for text in said) == 1, said  # one machine has one clock

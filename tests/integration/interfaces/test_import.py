@@ -98,7 +98,7 @@ def test_a_container_moves_in_with_its_data(cluster):
         cluster.ctl("-C", str(cluster.infra), "import", "docker", "orca-test-old")
         assert 'copy_from = "orca-test-old"' in (cluster.infra / "services/old/service.toml").read_text()
         early = cluster.ctl("-C", str(cluster.infra), "deploy", check=False)
-        assert early.returncode == 1 and "`docker stop orca-test-old`, and its data is copied" in early.stdout + early.stderr
+        assert early.returncode == 1 and "`docker stop orca-test-old` so that its data can be copied" in early.stdout + early.stderr
         adopted = cluster.ctl("-C", str(cluster.infra), "-y", "adopt", "--force", "orca-test-old")
         assert "The original containers are stopped" in adopted.stdout
         new = cluster.containers("old/db")[0]["Id"]

@@ -205,4 +205,4 @@ def test_make_up_names_the_group_that_may_use_docker():
     text = (ROOT / "deploy/local/rights").read_text()
     assert subprocess.run(["bash", "-s"], input=text, text=True, check=False).returncode == 0
     nobody = subprocess.run(["bash", "-s"], input=text, capture_output=True, text=True, check=False, cwd="/", user=65534, group=65534, extra_groups=[])
-    assert nobody.returncode == 1 and "may not use Docker: " in nobody.stderr
+    assert nobody.returncode == 1 and "cannot access Docker: " in nobody.stderr

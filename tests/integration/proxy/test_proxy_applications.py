@@ -99,7 +99,7 @@ def test_an_instance_without_tls_is_named_as_such():
     rules = Rules('protocol = "https"')
     with Origin(lambda wire, _: wire.send("HTTP/1.1 400 Bad Request\r\n\r\n") or wire.rest()) as o, Proxy([route(o, rules)]) as p:
         m = p.get()
-        assert m.status == 502 and b"does not speak TLS" in m.body
+        assert m.status == 502 and b"does not support TLS" in m.body
 
 
 # ---- upgrades

@@ -465,7 +465,7 @@ def test_pages_say_who_answers_in_the_form_that_is_asked_for(shop):
     m = shop.get(host="nobody.test")
     assert m.status == 404 and "orca-proxy on n1" in m.body.decode() and m.get("Content-Type").startswith("text/plain")
     m = shop.get(host="nobody.test", headers=[("Accept", "application/json")])
-    assert m.json() == {"status": 404, "error": "Not Found", "message": "no service has this host name", "by": "orca-proxy", "node": "n1"}
+    assert m.json() == {"status": 404, "error": "Not Found", "message": "no service is configured for this hostname", "by": "orca-proxy", "node": "n1"}
     m = shop.get(host="nobody.test", headers=[("Accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8")])
     assert m.get("Content-Type").startswith("text/html") and b"<h1>404 Not Found</h1>" in m.body
     m = shop.ask("HEAD", "/", host="nobody.test")

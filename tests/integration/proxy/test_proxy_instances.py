@@ -303,7 +303,7 @@ def test_a_damaged_file_is_refused_and_told():
             broken[at] ^= 1
             f.write_bytes(broken)
             p.start()
-            assert p.get().status == 404 and "can't be used" in p.stderr()
+            assert p.get().status == 404 and "failed to load the saved route table" in p.stderr()
             p.stop()
         f.write_bytes(data)
         p.start()

@@ -142,7 +142,7 @@ def test_waiting_is_bounded_in_number_and_ends_with_the_proxy():
         assert len(answered.select(20)) == 1
         p.process.send_signal(signal.SIGINT)
         answers = [w.answer() for w in wires]
-        assert {m.status for m in answers} == {503} and sum(b"too many requests wait" in m.body for m in answers) == 1
+        assert {m.status for m in answers} == {503} and sum(b"request queue" in m.body for m in answers) == 1
         for w in wires:
             w.close()
         p.process.wait(20)

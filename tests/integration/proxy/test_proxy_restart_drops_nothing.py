@@ -127,7 +127,7 @@ def test_another_number_of_workers_takes_all_sockets():
             time.sleep(0.5)
             restart(p)
             assert_unharmed(wrk)
-            assert "took the sockets of the proxy before this one" in p.stderr()
+            assert "inherited sockets from the previous proxy" in p.stderr()
 
 
 def test_idle_connections_are_closed_after_a_grace_and_without_a_reset():

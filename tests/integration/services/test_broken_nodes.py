@@ -141,7 +141,7 @@ def test_a_node_that_cannot_run_containers_gives_them_up(fault, check, said):
 def test_a_keeper_that_does_not_probe_is_named(cluster):
     keeper = cluster.kill("keeper", signal.SIGSTOP)
     try:
-        wait_for(lambda: "its keeper is not connected" in status(cluster)["summary"], 40, every=0.5)
+        wait_for(lambda: "the keeper is not connected" in status(cluster)["summary"], 40, every=0.5)
     finally:
         os.kill(keeper, signal.SIGCONT)
     wait_for(lambda: status(cluster)["well"], every=0.5)

@@ -183,7 +183,7 @@ readiness = { exec = ["sh", "-c", 'test "$P" = "$0" -a -z "$1$2" -a "$3" = "$${4
     wait_for(lambda: c.instances("app?project=args")[0]["ready"], message="it passes with the first value")
     c.write("args", service(IMAGE, "broken", 'command = ["${secrets.OWN}"]', ""))
     c.ctl("-C", str(c.infra), "deploy", "--no-wait")
-    wait_for(lambda: any("has a secret" in one["reason"] for one in c.instances("broken?project=args")), message="it can't start")
+    wait_for(lambda: any("contains a secret" in one["reason"] for one in c.instances("broken?project=args")), message="it can't start")
     said = c.logs() + "".join(c.ctl(*words, check=False).stdout for name in ("args/app", "args/broken") for words in (("inspect", name), ("explain", name), ("events",)))
     assert "second-value" not in said and "it's \"$x" not in said and "it's \\\"$x" not in said
 

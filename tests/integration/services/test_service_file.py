@@ -82,4 +82,4 @@ env = { EXIT_AFTER_MS = "1", EXIT_CODE = "0" }
 deploy = { timeout = "8s" }
 """ % APP, check=False)
     assert failed.returncode == 1, failed.stdout
-    wait_for(lambda: "exit code 0; a program that ends by itself is written as a [[job]]" in cluster.ctl("explain", "migrate").stdout)
+    wait_for(lambda: "exit code 0; use a [[job]] for a program that runs to completion" in cluster.ctl("explain", "migrate").stdout)

@@ -134,7 +134,7 @@ def test_ports_are_waited_for(shared):
 def test_a_server_that_has_ended_is_not_healthy(shared):
     keys = 'restart = "on-failure"\nport = 8080\n'
     done = deploy(shared, "ended", service("early", "true", keys), check=False)
-    assert done.returncode == 1 and "nobody serves its ports" in done.stdout, done.stdout
+    assert done.returncode == 1 and "nothing is serving its ports" in done.stdout, done.stdout
     text = service("late", "mkdir /www; httpd -p 8080 -h /www; until test -e /end; do sleep 0.1; done", keys)
     deploy(shared, "later", text)
     docker("exec", shared.running("later/late")[0]["Id"], "/bin/touch", "/end", check=False)

@@ -37,7 +37,7 @@ def test_an_emptied_master_refuses_and_joins_again(cluster, number):
     shutil.rmtree(emptied.run / "state/store")
     said = refusal(emptied)
     assert f"orcactl master rm {name}" in said and "orcactl token create --join --master" in said
-    assert "does not start empty" in refusal(emptied), "also at the second start"
+    assert "refusing to start empty" in refusal(emptied), "also at the second start"
 
     with subprocess.Popen([BIN / "orca-apiserver", "-c", emptied.run / "node.toml"], stderr=subprocess.DEVNULL) as apiserver:
         try:  # it has no store, and sends orcactl on to another master

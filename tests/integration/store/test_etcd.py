@@ -46,7 +46,7 @@ def save_and_load(cluster, path, toml):
     with store_alone(cluster):
         loaded, again = (storectl(cluster, "keys", "load", path) for _ in range(2))
     assert (loaded.returncode, loaded.stdout) == (0, saved.stdout), loaded.stderr
-    assert again.returncode == 1 and "has keys already" in again.stderr
+    assert again.returncode == 1 and "the store is not empty" in again.stderr
     cluster.start()
 
 
@@ -62,7 +62,7 @@ def migrate(cluster, path, toml):
             stores.enter_context(store_alone(master))
         done, again = (storectl(cluster, "--timeout", "20", "migrate", path) for _ in range(2))
     assert done.returncode == 0, done.stderr
-    assert again.returncode == 1 and "already" in again.stderr
+    assert again.returncode == 1 and "the store is not empty" in again.stderr
     store = "".join(toml.partition("[store]")[1:])
     for master in reversed(masters):
         (master.run / "node.toml").write_text((master.run / "node.toml").read_text().partition("[store]")[0] + store)

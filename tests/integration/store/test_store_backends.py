@@ -66,7 +66,7 @@ def test_a_copy_of_the_state_on_etcd_is_restored_with_either_backend(monkeypatch
         store.ctl("put", "/services/shop/web", "b")
         wanted = keys()
         store.ctl("snapshot", "save", copy)
-        assert "has keys already" in store.ctl("snapshot", "restore", copy, check=False).stderr
+        assert "the store is not empty" in store.ctl("snapshot", "restore", copy, check=False).stderr
         store.ctl("del", "/", "--prefix")
         store.ctl("snapshot", "restore", copy)
         assert keys() == wanted
@@ -75,7 +75,7 @@ def test_a_copy_of_the_state_on_etcd_is_restored_with_either_backend(monkeypatch
         store.toml.write_text(store.toml.read_text().split("[store]")[0])
         damaged = tmp_path / "damaged"
         damaged.write_bytes(copy.read_bytes().replace(b"shop", b"ship"))
-        assert "is damaged" in store.ctl("snapshot", "restore", damaged, check=False).stderr
+        assert "is corrupt" in store.ctl("snapshot", "restore", damaged, check=False).stderr
         store.ctl("snapshot", "restore", copy)
         store.start()
         assert keys() == wanted

@@ -70,7 +70,7 @@ def test_after_an_unclean_machine_the_map_is_made_anew(store):
             f.seek(page * 4096 + 512)
             f.write(os.urandom(2048))
     start(store)
-    assert "went down without a clean stop" in log_text(store)
+    assert "did not shut down cleanly" in log_text(store)
     assert state(store) == before
     store.kill(signal.SIGTERM)
     store.verify()

@@ -33,7 +33,7 @@ def test_a_member_that_is_too_far_behind_gets_a_snapshot():
         away.ctl("put", "/before", "1")
         away.kill()
         stores.leader().ctl("bench", "--total", "800", "--value-size", "100000", "--outstanding", "16", timeout=120)
-        wait_for(lambda: "snapshot made" in stores.leader().log(), 20, message="a snapshot")
+        wait_for(lambda: "snapshot created" in stores.leader().log(), 20, message="a snapshot")
         away.start()
         wait_for(lambda: "has replaced this member's state" in away.log(), 30, message="the snapshot has arrived")
         new = stores.add("m4")  # all of its state comes in the snapshot
@@ -62,7 +62,7 @@ def test_members_change_one_at_a_time():
         third.kill()
         wait_for(lambda: not next(m for m in stores.leader().json("members") if m["name"] == "m3")["connected"], 10, message="m3 is seen as gone")
         refused = first.ctl("members", "remove", "m2", check=False)
-        assert refused.returncode == 1 and "nothing could be written" in refused.stderr, refused.stderr
+        assert refused.returncode == 1 and "would lose quorum" in refused.stderr, refused.stderr
         first.ctl("members", "remove", "m3")
         assert sorted(m["name"] for m in first.json("members")) == ["m1", "m2"]
         # The leadership moves before a planned stop, and with a transfer.

@@ -25,7 +25,7 @@ def test_a_snapshot_is_restored(cluster):
     c.deploy("shop", service("web", "two") + service("late", "late"))
     assert c.get("web.test").text == "two\n"
 
-    assert "holds a state already" in storectl(c, "snapshot", "restore", snapshot, check=False).stderr
+    assert "already contains data" in storectl(c, "snapshot", "restore", snapshot, check=False).stderr
     c.stop()
     state = c.run / "state/store"
     state.rename(c.run / "state/store.before")
@@ -37,9 +37,9 @@ def test_a_snapshot_is_restored(cluster):
         data[at] ^= 0xFF
     damaged.write_bytes(data)
     refused = storectl(c, "snapshot", "restore", damaged, check=False)
-    assert refused.returncode == 1 and "is damaged" in refused.stderr, refused
+    assert refused.returncode == 1 and "is corrupt" in refused.stderr, refused
     damaged.write_bytes(snapshot.read_bytes()[:-100])
-    assert "not all of it" in storectl(c, "snapshot", "restore", damaged, check=False).stderr
+    assert "is incomplete" in storectl(c, "snapshot", "restore", damaged, check=False).stderr
     assert not state.exists()
 
     assert "revision" in storectl(c, "snapshot", "restore", snapshot).stdout

@@ -392,7 +392,7 @@ static void test_cause_of_an_error_comes_first(void **state) {
       {"OCI runtime create failed: runc create failed: exec: \"serve\": executable file not found in $PATH: unknown",
        "the image has no program \"serve\": change `entrypoint` or `command`"},
       {"failed to create shim task: unable to start container process: exec: \"/bin/app -v\": stat /bin/app -v: no such file or directory: unknown",
-       "the image has no program \"/bin/app -v\": change `entrypoint` or `command`, which take each argument as a string of its own"},
+       "the image has no program \"/bin/app -v\": change `entrypoint` or `command`, and pass each argument as a separate string"},
       {"unable to start container process: exec: \"/run.sh\": permission denied: unknown",
        "\"/run.sh\" in the image is not executable: change its mode, or `entrypoint` or `command`"},
       {"the engine says, in one long clause without an end, permission denied",

@@ -70,7 +70,7 @@ static void test_file(void **state) {
   setenv("DOCKER_CONFIG", dir, 1);
   file_is(false, "");
   folder_put_text(dir, "config.json", "{\n\"half");
-  file_is(false, "config.json:2: it is not JSON");
+  file_is(false, "config.json:2: invalid JSON");
   folder_put_text(dir, "config.json", "{\"auths\":{\"r.example\":{\"auth\":\"?\"}}}");
   file_is(false, "config.json: `auth` of r.example");
   folder_put_text(dir, "config.json", login);
@@ -128,7 +128,7 @@ static void test_helpers(void **state) {
   helper_says("good", "me|s?|");
   helper_says("none", "||");
   helper_says("locked", "||docker-credential-locked failed (exit code 3): the store is locked");
-  helper_says("silly", "||docker-credential-silly did not print a login");
+  helper_says("silly", "||docker-credential-silly returned no credentials");
   struct agent *a = bare_agent_new(NULL);
   struct docker_helpers helpers = {.loop = a->loop};
   struct heard heard = {.loop = a->loop};

@@ -39,7 +39,7 @@ static void test_api_versions(void **state) {
   version_gives("{\"Version\":\"19.03.1\",\"ApiVersion\":\"1.40\",\"MinAPIVersion\":\"1.12\"}", 0, "install Docker 20.10 or newer");
   version_gives("{\"Version\":\"40.0\",\"ApiVersion\":\"1.70\",\"MinAPIVersion\":\"1.60\"}", 0, "install a newer orca");
   version_gives("{\"Version\":\"4.3.1\",\"ApiVersion\":\"1.41\",\"Components\":[{\"Name\":\"Podman Engine\"}]}", 0, "Podman");
-  version_gives("[]", 0, "not Docker");
+  version_gives("[]", 0, "not a Docker socket");
 }
 
 static int info_gives(const char *text, struct docker_engine *engine, struct err *err) {

@@ -27,7 +27,7 @@ static void an_item_of_another_kind_ends_the_fetch_with_its_reason(void **state)
   image_archive_init(&f->archive);
   on_item(f, body, node__item__pack(&item, body));
   assert_int_equal(ended.code, ERR_INVALID);
-  assert_string_equal(ended.msg, "the master sent something else than a part of the image");
+  assert_string_equal(ended.msg, "the master sent an unexpected message during the image transfer");
   assert_string_equal(also_ended.msg, ended.msg);
   assert_null(a.image_fetches);
   loop_free(a.loop);

@@ -157,11 +157,11 @@ static void test_malformed(void **state) {
   REFUSED("zz\r\n", "no size");
   REFUSED("\r\n", "no size");
   REFUSED("123456789\r\n", "too large");
-  REFUSED("1\r\nxx", "longer");
-  REFUSED("0\r\n\r\nmore", "behind its end");
-  REFUSED("8\r\n\1\0\0\1\0\0\0\0\r\n", "no frames");
-  REFUSED("8\r\n\0\0\0\0\0\0\0\0\r\n", "no frames");
-  REFUSED("8\r\n\4\0\0\0\0\0\0\0\r\n", "no frames");
+  REFUSED("1\r\nxx", "exceeds its declared size");
+  REFUSED("0\r\n\r\nmore", "after the last chunk");
+  REFUSED("8\r\n\1\0\0\1\0\0\0\0\r\n", "invalid frame header");
+  REFUSED("8\r\n\0\0\0\0\0\0\0\0\r\n", "invalid frame header");
+  REFUSED("8\r\n\4\0\0\0\0\0\0\0\r\n", "invalid frame header");
   REFUSED("8\r\n\1\0\0\0\377\377\377\377\r\n", "too long");
   refused_message(1, "", "no time");
   refused_message(1, "2026-11-21T12:00:00.123456789Z", "no time");

@@ -160,7 +160,7 @@ static void test_files(void **state) {
   secret_files_open(&f, run, "cluster0", "n1");
   assert_true(f.fd < 0);
   assert_int_equal(secret_files_lay(&f, "c1", &spec, &values, NULL, 0, &err), -1);
-  assert_non_null(strstr(err.msg, "others can enter"));
+  assert_non_null(strstr(err.msg, "accessible to another user"));
   assert_int_equal(chmod(f.base, 0700), 0);
   secret_files_open(&f, run, "cluster0", "n1");
   secret_files_drop(&f, "c1");

@@ -283,9 +283,9 @@ static void test_missing_is_new_only_in_a_target_that_is_known_to_be_right(void 
   expect(known(false, NULL, NULL, false), ANSWERS(no_folder, no_config), "START START+ READ_CONFIG INIT READ_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
   expect(known(true, ID, NULL, false), ANSWERS(no_folder), "START REMOVE", "shop/db is missing on n1: mount its disk");
   expect(known(true, NULL, NULL, false), ANSWERS(no_config), "START READ_CONFIG REMOVE", "`orcactl backup init /mnt/0`");
-  expect(known(true, "22222222", NULL, false), NULL, "START HASH_CONFIG READ_CONFIG REMOVE", "is another one than before");
+  expect(known(true, "22222222", NULL, false), NULL, "START HASH_CONFIG READ_CONFIG REMOVE", "has been replaced");
   expect(known(false, NULL, NULL, true), ANSWERS(no_config), "START READ_CONFIG REMOVE", "no disk is mounted");
-  expect(known(false, NULL, "shop/web", false), ANSWERS(no_folder), "START REMOVE", "the folder is missing");
+  expect(known(false, NULL, "shop/web", false), ANSWERS(no_folder), "START REMOVE", "the directory is missing");
   expect(known(false, NULL, "shop/web", false), ANSWERS(no_config, {STEP(FIND_WITNESS), .exit_code = 1, .errors = MISSING}),
          "START READ_CONFIG FIND_WITNESS REMOVE", "repositories of other services are missing");
   expect(known(false, NULL, "shop/web", false),
@@ -305,8 +305,8 @@ static void test_only_an_unchanged_config_file_identifies_a_repository(void **st
   expect(known(true, ID, NULL, false), ANSWERS(same), "START HASH_CONFIG UNLOCK SAVE LIST REMOVE", NULL);
 
   for (int attempt = 0; attempt < 2; attempt++)
-    expect(known(true, ID, NULL, false), ANSWERS(changed, other_id), "START HASH_CONFIG READ_CONFIG REMOVE", "is another one than before");
-  expect(known(true, OTHER, NULL, false), ANSWERS(same), "START HASH_CONFIG READ_CONFIG REMOVE", "is another one than before");
+    expect(known(true, ID, NULL, false), ANSWERS(changed, other_id), "START HASH_CONFIG READ_CONFIG REMOVE", "has been replaced");
+  expect(known(true, OTHER, NULL, false), ANSWERS(same), "START HASH_CONFIG READ_CONFIG REMOVE", "has been replaced");
   expect(known(true, ID, NULL, false), ANSWERS({STEP(HASH_CONFIG), .exit_code = 1}, {STEP(READ_CONFIG), .exit_code = 1, .errors = MISSING}),
          "START HASH_CONFIG READ_CONFIG REMOVE", "is missing");
 }
@@ -323,7 +323,7 @@ static void test_a_listing_from_the_save_counts_the_new_snapshot(void **state) {
 
   /* A changed tag gives the snapshot another ID, and a failed save must expire nothing. */
   expect(task_of(WORK(BACKUP), 1, false), ANSWERS({STEP(SAVE), .exit_code = 3, .listing = listings[0]}),
-         "START READ_CONFIG UNLOCK SAVE TAG LIST REMOVE", "can't be read");
+         "START READ_CONFIG UNLOCK SAVE TAG LIST REMOVE", "could not be read");
   expect(task_of(WORK(BACKUP), 1, false), ANSWERS({STEP(SAVE), .exit_code = 1, .listing = listings[0]}), "START READ_CONFIG UNLOCK SAVE LIST REMOVE",
          "saving");
 }
@@ -353,9 +353,10 @@ static void test_vanished_and_unreadable_files(void **state) {
   expect_after_errors("{\"message\":\"lstat /volumes/data/x: no such file or directory\"}", "", "", NULL);
   expect_after_errors("{}", "", "FIND_FILES ", NULL);
   expect_after_errors("{}", "1001:1001:/volumes/data/x\n", "FIND_FILES ", NULL);
-  expect_after_errors("{}", "999:1001:/volumes/data/x\n", "FIND_FILES TAG ", "can't be read, first /volumes/data/x");
-  expect_after_errors("{\"Op\":\"read\",\"Err\":5}", "", "TAG ", "can't be read");
-  expect(task_of(WORK(BACKUP), 1, false), ANSWERS({STEP(SAVE), .exit_code = 3}), "START READ_CONFIG UNLOCK SAVE TAG LIST REMOVE", "can't be read");
+  expect_after_errors("{}", "999:1001:/volumes/data/x\n", "FIND_FILES TAG ", "could not be read, starting with /volumes/data/x");
+  expect_after_errors("{\"Op\":\"read\",\"Err\":5}", "", "TAG ", "could not be read");
+  expect(task_of(WORK(BACKUP), 1, false), ANSWERS({STEP(SAVE), .exit_code = 3}), "START READ_CONFIG UNLOCK SAVE TAG LIST REMOVE",
+         "could not be read");
 }
 
 static void test_old_snapshots_are_looked_into_and_forgotten(void **state) {
@@ -378,7 +379,7 @@ static void test_restores_and_proofs(void **state) {
          NULL);
   expect(task_of(WORK(RESTORE), 1, false), ANSWERS({STEP(SYNC), .exit_code = 1}), "START READ_CONFIG LIST CLEAR RESTORE SYNC REMOVE",
          "writing to disk");
-  expect(task_of(WORK(RESTORE), 1, false), ANSWERS({STEP(START), .missing = true}), "START REMOVE", "mount the disk that has /mnt/0/shop/db");
+  expect(task_of(WORK(RESTORE), 1, false), ANSWERS({STEP(START), .missing = true}), "START REMOVE", "mount the disk that contains /mnt/0/shop/db");
   expect(task_of(WORK(RESTORE), 1, false),
          ANSWERS({STEP(LIST), .out = "[" SNAPSHOT("aaaaaaaa", "2020-01-01", "") "]"},
                  {STEP(LIST_VOLUMES), .out = "{\"type\":\"dir\",\"path\":\"/volumes/other\"}\n"}),

@@ -126,9 +126,9 @@ static void test_answers(void **state) {
     size_t len;
     const char *status, *message, *reason;
   } cases[] = {{{0, 0, 0, 0, 2, 8, 1}, 7, "0", "", ""},
-               {{0, 0, 0, 0, 2, 8, 2}, 7, "0", "", "it does not serve"},
-               {{0, 0, 0, 0, 0}, 5, "0", "", "its state is unknown"},
-               {{0, 0, 0, 0, 9, 8, 1}, 7, "0", "", "its answer is not understood"},
+               {{0, 0, 0, 0, 2, 8, 2}, 7, "0", "", "not serving"},
+               {{0, 0, 0, 0, 0}, 5, "0", "", "serving status unknown"},
+               {{0, 0, 0, 0, 9, 8, 1}, 7, "0", "", "invalid response"},
                {{0}, 0, "5", "no such service", "status 5: no such service"}};
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct server s = {.status = cases[i].status, .message = cases[i].message, .len = cases[i].len};

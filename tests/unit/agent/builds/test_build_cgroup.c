@@ -56,7 +56,7 @@ static void an_unknown_place_is_an_error(void **state) {
   assert_non_null(strstr(err.msg, "dockerd"));
   assert_int_equal(build_cgroup_find("memory", "0::" SCOPE, "0::/../docker.service\n", &found, &err), -1);
   assert_int_equal(build_cgroup_find("memory", "1:cpu:/docker/0123abcd\n", "", &found, &err), -1);
-  assert_non_null(strstr(err.msg, "memory controller"));
+  assert_non_null(strstr(err.msg, "memory cgroup controller"));
   assert_int_equal(build_cgroup_find("memory", "0::/\n", "0::" SERVICE, &found, &err), -1); /* a private namespace */
   assert_int_equal(build_cgroup_find("memory", "", "", &found, &err), -1);
 }

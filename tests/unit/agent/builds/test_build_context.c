@@ -94,19 +94,19 @@ static void the_dockerfile_is_read_even_when_it_is_ignored(void **state) {
 static void bad_archives_are_refused(void **state) {
   (void)state;
   pack(ITEMS({'2', "Dockerfile", "Dockerfile"}));
-  refused("there is no file Dockerfile");
+  refused("Dockerfile not found");
   pack(ITEMS({'2', "Dockerfile", "/etc/passwd"}));
-  refused("there is no file Dockerfile");
+  refused("Dockerfile not found");
   pack(ITEMS({'0', "Dockerfile", "FROM"}, {'1', "a", "missing"}));
-  refused("tar archive");
+  refused("tar or tar.gz archive");
   pack(ITEMS({'x', "pax", "99 path=p\n"}, {'0', "Dockerfile", "FROM"}));
-  refused("tar archive");
+  refused("tar or tar.gz archive");
   pack(ITEMS({'0', "Dockerfile", "FROM"}));
   archive.data[0] = 'd';
-  refused("tar archive");
+  refused("tar or tar.gz archive");
   pack(ITEMS({'0', "Dockerfile", "FROM"}));
   for (archive.len = 1535; archive.len; archive.len--)
-    refused("tar archive");
+    refused("tar or tar.gz archive");
 }
 
 /* ---- the transfer ---- */
@@ -179,7 +179,7 @@ static void errors_get_their_causes(void **state) {
   const char *heredoc = "FROM a\n  run cat >f <<-'EOF'\nx\nEOF", *unknown = "dockerfile parse error line 3: unknown instruction: X";
   char long_step[2000];
   snprintf(long_step, sizeof long_step, "process \"%01500d\" did not complete successfully: exit code: 137", 0);
-  assert_true(explains(41, heredoc, unknown, "line 2 of the Dockerfile has a heredoc"));
+  assert_true(explains(41, heredoc, unknown, "line 2 of the Dockerfile uses a heredoc"));
   assert_false(explains(44, heredoc, unknown, "heredoc"));
   assert_false(explains(41, "FROM a\nRUN echo $((1<<2))\nx\n", unknown, "heredoc"));
   assert_true(explains(41, "", "dockerfile parse error line 2: Unknown flag: link", "# syntax="));
@@ -215,7 +215,7 @@ static void an_archive_with_gzip_is_unpacked(void **state) {
   packed[len - 6] ^= 1; /* in the checksum */
   spool = context_spool_new(folder, &err);
   assert_int_equal(context_spool_add(spool, packed, len, &err), -1);
-  assert_non_null(strstr(err.msg, "damaged gzip"));
+  assert_non_null(strstr(err.msg, "corrupt gzip"));
   context_spool_free(spool);
   file_remove_tree(folder);
 }

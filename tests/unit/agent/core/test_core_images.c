@@ -131,6 +131,22 @@ static void test_an_image_runs_by_its_local_id_and_is_reported_by_the_clusters(v
   end();
 }
 
+static void test_a_long_pull_error_keeps_its_remedy(void **state) {
+  (void)state;
+  char error[400];
+  snprintf(error, sizeof error, "the cause %0300d: the remedy", 0);
+
+  want("app@" HASH, "app@" HASH);
+  not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  uint64_t op = not_found(HASH, AGENT_ACT_IMAGE_PULL, "app@" HASH);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op, .code = ERR_IO, .text = error});
+
+  const char *reason = rig.core.instances[0]->reason;
+  assert_non_null(strstr(reason, "image app@" HASH ": the cause"));
+  assert_non_null(strstr(reason, ": the remedy"));
+  end();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_local_latest_stands_in_for_a_failed_pull),
@@ -138,6 +154,7 @@ int main(void) {
       cmocka_unit_test(test_a_digest_from_another_node_arrives_without_its_name),
       cmocka_unit_test(test_a_digest_in_the_spec_comes_from_its_registry_only),
       cmocka_unit_test(test_an_image_runs_by_its_local_id_and_is_reported_by_the_clusters),
+      cmocka_unit_test(test_a_long_pull_error_keeps_its_remedy),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@ static void test_a_job_is_never_started_again(void **state) {
   rig_run_for(120);
   assert_int_equal(rig.starts, starts);
   assert_int_equal(i->phase, MODEL__PHASE__PHASE_EXITED);
-  assert_string_equal(i->reason, "its container is gone");
+  assert_string_equal(i->reason, "the container no longer exists");
   rig_finish();
 }
 

@@ -16,7 +16,7 @@ static void test_foreign_container_with_our_name(void **state) {
   rig_run_for(30);
   const struct agent_instance *i = agent_core_find(&rig.core, "shop/api.1");
   assert_int_equal(i->phase, MODEL__PHASE__PHASE_FAILED);
-  assert_non_null(strstr(i->reason, "taken"));
+  assert_non_null(strstr(i->reason, "name is in use"));
   assert_int_equal(rig.container_count, 1);
   assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
   rig.container_count = 0; /* its owner removes it */
@@ -51,7 +51,7 @@ static void test_a_name_in_use_by_an_invisible_container(void **state) {
   const struct agent_instance *i = agent_core_find(&rig.core, "shop/api.1");
   assert_in_range(rig.conflicts, 2, 12);
   assert_int_equal(i->phase, MODEL__PHASE__PHASE_FAILED);
-  assert_non_null(strstr(i->reason, "taken"));
+  assert_non_null(strstr(i->reason, "name is in use"));
   rig_run_for(120);
   assert_int_equal(i->phase, MODEL__PHASE__PHASE_RUNNING);
   assert_int_equal(rig.container_count, 1);

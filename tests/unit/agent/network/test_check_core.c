@@ -136,7 +136,7 @@ static void test_a_closed_port(void **state) {
   (void)state;
   w.passing = 0;
   rounds(WITHIN);
-  says(PATH, "no packets pass between its containers and node n2 | open UDP port 6885 between 192.0.2.1 and 192.0.2.2");
+  says(PATH, "containers have no connectivity to node n2 | open UDP port 6885 between 192.0.2.1 and 192.0.2.2");
   w.passing = 1450;
   clears(PATH);
   w.passing = 0;
@@ -152,7 +152,7 @@ static void test_only_small_packets_pass(void **state) {
   (void)state;
   w.passing = 1449;
   rounds(WITHIN);
-  says(PATH, "those of 1450 bytes are lost | lower the MTU");
+  says(PATH, "dropped (tested with 1450 bytes) | lower the MTU");
   w.passing = 1450;
   clears(PATH);
 }
@@ -189,7 +189,7 @@ static void test_new_keys_and_nodes_get_time(void **state) {
   rounds(WITHIN);
   assert_int_equal(w.changes, 0);
   rounds(CHECK_GRACE);
-  says(PATH, "no packets");
+  says(PATH, "no connectivity");
   w.overlay.n_nodes = 1;
   clears(PATH);
 }
@@ -230,7 +230,7 @@ static void test_overlaps(void **state) {
   w.facts.error.code = ERR_CONFLICT;
   w.facts.subnet.prefix = 0;
   rounds(1);
-  says(OVERLAY, "it is not part of the private network: it overlaps a route | take another range");
+  says(OVERLAY, "not connected to the private network: it overlaps a route | take another range");
 }
 
 static void test_only_nodes_get_a_reply(void **state) {

@@ -44,7 +44,7 @@ static int end(void **state) {
 static void test_run(void **state) {
   struct err err = {0};
   assert_int_equal(nftables_run(NULL, "add table ip x\n", &err), -1);
-  assert_string_equal(err.msg, "there is no program nft on this node: install the package nftables");
+  assert_string_equal(err.msg, "nft not found on this node: install the package nftables");
   put_nft(*state, "#!/bin/sh\nread -r line && [ \"$*$line\" = '-f -add table ip x' ]\n");
   assert_int_equal(nftables_run(NULL, "add table ip x\n", &err), 0);
   put_nft(*state, "#!/bin/sh\necho '/dev/stdin:1:1-3: Error: syntax error' >&2\necho 'ad table' >&2\nexit 1\n");
