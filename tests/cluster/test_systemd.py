@@ -82,9 +82,9 @@ def test_all_daemons_run_as_their_own_users(node):
 
 @pytest.mark.long
 def test_only_the_agent_itself_reads_dockers_log_files(node):
-    """With the drop-in of docs/services/logs.md. For forwarding; nothing listens there."""
+    """With the drop-in of docs/reference/logs.md. For forwarding; nothing listens there."""
     folder = "/etc/systemd/system/orca-agent.service.d"
-    node.write(f"{folder}/logs.conf", re.search(r"```ini\n(.*?)```", (ROOT / "docs/services/logs.md").read_text(), re.S)[1])
+    node.write(f"{folder}/logs.conf", re.search(r"```ini\n(.*?)```", (ROOT / "docs/reference/logs.md").read_text(), re.S)[1])
     node.sh("systemctl daemon-reload && systemctl restart orca-agent")
     path = "/root/infra/cluster.toml"
     text = node.sh(f"cat {path}")

@@ -1,4 +1,4 @@
-"""docs/services/ci.md and git.md: the CI jobs are valid for their hosts, and the commands of ci.md deploy from a machine that has only Docker."""
+"""docs/services/ci.md and docs/reference/git.md: the CI jobs are valid for their hosts, and the commands of ci.md deploy from a machine that has only Docker."""
 import json
 import os
 import pathlib
@@ -23,10 +23,10 @@ def jobs_in(text):
     return re.findall(r"```yaml\n(.*?)```", text, re.S)
 
 
-@pytest.mark.parametrize("page", ["ci.md", "git.md"])
+@pytest.mark.parametrize("page", ["services/ci.md", "reference/git.md"])
 def test_the_jobs_are_valid(page, tmp_path):
     """Gitea takes the format of GitHub."""
-    jobs = jobs_in((ROOT / "docs/services" / page).read_text())
+    jobs = jobs_in((ROOT / "docs" / page).read_text())
     assert len(jobs) >= 2
     for job in jobs:
         for text, is_valid in ((job, True), (job.replace("steps:", "step:").replace("script:", "scripts:"), False)):

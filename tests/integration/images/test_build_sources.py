@@ -1,4 +1,4 @@
-"""docs/services/builds.md: what a build gets of a repository or a folder."""
+"""docs/reference/builds.md: what a build gets of a repository or a folder."""
 import os
 import shutil
 

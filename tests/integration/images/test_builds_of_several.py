@@ -1,4 +1,4 @@
-"""docs/services/builds.md: several services and jobs that are built from one folder, or from one repository."""
+"""docs/reference/builds.md: several services and jobs that are built from one folder, or from one repository."""
 import json
 import os
 import shutil

@@ -87,7 +87,7 @@ def test_connections_through_the_port_of_a_node(cluster):
         cluster.kill("proxy", signal.SIGTERM)
         orca.wait_for(lambda: cluster.pid("proxy") not in (None, before), message="the next proxy runs")
         assert Client(cluster, port).echo(b"new")
-        staying = next(c for c in others if c.host in left)  # the restart ends the other instance's drain: docs/services/networking.md
+        staying = next(c for c in others if c.host in left)  # the restart ends the other instance's drain: docs/reference/networking.md
         assert staying.echo(b"old")
         staying.socket.shutdown(socket.SHUT_WR)
         assert staying.lines.read() == b""

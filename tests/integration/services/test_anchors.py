@@ -1,11 +1,11 @@
-"""docs/services/anchors.md: services that stay on the node of another one, follow it, and are paused with it."""
+"""docs/services/placement.md: services that stay on the node of another one, follow it, and are paused with it."""
 import re
 import time
 
 import orca
 import pytest
 
-PAGE = (orca.ROOT / "docs/services/anchors.md").read_text()
+PAGE = (orca.ROOT / "docs/services/placement.md").read_text().split("## Colocate services with an anchor")[1]
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, re.search(r"```toml\n(.*?)```", PAGE, re.S)[1]).replace("port = 8080", 'port = 8080\ndeploy = { min_ready = "0s" }')
 
 

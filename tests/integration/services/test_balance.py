@@ -4,7 +4,7 @@ import re
 import orca
 
 PAGE = (orca.ROOT / "docs/services/placement.md").read_text()
-SERVICE, CLUSTER = re.findall(r"```toml\n(.*?)```", PAGE, re.S)
+SERVICE, CLUSTER = (block for block in re.findall(r"```toml\n(.*?)```", PAGE, re.S) if "orca.service/" in block or "[rebalance]" in block)
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, SERVICE).replace("port = 8080", 'port = 8080\ndeploy = { min_ready = "0s" }')
 
 
