@@ -46,7 +46,7 @@ static void put_gpus(struct mapping *m, const struct tree_node *request, const c
   size_t named = tree_count(take(m, request, "device_ids"));
   long count = named ? (long)named : 1;
   if (!compose_integer(take_text(m, request, "count"), 1, 64, &count))
-    note_changed(m, request, key, say(m, "each instance gets exclusive use of %ld of its node's GPUs", count),
+    note_changed(m, request, key, say(m, "each instance reserves %ld of its node's GPUs", count),
                  "set `count`, and declare each node's GPUs under [[node.gpus]] in cluster.toml");
   take_all(m, request, "capabilities driver");
   put_in(m, "resources", "gpu", json_pack("{s:i}", "count", (int)count));

@@ -41,8 +41,9 @@ static const struct spec_key gpu_keys[] = {
     {KEY("vram_min", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1 << 24, .help = "Minimum memory per GPU, in MiB."},
 };
 const struct spec_table spec_node_gpu_table = {"[[node.gpus]]", "GPUs installed in the node.", &model__gpu__descriptor, KEYS(gpu_keys)};
-static const struct spec_table gpu_table = {"[service.resources.gpu]", "GPUs reserved exclusively for each instance.", &model__gpu__descriptor,
-                                            KEYS(gpu_keys)};
+static const struct spec_table gpu_table = {"[service.resources.gpu]",
+                                            "GPUs that the scheduler reserves for each instance. Instances on one node may get the same device.",
+                                            &model__gpu__descriptor, KEYS(gpu_keys)};
 
 static const struct spec_key resources_keys[] = {
     {KEY("memory", REACH_NOTHING), .kind = SPEC_SIZE, .min = 6 << 20, .max = BYTES_MAX, .otherwise = "(no limit)",
@@ -56,7 +57,8 @@ static const struct spec_key resources_keys[] = {
     {KEY("pids", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 4194304, .otherwise = "(no limit)",
      .help = "Maximum number of processes and threads."},
     RESOURCE_OPTION_KEYS,
-    {KEY("gpu", REACH_GPU), .kind = SPEC_TABLE, .table = &gpu_table, .help = "GPUs reserved exclusively for each instance."},
+    {KEY("gpu", REACH_GPU), .kind = SPEC_TABLE, .table = &gpu_table,
+     .help = "GPUs that the scheduler reserves for each instance. Instances on one node may get the same device."},
 };
 static const struct spec_table resources_table = {"[service.resources]", "Resource limits and reservations for each instance.",
                                                   &model__resources__descriptor, KEYS(resources_keys), .finish = spec_finish_resources};
