@@ -37,7 +37,7 @@ static void print_disk_problems(const json_t *members) {
       view_say(stdout, "%s: %s", json_text(member, "name"), json_text(member, "disk_problem"));
   }
   if (!json_object_get(json_array_get(members, 0), "free_bytes"))
-    puts("This database's image does not monitor free space: see \"Update the member image\" in docs/services/databases.md.");
+    puts("This database's image does not monitor free space: see \"Update the member image\" in docs/reference/postgresql.md.");
 }
 
 static void print_archive(const json_t *archive) {

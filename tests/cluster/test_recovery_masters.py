@@ -12,7 +12,7 @@ from systemd_node import SystemdNode
 from workstation import Workstation
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
-EMPTIED = "A master's disk was emptied or reinstalled"
+EMPTIED = "One of several masters lost its state"
 SERVICE = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\nreplicas = 3\nenv = {{ TEXT = "${{secrets.TEXT}}" }}\n'
 
 
@@ -110,7 +110,7 @@ def test_the_last_master_continues_alone(three):
     m1, m2, m3 = three.all
     m1.cut_power()
     m2.cut_power()
-    for block in steps("Most masters are lost"):
+    for block in steps("Quorum is lost"):
         m3.sh(block)
     assert [line.split()[0] for line in m3.sh("orcactl master list").splitlines()[1:]] == ["m3"]
     works(three)
@@ -130,6 +130,6 @@ def test_the_only_master_is_emptied_and_restored():
         running = n.containers()
         assert "orcactl restore-cluster" in empty_store(n)
         assert n.containers() == running
-        done = n.run("sh", "-c", steps("The only master's disk was emptied")[0], data=key.encode(), check=False, timeout=240)
+        done = n.run("sh", "-c", steps("The only master lost its state")[0], data=key.encode(), check=False, timeout=240)
         assert done.returncode == 0, (done.stdout + done.stderr).decode()
         n.sh("orcactl restart shop/web 2>&1")

@@ -1,4 +1,4 @@
-/* What a spec means for a VOLUME of its image (docs/services/image-volumes.md). Threads: pure functions. */
+/* What a spec means for a VOLUME of its image (docs/reference/volumes.md). Threads: pure functions. */
 #ifndef ORCA_COMMON_SPEC_RULES_SPEC_IMAGE_VOLUMES_H
 #define ORCA_COMMON_SPEC_RULES_SPEC_IMAGE_VOLUMES_H
 

@@ -1,4 +1,4 @@
-"""docs/services/roles.md on three machines: clients on two of them keep silent while roles move, daemons restart and nodes fail. Times are printed."""
+"""docs/services/members.md on three machines: clients on two of them keep silent while roles move, daemons restart and nodes fail. Times are printed."""
 import json
 import os
 import time

@@ -157,7 +157,7 @@ def recover(stack, remains):
     for node in (first, *others):
         trust(node, remains.ca)
     first.install(DEBS)
-    restore, remove, add, follow = command_blocks("cluster/recovery.md", "All machines are lost", {
+    restore, remove, add, follow = command_blocks("cluster/recovery.md", "All servers are lost", {
         "https://s3.example.com/my-backups": remains.bucket, "ACCESS-KEY": ACCESS_KEY, "SECRET-KEY": SECRET_KEY,
         "192.0.2.20": first.address, "192.0.2.21": others[0].address, "192.0.2.22": others[1].address})[:4]
 

@@ -68,7 +68,7 @@ def test_an_empty_machine_becomes_the_lost_master():
     with SystemdNode() as new:
         machine(new)
         new.run("tar", "-C", "/mnt", "-x", data=disk)
-        restore = command_blocks("cluster/recovery.md", "All machines are lost", {"192.0.2.20": new.address, "https://s3.example.com/my-backups": "/mnt/backups"})[0]
+        restore = command_blocks("cluster/recovery.md", "All servers are lost", {"192.0.2.20": new.address, "https://s3.example.com/my-backups": "/mnt/backups"})[0]
         done = new.run("sh", "-c", restore, data=key.encode(), check=False, timeout=240)
         assert done.returncode == 0, (done.stdout + done.stderr).decode() + new.sh("journalctl -u 'orca-*' -n 60 --no-pager", check=False)
         wait_for(lambda: answers(new), 60, every=0.2, message="the service answers")

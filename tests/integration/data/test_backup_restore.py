@@ -19,7 +19,7 @@ def image():
 
 def test_wrong_data_is_restored_and_the_restore_undone(cluster):
     c = cluster
-    restore, undo = command_blocks("cluster/recovery.md", "Data was deleted, or is wrong")
+    restore, undo = command_blocks("cluster/recovery.md", "Data was deleted or corrupted")
     deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
     write(c, "precious")
     c.ctl("backup", "create", "shop/db")

@@ -164,7 +164,7 @@ def test_restic_alone_opens_a_backup():
         assert "no recovery key has been saved" not in c.ctl("status").stdout
         assert not list(c.run.rglob("backup-secret"))
         c.stop()
-        script, = command_blocks("cluster/recovery.md", "Open a backup with restic alone", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})
+        script, = command_blocks("cluster/recovery.md", "Restore files without a cluster", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})
         assert "orca.number=1" in shell(c, script, key + "\n")
         assert (c.dir / "out/volumes/data/words").read_text() == "precious\n"
 

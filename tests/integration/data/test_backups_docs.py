@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from backups import deploy, local, settings
+from doc_pages import fenced_blocks
 from docker_images.engine_images import engine_image
 from orca import BIN, ROOT, Cluster, destroy_volumes, docker, wait_for
 from servers.s3_server import S3Server
@@ -14,8 +15,10 @@ SUMS = "select sum(abalance) from pgbench_accounts union all select sum(tbalance
 
 
 def examples():
-    text = (ROOT / "docs/services/backups.md").read_text()
-    return re.findall(r"```toml\n(.*?)```", text, re.S), re.findall(r"^    (orcactl .*)$", text, re.M)
+    blocks = fenced_blocks((ROOT / "docs/services/backups.md").read_text())
+    tables = [text for language, text in blocks if language == "toml"]
+    commands = [line for language, text in blocks if language == "sh" for line in text.splitlines()]
+    return tables, commands
 
 
 class Reader:

@@ -1,4 +1,4 @@
-"""docs/services/roles.md on one machine. tests/cluster/applications/test_role_machines.py has nodes that fail."""
+"""docs/services/members.md on one machine. tests/cluster/applications/test_role_machines.py has nodes that fail."""
 import os
 import socket
 import subprocess
