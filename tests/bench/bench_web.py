@@ -135,7 +135,7 @@ def first_view(b, c):
     """The bytes of the files that the overview loads, as they are sent."""
     b.open("about:blank")
     b.open(url(c))
-    b.sees("What changed")
+    b.sees("Recent changes")
     return b.run("performance.getEntries().filter(e => e.encodedBodySize && !e.name.includes('/api/')).reduce((sum, e) => sum + e.encodedBodySize, 0)")
 
 

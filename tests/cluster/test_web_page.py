@@ -38,10 +38,10 @@ def add_master(b, node, is_first):
     go(b, "nodes")
     b.click("Add a server")
     if is_first:
-        b.click("Open the API")
+        b.click("Enable remote access")
     b.click_on("[name=master]", timeout=30)
-    b.click("Make the command")
-    b.sees("It installs orca, and joins")
+    b.click("Generate join command")
+    b.sees("to install orca and join")
     print(node.sh(b.run("document.querySelector('dialog .command code').innerText").replace("sudo ", "") + " 2>&1", timeout=240))
     b.sees(f"{node.name} has joined from {node.address}. ready", timeout=60)
     b.press("Escape")
@@ -69,7 +69,7 @@ def add_database(b):
     b.fill("#project", "shop")
     b.click("Review")
     b.click("Deploy")
-    b.sees("Deployed", "Connect to it", timeout=900)
+    b.sees("Deployed", "Connection URL", timeout=900)
 
 
 def roles(b):

@@ -40,7 +40,7 @@ def picture_of_review(b):
     go(b, "new/template/umami")
     b.fill("#domain", "stats.example.com")
     b.click("Review")
-    b.sees("of the scheduler")
+    b.sees("What will happen")
     b.resize(1180, 800)
     b.picture(ROOT / "docs/cluster/web-deploy.png")
 

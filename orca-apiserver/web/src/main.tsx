@@ -20,7 +20,7 @@ function followLink(): boolean {
   history.replaceState(null, "", "/");
   logInByLink(code).then(() => { show(); }, (error: unknown) => {
     show(error);
-    if (session()) notify(`You are logged in as before: ${errorText(error)}`, true);
+    if (session()) notify(`Your previous session is still active: ${errorText(error)}`, true);
   });
   return true;
 }

@@ -56,7 +56,7 @@ def test_the_editor_reports_only_changes_by_others(b, c):
     deploy(c, "edited", env={"B": "2"})
     b.click("Plan")
     b.sees("Nothing was deployed", "most recently by")
-    b.click("Review overwriting it")
+    b.click("Review and overwrite")
     b.sees('-B = "2"')
 
     deploy(c, "edited", env={"B": "3"})
@@ -153,3 +153,42 @@ def test_an_edit_survives_a_deploy_of_the_unchanged_file(b, c):
 
     assert "keeps env.B" in c.deploy("files", text, "-p", "files").stderr
     assert c.service("kept")["spec"]["env"] == {"A": "1", "B": "2"}
+
+
+def test_the_editor_shows_the_documented_key_names(b, c):
+    probe = {"tcp": True, "interval_secs": 2, "timeout_secs": 1, "initial_delay_secs": 0}
+    service = {"project": "shop", "name": "spelled", "image": APP, "replicas": 0, "port": 8080, "extra_ports": ["2222:22"], "liveness": probe, "env": {"timeout_secs": "5"}}
+    assert c.api("POST", "/api/v1/deploy", {"services": [service]}).status == 200
+
+    log_in(b, c.token())
+    go(b, "deploy/shop/spelled")
+    for line in ("host_ports = ", 'interval = "2s"', 'timeout = "1s"', 'timeout_secs = "5"'):
+        editor_shows(b, line)
+
+    b.click("Plan")
+    b.sees("No changes.")
+
+
+def test_a_missing_secret_links_to_its_form(b, c):
+    service = {"project": "shop", "name": "needy", "image": APP, "env": {"A": "${secrets.ABSENT}"}}
+    assert c.api("POST", "/api/v1/deploy", {"services": [service]}).status == 200
+
+    log_in(b, c.token())
+    go(b, "service/shop/needy")
+    b.sees("Set secret ABSENT", timeout=30)
+
+    go(b, b.run("document.querySelector('.notice a[target]').hash.slice(2)"))
+    b.fill("[name=value]", "present")
+    b.click("Create secret")
+    b.sees("ABSENT\tshop")
+
+
+def test_a_form_error_uses_the_label_of_its_field(b, c):
+    log_in(b, c.token())
+    go(b, "new/git")
+    b.fill("#repo", "https://ann:password@git.example.test/acme/shop.git")
+    b.click("Review")
+
+    b.sees("Repository: must not contain credentials", "Use SSH URL")
+    assert "build.repo" not in b.text() and "orcactl git key" not in b.text()
+    expect_status(b, 4)

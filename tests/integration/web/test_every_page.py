@@ -9,8 +9,8 @@ from web_page import HOSTILE, addresses, axe_findings, go, log_in, tabs, token_o
 pytestmark = pytest.mark.long
 
 # Of buttons and links that change something.
-VERBS = ("add", "back up", "build and", "commit", "create", "delete", "deploy", "drain", "edit", "move", "mute", "new", "paste", "promote", "reboot", "redeploy", "remove",
-         "renew", "restart", "restore", "resume", "revoke", "roll back", "run now", "scale", "set", "shell", "start", "stop", "undrain", "verify")
+VERBS = ("add", "back up", "build and", "commit", "create", "delete", "deploy", "drain", "edit", "move", "silence", "new", "paste", "promote", "reboot", "redeploy", "remove",
+         "renew", "restart", "restore", "resume", "revert", "revoke", "roll back", "run now", "scale", "set", "shell", "start", "stop", "undrain", "verify")
 CONTROLS = "[...document.querySelectorAll('main button:not([aria-expanded]), main a.button, .tabs a')].map(e => (e.innerText.trim() || e.ariaLabel).toLowerCase())"
 
 
@@ -50,7 +50,7 @@ def test_axe_finds_nothing_and_no_link_is_dead(b, c, width, theme):
             linked[link.split("?")[0].split("/")[0], link.split("?")[0].count("/")] = link
     for link in linked.values():
         go(b, link)
-        if "There is no page at this address" in b.text():
+        if "This page does not exist" in b.text():
             findings.append(f"{link}: is linked, and does not exist")
     assert findings == []
     forget_refusals(b)
@@ -101,7 +101,7 @@ def test_markup_stays_text(b, c):
 def test_the_overview_says_what_is_wrong_and_unprotected(b, c):
     log_in(b, c.token())
     b.sees("need attention", "node n2 is unreachable", "shop/web was rolled back", "1 of 2 volumes is at risk", "shop/uploads\nno backup, no standby copy", "shop/data\nbackup ",
-           "in a folder of the same node", "Deploy of shop/web")
+           "directory is on the same node", "Deploy of shop/web")
     go(b, "project/shop")
     assert b.run("Object.fromEntries([...document.querySelectorAll('.map-box')].map(e => [e.title.split(':')[0], e.offsetLeft]))").keys() >= {"Service web", "Volume data", "Job report"}
     left = b.run("['Domain shop.test', 'Service web', 'Service api', 'Service db', 'Volume data'].map(t => document.querySelector(`.map-box[title^=\"${t}\"]`).offsetLeft)")

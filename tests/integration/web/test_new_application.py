@@ -175,7 +175,7 @@ def test_from_a_compose_file(b, c, infra, tmp_path):
     assert (value(b, "#project"), value(b, "#front"), value(b, "#port")) == ("blog", "Front_End", "8080")
     assert axe_findings(b) == []
     b.click("Review")
-    b.sees("What differs from Compose", "cgroup_parent", HOSTILE, "blog/front-end", "blog/cache")
+    b.sees("Differences from Docker Compose", "cgroup_parent", HOSTILE, "blog/front-end", "blog/cache")
     assert "not-for-git" not in b.text()
     deploy(b, infra)
     assert fetch_link(b, c)[1].startswith(greeting) and fetch_link(b, c, "env?DB_PASSWORD")[1].startswith("not-for-git")
@@ -228,11 +228,11 @@ def test_a_private_repository_whose_first_build_fails(b, c, host, tmp_path):
         b.fill("#repo", f"ssh://{os.environ.get('USER', 'root')}@127.0.0.1:{ssh.port}{app.bare}")
         b.click("Review")
         b.sees("the SSH key was rejected")
-        b.click("Show the deploy key")
+        b.click("Show deploy key")
         ssh.accept(wait_for(lambda: b.run("document.querySelector('.notice .command code')?.innerText")))
         b.click("Review")
         b.click("Deploy")
-        b.sees("Not deployed", "Build of private/private", "absent", timeout=120)
+        b.sees("Not deployed", "build failed", "Build of private/private", "absent", timeout=120)
         app.push({"Dockerfile": dockerfile("repaired")})
         b.click("Build again")
         b.sees("Deployed", timeout=120)
@@ -258,14 +258,14 @@ def test_a_database_with_members_is_built_from_its_files(b, c, infra):
         b.run(f"(e => {{ e.value = '{members}'; e.dispatchEvent(new Event('change', {{bubbles: true}})) }})(document.querySelector('#members'))")
 
     choose(3)
-    b.sees("3 members need 3 nodes, but the cluster has 1")
+    b.sees("3 instances require 3 nodes, but the cluster has 1")
     choose(1)
     b.fill("#project", "data")
     b.fill("#archive", "https://s3.example.test/wal")
     b.fill("#access-key", "access")
     b.fill("#secret-key", "secret")
     b.click("Review")
-    b.sees("identity = true", "further files", "DB_S3_SECRET_KEY")
+    b.sees("identity = true", "more files", "DB_S3_SECRET_KEY")
     deploy(b, infra)
     b.sees("DATABASE_URL=postgres://postgres:${secrets.DB_PASSWORD}@db:5432/postgres", "member.py")
     assert {one["name"] for one in c.api("GET", "/api/v1/secrets?project=data").json()["secrets"]} == {"DB_PASSWORD", "DB_MEMBER_KEY", "DB_ARCHIVE_KEY", "DB_S3_ACCESS_KEY", "DB_S3_SECRET_KEY"}
@@ -319,7 +319,7 @@ def test_a_first_deploy_that_fails_is_understood_and_corrected(b, c):
     b.sees('API_TOKEN = "${secrets.API_TOKEN}"')
     b.click("Deploy")
     b.sees("Not deployed", "last words starting", timeout=180)
-    b.click("Change the settings")
+    b.click("Edit settings")
     b.click("Remove EXIT_AFTER_MS")
     b.click("Review")
     b.sees('-EXIT_AFTER_MS = "1"')
@@ -334,7 +334,7 @@ def test_a_viewer_is_offered_no_new_application(b, c):
     log_in(b, token_of(c, "viewer"))
     assert "New application" not in b.text()
     b.open(f"{url(c)}#/new/git")
-    b.sees("This page needs the role deployer")
+    b.sees("This page requires the deployer role")
 
 
 @pytest.mark.long

@@ -38,15 +38,15 @@ def test_a_token_is_made_and_revoked(b, c):
     b.fill("[name=name]", "ci")
     choose(b, "role", "deployer")
     b.fill("[name=projects]", "shop")
-    b.click("Make the token")
+    b.click("Create token")
     token = shown_once(b)
     assert c.api("GET", "/api/v1/session", token=token).json() == {"name": "ci", "role": "deployer", "projects": ["shop"]}
     b.click("Done")
     b.click("Revoke ci")
-    b.sees("Revoke the token ci?")
+    b.sees("Revoke token ci?")
     assert token not in b.text() and c.api("GET", "/api/v1/session", token=token).status == 200
-    b.click("Revoke the token")
-    b.sees("ci is revoked")
+    b.click("Revoke token")
+    b.sees("ci revoked")
     assert c.api("GET", "/api/v1/session", token=token).status == 401
     go(b, "audit")
     b.sees("token ci\nDELETE /tokens/")
@@ -64,26 +64,26 @@ def test_a_webhook_is_added_edited_delivered_to_and_deleted(b, c):
     b.click("Add a webhook")
     b.fill("[name=service]", "shop/wep")
     b.fill("[name=repo]", "https://github.com/acme/shop.git")
-    b.click("Add the webhook")
+    b.click("Create webhook")
     b.sees("service not found: shop/wep")
     assert len(b.errors) == 1 and axe_findings(b) == []
     b.errors.clear()
     b.fill("[name=service]", "shop/web")
-    b.click("Add the webhook")
+    b.click("Create webhook")
     secret = shown_once(b)
     b.sees(f"{c.address}:{c.ports['api']}/api/v1/webhooks/github")
     b.click("Done")
     b.click("Edit")
     b.fill("[name=branch]", "release")
     b.click("Save")
-    b.sees("The webhook of acme/shop is saved")
+    b.sees("Webhook for acme/shop saved")
     assert [deliver(branch).json()["deliveries"][0]["result"] for branch in (HOSTILE, "release")] == ["ignored", "deployed"]
     b.click("acme/shop")
     b.sees("push from generic", "7fd1a60", "pulls the image again", f"the branch is {HOSTILE}, not release")
     assert axe_findings(b) == []
     b.click("Delete")
-    b.sees("Delete the webhook of acme/shop?", "no longer deploys shop/web")
-    b.click("Delete the webhook")
+    b.sees("Delete webhook for acme/shop?", "no longer deploy shop/web")
+    b.click("Delete webhook")
     b.sees("No webhooks")
     assert deliver("release").status == 401
 
@@ -99,35 +99,35 @@ def test_secrets_registries_and_previews(b, c):
         if scope == "project":
             b.fill("[name=project]", "shop")
         b.fill("[name=value]", "not shown")
-        b.click("Set the secret")
+        b.click("Create secret")
         b.sees("KEY\tshop" if scope == "project" else "KEY\tthe cluster")
     b.click_on("tr:first-child [aria-label='Delete KEY']")
-    b.sees("Delete the secret KEY of the cluster?")
+    b.sees("Delete secret KEY for the cluster?")
     b.fill("#typed-name", "KEY")
-    b.click("Delete the secret")
+    b.click("Delete secret")
     wait_for(lambda: [(s["name"], s["project"]) for s in listed(c, "secrets")] == [("KEY", "shop")])
 
     go(b, "registries")
     b.click("Add a registry")
     for name, value in {"host": "registry.example.com", "project": "shop", "username": HOSTILE, "password": "not shown"}.items():
         b.fill(f"[name={name}]", value)
-    b.click("Save the login")
+    b.click("Save credentials")
     b.sees(f"registry.example.com\tshop\t{HOSTILE}")
-    b.click("Delete the login for registry.example.com")
-    b.click("Delete the login")
-    b.sees("No logins")
+    b.click("Delete credentials for registry.example.com")
+    b.click("Delete credentials")
+    b.sees("No registry credentials")
 
     go(b, "previews")
     b.click("New preview")
     b.fill("[name=from]", "shop")
     b.fill("[name=name]", "trial")
-    b.click("Make the preview")
+    b.click("Create preview")
     b.sees("trial.shop.test", timeout=60)
     assert b.run("document.querySelector('main a[target]').href").startswith("http://trial.shop.test")
     b.click("Remove trial")
-    b.sees("Its services, secrets and volumes are deleted")
+    b.sees("deletes the preview's services, secrets and volumes")
     b.fill("#typed-name", "trial")
-    b.click("Remove the preview")
+    b.click("Remove preview")
     b.sees("No previews", timeout=60)
 
 
@@ -136,7 +136,7 @@ def test_a_server_is_added_drained_and_removed(b, c, monkeypatch):
     log_in(b, c.token())
     go(b, "nodes")
     b.click("Add a server")
-    b.click("Make the command")
+    b.click("Generate join command")
     *command, word = shown_once(b).split()
     assert command == ["sudo", "orcactl", "join"]
     b.sees("Waiting for the server")
@@ -144,19 +144,19 @@ def test_a_server_is_added_drained_and_removed(b, c, monkeypatch):
     n2 = Worker(c, "n2")
     b.sees(f"n2 has joined from {n2.address}. ready")
     b.click("Open")
-    b.sees("No service has an instance or data on it")
+    b.sees("No service has an instance or data on this node")
     b.click("Drain")
     b.sees("Drain n2?")
     b.click("Drain")
     wait_for(lambda: n2.state() == "draining")
     b.click("Remove")
     b.fill("#typed-name", "n2")
-    b.click("Remove the node")
-    b.sees("n2 is removed")
+    b.click("Remove node")
+    b.sees("n2 removed")
     b.errors[:] = [error for error in b.errors if "whatif?node_down=n2" not in error]  # its page may ask once more
     assert [node["name"] for node in listed(c, "nodes")] == ["n1"]
     go(b, "doctor")
-    b.sees("of the master n1")
+    b.sees("and master n1")
 
 
 @pytest.mark.long
@@ -172,8 +172,8 @@ def test_the_api_is_opened_and_the_line_that_installs_trusts_it(b, c):
     go(b, "nodes")
     b.click("Add a server")
     b.sees(f'+listen = ["{host}:{port}"]')
-    b.click("Open the API")
-    b.click("Make the command")
+    b.click("Enable remote access")
+    b.click("Generate join command")
     fetch, _, word = shown_once(b).partition(" | sudo sh -s ")
     health = fetch.replace("/cluster/install", "/health")  # the script is only there with the packages
     wait_for(lambda: '"status":"ok"' in subprocess.run(["sh", "-c", health], capture_output=True, text=True, timeout=20, check=False).stdout, message=health)
@@ -185,14 +185,14 @@ def test_the_api_is_opened_and_the_line_that_installs_trusts_it(b, c):
 def test_the_assistants_answer_stays_text(b, c):
     log_in(b, token_of(c, "viewer"))
     go(b, "assistant")
-    b.sees("has no model yet", "[ai]")
+    b.sees("is not configured", "[ai]")
     with ModelServer() as model:
         assert c.api("POST", "/api/v1/deploy", {"cluster": {"ai": {"endpoint": model.url, "model": "small"}}}).status == 200
         model.answer(call("explain", service="shop/web"), text("It is stopped. ", HOSTILE, " [a link](https://example.com)"), 400)
         b.call("Page.reload")
         b.fill("[name=question]", "Why is web away?")
         b.press("Enter")
-        b.sees("Looks at explain service=shop/web", f"It is stopped. {HOSTILE} [a link](https://example.com)")
+        b.sees("Calling explain service=shop/web", f"It is stopped. {HOSTILE} [a link](https://example.com)")
         assert b.run("document.querySelectorAll('main a').length") == 0
         b.fill("[name=question]", "And now?")
         b.click("Ask")

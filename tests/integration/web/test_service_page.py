@@ -44,11 +44,11 @@ def test_a_failed_deploy_is_understood_and_rolled_back(b, c, automatic):
         assert deploy(c, project, version('TEXT = "bad", EXIT_AFTER_MS = "1", EXIT_CODE = "3", START_DELAY_MS = "5000"'), check=False).returncode == 1
     log_in(b, c.token())
     b.click_on(".problems a", f"{project}/web")
-    b.sees("The deploy of revision 2 has failed", "crashing", "Its last output", "bad starting")
-    b.click("What changed")
-    b.sees("Why it failed", "exit code 3", "Difference from revision 1", '-TEXT = "good"', '+EXIT_CODE = "3"', "of which 0 failed")
+    b.sees("Revision 2 failed to deploy", "crash-looping", "Recent output", "bad starting")
+    b.click("View changes")
+    b.sees("Deploy failed", "exit code 3", "Changes from revision 1", '-TEXT = "good"', '+EXIT_CODE = "3"', "of which 0 failed")
     b.click("Roll back to revision 1")
-    b.sees(f"Return {project}/web to revision 1?")
+    b.sees(f"Roll back {project}/web to revision 1?")
     b.click("Roll back")
     b.sees("Rollback")
     wait_for(lambda: b.run("document.querySelector('.page-header .badge').innerText") == "running", 60)
@@ -101,12 +101,12 @@ def test_domains_with_their_dns(b, c):
         assert c.api("GET", "/api/v1/certificates/other.test/dns").status == 404  # it is no resolver for any name
         log_in(b, c.token())
         go(b, "service/names/site/domains")
-        b.sees("leads here", "It leads to 192.0.2.7, which is no known address", "[acme] email is not set")
+        b.sees("points here", "Resolves to 192.0.2.7, which is not a known node address", "[acme] email is not set")
         assert b.run("document.querySelector('[aria-label=\"Open here.test\"]').href") == "http://here.test:8080/"
         b.click("Add a domain")
         b.fill("[name=domain]", "https://New.test/")
         review_and_deploy(b, "new.test")
-        b.sees("no record", f"add an A record for new.test with the public address of a node, such as {c.address}")
+        b.sees("no record", f"add an A record for new.test with a node's public IP address, such as {c.address}")
         assert c.get("new.test").status == 200
         dns.records["new.test", A] = [socket.inet_aton(c.address)]
         b.click("Check again: new.test")
@@ -132,7 +132,7 @@ def test_logs_requests_graphs_and_scaling(b, c):
     b.sees("talk.test/other")
     b.fill("[type=search]", "wanted")
     wait_for(lambda: "GET talk.test/wanted" in b.text() and "/other" not in b.text())
-    b.click("Graphs")
+    b.click("Metrics")
     wait_for(lambda: "deploys: r1" in b.run("document.querySelector('.plot')?.ariaLabel ?? ''"), 60, 0.5)
     b.click_on(".tabs a", "Overview")
     b.click("Scale")
@@ -140,13 +140,13 @@ def test_logs_requests_graphs_and_scaling(b, c):
     review_and_deploy(b, "replicas = 2")
     b.sees("2 of 2 ready")
     b.click("Delete")
-    b.sees("Delete the service talk/talker?")
+    b.sees("Delete service talk/talker?")
     b.press("Enter")
     assert c.service("talker")["service"]["replicas"] == 2  # not without its name
     b.fill("#typed-name", "talker")
     b.press("Enter")
     wait_for(lambda: c.api("GET", "/api/v1/services/talker").status == 404)
-    b.sees("is deleted")
+    b.sees("talk/talker deleted")
     b.errors[:] = [error for error in b.errors if "status of 404" not in error]
 
 
@@ -161,14 +161,14 @@ def test_builds_with_their_commits_and_logs(b, c, tmp_path):
         go(b, "service/made/built/deployments")
         b.sees(HOSTILE, commit[:7], "running now")
         b.click_on("li:has(.tag) .deployment-title")
-        b.sees("Log of build 1", "Successfully built")
+        b.sees("Logs for build 1", "Successfully built")
         go(b, "deploy/made/built")
         editor_shows(b, "[service.build]")
         assert c.service("built")["spec"]["image"] and "image =" not in editor_text(b)
         go(b, "service/made/built/deployments")
         repo.push({"Dockerfile": "FROM scratch\nCOPY nothing /\n"}, "break it")
         b.click("Build and deploy")
-        b.sees("break it", "Why the build failed", "Log of build 2", timeout=60)
+        b.sees("break it", "Build failed\n", "Logs for build 2", timeout=60)
         go(b, "builds")
         b.click("Log: Build 1 of made/built")
         b.sees("Successfully built", "break it")

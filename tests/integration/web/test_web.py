@@ -57,7 +57,7 @@ def test_an_admin_edits_a_service_and_reads_its_log(b, c):
     b.sees("Deployed", timeout=20)
     assert c.service("box")["spec"]["env"]["COLOR"] == "red"
     b.open(f"{url(c)}#/logs/shop/box")  # an address that one can send
-    b.sees("Log of shop/box", HOSTILE, "live")
+    b.sees("Logs for shop/box", HOSTILE, "live")
 
 
 def test_a_shell(b, c):
@@ -131,5 +131,5 @@ def test_a_chosen_theme_stays(b, c):
     b.open(url(c))
     b.sees("Log out")
     assert b.run(background) == dark != light
-    b.click("As the system")
+    b.click("System")
     assert b.run(background) == light

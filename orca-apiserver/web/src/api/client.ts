@@ -36,7 +36,7 @@ export function urlOf<M extends Method, P extends Path<M>>(_method: M, path: P, 
 
 async function failure(response: Response): Promise<ApiError> {
   const body = (await response.json().catch(() => ({}))) as Partial<Schema<"Error">>;
-  return new ApiError(response.status, body.error ?? `The API answered with status ${response.status}.`, body.details);
+  return new ApiError(response.status, body.error ?? `The API returned status ${response.status}.`, body.details);
 }
 
 /** The response if it is a success; throws an ApiError otherwise. For answers and bodies that are not JSON. */
@@ -45,7 +45,7 @@ export async function request(method: Method, url: string, init: RequestInit = {
   const headers = { "Orca-Page": "1", ...(init.headers as Record<string, string> | undefined) };
   const response = await fetch(url, { ...init, method, headers, credentials: "same-origin" }).catch((error: unknown) => {
     if (error instanceof DOMException && error.name === "AbortError") throw error;
-    throw new ApiError(0, error instanceof DOMException && error.name === "TimeoutError" ? "The API does not answer." : "The API can't be reached.");
+    throw new ApiError(0, error instanceof DOMException && error.name === "TimeoutError" ? "The API is not responding." : "The API can't be reached.");
   });
   if (response.status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw await failure(response);

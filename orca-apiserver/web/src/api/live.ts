@@ -65,7 +65,7 @@ async function load(url: string, resource: Resource): Promise<void> {
     resource.snapshot = { data: text === resource.text ? resource.snapshot.data : JSON.parse(text), error: undefined, time: Date.now() };
     resource.text = text;
   } catch (cause) {
-    const error = cause instanceof ApiError ? cause : new ApiError(0, `The API's answer broke off: ${errorText(cause)}`);
+    const error = cause instanceof ApiError ? cause : new ApiError(0, `The API response was interrupted: ${errorText(cause)}`);
     const isGone = error.status === 403 || error.status === 404;
     resource.snapshot = { ...(isGone ? NOTHING : resource.snapshot), error };
     if (isGone) resource.text = "";

@@ -50,7 +50,7 @@ export async function refreshSession(): Promise<void> {
 }
 
 export async function logIn(token: string): Promise<void> {
-  if (!/^[!-~]+$/.test(token)) throw new Error("A token has no spaces and no letters beyond ASCII. Copy it again.");
+  if (!/^[!-~]+$/.test(token)) throw new Error("The token contains spaces or invalid characters. Copy it again.");
   await request("POST", "/api/v1/session", { headers: { Authorization: `Bearer ${token}` } });
   await refreshSession();
 }

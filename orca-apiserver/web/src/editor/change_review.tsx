@@ -108,7 +108,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     const again = (id: string): void => { void perform(done, { ...NO_ROLLOUT, step: "Building", isStored: true, commit: rollout.commit }, (run) => buildAgain(run, id)); };
     const hasEnded = rollout.result !== undefined || failure !== undefined;
     const actions = hasEnded && rebuildable(done, rollout).map((id, _, all) => (
-      <button key={id} type="button" class="small" title="Builds the newest commit" onClick={() => { again(id); }}>{all.length > 1 ? `Build ${id} again` : "Build again"}</button>
+      <button key={id} type="button" class="small" title="Build the latest commit" onClick={() => { again(id); }}>{all.length > 1 ? `Build ${id} again` : "Build again"}</button>
     ));
     return <RolloutView rollout={rollout} error={failure} actions={actions} />;
   }
@@ -119,7 +119,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
       <div class={hideFiles ? "stack" : "columns"}>
         {!hideFiles && <Files draft={planned?.way === "change" ? { ...draft, text: writtenText(text) } : draft} />}
         <div class="stack" aria-live="polite">
-          {hasMoved && <Notice tone="warning" title="The plan has changed">Somebody has changed the cluster meanwhile. Nothing was deployed: read the new plan.</Notice>}
+          {hasMoved && <Notice tone="warning" title="The plan has changed">The cluster changed during your review, so nothing was deployed. Review the updated plan.</Notice>}
           {planned ? <PlanView plan={planned.plan} draft={draft} /> : error === undefined ? <Loading /> : <Faults error={error} draft={draft} onRetry={() => { setAnswer(undefined); setAttempt(attempt + 1); }} />}
           {planned?.reason && planned.plan.changes.length > 0 && <Notice tone={planned.way === "none" ? "warning" : "neutral"}>{planned.reason}</Notice>}
         </div>

@@ -52,7 +52,7 @@ export function CodeEditor(props: CodeEditorProps): VNode {
       <ErrorNotice error={error} />
       <div class="editor-text" ref={host} />
       <p class="editor-help">
-        {help ? <><strong>{path.at(-1)}</strong> <Help text={help} /></> : <>Keys are completed as you type; <kbd>Ctrl</kbd> <kbd>Space</kbd> lists them.</>}
+        {help ? <><strong>{path.at(-1)}</strong> <Help text={help} /></> : <>Press <kbd>Ctrl</kbd> <kbd>Space</kbd> for suggestions.</>}
       </p>
     </div>
   );

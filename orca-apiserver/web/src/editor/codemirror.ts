@@ -11,6 +11,7 @@ import { FILE_NAMES, type Format } from "./draft.js";
 import type { LineFault } from "./faults.js";
 import { helpOf, keysOf, pathAtEnd, schemaAt, type KeySchema } from "./key_help.js";
 import { parentsOf } from "./key_paths.js";
+import { preferredName } from "./spellings.js";
 
 export interface EditorEvents {
   readonly schema: () => KeySchema;
@@ -73,7 +74,7 @@ function complete(context: CompletionContext, format: Format, root: KeySchema): 
   if (dotted === undefined || (!word && !dotted && !context.explicit)) return null;
   const keys = keysOf(schemaAt(root, [...(brackets ? [] : parentsOf(before, !isToml)), ...dotted.split(".").slice(0, -1)])) ?? {};
   const isAtEnd = !brackets && context.state.doc.lineAt(context.pos).to === context.pos;
-  const offered = Object.entries(keys).filter(([, key]) => !brackets || keysOf(key) || key.type === "object");
+  const offered = Object.entries(keys).filter(([name, key]) => name === preferredName(name) && (!brackets || keysOf(key) || key.type === "object"));
   return { from, validFor: /^[\w-]*$/, options: offered.map(([label, key]) => ({ label, info: helpOf(key), apply: isAtEnd ? label + (isToml ? " = " : ": ") : label })) };
 }
 

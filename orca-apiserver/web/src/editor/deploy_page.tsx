@@ -63,7 +63,7 @@ function Editing({ project: given, own }: { readonly project: string; readonly o
   const conflictActions = own && (
     <>
       <button type="button" class="small" onClick={own.reload}>Discard my edits and reload</button>
-      <ActionButton role="deployer" class="small" run={async () => { planAgainst((await loadBase(own.service)).etag); }}>Review overwriting it</ActionButton>
+      <ActionButton role="deployer" class="small" run={async () => { planAgainst((await loadBase(own.service)).etag); }}>Review and overwrite</ActionButton>
     </>
   );
 

@@ -3,6 +3,7 @@ import { stringify } from "smol-toml";
 import { get, isConflict, send } from "../api/client.js";
 import type { ServiceSpec } from "../api/types.js";
 import { deployBody, withoutBuiltImage } from "./draft.js";
+import { withPreferredNames } from "./spellings.js";
 
 export interface ServiceName {
   readonly project: string;
@@ -21,7 +22,7 @@ export async function loadBase(service: ServiceName): Promise<EditBase> {
 }
 
 export function specText(spec: ServiceSpec): string {
-  return stringify({ service: [spec] });
+  return stringify({ service: [withPreferredNames(spec)] });
 }
 
 /** The service's current tag, if its configuration is still what `text` deployed. */

@@ -22,32 +22,32 @@ function described(keys: Readonly<Record<string, string>>): Keys {
 
 const COMPOSE_SERVICE = described({
   image: "The image to run.",
-  command: "Replaces the image's command.",
-  entrypoint: "Replaces the image's entry point.",
-  environment: "Variables. A value that looks like a secret becomes a secret of the project.",
-  expose: "Ports for other services. A domain leads to the first.",
-  ports: "Ports that every node opens, like \"8080:80\". A domain needs none.",
-  volumes: "Data that stays, like data:/var/lib/app. Name each volume in `volumes` at the top, too.",
+  command: "Overrides the image's command.",
+  entrypoint: "Overrides the image's entrypoint.",
+  environment: "Environment variables. Values that look like credentials are stored as project secrets.",
+  expose: "Ports for other services. Domains route to the first port.",
+  ports: "Ports to publish on every node, such as \"8080:80\". Not required for domains.",
+  volumes: "Persistent storage, such as data:/var/lib/app. Also declare each volume in the top-level `volumes`.",
   depends_on: "Services that start before this one.",
-  healthcheck: "An instance gets requests only while this passes.",
-  restart: "When a container that has ended is started again.",
+  healthcheck: "An instance receives traffic only while this check passes.",
+  restart: "The container's restart policy.",
   user: "The user that the program runs as.",
-  working_dir: "The folder in which the program starts.",
-  labels: "Labels of the container. Domains are read from those of Traefik.",
+  working_dir: "The container's working directory.",
+  labels: "Container labels. Domains are read from Traefik labels.",
   networks: "The networks that the service joins.",
   deploy: "`replicas`, `resources` and `update_config`.",
-  mem_limit: "The most memory that an instance may use, like 512m.",
-  stop_grace_period: "How long the program may take to end.",
+  mem_limit: "The memory limit per instance, such as 512m.",
+  stop_grace_period: "How long to wait for the container to stop before killing it.",
 });
 
 /** The keys of the file's top. `schemas` are those of openapi.json. */
 export function rootSchema(format: Format, schemas: Keys): KeySchema {
   const service = schemas["ServiceSpec"] ?? {};
   if (format === "toml") return { properties: { service: { ...service, description: "A service." }, job: { ...schemas["JobSpec"], description: "A job." } } };
-  const own = { ...service, description: "Any keys of service.toml, such as `domain` and `replicas`." };
+  const own = { ...service, description: "Any service.toml keys, such as `domain` and `replicas`." };
   return { properties: {
-    services: { description: "The project's services, by their names.", additionalProperties: { properties: { ...COMPOSE_SERVICE, "x-orca": own } } },
-    ...described({ volumes: "Named volumes.", networks: "Networks.", configs: "Files with their `content`.", secrets: "Secrets that services get as files." }),
+    services: { description: "The project's services, by name.", additionalProperties: { properties: { ...COMPOSE_SERVICE, "x-orca": own } } },
+    ...described({ volumes: "Named volumes.", networks: "Networks.", configs: "Files with their `content`.", secrets: "Secrets to mount as files." }),
   } };
 }
 

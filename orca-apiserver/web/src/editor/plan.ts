@@ -32,15 +32,15 @@ async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<Pick<Planned, 
   const inGit = new Set(answers.flatMap((one, i) => one.services.map((name) => `${projects[i] ?? ""}/${name}`)));
   const ofGit = plan.changes.find((change) => inGit.has(change.service));
   if (ofGit) {
-    const obstacle = git.require_signed ? "Its commits need a signature, so change it there."
-      : ofGit.job || draft.format === "yaml" ? "Jobs and Compose files are changed there."
-      : all.length > 1 ? "Edit it by itself, or change it there." : "";
-    return { way: obstacle ? "none" : "change", reason: `${ofGit.service} comes from ${repo}. ${obstacle || "Your change becomes a commit there."}` };
+    const obstacle = git.require_signed ? "The repository requires signed commits, so make the change there."
+      : ofGit.job || draft.format === "yaml" ? "Edit jobs and Compose files in the repository."
+      : all.length > 1 ? "Edit this service separately, or change it in the repository." : "";
+    return { way: obstacle ? "none" : "change", reason: `${ofGit.service} comes from ${repo}. ${obstacle || "Your change will be committed to the repository."}` };
   }
   if (plan.unchanged.length || projects.length > 1 || plan.changes.some((change) => change.action !== "create"))
-    return { way: "deploy", reason: `This is deployed without a commit: ${repo} has none of what changes.` };
-  if (git.require_signed) return { way: "deploy", reason: `This is deployed without a commit, since those of ${repo} need a signature.` };
-  return { way: "add", reason: `The files become a commit of ${repo}, in services/${projects[0] ?? ""}/. Secrets are not committed.` };
+    return { way: "deploy", reason: `This will be deployed without a commit, because the affected services are not in ${repo}.` };
+  if (git.require_signed) return { way: "deploy", reason: `This will be deployed without a commit, because ${repo} requires signed commits.` };
+  return { way: "add", reason: `The files will be committed to ${repo}, in services/${projects[0] ?? ""}/. Secrets are not committed.` };
 }
 
 export async function makePlan(draft: Draft, onlyNew: boolean): Promise<Planned> {

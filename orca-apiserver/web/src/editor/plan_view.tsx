@@ -4,6 +4,7 @@ import type { Schema } from "../api/types.js";
 import { Badge } from "../ui/badge.js";
 import { CodeBlock, Diff } from "../ui/code.js";
 import { count } from "../ui/format.js";
+import { Words } from "../ui/links.js";
 import { Notice } from "../ui/notice.js";
 import { filesOf, type Draft } from "./draft.js";
 
@@ -14,7 +15,7 @@ export function Files({ draft }: { readonly draft: Draft }): VNode {
   return (
     <div class="stack">
       {files.filter(([path]) => !path.includes("/")).map(block)}
-      {inFolders.length > 0 && <details><summary>{count(inFolders.length, "further file")}</summary><div class="stack">{inFolders.map(block)}</div></details>}
+      {inFolders.length > 0 && <details><summary>{count(inFolders.length, "more file")}</summary><div class="stack">{inFolders.map(block)}</div></details>}
     </div>
   );
 }
@@ -30,29 +31,30 @@ function Change({ change }: { readonly change: Partial<Schema<"PlannedChange">> 
         <strong>{service}</strong>
         <span class="dim">{job ? "job" : replicas !== undefined && count(replicas, "instance")}</span>
       </div>
-      {stopsFirst && action === "update" && <p class="warning-text">It stops before the new version starts, so it is away for a moment.</p>}
-      {diff && (isNew ? <details><summary>As the cluster reads it</summary><Diff text={diff} /></details> : <Diff text={diff} />)}
+      {stopsFirst && action === "update" && <p class="warning-text">Expect brief downtime: the old version stops before the new one starts.</p>}
+      {diff && (isNew ? <details><summary>Full configuration</summary><Diff text={diff} /></details> : <Diff text={diff} />)}
     </li>
   );
 }
 
 export function PlanView({ plan, draft }: { readonly plan: Schema<"Plan">; readonly draft: Draft }): VNode {
-  const steps = plan.steps ?? [];
-  const blocked = steps.filter(({ action }) => action === "blocked");
+  const all = plan.steps ?? [];
+  const blocked = all.filter(({ action }) => action === "blocked");
+  const steps = all.filter((step) => step.action !== "wait" || !blocked.some(({ instance, reason }) => instance === step.instance && reason === step.reason));
   const secrets = Object.keys({ ...draft.initialSecrets, ...draft.secrets });
   return (
     <div class="stack">
-      {plan.changes.length ? <ul class="plan-changes">{plan.changes.map((change) => <Change key={change.service} change={change} />)}</ul> : <p>Nothing would change.</p>}
-      {secrets.length > 0 && <p class="dim">Stored as secrets of the project: {secrets.join(", ")}.</p>}
-      {blocked.length > 0 && <Notice tone="warning" title="Not all of it can start now">{blocked.map(({ instance, reason }) => <p key={instance}>{instance}: {reason}</p>)}</Notice>}
+      {plan.changes.length ? <ul class="plan-changes">{plan.changes.map((change) => <Change key={change.service} change={change} />)}</ul> : <p>No changes.</p>}
+      {secrets.length > 0 && <p class="dim">Stored as project secrets: {secrets.join(", ")}.</p>}
+      {blocked.length > 0 && <Notice tone="warning" title="Some instances cannot start yet">{blocked.map(({ instance, reason }) => <p key={instance}>{instance}: {reason}</p>)}</Notice>}
       {plan.warnings.length > 0 && (
-        <Notice tone="warning" title={draft.format === "yaml" ? "What differs from Compose" : undefined}>
-          <div class="stack tight">{plan.warnings.map((warning) => <p key={warning}>{warning}</p>)}</div>
+        <Notice tone="warning" title={draft.format === "yaml" ? "Differences from Docker Compose" : undefined}>
+          <div class="stack tight">{plan.warnings.map((warning) => <p key={warning}><Words text={warning} /></p>)}</div>
         </Notice>
       )}
       {steps.length > 0 && (
         <details>
-          <summary>{count(steps.length, "step")} of the scheduler</summary>
+          <summary>What will happen ({count(steps.length, "step")})</summary>
           <ol>{steps.map(({ action, instance, node, reason }, i) => <li key={i}>{action} {instance}{node && ` on ${node}`}{reason && `: ${reason}`}</li>)}</ol>
         </details>
       )}

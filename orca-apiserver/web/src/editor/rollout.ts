@@ -68,7 +68,7 @@ async function persist<T>(run: Run, read: () => Promise<T | undefined>): Promise
       if (answer !== undefined) return answer;
     } catch (error) {
       if (error instanceof ApiError ? error.status > 0 && error.status < 502 : !(error instanceof TypeError)) throw error;
-      run.update(() => ({ step: "The API does not answer; trying again" }));
+      run.update(() => ({ step: "The API is not responding; retrying" }));
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     run.signal.throwIfAborted();
@@ -139,8 +139,8 @@ function deployOfCommit(run: Run, project: string, commit: string, known: Readon
       ?? deploys.find((one) => one.commit && !known.has(one.id) && one.services.some(({ service }) => run.planned.plan.deployed.includes(service)));
     if (own) return own.id;
     if (git.commit === commit && git.result === "deployed") return null;
-    if (git.commit === commit && git.result !== "deploying") throw new Error(`The commit was not deployed: ${git.message || "`orcactl git status` says why, with a token for all projects."}`);
-    if (Date.now() > end) throw new Error("The commit is pushed, but its deploy has not begun yet. `orcactl git status` shows what the cluster does.");
+    if (git.commit === commit && git.result !== "deploying") throw new Error(`The commit was not deployed: ${git.message || "for details, run `orcactl git status` with a token for all projects."}`);
+    if (Date.now() > end) throw new Error("The commit was pushed, but its deploy has not started. Check `orcactl git status`.");
     return undefined;
   });
 }
@@ -152,7 +152,7 @@ async function commit(run: Run, way: Way): Promise<string | undefined> {
   const known = new Set((await get("/deploys", { project }, run.signal)).deploys.map(({ id }) => id));
   const pushed = way === "add" ? await send("POST", "/git/projects/{name}", { name: project, edit: true }, additionBody(draft))
     : await send("POST", "/git/services/{name}", { project, name }, { toml: writtenText(draft.text), secrets: draft.secrets ?? {} }, draft.etag);
-  run.update(() => ({ step: "Waiting for the deploy of the commit", commit: pushed.commit, isStored: true }));
+  run.update(() => ({ step: "Waiting for the commit to deploy", commit: pushed.commit, isStored: true }));
   return (await deployOfCommit(run, project, pushed.commit, known)) ?? undefined;
 }
 
@@ -175,7 +175,7 @@ function builtServices({ body, plan }: Planned): readonly string[] {
 
 export async function carryOut(run: Run, way: Way): Promise<Result> {
   const id = await (way === "deploy" ? deploy(run) : commit(run, way));
-  if (!id) return { ok: true, services: [], notes: ["The cluster had all of it already."] };
+  if (!id) return { ok: true, services: [], notes: ["The cluster is already up to date."] };
   run.update(() => ({ step: "Deploying" }));
   const record = await persist(run, () => get("/deploys/{name}", { name: id }, run.signal));
   let isOver = false;
@@ -204,5 +204,5 @@ export async function buildAgain(run: Run, id: string): Promise<Result> {
     const newest = await newestDeploy();
     return newest !== before ? newest : Date.now() > end ? "" : undefined;
   });
-  return next ? followDeploy(run, next) : { ok: false, services: [], notes: ["The build has given the image that the service has already."] };
+  return next ? followDeploy(run, next) : { ok: false, services: [], notes: ["The build produced the same image, so nothing was deployed."] };
 }

@@ -6,7 +6,7 @@ const BLOCK = 512;
 function header(path: string, size: number): Uint8Array<ArrayBuffer> {
   const block = new Uint8Array(BLOCK);
   const put = (at: number, text: string): void => { block.set(new TextEncoder().encode(text), at); };
-  if (!/^[ -~]{1,99}$/.test(path)) throw new Error(`${path}: the name of this file can't be sent to a build.`);
+  if (!/^[ -~]{1,99}$/.test(path)) throw new Error(`${path}: file names in a build must be at most 99 ASCII characters.`);
   put(0, path);
   put(100, ["0000644", "0000000", "0000000", size.toString(8).padStart(11, "0"), "00000000000", "        0"].join("\0"));
   put(257, ["ustar", "00"].join("\0"));

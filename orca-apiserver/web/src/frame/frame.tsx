@@ -31,7 +31,7 @@ function StaleWarning(): VNode | null {
   useLayoutEffect(() => onStaleChange(redraw), [redraw]);
   const stale = oldestStale();
   if (!stale) return null;
-  return <div class="stale"><Notice tone="warning" alert title={`Not live: this is the state of ${new Date(stale.time).toLocaleTimeString()}`}>{stale.error?.message} The page keeps trying.</Notice></div>;
+  return <div class="stale"><Notice tone="warning" alert title={`Not live: last updated at ${new Date(stale.time).toLocaleTimeString()}`}>{stale.error?.message} Reconnecting…</Notice></div>;
 }
 
 function Drawer({ onClose, children }: { readonly onClose: () => void; readonly children: ComponentChildren }): VNode {
@@ -53,7 +53,7 @@ export function Frame({ session }: { readonly session: Session }): VNode {
   return (
     <div class="frame">
       <header>
-        <a class="skip" href="#main" onClick={(event) => { event.preventDefault(); document.querySelector("h1")?.focus(); }}>Skip to the content</a>
+        <a class="skip" href="#main" onClick={(event) => { event.preventDefault(); document.querySelector("h1")?.focus(); }}>Skip to content</a>
         <div class="top">
           <button type="button" class="quiet" aria-label="Menu" aria-haspopup="dialog" onClick={() => { setDrawerOpen(true); }}><Icon name="menu" /></button>
           <Brand cluster={cluster} />
@@ -67,7 +67,7 @@ export function Frame({ session }: { readonly session: Session }): VNode {
         {isSearching && <Search onClose={() => { setSearching(false); }} />}
         {isDrawerOpen && (
           <Drawer onClose={closeDrawer}>
-            <div class="row spread"><Brand cluster={cluster} /><button type="button" class="quiet" aria-label="Close the menu" onClick={closeDrawer}><Icon name="close" /></button></div>
+            <div class="row spread"><Brand cluster={cluster} /><button type="button" class="quiet" aria-label="Close menu" onClick={closeDrawer}><Icon name="close" /></button></div>
             {sideBar}
           </Drawer>
         )}

@@ -26,7 +26,7 @@ export function Login({ error }: { readonly error: unknown }): VNode {
         </Form>
         {health.data?.single_sign_on && <a class="button" href="/api/v1/session/login">Single sign-on</a>}
       </div>
-      <p class="dim">No token? This prints a link that logs in:</p>
+      <p class="dim">No token? Run this command to get a login link:</p>
       <Command text="orcactl web" />
     </main>
   );

@@ -13,7 +13,7 @@ const loaded = new Map<Route, ComponentType<PageProps>>();
 const home = <a class="button" href="#/">Go to the overview</a>;
 
 export function NoPage(): VNode {
-  return <><PageHeader title="Not found" /><Empty icon="search" title="There is no page at this address" action={home} /></>;
+  return <><PageHeader title="Not found" /><Empty icon="search" title="This page does not exist" action={home} /></>;
 }
 
 export function Page({ route, parts, query }: PageProps & { readonly route: Route }): VNode {
@@ -32,14 +32,14 @@ export function Page({ route, parts, query }: PageProps & { readonly route: Rout
     }, setError);
   }, [route]);
   if (!isPermitted(route)) {
-    const need = may(route.role ?? "viewer") ? "a token for all projects" : `the role ${route.role ?? ""}`;
-    return <><PageHeader title={route.title} /><Empty icon="lock" title={`This page needs ${need}`} action={home} /></>;
+    const need = may(route.role ?? "viewer") ? "a token for all projects" : `the ${route.role ?? ""} role`;
+    return <><PageHeader title={route.title} /><Empty icon="lock" title={`This page requires ${need}`} action={home} /></>;
   }
   if (error !== undefined) {
     return (
       <>
         <PageHeader title={route.title} />
-        <Empty icon="alert" title="This page can't be shown" action={<button type="button" onClick={() => { location.reload(); }}>Reload</button>}>
+        <Empty icon="alert" title="This page failed to load" action={<button type="button" onClick={() => { location.reload(); }}>Reload</button>}>
           The master may be unreachable, or orca was updated since you opened the page. {errorText(error)}
         </Empty>
       </>

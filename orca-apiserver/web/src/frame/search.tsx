@@ -76,7 +76,7 @@ export function Search({ onClose }: { readonly onClose: () => void }): VNode {
     else return;
     event.preventDefault();
   };
-  const note = status.error?.message ?? (!status.data ? "Loading…" : !found.length ? "Nothing has this name." : wanted && found.length > shown.length ? `${found.length - shown.length} more: type on.` : "");
+  const note = status.error?.message ?? (!status.data ? "Loading…" : !found.length ? "No results." : wanted && found.length > shown.length ? `${found.length - shown.length} more. Keep typing to narrow the results.` : "");
   return (
     <dialog ref={useModal()} class="search" aria-label="Search" onClose={onClose} onClick={(event) => { if (event.target === event.currentTarget) onClose(); }}>
       <div class="search-field">

@@ -26,7 +26,7 @@ function Account({ session }: { readonly session: Session }): VNode {
         <Icon name="user" /><span class="clipped">{session.name}</span> <span class="dim">({session.role})</span>
       </div>
       <Choice label="Theme" value={theme} onChange={(next) => { chooseTheme(next); setTheme(next); }}
-        options={[["system", "As the system"], ["light", "Light"], ["dark", "Dark"]]} icons={{ system: "screen", light: "sun", dark: "moon" }} />
+        options={[["system", "System"], ["light", "Light"], ["dark", "Dark"]]} icons={{ system: "screen", light: "sun", dark: "moon" }} />
       <button type="button" class="quiet small" onClick={leave}>Log out</button>
     </div>
   );

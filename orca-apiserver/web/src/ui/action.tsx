@@ -70,7 +70,7 @@ export function Overlays(): VNode {
     const timer = message && !message.bad ? setTimeout(() => { show(undefined); }, MESSAGE_MS) : undefined;
     return () => { clearTimeout(timer); };
   }, [message]);
-  const close = <button type="button" class="quiet small" aria-label="Close the message" onClick={() => { show(undefined); }}><Icon name="close" /></button>;
+  const close = <button type="button" class="quiet small" aria-label="Dismiss message" onClick={() => { show(undefined); }}><Icon name="close" /></button>;
   return (
     <>
       <div class="messages" role="status">{message && <Notice tone={message.bad ? "bad" : "good"} actions={close}>{message.text}</Notice>}</div>

@@ -5,7 +5,7 @@ export type Tone = "good" | "bad" | "warning" | "busy" | "neutral";
 
 const STATES: Readonly<Record<Exclude<Tone, "neutral">, readonly string[]>> = {
   good: ["running", "ready", "complete", "completed", "succeeded", "valid", "deployed", "ok", "well"],
-  bad: ["failed", "crashing", "backoff", "degraded", "unreachable", "error", "timed_out", "expired", "wrong", "lost", "missing", "rolled_back", "rolling_back"],
+  bad: ["failed", "build_failed", "crashing", "backoff", "degraded", "unreachable", "error", "timed_out", "expired", "wrong", "lost", "missing", "rolled_back", "rolling_back"],
   warning: ["warning", "pending", "blocked", "draining", "incomplete", "held", "returned", "returning"],
   busy: ["deploying", "building", "starting", "stopping", "canary", "ordered", "pulling", "creating"],
 };
@@ -17,4 +17,9 @@ export function toneOf(state: string): Tone {
 /** `<Badge state="running" />` has the state's usual color; `tone` chooses another, and children another text. */
 export function Badge({ state = "", tone, children }: { readonly state?: string; readonly tone?: Tone; readonly children?: ComponentChildren }): VNode {
   return <span class={`badge ${tone ?? toneOf(state)}`}>{children ?? (state.replaceAll("_", " ") || "unknown")}</span>;
+}
+
+/* The API reports a service as pending while it has no image, even if its build failed. */
+export function shownState(state: string, reason: string): string {
+  return state === "pending" && /\bbuild \d+ failed/.test(reason) ? "build_failed" : state;
 }

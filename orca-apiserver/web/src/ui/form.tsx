@@ -2,7 +2,7 @@
 import type { ComponentChildren, InputHTMLAttributes, VNode } from "preact";
 import { useId, useState } from "preact/hooks";
 import { Icon, type IconName } from "./icon.js";
-import { ErrorNotice } from "./notice.js";
+import { ErrorNotice, formError } from "./notice.js";
 
 interface FormProps {
   /** The text of the button. */
@@ -24,7 +24,7 @@ export function Form({ submit, onSubmit, onCancel, danger, disabled, children }:
     try {
       await onSubmit();
     } catch (cause) {
-      setError(cause);
+      setError(formError(cause));
     }
     setBusy(false);
   };

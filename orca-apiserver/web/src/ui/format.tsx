@@ -45,3 +45,8 @@ const NUMERIC = new Intl.Collator("en", { numeric: true });
 export function byName(a: string, b: string): number {
   return NUMERIC.compare(a, b);
 }
+
+/* During a rollout, old and new instances together can exceed the replica count. */
+export function readyCount(ready: number, replicas: number): string {
+  return ready > replicas ? `${ready} ready (${replicas} desired)` : `${ready} of ${replicas} ready`;
+}

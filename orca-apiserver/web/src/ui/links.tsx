@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { serviceAddress } from "./address.js";
 import { Icon } from "./icon.js";
+import { Remedy } from "./remedy.js";
 
 /** `id` is "project/name". */
 export function ServiceLink({ id, tab }: { readonly id: string; readonly tab?: string }): VNode {
@@ -26,5 +27,5 @@ export function SiteLink({ url }: { readonly url: string }): VNode {
 
 /** A message of the API, with what it has in backticks as code. */
 export function Words({ text }: { readonly text: string }): VNode {
-  return <>{text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part))}</>;
+  return <>{text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part))}<Remedy text={text} /></>;
 }

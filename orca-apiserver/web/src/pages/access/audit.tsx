@@ -15,8 +15,8 @@ const NEWEST = 200;
 const KEPT = 10000;
 
 const COLUMNS: readonly Column<Entry>[] = [
-  { title: "What", cell: (e) => <div>{e.target}<div class="remark dim mono">{e.method} {e.path.replace(/^\/api\/v1/, "")}</div></div> },
-  { title: "Who", cell: (e) => <span>{e.actor || "nobody"}</span> },
+  { title: "Action", cell: (e) => <div>{e.target}<div class="remark dim mono">{e.method} {e.path.replace(/^\/api\/v1/, "")}</div></div> },
+  { title: "User", cell: (e) => <span>{e.actor || "anonymous"}</span> },
   { title: "From", minor: true, cell: (e) => e.from },
   { title: "Time", cell: (e) => <Time of={e.time} /> },
   { title: "Result", cell: (e) => <div><Badge tone={e.status >= 400 ? "bad" : "neutral"}>{e.result.split(":")[0]}</Badge>{e.count > 1 && <span class="dim nowrap"> {e.count} times</span>}<div class="remark dim">{e.reason || e.result.split(": ").slice(1).join(": ")}</div></div> },
@@ -29,17 +29,17 @@ export function Audit(): VNode {
   const [only, setOnly] = useState<"all" | "refused">("all");
   return (
     <>
-      <PageHeader title="Audit log" description="Every change, and every refused request." />
+      <PageHeader title="Audit log" description="All changes and refused requests." />
       <div class="row">
         <Filter label="Filter entries" value={filter} onChange={setFilter} />
-        <Choice label="Which entries" value={only} onChange={setOnly} options={[["all", "All"], ["refused", "Refused"]]} />
+        <Choice label="Entry type" value={only} onChange={setOnly} options={[["all", "All"], ["refused", "Refused"]]} />
       </div>
       <Loaded of={live}>{({ entries }) => (
         <>
-          <Table label="Audit log" columns={COLUMNS} rowKey={(e) => e.id} empty={entries.length ? "No entry matches the filter." : "Nothing was changed yet."}
+          <Table label="Audit log" columns={COLUMNS} rowKey={(e) => e.id} empty={entries.length ? "No entry matches the filter." : "No entries yet."}
             rows={entries.filter((e) => (only === "all" || e.status >= 400) && matches(filter, e.actor, e.target, e.method, e.path, e.from, e.result)).reverse()} />
           {entries.length === NEWEST && limit === NEWEST && (
-            <div class="row"><span class="dim">The filter looks at the newest {NEWEST} entries.</span><button type="button" class="small" onClick={() => { setLimit(KEPT); }}>Load all</button></div>
+            <div class="row"><span class="dim">The filter searches only the latest {NEWEST} entries.</span><button type="button" class="small" onClick={() => { setLimit(KEPT); }}>Load all</button></div>
           )}
         </>
       )}</Loaded>

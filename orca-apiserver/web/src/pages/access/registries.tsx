@@ -23,20 +23,20 @@ function LoginDialog({ registry, onClose }: { readonly registry: Registry | unde
   const [password, setPassword] = useState("");
   const save = async (): Promise<void> => {
     const answer = await send("POST", "/registries", { project: project.trim() }, { host: host.trim(), username: username.trim(), password });
-    notify(`The login for ${answer.registry.host} is set.`);
+    notify(`Saved credentials for ${answer.registry.host}.`);
     onClose();
   };
   return (
-    <Dialog title={registry ? `Replace the login for ${registry.host}` : "Add a registry"} onClose={onClose}>
-      <Form submit="Save the login" onSubmit={save} onCancel={onClose}>
+    <Dialog title={registry ? `Replace credentials for ${registry.host}` : "Add a registry"} onClose={onClose}>
+      <Form submit="Save credentials" onSubmit={save} onCancel={onClose}>
         {!registry && (
           <>
-            <TextField label="Host" name="host" required placeholder="registry.example.com" value={host} onChange={setHost} hint="As it stands in the names of its images." />
-            <NameField of="projects" label="Project" name="project" required={!hasAllProjects()} value={project} onChange={setProject} hint={hasAllProjects() && "Empty: all projects."} />
+            <TextField label="Host" name="host" required placeholder="registry.example.com" value={host} onChange={setHost} hint="The registry hostname, as it appears in image names." />
+            <NameField of="projects" label="Project" name="project" required={!hasAllProjects()} value={project} onChange={setProject} hint={hasAllProjects() && "Leave empty for all projects."} />
           </>
         )}
-        <TextField label="User" name="username" required value={username} onChange={setUsername} />
-        <TextField label="Password or token" name="password" type="password" autocomplete="new-password" required value={password} onChange={setPassword} hint="One that may only read is enough." />
+        <TextField label="Username" name="username" required value={username} onChange={setUsername} />
+        <TextField label="Password or token" name="password" type="password" autocomplete="new-password" required value={password} onChange={setPassword} hint="Read-only access is sufficient." />
       </Form>
     </Dialog>
   );
@@ -48,23 +48,23 @@ export function Registries(): VNode {
   const add = <button type="button" class="primary" onClick={() => { setOpen({}); }}><Icon name="plus" />Add a registry</button>;
   const columns: Column<Registry>[] = [
     { title: "Host", cell: (r) => <strong>{r.host}</strong> },
-    { title: "For", cell: (r) => <span>{r.project ?? "all projects"}</span> },
+    { title: "Scope", cell: (r) => <span>{r.project ?? "all projects"}</span> },
     { title: "User", cell: (r) => <span>{r.username}</span> },
-    { title: "Set", minor: true, cell: (r) => <span><Time of={r.updated} /> by {r.updated_by}</span> },
+    { title: "Updated", minor: true, cell: (r) => <span><Time of={r.updated} /> by {r.updated_by}</span> },
     { title: "", cell: (r) => (r.project !== null || hasAllProjects()) && (
       <>
-        <button type="button" class="small" aria-label={`Replace the login for ${r.host}`} onClick={() => { setOpen({ registry: r }); }}>Replace</button>
-        <ActionButton role="admin" class="small danger" label={`Delete the login for ${r.host}`} run={() => send("DELETE", "/registries/{name}", { name: r.host, project: r.project ?? undefined })} done="The login is deleted."
-          question={{ title: `Delete the login for ${r.host}?`, text: `Nodes no longer pull private images of ${r.project ?? "any project"} as ${r.username}.`, button: "Delete the login", danger: true }}>Delete</ActionButton>
+        <button type="button" class="small" aria-label={`Replace credentials for ${r.host}`} onClick={() => { setOpen({ registry: r }); }}>Replace</button>
+        <ActionButton role="admin" class="small danger" label={`Delete credentials for ${r.host}`} run={() => send("DELETE", "/registries/{name}", { name: r.host, project: r.project ?? undefined })} done="Credentials deleted."
+          question={{ title: `Delete credentials for ${r.host}?`, text: `Nodes will no longer pull private images for ${r.project ?? "any project"} as ${r.username}.`, button: "Delete credentials", danger: true }}>Delete</ActionButton>
       </>
     ) },
   ];
   return (
     <>
-      <PageHeader title="Registries" description="Logins for private images.">{Boolean(live.data?.registries.length) && add}</PageHeader>
+      <PageHeader title="Registries" description="Credentials for private container registries.">{Boolean(live.data?.registries.length) && add}</PageHeader>
       <Loaded of={live}>{({ registries }) => (
         <Table label="Registries" columns={columns} rows={registries} rowKey={(r) => `${r.host} ${r.project ?? ""}`}
-          empty={<Empty icon="layers" title="No logins" action={add}>Public images, and those that the cluster builds, need none.</Empty>} />
+          empty={<Empty icon="layers" title="No registry credentials" action={add}>Public images and images built by the cluster do not require credentials.</Empty>} />
       )}</Loaded>
       {open && <LoginDialog registry={open.registry} onClose={() => { setOpen(undefined); }} />}
     </>

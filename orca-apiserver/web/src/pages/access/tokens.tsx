@@ -20,27 +20,27 @@ import { Loaded, useLive } from "../../ui/use_live.js";
 type Token = Schema<"Token">;
 
 const ROLES: Readonly<Record<Role, string>> = {
-  viewer: "Reads states, events and logs.",
-  deployer: "Also deploys, restarts and opens shells.",
-  admin: "Also manages secrets, tokens and restores; for all projects, the nodes too.",
+  viewer: "Can view status, events and logs.",
+  deployer: "Can also deploy, restart services and open shells.",
+  admin: "Can also manage secrets, tokens and restores. With access to all projects, can manage nodes.",
 };
 
 function Revoke({ token: { name, yours, role } }: { readonly token: Token }): VNode {
-  const text = yours ? "This is your own token: you are logged out, and need another one to come back."
-    : role === "node" ? "No machine can join with it any more. Those that have joined stay." : "Its logins, logs and shells end at once, and whatever uses it is refused.";
+  const text = yours ? "This is your current token. You will be logged out and will need another token to log in."
+    : role === "node" ? "Servers can no longer join with this token. Existing nodes are not affected." : "The token stops working immediately. Its sessions, log streams and shells are closed.";
   return (
-    <ActionButton role="admin" class="small danger" label={`Revoke ${name}`} run={() => send("DELETE", "/tokens/{name}", { name })} done={`${name} is revoked.`}
-      question={{ title: `Revoke the token ${name}?`, text, button: "Revoke the token", danger: true, typedName: yours ? name : undefined }}>Revoke</ActionButton>
+    <ActionButton role="admin" class="small danger" label={`Revoke ${name}`} run={() => send("DELETE", "/tokens/{name}", { name })} done={`${name} revoked.`}
+      question={{ title: `Revoke token ${name}?`, text, button: "Revoke token", danger: true, typedName: yours ? name : undefined }}>Revoke</ActionButton>
   );
 }
 
 const COLUMNS: readonly Column<Token>[] = [
   { title: "Name", cell: (t) => <div><strong>{t.name}</strong> {t.yours && <span class="tag">yours</span>}</div> },
-  { title: "Role", cell: (t) => (t.role !== "node" ? t.role : t.uses ? "joins a node" : "has joined a node") },
+  { title: "Role", cell: (t) => (t.role !== "node" ? t.role : t.uses ? "join token" : "join token (used)") },
   { title: "Projects", cell: (t) => <span>{t.projects.join(", ") || (t.role === "node" ? "–" : "all")}</span> },
   { title: "Last used", cell: (t) => <Time of={t.last_used} none="never" /> },
   { title: "Expires", cell: (t) => (t.expired ? <Badge state="expired" /> : <Time of={t.expires} none="never" />) },
-  { title: "Made", minor: true, cell: (t) => <span><Time of={t.created} />{t.created_by && ` by ${t.created_by}`}</span> },
+  { title: "Created", minor: true, cell: (t) => <span><Time of={t.created} />{t.created_by && ` by ${t.created_by}`}</span> },
   { title: "", cell: (t) => (t.declared ? <span class="dim">in cluster.toml</span> : <Revoke token={t} />) },
 ];
 
@@ -54,17 +54,17 @@ function NewToken({ onClose }: { readonly onClose: () => void }): VNode {
     setValue((await send("POST", "/tokens", {}, { name: name.trim(), role, projects: projects.split(/[\s,]+/).filter(Boolean), expires: expires || undefined })).value);
   };
   return (
-    <Dialog title={value ? `The token ${name}` : "New token"} onClose={onClose}>
+    <Dialog title={value ? `Token ${name}` : "New token"} onClose={onClose}>
       {value ? (
         <Form key="done" submit="Done" onSubmit={() => { onClose(); return undefined; }}>
-          <Notice tone="warning" title="It is shown only once">It logs in to this page, to <code>orcactl login</code> and to the API.</Notice>
+          <Notice tone="warning" title="This token is shown only once">Copy it now. Use it with the web UI, <code>orcactl login</code> or the API.</Notice>
           <Command text={value} what="the token" />
         </Form>
       ) : (
-        <Form key="new" submit="Make the token" onSubmit={create} onCancel={onClose}>
-          <TextField label="Name" name="name" required placeholder="ci" value={name} onChange={setName} hint="Who or what uses it; the audit log has this name." />
+        <Form key="new" submit="Create token" onSubmit={create} onCancel={onClose}>
+          <TextField label="Name" name="name" required placeholder="ci" value={name} onChange={setName} hint="Identifies the person or system in the audit log." />
           <SelectField label="Role" name="role" value={role} onChange={setRole} options={["viewer", "deployer", "admin"]} hint={ROLES[role]} />
-          <NameField of="projects" label="Projects" name="projects" required={!hasAllProjects()} value={projects} onChange={setProjects} hint={`Separated by commas.${hasAllProjects() ? " Empty: all of them." : ""}`} />
+          <NameField of="projects" label="Projects" name="projects" required={!hasAllProjects()} value={projects} onChange={setProjects} hint={`Separated by commas.${hasAllProjects() ? " Leave empty for all projects." : ""}`} />
           <SelectField label="Expires" name="expires" value={expires} onChange={setExpires} options={[["", "never"], ["24h", "in a day"], ["720h", "in 30 days"], ["2160h", "in 90 days"], ["8760h", "in a year"]]} />
         </Form>
       )}
@@ -77,7 +77,7 @@ export function Tokens(): VNode {
   const [adding, setAdding] = useState(false);
   return (
     <>
-      <PageHeader title="Tokens" description="One for each person and each CI job.">
+      <PageHeader title="Tokens" description="Create a separate API token for each person and CI job.">
         <button type="button" class="primary" onClick={() => { setAdding(true); }}><Icon name="plus" />New token</button>
       </PageHeader>
       <Loaded of={live}>{({ tokens }) => <Table label="Tokens" columns={COLUMNS} rows={tokens} rowKey={(t) => t.name} empty="There are no tokens." />}</Loaded>

@@ -27,13 +27,13 @@ export function Builds(): VNode {
     { title: "Build", cell: (b) => (
       <>
         <a class="name" href={address("project", b.project)}>{b.project}/{b.service}</a> <span class="dim">#{b.number}</span>
-        <div class="second dim">{b.commit ? <><code>{b.commit.slice(0, 7)}</code> {b.subject}</> : b.ended && !b.error && "from files that were sent"}</div>
+        <div class="second dim">{b.commit ? <><code>{b.commit.slice(0, 7)}</code> {b.subject}</> : b.ended && !b.error && "from uploaded files"}</div>
         {b.error && <div class="second bad-text">{b.error}</div>}
       </>
     ) },
     { title: "State", cell: (b) => <Badge state={buildState(b.state)} /> },
     { title: "Started", cell: (b) => <Time of={b.started ?? b.created} /> },
-    { title: "Took", numeric: true, cell: (b) => between(b.started, b.ended) },
+    { title: "Duration", numeric: true, cell: (b) => between(b.started, b.ended) },
     { title: "By", minor: true, cell: (b) => <span class="clipped nodes">{b.by}</span> },
     { title: "", cell: (b) => <button type="button" class="small" aria-label={`Log: ${titleOf(b)}`} onClick={() => { setOpen(b); }}>Log</button> },
   ];
@@ -46,7 +46,7 @@ export function Builds(): VNode {
             <div class="row"><Filter label="Filter builds" value={filter} onChange={setFilter} /></div>
             <Table label="Builds" columns={columns} rows={data.builds.filter((b) => matches(filter, titleOf(b), b.state, b.commit, b.subject))} rowKey={titleOf} empty="No build matches." />
           </>
-        ) : <Empty icon="tool" title="No builds yet" action={<NewApplication />}>orca builds the image of a service from its git repository, with or without a Dockerfile.</Empty>)}
+        ) : <Empty icon="tool" title="No builds yet" action={<NewApplication />}>orca builds a service's image from its git repository, with or without a Dockerfile.</Empty>)}
       </Loaded>
       {open && <Dialog wide title={titleOf(open)} onClose={() => { setOpen(undefined); }}><BuildOutput project={open.project} name={open.service} build={open.number} /></Dialog>}
     </>

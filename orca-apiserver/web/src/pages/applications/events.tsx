@@ -31,7 +31,7 @@ const COLUMNS: readonly Column<Event>[] = [
       {e.message && <div class="second dim"><Words text={e.message} /></div>}
     </>
   ) },
-  { title: "Of", cell: (e) => <span class="clipped"><Subject event={e} /></span> },
+  { title: "Resource", cell: (e) => <span class="clipped"><Subject event={e} /></span> },
   { title: "By", minor: true, cell: (e) => <span class="clipped nodes" title={e.actor}>{e.actor}</span> },
   { title: "Time", numeric: true, cell: (e) => <Time of={e.time} /> },
 ];
@@ -52,18 +52,18 @@ export function Events({ query }: PageProps): VNode {
   const isShown = (e: Event): boolean => (kind === "All" || isProblem(e)) && matches(filter, e.kind, e.message, `${e.project}/${e.service}`, e.instance, e.node, e.actor);
   return (
     <>
-      <PageHeader title={subject ? `Events of ${subject}` : "Events"} crumbs={subject ? [{ title: "Events", href: address("events") }, ...(project ? [{ title: project, href: address("project", project) }] : [])] : undefined} />
+      <PageHeader title={subject ? `Events for ${subject}` : "Events"} crumbs={subject ? [{ title: "Events", href: address("events") }, ...(project ? [{ title: project, href: address("project", project) }] : [])] : undefined} />
       <Loaded of={events}>
         {(data) => (data.events.length ? (
           <>
             <div class="row">
               <Filter label="Filter events" value={filter} onChange={setFilter} />
-              <Choice label="Which events" value={kind} onChange={setKind} options={["All", "Problems"]} />
-              {data.events.length === LIMIT && <span class="dim total">The newest {LIMIT}</span>}
+              <Choice label="Event type" value={kind} onChange={setKind} options={["All", "Problems"]} />
+              {data.events.length === LIMIT && <span class="dim total">Showing the latest {LIMIT}</span>}
             </div>
             <EventTable events={data.events.filter(isShown)} empty="No event matches." />
           </>
-        ) : <Empty icon="pulse" title="Nothing has happened yet">Deploys, restarts and failures are listed here as they happen.</Empty>)}
+        ) : <Empty icon="pulse" title="No events yet">Deploys, restarts and failures are listed here as they happen.</Empty>)}
       </Loaded>
     </>
   );

@@ -19,10 +19,10 @@ const COLUMNS: readonly Column<Schema<"Run">>[] = [
   { title: "Run", cell: (r) => <strong class="nowrap">Run {r.run}</strong> },
   { title: "Result", cell: (r) => <><Badge state={r.state} />{(r.reason || Boolean(r.exit_code)) && <div class="second dim">{r.reason || `exit code ${r.exit_code ?? ""}`}</div>}</> },
   { title: "Started", cell: (r) => <Time of={r.started} /> },
-  { title: "Took", numeric: true, cell: (r) => between(r.started, r.ended) },
+  { title: "Duration", numeric: true, cell: (r) => between(r.started, r.ended) },
   { title: "By", minor: true, cell: (r) => r.by },
   { title: "Node", minor: true, cell: (r) => r.node },
-  { title: "", cell: ({ run, started }) => run !== null && started && <button type="button" class="small" aria-label={`Log of run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Log</button> },
+  { title: "", cell: ({ run, started }) => run !== null && started && <button type="button" class="small" aria-label={`Logs for run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Log</button> },
 ];
 
 function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
@@ -34,11 +34,11 @@ function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
   };
   return (
     <>
-      <ActionButton role="deployer" class="danger" run={remove} done={`${id} is deleted.`}
-        question={{ title: `Delete the job ${id}?`, text: "Its schedule, its runs and their logs are deleted. Its volumes stay.", button: "Delete", danger: true }}>Delete</ActionButton>
-      {job.stopped ? <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/start", at)} done={`The schedule of ${id} continues.`}>Start</ActionButton> : (
-        <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/stop", at)} done={`${id} is stopped.`}
-          question={{ title: `Stop ${id}?`, text: "Its runs end now, and its schedule rests until you start it.", button: "Stop", danger: true }}>Stop</ActionButton>
+      <ActionButton role="deployer" class="danger" run={remove} done={`${id} deleted.`}
+        question={{ title: `Delete job ${id}?`, text: "This deletes the job's schedule, run history and logs. Volumes are kept.", button: "Delete", danger: true }}>Delete</ActionButton>
+      {job.stopped ? <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/start", at)} done={`Resumed the schedule for ${id}.`}>Start</ActionButton> : (
+        <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/stop", at)} done={`${id} stopped.`}
+          question={{ title: `Stop ${id}?`, text: "This stops active runs and suspends the schedule until you start the job again.", button: "Stop", danger: true }}>Stop</ActionButton>
       )}
       {!job.task && <RunNow job={job} class="primary" />}
     </>
@@ -59,10 +59,10 @@ export function Job({ parts: [project = "", name = ""], query }: PageProps): VNo
           <>
             {error && <Notice tone="bad"><Words text={error} /></Notice>}
             <Card>
-              <Facts of={{ Schedule: schedule ? <><code>{schedule}</code> {tz}</> : "by hand", "Next run": <Time of={next} />, "Last success": <Time of={lastSuccess} none="never" />, Image: image }} />
+              <Facts of={{ Schedule: schedule ? <><code>{schedule}</code> {tz}</> : "manual", "Next run": <Time of={next} />, "Last success": <Time of={lastSuccess} none="never" />, Image: image }} />
             </Card>
-            {run && <Card title={`Log of run ${run}`}><Log key={run} label={`Log of run ${run}`} source={{ name, project, run }} short /></Card>}
-            <Card title="Runs" flush><Table label="Runs" columns={COLUMNS} rows={runs} rowKey={(r) => r.run ?? 0} empty="It has not run yet." /></Card>
+            {run && <Card title={`Logs for run ${run}`}><Log key={run} label={`Logs for run ${run}`} source={{ name, project, run }} short /></Card>}
+            <Card title="Runs" flush><Table label="Runs" columns={COLUMNS} rows={runs} rowKey={(r) => r.run ?? 0} empty="No runs yet." /></Card>
           </>
         )}
       </Loaded>

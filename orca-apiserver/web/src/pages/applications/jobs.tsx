@@ -25,13 +25,13 @@ schedule = "0 3 * * *"`;
 
 export function RunNow({ job, class: kind }: { readonly job: Job; readonly class: string }): VNode {
   const { name, project } = job;
-  return <ActionButton role="deployer" class={kind} icon="play" run={() => send("POST", "/jobs/{name}/run", { name, project })} done={`${idOf(job)} runs.`}>Run now</ActionButton>;
+  return <ActionButton role="deployer" class={kind} icon="play" run={() => send("POST", "/jobs/{name}/run", { name, project })} done={`Requested a run of ${idOf(job)}.`}>Run now</ActionButton>;
 }
 
 const COLUMNS: readonly Column<Job>[] = [
   { title: "Job", cell: (j) => <><a class="name" href={address("job", j.project, j.name)}>{idOf(j)}</a>{j.error && <div class="second bad-text">{j.error}</div>}</> },
   { title: "Status", cell: (j) => <Badge state={j.status} /> },
-  { title: "Schedule", minor: true, cell: (j) => (j.schedule ? <code class="nowrap">{j.schedule}</code> : "by hand") },
+  { title: "Schedule", minor: true, cell: (j) => (j.schedule ? <code class="nowrap">{j.schedule}</code> : "manual") },
   { title: "Last run", cell: ({ runs: [run] }) => <Time of={run?.ended ?? run?.started} none="never" /> },
   { title: "Next run", cell: (j) => <Time of={j.next} /> },
   { title: "", cell: (j) => !j.task && <RunNow job={j} class="small" /> },
@@ -55,7 +55,7 @@ export function Jobs(): VNode {
           </>
         ) : (
           <Empty icon="clock" title="No jobs yet" action={may("deployer") && <a class="button primary" href={address("deploy")}>Deploy a file</a>}>
-            <div class="stack">A job runs a container to its end: on a schedule, or when you ask.<CodeBlock title="service.toml" text={EXAMPLE} /></div>
+            <div class="stack">A job runs a container to completion, on a schedule or on demand.<CodeBlock title="service.toml" text={EXAMPLE} /></div>
           </Empty>
         ))}
       </Loaded>

@@ -57,7 +57,7 @@ function Finding({ tone, title, children }: { readonly tone: Tone; readonly titl
 function ClusterBackup({ backup }: { readonly backup: Status["backup"] }): VNode {
   const fault = backup?.error || backup?.proof_error;
   return (
-    <Finding tone={fault ? "bad" : backup?.last ? "good" : "warning"} title="The cluster's settings and secrets">
+    <Finding tone={fault ? "bad" : backup?.last ? "good" : "warning"} title="Cluster settings and secrets">
       {fault ? <Words text={fault} /> : backup?.last ? <>backed up <Time of={backup.last} /></> : "no backup"}
     </Finding>
   );
@@ -81,14 +81,14 @@ function DataSafety({ status }: { readonly status: Status }): VNode {
       </ul>
     );
   };
-  return <Card title="Is the data safe?" flush actions={<a href={address("backups")}>Backups</a>}><Loaded of={volumes}>{(data) => list(data.volumes)}</Loaded></Card>;
+  return <Card title="Data protection" flush actions={<a href={address("backups")}>Backups</a>}><Loaded of={volumes}>{(data) => list(data.volumes)}</Loaded></Card>;
 }
 
 function Health({ status }: { readonly status: Live<Status> }): VNode | null {
   if (!status.data) return null;
   const { well, summary, problems, reasons, services, jobs } = status.data;
   if (!well || problems.length || reasons.length) return <Problems status={status.data} />;
-  return status.stale || !(services.length + jobs.length) ? null : <Notice tone="good" title="Nothing is wrong">{summary}</Notice>;
+  return status.stale || !(services.length + jobs.length) ? null : <Notice tone="good" title="All systems healthy">{summary}</Notice>;
 }
 
 export function Overview(): VNode {
@@ -101,7 +101,7 @@ export function Overview(): VNode {
       <Health status={status} />
       {isEmpty && (
         <Empty icon="box" title={may("deployer") ? "Deploy your first application" : "Nothing is deployed yet"} action={<NewApplication />}>
-          Begin with a git repository, an image, a Compose file, a template or a database. It gets an address, and orca keeps it running.
+          Start from a git repository, an image, a Compose file, a template or a database. orca deploys it and keeps it running.
         </Empty>
       )}
       <Loaded of={status}>

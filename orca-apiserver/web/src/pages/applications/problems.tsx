@@ -25,7 +25,7 @@ export function Problems({ status }: { readonly status: Schema<"Status"> }): VNo
   if (status.well && !all.length) return null;
   const shown = showsAll || all.length <= SHOWN_AT_FIRST + 2 ? all : all.slice(0, SHOWN_AT_FIRST);
   return (
-    <Notice tone={status.well ? "warning" : "bad"} title={all.length ? `${count(all.length, "thing needs", "things need")} attention` : status.summary}>
+    <Notice tone={status.well ? "warning" : "bad"} title={all.length ? `${count(all.length, "problem needs", "problems need")} attention` : status.summary}>
       <ul class="problems">{shown.map((text) => <Problem key={text} text={text} status={status} />)}</ul>
       {shown.length < all.length && <button type="button" class="small" onClick={() => { setShowsAll(true); }}>Show all</button>}
     </Notice>

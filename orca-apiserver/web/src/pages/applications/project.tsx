@@ -20,12 +20,12 @@ function Removal({ name, status }: { readonly name: string; readonly status: Sch
     navigate(address("projects"));
   };
   return (
-    <Card title="Stop or delete" description="Volumes, backups and secrets stay in both cases.">
+    <Card title="Stop or delete" description="Volumes, backups and secrets are kept in both cases.">
       <div class="row">
-        <ActionButton role="deployer" run={() => send("DELETE", "/projects/{name}", { name })} done={`${name} stops.`}
-          question={{ title: `Stop all of ${name}?`, text: `These stop, and their domains answer no more: ${names}.`, button: "Stop all", danger: true }}>Stop all</ActionButton>
-        <ActionButton role="deployer" class="danger" icon="trash" run={remove} done={`${name} is deleted.`}
-          question={{ title: `Delete the project ${name}?`, text: `These are deleted, with their containers and revisions: ${names}.`, button: "Delete", typedName: name }}>Delete the project</ActionButton>
+        <ActionButton role="deployer" run={() => send("DELETE", "/projects/{name}", { name })} done={`Stopping ${name}.`}
+          question={{ title: `Stop everything in ${name}?`, text: `The following will stop, and their domains will be unavailable: ${names}.`, button: "Stop all", danger: true }}>Stop all</ActionButton>
+        <ActionButton role="deployer" class="danger" icon="trash" run={remove} done={`${name} deleted.`}
+          question={{ title: `Delete project ${name}?`, text: `The following will be deleted, including their containers and revisions: ${names}.`, button: "Delete", typedName: name }}>Delete project</ActionButton>
       </div>
     </Card>
   );
@@ -48,7 +48,7 @@ export function Project({ parts: [project = ""] }: PageProps): VNode {
             {data.jobs.length > 0 && <Card title="Jobs" flush><JobTable jobs={data.jobs} empty="" /></Card>}
             <div class="columns"><RecentChanges project={project} />{may("deployer") && <Removal name={project} status={data} />}</div>
           </>
-        ) : <Empty icon="folder" title={`${project} has no services`} action={<NewApplication project={project} />}>A project begins with its first service or job.</Empty>)}
+        ) : <Empty icon="folder" title={`${project} has no services`} action={<NewApplication project={project} />}>Deploy a service or job to create this project.</Empty>)}
       </Loaded>
     </>
   );

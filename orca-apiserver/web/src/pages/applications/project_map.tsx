@@ -2,7 +2,8 @@
 import type { VNode } from "preact";
 import type { Schema } from "../../api/types.js";
 import { address, serviceAddress } from "../../ui/address.js";
-import { toneOf, type Tone } from "../../ui/badge.js";
+import { shownState, toneOf, type Tone } from "../../ui/badge.js";
+import { readyCount } from "../../ui/format.js";
 import { Icon, type IconName } from "../../ui/icon.js";
 import { shortUrl } from "../../ui/links.js";
 import { volumeAddress, volumeId, volumeName } from "../data/volume.js";
@@ -32,21 +33,21 @@ function graphOf({ services, jobs }: Schema<"Status">, volumes: readonly Volume[
   const boxes = new Map<string, Box>();
   const edges: Edge[] = [];
   for (const s of services) {
-    const state = s.status === "running" ? `${s.ready_replicas} of ${s.replicas} ready` : s.status.replaceAll("_", " ");
+    const state = s.status === "running" ? readyCount(s.ready_replicas, s.replicas) : shownState(s.status, s.last_error).replaceAll("_", " ");
     const tone = trouble(s) === 1 ? "warning" : s.replicas || trouble(s) ? toneOf(s.status) : "neutral";
     boxes.set(idOf(s), { kind: "Service", title: s.name, state, tone, href: serviceAddress(idOf(s)), isDown: trouble(s) > 0 && !s.ready_replicas });
   }
   for (const job of jobs) boxes.set(idOf(job), { kind: "Job", title: job.name, state: job.status.replaceAll("_", " "), tone: toneOf(job.status), href: address("job", job.project, job.name) });
   for (const s of services) {
     for (const url of s.urls) {
-      const [state, tone]: readonly [string, Tone] = s.ready_replicas ? [url.startsWith("https") ? "HTTPS" : "HTTP", "good"] : s.status === "asleep" ? ["wakes it", "neutral"] : ["nothing answers", trouble(s) ? "bad" : "neutral"];
+      const [state, tone]: readonly [string, Tone] = s.ready_replicas ? [url.startsWith("https") ? "HTTPS" : "HTTP", "good"] : s.status === "asleep" ? ["wakes on request", "neutral"] : ["unavailable", trouble(s) ? "bad" : "neutral"];
       boxes.set(url, { kind: "Domain", title: shortUrl(url), state, tone, href: serviceAddress(idOf(s), "domains") });
       edges.push([url, idOf(s)]);
     }
     for (const name of s.depends_on) {
       const id = name.includes("/") ? name : `${s.project}/${name}`;
       const isForeign = !id.startsWith(`${s.project}/`);
-      if (!boxes.has(id)) boxes.set(id, { kind: "Service", title: name, state: isForeign ? "of another project" : "does not exist", tone: isForeign ? "neutral" : "bad", href: serviceAddress(isForeign ? id : idOf(s)) });
+      if (!boxes.has(id)) boxes.set(id, { kind: "Service", title: name, state: isForeign ? "in another project" : "does not exist", tone: isForeign ? "neutral" : "bad", href: serviceAddress(isForeign ? id : idOf(s)) });
       edges.push([idOf(s), id]);
     }
   }
@@ -73,7 +74,7 @@ export function ProjectMap({ status, volumes }: { readonly status: Schema<"Statu
   const height = rows * ROW - (ROW - BOX_HEIGHT);
   const percent = (x: number): string => `${(x / width) * 100}%`;
   return (
-    <div class="card map" role="group" aria-label="Map of the project">
+    <div class="card map" role="group" aria-label="Project map">
       <div style={{ height: `${height}px`, minWidth: `${width * COLUMN_MIN}px` }}>
         <svg viewBox={`0 0 ${width} ${height}`} preserveAspectRatio="none" aria-hidden="true">
           {edges.map(([from, to]) => {
@@ -88,7 +89,7 @@ export function ProjectMap({ status, volumes }: { readonly status: Schema<"Statu
             <a key={id} class={`map-box ${box.tone}`} href={box.href} title={`${box.kind} ${box.title}: ${box.state}`} style={{ left: percent(column), top: `${row * ROW}px`, width: percent(BOX_SHARE), height: `${BOX_HEIGHT}px` }}>
               <Icon name={ICONS[box.kind]} /><strong class="clipped"><span class="unseen">{box.kind} </span>{box.title}</strong>
               <span class="dot" /><span class="second dim clipped">{box.state}</span>
-              {next.length > 0 && <span class="unseen">, leads to {next.join(", ")}</span>}
+              {next.length > 0 && <span class="unseen">, connects to {next.join(", ")}</span>}
             </a>
           );
         })}

@@ -77,7 +77,7 @@ export function Projects(): VNode {
             <div class="row"><Filter label="Filter projects" value={filter} onChange={setFilter} /></div>
             {shown.length ? <div class="grid">{shown.map(([name, members]) => <ProjectCard key={name} name={name} members={members} />)}</div> : <p class="table none">No project matches.</p>}
           </>
-        ) : <Empty icon="folder" title="No projects yet" action={<NewApplication />}>A project holds the services of one application, with their network, volumes and secrets.</Empty>)}
+        ) : <Empty icon="folder" title="No projects yet" action={<NewApplication />}>A project groups an application's services, network, volumes and secrets.</Empty>)}
       </Loaded>
     </>
   );

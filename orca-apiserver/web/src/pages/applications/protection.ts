@@ -26,12 +26,12 @@ export function protectionOf(volume: Volume, services: readonly ServiceSummary[]
   const standbyFault = volume.standby?.problem || volume.standby?.error;
   const backupAge = secondsSince(volume.last_backup?.time);
   const standbyAge = secondsSince(volume.standby?.time);
-  if (toneOf(volume.state) === "bad") return { tone: "bad", text: `it is ${volume.state}` };
-  if (failure) return { tone: "bad", text: `its last backup has failed: ${failure}` };
-  if (failedProof) return { tone: "bad", text: `its backup could not be restored in a test: ${failedProof}` };
+  if (toneOf(volume.state) === "bad") return { tone: "bad", text: `volume is ${volume.state}` };
+  if (failure) return { tone: "bad", text: `last backup failed: ${failure}` };
+  if (failedProof) return { tone: "bad", text: `restore test failed: ${failedProof}` };
   if (standbyFault) return { tone: "bad", text: `standby copy: ${standbyFault}` };
   const has = [backupAge < Infinity && `backup ${duration(backupAge)} old`, standbyAge < Infinity && `standby copy ${duration(standbyAge)} old`].filter(Boolean);
   if (volume.last_backup?.only_on_node && backupAge < OLD_SECONDS && standbyAge >= OLD_SECONDS)
-    return { tone: "neutral", text: `${has.join(", ")}; the backup is in a folder of the same node, and lost with it unless that is another machine's disk` };
+    return { tone: "neutral", text: `${has.join(", ")}; the backup directory is on the same node and will be lost with it, unless it is a remote mount` };
   return { tone: Math.min(backupAge, standbyAge) < OLD_SECONDS ? "good" : "warning", text: has.join(", ") || "no backup, no standby copy" };
 }

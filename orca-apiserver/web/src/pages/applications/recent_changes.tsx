@@ -69,7 +69,7 @@ export function RecentChanges({ project }: { readonly project?: string }): VNode
     );
   };
   return (
-    <Card title="What changed" flush actions={<a href={withQuery(address("events"), { project })}>All events</a>}>
+    <Card title="Recent changes" flush actions={<a href={withQuery(address("events"), { project })}>All events</a>}>
       <Loaded of={deploys}>{(one) => <Loaded of={events}>{(other) => list(one.deploys, other.events)}</Loaded>}</Loaded>
     </Card>
   );

@@ -3,10 +3,10 @@ import type { ComponentChildren, VNode } from "preact";
 import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { address, withQuery } from "../../ui/address.js";
-import { Badge, toneOf } from "../../ui/badge.js";
+import { Badge, shownState, toneOf } from "../../ui/badge.js";
 import { byName, cores, size } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
-import { ServiceLink, SiteLink } from "../../ui/links.js";
+import { ServiceLink, SiteLink, Words } from "../../ui/links.js";
 import { Table, type Column } from "../../ui/table.js";
 
 export type ServiceSummary = Schema<"Service">;
@@ -26,8 +26,8 @@ export function NewApplication({ project }: { readonly project?: string }): VNod
 }
 
 const COLUMNS: readonly Column<ServiceSummary>[] = [
-  { title: "Service", cell: (s) => <><ServiceLink id={idOf(s)} />{trouble(s) && s.last_error ? <div class="second bad-text">{s.last_error}</div> : <div class="second dim clipped" title={s.image}>{s.image}</div>}</> },
-  { title: "Status", cell: (s) => <Badge state={s.status} /> },
+  { title: "Service", cell: (s) => <><ServiceLink id={idOf(s)} />{trouble(s) && s.last_error ? <div class="second bad-text"><Words text={s.last_error} /></div> : <div class="second dim clipped" title={s.image}>{s.image}</div>}</> },
+  { title: "Status", cell: (s) => <Badge state={shownState(s.status, s.last_error)} /> },
   { title: "Ready", numeric: true, cell: (s) => `${s.ready_replicas}/${s.replicas}` },
   { title: "Domain", cell: ({ urls }) => urls[0] && <><SiteLink url={urls[0]} />{urls.length > 1 && <div class="second dim">and {urls.length - 1} more</div>}</> },
   { title: "Nodes", minor: true, cell: ({ nodes }) => <span class="clipped nodes" title={nodes.join(", ")}>{nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(", ")}</span> },

@@ -22,7 +22,7 @@ function FilteredServices({ services }: { readonly services: readonly ServiceSum
     <>
       <div class="row">
         <Filter label="Filter services" value={filter} onChange={setFilter} />
-        <Choice label="Which services" value={kind} onChange={setKind} options={["All", "Problems", "Stopped"]} />
+        <Choice label="Service status" value={kind} onChange={setKind} options={["All", "Problems", "Stopped"]} />
         <span class="dim total" role="status">{shown.length < services.length && `${shown.length} of `}{count(services.length, "service")}</span>
       </div>
       <ServiceTable services={shown} empty="No service matches." />
@@ -35,10 +35,10 @@ export function Services({ query }: PageProps): VNode {
   const status = useLive("/status", { project });
   return (
     <>
-      <PageHeader title={project ? `Services of ${project}` : "Services"}>{Boolean(status.data?.services.length) && <NewApplication project={project} />}</PageHeader>
+      <PageHeader title={project ? `Services in ${project}` : "Services"}>{Boolean(status.data?.services.length) && <NewApplication project={project} />}</PageHeader>
       <Loaded of={status}>
         {({ services }) => (services.length ? <FilteredServices services={services} /> : (
-          <Empty icon="box" title="No services yet" action={<NewApplication project={project} />}>A service is a container that orca keeps running: from a git repository, an image, a Compose file or a template.</Empty>
+          <Empty icon="box" title="No services yet" action={<NewApplication project={project} />}>A service is a container that orca keeps running. Create one from a git repository, an image, a Compose file or a template.</Empty>
         ))}
       </Loaded>
     </>

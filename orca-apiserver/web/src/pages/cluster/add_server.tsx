@@ -32,13 +32,13 @@ function OpenApi({ place, onClose }: Props): VNode {
   useEffect(() => { deploy(true, listen).then((plan) => { setDiff(plan.cluster_diff); }, setError); }, [listen]);
   return (
     <>
-      <p>Other machines can't reach the API yet. It has to listen on {hostOf(place)}, with TLS; every request needs a token.</p>
+      <p>Other servers cannot reach the API yet. It must listen on {hostOf(place)} with TLS. Requests still require a token.</p>
       <CodeBlock title="cluster.toml" text={`[api]\nlisten = ${listen}\ntls = true\n`} />
       <ErrorNotice error={error} />
-      <Loaded of={git}>{({ repo }) => (repo ? <Notice tone="busy" title={`Push this section to ${repo}`}>This goes on by itself once it is deployed.</Notice> : diff === undefined ? !error && <Loading /> : (
-        <Form submit="Open the API" onSubmit={() => deploy(false, listen)} onCancel={onClose}>
+      <Loaded of={git}>{({ repo }) => (repo ? <Notice tone="busy" title={`Push this section to ${repo}`}>Setup continues automatically after the commit is deployed.</Notice> : diff === undefined ? !error && <Loading /> : (
+        <Form submit="Enable remote access" onSubmit={() => deploy(false, listen)} onCancel={onClose}>
           <Diff text={diff} />
-          <p class="dim">If your own <code>cluster.toml</code> has a section <code>[api]</code>, change it there too.</p>
+          <p class="dim">If your own <code>cluster.toml</code> has an <code>[api]</code> section, change it there too.</p>
         </Form>
       ))}</Loaded>
     </>
@@ -63,28 +63,28 @@ function Join({ place, nodes, onClose }: Props & { readonly nodes: readonly Sche
   const joined = nodes.filter(({ name }) => !known.includes(name));
   if (!command) {
     return (
-      <Form submit="Make the command" onSubmit={async () => { setCommand(await joinCommand(place, master)); }} onCancel={onClose}>
+      <Form submit="Generate join command" onSubmit={async () => { setCommand(await joinCommand(place, master)); }} onCancel={onClose}>
         {place.local && (
           <Notice tone="warning" title={`The master's address is ${place.address}`}>
-            Only nodes on the same machine can join. To let others reach it, run there:<Command text="sudo orcactl node address IP" />
+            Only nodes on the same machine can join. To allow other servers, run this on the master:<Command text="sudo orcactl node address IP" />
           </Notice>
         )}
-        <p>You get one line to run on the new server. It admits one machine within 24 hours.</p>
+        <p>Generate a command to run on the new server. It works once and expires after 24 hours.</p>
         <p class="dim">Open TCP {place.port} and 6881 to the masters, and UDP 6884 to 6886 between all nodes.</p>
-        <CheckField name="master" label="Make it a master" hint="It then keeps the cluster's state too. Of three masters, one may fail." value={master} onChange={setMaster} />
+        <CheckField name="master" label="Join as a master" hint="Masters store the cluster state. A cluster with three masters tolerates the loss of one." value={master} onChange={setMaster} />
       </Form>
     );
   }
   return (
     <>
-      <p>{command.startsWith("sudo") ? "Run this on the new server, where orca's packages are installed." : "Run this on the new server. It installs orca, and joins."} It is shown only once.</p>
+      <p>{command.startsWith("sudo") ? "Install the orca packages on the new server, then run this command." : "Run this command on the new server to install orca and join the cluster."} It is shown only once.</p>
       <Command text={command} />
       <div class="stack" role="status">
         {joined.length ? joined.map((node) => (
           <Notice key={node.name} tone={node.state === "ready" ? "good" : "busy"} actions={<a class="button small" href={address("node", node.name)}>Open</a>}>
             <strong>{node.name}</strong> has joined from {node.address}. {node.state === "ready" ? <Badge state="ready" /> : `Not ready yet: ${node.reason}`}
           </Notice>
-        )) : <Notice tone="busy">Waiting for the server. It appears here when it has joined.</Notice>}
+        )) : <Notice tone="busy">Waiting for the server to join…</Notice>}
       </div>
     </>
   );

@@ -8,7 +8,7 @@ import { Card, Empty, PageHeader } from "../../ui/layout.js";
 import { Notice } from "../../ui/notice.js";
 import { Loaded, SLOWLY, useLive } from "../../ui/use_live.js";
 
-const EXAMPLES = ["Is all well?", "What changed since yesterday?", "Which services use the most memory?"];
+const EXAMPLES = ["Is the cluster healthy?", "What changed since yesterday?", "Service status use the most memory?"];
 
 interface Exchange {
   readonly question: string;
@@ -47,20 +47,20 @@ function Conversation(): VNode {
     const take = (event: string, data: unknown): void => { setExchanges((all) => all.map((one, i) => (i ? one : after(one, event, data as EventData)))); };
     setExchanges((all) => [{ question: text, lookups: [], answer: "", error: "", ended: false }, ...all]);
     setQuestion("");
-    const error = await follow("POST", urlOf("POST", "/ask", {}), { question: text }, take, client.signal).then(() => "The answer has broken off.", errorText);
+    const error = await follow("POST", urlOf("POST", "/ask", {}), { question: text }, take, client.signal).then(() => "The response was interrupted.", errorText);
     take("error", { error });
   };
   return (
     <>
       <Card>
         <Form submit="Ask" disabled={isBusy || !question.trim()} onSubmit={() => ask(question)}>
-          <TextField label="Your question" name="question" placeholder="Why is shop/api slow?" value={question} onChange={setQuestion} hint="It sees what your token sees, and changes nothing. Each question stands alone." />
+          <TextField label="Your question" name="question" placeholder="Why is shop/api slow?" value={question} onChange={setQuestion} hint="The assistant has read-only access with your permissions. It does not remember earlier questions." />
           {!exchanges.length && <div class="row">{EXAMPLES.map((text) => <button key={text} type="button" class="small" onClick={() => void ask(text)}>{text}</button>)}</div>}
         </Form>
       </Card>
       {exchanges.map(({ question: asked, lookups, answer, error, ended }, i) => (
         <Card key={exchanges.length - i} title={asked}>
-          {lookups.length > 0 && <div class="dim">{lookups.map((text, n) => <div key={n}>Looks at <code>{text}</code></div>)}</div>}
+          {lookups.length > 0 && <div class="dim">{lookups.map((text, n) => <div key={n}>Calling <code>{text}</code></div>)}</div>}
           <div class="answer" aria-live="polite" aria-busy={!ended} hidden={ended && !answer}>{answer || "Thinking…"}</div>
           {error && <Notice tone="bad" alert>{error}</Notice>}
         </Card>
@@ -72,14 +72,14 @@ function Conversation(): VNode {
 function SetUp(): VNode {
   return (
     <>
-      <Empty icon="chat" title="The assistant has no model yet">It answers questions from the cluster's state, events and logs. Name a model in <code>cluster.toml</code>, and deploy that.</Empty>
+      <Empty icon="chat" title="The assistant is not configured">It answers questions from the cluster's state, events and logs. Set a model in <code>cluster.toml</code>, then deploy.</Empty>
       <div class="columns">
-        <Card title="A local model" description="Nothing leaves the machine.">
-          <p>Install Ollama on a master, give it <code>OLLAMA_CONTEXT_LENGTH=32768</code>, and run <code>ollama pull qwen3:8b</code>. It needs about 10 GB of memory.</p>
+        <Card title="Local model" description="No data leaves the server.">
+          <p>Install Ollama on a master, set <code>OLLAMA_CONTEXT_LENGTH=32768</code>, and run <code>ollama pull qwen3:8b</code>. It needs about 10 GB of memory.</p>
           <CodeBlock title="cluster.toml" text={'[ai]\nmodel = "qwen3:8b"\n'} />
         </Card>
-        <Card title="Another model" description="Any server with the API of OpenAI.">
-          <p>It gets your questions and what is looked up, without secrets. Set <code>AI_API_KEY</code> as a secret of the cluster.</p>
+        <Card title="Hosted model" description="Any OpenAI-compatible API.">
+          <p>The provider receives your questions and the data that the assistant reads, excluding secrets. Store <code>AI_API_KEY</code> as a cluster secret.</p>
           <CodeBlock title="cluster.toml" text={'[ai]\nendpoint = "https://llm.example.com/v1"\nmodel = "large"\napi_key = "${secrets.AI_API_KEY}"\n'} />
         </Card>
       </div>
@@ -91,7 +91,7 @@ export function Assistant(): VNode {
   const live = useLive("/cluster/info", {}, SLOWLY);
   return (
     <>
-      <PageHeader title="Assistant" description="A language model looks up services, logs and events. It can be wrong." />
+      <PageHeader title="Assistant" description="Ask a language model about your services, logs and events. Answers may be inaccurate." />
       <Loaded of={live}>{({ assistant }) => (assistant ? <Conversation /> : <SetUp />)}</Loaded>
     </>
   );

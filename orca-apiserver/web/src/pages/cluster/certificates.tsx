@@ -18,7 +18,7 @@ import { NewApplication } from "../applications/service_table.js";
 type Certificate = Schema<"Certificate">;
 
 function Retry({ name, kind }: { readonly name: string; readonly kind?: string }): VNode {
-  return <ActionButton role="deployer" class={kind} label={`Try again for ${name}`} run={() => send("POST", "/certificates/{name}/retry", { name })} done={`A certificate for ${name} is ordered.`}>Try again</ActionButton>;
+  return <ActionButton role="deployer" class={kind} label={`Retry ${name}`} run={() => send("POST", "/certificates/{name}/retry", { name })} done={`Requested a certificate for ${name}.`}>Retry</ActionButton>;
 }
 
 function Owner({ id }: { readonly id: string }): VNode {
@@ -26,7 +26,7 @@ function Owner({ id }: { readonly id: string }): VNode {
 }
 
 const COLUMNS: readonly Column<Certificate>[] = [
-  { title: "Domain", cell: (c) => <div><a class="name" href={address("certificate", c.name)}>{c.name}</a> {c.own && <span class="tag">your own</span>}</div> },
+  { title: "Domain", cell: (c) => <div><a class="name" href={address("certificate", c.name)}>{c.name}</a> {c.own && <span class="tag">custom</span>}</div> },
   { title: "State", cell: (c) => <div><Badge state={c.state} />{c.error && <div class={c.state === "none" ? "remark dim" : "remark bad-text"}><Words text={c.error} /></div>}</div> },
   { title: "Expires", cell: (c) => <Time of={c.expires} /> },
   { title: "Service", minor: true, cell: (c) => <Owner id={c.service} /> },
@@ -39,7 +39,7 @@ export function Certificates(): VNode {
   const rank = ({ state }: Certificate): number => (state === "failed" || state === "expired" ? 0 : 1);
   return (
     <>
-      <PageHeader title="Certificates" description="Each domain of a service gets one, and it is renewed in time." />
+      <PageHeader title="Certificates" description="TLS certificates for your domains are issued and renewed automatically." />
       <Loaded of={live}>{({ certificates }) => (certificates.length ? (
         <>
           <div class="row"><Filter label="Filter domains" value={filter} onChange={setFilter} /></div>
@@ -48,7 +48,7 @@ export function Certificates(): VNode {
         </>
       ) : (
         <Empty icon="shield" title="No service has a domain yet" action={<NewApplication />}>
-          A service gets one by naming it: <code>domain = "app.example.com"</code>
+          Add one to a service's configuration: <code>domain = "app.example.com"</code>
         </Empty>
       ))}</Loaded>
     </>
@@ -63,8 +63,8 @@ export function CertificatePage({ parts: [name = ""] }: PageProps): VNode {
       <PageHeader title={name} crumbs={[{ title: "Certificates", href: address("certificates") }]} badge={state && <Badge state={state} />}>
         {state === "failed" && <Retry name={name} />}
         {state === "valid" && !own && challenge && (
-          <ActionButton role="deployer" run={() => send("POST", "/certificates/{name}/renew", { name })} done={`A new certificate for ${name} is ordered.`}
-            question={{ title: `Renew the certificate of ${name} now?`, text: "Authorities limit how often they issue one for a name.", button: "Renew" }}>Renew now</ActionButton>
+          <ActionButton role="deployer" run={() => send("POST", "/certificates/{name}/renew", { name })} done={`Requested a new certificate for ${name}.`}
+            question={{ title: `Renew the certificate for ${name} now?`, text: "Renewals count toward the certificate authority's rate limits.", button: "Renew" }}>Renew now</ActionButton>
         )}
       </PageHeader>
       <Loaded of={live}>{(c) => (
@@ -73,7 +73,7 @@ export function CertificatePage({ parts: [name = ""] }: PageProps): VNode {
           <Card>
             <Facts of={{
               Services: c.services.length > 0 && <span class="row names">{c.services.map((id) => <Owner key={id} id={id} />)}</span>, Issuer: c.issuer, "Served by": c.served_by !== name && c.served_by,
-              Challenge: c.challenge, Issued: c.issued && <Time of={c.issued} />, Expires: <Time of={c.expires} />, Renewal: c.renews && <Time of={c.renews} />, "Next try": c.next_try && <Time of={c.next_try} />,
+              Challenge: c.challenge, Issued: c.issued && <Time of={c.issued} />, Expires: <Time of={c.expires} />, Renewal: c.renews && <Time of={c.renews} />, "Next attempt": c.next_try && <Time of={c.next_try} />,
             }} />
           </Card>
           {c.checks.length > 0 && (

@@ -50,11 +50,11 @@ function Report({ report, time }: { readonly report: Schema<"Doctor">; readonly 
   const summary = [report.wrong > 0 && count(report.wrong, "problem"), report.warnings > 0 && count(report.warnings, "warning")].filter(Boolean).join(" and ");
   return (
     <>
-      <Notice tone={report.wrong ? "bad" : report.warnings ? "warning" : "good"} title={summary || "All checks have passed"}>
-        {count(report.well + report.warnings + report.wrong, "check")} of {count(report.nodes.length, "node")} and of the master {report.master}, at {time.toLocaleTimeString()}.
+      <Notice tone={report.wrong ? "bad" : report.warnings ? "warning" : "good"} title={summary || "All checks passed"}>
+        {count(report.well + report.warnings + report.wrong, "check")} ran on {count(report.nodes.length, "node")} and master {report.master} at {time.toLocaleTimeString()}.
       </Notice>
-      {summary && <Card title="To look at" flush><Findings findings={[...wrong, ...warnings]} /></Card>}
-      {well.length > 0 && <details open={!summary}><summary>{count(report.well, "check has", "checks have")} passed</summary><Card flush><Findings findings={well} /></Card></details>}
+      {summary && <Card title="Needs attention" flush><Findings findings={[...wrong, ...warnings]} /></Card>}
+      {well.length > 0 && <details open={!summary}><summary>{count(report.well, "check")} passed</summary><Card flush><Findings findings={well} /></Card></details>}
     </>
   );
 }
@@ -72,7 +72,7 @@ export function Doctor(): VNode {
   const { report, time, error } = result;
   return (
     <>
-      <PageHeader title="Doctor" description="Checks the machines, the network between them, and the cluster's settings.">
+      <PageHeader title="Doctor" description="Checks the servers, the network between them, and the cluster's settings.">
         <button type="button" disabled={!report && !error} onClick={() => { setRound(round + 1); }}>Check again</button>
       </PageHeader>
       {report && time ? <Report report={report} time={time} /> : error ? <ErrorNotice error={error} /> : <Loading />}

@@ -40,32 +40,32 @@ function RemoveDialog({ node: { name }, volumes, onClose }: { readonly node: Nod
       throw error;
     });
     navigate(address("nodes"));
-    notify(`${name} is removed.`);
+    notify(`${name} removed.`);
   };
   return (
-    <Dialog title={`Remove the node ${name}?`} onClose={onClose}>
-      <Form submit="Remove the node" danger disabled={typed.trim() !== name} onSubmit={remove} onCancel={onClose}>
-        <p>Its keys are revoked at once. To come back, it has to join again.</p>
+    <Dialog title={`Remove node ${name}?`} onClose={onClose}>
+      <Form submit="Remove node" danger disabled={typed.trim() !== name} onSubmit={remove} onCancel={onClose}>
+        <p>The node's keys are revoked immediately. To use the server again, you must rejoin it.</p>
         {volumes.length > 0 && (
-          <Notice tone="bad" title="These volumes are lost with it"><ul>{volumes.map((v) => <li key={volumeId(v)}>{volumeId(v)}, last backup: <LastBackup volume={v} /></li>)}</ul></Notice>
+          <Notice tone="bad" title="These volumes will be lost"><ul>{volumes.map((v) => <li key={volumeId(v)}>{volumeId(v)}, last backup: <LastBackup volume={v} /></li>)}</ul></Notice>
         )}
         <TextField id="typed-name" label={<>Type <code>{name}</code> to confirm</>} value={typed} onChange={setTyped} />
-        {refused && <CheckField name="force" label="Give up its instances and volumes" value={force} onChange={setForce} />}
+        {refused && <CheckField name="force" label="Force removal and abandon the node's instances and volumes" value={force} onChange={setForce} />}
       </Form>
     </Dialog>
   );
 }
 
 function Actions({ node: { name, state, role, instances }, hasVolumes, onRemove }: { readonly node: Node; readonly hasVolumes: boolean; readonly onRemove: () => void }): VNode {
-  const moves = `It has ${count(instances, "instance")}. They move to other nodes where there is room${hasVolumes ? "; those with a volume stay until you move that" : ""}.`;
+  const moves = `This node has ${count(instances, "instance")}. Instances move to other nodes that have capacity${hasVolumes ? ". Instances with volumes stay until you move their volumes" : ""}.`;
   return (
     <>
       {state === "draining"
-        ? <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/undrain", { name })} done={`${name} gets instances again.`}>Undrain</ActionButton>
+        ? <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/undrain", { name })} done={`${name} accepts instances again.`}>Undrain</ActionButton>
         : <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/drain", { name })} done={`${name} is being drained.`} question={{ title: `Drain ${name}?`, text: moves, button: "Drain" }}>Drain</ActionButton>}
       {state !== "unreachable" && (
-        <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/reboot", { name })} done={`${name} is drained, and then reboots.`}
-          question={{ title: `Reboot ${name}?`, text: `It is drained first. What can't move is away until it is back${role === "master" ? ", and so may this page be" : ""}.`, button: "Reboot", danger: true }}>Reboot</ActionButton>
+        <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/reboot", { name })} done={`${name} will be drained and rebooted.`}
+          question={{ title: `Reboot ${name}?`, text: `The node is drained first. Services that cannot move are down during the reboot${role === "master" ? ". The web UI may also be unavailable" : ""}.`, button: "Reboot", danger: true }}>Reboot</ActionButton>
       )}
       {role !== "master" && <button type="button" class="danger" onClick={onRemove}>Remove</button>}
     </>
@@ -94,13 +94,13 @@ function Details({ node, volumes }: { readonly node: Node; readonly volumes: rea
       <Troubles node={node} />
       <Card>
         <div class="columns meters"><Usage node={node} of="cpu" label="CPU" /><Usage node={node} of="memory" label="Memory" /></div>
-        <Facts of={{ Address: node.address, [isAway ? "Away since" : "Answers since"]: <Time of={node.since} />, orca: node.version, Docker: node.docker_version, Kernel: `${node.kernel} ${node.arch}`.trim() }} />
+        <Facts of={{ Address: node.address, [isAway ? "Unreachable since" : "Connected since"]: <Time of={node.since} />, orca: node.version, Docker: node.docker_version, Kernel: `${node.kernel} ${node.arch}`.trim() }} />
         {labels.length > 0 && <div class="row">{labels.map(([key, value]) => <span key={key} class="tag clipped">{key}={value}</span>)}</div>}
       </Card>
       <NodeLoss name={node.name} />
       <Card title="Instances" flush>
         <Loaded of={top}>{({ services }) => (
-          <Table label="Instances" columns={COLUMNS} rowKey={(i) => i.id} empty="Nothing runs here."
+          <Table label="Instances" columns={COLUMNS} rowKey={(i) => i.id} empty="No instances on this node."
             rows={services.flatMap(({ service, instances }) => instances.filter((i) => i.node === node.name).map((i) => ({ ...i, service, state: isAway ? "unreachable" : i.state })))} />
         )}</Loaded>
       </Card>
@@ -119,7 +119,7 @@ export function NodePage({ parts: [name = ""] }: PageProps): VNode {
       <PageHeader title={name} crumbs={[{ title: "Nodes", href: address("nodes") }]} badge={node && <><NodeState node={node} />{node.role === "master" && <span class="tag">master</span>}</>}>
         {node && isClusterAdmin() && <Actions node={node} hasVolumes={volumes.length > 0} onRemove={() => { setRemoving(true); }} />}
       </PageHeader>
-      <Loaded of={live}>{() => (node ? <Details node={node} volumes={volumes} /> : <Empty icon="server" title="There is no node of this name" action={<a class="button" href={address("nodes")}>All nodes</a>} />)}</Loaded>
+      <Loaded of={live}>{() => (node ? <Details node={node} volumes={volumes} /> : <Empty icon="server" title="Node not found" action={<a class="button" href={address("nodes")}>All nodes</a>} />)}</Loaded>
       {node && removing && <RemoveDialog node={node} volumes={volumes} onClose={() => { setRemoving(false); }} />}
     </>
   );

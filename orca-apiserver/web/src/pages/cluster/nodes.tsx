@@ -18,7 +18,7 @@ type Node = Schema<"Node">;
 
 /** What is being done to it, as "reboot: draining"; "" when nothing is. */
 export function maintenanceOf({ reboot }: Sparse<Node>): string {
-  const work = reboot?.work === "orca" ? `update to ${reboot.version ?? ""}` : reboot?.work === "packages" ? "update of packages" : "reboot";
+  const work = reboot?.work === "orca" ? `update to ${reboot.version ?? ""}` : reboot?.work === "packages" ? "package update" : "reboot";
   return reboot?.state && reboot.state !== "done" ? `${work}: ${reboot.state}` : "";
 }
 
@@ -53,13 +53,13 @@ export function Nodes(): VNode {
   const rank = ({ state }: Node): number => (state === "ready" ? 1 : 0);
   return (
     <>
-      <PageHeader title="Nodes" description="The servers of the cluster.">
+      <PageHeader title="Nodes" description="The servers in this cluster.">
         {isClusterAdmin() && <button type="button" class="primary" onClick={() => { setAdding(true); }}><Icon name="plus" />Add a server</button>}
       </PageHeader>
       <Loaded of={live}>{({ nodes }) => (
         <>
           <Table label="Nodes" columns={COLUMNS} rows={nodes.toSorted((a, b) => rank(a) - rank(b) || byName(a.name, b.name))} rowKey={(n) => n.name} empty="No node has joined yet." />
-          {nodes.length === 1 && <Notice>With one server, everything is away while it is down. Its page shows what its loss would cost.</Notice>}
+          {nodes.length === 1 && <Notice>With a single server, all services are down whenever it is down. Open the node to see the impact of a failure.</Notice>}
           {adding && <AddServerDialog nodes={nodes} onClose={() => { setAdding(false); }} />}
         </>
       )}</Loaded>

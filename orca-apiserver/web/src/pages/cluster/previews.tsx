@@ -20,14 +20,14 @@ import { Loaded, useLive } from "../../ui/use_live.js";
 type Preview = Schema<"Environment">;
 
 const COLUMNS: readonly Column<Preview>[] = [
-  { title: "Preview", cell: (p) => <div><strong>{p.name}</strong> {p.fork && <span class="tag">fork</span>}<div class="remark dim">{[`of ${p.from}`, p.pull_request > 0 && `pull request ${p.pull_request}`, p.branch, p.commit.slice(0, 7)].filter(Boolean).join(" · ")}</div></div> },
+  { title: "Preview", cell: (p) => <div><strong>{p.name}</strong> {p.fork && <span class="tag">fork</span>}<div class="remark dim">{[`from ${p.from}`, p.pull_request > 0 && `pull request ${p.pull_request}`, p.branch, p.commit.slice(0, 7)].filter(Boolean).join(" · ")}</div></div> },
   { title: "State", cell: (p) => <div><Badge state={p.state} />{p.state !== "running" && <div class={p.state === "failed" ? "remark bad-text" : "remark dim"}>{p.message}</div>}</div> },
-  { title: "Address", cell: (p) => (p.address ? <SiteLink url={p.address} /> : "–") },
-  { title: "Made", minor: true, cell: (p) => <span><Time of={p.created} /> by {p.created_by}</span> },
-  { title: "Ends", cell: (p) => <Time of={p.expires} /> },
+  { title: "URL", cell: (p) => (p.address ? <SiteLink url={p.address} /> : "–") },
+  { title: "Created", minor: true, cell: (p) => <span><Time of={p.created} /> by {p.created_by}</span> },
+  { title: "Expires", cell: (p) => <Time of={p.expires} /> },
   { title: "", cell: ({ name, from }) => (
     <ActionButton role="deployer" class="small danger" label={`Remove ${name}`} run={() => send("DELETE", "/environments/{name}", { name })} done={`${name} is being removed.`}
-      question={{ title: `Remove the preview ${name}?`, text: `Its services, secrets and volumes are deleted. The project ${from} stays as it is.`, button: "Remove the preview", typedName: name }}>Remove</ActionButton>
+      question={{ title: `Remove preview ${name}?`, text: `This deletes the preview's services, secrets and volumes. Project ${from} is not affected.`, button: "Remove preview", typedName: name }}>Remove</ActionButton>
   ) },
 ];
 
@@ -38,16 +38,16 @@ function NewPreview({ onClose }: { readonly onClose: () => void }): VNode {
   const [ttl, setTtl] = useState("72h");
   const create = async (): Promise<void> => {
     await send("POST", "/environments", {}, { name, from, branch: branch || undefined, ttl: ttl || undefined });
-    notify(`${name} is being made.`);
+    notify(`Creating ${name}.`);
     onClose();
   };
   return (
     <Dialog title="New preview" onClose={onClose}>
-      <Form submit="Make the preview" onSubmit={create} onCancel={onClose}>
-        <NameField of="projects" label="Copy of the project" name="from" required value={from} onChange={setFrom} />
-        <TextField label="Name" name="name" required placeholder="new-checkout" value={name} onChange={setName} hint="It comes in front of the project's domains." />
-        <TextField label="Branch" name="branch" value={branch} onChange={setBranch} hint="Without one, it has the images that the project runs now." />
-        <SelectField label="Remove it" value={ttl} onChange={setTtl} options={[["24h", "after a day"], ["72h", "after 3 days"], ["168h", "after a week"], ["", "by hand"]]} />
+      <Form submit="Create preview" onSubmit={create} onCancel={onClose}>
+        <NameField of="projects" label="Source project" name="from" required value={from} onChange={setFrom} />
+        <TextField label="Name" name="name" required placeholder="new-checkout" value={name} onChange={setName} hint="Used as a prefix for the project's domains." />
+        <TextField label="Branch" name="branch" value={branch} onChange={setBranch} hint="Leave empty to use the project's current images." />
+        <SelectField label="Expires" value={ttl} onChange={setTtl} options={[["24h", "after a day"], ["72h", "after 3 days"], ["168h", "after a week"], ["", "never"]]} />
       </Form>
     </Dialog>
   );
@@ -58,7 +58,7 @@ export function Previews(): VNode {
   const [adding, setAdding] = useState(false);
   const actions = may("deployer") && (
     <>
-      {may("admin") && <a class="button" href={withQuery(address("webhooks"), { add: "previews" })}>For each pull request</a>}
+      {may("admin") && <a class="button" href={withQuery(address("webhooks"), { add: "previews" })}>Set up pull request previews</a>}
       <button type="button" class="primary" onClick={() => { setAdding(true); }}><Icon name="plus" />New preview</button>
     </>
   );
@@ -67,7 +67,7 @@ export function Previews(): VNode {
       <PageHeader title="Previews" description="Copies of a project for a branch or a pull request.">{Boolean(live.data?.environments.length) && actions}</PageHeader>
       <Loaded of={live}>{({ environments }) => (
         <Table label="Previews" columns={COLUMNS} rows={environments} rowKey={(p) => p.name}
-          empty={<Empty icon="branch" title="No previews" action={actions}>A preview has domains, secrets and data of its own.</Empty>} />
+          empty={<Empty icon="branch" title="No previews" action={actions}>Each preview has its own domains, secrets and data.</Empty>} />
       )}</Loaded>
       {adding && <NewPreview onClose={() => { setAdding(false); }} />}
     </>

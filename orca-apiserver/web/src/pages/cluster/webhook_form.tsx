@@ -24,9 +24,9 @@ export function HostSettings({ hook, url }: { readonly hook: Webhook; readonly u
     <>
       <div><Choice label="Git host" value={host} onChange={setHost} options={HOSTS} /></div>
       <div class="stack tight">
-        <span>The URL, with the content type <code>application/json</code> and only {hook.previews ? "pull request" : "push"} events:</span>
+        <span>Use this URL with content type <code>application/json</code> and only {hook.previews ? "pull request" : "push"} events:</span>
         <Command text={`${url.startsWith("/") ? location.origin : ""}${url}${host}`} what="the URL" />
-        {url.startsWith("/") && <span class="dim">The git host has to reach this address. <code>[cluster] domain</code> in cluster.toml gives the cluster a public one.</span>}
+        {url.startsWith("/") && <span class="dim">Your git host must be able to reach this URL. For a public URL, set <code>[cluster] domain</code> in cluster.toml.</span>}
       </div>
     </>
   );
@@ -48,8 +48,8 @@ function Fields({ hook, action: first = "service", onClose, onSaved }: Props & {
   const [branch, setBranch] = useState(hook?.branch ?? "");
   const [source, setSource] = useState<Source>(hook ? "kept" : "made");
   const [secret, setSecret] = useState("");
-  const actions: Option<Action>[] = [["service", "Deploy a service on each push"], ["previews", "Make a preview of each pull request"], ...hasAllProjects() ? [["infra", "Deploy the infra repository"] as const] : []];
-  const sources: Option<Source>[] = [...hook ? [["kept", "Keep it"] as const] : [], ["made", "Make a new one"], ["typed", "Enter my own"]];
+  const actions: Option<Action>[] = [["service", "Deploy a service on each push"], ["previews", "Create a preview for each pull request"], ...hasAllProjects() ? [["infra", "Deploy the infra repository"] as const] : []];
+  const sources: Option<Source>[] = [...hook ? [["kept", "Keep current secret"] as const] : [], ["made", "Generate a new secret"], ["typed", "Enter my own"]];
   const save = async (): Promise<void> => {
     const body: Sparse<Schema<"WebhookChange">> = {
       repo: repo.trim() || undefined, branch: branch.trim(), secret: source === "typed" ? secret : undefined, new_secret: source === "made",
@@ -58,13 +58,13 @@ function Fields({ hook, action: first = "service", onClose, onSaved }: Props & {
     onSaved(await (hook ? send("PUT", "/webhooks/{name}", { name: hook.id }, body) : send("POST", "/webhooks", {}, body)));
   };
   return (
-    <Form submit={hook ? "Save" : "Add the webhook"} onSubmit={save} onCancel={onClose}>
-      <SelectField label="What it does" name="action" value={action} onChange={setAction} options={actions} />
+    <Form submit={hook ? "Save" : "Create webhook"} onSubmit={save} onCancel={onClose}>
+      <SelectField label="Action" name="action" value={action} onChange={setAction} options={actions} />
       {action === "service" && <NameField of="services" label="Service" name="service" required placeholder="shop/api" value={service} onChange={setService} />}
       {action === "previews" && <NameField of="projects" label="Project" name="project" required value={project} onChange={setProject} />}
-      <TextField label="Repository" name="repo" required={action !== "infra"} placeholder="acme/shop" value={repo} onChange={setRepo} hint={action === "infra" ? "Empty: that of cluster.toml." : "Its name or its URL."} />
-      <TextField label="Branch" name="branch" value={branch} onChange={setBranch} hint="Empty: each branch." />
-      <SelectField label="Secret" name="source" value={source} onChange={setSource} options={sources} hint={hook && source !== "kept" && "Deliveries with the present secret are refused from then on."} />
+      <TextField label="Repository" name="repo" required={action !== "infra"} placeholder="acme/shop" value={repo} onChange={setRepo} hint={action === "infra" ? "Defaults to the repository in cluster.toml." : "Repository name or URL."} />
+      <TextField label="Branch" name="branch" value={branch} onChange={setBranch} hint="Leave empty for all branches." />
+      <SelectField label="Secret" name="source" value={source} onChange={setSource} options={sources} hint={hook && source !== "kept" && "Deliveries that use the current secret will be rejected."} />
       {source === "typed" && <TextField label="Your secret" name="secret" type="password" required minLength={16} value={secret} onChange={setSecret} hint="16 to 256 characters." />}
     </Form>
   );
@@ -75,14 +75,14 @@ export function WebhookDialog(props: Props): VNode {
   const { hook, onClose } = props;
   const onSaved = (answer: Schema<"OneWebhook">): void => {
     if (hook && !answer.secret) {
-      notify(`The webhook of ${answer.webhook.repo} is saved.`);
+      notify(`Webhook for ${answer.webhook.repo} saved.`);
       onClose();
     } else {
       setSaved(answer);
     }
   };
   return (
-    <Dialog title={saved ? "Enter this at the git host" : hook ? `Edit the webhook of ${hook.repo}` : "Add a webhook"} onClose={onClose}>
+    <Dialog title={saved ? "Add the webhook to your git host" : hook ? `Edit webhook for ${hook.repo}` : "Add a webhook"} onClose={onClose}>
       {saved ? (
         <Form submit="Done" onSubmit={() => { onClose(); return undefined; }}>
           <HostSettings hook={saved.webhook} url={saved.url} />

@@ -38,12 +38,12 @@ function Actions({ hook, kind = "", onEdit }: { readonly hook: Webhook; readonly
   return (
     <>
       {!hook.previews && (
-        <ActionButton role="admin" class={kind} run={() => test(hook)} done="It was delivered, as by a push."
-          question={{ title: `Do what a push to ${hook.repo} would do?`, text: `This deploys ${targetOf(hook)}.`, button: "Deploy" }}>Test</ActionButton>
+        <ActionButton role="admin" class={kind} run={() => test(hook)} done="Test delivery sent."
+          question={{ title: `Trigger the webhook for ${hook.repo}?`, text: `This deploys ${targetOf(hook)}.`, button: "Deploy" }}>Test</ActionButton>
       )}
       <button type="button" class={kind} onClick={onEdit}>Edit</button>
-      <ActionButton role="admin" class={`${kind} danger`} run={remove} done="The webhook is deleted."
-        question={{ title: `Delete the webhook of ${hook.repo}?`, text: `Its secret and deliveries are deleted, and it no longer deploys ${targetOf(hook)}.`, button: "Delete the webhook", danger: true }}>Delete</ActionButton>
+      <ActionButton role="admin" class={`${kind} danger`} run={remove} done="Webhook deleted."
+        question={{ title: `Delete webhook for ${hook.repo}?`, text: `This deletes the webhook's secret and delivery history. It will no longer deploy ${targetOf(hook)}.`, button: "Delete webhook", danger: true }}>Delete</ActionButton>
     </>
   );
 }
@@ -64,13 +64,13 @@ function OneWebhook({ id }: { readonly id: string }): VNode {
       <PageHeader title={hook?.repo ?? id} crumbs={[{ title: "Webhooks", href: address("webhooks") }]}>{hook && <Actions hook={hook} onEdit={() => { setEditing(true); }} />}</PageHeader>
       <Loaded of={live}>{({ url }) => (hook ? (
         <>
-          <Card><Facts of={{ Deploys: <Target hook={hook} />, Branch: hook.branch ?? "each", Added: <><Time of={hook.created} /> by {hook.created_by}</>, ID: <code>{hook.id}</code> }} /></Card>
-          <Card title="Deliveries" description="The last 20. One with a wrong secret is in the events, since nothing tells which webhook it was for." flush>
-            <Table label="Deliveries" columns={DELIVERIES} rows={hook.deliveries} rowKey={(d) => `${d.time ?? ""} ${d.sha} ${d.message}`} empty="Nothing was delivered yet." />
+          <Card><Facts of={{ Deploys: <Target hook={hook} />, Branch: hook.branch ?? "all", Added: <><Time of={hook.created} /> by {hook.created_by}</>, ID: <code>{hook.id}</code> }} /></Card>
+          <Card title="Deliveries" description="The last 20 deliveries. Deliveries with an invalid secret are listed under Events." flush>
+            <Table label="Deliveries" columns={DELIVERIES} rows={hook.deliveries} rowKey={(d) => `${d.time ?? ""} ${d.sha} ${d.message}`} empty="No deliveries yet." />
           </Card>
-          <Card title="At the git host"><HostSettings hook={hook} url={url} /></Card>
+          <Card title="Git host settings"><HostSettings hook={hook} url={url} /></Card>
         </>
-      ) : <Empty icon="hook" title="There is no such webhook" action={<a class="button" href={address("webhooks")}>All webhooks</a>} />)}</Loaded>
+      ) : <Empty icon="hook" title="Webhook not found" action={<a class="button" href={address("webhooks")}>All webhooks</a>} />)}</Loaded>
       {hook && editing && <WebhookDialog hook={hook} onClose={() => { setEditing(false); }} />}
     </>
   );
@@ -83,17 +83,17 @@ function AllWebhooks({ adding }: { readonly adding: string | null }): VNode {
   const add = <button type="button" class="primary" onClick={() => { setQuery("add", "service"); }}><Icon name="plus" />Add a webhook</button>;
   const columns: Column<Webhook>[] = [
     { title: "Repository", cell: (w) => <a class="name" href={address("webhooks", w.id)}>{w.repo}</a> },
-    { title: "Branch", cell: (w) => <span>{w.branch ?? "each"}</span> },
+    { title: "Branch", cell: (w) => <span>{w.branch ?? "all"}</span> },
     { title: "Deploys", cell: (w) => <Target hook={w} /> },
     { title: "Last delivery", cell: ({ deliveries: [last] }) => (last ? <span class="row"><Badge state={last.result} /><Time of={last.time} /></span> : <span class="dim">none yet</span>) },
     { title: "", cell: (w) => <Actions hook={w} kind="small" onEdit={() => { edit(w); }} /> },
   ];
   return (
     <>
-      <PageHeader title="Webhooks" description="How git hosts and CI jobs announce pushes.">{Boolean(live.data?.webhooks.length) && add}</PageHeader>
+      <PageHeader title="Webhooks" description="Trigger deploys from your git host or CI.">{Boolean(live.data?.webhooks.length) && add}</PageHeader>
       <Loaded of={live}>{({ webhooks }) => (
         <Table label="Webhooks" columns={columns} rows={webhooks} rowKey={(w) => w.id}
-          empty={<Empty icon="hook" title="No webhooks" action={add}>With one, each push deploys a service, or each pull request gets a preview.</Empty>} />
+          empty={<Empty icon="hook" title="No webhooks" action={add}>Add a webhook to deploy on every push or to create a preview for every pull request.</Empty>} />
       )}</Loaded>
       {adding && <WebhookDialog action={adding === "previews" ? adding : "service"} onClose={() => { setQuery("add", ""); }} />}
       {editing && <WebhookDialog hook={editing} onClose={() => { edit(undefined); }} />}

@@ -34,7 +34,7 @@ export function newAddress(...parts: readonly string[]): string {
 
 function Passwords({ values }: { readonly values: Texts }): VNode {
   return (
-    <Card title="Generated passwords" description="They are stored as secrets, which nobody can read again. Copy those that you need to log in.">
+    <Card title="Generated passwords" description="These are stored as secrets and will not be shown again. Copy any that you need to log in.">
       <details>
         <summary>Show {Object.keys(values).join(", ")}</summary>
         <div class="stack tight">{Object.entries(values).map(([name, value]) => <div key={name}><div class="mono">{name}</div><Command text={value} what={name} /></div>)}</div>
@@ -83,11 +83,11 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
           <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={begin} onEnd={setOutcome} />
           {outcome && (
             <div class="row">
-              {!outcome.ok && !outcome.isCommitted && <button type="button" class="primary" onClick={back}>Change the settings</button>}
+              {!outcome.ok && !outcome.isCommitted && <button type="button" class="primary" onClick={back}>Edit settings</button>}
               {!outcome.ok && outcome.isCommitted && proposal.draft.format === "toml" && <a class="button primary" href={address("deploy", ...first.split("/"))}>Edit {first}</a>}
               {outcome.isStored && (outcome.services.length > 1
-                ? <a class="button" href={withQuery(address("services"), { project: proposal.draft.project })}>Open its services</a>
-                : <a class="button" href={serviceAddress(first)}>Open the service</a>)}
+                ? <a class="button" href={withQuery(address("services"), { project: proposal.draft.project })}>View services</a>
+                : <a class="button" href={serviceAddress(first)}>View service</a>)}
             </div>
           )}
         </Card>

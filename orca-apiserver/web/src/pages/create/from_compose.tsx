@@ -40,7 +40,7 @@ function withAsked(rows: readonly Variable[], { unset, secrets }: Outline): read
 
 function cannotBuild({ services }: Outline): string {
   const built = services.filter((service) => service.builds_folder).map(({ key }) => key);
-  return built.length ? `${built.join(", ")}: the folder that \`build\` names is not here. Name an image instead, or deploy from that folder with \`orcactl deploy -f compose.yaml\`.` : "";
+  return built.length ? `${built.join(", ")}: the web UI cannot access a local build context. Specify an image instead, or deploy from the project directory with \`orcactl deploy -f compose.yaml\`.` : "";
 }
 
 export function FromCompose(): VNode {
@@ -87,7 +87,7 @@ export function FromCompose(): VNode {
   };
 
   return (
-    <Flow title="From a Compose file" description="The file runs as it is. The review says what differs from Docker Compose." names={names} propose={propose}>
+    <Flow title="From a Compose file" description="Deploy an existing Compose file. The review step lists any differences from Docker Compose." names={names} propose={propose}>
       <div class="stack tight">
         <div class="row spread">
           <strong>compose.yaml</strong>
@@ -100,13 +100,13 @@ export function FromCompose(): VNode {
       <div class="fields">
         <ProjectField names={names} />
         {outline && (
-          <SelectField id="front" label="Service that gets the domain" value={front?.key ?? NONE} onChange={(key) => { choose(key); setPort(undefined); }}
+          <SelectField id="front" label="Public service" value={front?.key ?? NONE} onChange={(key) => { choose(key); setPort(undefined); }}
             options={[...services.map(({ key }) => key), [NONE, "None"]]} hint={services.filter(({ domain }) => domain).map(({ key, domain }) => `${key} has ${domain} in the file.`).join(" ")} />
         )}
         {front && <DomainField names={names} required />}
         {front && <PortField value={port} onChange={setPort} required />}
       </div>
-      <Variables value={variables} onChange={setVariables} fixedSecrets hint="They stand for ${NAME} in the file. Passwords and keys become secrets." />
+      <Variables value={variables} onChange={setVariables} fixedSecrets hint="Values for ${NAME} in the file. Passwords and keys are stored as secrets." />
     </Flow>
   );
 }

@@ -13,7 +13,7 @@ import { NameField, ProjectField, useNames } from "./names.js";
 const KINDS = { postgres: "PostgreSQL", mysql: "MySQL", mariadb: "MariaDB", redis: "Redis", mongodb: "MongoDB" } as const;
 type Kind = keyof typeof KINDS;
 
-const MEMBERS = [["", "One instance"], ["1", "One member, with an archive"], ["3", "Three members, with failover"], ["5", "Five members, with failover"]] as const;
+const MEMBERS = [["", "One instance"], ["1", "One instance, with point-in-time recovery"], ["3", "Three instances, with automatic failover"], ["5", "Five instances, with automatic failover"]] as const;
 
 export function FromDatabase(): VNode {
   const [kind, setKind] = useState<Kind>("postgres");
@@ -25,7 +25,7 @@ export function FromDatabase(): VNode {
   const members = kind === "postgres" ? Number(chosenMembers) : 0;
   const archive = members ? typedArchive.trim() : "";
   const isBucket = archive.startsWith("https://");
-  const tooFew = members > nodes ? `${members} members need ${members} nodes, and the cluster has ${nodes}.` : undefined;
+  const tooFew = members > nodes ? `${members} instances require ${members} nodes, but the cluster has ${nodes}.` : undefined;
   const propose = async (): Promise<Proposal> => {
     if (tooFew) throw new Error(tooFew);
     const { name, project } = names;
@@ -35,22 +35,22 @@ export function FromDatabase(): VNode {
     const secrets = (["ACCESS_KEY", "SECRET_KEY"] as const).flatMap((key) => all.filter((one) => one.endsWith(`_S3_${key}`)).map((one) => [one, bucket[key].trim()] as const));
     return {
       draft: { ...draftOf(project, files), secrets: Object.fromEntries(secrets) },
-      next: <Card title="Connect to it" description={`Give this variable to other services of ${project}. The cluster fills in the password.`}><Command text={`DATABASE_URL=${files.connection_url}`} what="the variable" /></Card>,
+      next: <Card title="Connection URL" description={`Only services in the project "${project}" can connect. Add this variable to them; orca fills in the password.`}><Command text={`DATABASE_URL=${files.connection_url}`} what="the variable" /></Card>,
     };
   };
   return (
-    <Flow title="New database" description="With a volume, a generated password and consistent backups." names={names} propose={propose}>
-      <div><Choice label="Kind" value={kind} onChange={setKind} options={(Object.keys(KINDS) as Kind[]).map((one) => [one, KINDS[one]] as const)} /></div>
+    <Flow title="New database" description="Includes a volume, a generated password and settings for consistent backups." names={names} propose={propose}>
+      <div><Choice label="Engine" value={kind} onChange={setKind} options={(Object.keys(KINDS) as Kind[]).map((one) => [one, KINDS[one]] as const)} /></div>
       <div class="fields">
         <NameField names={names} />
         <ProjectField names={names} />
         {kind === "postgres" && (
           <SelectField id="members" label="Availability" value={chosenMembers} onChange={setMembers} options={MEMBERS} error={tooFew}
-            hint={members > 1 ? "Each runs on a node of its own. Another takes over when the primary fails." : "It is away while its node is."} />
+            hint={members > 1 ? "Each instance runs on a separate node. A replica takes over if the primary fails." : "The database is down whenever its server is down."} />
         )}
         {members > 0 && (
-          <TextField id="archive" label={members > 1 ? "Archive (optional)" : "Archive"} required={members === 1} placeholder="https://s3.example.com/bucket" value={typedArchive} onChange={setArchive}
-            hint="A bucket, or a folder that all nodes mount. With it you can go back to any second." />
+          <TextField id="archive" label={members > 1 ? "WAL archive (optional)" : "WAL archive"} required={members === 1} placeholder="https://s3.example.com/bucket" value={typedArchive} onChange={setArchive}
+            hint="An S3 bucket or a directory shared by all nodes. Enables point-in-time recovery." />
         )}
         {isBucket && (
           <>

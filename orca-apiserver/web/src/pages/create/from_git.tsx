@@ -4,7 +4,8 @@ import { useRef, useState } from "preact/hooks";
 import { errorText, send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import { TextField } from "../../ui/form.js";
-import { Notice } from "../../ui/notice.js";
+import { Words } from "../../ui/links.js";
+import { formError, Notice } from "../../ui/notice.js";
 import { Flow, type Proposal } from "./flow.js";
 import { DeployKey, WebhookOffer } from "./git_access.js";
 import { DomainField, NameField, PortField, ProjectField, useNames } from "./names.js";
@@ -15,15 +16,22 @@ type Outline = Schema<"RepositoryOutline">;
 
 const USUAL_PORT = 8080;
 const BUILDERS: Readonly<Record<Outline["builder"], string>> = {
-  dockerfile: "It is built from its Dockerfile.",
-  static: "It has no Dockerfile, and is served as a static site.",
-  nixpacks: "It has no Dockerfile, so nixpacks works out how to build it. That must be installed on the node.",
+  dockerfile: "Dockerfile detected.",
+  static: "No Dockerfile found. The repository will be served as a static site.",
+  nixpacks: "No Dockerfile found. The build will use nixpacks, which must be installed on the node.",
 };
 
 interface Look {
   readonly of: string;
   readonly outline?: Outline;
   readonly error?: unknown;
+}
+
+/* The form offers the deploy key as soon as it has an SSH URL. */
+function accessError(error: unknown): string {
+  return errorText(formError(error))
+    .replace("add the key from `orcactl git key` to the repository as a deploy key", "add the deploy key below to the repository")
+    .replace(/(use the (repository's )?SSH address|run `orcactl git key` to get).*$/, "use the SSH URL and add a deploy key to the repository");
 }
 
 export function FromGit(): VNode {
@@ -54,7 +62,7 @@ export function FromGit(): VNode {
     return own.answer;
   };
   const propose = async (): Promise<Proposal> => {
-    const outline = await ask().catch(() => { throw new Error("The repository can't be read: see the message below its address."); });
+    const outline = await ask().catch(() => { throw new Error("Failed to read the repository. See the error above."); });
     const { name, project, domain } = names;
     const port = Number(typedPort ?? (outline.port || USUAL_PORT));
     const { env, secrets } = environmentOf(variables, names);
@@ -67,25 +75,25 @@ export function FromGit(): VNode {
   const outline = look?.outline;
   const ssh = look?.error !== undefined && /SSH address|private/.test(errorText(look.error)) ? sshAddressOf(repo) : undefined;
   const portHint = !outline || typedPort !== undefined ? undefined : outline.port ? "From EXPOSE in the Dockerfile."
-    : outline.builder === "dockerfile" ? "The Dockerfile names none: enter the one where the program listens." : "The program gets it in the variable PORT.";
+    : outline.builder === "dockerfile" ? "The Dockerfile has no EXPOSE. Enter the port that your application listens on." : "Passed to your application as the PORT environment variable.";
   return (
     <Flow title="From a git repository" description="The cluster builds the image, now and after each push." names={names} propose={propose}>
       <div class="stack" onFocusOut={() => { if (repo && names.project && !look) ask().catch(() => undefined); }}>
         <TextField id="repo" label="Repository" required placeholder="https://github.com/acme/shop.git" value={typedRepo} onChange={setRepo}
-          hint={<>For a private one, its SSH address: <code>git@github.com:acme/shop.git</code></>} />
+          hint={<>For a private repository, use the SSH URL: <code>git@github.com:acme/shop.git</code></>} />
         <div class="fields">
           <TextField id="branch" label="Branch (optional)" placeholder={outline?.branch ?? "the default branch"} value={branch} onChange={setBranch} />
-          <TextField id="folder" label="Folder (optional)" placeholder="the top of the repository" value={folder} onChange={setFolder} />
+          <TextField id="folder" label="Directory (optional)" placeholder="the repository root" value={folder} onChange={setFolder} />
         </div>
       </div>
       <div class="stack findings" role="status">
-        {!look && <Notice title="The repository is read first">That finds its default branch, how it is built, and its port.</Notice>}
-        {look && !outline && look.error === undefined && <Notice tone="busy" title="Reading the repository …">That finds its default branch, how it is built, and its port.</Notice>}
+        {!look && <Notice title="Enter a repository URL">orca detects the default branch, build method and port.</Notice>}
+        {look && !outline && look.error === undefined && <Notice tone="busy" title="Reading the repository …">orca detects the default branch, build method and port.</Notice>}
         {outline && <Notice tone="good" title={BUILDERS[outline.builder]}>{outline.branch} is at <code>{outline.commit.slice(0, 10)}</code> {outline.subject}</Notice>}
         {look?.error !== undefined && (
-          <Notice tone="bad" actions={ssh ? <button type="button" class="small" onClick={() => { setRepo(ssh); }}>Use its SSH address</button>
-            : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Try again</button>}>
-            {errorText(look.error).replace(/add the key from `orcactl git key` to the repository as a deploy key$/, "add the deploy key below to the repository")}
+          <Notice tone="bad" actions={ssh ? <button type="button" class="small" onClick={() => { setRepo(ssh); }}>Use SSH URL</button>
+            : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Retry</button>}>
+            <Words text={accessError(look.error)} />
           </Notice>
         )}
       </div>
@@ -96,7 +104,7 @@ export function FromGit(): VNode {
         <DomainField names={names} />
         <PortField value={typedPort ?? String(outline?.port || USUAL_PORT)} onChange={setPort} hint={portHint} required={Boolean(names.domain)} />
       </div>
-      <Variables value={variables} onChange={setVariables} hint="Secrets are stored encrypted, and are not written into the file." />
+      <Variables value={variables} onChange={setVariables} hint="Secrets are stored encrypted and are not written to the file." />
     </Flow>
   );
 }

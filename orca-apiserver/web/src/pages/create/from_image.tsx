@@ -21,16 +21,16 @@ export function FromImage(): VNode {
     return { draft: { project, format: "toml", text, secrets } };
   };
   return (
-    <Flow title="From an image" description="Runs an image of a registry." names={names} propose={propose}>
-      <TextField id="image" label="Image" required placeholder="ghcr.io/acme/shop:1.4" value={image} onChange={setImage} hint={<>A private one needs a login, which an admin adds in <a href={address("registries")}>Registries</a>.</>} />
+    <Flow title="From an image" description="Deploy an image from a container registry." names={names} propose={propose}>
+      <TextField id="image" label="Image" required placeholder="ghcr.io/acme/shop:1.4" value={image} onChange={setImage} hint={<>For a private image, an admin must add credentials under <a href={address("registries")}>Registries</a>.</>} />
       <div class="fields">
         <NameField names={names} />
         <ProjectField names={names} />
         <DomainField names={names} />
         <PortField value={port} onChange={setPort} required={Boolean(names.domain)} />
-        <TextField id="folder" label="Folder with data (optional)" placeholder="/data" pattern="/.*" value={folder} onChange={setFolder} hint="It becomes a volume. All other files are lost with each deploy." />
+        <TextField id="folder" label="Data directory (optional)" placeholder="/data" pattern="/.*" value={folder} onChange={setFolder} hint="Stored in a persistent volume. Files written elsewhere are lost on each deploy." />
       </div>
-      <Variables value={variables} onChange={setVariables} hint="Secrets are stored encrypted, and are not written into the file." />
+      <Variables value={variables} onChange={setVariables} hint="Secrets are stored encrypted and are not written to the file." />
     </Flow>
   );
 }

@@ -36,10 +36,10 @@ export function Templates(): VNode {
       <Loaded of={templates}>{(data) => {
         const found = data.templates.filter(({ name, summary }) => matches(filter, name, summary));
         return found.length ? <div class="grid">{found.map(tile)}</div>
-          : <Empty icon="search" title="No template has these words" action={<a class="button" href={newAddress("compose")}>Use its Compose file</a>} />;
+          : <Empty icon="search" title="No matching templates" action={<a class="button" href={newAddress("compose")}>Use a Compose file</a>} />;
       }}</Loaded>
       <div class="stack tight more-templates">
-        <p class="dim">The collections of Dokploy and Coolify have hundreds more, for <code>orcactl template add</code>:</p>
+        <p class="dim">The Dokploy and Coolify catalogs have hundreds more. Add a catalog, then use <code>orcactl template add</code>:</p>
         <Command text="orcactl template source add https://github.com/Dokploy/templates" />
       </div>
     </>
@@ -66,7 +66,7 @@ export function FromTemplate({ name }: { readonly name: string }): VNode {
   return (
     <>
       <PageHeader title="Template" />
-      <Loaded of={templates}>{() => <Empty icon="search" title={`There is no template ${name}`} action={<a class="button" href={newAddress("template")}>See all templates</a>} />}</Loaded>
+      <Loaded of={templates}>{() => <Empty icon="search" title={`Template ${name} not found`} action={<a class="button" href={newAddress("template")}>See all templates</a>} />}</Loaded>
     </>
   );
 }

@@ -18,11 +18,11 @@ async function keyFor(project: string, exists: boolean): Promise<string> {
 export function DeployKey({ project, exists }: { readonly project: string; readonly exists: boolean }): VNode {
   const [key, setKey] = useState("");
   const [error, setError] = useState<unknown>();
-  const show = <button type="button" class="small" onClick={() => { setError(undefined); keyFor(project, exists).then(setKey, setError); }}>Show the deploy key</button>;
+  const show = <button type="button" class="small" onClick={() => { setError(undefined); keyFor(project, exists).then(setKey, setError); }}>Show deploy key</button>;
   return (
     <>
       <Notice title="A private repository needs a deploy key" actions={may("admin") && !key && project && show}>
-        {may("admin") ? "Add the key to the repository, under Settings → Deploy keys. Read access is enough." : "An admin gets the project's key with this command, for the repository's Settings → Deploy keys."}
+        {may("admin") ? "Add the key to the repository, under Settings → Deploy keys. Read access is enough." : "Ask an admin to run this command, then add the key to the repository under Settings → Deploy keys."}
         {key && <Command text={key} what="the deploy key" />}
         {!may("admin") && <Command text={`orcactl git key -p ${project || "PROJECT"}`} />}
       </Notice>
@@ -31,7 +31,7 @@ export function DeployKey({ project, exists }: { readonly project: string; reado
   );
 }
 
-const HOSTS = [["github", "GitHub"], ["gitlab", "GitLab"], ["gitea", "Gitea or Forgejo"], ["generic", "Bitbucket or another"]] as const;
+const HOSTS = [["github", "GitHub"], ["gitlab", "GitLab"], ["gitea", "Gitea or Forgejo"], ["generic", "Bitbucket or other"]] as const;
 
 export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"repo" | "branch" | "project" | "name", string>>): VNode {
   const [host, setHost] = useState(HOSTS.find(([one]) => repo.includes(one))?.[0] ?? (repo.includes("bitbucket") ? "generic" : "gitea"));
@@ -45,16 +45,16 @@ export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"r
     send("POST", "/webhooks", {}, { repo, branch, project, service_name: name, secret }).then(({ url }) => { setMade({ url, secret }); }, setError).finally(() => { setBusy(false); });
   };
   return (
-    <Card title="Deploy on each push" description={`Pushes to ${branch} are built within five minutes. With a webhook, they are built at once.`}>
+    <Card title="Deploy on each push" description={`Pushes to ${branch} are built within five minutes. With a webhook, builds start immediately.`}>
       {made ? (
         <>
-          <SelectField label="Git host" value={host} onChange={setHost} options={HOSTS} hint="Enter both under Settings → Webhooks, for push events. The secret is shown only now." />
+          <SelectField label="Git host" value={host} onChange={setHost} options={HOSTS} hint="Enter the URL and secret under Settings → Webhooks, for push events. The secret is shown only once." />
           <div class="stack tight"><strong>URL</strong><Command text={new URL(made.url + host, location.href).href} what="the URL" /></div>
           <div class="stack tight"><strong>Secret</strong><Command text={made.secret} what="the secret" /></div>
-          {made.url.startsWith("/") && <Notice tone="warning">The cluster has no domain, so this URL is the one of your browser. The git host may not reach it.</Notice>}
+          {made.url.startsWith("/") && <Notice tone="warning">The cluster has no domain, so this URL uses the address in your browser. Your git host may not be able to reach it.</Notice>}
         </>
       ) : may("admin") ? <div class="row"><button type="button" disabled={isBusy} onClick={create}>Create a webhook</button></div>
-        : <><p>An admin creates it with this command.</p><Command text={`orcactl webhooks add --repo ${repo} --service ${project}/${name} --branch ${branch}`} /></>}
+        : <><p>Ask an admin to create the webhook with this command.</p><Command text={`orcactl webhooks add --repo ${repo} --service ${project}/${name} --branch ${branch}`} /></>}
       <ErrorNotice error={error} />
     </Card>
   );

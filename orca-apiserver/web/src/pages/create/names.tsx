@@ -39,18 +39,18 @@ export function useNames(wish: string, hasName = true): Names {
   return {
     name, project, domain: domainFrom(typedDomain), typedDomain, projects,
     isLoading: !taken || (!cluster.data && !cluster.error),
-    domainHint: domainFrom(typedDomain).endsWith(`.${base}`) ? hint : "It needs a DNS record that leads to the cluster.",
+    domainHint: domainFrom(typedDomain).endsWith(`.${base}`) ? hint : "Requires a DNS record that points to the cluster.",
     set: (key) => (value) => { setTyped((old) => ({ ...old, [key]: value })); },
   };
 }
 
 export function NameField({ names }: { readonly names: Names }): VNode {
-  return <TextField id="name" label="Name" required pattern={NAME_PATTERN} value={names.name} onChange={names.set("name")} hint="Small letters, digits and -" />;
+  return <TextField id="name" label="Name" required pattern={NAME_PATTERN} value={names.name} onChange={names.set("name")} hint="Use lowercase letters, digits and hyphens." />;
 }
 
 export function ProjectField({ names }: { readonly names: Names }): VNode {
   const list = useId();
-  const hint = names.projects.includes(names.project) ? "Its services reach each other by name." : "A new project. Small letters, digits and -";
+  const hint = names.projects.includes(names.project) ? "Services in a project can reach each other by name." : "Creates a new project. Use lowercase letters, digits and hyphens.";
   return (
     <div>
       <TextField id="project" label="Project" required pattern={NAME_PATTERN} list={list} value={names.project} onChange={names.set("project")} hint={hint} />
@@ -60,10 +60,10 @@ export function ProjectField({ names }: { readonly names: Names }): VNode {
 }
 
 export function DomainField({ names, required }: { readonly names: Names; readonly required?: boolean }): VNode {
-  const hint = names.domain || !names.project ? names.domainHint : "Without a domain, only other services of the project reach it.";
+  const hint = names.domain || !names.project ? names.domainHint : "Without a domain, the service is reachable only within its project.";
   return <TextField id="domain" label="Domain" required={required} value={names.typedDomain} onChange={names.set("domain")} hint={hint} />;
 }
 
 export function PortField({ value, onChange, hint, required }: { readonly value: string; readonly onChange: (value: string) => void; readonly hint?: string; readonly required: boolean }): VNode {
-  return <TextField id="port" label="Port" type="number" min={1} max={65535} required={required} value={value} onChange={onChange} hint={hint ?? "Where the program listens in its container."} />;
+  return <TextField id="port" label="Port" type="number" min={1} max={65535} required={required} value={value} onChange={onChange} hint={hint ?? "The port that your application listens on in the container."} />;
 }

@@ -22,7 +22,7 @@ interface Source {
 const SOURCES: readonly Source[] = [
   { name: "git", title: "Git repository", text: "Built after each push, with or without a Dockerfile.", icon: "branch", Page: FromGit },
   { name: "image", title: "Image", text: "From Docker Hub or any other registry.", icon: "box", Page: FromImage },
-  { name: "compose", title: "Compose file", text: "Several services from a compose.yaml, as it is.", icon: "layers", Page: FromCompose },
+  { name: "compose", title: "Compose file", text: "One or more services from an existing compose.yaml.", icon: "layers", Page: FromCompose },
   { name: "template", title: "Template", text: "WordPress, Gitea, n8n and others, with their databases.", icon: "globe", Page: Templates },
   { name: "database", title: "Database", text: "PostgreSQL, MySQL, MariaDB, Redis or MongoDB.", icon: "database", Page: FromDatabase },
 ];
@@ -34,7 +34,7 @@ export function NewApplication({ parts: [kind, template], query }: PageProps): V
   const project = query.get("project");
   return (
     <>
-      <PageHeader title="New application" description={`${project ? `In the project ${project}. ` : ""}Where does it come from? You see its files and the plan before anything changes.`} />
+      <PageHeader title="New application" description={`${project ? `Project: ${project}. ` : ""}Choose a source. You can review the configuration before you deploy.`} />
       <div class="grid">
         {SOURCES.map(({ name, title, text, icon }) => <Tile key={name} href={newAddress(name)} title={title} text={text}><Icon name={icon} /></Tile>)}
         <Tile href={project ? address("deploy", project) : address("deploy")} title="service.toml" text="Write the file yourself, with help for every key."><Icon name="file" /></Tile>

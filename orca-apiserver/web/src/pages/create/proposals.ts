@@ -23,10 +23,10 @@ const isIPv4 = (host: string): boolean => /^\d+(\.\d+){3}$/.test(host);
 
 /** What proposed domains end in. Without a domain of the cluster: a name that leads to the master without any DNS record. */
 export function baseDomain(ofCluster: string, pageHost: string, masterAddress: string): { readonly base: string; readonly hint: string } {
-  if (ofCluster) return { base: ofCluster, hint: `It needs a DNS record that leads to the cluster, such as one for *.${ofCluster}.` };
+  if (ofCluster) return { base: ofCluster, hint: `Requires a DNS record that points to the cluster, such as one for *.${ofCluster}.` };
   const address = [pageHost, masterAddress].find((host) => isIPv4(host) && !isLoopback(host));
-  if (!address) return { base: "localhost", hint: "The cluster has no domain. A name that ends in .localhost works in a browser on the master itself." };
-  return { base: `${address.replaceAll(".", "-")}.sslip.io`, hint: `The cluster has no domain. The public DNS service sslip.io leads this name to ${address}.` };
+  if (!address) return { base: "localhost", hint: "The cluster has no domain. A .localhost domain works only in a browser on the master." };
+  return { base: `${address.replaceAll(".", "-")}.sslip.io`, hint: `The cluster has no domain. The public DNS service sslip.io resolves this hostname to ${address}.` };
 }
 
 /** What people paste: an address with its scheme or a path. */
@@ -41,7 +41,7 @@ export function repoFrom(text: string): string {
 }
 
 export function sshAddressOf(repo: string): string | undefined {
-  const [, host, path] = /^https:\/\/([\w.-]+)\/(.+?)(?:\.git)?\/?$/.exec(repo) ?? [];
+  const [, host, path] = /^https:\/\/(?:[^/@]*@)?([\w.-]+)\/(.+?)(?:\.git)?\/?$/.exec(repo) ?? [];
   return host && path ? `git@${host}:${path}.git` : undefined;
 }
 
@@ -73,7 +73,7 @@ export function named(variables: readonly Variable[]): readonly Variable[] {
   const used = variables.filter(({ name, value }) => name || value);
   const twice = used.find(({ name }, i) => used.findIndex((other) => other.name === name) < i);
   if (used.some(({ name }) => !name)) throw new Error("A variable has no name.");
-  if (twice) throw new Error(`The variable ${twice.name} is there twice.`);
+  if (twice) throw new Error(`The variable ${twice.name} is defined twice.`);
   return used;
 }
 

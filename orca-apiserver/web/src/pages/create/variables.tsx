@@ -43,7 +43,7 @@ export function Variables({ value: rows, onChange, hint, fixedSecrets }: Variabl
   };
   return (
     <fieldset class="variables">
-      <legend>Variables</legend>
+      <legend>Environment variables</legend>
       {rows.map((row, at) => (
         <div key={at} class="variable">
           <input name="variable" class="mono" aria-label={`Name of variable ${at + 1}`} placeholder="NAME" autocomplete="off" autocapitalize="off" spellcheck={false} value={row.name}
@@ -61,7 +61,7 @@ export function Variables({ value: rows, onChange, hint, fixedSecrets }: Variabl
       <ErrorNotice error={error} />
       <div class="row">
         <button type="button" class="small" onClick={() => { onChange([...rows, { name: "", value: "" }]); }}><Icon name="plus" />Add a variable</button>
-        <span class="field-note dim">{rows.length > 0 && "Paste a .env file into a name for several. "}{hint}</span>
+        <span class="field-note dim">{rows.length > 0 && "To add several, paste a .env file into a name field. "}{hint}</span>
       </div>
     </fieldset>
   );

@@ -36,7 +36,7 @@ function State({ backup: { state, error, incomplete, restore, progress } }: { re
       {isOpen(restore) ? <Badge tone="busy">restoring</Badge> : <Badge state={state} tone={isBusy ? "busy" : undefined} />}
       {progress?.step && <div class="remark dim">{progress.step}{progress.percent > 0 && `, ${progress.percent}%`}</div>}
       {(error || incomplete) && <div class={error ? "remark bad-text" : "remark dim"}><Words text={error || incomplete} /></div>}
-      {restore?.error && <div class="remark bad-text">The restore of <Time of={restore.requested} /> failed: <Words text={restore.error} /></div>}
+      {restore?.error && <div class="remark bad-text">The restore requested <Time of={restore.requested} /> failed: <Words text={restore.error} /></div>}
       {restore?.ended && !restore.error && <div class="remark dim">Restored {restore.to && `into ${restore.to} `}<Time of={restore.ended} /></div>}
       {restore?.note && <div class="remark dim"><Words text={restore.note} /></div>}
     </div>
@@ -52,7 +52,7 @@ function Proof({ backup: { verify } }: { readonly backup: Backup }): VNode {
 }
 
 function contentOf(backup: Backup): string {
-  return backup.by_command ? `made by the service${backup.name && `: ${backup.name}`}` : isOfCluster(backup) ? "" : backup.volumes.join(", ");
+  return backup.by_command ? `managed by the service${backup.name && `: ${backup.name}`}` : isOfCluster(backup) ? "" : backup.volumes.join(", ");
 }
 
 function Actions({ backup, onRestore }: { readonly backup: Backup; readonly onRestore: () => void }): VNode | null {
@@ -73,7 +73,7 @@ export function BackupTable({ backups, named, empty }: { readonly backups: reado
   const columns: Column<Backup>[] = [
     { title: "Backup", cell: (b) => <div><strong>{named ? subjectOf(b) : b.id}</strong><div class="remark dim">{[named ? b.id : b.slot && `@${b.slot}`, contentOf(b)].filter(Boolean).join(" · ")}</div></div> },
     { title: "State", cell: (b) => <State backup={b} /> },
-    { title: "Made", cell: (b) => <Time of={b.requested} /> },
+    { title: "Created", cell: (b) => <Time of={b.requested} /> },
     { title: "Node", minor: true, cell: (b) => b.node },
     { title: "Size", numeric: true, cell: (b) => size(b.size || (b.state === "complete" && !b.by_command) ? b.size : null) },
     { title: "Verified", cell: (b) => <Proof backup={b} /> },
@@ -108,12 +108,12 @@ export function BackupsCard({ project, service, only }: CardProps): VNode {
   const button = service && works && <ActionButton role="deployer" class="small" icon="archive" run={() => backUp(project, service)} done={`${project}/${service} is being backed up.`}>Back up now</ActionButton>;
   const noTarget = (
     <Empty icon="archive" title="Backups are not set up" action={isClusterAdmin() && <a class="button primary" href={address("backups")}>Set up backups</a>}>
-      The cluster has no folder or bucket to send them to{!isClusterAdmin() && "; an admin can add one"}.
+      The cluster has no backup target{!isClusterAdmin() && ". Ask an admin to add one"}.
     </Empty>
   );
   return (
-    <Card title="Backups" description={byCommand && <>The service backs itself up, and restores itself with its own tools. For PostgreSQL: <code>orcactl db restore</code></>} actions={button} flush>
-      <Loaded of={live}>{({ backups }) => <BackupTable backups={backups.filter(only)} empty={works ? "There is no backup yet." : noTarget} />}</Loaded>
+    <Card title="Backups" description={byCommand && <>This service uses its own backup and restore tools. For PostgreSQL, use <code>orcactl db restore</code></>} actions={button} flush>
+      <Loaded of={live}>{({ backups }) => <BackupTable backups={backups.filter(only)} empty={works ? "No backups yet." : noTarget} />}</Loaded>
     </Card>
   );
 }

@@ -25,13 +25,13 @@ function BackUpForm({ subjects, onClose }: { readonly subjects: readonly string[
       const [project = "", name = ""] = id.split("/");
       await backUp(project, name).catch((error: unknown) => refusals.push(`${id}: ${errorText(error)}`));
     }
-    if (refusals.length) throw new Error(`${wanted.length - refusals.length} of ${wanted.length} backups are requested. ${refusals.join(". ")}`);
-    notify(`${count(wanted.length, "backup is", "backups are")} requested.`);
+    if (refusals.length) throw new Error(`${wanted.length - refusals.length} of ${wanted.length} backups requested. ${refusals.join(". ")}`);
+    notify(`${count(wanted.length, "backup")} requested.`);
     onClose();
   };
   return (
     <Form submit="Back up" onSubmit={run} onCancel={onClose} disabled={!subjects.length}>
-      {subjects.length ? <SelectField label="Service" name="service" value={chosen} onChange={choose} options={[["", `All that have volumes (${subjects.length})`], ...subjects]} /> : <p>No service has a volume yet.</p>}
+      {subjects.length ? <SelectField label="Service" name="service" value={chosen} onChange={choose} options={[["", `All services with volumes (${subjects.length})`], ...subjects]} /> : <p>No service has a volume yet.</p>}
     </Form>
   );
 }
@@ -47,7 +47,7 @@ function BackUpDialog({ onClose }: { readonly onClose: () => void }): VNode {
 
 function scheduleOf({ enabled = true, schedule = "0 0 3 * * *" }: Section): string {
   const [, minute = "", hour] = /^(?:0 )?(\d+) (\d+) \* \* \*$/.exec(schedule) ?? [];
-  return !enabled ? "off: only on request" : hour ? `daily at ${hour}:${minute.padStart(2, "0")} UTC` : `${schedule} (UTC)`;
+  return !enabled ? "manual only" : hour ? `daily at ${hour}:${minute.padStart(2, "0")} UTC` : `${schedule} (UTC)`;
 }
 
 function keptOf({ retention_days: days = 14, keep_daily: daily, keep_weekly: weekly, keep_monthly: monthly }: Section): string {
@@ -57,18 +57,18 @@ function keptOf({ retention_days: days = 14, keep_daily: daily, keep_weekly: wee
 function Settings({ section, hasKey, onAdd, onKey }: { readonly section: Section; readonly hasKey: boolean; readonly onAdd: () => void; readonly onKey: () => void }): VNode {
   const actions = (
     <>
-      {hasKey && <button type="button" class="small quiet" onClick={onKey}>Replace the recovery key</button>}
+      {hasKey && <button type="button" class="small quiet" onClick={onKey}>Replace recovery key</button>}
       <button type="button" class="small" onClick={onAdd}><Icon name="plus" />Add a target</button>
     </>
   );
   return (
     <>
       {!hasKey && (
-        <Notice tone="warning" title="There is no recovery key" actions={<button type="button" class="small" onClick={onKey}>Make one</button>}>Nobody can open these backups once the masters are lost.</Notice>
+        <Notice tone="warning" title="No recovery key" actions={<button type="button" class="small" onClick={onKey}>Create key</button>}>Without a recovery key, backups cannot be decrypted if all masters are lost.</Notice>
       )}
       <Card title="Targets" actions={actions}>
         <div class="stack tight">{section.targets?.map((target) => <div key={targetName(target)}><Icon name={target.type === "s3" ? "globe" : "folder"} /> <code>{targetName(target)}</code></div>)}</div>
-        <Facts of={{ Schedule: scheduleOf(section), Kept: keptOf(section), Verified: section.verify ?? "weekly" }} />
+        <Facts of={{ Schedule: scheduleOf(section), Retention: keptOf(section), Verification: section.verify ?? "weekly" }} />
       </Card>
     </>
   );
@@ -81,21 +81,21 @@ export function Backups(): VNode {
   const [filter, setFilter] = useState("");
   const open = (name: typeof dialog) => () => { setDialog(name); };
   const setUp = isClusterAdmin() && <button type="button" class="primary" onClick={open("target")}>Set up backups</button>;
-  const why = `Name a folder or an S3 bucket, and each volume goes there every night${isClusterAdmin() ? "" : ". This needs an admin of all projects"}.`;
+  const why = `Add a directory or an S3 bucket to back up all volumes every night${isClusterAdmin() ? "" : ". This requires an admin with access to all projects"}.`;
   return (
     <>
-      <PageHeader title="Backups" description="Encrypted copies of volumes, and of the cluster itself.">
+      <PageHeader title="Backups" description="Encrypted backups of volumes and cluster state.">
         {may("deployer") && live.data?.has_targets && <button type="button" class="primary" onClick={open("backup")}><Icon name="archive" />Back up now</button>}
       </PageHeader>
       {settings && <Settings section={settings.backup} hasKey={settings.has_key} onAdd={open("target")} onKey={open(settings.has_key ? "new key" : "key")} />}
       <Loaded of={live}>{({ backups, has_targets: hasTargets }) => (backups.length ? (
         <>
-          {!hasTargets && <Notice tone="warning" title="There is no target" actions={setUp}>Only services that back themselves up get new backups.</Notice>}
+          {!hasTargets && <Notice tone="warning" title="No backup target" actions={setUp}>Only services with their own backup command are being backed up.</Notice>}
           <div class="row"><Filter label="Filter backups" value={filter} onChange={setFilter} /></div>
           <BackupTable named backups={backups.filter((b) => matches(filter, subjectOf(b), b.id, b.state, b.node))} empty="No backup matches the filter." />
         </>
       ) : hasTargets
-        ? <Empty icon="archive" title="No backups yet">The first one shows whether the target works.</Empty>
+        ? <Empty icon="archive" title="No backups yet">Run a backup now to test the target.</Empty>
         : <Empty icon="archive" title="Backups are not set up" action={setUp}>{why}</Empty>)}</Loaded>
       {dialog === "target" && <NewTargetDialog onClose={open(undefined)} />}
       {dialog === "backup" && <BackUpDialog onClose={open(undefined)} />}

@@ -61,7 +61,7 @@ function useReport({ project, name }: Service, instance: string | undefined, occ
     if (instance && may("deployer")) {
       runCommand(project, name, instance, ["orca-postgres", "status"]).then((text) => {
         const report = JSON.parse(text) as Report;
-        if (!Array.isArray(report.members) || (report.archive && !Array.isArray(report.archive.backups))) throw new Error("The answer has no list of members.");
+        if (!Array.isArray(report.members) || (report.archive && !Array.isArray(report.archive.backups))) throw new Error("The response contains no member list.");
         take({ report, time: new Date().toISOString() });
       }).catch((error: unknown) => { take({ error: errorText(error) }); });
     }
@@ -91,21 +91,21 @@ function Replicated({ detail }: { readonly detail: Schema<"ServiceDetail"> }): V
     ...may("deployer") ? [{ title: "Lag", numeric: true, cell: (m: Member) => size(reportOf(m)?.lag_bytes ?? null) }] : [],
     { title: "", cell: (m) => primary && m.ready && m.member !== primary.member && (
       <ActionButton role="deployer" class="small" label={`Make primary: ${m.name}`} run={() => runCommand(project, name, primary.id, ["orca-postgres", "switchover", m.name])} done={`${project}/${name} has switched over.`}
-        question={{ title: `Make ${m.name} the primary of ${project}/${name}?`, text: "Writes pause for a few seconds, and clients have to connect again. No commit is lost.", button: "Switch over" }}>Make primary</ActionButton>
+        question={{ title: `Make ${m.name} the primary of ${project}/${name}?`, text: "Writes pause for a few seconds, and clients must reconnect. No committed data is lost.", button: "Switch over" }}>Make primary</ActionButton>
     ) },
   ];
-  const refresh = may("deployer") && running.length > 0 && <button type="button" class="small quiet" onClick={() => { setRound(round + 1); }}>Ask again</button>;
+  const refresh = may("deployer") && running.length > 0 && <button type="button" class="small quiet" onClick={() => { setRound(round + 1); }}>Refresh</button>;
   return (
     <Card title={<span class="row"><a class="name" href={address("service", project, name)}>{project}/{name}</a><Badge state={service.status} /></span>}
       description={<>PostgreSQL with {count(members.length, "member")}{time && <>; lag and archive as of <Time of={time} /></>}</>} actions={refresh} flush>
-      {!primary && !service.stopped && <Notice tone="bad">It has no primary: writes fail.</Notice>}
-      {archiveProblem && <Notice tone="bad" title="The archive does not work">{archiveProblem}</Notice>}
-      {error && <Notice tone="warning" title="Lag and archive are unknown">{error}</Notice>}
-      <Table label={`Members of ${project}/${name}`} columns={columns} rows={members} rowKey={(m) => m.member} empty="It has no members." />
+      {!primary && !service.stopped && <Notice tone="bad">The database has no primary and cannot accept writes.</Notice>}
+      {archiveProblem && <Notice tone="bad" title="Archiving is failing">{archiveProblem}</Notice>}
+      {error && <Notice tone="warning" title="Replication lag and archive status are unavailable">{error}</Notice>}
+      <Table label={`Members of ${project}/${name}`} columns={columns} rows={members} rowKey={(m) => m.member} empty="No members." />
       <div class="card-foot">
         <Facts of={{
           Archive: !spec.backup?.command ? "none" : archived ? count(archived.length, "backup") : "configured",
-          "Restores reach back to": archived?.[0] && <Time of={archived[0].ended} />, "Last backup": <LastBackup service={service} />,
+          "Earliest recovery point": archived?.[0] && <Time of={archived[0].ended} />, "Last backup": <LastBackup service={service} />,
         }} />
       </div>
     </Card>
@@ -124,7 +124,7 @@ function Plain({ services }: { readonly services: readonly Service[] }): VNode {
   const columns: Column<Service>[] = [
     { title: "Database", cell: (s) => <a class="name" href={address("service", s.project, s.name)}>{s.project}/{s.name}</a> },
     { title: "State", cell: (s) => <div><Badge state={s.status} />{s.last_error && <div class="remark bad-text">{s.last_error}</div>}</div> },
-    { title: "Program", cell: (s) => engineOf(s) ?? <span class="clipped">{s.image}</span> },
+    { title: "Engine", cell: (s) => engineOf(s) ?? <span class="clipped">{s.image}</span> },
     { title: "Node", minor: true, cell: (s) => s.nodes.join(", ") },
     { title: "Memory", numeric: true, minor: true, cell: (s) => size(s.memory) },
     { title: "Last backup", cell: (s) => <LastBackup service={s} /> },
@@ -140,9 +140,9 @@ export function Databases(): VNode {
   const create = may("deployer") && <a class="button primary" href={address("new", "database")}><Icon name="plus" />New database</a>;
   return (
     <>
-      <PageHeader title="Databases" description="Services that run a known database, or that have members.">{!isEmpty && create}</PageHeader>
+      <PageHeader title="Databases" description="Databases and other stateful services.">{!isEmpty && create}</PageHeader>
       <Loaded of={live}>{() => (isEmpty ? (
-        <Empty icon="database" title="No databases yet" action={create}>PostgreSQL, MySQL, MariaDB, MongoDB or Redis, each with a volume and a password of its own.</Empty>
+        <Empty icon="database" title="No databases yet" action={create}>PostgreSQL, MySQL, MariaDB, MongoDB or Redis, each with its own volume and password.</Empty>
       ) : (
         <>
           {replicated.map((service) => <WithMembers key={`${service.project}/${service.name}`} service={service} />)}

@@ -59,22 +59,22 @@ function TargetForm({ taken, onPlan, onClose }: { readonly taken: readonly strin
   const plan = async (): Promise<void> => {
     const [settings, git] = await Promise.all([get("/backup-settings", {}), get("/git", {})]);
     const before: Section = settings.backup;
-    if (before.targets?.some((one) => targetName(one) === targetName(target))) throw new Error(`${targetName(target)} is a target already.`);
+    if (before.targets?.some((one) => targetName(one) === targetName(target))) throw new Error(`${targetName(target)} is already a backup target.`);
     const secrets: Record<string, string> = type === "s3" ? { [accessName]: values.access.trim(), [secretName]: values.secret.trim() } : {};
     onPlan({ target, secrets, before, repo: git.repo, plan: await deploy(before, target, true) });
   };
   return (
-    <Form submit="Show the plan" onSubmit={plan} onCancel={onClose}>
-      <div><Choice label="Kind of target" value={type} onChange={setType} options={[["local", "A folder"], ["s3", "An S3 bucket"]]} /></div>
+    <Form submit="Review" onSubmit={plan} onCancel={onClose}>
+      <div><Choice label="Target type" value={type} onChange={setType} options={[["local", "Directory"], ["s3", "S3 bucket"]]} /></div>
       {type === "local" ? (
-        <TextField label="Folder" required placeholder="/mnt/backups" {...field("path")} hint="On each node that has volumes. Mount another machine's disk there: a backup on the disk of its volume is lost with it." />
+        <TextField label="Directory" required placeholder="/mnt/backups" {...field("path")} hint="Used on every node that has volumes. Mount remote storage here, or a disk failure can destroy both a volume and its backups." />
       ) : (
         <div class="columns">
           <TextField label="Endpoint" required placeholder="https://s3.example.com" {...field("endpoint")} />
           <TextField label="Bucket" required placeholder="my-backups" {...field("bucket")} />
-          <TextField label="Access key" required {...field("access")} hint={`Stored as the cluster's secret ${accessName}.`} />
+          <TextField label="Access key" required {...field("access")} hint={`Stored as the cluster secret ${accessName}.`} />
           <TextField label="Secret key" type="password" required {...field("secret")} hint={`Stored as ${secretName}.`} />
-          <TextField label="Region" {...field("region")} hint="Only if the provider wants one." />
+          <TextField label="Region" {...field("region")} hint="Required by some providers." />
         </div>
       )}
       <CodeBlock title="cluster.toml" text={linesOf(target)} />
@@ -94,7 +94,7 @@ function Review({ planned: { target, secrets, before, plan, repo }, onBack, onCl
   const names = Object.keys(secrets);
   const warnings = plan.warnings?.filter((text) => !names.some((name) => text.includes(`secret ${name} `))) ?? [];
   const apply = async (): Promise<void> => {
-    if (JSON.stringify((await get("/backup-settings", {})).backup) !== JSON.stringify(before)) throw new Error("[backup] has changed since this plan was made. Change the target, and look at the plan again.");
+    if (JSON.stringify((await get("/backup-settings", {})).backup) !== JSON.stringify(before)) throw new Error("[backup] has changed during your review. Select Edit target, then review the plan again.");
     if (names.length) await send("POST", "/secrets", { cluster: true }, { secrets });
     if (repo) {
       onDone((await send("POST", "/git/backup-targets", {}, target)).commit);
@@ -105,12 +105,12 @@ function Review({ planned: { target, secrets, before, plan, repo }, onBack, onCl
   };
   return (
     <Form submit={repo ? "Commit" : "Deploy"} onSubmit={apply} onCancel={onClose}>
-      <div class="row spread"><strong>The plan</strong><button type="button" class="small" onClick={onBack}>Change the target</button></div>
+      <div class="row spread"><strong>Plan</strong><button type="button" class="small" onClick={onBack}>Edit target</button></div>
       <Diff text={plan.cluster_diff ?? ""} />
       {warnings.map((text) => <Notice key={text} tone="warning">{text}</Notice>)}
       <p>
-        {names.length > 0 && `The secrets ${names.join(" and ")} are set. `}
-        {repo ? <>The lines are appended to <code>cluster.toml</code> in {repo}, and deployed like any push.</> : "All other settings stay."}
+        {names.length > 0 && `The secrets ${names.join(" and ")} will be created. `}
+        {repo ? <>These lines will be committed to <code>cluster.toml</code> in {repo} and deployed.</> : "Other settings are not affected."}
       </p>
     </Form>
   );
@@ -129,9 +129,9 @@ function Result({ target, commit, onClose }: { readonly target: Target; readonly
   if (hadKey === undefined) setHadKey(settings.data.has_key);
   return (
     <>
-      <Notice tone="good" title={`${targetName(target)} is a target now`}>
-        The first backup shows whether it works. Nodes need the program <code>restic</code>.
-        {!commit && <> If your own <code>cluster.toml</code> has a section <code>[backup]</code>, add these lines, or its next deploy removes the target:<CodeBlock title="cluster.toml" text={linesOf(target)} /></>}
+      <Notice tone="good" title={`Added backup target ${targetName(target)}`}>
+        Run a backup to test the target. <code>restic</code> must be installed on the nodes.
+        {!commit && <> If your own <code>cluster.toml</code> has a <code>[backup]</code> section, add these lines, or the next deploy will remove the target:<CodeBlock title="cluster.toml" text={linesOf(target)} /></>}
       </Notice>
       {hadKey ?? settings.data.has_key ? <Form submit="Done" onSubmit={() => { onClose(); return undefined; }} /> : <RecoveryKey replaces={false} onClose={onClose} />}
     </>

@@ -19,18 +19,18 @@ export function RecoveryKey({ replaces, onClose }: { readonly replaces: boolean;
   const [saved, setSaved] = useState(false);
   if (!key) {
     return (
-      <Form key="make" submit={replaces ? "Replace the key" : "Make the recovery key"} danger={replaces} onCancel={onClose} onSubmit={async () => { setKey((await send("POST", "/backups/key", {})).key); }}>
+      <Form key="make" submit={replaces ? "Replace key" : "Create recovery key"} danger={replaces} onCancel={onClose} onSubmit={async () => { setKey((await send("POST", "/backups/key", {})).key); }}>
         {replaces
-          ? <p>The cluster's own backups begin anew with another key. The earlier ones leave the list; they stay in the targets, and need the earlier key.</p>
-          : <p>Without a recovery key, nobody can open any backup once the masters are lost. With it, the cluster's state and keys are backed up too.</p>}
+          ? <p>New cluster backups will use the new key. Existing cluster backups will no longer be listed. They remain in the backup targets and require the old key.</p>
+          : <p>Without a recovery key, backups cannot be decrypted if all masters are lost. Creating a key also enables backups of the cluster's state and keys.</p>}
       </Form>
     );
   }
   return (
     <Form key="save" submit="Done" disabled={!saved} onSubmit={() => { onClose(); return undefined; }}>
-      <Notice tone="warning" title="The recovery key is shown only once">Keep it outside of the cluster, as in a password manager. Whoever has it and a target can read all data and secrets.</Notice>
+      <Notice tone="warning" title="The recovery key is shown only once">Store it outside the cluster, for example in a password manager. Anyone with this key and access to a backup target can read all data and secrets.</Notice>
       <Command text={key} what="the recovery key" />
-      <div class="row"><button type="button" onClick={() => { download(key); }}>Save as a file</button></div>
+      <div class="row"><button type="button" onClick={() => { download(key); }}>Download key</button></div>
       <CheckField name="saved" label="I have saved the key" value={saved} onChange={setSaved} />
     </Form>
   );

@@ -39,7 +39,7 @@ function InPlace({ backup, volumes, onClose }: FormProps): VNode {
           {backup.volumes.map((name) => <li key={name}><strong>{project}/{volumeName({ name, slot })}</strong></li>)}
           {rewritten.map((name) => <li key={name}><strong>{project}/{volumeName({ name, slot })}</strong>, by the service's <code>restore_hook</code></li>)}
         </ul>
-        <p>{stopped.size > 0 && `It stops ${[...stopped].join(", ")} for a moment. `}What is replaced stays for a week, as an old copy on the volume's page.</p>
+        <p>{stopped.size > 0 && `The restore briefly stops ${[...stopped].join(", ")}. `}The current data is kept for a week as an old copy, listed on the volume's page.</p>
       </div>
       <TextField id="typed-name" label={<>Type <code>{id}</code> to confirm</>} value={typed} onChange={setTyped} />
     </Form>
@@ -53,14 +53,14 @@ function Beside({ backup, volumes, onClose }: FormProps): VNode {
   const exists = volumes.some(({ name }) => name === to);
   const restore = async (): Promise<void> => {
     await send("POST", "/backups/{name}/restore", { name: backup.id }, { volume, to });
-    notify(`${backup.project}/${to} is being filled.`);
+    notify(`Restoring to ${backup.project}/${to}.`);
     onClose();
   };
   return (
     <Form submit="Restore" disabled={exists} onSubmit={restore} onCancel={onClose}>
-      <p>Nothing is replaced or stopped. To read the files, give the new volume to a service.</p>
-      {backup.volumes.length > 1 && <SelectField label="Volume of the backup" value={volume} onChange={setVolume} options={backup.volumes} />}
-      <TextField label="Name of the new volume" name="to" required value={to} onChange={setTo} error={exists ? `${backup.project} has a volume of this name.` : undefined} />
+      <p>Nothing is replaced or stopped. To read the files, mount the new volume in a service.</p>
+      {backup.volumes.length > 1 && <SelectField label="Volume to restore" value={volume} onChange={setVolume} options={backup.volumes} />}
+      <TextField label="New volume name" name="to" required value={to} onChange={setTo} error={exists ? `${backup.project} already has a volume with this name.` : undefined} />
     </Form>
   );
 }
@@ -71,10 +71,10 @@ export function RestoreDialog({ backup, onClose }: Props): VNode {
   const Way = how === "place" ? InPlace : Beside;
   return (
     <Dialog title={`Restore ${backup.project}/${backup.service}`} onClose={onClose}>
-      <p class="dim">Backup {backup.id} of {new Date(backup.requested ?? 0).toLocaleString()}, <Time of={backup.requested} /></p>
-      {(backup.incomplete || backup.error) && <Notice tone="warning" title="This backup is not complete">{backup.incomplete || backup.error}</Notice>}
+      <p class="dim">Backup {backup.id} from {new Date(backup.requested ?? 0).toLocaleString()}, <Time of={backup.requested} /></p>
+      {(backup.incomplete || backup.error) && <Notice tone="warning" title="This backup is incomplete">{backup.incomplete || backup.error}</Notice>}
       {backup.verify?.error && <Notice tone="warning" title="Verification failed">{backup.restore_warning}</Notice>}
-      <div><Choice label="Where to" value={how} onChange={setHow} options={[["place", "Replace the data"], ["beside", "Into a new volume"]]} /></div>
+      <div><Choice label="Destination" value={how} onChange={setHow} options={[["place", "Replace current data"], ["beside", "New volume"]]} /></div>
       <Loaded of={live}>{({ volumes }) => <Way backup={backup} volumes={volumes} onClose={onClose} />}</Loaded>
     </Dialog>
   );

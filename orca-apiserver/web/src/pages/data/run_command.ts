@@ -14,7 +14,7 @@ export function runCommand(project: string, name: string, instance: string, word
     const out = { text: "", decoder: new TextDecoder() };
     const errors = { text: "", decoder: new TextDecoder() };
     const timer = setTimeout(() => {
-      reject(new Error(`${instance} has not answered in time.`));
+      reject(new Error(`${instance} did not respond in time.`));
       socket.close();
     }, TIMEOUT_MS);
     socket.binaryType = "arraybuffer";
@@ -27,11 +27,11 @@ export function runCommand(project: string, name: string, instance: string, word
       }
       const { exit, error } = JSON.parse(new TextDecoder().decode(bytes.subarray(1))) as { exit?: number; error?: string };
       if (exit === 0) resolve(out.text);
-      else if (exit !== undefined || error) reject(new Error(error ?? (errors.text.trim() || out.text.trim() || `The command has ended with exit code ${exit ?? ""}.`)));
+      else if (exit !== undefined || error) reject(new Error(error ?? (errors.text.trim() || out.text.trim() || `The command exited with code ${exit ?? ""}.`)));
     };
     socket.onclose = () => {
       clearTimeout(timer);
-      reject(new Error(`The connection to ${instance} has ended without a result.`));
+      reject(new Error(`The connection to ${instance} closed before the command finished.`));
     };
   });
 }

@@ -12,8 +12,8 @@ export function ServiceData({ project, service }: { readonly project: string; re
   const live = useLive("/volumes", { project });
   const hasBackups = useLive("/backups", { project }).data?.backups.some((backup) => backup.service === service);
   const none = (
-    <Empty icon="disk" title="This service has no volume" action={may("deployer") && <a class="button" href={address("deploy", project, service)}>Edit the service</a>}>
-      What it writes is gone when its container is replaced. To keep a folder, add <code>volumes = ["data:/var/lib/app"]</code>
+    <Empty icon="disk" title="This service has no volume" action={may("deployer") && <a class="button" href={address("deploy", project, service)}>Edit service</a>}>
+      Files that the service writes are lost when its container is replaced. To persist a directory, add <code>volumes = ["data:/var/lib/app"]</code>
     </Empty>
   );
   return (
@@ -21,7 +21,7 @@ export function ServiceData({ project, service }: { readonly project: string; re
       const own = volumes.filter((volume) => usersOf(volume).includes(service));
       return (
         <>
-          {own.length ? <Card title="Volumes" flush><VolumeTable volumes={own} project={project} without="Used by" empty="It has only old copies." /></Card> : none}
+          {own.length ? <Card title="Volumes" flush><VolumeTable volumes={own} project={project} without="Used by" empty="Only old copies remain." /></Card> : none}
           {(own.length > 0 || hasBackups) && <BackupsCard project={project} service={service} only={(backup) => backup.service === service} />}
         </>
       );

@@ -28,23 +28,23 @@ export function MoveDialog({ volume, nodes, onClose }: { readonly volume: Volume
   const client = useMemo(() => new AbortController(), []);
   useEffect(() => () => { client.abort(); }, [client]);
   const move = async (): Promise<void> => {
-    const end = { moved: false, error: "The connection has ended. The volume's page shows where it is now." };
+    const end = { moved: false, error: "The connection was closed. Check the volume's page for its current location." };
     await follow("POST", urlOf("POST", "/volumes/{name}/move", volumeRoute(volume)), { node }, (event, data) => {
       if (event === "step") setStep((data as { step: string }).step);
       else if (event === "failed") end.error = `${(data as { error: string }).error}; the copy on ${volume.node} stays in use`;
       else end.moved ||= event === "done";
     }, client.signal).finally(() => { setStep(""); });
     if (!end.moved) throw new Error(end.error);
-    notify(`${volumeId(volume)} is on ${node} now. The old copy stays on ${volume.node} for a week.`);
+    notify(`${volumeId(volume)} moved to ${node}. The old copy is kept on ${volume.node} for a week.`);
     onClose();
   };
   const users = usersOf(volume).join(", ");
   return (
     <Dialog title={`Move ${volumeId(volume)}`} onClose={onClose}>
       <Form submit="Move" onSubmit={move} onCancel={onClose} disabled={!node}>
-        <p>It is copied from {volume.node}{users && <> while {users} goes on, which is then stopped for the rest. Its other volumes move along</>}.</p>
-        <SelectField label="To the node" name="node" value={node} onChange={setNode} options={options} />
-        <div role="status" hidden={!step}><Notice tone="busy" title={`Now: ${step}`}>Closing this cancels the move, until the services are stopped for it.</Notice></div>
+        <p>The volume is copied from {volume.node}{users && <> while its services ({users}) keep running. They stop for the final sync, and their other volumes move too</>}.</p>
+        <SelectField label="Destination node" name="node" value={node} onChange={setNode} options={options} />
+        <div role="status" hidden={!step}><Notice tone="busy" title={`In progress: ${step}`}>Closing this dialog cancels the move, unless the services have already stopped for the final sync.</Notice></div>
       </Form>
     </Dialog>
   );
@@ -55,8 +55,8 @@ function Failover({ volume, kind }: { readonly volume: Volume; readonly kind: st
   if (!standby?.node) return null;
   const text = (
     <div class="stack tight">
-      <p>Its services start on {standby.node}, with the copy of <Time of={standby.time} />. What was written since then is given up{standby.with.length > 0 && `, also in ${standby.with.join(", ")}`}.</p>
-      {standby.without.length > 0 && <p class="bad-text">All that is in {standby.without.join(", ")} is given up: there is no standby copy of that.</p>}
+      <p>The volume's services will start on {standby.node}, using the standby copy from <Time of={standby.time} />. Data written since then will be lost{standby.with.length > 0 && `, including in ${standby.with.join(", ")}`}.</p>
+      {standby.without.length > 0 && <p class="bad-text">All data in {standby.without.join(", ")} will be lost, because it has no standby copy.</p>}
     </div>
   );
   const run = async (): Promise<void> => {
@@ -68,12 +68,12 @@ function Failover({ volume, kind }: { readonly volume: Volume; readonly kind: st
 
 function Delete({ volume, kind }: { readonly volume: Volume; readonly kind: string }): VNode {
   const id = volumeId(volume);
-  const text = <>All its data{volume.node && ` on ${volume.node}`} is deleted, with its old copies. {volume.last_backup ? <>Its backups stay; the last one is of <Time of={volume.last_backup.time} />.</> : <strong>It has no backup.</strong>}</>;
+  const text = <>All of the volume's data{volume.node && ` on ${volume.node}`} will be deleted, including old copies. {volume.last_backup ? <>Backups are kept; the latest is from <Time of={volume.last_backup.time} />.</> : <strong>This volume has no backup.</strong>}</>;
   const run = async (): Promise<void> => {
     await send("DELETE", "/volumes/{name}", volumeRoute(volume));
     if (location.hash === volumeAddress(volume)) navigate(address("volumes"));
   };
-  return <ActionButton role="admin" class={`${kind} danger`} label={`Delete ${id}`} run={run} done={`${id} is deleted.`} question={{ title: `Delete the volume ${id}?`, text, button: "Delete the volume", typedName: id }}>Delete</ActionButton>;
+  return <ActionButton role="admin" class={`${kind} danger`} label={`Delete ${id}`} run={run} done={`${id} deleted.`} question={{ title: `Delete volume ${id}?`, text, button: "Delete volume", typedName: id }}>Delete</ActionButton>;
 }
 
 /** Only what the volume's state permits. The caller shows the MoveDialog, outside of its table. */

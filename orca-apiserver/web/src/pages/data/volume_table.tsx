@@ -21,7 +21,7 @@ export function VolumeState({ volume, nodes }: { readonly volume: Volume; readon
 export function LastBackup({ volume }: { readonly volume: Volume }): VNode {
   const backup = volume.last_backup;
   if (!backup) return <span class="warning-text">none</span>;
-  return <span><Time of={backup.time} />{backup.by_command && <span class="dim nowrap">, its own</span>}</span>;
+  return <span><Time of={backup.time} />{backup.by_command && <span class="dim nowrap">, by the service</span>}</span>;
 }
 
 export function Standby({ volume: { standby } }: { readonly volume: Volume }): VNode {

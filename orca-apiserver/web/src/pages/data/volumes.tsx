@@ -28,7 +28,7 @@ export function Volumes(): VNode {
   const unsaved = live.data?.volumes.filter((v) => !v.old && !v.last_backup && usersOf(v).length).length ?? 0;
   return (
     <>
-      <PageHeader title="Volumes" description="Where services keep their data." />
+      <PageHeader title="Volumes" description="Persistent storage for services." />
       {unsaved > 0 && <Notice tone="warning" actions={<a class="button small" href={address("backups")}>Go to backups</a>}>{count(unsaved, "volume in use has", "volumes in use have")} no backup.</Notice>}
       <Loaded of={live}>{({ volumes }) => (volumes.length ? (
         <>
@@ -37,7 +37,7 @@ export function Volumes(): VNode {
         </>
       ) : (
         <Empty icon="disk" title="No volumes yet" action={<NewApplication />}>
-          A service gets one by naming it: <code>volumes = ["data:/var/lib/app"]</code>
+          Add one to a service's configuration: <code>volumes = ["data:/var/lib/app"]</code>
         </Empty>
       ))}</Loaded>
     </>
@@ -49,8 +49,8 @@ function Operations({ volume: { operation, last_operation: last, reason, seed_no
     <>
       {reason && <Notice tone={state === "lost" ? "bad" : "neutral"}>{reason}</Notice>}
       {seed && <Notice tone="warning"><Words text={seed} /></Notice>}
-      {operation && <Notice tone="busy">A {operation.kind} on {operation.node} is under way: {operation.phase}. {operation.by} asked for it <Time of={operation.requested} />.</Notice>}
-      {!operation && last?.error && <Notice tone="bad" title={<>The {last.kind} of <Time of={last.requested} /> failed</>}><Words text={last.error} /></Notice>}
+      {operation && <Notice tone="busy">A {operation.kind} on {operation.node} is in progress: {operation.phase}. Requested by {operation.by} <Time of={operation.requested} />.</Notice>}
+      {!operation && last?.error && <Notice tone="bad" title={<>The {last.kind} requested <Time of={last.requested} /> failed</>}><Words text={last.error} /></Notice>}
     </>
   );
 }
@@ -61,9 +61,9 @@ function OldCopyActions({ volume, copy }: { readonly volume: Detail; readonly co
   return (
     <>
       <ActionButton role="admin" class="small" run={() => send("POST", "/volumes/{name}/revert", volumeRoute(volume), { copy: copy.number })}
-        question={{ title: `Return ${id} to its old content?`, text: <>Its services are stopped, and start on {which}. The present content stays for a week, as an old copy.</>, button: "Return to this copy", typedName: id }}>Return to it</ActionButton>
-      <ActionButton role="admin" class="small danger" run={() => send("DELETE", "/volumes/{name}", { ...volumeRoute(volume), copy: copy.number })} done="The old copy is deleted."
-        question={{ title: `Delete an old copy of ${id}?`, text: <>This deletes {which}. The present content stays.</>, button: "Delete the copy", typedName: id }}>Delete</ActionButton>
+        question={{ title: `Revert ${id} to an old copy?`, text: <>The volume's services will restart with {which}. The current data is kept for a week as an old copy.</>, button: "Revert to this copy", typedName: id }}>Revert</ActionButton>
+      <ActionButton role="admin" class="small danger" run={() => send("DELETE", "/volumes/{name}", { ...volumeRoute(volume), copy: copy.number })} done="Old copy deleted."
+        question={{ title: `Delete an old copy of ${id}?`, text: <>This deletes {which}. The active copy is not affected.</>, button: "Delete copy", typedName: id }}>Delete</ActionButton>
     </>
   );
 }
@@ -97,7 +97,7 @@ export function VolumePage({ parts: [project = "", name = ""] }: PageProps): VNo
               Size: sizeOf(({ role }) => role === "current"), "Last backup": <LastBackup volume={volume} />, "Standby copy": volume.standby ? <Standby volume={volume} /> : "none",
             }} />
           </Card>
-          <Card title="Copies" description="A restore or a move keeps what it has replaced for a week." flush>
+          <Card title="Copies" description="After a restore or move, the old copy is kept for a week." flush>
             <Table label="Copies" columns={columns(volume)} rows={volume.copies} rowKey={(c) => c.number} empty="No node has a copy." />
           </Card>
           <BackupsCard project={project} service={backedUpWith(volume)[0]}

@@ -20,7 +20,7 @@ export function BuildOutput({ project, name, build }: { readonly project: string
   return (
     <>
       {error && <Notice tone="bad" alert>{error}</Notice>}
-      <Output label={`Log of build ${build}`} short><div class="log-line">{items.join("") || <span class="dim">{state === "ended" ? "It has written nothing." : "Waiting for output…"}</span>}</div></Output>
+      <Output label={`Logs for build ${build}`} short><div class="log-line">{items.join("") || <span class="dim">{state === "ended" ? "No output." : "Waiting for output…"}</span>}</div></Output>
     </>
   );
 }

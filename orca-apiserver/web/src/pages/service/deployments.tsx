@@ -31,7 +31,7 @@ function Failure({ at, deployment: { deploy, part, build }, reason }: RowProps &
   const started = new Set(during.filter(({ kind }) => kind === "instance.started").map(({ instance }) => instance));
   const ends = during.filter((e) => e.instance && (e.severity !== "info" || (e.kind === "instance.exited" && started.has(e.instance))));
   return (
-    <Notice tone={part?.result === "blocked" ? "warning" : "bad"} title={part?.result === "blocked" ? "Why it waits" : build?.error ? "Why the build failed" : "Why it failed"}>
+    <Notice tone={part?.result === "blocked" ? "warning" : "bad"} title={part?.result === "blocked" ? "Deploy is blocked" : build?.error ? "Build failed" : "Deploy failed"}>
       <Words text={reason} />
       <ul>{[...new Set(ends.map((e) => `${e.instance}: ${e.message}`))].slice(0, ENDS_MAX).map((text) => <li key={text}>{text}</li>)}</ul>
     </Notice>
@@ -50,14 +50,14 @@ function DeploymentDetails(props: RowProps): VNode {
     <div class="stack deployment-details">
       {reason && <Failure {...props} reason={reason} />}
       {part?.notes.map((note) => <Notice key={note}><Words text={note} /></Notice>)}
-      {details && details.output.length > 0 && <CodeBlock title="Its last output" text={plain(details.output.join("\n"))} />}
+      {details && details.output.length > 0 && <CodeBlock title="Recent output" text={plain(details.output.join("\n"))} />}
       {!details && <ErrorNotice error={history.error} />}
-      {details?.diff && <div class="stack tight"><h2>Difference from revision {details.compared_with}</h2><Diff text={details.diff.replace(/^--- .*\n\+\+\+ .*\n/, "")} /></div>}
-      {build && <div class="stack tight"><h2>Log of build {build.number}</h2><BuildOutput {...at} build={build.number} /></div>}
+      {details?.diff && <div class="stack tight"><h2>Changes from revision {details.compared_with}</h2><Diff text={details.diff.replace(/^--- .*\n\+\+\+ .*\n/, "")} /></div>}
+      {build && <div class="stack tight"><h2>Logs for build {build.number}</h2><BuildOutput {...at} build={build.number} /></div>}
       <Facts of={{
         Image: revision?.image, Commit: (build?.commit || deploy?.commit) && <code>{(build?.commit || deploy?.commit)?.slice(0, 12)}</code>,
-        Took: deploy ? between(deploy.started, deploy.ended) : build && between(build.started, build.ended),
-        "Requests meanwhile": (part ?? revision?.rollout) && (requests ? `${requests.toLocaleString("en")}, of which ${failed.toLocaleString("en")} failed` : "none"),
+        Duration: deploy ? between(deploy.started, deploy.ended) : build && between(build.started, build.ended),
+        "Requests during rollout": (part ?? revision?.rollout) && (requests ? `${requests.toLocaleString("en")}, of which ${failed.toLocaleString("en")} failed` : "none"),
         Deploy: deploy && <code>{deploy.id}</code>,
       }} />
     </div>

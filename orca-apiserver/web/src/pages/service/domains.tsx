@@ -25,33 +25,33 @@ function Check({ title, badge, action, children }: { readonly title: string; rea
 
 function dnsTexts(domain: string, { state, addresses, expected, error }: Schema<"DomainDns">): readonly [VNode, string] {
   const list = (only?: string): string => addresses.filter(({ of }) => !only || of === only).map(({ address }) => address).join(", ");
-  const record = `${expected.includes(":") ? "AAAA" : "A"} record for \`${domain}\` with the public address of a node, such as \`${expected}\``;
+  const record = `${expected.includes(":") ? "AAAA" : "A"} record for \`${domain}\` with a node's public IP address, such as \`${expected}\``;
   switch (state) {
-    case "ok": return [<Badge tone="good">leads here</Badge>, `It leads to ${list()}.`];
-    case "proxy": return [<Badge tone="good">leads to a proxy</Badge>, `It leads to ${list()}, which cluster.toml names in trusted_proxies.`];
-    case "elsewhere": return [<Badge tone="warning">leads elsewhere</Badge>, `It leads to ${list("other")}, which is no known address of a node. That is right for a load balancer or a router in front of the cluster. Otherwise set an ${record}.`];
+    case "ok": return [<Badge tone="good">points here</Badge>, `Resolves to ${list()}.`];
+    case "proxy": return [<Badge tone="good">points to a proxy</Badge>, `Resolves to ${list()}, which is listed under trusted_proxies in cluster.toml.`];
+    case "elsewhere": return [<Badge tone="warning">points elsewhere</Badge>, `Resolves to ${list("other")}, which is not a known node address. This is expected if a load balancer or router is in front of the cluster. Otherwise, set an ${record}.`];
     case "missing": return [<Badge tone="bad">no record</Badge>, `At your DNS provider, add an ${record}.`];
-    case "unknown": return [<Badge tone="warning">unknown</Badge>, `It could not be looked up: ${error}`];
+    case "unknown": return [<Badge tone="warning">unknown</Badge>, `DNS lookup failed: ${error}`];
   }
 }
 
 function Dns({ domain }: { readonly domain: string }): VNode {
   const dns = useLive("/certificates/{name}/dns", LOCAL.test(domain) ? null : { name: domain }, SLOWLY);
-  if (LOCAL.test(domain)) return <Check title="DNS" badge={<Badge>local</Badge>}>It needs no record, and works only in a browser on the node itself.</Check>;
+  if (LOCAL.test(domain)) return <Check title="DNS" badge={<Badge>local</Badge>}>No DNS record is required. This domain works only in a browser on the node itself.</Check>;
   const [badge, text] = dns.data ? dnsTexts(domain, dns.data) : dns.error ? [<Badge tone="warning">unknown</Badge>, dns.error.message] : [<Badge>checking</Badge>, ""];
   return <Check title="DNS" badge={badge} action={<button type="button" class="small quiet" aria-label={`Check again: ${domain}`} onClick={dns.reload}>Check again</button>}><p><Words text={text} /></p></Check>;
 }
 
 function Certificate({ name, certificate }: { readonly name: string; readonly certificate: Schema<"CertificateDetail"> }): VNode {
   const { state, issuer, expires, renews, own, error, advice, checks, next_try: nextTry } = certificate;
-  const retry = state === "failed" && <ActionButton role="deployer" class="small quiet" run={() => send("POST", "/certificates/{name}/retry", { name })} done={`A certificate for ${name} is ordered.`}>Try again</ActionButton>;
+  const retry = state === "failed" && <ActionButton role="deployer" class="small quiet" run={() => send("POST", "/certificates/{name}/retry", { name })} done={`Requested a certificate for ${name}.`}>Retry</ActionButton>;
   return (
-    <Check title="Certificate" badge={<Badge state={state} />} action={<>{retry}<a class="button small quiet" href={address("certificate", name)} aria-label={`Details of the certificate of ${name}`}>Details</a></>}>
-      {expires && <p>{own ? "Your own" : issuer && `From ${issuer}`}{(own || issuer) && ". "}{state === "expired" ? "Expired" : "Expires"} <Time of={expires} />{renews && <>; renewed <Time of={renews} /></>}.</p>}
-      {state === "none" && <p>It is served by plain HTTP.</p>}
+    <Check title="Certificate" badge={<Badge state={state} />} action={<>{retry}<a class="button small quiet" href={address("certificate", name)} aria-label={`Certificate details for ${name}`}>Details</a></>}>
+      {expires && <p>{own ? "Custom certificate" : issuer && `Issued by ${issuer}`}{(own || issuer) && ". "}{state === "expired" ? "Expired" : "Expires"} <Time of={expires} />{renews && <>; renews <Time of={renews} /></>}.</p>}
+      {state === "none" && <p>This domain is served over plain HTTP.</p>}
       {error && <p class={state === "none" ? undefined : "bad-text"}><Words text={error} /></p>}
       {state !== "valid" && checks.filter(({ level, text }) => level !== "ok" && !error.includes(text)).map(({ text }) => <p key={text}><Words text={text} /></p>)}
-      {nextTry && <p>Next try <Time of={nextTry} />.</p>}
+      {nextTry && <p>Next attempt <Time of={nextTry} />.</p>}
       {advice && state !== "valid" && state !== "none" && <p><Words text={advice} /></p>}
     </Check>
   );
@@ -77,13 +77,13 @@ function AddDomain({ at, spec, onClose }: TabProps & { readonly onClose: () => v
   const text = typed ?? proposal ?? "";
   const change = (latest: ServiceSpec): ServiceSpec => {
     const domain = text.trim().toLowerCase().replace(/^https?:\/\//, "").replace(/\/$/, "");
-    if (latest.domains?.includes(domain)) throw new Error(`It has the domain ${domain} already.`);
+    if (latest.domains?.includes(domain)) throw new Error(`The service already uses ${domain}.`);
     return { ...latest, domains: [...(latest.domains ?? []), domain], ...(port && { port: Number(port) }) };
   };
   return (
     <SpecChange title="Add a domain" at={at} change={change} onClose={onClose}>
-      <TextField label="Domain" name="domain" required placeholder="app.example.com" value={text} onChange={setTyped} hint="Its DNS record must lead to a node. This tab checks that afterwards." />
-      {!spec.port && !spec.module && <TextField label="Port" name="port" type="number" min={1} max={65535} required value={port} onChange={setPort} hint="Where the container listens for HTTP." />}
+      <TextField label="Domain" name="domain" required placeholder="app.example.com" value={text} onChange={setTyped} hint="Point the domain's DNS record to a node. The record is checked after you add the domain." />
+      {!spec.port && !spec.module && <TextField label="Port" name="port" type="number" min={1} max={65535} required value={port} onChange={setPort} hint="The container's HTTP port." />}
     </SpecChange>
   );
 }
@@ -106,11 +106,11 @@ export function DomainsTab(props: TabProps): VNode {
   return (
     <>
       {domains.map((domain, i) => <Domain key={domain} domain={domain} url={addresses[i * routes]} onRemove={() => { setRemoved(domain); }} />)}
-      {domains.length ? <div class="row">{add}</div> : <Empty icon="globe" title="No domain" action={add}>Other services of {at.project} reach it as <code>{at.name}</code>. With a domain, browsers do too.</Empty>}
+      {domains.length ? <div class="row">{add}</div> : <Empty icon="globe" title="No domain" action={add}>Other services in {at.project} can reach this service at <code>{at.name}</code>. Add a domain to make it public.</Empty>}
       {ports.length > 0 && <Card title="Ports" flush><ul class="items">{ports.map((port) => <li key={port}><SiteLink url={port} /></li>)}</ul></Card>}
       {isAdding && <AddDomain {...props} onClose={() => { setAdding(false); }} />}
       {removed && (
-        <SpecChange title={`Remove ${removed}?`} at={at} change={(latest) => withoutDomain(latest, removed)} onClose={() => { setRemoved(undefined); }}>Requests for {removed} no longer reach {id}.</SpecChange>
+        <SpecChange title={`Remove ${removed}?`} at={at} change={(latest) => withoutDomain(latest, removed)} onClose={() => { setRemoved(undefined); }}>Requests for {removed} will no longer reach {id}.</SpecChange>
       )}
     </>
   );

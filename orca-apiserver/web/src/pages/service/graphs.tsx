@@ -18,8 +18,8 @@ const figure = (unit: string) => (value: number): string => `${Number(value.toPr
 const METRICS = {
   requests_rate: { title: "Requests", format: figure("/s"), least: 1, binary: false },
   errors_rate: { title: "Failed requests", format: figure("/s"), least: 1, binary: false },
-  p99_ms: { title: "Slowest 1 % of requests", format: figure(" ms"), least: 10, binary: false },
-  cpu: { title: "CPU, in cores", format: figure(""), least: 0.1, binary: false },
+  p99_ms: { title: "Latency (p99)", format: figure(" ms"), least: 10, binary: false },
+  cpu: { title: "CPU (cores)", format: figure(""), least: 0.1, binary: false },
   memory: { title: "Memory", format: size, least: 1 << 20, binary: true },
   net_rx_rate: { title: "Received per second", format: size, least: 1024, binary: true },
   net_tx_rate: { title: "Sent per second", format: size, least: 1024, binary: true },
@@ -40,7 +40,7 @@ function Graph({ metric, data }: { readonly metric: Metric; readonly data: PlotD
   const known = data.values.filter((one) => one !== null);
   const value = hovered === undefined ? data.values.slice(-3).findLast((one) => one !== null) : data.values[hovered];
   const time = hovered === undefined ? undefined : data.times[hovered];
-  const summary = `${title}: ${known.length ? `at most ${format(Math.max(...known))}` : "no values"}${data.marks.length ? `; deploys: ${data.marks.map((mark) => mark.label).join(", ")}` : ""}`;
+  const summary = `${title}: ${known.length ? `peak ${format(Math.max(...known))}` : "no values"}${data.marks.length ? `; deploys: ${data.marks.map((mark) => mark.label).join(", ")}` : ""}`;
   return (
     <figure class="card graph">
       <figcaption>
@@ -70,7 +70,7 @@ export function Graphs({ id, at, detail, since, metrics }: TabProps & { readonly
     <Loaded of={history}>
       {(data) => (data.series.length
         ? <div class={metrics.length > 3 ? "graphs large" : "graphs"}>{metrics.map((metric) => <Graph key={metric} metric={metric} data={dataOf(data, metric, detail.revisions)} />)}</div>
-        : <p class="table none">No figures yet. They are taken every 15 seconds while an instance runs.</p>)}
+        : <p class="table none">No metrics yet. Metrics are collected every 15 seconds while an instance is running.</p>)}
     </Loaded>
   );
 }

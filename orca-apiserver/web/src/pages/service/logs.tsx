@@ -78,7 +78,7 @@ export function Log({ label, source, short, children }: LogProps): VNode {
   return (
     <>
       <div class="row">
-        <Filter label={source.requests ? "Search the requests" : "Search the log"} value={filter} onChange={setFilter} />
+        <Filter label={source.requests ? "Search requests" : "Search logs"} value={filter} onChange={setFilter} />
         {children}
         <label class="check"><input type="checkbox" checked={onlyErrors} onChange={(event) => { setOnlyErrors(event.currentTarget.checked); }} />{source.requests ? "Only failed" : "Only stderr"}</label>
         <span class="row total" role="status">
@@ -110,8 +110,8 @@ export function LogsTab({ at, id, detail, spec, query }: TabProps): VNode {
     : { instance: query.get("instance") ?? undefined, container: query.get("container") ?? undefined };
   return (
     <>
-      <div class="row"><Choice label="Which log" value={kind} onChange={(next) => { setQuery("show", next); }} options={kinds} /></div>
-      <Log key={kind} label={`Log of ${id}`} source={{ ...at, ...source }}>
+      <div class="row"><Choice label="Log type" value={kind} onChange={(next) => { setQuery("show", next); }} options={kinds} /></div>
+      <Log key={kind} label={`Logs for ${id}`} source={{ ...at, ...source }}>
         {!kind && <Select label="Instance" name="instance" all="All instances" options={detail.instances.map(numberOf)} query={query} />}
         {!kind && sidecars.length > 0 && <Select label="Sidecar" name="container" all="Main container" options={sidecars} query={query} />}
       </Log>
@@ -123,6 +123,6 @@ export function LogsTab({ at, id, detail, spec, query }: TabProps): VNode {
 export function LogPage({ parts: [project = "", name = ""], query }: PageProps): VNode {
   const instance = query.get("instance") ?? undefined;
   const run = Number(query.get("run")) || undefined;
-  const title = `Log of ${project}/${name}${instance ? `.${instance}` : ""}${run ? ` (run ${run})` : ""}`;
+  const title = `Logs for ${project}/${name}${instance ? `.${instance}` : ""}${run ? ` (run ${run})` : ""}`;
   return <><PageHeader title={title} crumbs={[{ title: "Projects", href: address("projects") }, { title: project, href: address("project", project) }]} /><Log label={title} source={{ name, project, instance, run }} /></>;
 }

@@ -24,13 +24,13 @@ function Scale({ id, at, detail, onClose }: TabProps & { readonly onClose: () =>
   const change = async (spec: ServiceSpec): Promise<ServiceSpec | undefined> => {
     if (!isTemporary) return { ...spec, replicas: Number(replicas) };
     await send("POST", "/services/{name}/scale", at, { replicas: Number(replicas) });
-    notify(`${id} is scaled.`);
+    notify(`Scaling ${id}.`);
     return undefined;
   };
   return (
     <SpecChange title={`Scale ${id}`} at={at} change={change} submit={isTemporary ? "Scale" : "Review"} onClose={onClose}>
       <TextField label="Instances" name="replicas" type="number" min={0} max={10000} required value={replicas} onChange={setReplicas} />
-      <CheckField label="Only for now" hint="Its file stays as it is, and sets the number again when it is deployed." value={isTemporary} onChange={setTemporary} />
+      <CheckField label="Temporary" hint="The service file is not changed. Deploying it resets the replica count." value={isTemporary} onChange={setTemporary} />
     </SpecChange>
   );
 }
@@ -67,7 +67,7 @@ const MEMBER_COLUMNS: readonly Column<Schema<"Service">["members"][number] & { r
 function Members({ detail: { service, instances } }: TabProps): VNode | null {
   if (!(service as Sparse<typeof service>).members) return null;
   const rows = service.members.map((m) => ({ ...m, roles: instances.filter((i) => i.member === m.member).flatMap((i) => i.roles).join(", ") }));
-  return <Card title="Members" description="Each keeps its name and its volumes when its instance is replaced." flush><Table label="Members" columns={MEMBER_COLUMNS} rows={rows} rowKey={(m) => m.member} empty="" /></Card>;
+  return <Card title="Members" description="Each member keeps its hostname and volumes when its instance is replaced." flush><Table label="Members" columns={MEMBER_COLUMNS} rows={rows} rowKey={(m) => m.member} empty="" /></Card>;
 }
 
 function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
@@ -78,8 +78,8 @@ function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
   const actions = (
     <>
       <a class="button small" href={withQuery(address("events"), { project: at.project, service: at.name })}>Events</a>
-      <ActionButton role="deployer" class="small danger" run={remove} done={`${id} is deleted.`}
-        question={{ title: `Delete the service ${id}?`, text: "Its containers and revisions are deleted, and its domains answer no more. Its volumes and backups stay.", button: "Delete", typedName: at.name }}>Delete</ActionButton>
+      <ActionButton role="deployer" class="small danger" run={remove} done={`${id} deleted.`}
+        question={{ title: `Delete service ${id}?`, text: "This deletes the service's containers and revisions, and takes its domains offline. Volumes and backups are kept.", button: "Delete", typedName: at.name }}>Delete</ActionButton>
     </>
   );
   return (
@@ -100,7 +100,7 @@ export function OverviewTab(props: TabProps): VNode {
     <>
       <Trouble {...props} />
       <Members {...props} />
-      <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(id)} rows={detail.instances} rowKey={(i) => i.id} empty="No instance runs." /></Card>
+      <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(id)} rows={detail.instances} rowKey={(i) => i.id} empty="No running instances." /></Card>
       <Graphs {...props} since="1h" metrics={detail.addresses.length ? ["requests_rate", "cpu", "memory"] : ["cpu", "memory"]} />
       <Details {...props} />
       {isScaling && <Scale {...props} onClose={() => { setScaling(false); }} />}

@@ -48,7 +48,7 @@ export function PasteVariables({ at, onClose }: { readonly at: ServiceName; read
     return (
       <Dialog title="Paste variables" onClose={onClose}>
         <Form submit="Continue" onSubmit={parse} onCancel={onClose}>
-          <Field label="Lines of a .env file" hint="They replace variables with the same names. Choose which are secret in the next step.">
+          <Field label=".env file contents" hint="Existing variables with the same names are overwritten. Choose which are secret in the next step.">
             {(control) => <textarea {...control} name="variables" rows={8} required spellcheck={false} placeholder="NAME=value" value={text} onInput={(event) => { setText(event.currentTarget.value); }} />}
           </Field>
         </Form>

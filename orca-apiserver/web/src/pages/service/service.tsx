@@ -5,7 +5,8 @@ import { may } from "../../api/session.js";
 import type { Role } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { address, serviceAddress, type PageProps } from "../../ui/address.js";
-import { Badge } from "../../ui/badge.js";
+import { Badge, shownState } from "../../ui/badge.js";
+import { readyCount } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { Empty, PageHeader, Tabs } from "../../ui/layout.js";
 import { SiteLink } from "../../ui/links.js";
@@ -25,7 +26,7 @@ const TABS: readonly { readonly name: string; readonly title: string; readonly C
   { name: "", title: "Overview", Content: OverviewTab },
   { name: "deployments", title: "Deployments", Content: DeploymentsTab },
   { name: "logs", title: "Logs", Content: LogsTab },
-  { name: "graphs", title: "Graphs", Content: GraphsTab },
+  { name: "graphs", title: "Metrics", Content: GraphsTab },
   { name: "variables", title: "Variables", Content: VariablesTab },
   { name: "domains", title: "Domains", Content: DomainsTab },
   { name: "volumes", title: "Volumes", Content: ({ at }) => <ServiceData project={at.project} service={at.name} /> },
@@ -35,20 +36,20 @@ const TABS: readonly { readonly name: string; readonly title: string; readonly C
 function Actions({ id, at, detail: { service }, spec }: TabProps): VNode {
   const running = (
     <>
-      <ActionButton role="deployer" run={() => send("POST", "/services/{name}/stop", at)} done={`${id} stops.`}
-        question={{ title: `Stop ${id}?`, text: "It answers no more requests until you start it. Its volumes stay.", button: "Stop", danger: true }}>Stop</ActionButton>
-      <ActionButton role="deployer" run={() => send("POST", "/services/{name}/restart", at)} done={`${id} restarts.`}
-        question={{ title: `Restart ${id}?`, text: "Its instances are replaced, as by a deploy.", button: "Restart" }}>Restart</ActionButton>
-      {spec.build?.repo ? <ActionButton role="deployer" run={() => send("POST", "/services/{name}/build", at)} done={`The newest commit of ${id} is built.`}>Build and deploy</ActionButton> : !spec.build && (
-        <ActionButton role="deployer" run={() => send("POST", "/services/{name}/redeploy", at)} done={`${id} is deployed again.`}
-          question={{ title: `Redeploy ${id}?`, text: `${service.image} is pulled again, and the instances are replaced.`, button: "Redeploy" }}>Redeploy</ActionButton>
+      <ActionButton role="deployer" run={() => send("POST", "/services/{name}/stop", at)} done={`Stopping ${id}.`}
+        question={{ title: `Stop ${id}?`, text: "The service will be unavailable until you start it again. Volumes are kept.", button: "Stop", danger: true }}>Stop</ActionButton>
+      <ActionButton role="deployer" run={() => send("POST", "/services/{name}/restart", at)} done={`Restarting ${id}.`}
+        question={{ title: `Restart ${id}?`, text: "All instances will be replaced, using the service's rollout settings.", button: "Restart" }}>Restart</ActionButton>
+      {spec.build?.repo ? <ActionButton role="deployer" run={() => send("POST", "/services/{name}/build", at)} done={`Building the latest commit for ${id}.`}>Build and deploy</ActionButton> : !spec.build && (
+        <ActionButton role="deployer" run={() => send("POST", "/services/{name}/redeploy", at)} done={`Redeploying ${id}.`}
+          question={{ title: `Redeploy ${id}?`, text: `This pulls ${service.image} again and replaces all instances.`, button: "Redeploy" }}>Redeploy</ActionButton>
       )}
     </>
   );
   return (
     <>
-      {service.status === "paused" ? <ActionButton role="deployer" icon="play" run={() => send("POST", "/services/{name}/resume", at)} done={`${id} resumes.`}>Resume</ActionButton>
-        : service.stopped ? <ActionButton role="deployer" icon="play" run={() => send("POST", "/services/{name}/start", at)} done={`${id} starts.`}>Start</ActionButton> : running}
+      {service.status === "paused" ? <ActionButton role="deployer" icon="play" run={() => send("POST", "/services/{name}/resume", at)} done={`Resuming ${id}.`}>Resume</ActionButton>
+        : service.stopped ? <ActionButton role="deployer" icon="play" run={() => send("POST", "/services/{name}/start", at)} done={`Starting ${id}.`}>Start</ActionButton> : running}
       <a class="button primary" href={address("deploy", at.project, at.name)}><Icon name="edit" />Edit</a>
     </>
   );
@@ -64,18 +65,18 @@ export function Service({ parts: [project = "", name = "", tabName = ""], query 
   const tab = tabs.find((one) => one.name === tabName) ?? tabs[0];
   const description = detail && (
     <div class="row summary">
-      <span>{detail.service.ready_replicas} of {detail.service.replicas} ready</span>
+      <span>{readyCount(detail.service.ready_replicas, detail.service.replicas)}</span>
       {detail.addresses.slice(0, LINKS_MAX).map((url) => <SiteLink key={url} url={url} />)}
     </div>
   );
   return (
     <>
       <PageHeader title={id} crumbs={[{ title: "Projects", href: address("projects") }, { title: project, href: address("project", project) }]}
-        badge={detail && <Badge state={detail.service.status} />} description={description}>
+        badge={detail && <Badge state={shownState(detail.service.status, detail.service.last_error)} />} description={description}>
         {props && may("deployer") && <Actions {...props} />}
       </PageHeader>
       {live.error?.status === 404
-        ? <Empty icon="box" title="There is no such service" action={<a class="button" href={address("services")}>All services</a>}>{live.error.message}</Empty>
+        ? <Empty icon="box" title="Service not found" action={<a class="button" href={address("services")}>All services</a>}>{live.error.message}</Empty>
         : <Loaded of={live}>{() => props && tab && <><Tabs label="Service" tabs={tabs} current={tab.href} /><tab.Content {...props} /></>}</Loaded>}
     </>
   );

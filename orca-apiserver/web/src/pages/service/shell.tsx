@@ -37,7 +37,7 @@ export function ShellTab({ id, at, detail, spec, query }: TabProps): VNode {
   const [cmd, setCmd] = useState("sh");
   const [target, setTarget] = useState<Target | undefined>(query.has("instance") ? { ...at, cmd, instance: chosen } : undefined);
   const instance = running.includes(chosen) ? chosen : running[0];
-  if (!instance && !target) return <Empty icon="terminal" title="No instance runs">A shell needs a running container of {id}.</Empty>;
+  if (!instance && !target) return <Empty icon="terminal" title="No running instances">Start {id} to open a shell.</Empty>;
   return (
     <>
       <form class="row" onSubmit={(event) => { event.preventDefault(); setTarget({ ...at, cmd, instance, container }); }}>
@@ -47,10 +47,10 @@ export function ShellTab({ id, at, detail, spec, query }: TabProps): VNode {
             <option value="">Main container</option>{spec.containers.map(({ name }) => <option key={name} value={name}>Sidecar {name}</option>)}
           </select>
         )}
-        <input type="text" class="mono" aria-label="Program" size={10} required spellcheck={false} autocapitalize="off" value={cmd} onInput={(event) => { setCmd(event.currentTarget.value); }} />
-        <button type="submit" class={target ? undefined : "primary"}>{target ? "Connect again" : "Connect"}</button>
+        <input type="text" class="mono" aria-label="Command" size={10} required spellcheck={false} autocapitalize="off" value={cmd} onInput={(event) => { setCmd(event.currentTarget.value); }} />
+        <button type="submit" class={target ? undefined : "primary"}>{target ? "Reconnect" : "Connect"}</button>
       </form>
-      {target ? <Session target={target} /> : <Empty icon="terminal" title="A shell in the container">What you change there outside of volumes is gone with the instance. The audit log records who opens one.</Empty>}
+      {target ? <Session target={target} /> : <Empty icon="terminal" title="Open a shell in the container">Changes outside volumes are lost when the instance is replaced. The audit log records who opens a shell.</Empty>}
     </>
   );
 }

@@ -31,7 +31,7 @@ export function SpecChange({ title, at, change, secrets, wide = false, submit = 
 
   const back = (): void => { setReview(undefined); };
   const done = (): void => {
-    notify("The change is deployed.");
+    notify("Change deployed.");
     onClose();
   };
 

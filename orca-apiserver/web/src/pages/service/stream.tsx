@@ -67,7 +67,7 @@ export function useStream<T>(url: string, { parse, max, endless }: StreamOptions
         if (item !== undefined) items.push(item);
         batch ||= window.setTimeout(() => { show("live"); }, BATCH_MS);
       };
-      follow("GET", url, undefined, add, leaving.signal).then(() => { if (endless) reconnect("The connection has ended."); else show("ended"); }, (error: unknown) => {
+      follow("GET", url, undefined, add, leaving.signal).then(() => { if (endless) reconnect("The connection was closed."); else show("ended"); }, (error: unknown) => {
         if (error instanceof ApiError && error.status >= 400 && error.status < 429) show("refused", error.message);
         else reconnect(errorText(error));
       });

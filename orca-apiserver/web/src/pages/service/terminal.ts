@@ -69,7 +69,7 @@ export function openTerminal(box: HTMLElement, target: Target, { onOpen, onEnd }
     }
     const control = JSON.parse(new TextDecoder().decode(data.subarray(1))) as Control;
     if (control.error) end(control.error, true);
-    else if (control.exit !== undefined) end(`It has ended with exit code ${control.exit}.`, control.exit !== 0);
+    else if (control.exit !== undefined) end(`The command exited with code ${control.exit}.`, control.exit !== 0);
   };
   socket.onclose = () => { end("The connection was refused or lost.", true); };
   terminal.onData((text) => { sendAll(INPUT, text); });

@@ -4,7 +4,7 @@ import { send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { serviceAddress } from "../../ui/address.js";
-import { toneOf } from "../../ui/badge.js";
+import { shownState, toneOf } from "../../ui/badge.js";
 import { CodeBlock } from "../../ui/code.js";
 import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
@@ -15,25 +15,25 @@ import type { TabProps } from "./tab.js";
 const REASONS_MAX = 8;
 
 export function RollBack({ id, at, to, class: kind }: Pick<TabProps, "id" | "at"> & { readonly to: number; readonly class: string }): VNode {
-  const text = "It runs with the image and settings of that revision again. Data in volumes stays as it is, and so does the service's file.";
+  const text = "This restores the revision's image and settings. Volume data and the service file are not changed.";
   return (
     <ActionButton role="deployer" class={kind} icon="undo" label={`Roll back to revision ${to}`} run={() => send("POST", "/services/{name}/rollback", { ...at, to })}
-      done={`${id} returns to revision ${to}.`} question={{ title: `Return ${id} to revision ${to}?`, text, button: "Roll back" }}>Roll back</ActionButton>
+      done={`Rolling back ${id} to revision ${to}.`} question={{ title: `Roll back ${id} to revision ${to}?`, text, button: "Roll back" }}>Roll back</ActionButton>
   );
 }
 
 function endText({ exit_code: code, oom_killed: oom, by }: NonNullable<Schema<"Explanation">["instances"][number]["last_end"]>): string {
-  return oom ? "was killed for using too much memory" : code === null ? `was ended by ${by}` : `has ended with exit code ${code}`;
+  return oom ? "was killed for using too much memory" : code === null ? `was terminated by ${by}` : `exited with code ${code}`;
 }
 
 function reasonsOf(why: Schema<"Explanation">): readonly string[] {
   const unready = why.instances.filter((i) => !i.ready);
   return [
-    ...why.depends_on.filter((other) => !other.satisfied).map((other) => `It waits for ${other.service}: ${other.reason}`),
+    ...why.depends_on.filter((other) => !other.satisfied).map((other) => `Waiting for ${other.service}: ${other.reason}`),
     ...unready.flatMap((i) => (i.last_end ? [`${i.id} ${endText(i.last_end)}.`] : [])),
-    ...unready.flatMap((i) => (i.node ? [] : i.verdicts.filter((v) => !v.fits).map((v) => `It can't run on ${v.node}: ${v.reason}`))),
+    ...unready.flatMap((i) => (i.node ? [] : i.verdicts.filter((v) => !v.fits).map((v) => `Cannot run on ${v.node}: ${v.reason}`))),
     ...unready.flatMap((i) => (i.reason && !i.last_end && !why.last_error.includes(i.reason) ? [`${i.id}: ${i.reason}`] : [])),
-    ...(why.route ? why.instances.filter((i) => i.ready && i.receives_not).map((i) => `${i.id} gets no requests: ${i.receives_not}`) : []),
+    ...(why.route ? why.instances.filter((i) => i.ready && i.receives_not).map((i) => `${i.id} is not receiving traffic: ${i.receives_not}`) : []),
   ];
 }
 
@@ -44,26 +44,27 @@ export function Trouble({ id, at, detail: { service, rollout, instances } }: Tab
   const hasFailed = rollout !== null && ["failed", "rolled_back", "rolling_back"].includes(rollout.state);
   const stable = rollout && rollout.stable_revision !== rollout.revision ? rollout.stable_revision : 0;
   const isRolling = rollout?.state === "progressing";
-  const title = hasFailed ? `The deploy of revision ${rollout.revision} has failed`
-    : service.status === "canary" ? `Revision ${rollout?.revision ?? ""} serves as a canary`
-    : isRolling && service.status === "deploying" ? `Revision ${rollout.revision} is being rolled out` : `${id} is ${service.status.replaceAll("_", " ")}`;
+  const state = shownState(service.status, service.last_error);
+  const title = hasFailed ? `Revision ${rollout.revision} failed to deploy`
+    : service.status === "canary" ? `Revision ${rollout?.revision ?? ""} is running as a canary`
+    : isRolling && service.status === "deploying" ? `Revision ${rollout.revision} is being rolled out` : `${id}: ${state.replaceAll("_", " ")}`;
   const cause = (hasFailed && rollout.reason) || service.last_error || rollout?.member_wait || rollout?.phase;
   const reasons = [...new Set(why ? reasonsOf(why) : [])].slice(0, REASONS_MAX);
   const output = why?.rollout?.output.length ? why.rollout.output : why?.instances.find((i) => !i.ready && i.last_end?.lines.length)?.last_end?.lines;
   const actions = (
     <>
-      {hasFailed && <a class="button small" href={serviceAddress(id, "deployments")}>What changed</a>}
-      {service.status === "canary" && <ActionButton role="deployer" class="small primary" run={() => send("POST", "/services/{name}/promote", at)} done={`The canary of ${id} has its next weight.`}>Promote</ActionButton>}
+      {hasFailed && <a class="button small" href={serviceAddress(id, "deployments")}>View changes</a>}
+      {service.status === "canary" && <ActionButton role="deployer" class="small primary" run={() => send("POST", "/services/{name}/promote", at)} done={`Promoted the ${id} canary to its next step.`}>Promote</ActionButton>}
       {stable > 0 && (hasFailed || isRolling) && <RollBack id={id} at={at} to={stable} class="small" />}
     </>
   );
-  const tone = toneOf(service.status);
+  const tone = toneOf(state);
   return (
     <Notice tone={hasFailed || tone === "bad" ? "bad" : service.last_error || tone !== "busy" ? "warning" : "busy"} title={title} actions={actions}>
       {cause && <p><Words text={cause} /></p>}
-      {rollout?.state === "rolled_back" && stable > 0 && <p>orca has returned to revision {stable} by itself. Roll back to keep that one, or deploy a correction.</p>}
+      {rollout?.state === "rolled_back" && stable > 0 && <p>orca automatically rolled back to revision {stable}. Deploy a fix, or select Roll back to keep that revision.</p>}
       {reasons.length > 0 && <ul>{reasons.map((reason) => <li key={reason}><Words text={reason} /></li>)}</ul>}
-      {output && <CodeBlock title="Its last output" text={plain(output.join("\n"))} />}
+      {output && <CodeBlock title="Recent output" text={plain(output.join("\n"))} />}
     </Notice>
   );
 }

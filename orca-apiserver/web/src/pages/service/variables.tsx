@@ -52,12 +52,12 @@ function EditVariable({ id, at, variable, onClose }: DialogProps & { readonly va
   const [isSecret, setSecret] = useState(false);
   const [stored, setStored] = useState("");
   const change = async (spec: ServiceSpec): Promise<ServiceSpec> => {
-    if (!VARIABLE_NAME.test(name)) throw new Error("A name has letters, digits and _, and does not begin with a digit.");
-    if (name !== variable?.[0] && variablesOf(spec).some(([other]) => other === name)) throw new Error(`${id} has a variable ${name} already: edit that one.`);
+    if (!VARIABLE_NAME.test(name)) throw new Error("Use letters, digits and underscores. The name must not start with a digit.");
+    if (name !== variable?.[0] && variablesOf(spec).some(([other]) => other === name)) throw new Error(`${id} already has a variable named ${name}. Edit it instead.`);
     if (isSecret) {
       /* Other services may use a secret of this name, and would get the value too. */
       const other = findSecret((await get("/secrets", {})).secrets, at.project, name);
-      if (other && stored !== name) throw new Error(`There is a secret ${name} already. To use it, make \${secrets.${name}} the value, and don't tick the box.`);
+      if (other && stored !== name) throw new Error(`Secret ${name} already exists. To use it, set the value to \${secrets.${name}} and clear "Store as a secret".`);
       await send("PUT", "/secrets/{name}", { name, project: at.project }, { value });
       setStored(name);
     }
@@ -66,8 +66,8 @@ function EditVariable({ id, at, variable, onClose }: DialogProps & { readonly va
   return (
     <SpecChange title={variable ? `Edit ${variable[0]}` : "Add a variable"} at={at} change={change} onClose={onClose}>
       <TextField label="Name" name="name" required value={name} onChange={(text) => { setName(text.trim()); }} />
-      <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "The value is visible to everyone who can view the service. ${secrets.NAME} stands for a secret."} />
-      {may("admin") && <CheckField label="Keep the value secret" name="secret" hint={`It is stored now, encrypted, as a secret of ${at.project}. The file only names it.`} value={isSecret} onChange={setSecret} />}
+      <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "The value is visible to everyone who can view the service. Use ${secrets.NAME} to reference a secret."} />
+      {may("admin") && <CheckField label="Store as a secret" name="secret" hint={`The value is encrypted and saved in project ${at.project} when you select Review. The service file contains only a reference.`} value={isSecret} onChange={setSecret} />}
     </SpecChange>
   );
 }
@@ -78,13 +78,13 @@ function SetSecret({ at, name, secret, onClose }: DialogProps & { readonly name:
   const set = async (): Promise<void> => {
     if (!value) throw new Error("The value is empty.");
     await send("PUT", "/secrets/{name}", { name, project: isShared ? undefined : at.project }, { value });
-    notify(`${name} is set.`);
+    notify(`${name} saved.`);
     onClose();
   };
   return (
-    <Dialog title={`Set the secret ${name}`} onClose={onClose}>
+    <Dialog title={`Set secret ${name}`} onClose={onClose}>
       <Form submit="Set" onSubmit={set} onCancel={onClose}>
-        {secret && <p>{isShared ? "It belongs to all projects. " : ""}Its present value can't be read, and is lost. These use it: {secret.used_by.join(", ") || "none yet"}.</p>}
+        {secret && <p>{isShared ? "This secret is shared by all projects. " : ""}The current value will be overwritten and cannot be recovered. Used by: {secret.used_by.join(", ") || "none yet"}.</p>}
         <ValueField value={value} onChange={setValue} />
       </Form>
     </Dialog>
@@ -99,12 +99,12 @@ function Secrets({ onSet, ...props }: TabProps & { readonly onSet: (name: string
   const rows = names.map((name) => ({ name, secret: findSecret(secrets.data?.secrets ?? [], at.project, name) }));
   const columns: readonly Column<(typeof rows)[number]>[] = [
     { title: "Name", cell: ({ name }) => <code>{name}</code> },
-    { title: "Belongs to", cell: ({ secret }) => secret && (secret.project ?? "all projects") },
-    { title: "Set", cell: ({ secret }) => (secret ? <span><Time of={secret.updated} /> by {secret.updated_by}</span> : <Badge state="missing" />) },
+    { title: "Scope", cell: ({ secret }) => secret && (secret.project ?? "all projects") },
+    { title: "Updated", cell: ({ secret }) => (secret ? <span><Time of={secret.updated} /> by {secret.updated_by}</span> : <Badge state="missing" />) },
     { title: "", cell: ({ name, secret }) => <button type="button" class="small" aria-label={`Set ${name}`} onClick={() => { onSet(name, secret); }}>Set</button> },
   ];
   return (
-    <Card title="Secrets" description="Their values can be set by an admin, and read by nobody." flush>
+    <Card title="Secrets" description="Admins can set secret values. Values are never shown." flush>
       {!secrets.data && <ErrorNotice error={secrets.error} />}
       <Table label="Secrets" columns={secrets.data ? columns : columns.slice(0, 1)} rows={rows} rowKey={({ name }) => name} empty="" />
     </Card>
@@ -117,7 +117,7 @@ export function VariablesTab(props: TabProps): VNode {
   const open = (render: (current: DialogProps) => VNode) => (): void => { setDialog(() => render); };
   const variables = variablesOf(spec);
   const removal = (name: string) => (p: DialogProps): VNode => (
-    <SpecChange title={`Remove ${name}?`} at={at} change={(latest) => withVariables(latest, [], name)} onClose={p.onClose}>The instances of {id} are replaced by ones without it.</SpecChange>
+    <SpecChange title={`Remove ${name}?`} at={at} change={(latest) => withVariables(latest, [], name)} onClose={p.onClose}>The instances of {id} will be recreated without this variable.</SpecChange>
   );
   const columns: readonly Column<Variable>[] = [
     { title: "Name", cell: ([name]) => <code class="variable-name">{name}</code> },
@@ -135,12 +135,12 @@ export function VariablesTab(props: TabProps): VNode {
       <button type="button" class="small" onClick={open((p) => <EditVariable {...p} />)}><Icon name="plus" />Add a variable</button>
     </>
   );
-  const restart = <ActionButton role="deployer" class="small" run={() => send("POST", "/services/{name}/restart", at)} done={`${id} restarts.`}>Restart with the new values</ActionButton>;
+  const restart = <ActionButton role="deployer" class="small" run={() => send("POST", "/services/{name}/restart", at)} done={`Restarting ${id}.`}>Restart with the new values</ActionButton>;
   return (
     <>
-      {detail.service.secrets_newer && <Notice tone="warning" actions={restart}>A secret has changed since the instances started. They still have its older value.</Notice>}
-      <Card title="Variables" flush actions={actions}>
-        <Table label="Variables" columns={columns} rows={variables} rowKey={([name]) => name} empty={<Empty icon="list" title="No variables">Its containers get them as their environment.</Empty>} />
+      {detail.service.secrets_newer && <Notice tone="warning" actions={restart}>A secret has changed since the instances started. They still use the old value.</Notice>}
+      <Card title="Environment variables" flush actions={actions}>
+        <Table label="Variables" columns={columns} rows={variables} rowKey={([name]) => name} empty={<Empty icon="list" title="No variables">Add environment variables to configure the service's containers.</Empty>} />
       </Card>
       <Secrets {...props} onSet={(name, secret) => { open((p) => <SetSecret {...p} name={name} secret={secret} />)(); }} />
       {dialog?.({ ...props, onClose: () => { setDialog(undefined); } })}
