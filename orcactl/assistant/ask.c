@@ -32,7 +32,7 @@ static void print_lookup(struct reader *r, const json_t *data) {
     else if (json_is_integer(value))
       buf_printf(&line, " %s=%lld", key, (long long)json_integer_value(value));
   }
-  view_say(stderr, "  looks at %s%s", json_text(data, "tool"), buf_str(&line));
+  view_say(stderr, "  calling %s%s", json_text(data, "tool"), buf_str(&line));
   buf_free(&line);
 }
 
@@ -59,7 +59,7 @@ static bool on_event(void *arg, const char *event, const char *text) {
       print_text(r, json_text(data, "text"));
   } else if (strcmp(event, "correction") == 0) {
     if (!quiet)
-      view_say(stderr, "  corrects: %.300s", json_text(data, "error"));
+      view_say(stderr, "  correcting: %.300s", json_text(data, "error"));
   } else {
     json_decref(r->last);
     r->last = json_incref(data);
@@ -76,7 +76,7 @@ json_t *ask_assistant(struct ctl *ctl, const char *path, const char *question, s
   json_decref(body);
   end_line(&r);
   if (rc == 0 && !json_is_object(r.last))
-    rc = err_set(err, ERR_UNAVAILABLE, "the answer was cut off");
+    rc = err_set(err, ERR_UNAVAILABLE, "the response was truncated");
   else if (rc == 0 && *json_text(r.last, "error"))
     rc = err_set(err, ERR_UNAVAILABLE, "%s", json_text(r.last, "error"));
   if (rc == 0 && json_array_size(r.lookups))

@@ -58,7 +58,7 @@ static int answer_from_commands(struct ctl *ctl, const char *question) {
     cmd_doctor(ctl); /* what it finds is no failure of `ask` */
   }
   json_decref(reply);
-  fprintf(stderr, "\nThis is what the cluster knows. For an answer in words, set [ai] in cluster.toml.\n");
+  fprintf(stderr, "\nThis is the cluster's diagnostic data. To get an answer from the assistant, configure [ai] in cluster.toml.\n");
   return rc;
 }
 
@@ -92,7 +92,8 @@ static int show_template(struct ctl *ctl, const char *question) {
   json_decref(list);
   if (rc >= 0)
     return rc;
-  return ctl_error(ctl, ERR_UNPROCESSABLE, "the cluster has no assistant: set [ai] in cluster.toml, or begin with one of `orcactl template list`");
+  return ctl_error(ctl, ERR_UNPROCESSABLE,
+                   "the assistant is not configured: add [ai] to cluster.toml, or start with a template from `orcactl template list`");
 }
 
 int cmd_generate(struct ctl *ctl) {

@@ -77,7 +77,7 @@ static int count_lines(struct ctl *ctl, const char *name) {
     rc = api_stream(ctl, "GET", path, NULL, last_id, on_event, &s, &err);
   if (rc == 0) {
     qsort(s.groups, s.count, sizeof *s.groups, by_count);
-    printf("%u lines, of %zu%s kinds:\n", s.lines, s.count, s.count == GROUPS_MAX ? " or more" : "");
+    printf("%u lines, %zu%s patterns:\n", s.lines, s.count, s.count == GROUPS_MAX ? " or more" : "");
     for (size_t i = 0; i < s.count && i < SHOWN; i++)
       view_say(stdout, "%6u  %s", s.groups[i].count, s.groups[i].first);
   }

@@ -21,7 +21,7 @@ static const struct catalogue_format *const formats[] = {&dokploy_format, &cooli
 static int clone_path(const char *name, char out[PATH_MAX], struct err *err) {
   char below[100];
   if (!spec_name_valid(name))
-    return err_set(err, ERR_INVALID, "%.100s: the name of a source has 1 to 63 small letters, digits and -", name);
+    return err_set(err, ERR_INVALID, "invalid source name %.100s: use 1 to 63 lowercase letters, digits and hyphens", name);
   snprintf(below, sizeof below, "templates/%.63s", name);
   return context_home_path(out, below, err);
 }
@@ -32,7 +32,7 @@ static int run_git(const char *const *argv, struct buf *output, struct err *err)
     return err->sys_errno == ENOENT ? err_set(err, ERR_NOT_FOUND, "git is not installed: apt install git") : -1;
   int status = subprocess_wait(&git, GIT_LIMIT_MS, output);
   if (status < 0)
-    return err_set(err, ERR_TIMEOUT, "git has not ended within %d minutes", GIT_LIMIT_MS / 60000);
+    return err_set(err, ERR_TIMEOUT, "git timed out after %d minutes", GIT_LIMIT_MS / 60000);
   return status ? err_set(err, ERR_UNAVAILABLE, "git: %.400s", buf_str(output)) : 0;
 }
 
@@ -52,7 +52,7 @@ static int list_templates(const char *path, const char *source, json_t *to, stru
     return -1;
   const struct catalogue_format *format = format_of(&folder.source);
   int rc = format ? folder.source.list(&folder.source, format->folder, &entries, &count, err)
-                  : err_set(err, ERR_INVALID, "the repository has neither Dokploy's folder %s nor Coolify's %s", dokploy_format.folder,
+                  : err_set(err, ERR_INVALID, "the repository has no %s directory (Dokploy) or %s directory (Coolify)", dokploy_format.folder,
                             coolify_format.folder);
   for (size_t i = 0; i < count; i++) {
     json_t *one = format->describe(&folder.source, entries[i]);
@@ -133,14 +133,14 @@ json_t *catalogue_add(const char *url, const char *name, struct err *err) {
     return NULL;
   if (access(path, F_OK) != 0)
     return fetch(url, name, path, err);
-  err_set(err, ERR_CONFLICT, "there is a source %s already: `orcactl template source update` fetches it again, --name takes another name", name);
+  err_set(err, ERR_CONFLICT, "source %s already exists: refresh it with `orcactl template source update`, or choose another name with --name", name);
   return NULL;
 }
 
 static int existing_path(const char *name, char out[PATH_MAX], struct err *err) {
   if (clone_path(name, out, err) < 0)
     return -1;
-  return access(out, F_OK) == 0 ? 0 : err_set(err, ERR_NOT_FOUND, "there is no source %s: `orcactl template source list` shows them", name);
+  return access(out, F_OK) == 0 ? 0 : err_set(err, ERR_NOT_FOUND, "source %s does not exist: see `orcactl template source list`", name);
 }
 
 json_t *catalogue_update(const char *name, struct err *err) {

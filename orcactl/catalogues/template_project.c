@@ -55,7 +55,7 @@ static json_t *domains_layer(const struct template_use *use, json_t *notes) {
       json_object_set_new(services, service, json_pack("{s:{s:I}}", "x-orca", "port", port));
     json_t *keys = json_object_get(json_object_get(services, service), "x-orca");
     if (!exists || json_int(keys, "port") != port) {
-      note_domain(notes, domain, exists ? "all domains of a service lead to one port" : "the template has no such service",
+      note_domain(notes, domain, exists ? "all of a service's domains route to the same port" : "the template has no such service",
                   "publish the port in `node_ports`");
       continue;
     }
@@ -146,7 +146,7 @@ static void note_readable_secrets(struct template_project *made, const struct te
     if (has && strcmp(path, ".env") != 0 && !json_object_get(json_object_get(made->project.files, to), "content"))
       json_array_append_new(made->project.notes,
                             json_pack("{s:s, s:i, s:s, s:s, s:s, s:s, s:b}", "file", to, "line", 0, "service", "", "key", "content", "meaning",
-                                      "this file has a generated password, if it is mounted", "advice", "keep it out of git", "left_out", false));
+                                      "this file may contain a generated password", "advice", "keep it out of git", "left_out", false));
     free(to);
   }
 }

@@ -45,14 +45,14 @@ static void print_archive(const json_t *archive) {
   size_t count = json_array_size(backups);
   putchar('\n');
   if (!json_is_object(archive))
-    puts("It has no archive: it can't be restored to a point in time.");
+    puts("No WAL archive is configured, so point-in-time recovery is unavailable.");
   else if (count)
-    view_say(stdout, "The archive has %zu backup%s, the newest of %s. A restore can go back to %s.", count, count == 1 ? "" : "s",
+    view_say(stdout, "The archive has %zu backup%s (latest: %s). Earliest recovery point: %s.", count, count == 1 ? "" : "s",
              json_text(json_array_get(backups, count - 1), "ended"), json_text(json_array_get(backups, 0), "ended"));
   else if (!*json_text(archive, "problem"))
     puts("The archive has no backup yet.");
   if (*json_text(archive, "problem"))
-    view_say(stdout, "The archive does not work: %s", json_text(archive, "problem"));
+    view_say(stdout, "Archiving is failing: %s", json_text(archive, "problem"));
 }
 
 /* Adds the nodes. Returns whether all is well. */
@@ -76,9 +76,9 @@ int cmd_db_status(struct ctl *ctl) {
   json_t *status = NULL;
   json_int_t instance =
       database_open(&db, ctl, ctl->argv[0], &err) < 0 || database_need_members(&db, &err) < 0 ? 0 : database_primary(&db, true, &err);
-  if (instance && database_run(&db, instance, COMMAND_LINE("orca-postgres", "status"), "asking its members", &text, &err) == 0 &&
+  if (instance && database_run(&db, instance, COMMAND_LINE("orca-postgres", "status"), "the member status query", &text, &err) == 0 &&
       !(status = json_loads(buf_str(&text), 0, NULL)))
-    err_set(&err, ERR_UNPROCESSABLE, "%s has not answered with JSON", db.id);
+    err_set(&err, ERR_UNPROCESSABLE, "%s returned invalid JSON", db.id);
   int code = !status ? ctl_fail(ctl, &err) : complete(&db, status) ? CTL_OK : CTL_FAILED;
   if (status && ctl->output == CTL_JSON) {
     ctl_print_json(ctl, status);
@@ -107,7 +107,8 @@ static json_int_t await_successor(struct database *db, json_int_t former, struct
         return json_int(one, "member");
     }
   }
-  err_set(err, ERR_TIMEOUT, "Patroni has switched over, but the name %s leads to no other member: see `orcactl db status %s`", db->name, db->id);
+  err_set(err, ERR_TIMEOUT, "Patroni switched over, but hostname %s does not resolve to the new primary: see `orcactl db status %s`", db->name,
+          db->id);
   return 0;
 }
 

@@ -37,7 +37,8 @@ static int create_members(struct ctl *ctl, const char *project, const char *name
                                ctl_value(ctl, "archive"),
                                ctl_value(ctl, "region")};
   if (strcmp(ctl->argv[0], "postgres") != 0)
-    return ctl_usage(ctl, "--replicas, --archive and --major are for postgres; `replicate` keeps a standby copy of any volume");
+    return ctl_usage(
+        ctl, "--replicas, --archive and --major apply only to postgres: for other databases, set `replicate` on the volume to keep a standby copy");
   if (!(wish.members = postgres_members_option(ctl)))
     return CTL_USAGE;
   struct err err;
@@ -50,10 +51,10 @@ static int create_members(struct ctl *ctl, const char *project, const char *name
              : postgres_check_nodes(ctl, wish.members, &err) < 0   ? ctl_fail(ctl, &err)
                                                                    : template_write(ctl, &addition);
   if (code == CTL_OK && !wish.archive)
-    fputs("\nWithout --archive there is no way back to a point in time: every replica repeats a mistake at once.\n", stderr);
+    fputs("\nPoint-in-time recovery requires --archive. Replicas do not protect against accidental changes or deletions.\n", stderr);
   else if (code == CTL_OK && *wish.archive == '/')
-    fprintf(stderr, "\n%s has to belong to user 999%s, and [policy] allow_host_paths has to name it.\n", wish.archive,
-            wish.members > 1 ? " and be the same folder on all nodes" : "");
+    fprintf(stderr, "\n%s must be owned by user 999%s. Add it to [policy] allow_host_paths.\n", wish.archive,
+            wish.members > 1 ? " and shared by all nodes" : "");
   json_decref(addition.given);
   free(folder);
   buf_free(&text);

@@ -82,7 +82,7 @@ static void flush(struct ctl *ctl, const char *id) {
   struct err err;
   json_int_t primary = database_open(&db, ctl, id, &err) < 0 ? 0 : database_primary(&db, false, &err);
   if (!primary || database_run(&db, primary, COMMAND_LINE("orca-postgres", "flush"), "archiving", NULL, &err) < 0)
-    fprintf(stderr, "%s has not sent its newest WAL: the restore reaches as far as the archive does.\n", id);
+    fprintf(stderr, "%s has not archived its latest WAL, so the restore may be missing recent transactions.\n", id);
   database_close(&db);
 }
 
@@ -103,7 +103,7 @@ static int write_service(struct ctl *ctl, const Model__ServiceSpec *source, json
                ? err_set(err, ERR_TOO_LARGE, "the service is too large")
                : template_add(dir, &(struct template_addition){.project = source->project, .text = &text, .has_secrets = true}, &written, err);
   if (rc == 0)
-    ctl_say(ctl, "%s/services/%s/service.toml has the new service %s\n", dir, source->project, json_text(service, "name"));
+    ctl_say(ctl, "Updated %s/services/%s/service.toml with the new service %s\n", dir, source->project, json_text(service, "name"));
   free(dir);
   json_decref(written);
   json_decref(file);
@@ -119,8 +119,8 @@ static int deploy(struct ctl *ctl, const struct postgres_wish *wish) {
   if (service)
     code = database_file_deploy(&file, ctl, service);
   if (code == CTL_OK)
-    ctl_say(ctl, "\n`orcactl db shell %s` opens it.%s\n", id,
-            wish->archive ? "" : " It has no archive: with --replicas, a restored database gets one.");
+    ctl_say(ctl, "\nConnect with `orcactl db shell %s`.%s\n", id,
+            wish->archive ? "" : " The restored database has no WAL archive. To get one, restore with --replicas.");
   json_decref(service);
   database_file_free(&file);
   free(id);
@@ -136,9 +136,9 @@ static int restore(struct ctl *ctl, const struct database_file *source, unsigned
   const struct postgres_wish wish = {spec->project, name, members, postgres_major(spec), ctl_value(ctl, "replicas") ? "/archive" : NULL, NULL};
   int code;
   if (!spec_name_valid(name) || strlen(name) > DATABASE_NAME_MAX + 9) {
-    code = ctl_usage(ctl, "--name: want at most %d small letters, digits and -", DATABASE_NAME_MAX + 9);
+    code = ctl_usage(ctl, "--name: use at most %d lowercase letters, digits and hyphens", DATABASE_NAME_MAX + 9);
   } else if (!postgres_has_members(spec) || !json_object_get(json_object_get(service, "env"), "PGBACKREST_STANZA")) {
-    code = ctl_error(ctl, ERR_UNPROCESSABLE, "%s has no archive of WAL: `orcactl backup restore %s` goes back to a backup", id, id);
+    code = ctl_error(ctl, ERR_UNPROCESSABLE, "%s has no WAL archive: restore a backup with `orcactl backup restore %s`", id, id);
   } else if (postgres_check_nodes(ctl, members, &err) < 0 || need_new_volume(ctl, &wish, &err) < 0 || describe(service, &wish, moment, &err) < 0 ||
              write_service(ctl, spec, service, moment, &err) < 0) {
     code = ctl_fail(ctl, &err);

@@ -42,7 +42,8 @@ static int need_no_service(struct ctl *ctl, const char *id, struct err *err) {
   int rc = database_open(&db, ctl, id, err);
   database_close(&db);
   if (rc == 0)
-    return err_set(err, ERR_CONFLICT, "there is a service %s: if an interrupted upgrade has left it, `orcactl rm --purge %s`", id, id);
+    return err_set(err, ERR_CONFLICT, "service %s already exists: if it is left over from an interrupted upgrade, run `orcactl rm --purge %s`", id,
+                   id);
   return err->code == ERR_NOT_FOUND ? 0 : -1;
 }
 
@@ -108,8 +109,8 @@ static int fill(struct upgrade *u) {
   if (exists && database_remove(&filler, &err) < 0)
     code = ctl_fail(u->ctl, &err);
   if (code != CTL_OK && exists)
-    fprintf(stderr, "The old volume is unchanged%s. Before another try, remove the new one, %s: see `orcactl volume list`.\n",
-            copied ? ", and `orcactl start` starts the database on it" : " and in use", u->plan.new_volume);
+    fprintf(stderr, "The old volume is unchanged%s. Before you retry, delete the new volume %s: see `orcactl volume list`.\n",
+            copied ? " (run `orcactl start` to start the database on it)" : " and in use", u->plan.new_volume);
   database_close(&filler);
   return code;
 }
@@ -121,7 +122,7 @@ static bool edit_file(const struct upgrade *u) {
   bool done = path && file_read(path, 0, &text, &err) == 0 && upgrade_plan_edit(&u->plan, u->file.spec, buf_str(&text), &edited) &&
               file_write(path, edited.data, edited.len, 0644, &err) == 0;
   if (done)
-    fprintf(stderr, "%s has the new version and volume\n", path);
+    fprintf(stderr, "Updated %s with the new version and volume\n", path);
   free(path);
   free(dir);
   buf_free(&edited);
@@ -152,17 +153,19 @@ static int run(struct upgrade *u, unsigned to) {
     return ctl_fail(u->ctl, &err);
   if (prepare(u, to, &err) < 0)
     return ctl_fail(u->ctl, &err);
-  char *question = xasprintf("Upgrade %s from PostgreSQL %u to %u? It has no clients until it is copied.", u->old.id, u->plan.from, to);
+  char *question =
+      xasprintf("Upgrade %s from PostgreSQL %u to %u? The database is unavailable while its data is copied.", u->old.id, u->plan.from, to);
   int code = ctl_confirm(u->ctl, question);
   free(question);
   if (code != CTL_OK || (code = fill(u)) != CTL_OK)
     return code;
   upgrade_plan_describe(&u->plan, &changes);
   if (!edit_file(u))
-    fprintf(stderr, "Write this into the file of %s, which could not be edited:\n%s", u->file.spec->name, buf_str(&changes));
+    fprintf(stderr, "Failed to update the file that defines %s. Make these changes manually:\n%s", u->file.spec->name, buf_str(&changes));
   buf_free(&changes);
   if ((code = deploy(u, false)) == CTL_OK)
-    ctl_say(u->ctl, "\n%s runs PostgreSQL %u. The volume %s has its old data until you remove it.\n", u->file.spec->name, to, u->plan.old_volume);
+    ctl_say(u->ctl, "\n%s now runs PostgreSQL %u. The old data remains in volume %s until you delete it.\n", u->file.spec->name, to,
+            u->plan.old_volume);
   return code;
 }
 
@@ -171,7 +174,7 @@ int cmd_db_upgrade(struct ctl *ctl) {
   struct err err;
   const char *to = ctl_value(ctl, "to");
   if (!to || strlen(to) != 2 || strspn(to, "0123456789") != 2)
-    return ctl_usage(ctl, "--to: want a major version, like 18");
+    return ctl_usage(ctl, "--to: expected a major version, such as 18");
   int code = database_open(&u.old, ctl, ctl->argv[0], &err) < 0 ? ctl_fail(ctl, &err) : database_file_load(&u.file, ctl, u.old.id);
   if (code == CTL_OK)
     code = run(&u, (unsigned)strtoul(to, NULL, 10));
@@ -186,19 +189,18 @@ int cmd_db_import(struct ctl *ctl) {
   struct err err;
   bool copied;
   if (!ctl_value(ctl, "from"))
-    return ctl_usage(ctl, "--from: want the service of the old database");
+    return ctl_usage(ctl, "--from: specify the source database service");
   int code = database_open(&to, ctl, ctl->argv[0], &err) < 0 || database_open(&from, ctl, ctl_value(ctl, "from"), &err) < 0 ? ctl_fail(ctl, &err)
-             : strcmp(from.id, to.id) == 0 ? ctl_usage(ctl, "--from: want another service than %s", to.id)
+             : strcmp(from.id, to.id) == 0 ? ctl_usage(ctl, "--from: cannot import %s into itself", to.id)
                                            : CTL_OK;
-  char *question = xasprintf("Copy %s into %s, and stop it? It has no clients from now on.", from.id, to.id);
+  char *question = xasprintf("Copy %s into %s and stop the source database? Its clients are disconnected immediately.", from.id, to.id);
   if (code == CTL_OK && (code = ctl_confirm(ctl, question)) == CTL_OK && database_copy(&from, &to, &copied, &err) < 0)
     code = ctl_fail(ctl, &err);
   if (code == CTL_OK) {
-    ctl_say(
-        ctl,
-        "%s has all databases, users and passwords of %s, which is stopped.\nGive its clients the name %s, and take %s out of the files: a deploy "
-        "would start it again.\n",
-        to.id, from.id, to.name, from.name);
+    ctl_say(ctl,
+            "%s now has all databases, users and passwords from %s, which is stopped.\n"
+            "Point your clients to %s. Remove %s from your files, or the next deploy will start it again.\n",
+            to.id, from.id, to.name, from.name);
     ctl_print_done(ctl, "imported", json_string(from.id));
   }
   free(question);

@@ -43,9 +43,9 @@ void database_close(struct database *db) {
 }
 
 int database_need_members(const struct database *db, struct err *err) {
-  return db->has_members
-             ? 0
-             : err_set(err, ERR_UNPROCESSABLE, "%s has no members: `orcactl db create postgres NAME --replicas 3` makes a database that has", db->id);
+  return db->has_members ? 0
+                         : err_set(err, ERR_UNPROCESSABLE,
+                                   "%s is not a managed PostgreSQL cluster: create one with `orcactl db create postgres NAME --replicas 3`", db->id);
 }
 
 json_int_t database_instance_number(const json_t *instance) {
@@ -71,7 +71,7 @@ json_int_t database_primary(const struct database *db, bool any_will_do, struct 
   }
   if (any_will_do && other)
     return database_instance_number(other);
-  err_set(err, ERR_CONFLICT, "%s has no %s now: `orcactl explain %s` says why", db->id, other ? "primary" : "running instance", db->id);
+  err_set(err, ERR_CONFLICT, "%s has no %s: see `orcactl explain %s`", db->id, other ? "primary" : "running instance", db->id);
   return 0;
 }
 
@@ -88,7 +88,7 @@ int database_exec_path(const struct database *db, json_int_t instance, const cha
   if (rc == 0 && (rc = http_escape(text, escaped, 3 * strlen(text) + 1)) == 0)
     buf_printf(path, "%s&cmd=%s%s", base, escaped, more);
   if (rc < 0 || buf_failed(path))
-    rc = err_set(err, ERR_INVALID, "the command is too long, or not UTF-8: send it by stdin");
+    rc = err_set(err, ERR_INVALID, "the command is too long or is not valid UTF-8: pass it on stdin");
   free(escaped);
   free(text);
   json_decref(words);
@@ -136,7 +136,7 @@ int database_run(const struct database *db, json_int_t instance, const char *con
     to->data[--to->len] = 0;
   if (pid < 0)
     return -1;
-  return database_succeeds(pid) && !(to && buf_failed(to)) ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: %s has failed", db->id, what);
+  return database_succeeds(pid) && !(to && buf_failed(to)) ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: %s failed", db->id, what);
 }
 
 int database_query(const struct database *db, json_int_t instance, const char *sql, struct buf *to, struct err *err) {
@@ -162,7 +162,7 @@ int database_stop(const struct database *db, struct err *err) {
       return 0;
     usleep(POLL_US);
   }
-  return err_set(err, ERR_TIMEOUT, "%s still has instances: `orcactl explain %s` says why", db->id, db->id);
+  return err_set(err, ERR_TIMEOUT, "%s still has instances: see `orcactl explain %s`", db->id, db->id);
 }
 
 int database_remove(const struct database *db, struct err *err) {
@@ -175,8 +175,9 @@ int database_need_no_volume(struct ctl *ctl, const char *project, const char *vo
   json_each(one, json_object_get(reply, "volumes")) {
     const char *slot = json_text(one, "slot");
     if (rc == 0 && strcmp(json_text(one, "project"), project) == 0 && strcmp(json_text(one, "name"), volume) == 0)
-      rc = err_set(err, ERR_CONFLICT, "the new database needs a new volume, and there is one of its name: `orcactl volume rm %s/%s%s%s` deletes that",
-                   project, volume, *slot ? "@" : "", slot);
+      rc = err_set(err, ERR_CONFLICT,
+                   "the new database's volume already exists: choose another name, or delete the volume with `orcactl volume rm %s/%s%s%s`", project,
+                   volume, *slot ? "@" : "", slot);
   }
   json_decref(reply);
   return rc;

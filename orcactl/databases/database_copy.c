@@ -51,14 +51,14 @@ static int take_lock(const struct database *db, json_int_t instance, struct lock
   for (char c; len + 1 < sizeof lock->loaded && read(out[0], &c, 1) == 1 && c != '\n';)
     lock->loaded[len++] = c;
   close(out[0]);
-  return lock->pid < 0 ? -1 : len ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: its clients could not be locked out", db->id);
+  return lock->pid < 0 ? -1 : len ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: failed to block client connections", db->id);
 }
 
 static int check_lock(const struct database *db, json_int_t instance, const struct lock *lock, struct err *err) {
   struct buf loaded = BUF_INIT(256);
   int rc = database_query(db, instance, RULES_LOADED " where not pg_is_in_recovery()", &loaded, err);
   if (rc == 0 && strcmp(buf_str(&loaded), lock->loaded) != 0)
-    rc = err_set(err, ERR_CONFLICT, "%s was reloaded or restarted during the copy, so clients may have written to it: try again", db->id);
+    rc = err_set(err, ERR_CONFLICT, "%s was reloaded or restarted during the copy, so clients may have written to it: retry the command", db->id);
   buf_free(&loaded);
   return rc;
 }
@@ -78,8 +78,7 @@ static int dump_and_load(const struct database *from, json_int_t source, const s
   bool dumped = dump >= 0 && database_succeeds(dump);
   if (load < 0)
     return -1;
-  return loaded && dumped ? 0
-                          : err_set(err, ERR_UNPROCESSABLE, "%s %s has failed", loaded ? "the dump of" : "loading into", loaded ? from->id : to->id);
+  return loaded && dumped ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s %s failed", loaded ? "the dump of" : "loading into", loaded ? from->id : to->id);
 }
 
 int database_check_source(const struct database *db, struct err *err) {
@@ -103,8 +102,8 @@ static int check_empty(const struct database *db, json_int_t instance, struct er
   if (strcmp(buf_str(&contents), "0") == 0)
     return 0;
   return err_set(err, ERR_CONFLICT,
-                 "%s has tables or databases already: the copy needs a new database. If its image creates them, deploy it on a new volume "
-                 "with tmpfs = [\"" POSTGRES_INIT_SCRIPTS "\"]",
+                 "%s already has tables or databases, but the destination must be empty. If its image creates them, deploy it on a new volume with "
+                 "tmpfs = [\"" POSTGRES_INIT_SCRIPTS "\"]",
                  db->id);
 }
 
@@ -147,7 +146,7 @@ int database_copy(const struct database *from, const struct database *to, bool *
   json_int_t source = database_primary(from, false, err), target = source ? database_primary(to, false, err) : 0;
   int rc = target ? check_copy(from, source, to, target, err) : -1;
   if (rc == 0) {
-    fprintf(stderr, "%s refuses its clients while it is copied\n", from->id);
+    fprintf(stderr, "Copying %s; client connections are blocked\n", from->id);
     rc = take_lock(from, source, &lock, err);
   }
   *ret_copied = rc == 0 && copy_contents(from, source, to, target, err) == 0 && check_lock(from, source, &lock, err) == 0;
@@ -157,6 +156,6 @@ int database_copy(const struct database *from, const struct database *to, bool *
   if (lock.holder >= 0)
     close(lock.holder);
   if (lock.pid >= 0 && !database_succeeds(lock.pid) && rc < 0 && *lock.loaded)
-    fprintf(stderr, "If %s still refuses its clients: orcactl db shell %s -- -c 'select pg_reload_conf()'\n", from->id, from->id);
+    fprintf(stderr, "If %s still rejects connections, run: orcactl db shell %s -- -c 'select pg_reload_conf()'\n", from->id, from->id);
   return rc;
 }

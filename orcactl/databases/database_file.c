@@ -19,7 +19,7 @@ int database_file_load(struct database_file *file, struct ctl *ctl, const char *
   ctl->argc = argc;
   free(names[0]);
   if (code == CTL_OK && (file->set.service_count != 1 || file->set.services[0]->job))
-    return ctl_usage(ctl, "%s: want one service: PROJECT/NAME", name);
+    return ctl_usage(ctl, "%s: specify a single service as PROJECT/NAME", name);
   file->spec = code == CTL_OK ? file->set.services[0] : NULL;
   return code;
 }

@@ -20,13 +20,13 @@ int postgres_check_nodes(struct ctl *ctl, unsigned members, struct err *err) {
   if (members == 1)
     return 0;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0) {
-    fprintf(stderr, "The cluster has not said how many nodes it has. The deploy will need %u.\n", members);
+    fprintf(stderr, "Failed to list the cluster's nodes. The deploy requires %u nodes.\n", members);
     return 0;
   }
   size_t nodes = json_array_size(json_object_get(reply, "nodes"));
   json_decref(reply);
   return nodes >= members ? 0
                           : err_set(err, ERR_UNPROCESSABLE,
-                                    "%u members need %u nodes, and the cluster has %zu: add some with `orcactl node add`, or take --replicas 1",
+                                    "%u members need %u nodes, but the cluster has %zu: add nodes with `orcactl node add`, or use --replicas 1",
                                     members, members, nodes);
 }

@@ -5,7 +5,7 @@
 
 #include "common/spec/spec_units.h"
 
-#define WANTED "want a time like \"2026-03-01 14:30:00Z\", a duration like 10m, or latest"
+#define WANTED "expected a time such as \"2026-03-01 14:30:00Z\", a duration such as 10m, or latest"
 
 static int print(time_t when, const char *fraction, size_t fraction_len, time_t now, char out[RESTORE_TIME_TEXT], struct err *err) {
   struct tm tm;
@@ -35,7 +35,7 @@ int restore_time_parse(const char *text, time_t now, char out[RESTORE_TIME_TEXT]
   size_t digits = *at == '.' ? strspn(at + 1, "0123456789") : 0, fraction_len = digits ? digits + 1 : 0;
   at += fraction_len + strspn(at + fraction_len, " ");
   if (!*at)
-    return err_set(err, ERR_INVALID, "the time lacks its zone: add Z for UTC, or an offset like +02:00");
+    return err_set(err, ERR_INVALID, "the time zone is missing: add Z for UTC, or an offset such as +02:00");
   const char *end = strcmp(at, "UTC") == 0 ? at + 3 : strptime(at, "%z", &tm);
   long offset = tm.tm_gmtoff;
   int day = tm.tm_mday;

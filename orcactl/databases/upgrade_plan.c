@@ -34,7 +34,7 @@ static const Model__Volume *volume_with(const Model__ServiceSpec *spec, const ch
 
 static int choose_image(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *image, struct err *err) {
   if (spec->build && image)
-    return err_set(err, ERR_UNPROCESSABLE, "the cluster builds its image: omit --image");
+    return err_set(err, ERR_UNPROCESSABLE, "the cluster builds this database's image: omit --image");
   if (postgres_has_members(spec))
     return 0;
 
@@ -49,7 +49,7 @@ static int choose_image(struct upgrade_plan *plan, const Model__ServiceSpec *spe
 
   size_t at, len;
   if (spec->build || !postgres_image_major(PB_STR(spec->image), &at, &len))
-    return err_set(err, ERR_UNPROCESSABLE, "the name of its image has no version: specify the new image with --image, or use `orcactl db import`");
+    return err_set(err, ERR_UNPROCESSABLE, "the image name has no version: specify the new image with --image, or use `orcactl db import`");
 
   /* As in postgis:17-3.5. That combination may not exist for the new major version. */
   const char *rest = spec->image + at + len;
@@ -66,9 +66,9 @@ int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec,
   const char *stanza = pairs_value(spec->env, spec->n_env, "PGBACKREST_STANZA");
   *plan = (struct upgrade_plan){.from = from, .to = to};
   if (to <= from)
-    return err_set(err, ERR_UNPROCESSABLE, "it runs PostgreSQL %u: --to has to be higher", from);
+    return err_set(err, ERR_UNPROCESSABLE, "the database runs PostgreSQL %u: --to must be a later version", from);
   if (!volume || volume->driver || volume->n_options)
-    return err_set(err, ERR_UNPROCESSABLE, "%.200s is not in a plain volume: make a new database, and fill it with `orcactl db import`", data);
+    return err_set(err, ERR_UNPROCESSABLE, "%.200s is not in a plain volume: create a new database and copy the data with `orcactl db import`", data);
   if (choose_image(plan, spec, image, err) < 0)
     return -1;
   bool moves_up = plan->new_image && to >= FIRST_WITH_DATA_BY_MAJOR && !pairs_value(spec->env, spec->n_env, "PGDATA") &&

@@ -33,7 +33,7 @@ static int find_project(struct ctl *ctl, char out[64]) {
   bool valid = name && spec_name_valid(name);
   snprintf(out, 64, "%.63s", valid ? name : "");
   json_decref(session);
-  return valid ? CTL_OK : ctl_usage(ctl, "an image belongs to a project: want -p PROJECT, of lower case letters, digits and -");
+  return valid ? CTL_OK : ctl_usage(ctl, "specify the image's project with -p PROJECT (lowercase letters, digits and hyphens)");
 }
 
 /* Returns the descriptor of a file without a name. The program `docker` knows the user's contexts and DOCKER_HOST. */
@@ -45,13 +45,13 @@ static int save_from_docker(const char *name, const char *platform, struct err *
   const char *const argv[] = {"docker", "save", tagged, platform ? "--platform" : NULL, platform, NULL};
   int fd = mkostemp(path, O_CLOEXEC);
   if (fd < 0)
-    return err_errno(err, errno, "%.300s (TMPDIR names another folder)", path);
+    return err_errno(err, errno, "%.300s (set TMPDIR to use another directory)", path);
   unlink(path);
   if (run_program_into(argv, fd, err) == 0)
     return fd;
   close(fd);
   if (err->sys_errno == ENOENT)
-    err_set(err, ERR_INVALID, "the program `docker` is not installed: with another builder, save the image and give --archive FILE");
+    err_set(err, ERR_INVALID, "`docker` is not installed: if you use another builder, save the image to a file and pass --archive FILE");
   return -1;
 }
 
@@ -68,8 +68,8 @@ static void print_pushed(struct ctl *ctl, const char *project, const json_t *rep
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, reply);
   else
-    printf("%s is on %s, for project %s: %s of %s sent. `orcactl deploy` rolls it out.\n", ctl->argv[0], CLEAN(json_text(image, "node")), project,
-           BYTES(json_int(reply, "bytes_sent")), BYTES(json_int(image, "size")));
+    printf("Pushed %s to %s for project %s: %s of %s sent. Run `orcactl deploy` to roll it out.\n", ctl->argv[0], CLEAN(json_text(image, "node")),
+           project, BYTES(json_int(reply, "bytes_sent")), BYTES(json_int(image, "size")));
 }
 
 int cmd_image_push(struct ctl *ctl) {
@@ -80,9 +80,9 @@ int cmd_image_push(struct ctl *ctl) {
   struct err err;
   json_t *reply;
   if (image_ref_is_id(name) || image_ref_parse(name, &ref) < 0 || *ref.digest)
-    return ctl_usage(ctl, "want NAME or NAME:TAG, as services will write it; `docker tag` gives an image a name");
+    return ctl_usage(ctl, "expected NAME or NAME:TAG, as in the service's `image`: name the image with `docker tag`");
   if (ctl_value(ctl, "archive") && ctl_value(ctl, "platform"))
-    return ctl_usage(ctl, "--platform chooses among Docker's images: it can't be given with --archive");
+    return ctl_usage(ctl, "--platform cannot be used with --archive");
   int code = find_project(ctl, project);
   if (code != CTL_OK)
     return code;
@@ -149,7 +149,7 @@ int cmd_image_rm(struct ctl *ctl) {
   } else if (api_call(ctl, "DELETE", buf_str(&path), NULL, NULL, &err) < 0) {
     code = ctl_fail(ctl, &err);
   } else {
-    ctl_say(ctl, "%s: removed; its space is freed when the nodes clean up\n", CLEAN(ctl->argv[0]));
+    ctl_say(ctl, "%s: removed; the next garbage collection frees its disk space\n", CLEAN(ctl->argv[0]));
     ctl_print_done(ctl, "removed", json_pack("[s]", ctl->argv[0]));
   }
   buf_free(&path);

@@ -33,12 +33,12 @@ static int send_part(struct upload *u, bool last, struct err *err) {
   snprintf(path, sizeof path, "/api/v1/images/layers/%.64s?%.200s&upload=%" PRIu32 "&offset=%" PRIu64 "%s", HEX(u->layer), u->target, u->id, u->sent,
            last ? "&last=true" : "");
   if (lseek(u->part, 0, SEEK_SET) < 0)
-    return err_errno(err, errno, "memory for a layer");
+    return err_errno(err, errno, "failed to allocate memory for a layer");
   if (api_upload(u->ctl, path, u->part, NULL, err) < 0)
     return -1;
   u->sent += u->part_len;
   u->part_len = 0;
-  return ftruncate(u->part, 0) < 0 || lseek(u->part, 0, SEEK_SET) < 0 ? err_errno(err, errno, "memory for a layer") : 0;
+  return ftruncate(u->part, 0) < 0 || lseek(u->part, 0, SEEK_SET) < 0 ? err_errno(err, errno, "failed to allocate memory for a layer") : 0;
 }
 
 static int add_to_part(void *arg, const uint8_t *data, size_t len, struct err *err) {
@@ -46,14 +46,14 @@ static int add_to_part(void *arg, const uint8_t *data, size_t len, struct err *e
   if (u->part_len + len > PART_MAX && send_part(u, false, err) < 0)
     return -1;
   u->part_len += len;
-  return file_write_all(u->part, data, len) < 0 ? err_errno(err, errno, "memory for a layer") : 0;
+  return file_write_all(u->part, data, len) < 0 ? err_errno(err, errno, "failed to allocate memory for a layer") : 0;
 }
 
 static int send_layer(struct upload *u, const struct file_range *content, struct err *err) {
   if (crypto_random(&u->id, sizeof u->id, err) < 0)
     return -1;
   if ((u->part = memfd_create("layer", MFD_CLOEXEC)) < 0)
-    return err_errno(err, errno, "memory for a layer");
+    return err_errno(err, errno, "failed to allocate memory for a layer");
   int rc = layer_gzip(content, add_to_part, u, err) < 0 ? -1 : send_part(u, true, err);
   close(u->part);
   return rc;
@@ -69,7 +69,7 @@ static int send_layers(struct ctl *ctl, const char *target, const struct saved_i
   for (size_t n = 0; n < image->config.layer_count; n++) {
     struct upload u = {.ctl = ctl, .target = target, .layer = image->config.layers[n]};
     if (json_object_del(missing, u.layer) < 0) {
-      ctl_say(ctl, "layer %.12s: is there already\n", HEX(u.layer));
+      ctl_say(ctl, "layer %.12s: already exists\n", HEX(u.layer));
       continue;
     }
     if (send_layer(&u, &image->layers[n], err) < 0)
@@ -88,7 +88,7 @@ static int check(struct ctl *ctl, const char *project, const json_t *body, char 
   snprintf(path, sizeof path, "/api/v1/images/check?project=%.63s", project);
   if (api_call(ctl, "POST", path, body, &reply, err) < 0)
     return -1;
-  int rc = spec_name_valid(json_text(reply, "node")) ? 0 : err_set(err, ERR_INTERNAL, "the cluster has named no node for the image");
+  int rc = spec_name_valid(json_text(reply, "node")) ? 0 : err_set(err, ERR_INTERNAL, "the API server did not assign a node for the image");
   snprintf(target, 200, "project=%.63s&node=%.63s", project, json_text(reply, "node"));
   json_each(layer, json_object_get(reply, "missing")) json_object_set_new(missing, json_as_text(layer), json_true());
   json_decref(reply);
@@ -111,7 +111,7 @@ static int finish(struct ctl *ctl, const char *target, const json_t *body, json_
   if (api_stream(ctl, "POST", path, body, last_id, keep_answer, ret, err) == 0) {
     if (json_is_object(json_object_get(*ret, "image")))
       return 0;
-    err_set(err, ERR_INTERNAL, "the cluster has not said what became of the image");
+    err_set(err, ERR_INTERNAL, "the API server did not confirm the push");
   }
   json_decref(*ret);
   return -1;

@@ -23,7 +23,7 @@ static int each_piece(const struct file_range *layer, layer_gzip_fn *take, void 
   for (uint64_t at = 0; at < layer->size;) {
     ssize_t n = pread(layer->fd, piece, layer->size - at < PIECE ? (size_t)(layer->size - at) : PIECE, (off_t)(layer->offset + at));
     if (n <= 0)
-      return err_set(err, ERR_IO, "a layer can't be read from the archive");
+      return err_set(err, ERR_IO, "failed to read a layer from the archive");
     if (take(arg, piece, (size_t)n, err) < 0)
       return -1;
     at += (uint64_t)n;
@@ -39,7 +39,7 @@ static int add_content(struct recoder *r, const uint8_t *data, size_t len, int f
     r->gzip.next_out = packed;
     r->gzip.avail_out = sizeof packed;
     if (deflate(&r->gzip, flush) == Z_STREAM_ERROR)
-      return err_set(err, ERR_INTERNAL, "a layer can't be compressed");
+      return err_set(err, ERR_INTERNAL, "failed to compress a layer");
     if (r->gzip.avail_out < sizeof packed && r->out(r->arg, packed, sizeof packed - r->gzip.avail_out, err) < 0)
       return -1;
   } while (!r->gzip.avail_out);
@@ -57,7 +57,7 @@ static int recode(void *arg, const uint8_t *data, size_t len, struct err *err) {
   do {
     out = (ZSTD_outBuffer){content, sizeof content, 0};
     if (ZSTD_isError(ZSTD_decompressStream(r->zstd, &out, &in)))
-      return err_set(err, ERR_INVALID, "a layer in zstd is damaged");
+      return err_set(err, ERR_INVALID, "a zstd layer is corrupt");
     if (add_content(r, content, out.pos, Z_NO_FLUSH, err) < 0)
       return -1;
   } while (in.pos < in.size || out.pos == out.size);

@@ -26,14 +26,14 @@ struct entries {
 };
 
 static int refuse(struct err *err, const char *why) {
-  return err_set(err, ERR_INVALID, "not an archive of `docker save`: %s", why);
+  return err_set(err, ERR_INVALID, "invalid `docker save` archive: %s", why);
 }
 
 static int read_range(const struct file_range *range, struct buf *to, struct err *err) {
   char *text = range->size <= IMAGE_CONFIG_MAX ? xmalloc(range->size + 1) : NULL;
   bool ok = text && pread(range->fd, text, range->size, (off_t)range->offset) == (ssize_t)range->size && buf_add(to, text, range->size) == 0;
   free(text);
-  return ok ? 0 : refuse(err, "a description in it is too large, or can't be read");
+  return ok ? 0 : refuse(err, "a metadata file is too large or unreadable");
 }
 
 /* ---- the entries ---- */
@@ -64,14 +64,14 @@ static int list_entries(int fd, struct entries *to, struct err *err) {
   uint8_t header[TAR_BLOCK];
   uint64_t extended_size = 0;
   if (fstat(fd, &file) < 0 || !S_ISREG(file.st_mode))
-    return refuse(err, "it is no regular file");
+    return refuse(err, "not a regular file");
   for (uint64_t at = 0; pread(fd, header, sizeof header, (off_t)at) == sizeof header && *header;) {
     struct file_range content = {fd, at + TAR_BLOCK, extended_size ? extended_size : size_of(header)};
     char type = (char)header[TYPE_AT];
     if (memcmp(header + MAGIC_AT, "ustar", 5) != 0 || to->count == ENTRIES_MAX)
-      return refuse(err, "it is no tar archive; unpack it if it is compressed");
+      return refuse(err, "not a tar file; if it is compressed, decompress it first");
     if (content.size > (uint64_t)file.st_size - content.offset)
-      return refuse(err, "its end is missing");
+      return refuse(err, "the file is truncated");
     extended_size = 0;
     if (type == 'x' && read_extended_size(&content, &extended_size, err) < 0)
       return -1;
@@ -105,7 +105,7 @@ static int find_file(const struct entries *all, const char *name, struct file_ra
   if (entry && *entry->link)
     entry = entry_named(all, entry->link);
   if (!entry || *entry->link)
-    return err_set(err, ERR_INVALID, "not an archive of `docker save`: it lacks %.100s", name);
+    return err_set(err, ERR_INVALID, "invalid `docker save` archive: %.100s is missing", name);
   *ret = entry->content;
   return 0;
 }
@@ -134,7 +134,7 @@ static int read_image(const struct entries *all, const json_t *image, struct sav
       image_config_parse(buf_str(&ret->text), ret->text.len, &ret->config, err) < 0)
     return -1;
   if (json_array_size(layers) != ret->config.layer_count)
-    return refuse(err, "its manifest and its configuration have different layers");
+    return refuse(err, "the manifest and the configuration list different layers");
   for (size_t n = 0; n < ret->config.layer_count; n++)
     if (find_file(all, json_as_text(json_array_get(layers, n)), &ret->layers[n], err) < 0)
       return -1;

@@ -156,16 +156,16 @@ static void take_options(struct importer *im, struct tree_node *service, const j
 
 static void note_rest(struct importer *im, const struct tree_node *service, const char *name, const json_t *container) {
   static const struct consequence consequences[] = {
-      {"DeviceRequests", "it gets no graphics processor", "write [service.resources.gpu]"},
-      {"Links", "the names of these links are unknown", "give the other services `aliases`"},
-      {"PublishAllPorts", "its exposed ports are not published", "write `node_ports`"},
-      {"AutoRemove", "it is a service, and stays when it has ended", "write a [[job]] for what runs once"},
-      {"CgroupParent", "the container is in Docker's own cgroup", "write its limits in [service.resources]"},
-      {"BlkioWeight BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps BlkioDeviceWriteIOps",
-       "its use of disks is not limited", "leave it out"},
-      {"CpuRealtimePeriod CpuRealtimeRuntime", "it gets no time for real-time scheduling", "leave it out"},
-      {"StorageOpt", "the size of its own files is not limited", "keep data in a volume, which can have a `size`"},
-      {"MacAddress", "the container gets another MAC address", "write `mac_address` if it was chosen"},
+      {"DeviceRequests", "no GPU is assigned", "add [service.resources.gpu]"},
+      {"Links", "link names do not resolve", "set `aliases` on the linked services"},
+      {"PublishAllPorts", "exposed ports are not published", "set `node_ports`"},
+      {"AutoRemove", "the service is not removed when its container exits", "use a [[job]] for one-off commands"},
+      {"CgroupParent", "the container uses Docker's default cgroup", "set limits in [service.resources]"},
+      {"BlkioWeight BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps BlkioDeviceWriteIOps", "disk I/O is not limited",
+       "omit it"},
+      {"CpuRealtimePeriod CpuRealtimeRuntime", "real-time scheduling is unavailable", "omit it"},
+      {"StorageOpt", "the container's writable layer has no size limit", "keep data in a volume, which can have a `size`"},
+      {"MacAddress", "the container gets a new MAC address", "set `mac_address` if it must stay the same"},
       {0}};
   const struct other_keys of = {im, name, consequences};
   note_other_keys(

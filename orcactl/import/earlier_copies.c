@@ -40,8 +40,8 @@ static int check_stopped(struct ctl *ctl, const char *project, const char *servi
   json_decref(reply);
   return stopped ? 0
                  : err_set(err, ERR_CONFLICT,
-                           "%s/%s runs on the volume %s already, so nothing would be copied into it. To replace its data by that of the container: "
-                           "`orcactl stop %s/%s`, then adopt again",
+                           "%s/%s is already running on volume %s, so nothing would be copied. To replace its data with the container's, run "
+                           "`orcactl stop %s/%s`, then retry",
                            project, service, volume, project, service);
 }
 
@@ -49,15 +49,16 @@ static int check_unused(struct ctl *ctl, const char *project, const json_t *volu
   const char *name = json_text(volume, "name"), *other = json_string_value(json_array_get(json_object_get(volume, "jobs"), 0));
   bool ready = is_in_state(volume, "ready");
   if (!ready && !is_in_state(volume, "filling") && json_array_size(json_object_get(volume, "copies")))
-    return err_set(err, ERR_CONFLICT, "the cluster has a volume %s/%s already, which is %s: see `orcactl volume inspect`, or adopt with -p PROJECT",
-                   project, name, json_text(volume, "state"));
+    return err_set(err, ERR_CONFLICT,
+                   "volume %s/%s already exists and is %s: see `orcactl volume inspect`, or choose another project with -p PROJECT", project, name,
+                   json_text(volume, "state"));
   json_each(user, json_object_get(volume, "services")) {
     if (!has_name(services, json_string_value(user)))
       other = json_string_value(user);
     else if (ready && check_stopped(ctl, project, json_string_value(user), name, err) < 0)
       return -1;
   }
-  return other ? err_set(err, ERR_CONFLICT, "%s/%s has a volume %s already: adopt into another project, with -p PROJECT", project, other, name) : 0;
+  return other ? err_set(err, ERR_CONFLICT, "%s/%s already uses a volume named %s: choose another project with -p PROJECT", project, other, name) : 0;
 }
 
 json_t *earlier_copies_find(struct ctl *ctl, const char *project, const json_t *volumes, const json_t *services, struct err *err) {
@@ -100,7 +101,7 @@ static int keep_data(struct ctl *ctl, const char *project, const char *name, str
   int rc = taken < 0 ? -1 : change(ctl, "POST", path, body, err);
   json_decref(body);
   if (rc == 0)
-    fprintf(stderr, "The copy of that attempt is now the volume %s/%s: `orcactl volume rm` deletes it.\n", project, kept);
+    fprintf(stderr, "The copy from the earlier attempt was kept as volume %s/%s. Delete it with `orcactl volume rm`.\n", project, kept);
   return rc;
 }
 

@@ -36,9 +36,9 @@ static json_t *call(const char *socket, const char *path, bool post, struct err 
     json = done ? json_true() : json_loadb(buf_str(&answer), answer.len, 0, NULL);
   const char *message = json_text_or_null(json, "message");
   if (rc != CURLE_OK)
-    err_set(err, ERR_IO, "Docker does not answer at %s: %s", socket, *why ? why : curl_easy_strerror(rc));
+    err_set(err, ERR_IO, "cannot connect to Docker at %s: %s", socket, *why ? why : curl_easy_strerror(rc));
   else if (!done && (status != 200 || !json))
-    err_set(err, status == 404 ? ERR_NOT_FOUND : ERR_IO, "Docker answered %ld: %.300s", status, message ? message : "no JSON");
+    err_set(err, status == 404 ? ERR_NOT_FOUND : ERR_IO, "Docker returned HTTP %ld: %.300s", status, message ? message : "invalid JSON");
   if (!done && status != 200) {
     json_decref(json);
     json = NULL;

@@ -9,7 +9,7 @@
 
 static void print_notes(const json_t *notes) {
   if (json_array_size(notes))
-    printf("\nWhat differs from before (%zu):\n", json_array_size(notes));
+    printf("\nDifferences from the original (%zu):\n", json_array_size(notes));
   json_each(one, notes) {
     struct buf line = BUF_INIT((size_t)1 << 20);
     const char *file = json_text(one, "file"), *service = json_text(one, "service");
@@ -26,10 +26,10 @@ static void print_notes(const json_t *notes) {
 
 static void print_data(const struct import_project *project) {
   if (json_array_size(project->volumes))
-    printf("\nData to take over: write copy_from = \"VOLUME\" below [[service.volumes]] (docs/start/compose.md, \"Data in volumes\"):\n");
+    printf("\nTo migrate this data, set copy_from = \"VOLUME\" in [[service.volumes]] (see docs/start/compose.md):\n");
   json_each(one, project->volumes) {
     struct buf line = BUF_INIT((size_t)1 << 16);
-    buf_printf(&line, "  %s  ->  volume %s of project %s\n", json_text(one, "from"), json_text(one, "volume"), project->name);
+    buf_printf(&line, "  %s  ->  volume %s in project %s\n", json_text(one, "from"), json_text(one, "volume"), project->name);
     text_print_lines(buf_str(&line));
     buf_free(&line);
   }
@@ -77,11 +77,11 @@ static void print_faults(const struct import_project *project, const char *dir, 
   struct buf clean = BUF_INIT((size_t)2 << 20), policy = BUF_INIT((size_t)1 << 20);
   json_t *root = json_object_size(project->cluster) ? json_incref(project->cluster) : NULL;
   text_clean_lines((const char *)faults->data, &clean);
-  fprintf(stderr, "\n`orcactl plan` will refuse this until it is corrected:\n%s", buf_str(&clean));
+  fprintf(stderr, "\nFix these errors before running `orcactl plan`:\n%s", buf_str(&clean));
   buf_reset(&clean);
   if (root && spec_json_to_toml(root, &policy) == 0) {
     text_clean_lines(buf_str(&policy), &clean);
-    fprintf(stderr, "\nThe services need this in %s/cluster.toml:\n%s", dir, buf_str(&clean));
+    fprintf(stderr, "\nThe services require these settings in %s/cluster.toml:\n%s", dir, buf_str(&clean));
   }
   json_decref(root);
   buf_free(&clean);

@@ -7,22 +7,22 @@
 #include "orcactl/import/run_flags.h"
 
 static const struct consequence consequences[] = {
-    {"registry", "the image is pulled by the name that it has here, without a login", "write the server before it, and run `orcactl registry login`"},
-    {"builder", "the image is not built", "write [service.build], or build and push it in CI"},
-    {"hooks_path", "hooks do not run", "write [service.release] for a migration"},
-    {"asset_path", "during a rollout, old instances lack the new assets and new ones the old", "set sticky = true in [service.proxy]"},
-    {"error_pages_path", "the proxy shows its own pages", "write error_pages in [service.proxy]"},
-    {"boot readiness_delay deploy_timeout drain_timeout", "rollouts have orca's pace and times", "write [service.deploy]"},
-    {"host hosts role roles tag tags", "orca chooses the node, and runs one instance", "write [service.placement] and `replicas`"},
-    {"ssl ssl_redirect", "each public domain gets a certificate, and HTTP is redirected to it",
-     "write tls_cert, or redirect_https in [service.proxy]"},
+    {"registry", "the image name is used as written, without registry credentials",
+     "prefix the image with the registry's hostname, and run `orcactl registry login`"},
+    {"builder", "the image is not built", "add [service.build], or build and push the image in CI"},
+    {"hooks_path", "hooks do not run", "use [service.release] for migrations"},
+    {"asset_path", "old and new instances do not share assets during a rollout", "set sticky = true in [service.proxy]"},
+    {"error_pages_path", "the proxy serves its default error pages", "set error_pages in [service.proxy]"},
+    {"boot readiness_delay deploy_timeout drain_timeout", "rollouts use orca's default batch size and timeouts", "configure [service.deploy]"},
+    {"host hosts role roles tag tags", "orca chooses the node, and runs one instance", "set [service.placement] and `replicas`"},
+    {"ssl ssl_redirect", "each public domain gets a certificate, and HTTP redirects to HTTPS", "set tls_cert, or redirect_https in [service.proxy]"},
     {"response_timeout buffering forward_headers path_prefix path_prefixes strip_path_prefix", "the proxy's default applies",
-     "write [service.proxy] or `routes`"},
-    {"interval timeout", "the check has orca's times", "write [service.readiness]"},
-    {"health-cmd health-interval health-retries health-timeout health-start-period", "this check does not run",
-     "write [service.readiness] with `exec`"},
-    {"network", "it is on its project's network", "write `networks`"},
-    {"gpus", "it gets no graphics processor", "write [service.resources.gpu]"},
+     "configure [service.proxy] or `routes`"},
+    {"interval timeout", "the health check uses orca's default interval and timeout", "configure [service.readiness]"},
+    {"health-cmd health-interval health-retries health-timeout health-start-period", "this health check does not run",
+     "set `exec` in [service.readiness]"},
+    {"network", "the service uses its project's network", "set `networks`"},
+    {"gpus", "no GPU is assigned", "add [service.resources.gpu]"},
     {0}};
 
 /* A text that stands for a secret, whose value the environment may have. */
@@ -138,7 +138,8 @@ static const struct tree_node *kamal_tree(struct importer *im, const struct tree
   const struct tree_node *servers = tree_get(from, "servers"), *accessories = tree_get(from, "accessories");
   struct tree_node *root = tree_new(&im->tree, TREE_MAP, from), *services = tree_new(&im->tree, TREE_MAP, from);
   if (!tree_get_text(from, "service") || !tree_get_text(from, "image") || !servers) {
-    err_set(im->compose.err, ERR_INVALID, "%s:%u: want `service`, `image` and `servers`: is this Kamal's deploy.yml?", from->file->name, from->line);
+    err_set(im->compose.err, ERR_INVALID, "%s:%u: expected `service`, `image` and `servers`: is this Kamal's deploy.yml?", from->file->name,
+            from->line);
     return NULL;
   }
   importer_name(im, tree_get_text(from, "service"));
@@ -160,7 +161,7 @@ static const struct tree_node *kamal_tree(struct importer *im, const struct tree
                   "ssh sshkit aliases secrets_path hooks_output output run_directory minimum_version require_destination allow_empty_roles");
   if (tree_get(tree_get(from, "env"), "tags"))
     compose_note(&im->compose, tree_get(tree_get(from, "env"), "tags"), "", "env.tags", true, "all instances of a service have the same variables",
-                 "write a service for each tag");
+                 "define a service for each tag");
   return root;
 }
 

@@ -79,7 +79,7 @@ int local_input_open(struct local_input *ret, const struct ctl *ctl, const char 
   char *here = getcwd(NULL, 0);
   if (!here || folder_source_open(&ret->folder, ret->shown, false, err) < 0) {
     free(here);
-    return here ? -1 : err_errno(err, errno, "the current folder");
+    return here ? -1 : err_errno(err, errno, "the current directory");
   }
   char *folder = path_join(here, ret->shown);
   const char *value;

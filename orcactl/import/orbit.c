@@ -9,21 +9,22 @@
 #include "orcactl/import/other_keys.h"
 
 static const struct consequence consequences[] = {
-    {"network_limit", "its traffic is not limited", "limit requests with rate_limit in [service.proxy]"},
-    {"resource_thresholds", "the service scales by the figures of all its containers together", "write [service.scale]"},
-    {"metrics_strategy", "an instance's figure is the sum over its containers, not their maximum or average",
+    {"network_limit", "bandwidth is not limited", "limit requests with rate_limit in [service.proxy]"},
+    {"resource_thresholds", "autoscaling uses the combined metrics of all the service's containers", "configure [service.scale]"},
+    {"metrics_strategy", "an instance's usage is the sum of its containers' usage, not the maximum or average",
      "adjust the percentages in [service.scale]"},
-    {"network", "it is on its project's network", "write `networks`, and [[network]] in cluster.toml for other projects"},
-    {"adopt_orphans", "containers that orca has not started are left alone", "`orcactl adopt` takes them over"},
-    {"image_check_interval", "a new image under the same tag is not noticed", "write [service.update] for new versions, or run `orcactl redeploy`"},
-    {"interval consecutive_intervals max_scale_step", "as many instances as the load needs are added at once",
-     "write `cooldown` and `max` in [service.scale]"},
-    {"scale_down_threshold_percentage", "an instance is removed when every figure is below half of its target",
+    {"network", "the service uses its project's network", "set `networks`; to reach other projects, also add [[network]] to cluster.toml"},
+    {"adopt_orphans", "orca ignores containers that it did not start", "migrate them with `orcactl adopt`"},
+    {"image_check_interval", "a new image with the same tag is not detected",
+     "add [service.update] to track new versions, or run `orcactl redeploy`"},
+    {"interval consecutive_intervals max_scale_step", "autoscaling adds all required instances at once",
+     "set `cooldown` and `max` in [service.scale]"},
+    {"scale_down_threshold_percentage", "an instance is removed when every metric is below half of its target",
      "adjust the targets in [service.scale]"},
-    {"startup_timeout startup_failure_threshold", "a rollout waits for 5 minutes", "write `timeout` in [service.deploy]"},
-    {"liveness_period liveness_failure_threshold", "a container is restarted when it ends, and not when its port closes", "write [service.liveness]"},
-    {"health_check", "a sidecar has no check of its own", "check its port in [service.readiness]"},
-    {"permissions", "the files have the mode that they have in the infra directory", "change it there"},
+    {"startup_timeout startup_failure_threshold", "a rollout times out after 5 minutes", "set `timeout` in [service.deploy]"},
+    {"liveness_period liveness_failure_threshold", "a container is restarted when it exits, not when its port closes", "add [service.liveness]"},
+    {"health_check", "sidecars have no separate health check", "check its port in [service.readiness]"},
+    {"permissions", "files keep their mode from the infra directory", "change the mode with chmod"},
     {0}};
 
 /* ---- containers, in the form of Docker Compose ---- */
@@ -46,7 +47,7 @@ static void add_volume(struct importer *im, const struct tree_node *root, const 
   const struct tree_node *volume = name ? tree_get(tree_get(root, "volumes"), name) : NULL, *files = tree_get(volume, "files");
   const char *host = tree_get_text(volume, "host_path"), *named = tree_get_text(tree_get(volume, "named_volume"), "name");
   if (!name || !path || !volume) {
-    compose_note(&im->compose, mount, im->there, "volume_mounts", true, "it names no volume of this file", "write `volumes` or `mounts`");
+    compose_note(&im->compose, mount, im->there, "volume_mounts", true, "the volume is not defined in this file", "set `volumes` or `mounts`");
     return;
   }
   if (host || named) {
@@ -139,8 +140,8 @@ static void add_share(const struct mapping *m, json_t *scale, const char *key, c
     add_number(scale, key, limits, theirs, 100);
   else if (tree_get(limits, theirs))
     compose_note(&m->im->compose, tree_get(limits, theirs), m->there, theirs, true,
-                 tree_printf(&m->im->tree, "is a share of the limit of %s, which the service does not have; it was left out", limit),
-                 tree_printf(&m->im->tree, "write resources.%s, and %s in [service.scale]", limit, key));
+                 tree_printf(&m->im->tree, "ignored, because it is a percentage of the %s limit, which is not set", limit),
+                 tree_printf(&m->im->tree, "set resources.%s, and %s in [service.scale]", limit, key));
 }
 
 /* Orbit's cpu_percentage is a share of one core, orca's cpu_percent one of the limit. Of two thresholds the lower one is reached first. */
@@ -155,10 +156,10 @@ static void add_core_share(const struct mapping *m, json_t *scale, const struct 
     json_object_set_new(scale, "cpu_percent", json_integer(other && other < share ? other : share ? share : 1));
   else
     compose_note(&m->im->compose, given, m->there, "cpu_percentage", true,
-                 cores > 0 ? "this share of one core is above the container's limit, so it is never reached"
-                           : "orca measures CPU against a limit, which the service does not have; CPU adds no instances",
-                 cores > 0 ? "write cpu_percent in [service.scale], as a share of the limit"
-                           : say(m, "write resources.cpu = 1, and cpu_percent = %ld in [service.scale]", percent));
+                 cores > 0 ? "this threshold exceeds the container's CPU limit, so it is never reached"
+                           : "CPU autoscaling is disabled, because the service has no CPU limit",
+                 cores > 0 ? "set cpu_percent in [service.scale] to a percentage of the limit"
+                           : say(m, "set resources.cpu = 1, and cpu_percent = %ld in [service.scale]", percent));
 }
 
 static void add_scale(const struct mapping *m, const struct tree_node *root) {
@@ -271,7 +272,7 @@ static int map_orbit(struct importer *im, const struct tree_node *from) {
   const struct tree_node *containers = tree_get(tree_get(from, "spec"), "containers");
   const char *name = tree_get_text(from, "name");
   if (!name || !containers || containers->type != TREE_LIST || !containers->count)
-    return err_set(im->compose.err, ERR_INVALID, "%s:%u: want `name` and `spec.containers`: is this a service of Orbit?", from->file->name,
+    return err_set(im->compose.err, ERR_INVALID, "%s:%u: expected `name` and `spec.containers`: is this an Orbit service file?", from->file->name,
                    from->line);
   struct tree_node *root = tree_new(&im->tree, TREE_MAP, from), *services = tree_new(&im->tree, TREE_MAP, from);
   struct tree_node *contents = tree_new(&im->tree, TREE_MAP, from);

@@ -73,8 +73,7 @@ int orcastra_read(const struct file_source *source, const char *folder, struct o
     if (!(files[i] = read_yaml(&tree, source, folder, names[i], err)) && err->msg[0])
       rc = -1;
   if (rc == 0 && !files[0] && !files[1] && !files[2])
-    rc = err_set(err, ERR_NOT_FOUND, "%s has no swarm.yml, nodes.yml or dependencies.yml: give the folder that Orcastra mounts as its settings",
-                 folder);
+    rc = err_set(err, ERR_NOT_FOUND, "%s has no swarm.yml, nodes.yml or dependencies.yml: specify Orcastra's settings directory", folder);
   if (rc == 0) {
     const struct tree_node *nodes = tree_get(files[0] ? files[0] : files[1], "nodes");
     add_nodes(nodes ? nodes : files[1], ret->cluster);
@@ -82,7 +81,7 @@ int orcastra_read(const struct file_source *source, const char *folder, struct o
     add_anchors(&tree, files[2], ret->anchors);
     add_anchors(&tree, tree_get(files[0], "dependencies"), ret->anchors);
     if (tree.too_large)
-      rc = err_set(err, ERR_MEMORY, "no memory, or the files are too large");
+      rc = err_set(err, ERR_MEMORY, "out of memory, or the files are too large");
   }
   tree_free(&tree);
   if (rc < 0)
@@ -115,15 +114,15 @@ int orcastra_add_anchor(const struct buf *text, unsigned line, const json_t *key
     if (number > line && *at == '[')
       break;
     if (is_key(at, "anchor"))
-      return err_set(err, ERR_CONFLICT, "it has an anchor");
+      return err_set(err, ERR_CONFLICT, "the service already has an anchor");
     if (!place && is_key(at, "name"))
       place = next;
   }
   if (!place)
-    return err_set(err, ERR_NOT_FOUND, "its `name` is not in a line of its own");
+    return err_set(err, ERR_NOT_FOUND, "the service's `name` must be on its own line");
   buf_add(to, text->data, (size_t)(place - (const char *)text->data));
   buf_printf(to, "%sanchor = \"%s\"\n%s", place[-1] == '\n' ? "" : "\n", json_text_or_null(keys, "anchor"),
              json_object_get(keys, "restart_with_anchor") ? "restart_with_anchor = true\nrestart_on_anchor_crash = true\n" : "");
   buf_add(to, place, (size_t)(end - place));
-  return buf_failed(to) ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  return buf_failed(to) ? err_set(err, ERR_MEMORY, "out of memory") : 0;
 }

@@ -24,6 +24,6 @@ void note_other_keys(const struct other_keys *of, const char *path, const struct
     while (c->keys && !is_listed(e->key, c->keys))
       c++;
     compose_note(&of->im->compose, e->value, of->service, tree_printf(&of->im->tree, "%s%s", path, e->key), true,
-                 c->keys ? c->meaning : "this key has no counterpart, so orca's default applies", c->keys ? c->advice : "leave it out");
+                 c->keys ? c->meaning : "this key has no equivalent, so orca's default applies", c->keys ? c->advice : "omit it");
   }
 }

@@ -15,7 +15,7 @@ int import_to_toml(const struct import_project *project, struct buf *to, struct 
   if (rc == 0)
     rc = spec_file_to_toml(&spec_service_file, root, to);
   json_decref(root);
-  return rc < 0 ? err_set(err, ERR_MEMORY, "no memory") : 0;
+  return rc < 0 ? err_set(err, ERR_MEMORY, "out of memory") : 0;
 }
 
 void import_to_env(const struct import_project *project, struct buf *to) {

@@ -184,14 +184,14 @@ static struct tree_node *service_tree(struct importer *im, struct tree_node *roo
 
 static void note_rest(struct importer *im, const struct tree_node *at, const char *name, const json_t *spec) {
   static const struct consequence consequences[] = {
-      {"RollbackConfig", "a rollback goes like a rollout", "leave it out"},
-      {"MaxFailureRatio", "the first instance that fails ends a rollout", "leave it out"},
-      {"Delay MaxAttempts Window", "a container that ends is restarted after a delay that grows, and for good", "write a [[job]] with `retries`"},
-      {"Preferences", "instances are spread over the nodes", "write placement.spread"},
-      {"NanoCPUs", "placement reserves its limit of CPU, if it has one", "write resources.cpu_request"},
-      {"GenericResources", "it gets none of these", "write [service.resources.gpu]"},
-      {"ReplicatedJob GlobalJob", "it is a service, and is started again when it ends", "write a [[job]]"},
-      {"SELinuxContext Seccomp AppArmor", "Docker's default profile applies", "write `security_opt`"},
+      {"RollbackConfig", "rollbacks use the same settings as rollouts", "omit it"},
+      {"MaxFailureRatio", "a rollout stops at the first failed instance", "omit it"},
+      {"Delay MaxAttempts Window", "a container that exits is restarted indefinitely, with backoff", "use a [[job]] with `retries`"},
+      {"Preferences", "instances are spread over the nodes", "set placement.spread"},
+      {"NanoCPUs", "the scheduler reserves the CPU limit, if one is set", "set resources.cpu_request"},
+      {"GenericResources", "these resources are not assigned", "add [service.resources.gpu]"},
+      {"ReplicatedJob GlobalJob", "imported as a service, which is restarted when it exits", "use a [[job]]"},
+      {"SELinuxContext Seccomp AppArmor", "Docker's default profile applies", "set `security_opt`"},
       {0}};
   static const char *const sections[][2] = {
       {"", "Name Labels TaskTemplate Mode UpdateConfig EndpointSpec"},
@@ -209,8 +209,8 @@ static void note_rest(struct importer *im, const struct tree_node *at, const cha
   for (size_t i = 0; i < sizeof sections / sizeof *sections; i++)
     note_other_keys(&of, sections[i][0], tree_from_json(im, at, json_at(spec, sections[i][0])), sections[i][1]);
   if (json_array_size(json_at(spec, "TaskTemplate.Networks")) > 1)
-    compose_note(&im->compose, at, name, "TaskTemplate.Networks", true, "it is on its project's network alone",
-                 "write `networks`, and [[network]] in cluster.toml for other projects");
+    compose_note(&im->compose, at, name, "TaskTemplate.Networks", true, "the service uses only its project's network",
+                 "set `networks`; to reach other projects, also add [[network]] to cluster.toml");
 }
 
 int import_swarm(const struct compose_input *input, const char *project, const json_t *services, const json_t *configs, struct import_project *ret,

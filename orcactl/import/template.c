@@ -50,7 +50,7 @@ static int refuse_twice(const struct spec_set *old, const struct spec_set *new, 
   for (size_t i = 0; i < old->service_count; i++)
     for (size_t k = 0; k < new->service_count; k++)
       if (strcmp(PB_STR(old->services[i]->name), PB_STR(new->services[k]->name)) == 0)
-        return err_set(err, ERR_CONFLICT, "%s has a service %s already: nothing was written; -p PROJECT takes another project", file,
+        return err_set(err, ERR_CONFLICT, "%s already defines service %s: nothing was written; choose another project with -p PROJECT", file,
                        old->services[i]->name);
   return 0;
 }
@@ -63,7 +63,7 @@ static int refuse_to_hide_compose(const char *path, struct err *err) {
   const char *file = compose_default_file(&folder.source);
   int rc = file && !import_compose_is_for_orca(&folder.source, file)
                ? err_set(err, ERR_CONFLICT,
-                         "%s/%s would not be read beside a service.toml: nothing was written; add the line `x-orca: {}` to it first", path, file)
+                         "%s/%s would be ignored next to a service.toml: nothing was written; add the line `x-orca: {}` to it first", path, file)
                : 0;
   folder_source_close(&folder);
   return rc;
@@ -76,8 +76,7 @@ static int copy_files(const char *dir, const struct template_addition *addition,
   char *from = xasprintf("%s/%s", root, addition->files), *below = xasprintf("services/%s/%s", addition->project, addition->as);
   char *to = xasprintf("%s/%s", dir, below);
   json_t *each = json_array();
-  int rc =
-      access(to, F_OK) == 0 ? err_set(err, ERR_CONFLICT, "%s is there already: nothing was written", to) : copy_tree(from, dir, below, each, err);
+  int rc = access(to, F_OK) == 0 ? err_set(err, ERR_CONFLICT, "%s already exists: nothing was written", to) : copy_tree(from, dir, below, each, err);
   json_array_append_new(written, json_string(below));
   json_decref(each);
   free(to);
@@ -95,7 +94,7 @@ int template_add(const char *dir, const struct template_addition *addition, json
   struct import_project shared = {.secrets = json_object()};
   *ret_written = json_array();
   snprintf(shared.name, sizeof shared.name, "%s", project);
-  int rc = !spec_name_valid(project) ? err_set(err, ERR_INVALID, "a project's name has 1 to 63 small letters, digits and -") : 0;
+  int rc = !spec_name_valid(project) ? err_set(err, ERR_INVALID, "invalid project name: use 1 to 63 lowercase letters, digits and hyphens") : 0;
   if (rc == 0 && ((size_t)snprintf(folder, sizeof folder, "%s/services/%s", dir, project) >= sizeof folder ||
                   (size_t)snprintf(path, sizeof path, "%s/services/%s/service.toml", dir, project) >= sizeof path))
     rc = err_set(err, ERR_INVALID, "path too long: %s", dir);

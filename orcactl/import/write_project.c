@@ -97,7 +97,7 @@ static int write_cluster(struct writer *w, const struct import_project *project)
   json_t *cluster = json_pack("{s:{s:s}}", "cluster", "name", "production");
   if (project->cluster)
     json_object_update(cluster, project->cluster);
-  int rc = spec_file_to_toml(&spec_cluster_file, cluster, &text) < 0 ? err_set(w->err, ERR_MEMORY, "no memory")
+  int rc = spec_file_to_toml(&spec_cluster_file, cluster, &text) < 0 ? err_set(w->err, ERR_MEMORY, "out of memory")
                                                                      : write_text(w, "cluster.toml", text.data, text.len, 0644);
   json_decref(cluster);
   buf_free(&text);
@@ -120,7 +120,8 @@ static int refuse_existing(const struct writer *w, const struct import_project *
   if ((size_t)snprintf(path, sizeof path, "%s/services/%s", w->dir, project->name) < sizeof path && access(path, F_OK) < 0)
     return 0;
   return err_set(w->err, ERR_CONFLICT,
-                 "%s is there already: nothing was written; -p PROJECT takes another name, and an import with --force replaces its files", path);
+                 "%s already exists: nothing was written; choose another project with -p PROJECT, or import with --force to overwrite its files",
+                 path);
 }
 
 int import_write(const struct import_project *project, const struct file_source *source, const char *dir, bool force, json_t **ret_written,

@@ -84,12 +84,12 @@ static int read_input(struct ctl *ctl, const struct compose_input *input, struct
   struct import_project project;
   struct mount_files files = {.set = set};
   if (input->name && !spec_name_valid(input->name))
-    return err_set(err, ERR_INVALID, "--project %.100s: want 1 to 63 small letters, digits and -", input->name);
+    return err_set(err, ERR_INVALID, "--project %.100s: use 1 to 63 lowercase letters, digits and hyphens", input->name);
   if (import_compose(input, &project, err) < 0)
     return -1;
   int rc = import_add_to_set(&project, input, false, &files, faults) < 0 ? spec_faults_err(faults, err) : 0;
   if (rc == 0 && input->layer && !project.has_layer)
-    rc = err_set(err, ERR_NOT_FOUND, "there is no file compose.%.64s.yaml", input->layer);
+    rc = err_set(err, ERR_NOT_FOUND, "compose.%.64s.yaml does not exist", input->layer);
   if (rc == 0)
     rc = earlier_volumes_apply(ctl, &project, set, err);
   import_project_free(&project);

@@ -47,7 +47,7 @@ int earlier_volumes_apply(struct ctl *ctl, const struct import_project *project,
   if (choice && strcmp(choice, "empty") == 0)
     return 0;
   if (choice && strcmp(choice, "copy") != 0)
-    return err_set(err, ERR_INVALID, "--volumes %.40s: want copy or empty", choice);
+    return err_set(err, ERR_INVALID, "--volumes %.40s: expected copy or empty", choice);
   json_each(one, project->volumes) {
     const char *volume = json_text(one, "volume"), *from = json_text(one, "from");
     if (has_first_content(set, volume) || !docker_has(from))
@@ -59,8 +59,8 @@ int earlier_volumes_apply(struct ctl *ctl, const struct import_project *project,
       copy_into(set, volume, from);
     else if (!known)
       return err_set(err, ERR_CONFLICT,
-                     "this machine's Docker has the volume %.128s, and %s/%.64s would begin empty: nothing was changed. If this machine is a node, "
-                     "run `docker compose stop` and add --volumes copy; to begin without that data, add --volumes empty",
+                     "Docker volume %.128s exists on this machine, but %s/%.64s would start empty: nothing was changed. If this machine is a node, "
+                     "run `docker compose stop` and add --volumes copy; to start without the data, add --volumes empty",
                      from, project->name, volume);
   }
   return 0;

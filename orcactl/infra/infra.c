@@ -101,7 +101,7 @@ static int infra_keep_project(struct spec_set *set, const char *project, struct 
       keep_wanted(set, project, NULL, 0);
       return 0;
     }
-  return err_set(err, ERR_NOT_FOUND, "the infra directory has no service and no job of project %s", project);
+  return err_set(err, ERR_NOT_FOUND, "the infra directory has no services or jobs in project %s", project);
 }
 
 /* Resolves --file to the infra directory, and to the project if it is a service.toml (else ""). -1: ERR_NOT_FOUND. */
@@ -122,7 +122,7 @@ static int locate(const char *file, char **ret_dir, char project[64], struct err
       snprintf(project, 64, "%s", folder + 1);
     *ret_dir = spec_find_infra(path);
     if (!*ret_dir)
-      err_set(err, ERR_NOT_FOUND, "%s is not in an infra directory: no parent folder has a cluster.toml", file);
+      err_set(err, ERR_NOT_FOUND, "%s is not in an infra directory: no parent directory contains cluster.toml", file);
   }
   free(path);
   return *ret_dir ? 0 : -1;
@@ -212,10 +212,10 @@ static int check_prune(struct ctl *ctl, const struct spec_set *set, size_t unrea
   if (!prune || strcmp(prune, "all") == 0)
     return CTL_OK;
   if (*prune)
-    return ctl_usage(ctl, "--prune=%s: want --prune or --prune=all", prune);
+    return ctl_usage(ctl, "--prune=%s: expected --prune or --prune=all", prune);
   if (!set->service_count)
     err_set(&err, ERR_UNPROCESSABLE,
-            "the infra directory has no services or jobs, so --prune would remove all: nothing was changed; to remove all, use --prune=all");
+            "the infra directory has no services or jobs, so --prune would remove everything: nothing was changed; to confirm, use --prune=all");
   else if (unread)
     err_set(&err, ERR_UNPROCESSABLE,
             "--prune would remove the services of a file that was not read: nothing was changed; rename the file, or use --prune=all");
@@ -256,7 +256,7 @@ static int get_module(void *arg, const char *project, const char *module, struct
   if (rc == 0 && buf_reserve(to, len / 4 * 3) < 0)
     rc = err_set(err, ERR_TOO_LARGE, "%.300s: larger than %zu MiB", module, to->cap >> 20);
   if (rc == 0 && crypto_from_base64(text, len, to->data + to->len, len / 4 * 3, &size) < 0)
-    rc = err_set(err, ERR_INTERNAL, "the master has sent no module");
+    rc = err_set(err, ERR_INTERNAL, "the master returned no module");
   if (rc == 0)
     to->len += size;
   json_decref(answer);
@@ -313,8 +313,8 @@ static int read_infra(struct ctl *ctl, struct spec_set *set, char **ret_dir, siz
   char project[64] = "";
   int rc = CTL_OK;
   if (ctl_value(ctl, "profile") || ctl_value(ctl, "env-file") || ctl_value(ctl, "volumes"))
-    return ctl_usage(ctl,
-                     "--profile, --env-file and --volumes are for a Compose file outside of an infra directory; in one, .env has COMPOSE_PROFILES");
+    return ctl_usage(
+        ctl, "--profile, --env-file and --volumes apply only to a standalone Compose file; in an infra directory, set COMPOSE_PROFILES in .env");
   if (file && locate(file, &located, project, &err) < 0)
     return ctl_fail(ctl, &err);
   if (file)
@@ -389,7 +389,7 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   } else if (spec_get_modules(&set, get_module, ctl, &err) < 0) {
     rc = ctl_fail(ctl, &err);
   } else if (!(*body = module_upload_body(&set))) {
-    rc = ctl_error(ctl, ERR_MEMORY, "no memory for a deploy");
+    rc = ctl_error(ctl, ERR_MEMORY, "out of memory");
   } else {
     *ret = set;
     set = (struct spec_set){0};

@@ -46,7 +46,7 @@ static int send_part(struct ctl *ctl, const char *path, const struct spec_file *
   char *text = xmalloc(CRYPTO_BASE64_LEN(part->len) + 1);
   crypto_base64(part->content, part->len, text);
   json_t *request = json_pack("{s:[s], s:s}", "parts", part->sha256, "content", text);
-  int rc = request ? api_call(ctl, "POST", path, request, NULL, err) : err_set(err, ERR_MEMORY, "no memory for a part of it");
+  int rc = request ? api_call(ctl, "POST", path, request, NULL, err) : err_set(err, ERR_MEMORY, "out of memory");
   json_decref(request);
   free(text);
   return rc;
@@ -92,8 +92,8 @@ static int send_ahead(struct ctl *ctl, const struct spec_set *set, const Model__
   int rc = 0;
   if (json_array_size(hashes) > SPEC_UPLOADS_MAX)
     rc = err_set(err, ERR_TOO_LARGE,
-                 "%zu files and parts do not fit into the %d MiB of the request, and %u can be sent ahead: put some into a volume, with "
-                 "`seed` in [[service.volumes]]",
+                 "%zu files and parts exceed the request limit of %d MiB, and only %u can be uploaded separately: move some to a volume with `seed` "
+                 "in [[service.volumes]]",
                  json_array_size(hashes), SPEC_FILES_MAX >> 20, SPEC_UPLOADS_MAX);
   else if (json_array_size(hashes))
     rc = send_missing(ctl, set, spec, hashes, err);

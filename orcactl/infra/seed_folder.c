@@ -24,7 +24,7 @@
 #include "orcactl/infra/seed_index.h"
 #include "orcactl/infra/seed_stream.h"
 
-#define STOP_IT "stop what writes to it, with `docker compose stop`, and deploy again"
+#define STOP_IT "stop the containers that write to it with `docker compose stop`, then deploy again"
 
 /* ---- its state ---- */
 
@@ -45,7 +45,7 @@ static int fingerprint(const char *folder, uint8_t out[32], struct err *err) {
                                                                                                  : 0;
     if (cause) {
       rc = err_set(err, ERR_IO, "%.250s: %s: %s", e->fts_path, strerror(cause),
-                   cause == ENOENT ? STOP_IT : "deploy as a user who can read all of the folder, such as root");
+                   cause == ENOENT ? STOP_IT : "deploy as a user who can read the whole directory, such as root");
       break;
     }
     const struct stat *st = e->fts_statp;
@@ -164,7 +164,7 @@ static int send_folder(struct seed_stream *u, const char *folder, const char *ve
   if (rc < 0 || fingerprint(folder, after, err) < 0 || check_containers(folder, err) < 0)
     return -1;
   if (memcmp(before, after, sizeof before) != 0)
-    return err_set(err, ERR_CONFLICT, "%.250s has changed while it was read: " STOP_IT, folder);
+    return err_set(err, ERR_CONFLICT, "%.250s changed while it was being read: " STOP_IT, folder);
   if (rc)
     return err_set(err, ERR_IO, "tar could not read all of %.250s", folder);
   snprintf(top, sizeof top, "&uid=%u&gid=%u&mode=%u", st.st_uid, st.st_gid, st.st_mode & 07777);

@@ -90,7 +90,7 @@ static json_t *exchange(struct seed_stream *stream, const char *directory, const
 
   json_t *report = json_object_get(reply, "report");
   if (!*json_text(report, "version")) {
-    err_set(err, ERR_INTERNAL, "the node has sent no report");
+    err_set(err, ERR_INTERNAL, "the node returned no report");
     return NULL;
   }
   return json_incref(report);

@@ -98,10 +98,10 @@ static void walk_end(struct seed_walk *w) {
 static int check_absent(const struct seed_walk *w, const Model__Volume *volume, struct volume_rows rows, struct err *err) {
   bool of_compose = w->set->place_count == w->set->service_count && w->set->places[w->service].keys;
   if (rows.awaiting)
-    return err_set(err, ERR_NOT_FOUND, "%.200s does not exist, and the volume waits for its files: deploy from the machine that has them",
+    return err_set(err, ERR_NOT_FOUND, "%.200s does not exist, but the volume is waiting for its files: deploy from the machine that has them",
                    volume->seed);
   if (!rows.count && !of_compose)
-    return err_set(err, ERR_NOT_FOUND, "%.200s does not exist: make that folder, or remove `seed` to begin with an empty volume", volume->seed);
+    return err_set(err, ERR_NOT_FOUND, "%.200s does not exist: create the directory, or remove `seed` to start with an empty volume", volume->seed);
   return 0;
 }
 
@@ -221,7 +221,7 @@ static int send_awaited(struct ctl *ctl, json_t *pending, struct err *err) {
     if (!found.count || found.filling)
       continue;
     if (!json_object_size(json_object_get(seed, "uploads")))
-      fprintf(stderr, "warning: volume %s/%s was made by another deploy, and has not got the files of %s\n", json_text(seed, "project"),
+      fprintf(stderr, "warning: volume %s/%s was created by another deploy, so %s was not uploaded\n", json_text(seed, "project"),
               json_text(seed, "name"), CLEAN(json_text(seed, "folder")));
     json_array_remove(pending, i);
   }
@@ -230,7 +230,7 @@ static int send_awaited(struct ctl *ctl, json_t *pending, struct err *err) {
 
 /* A record that can't be read counts as ended: following it reports why. */
 static bool is_running(struct ctl *ctl, const char *deploy) {
-  static const struct api_collection deploys = {"/api/v1/deploys", "the id of a deploy"};
+  static const struct api_collection deploys = {"/api/v1/deploys", "failed to generate a deploy ID"};
   char path[512];
   struct err err;
   json_t *record = NULL;
@@ -248,15 +248,15 @@ int seeds_send(struct ctl *ctl, json_t *pending, const char *deploy, struct err 
     waited = sent ? 0 : waited;
     since_end = sent || is_running(ctl, deploy) ? 0 : since_end + 1;
     json_each(seed, pending) if (waited == SAY_AFTER && ctl->output != CTL_JSON) {
-      ctl_say(ctl, "volume %s/%s  waits until its service has a node: `orcactl status` says why\n", json_text(seed, "project"),
+      ctl_say(ctl, "volume %s/%s  waiting for its service to be scheduled: see `orcactl status`\n", json_text(seed, "project"),
               json_text(seed, "name"));
       fflush(stdout);
     }
     nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
   }
-  json_each(seed, pending)
-      fprintf(stderr, "warning: volume %s/%s has not got its files, because nothing that uses it has a node yet: deploy again then\n",
-              json_text(seed, "project"), json_text(seed, "name"));
+  json_each(seed, pending) fprintf(
+      stderr, "warning: files were not uploaded to volume %s/%s, because no service that uses it is scheduled yet: deploy again once one is\n",
+      json_text(seed, "project"), json_text(seed, "name"));
   return 0;
 }
 
@@ -315,7 +315,7 @@ static const char *find_note(const json_t *rows, const char *service) {
 int seeds_verify_rollback(struct ctl *ctl, const char *service, struct err *err) {
   const char *slash = strchr(service, '/');
   if (!slash)
-    return err_set(err, ERR_INTERNAL, "the response names no service");
+    return err_set(err, ERR_INTERNAL, "the response contains no service");
   AUTO_FREE char *project = xasprintf("%.*s", (int)(slash - service), service);
 
   /* As after a deploy, a note may be outdated. */

@@ -60,7 +60,7 @@ static void on_failed(void *arg, const struct err *why) {
     return;
   m->all->why = *why;
   if (why->code == ERR_UNSUPPORTED)
-    err_set(&m->all->why, ERR_UNSUPPORTED, "the masters' version of orca can't change a node's address: update them first");
+    err_set(&m->all->why, ERR_UNSUPPORTED, "the masters' version does not support changing a node's address: update them first");
   if (why->code == ERR_INVALID || why->code == ERR_CONFLICT || why->code == ERR_DENIED || why->code == ERR_NOT_FOUND || why->code == ERR_UNSUPPORTED)
     m->all->ended = true;
   else
@@ -115,7 +115,7 @@ static int load_agent_key(const char *key_dir, struct bus_key_pair *ret, struct 
   if (stat(path, &file) < 0)
     return err_errno(err, errno, "%s", path);
   int rc = setegid(file.st_gid) < 0 || seteuid(file.st_uid) < 0 ? err_errno(err, errno, "read %s", path) : bus_key_load(key_dir, "agent", ret, err);
-  return seteuid(user) < 0 || setegid(group) < 0 ? err_errno(err, errno, "become root again") : rc;
+  return seteuid(user) < 0 || setegid(group) < 0 ? err_errno(err, errno, "failed to regain root privileges") : rc;
 }
 
 static int connect_masters(struct asking *a, const struct node_config *config, struct err *err) {
@@ -140,13 +140,13 @@ int address_change_ask_masters(const struct node_config *config, const char *add
   struct asking a = {.loop = loop_new(NULL, err), .address = address};
   if (!a.loop)
     return -1;
-  err_set(&a.why, ERR_UNAVAILABLE, "none answers on TCP port %u", config->port_gateway);
+  err_set(&a.why, ERR_UNAVAILABLE, "no response on TCP port %u", config->port_gateway);
   int rc = connect_masters(&a, config, err);
   for (int64_t end = loop_now(a.loop) + WAIT; rc == 0 && a.count && !a.ended && loop_now(a.loop) < end;)
     rc = loop_once(a.loop, AGAIN, err) < 0 ? -1 : 0;
   if (rc == 0 && a.count && !a.stored)
     rc = a.ended || a.why.code == ERR_BUSY ? err_set(err, ERR_CONFLICT, "%s", a.why.msg)
-                                           : err_set(err, ERR_UNAVAILABLE, "no master has stored the address: %.300s", a.why.msg);
+                                           : err_set(err, ERR_UNAVAILABLE, "failed to save the address on any master: %.300s", a.why.msg);
   a.ended = true;
   for (size_t i = 0; i < a.count; i++) {
     loop_timer_cancel(a.loop, &a.masters[i].again);
@@ -189,7 +189,7 @@ int address_change_write_lists(const struct node_config *config, const char *mas
         return -1;
     }
   }
-  return known ? 0 : err_set(err, ERR_NOT_FOUND, "this node knows no master %.64s", master);
+  return known ? 0 : err_set(err, ERR_NOT_FOUND, "master %.64s is unknown to this node", master);
 }
 
 static int systemctl(const char *verb, const char *unit, struct err *err) {
@@ -204,6 +204,6 @@ int address_change_restart(bool master, struct err *err) {
     return 0;
   for (size_t i = master ? 0 : 3; i < sizeof units / sizeof *units; i++)
     if (systemctl("restart", units[i], err) < 0)
-      return err_context(err, "the new address is in node.toml, but not every daemon has started with it (`journalctl -u 'orca-*'`)");
+      return err_context(err, "node.toml has the new address, but some daemons failed to restart (see `journalctl -u 'orca-*'`)");
   return 1;
 }

@@ -27,7 +27,7 @@ static int choose_in(struct server *servers, size_t count, const char *network, 
   struct cidr range;
   char has[160];
   if (!cidr_parse(network, &range))
-    return err_set(err, ERR_INVALID, "--network %.80s: want a range like 10.0.0.0/16, or `public`", network);
+    return err_set(err, ERR_INVALID, "--network %.80s: expected a CIDR range such as 10.0.0.0/16, or `public`", network);
   for (size_t i = 0; i < count; i++) {
     machine_network_print(&servers[i].network.machine, has);
     if (!network_choose_in(&servers[i].network, &range))
@@ -68,7 +68,7 @@ int cluster_plan_addresses(struct server *servers, size_t count, const char *net
   for (size_t i = 0; i < count; i++)
     for (size_t k = 0; k < i; k++)
       if (strcmp(networks[i]->address, networks[k]->address) == 0)
-        return err_set(err, ERR_CONFLICT, "%.100s and %.100s would both have the address %s: choose another network, --network CIDR",
+        return err_set(err, ERR_CONFLICT, "%.100s and %.100s would both have the address %s: choose another network with --network CIDR",
                        servers[k].target, servers[i].target, networks[i]->address);
   return 0;
 }
@@ -94,7 +94,7 @@ static int check_ports_from(const struct server *servers, size_t count, size_t f
     *slash = ':';
   if (rc == 0 && *closed)
     rc = err_set(err, ERR_CONFLICT,
-                 "it can't connect to %s. Open TCP 6880, 6881, 6883 and UDP 6884 to 6886 between the servers, in their firewalls and the provider's",
+                 "cannot connect to %s. Open TCP 6880, 6881, 6883 and UDP 6884 to 6886 between the servers, in both the host and provider firewalls",
                  closed);
   return rc < 0 ? err_context(err, "%s", servers[from].target) : 0;
 }
@@ -102,9 +102,8 @@ static int check_ports_from(const struct server *servers, size_t count, size_t f
 int cluster_plan_check_ports(const struct server *servers, size_t count, struct err *err) {
   int why = machine_try_port(servers[0].network.reached, PORT_API);
   if (why && why != ECONNREFUSED)
-    return err_set(err, ERR_CONFLICT,
-                   "TCP port %u of %.100s can't be reached from this machine: %s. Open it in the server's firewall and the provider's", PORT_API,
-                   servers[0].host, strerror(why));
+    return err_set(err, ERR_CONFLICT, "TCP port %u on %.100s is unreachable from this machine: %s. Open it in both the host and provider firewalls",
+                   PORT_API, servers[0].host, strerror(why));
   for (size_t i = 0; i < count; i++)
     if (check_ports_from(servers, count, i, err) < 0)
       return -1;
@@ -150,7 +149,8 @@ int cluster_plan_overlay(struct server *servers, size_t count, const char *dir, 
   list_networks(servers, count, networks);
   bool encrypts = network_needs_encryption(networks, count);
   if (encrypts && has_section && !ret->wireguard)
-    return err_set(err, ERR_CONFLICT, "the nodes would talk over public addresses: add encrypt = \"wireguard\" to [overlay] of cluster.toml");
+    return err_set(err, ERR_CONFLICT,
+                   "traffic between nodes would cross a public network: set encrypt = \"wireguard\" under [overlay] in cluster.toml");
   ret->wireguard |= encrypts;
   overlay_print(range, wanted);
   for (size_t i = count; i-- > 0;) {
@@ -164,10 +164,11 @@ int cluster_plan_overlay(struct server *servers, size_t count, const char *dir, 
   if (!*ret_overlap)
     return 0;
   if (!machine_networks_free_range(machines, count, range.prefix, &range))
-    return err_set(err, ERR_CONFLICT, "the containers' range %s, and no other private range is free on all servers: remove a route", ret_overlap);
+    return err_set(err, ERR_CONFLICT, "the container subnet %s, and no other private range is free on all servers: remove a conflicting route",
+                   ret_overlap);
   overlay_print(range, other);
   if (has_section)
-    return err_set(err, ERR_CONFLICT, "the containers' range %s: set [overlay] subnet = \"%s\" in cluster.toml, which is free on all servers",
+    return err_set(err, ERR_CONFLICT, "the container subnet %s: set [overlay] subnet = \"%s\" in cluster.toml (this range is free on all servers)",
                    ret_overlap, other);
   memcpy(ret->subnet, other, sizeof other);
   return 0;

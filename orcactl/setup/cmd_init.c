@@ -13,7 +13,7 @@ static int read_port(struct ctl *ctl, const char *option, uint16_t *ret) {
     return CTL_OK;
   long n = strtol(text, &end, 10);
   if (text[0] < '0' || text[0] > '9' || *end || n < 1 || n > 65535)
-    return ctl_usage(ctl, "--%s %s: want a port from 1 to 65535", option, text);
+    return ctl_usage(ctl, "--%s %s: expected a port from 1 to 65535", option, text);
   *ret = (uint16_t)n;
   return CTL_OK;
 }
@@ -44,14 +44,14 @@ int cmd_init(struct ctl *ctl) {
     json_decref(out);
     return rc;
   }
-  printf("This machine is a master now: %s\n", made.node_toml);
-  printf("The CA's hash, for `orcactl login` on other machines: sha256:%s\n", made.ca_hash);
+  printf("Initialized this server as a master: %s\n", made.node_toml);
+  printf("CA hash, for `orcactl login` on other machines: sha256:%s\n", made.ca_hash);
   if (!options.node.root)
-    printf("Start it: systemctl enable --now orca-master.target\nThen `orcactl web` prints a link that logs in to its web page.\n");
+    printf("Start it: systemctl enable --now orca-master.target\nThen run `orcactl web` to get a login link for the web UI.\n");
   json_t *contexts = context_all(&err);
   const char *current = contexts ? json_text(contexts, "current") : made.context;
   if (strcmp(current, made.context) != 0)
-    printf("The current context is still %s: `orcactl context use %s` changes that\n", current, made.context);
+    printf("The current context is still %s. To switch, run `orcactl context use %s`\n", current, made.context);
   json_decref(contexts);
   return CTL_OK;
 }

@@ -35,12 +35,12 @@ static int programs_folder(char out[PATH_MAX], struct err *err) {
       continue;
     *(strrchr(real, '/') + 1) = 0;
     if (strpbrk(real, " \t\"'\\%$"))
-      return err_set(err, ERR_INVALID, "%s: a systemd unit can't contain this folder's name", real);
+      return err_set(err, ERR_INVALID, "%s: this path contains characters that cannot be used in a systemd unit", real);
     snprintf(out, PATH_MAX, "%s", real);
     return 0;
   }
   return err_set(err, ERR_NOT_FOUND,
-                 "no orca-agent in ../libexec/orca or beside this orcactl (%s): `make install PREFIX=/usr/local` puts all where they belong", self);
+                 "orca-agent not found in ../libexec/orca or next to orcactl (%s): install it with `make install PREFIX=/usr/local`", self);
 }
 
 /* Returns the unit's text with this machine's program folder. The caller frees it. */
@@ -63,7 +63,7 @@ static int role_of(struct ctl *ctl, bool *ret_master, struct err *err) {
   const char *role = ctl_value(ctl, "role");
   if (role) {
     *ret_master = strcmp(role, "master") == 0;
-    return *ret_master || strcmp(role, "worker") == 0 ? 0 : err_set(err, ERR_INVALID, "--role %s: want master or worker", role);
+    return *ret_master || strcmp(role, "worker") == 0 ? 0 : err_set(err, ERR_INVALID, "--role %s: expected master or worker", role);
   }
   struct node_config config;
   struct spec_faults faults = {0};
@@ -72,7 +72,7 @@ static int role_of(struct ctl *ctl, bool *ret_master, struct err *err) {
     *ret_master = config.role == NODE_MASTER;
     node_config_free(&config);
   } else {
-    err_context(err, "the role of this node (or say --role)");
+    err_context(err, "failed to detect this node's role (specify it with --role)");
   }
   spec_faults_free(&faults);
   return rc;
@@ -84,13 +84,13 @@ static bool is_packaged(void) {
 
 static int check_machine(bool joins, struct err *err) {
   if (geteuid() != 0)
-    return err_set(err, ERR_DENIED, "creating users and units needs root: use sudo (--print shows them first)");
+    return err_set(err, ERR_DENIED, "creating users and units requires root: use sudo, or preview them with --print");
   if (access("/run/systemd/system", F_OK) < 0)
     return err_set(err, ERR_UNSUPPORTED,
                    "this machine doesn't run systemd: start the daemons with your init system (`make up` starts a test cluster)");
   if (is_packaged() && !joins)
     return err_set(err, ERR_CONFLICT,
-                   "orca is installed as a package here, with its units: systemctl enable --now orca-master.target (or orca-worker.target)");
+                   "the installed orca package already provides the units: run `systemctl enable --now orca-master.target` (or orca-worker.target)");
   return 0;
 }
 
@@ -106,7 +106,7 @@ static int install(bool master, bool start, const char *folder, struct err *err)
     char path[PATH_MAX], *text = unit_text(&unit_files[i], folder);
     snprintf(path, sizeof path, "%s", unit_files[i].path);
     *strrchr(path, '/') = 0;
-    int rc = !text                               ? err_set(err, ERR_MEMORY, "no memory")
+    int rc = !text                               ? err_set(err, ERR_MEMORY, "out of memory")
              : file_mkdir_p(path, 0755, err) < 0 ? -1
                                                  : file_write(unit_files[i].path, text, strlen(text), 0644, err);
     free(text);
@@ -131,10 +131,10 @@ static int read_word(const struct ctl *ctl, const char *leader, struct join_word
   if (ctl_value(ctl, "token"))
     buf_add_str(&token, ctl_value(ctl, "token"));
   else
-    rc = prompt_hidden("Token of `orcactl token create --join` (input is not shown): ", &token, err);
+    rc = prompt_hidden("Join token from `orcactl token create --join` (input is not shown): ", &token, err);
   snprintf(text, sizeof text, "%.*s@%.300s", (int)strcspn(buf_str(&token), "@ \r\n"), buf_str(&token), leader);
   if (rc == 0 && join_word_parse(text, ret, err) < 0)
-    rc = err_context(err, "--leader HOST:PORT needs a token, on stdin or by --token");
+    rc = err_context(err, "--leader HOST:PORT requires a join token, on stdin or with --token");
   crypto_wipe(text, sizeof text);
   buf_wipe(&token);
   return rc;
@@ -147,7 +147,8 @@ static int join_leader(struct ctl *ctl, const char *leader) {
   char folder[PATH_MAX];
   const char *role = ctl_value(ctl, "role");
   if (ctl_flag(ctl, "print") || (role && strcmp(role, "worker") != 0))
-    return ctl_usage(ctl, "--leader joins as a worker, and not with --print. For a master: --role master, then `orcactl join --master`");
+    return ctl_usage(
+        ctl, "--leader joins as a worker and cannot be used with --print. To add a master, use --role master, then run `orcactl join --master`");
   bool failed = check_machine(true, &err) < 0 || (!is_packaged() && programs_folder(folder, &err) < 0) || read_word(ctl, leader, &word, &err) < 0 ||
                 join_prepare(ctl, &word, &join, &err) < 0 || (!is_packaged() && install(false, false, folder, &err) < 0) ||
                 join_run(ctl, &join, &err) < 0;
@@ -159,7 +160,7 @@ int cmd_install_service(struct ctl *ctl) {
   if (ctl_value(ctl, "leader"))
     return join_leader(ctl, ctl_value(ctl, "leader"));
   if (ctl_value(ctl, "token") || ctl_value(ctl, "name") || ctl_value(ctl, "address") || ctl_value(ctl, "network") || ctl_flag(ctl, "behind-nat"))
-    return ctl_usage(ctl, "--token, --name, --address, --network and --behind-nat are for joining: add --leader HOST:PORT");
+    return ctl_usage(ctl, "--token, --name, --address, --network and --behind-nat require --leader HOST:PORT");
   struct err err;
   bool master = false;
   char folder[PATH_MAX];

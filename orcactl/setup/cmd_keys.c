@@ -33,7 +33,7 @@ static int machine_open(const struct ctl *ctl, struct machine *m, struct err *er
   if (snprintf(m->node_toml, sizeof m->node_toml, "%s/node.toml", root ? root : "/etc/orca") >= (int)sizeof m->node_toml)
     return err_set(err, ERR_INVALID, "--root is too long");
   if (access(m->node_toml, F_OK) < 0)
-    return err_set(err, ERR_NOT_FOUND, "there is no %s: run this on the node itself", m->node_toml);
+    return err_set(err, ERR_NOT_FOUND, "%s does not exist: run this command on the node", m->node_toml);
   int rc = node_config_read(m->node_toml, &m->config, &faults, err);
   spec_faults_free(&faults);
   return rc < 0 || (m->lock = key_files_lock(&m->config, err)) < 0 ? -1 : 0;
@@ -77,14 +77,16 @@ static int judge_missed(const struct ctl *ctl, const json_t *reply, struct err *
   char names[200] = "";
   json_each(name, missed) snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", *names ? ", " : "", CLEAN(json_as_text(name)));
   if (!json_flag(reply, "stores_ready"))
-    return err_set(err, ERR_CONFLICT,
-                   "the stores have not taken this master's next key, so its keys stay: see `orcactl master list`, and update all masters");
+    return err_set(
+        err, ERR_CONFLICT,
+        "the stores did not accept this master's new key, so the keys were not rotated: check `orcactl master list` and update all masters");
   if (!json_array_size(missed))
     return 0;
   if (!ctl_flag(ctl, "force"))
-    return err_set(err, ERR_CONFLICT, "the keys stay, since %s can't be told the new ones: start or update them, or go on without them: --force",
+    return err_set(err, ERR_CONFLICT,
+                   "the keys were not rotated, because the new keys cannot be sent to %s: start or update those nodes, or skip them with --force",
                    names);
-  fprintf(stderr, "Warning: not told: %s. If one does not connect when it is back, run `orcactl keys fetch` there.\n", names);
+  fprintf(stderr, "Warning: the new keys were not sent to %s. If a node fails to reconnect, run `orcactl keys fetch` on it.\n", names);
   return 0;
 }
 
@@ -128,7 +130,7 @@ static int retire(struct ctl *ctl, const struct machine *m, struct err *err) {
   if (rc < 0)
     return err_context(err, "the daemons have new keys, but the old ones may still be accepted: run this again");
   if (!back)
-    fprintf(stderr, "Warning: the agent or the proxy of %s is not connected: start its daemons, or see their logs.\n", m->config.name);
+    fprintf(stderr, "Warning: the agent or proxy on %s is not connected: start the daemons, or check their logs.\n", m->config.name);
   return 0;
 }
 
@@ -146,7 +148,7 @@ static int prepare(struct ctl *ctl, const struct machine *m, struct err *err) {
 static int rotate(struct ctl *ctl, const struct machine *m, struct err *err) {
   if ((!key_files_are_switched(&m->config) && prepare(ctl, m, err) < 0) || key_files_switch(&m->config, err) < 0)
     return -1;
-  ctl_say(ctl, "The daemons of %s start again with new keys\n", m->config.name);
+  ctl_say(ctl, "Restarting the daemons on %s with new keys\n", m->config.name);
   fflush(stdout);
   return retire(ctl, m, err);
 }
@@ -157,7 +159,7 @@ int cmd_keys_rotate(struct ctl *ctl) {
   ctl_set_interrupt_note("The cluster works, but may still accept the old keys: run `orcactl keys rotate` again.");
   int rc = machine_open(ctl, &m, &err) < 0 || rotate(ctl, &m, &err) < 0 ? ctl_fail(ctl, &err) : CTL_OK;
   if (rc == CTL_OK) {
-    ctl_say(ctl, "Node %s has new keys, and its old ones are refused.\n", m.config.name);
+    ctl_say(ctl, "Node %s has new keys. Its old keys are revoked.\n", m.config.name);
     ctl_print_done(ctl, "node", json_string(m.config.name));
   }
   machine_close(&m);
@@ -173,8 +175,7 @@ int cmd_keys_fetch(struct ctl *ctl) {
   for (size_t i = 0; rc == 0 && restarts && i < sizeof units / sizeof *units; i++)
     rc = run_program((const char *const[]){"systemctl", "try-restart", "--quiet", units[i], NULL}, &err);
   if (rc == 0) {
-    ctl_say(ctl, "Node %s has the present keys of the masters and of the CA.%s\n", m.config.name,
-            restarts ? "" : " Restart orca-agent and orca-proxy.");
+    ctl_say(ctl, "Node %s has the current master keys and CA certificate.%s\n", m.config.name, restarts ? "" : " Restart orca-agent and orca-proxy.");
     ctl_print_done(ctl, "node", json_string(m.config.name));
   }
   machine_close(&m);
@@ -185,7 +186,7 @@ int cmd_keys_fetch(struct ctl *ctl) {
 
 static void print_keys(struct ctl *ctl, const json_t *keys) {
   (void)ctl;
-  printf("CA: sha256:%s, until %.10s\n", CLEAN(json_text(keys, "ca_sha256")), CLEAN(json_text(keys, "ca_expires")));
+  printf("CA: sha256:%s, expires %.10s\n", CLEAN(json_text(keys, "ca_sha256")), CLEAN(json_text(keys, "ca_expires")));
   json_each(m, json_object_get(keys, "masters")) printf("Master %s: %s\n", CLEAN(json_text(m, "name")), CLEAN(json_text(m, "key")));
   json_each(one, json_object_get(keys, "unfinished"))
       printf("Node %s: its old keys may still be accepted; run `orcactl keys rotate` there again\n", CLEAN(json_text(one, "node")));
@@ -206,8 +207,8 @@ static int follow_ca(const struct ctl *ctl, const json_t *keys, struct err *err)
 int cmd_keys_rotate_ca(struct ctl *ctl) {
   struct err err;
   json_t *keys = NULL;
-  int rc =
-      ctl_confirm(ctl, "Replace the cluster's CA? Other contexts that pin it, and lines for joining, stop working until they have its new hash.");
+  int rc = ctl_confirm(
+      ctl, "Replace the cluster's CA? Other contexts that pin it and existing join commands will stop working until they have the new hash.");
   if (rc != CTL_OK)
     return rc;
   if (api_call(ctl, "POST", "/api/v1/cluster/rotate-ca", NULL, &keys, &err) < 0)
@@ -215,8 +216,9 @@ int cmd_keys_rotate_ca(struct ctl *ctl) {
   if (ctl->output == CTL_JSON)
     rc = ctl_print_json(ctl, keys);
   else
-    printf("The cluster has a new CA. On each other machine with a context that pins it:\n\n    orcactl context trust sha256:%s\n\n"
-           "On each other master, for its ca.pem: orcactl keys fetch\n",
+    printf("The cluster has a new CA. On every other machine with a context that pins the CA, run:\n\n"
+           "    orcactl context trust sha256:%s\n\n"
+           "On every other master, update ca.pem with: orcactl keys fetch\n",
            CLEAN(json_text(keys, "ca_sha256")));
   if (follow_ca(ctl, keys, &err) < 0)
     rc = ctl_fail(ctl, &err);

@@ -15,14 +15,13 @@
 static int read_config(const char *address, struct node_config *ret, struct err *err) {
   struct spec_faults faults = {0};
   if (!socket_address_is_for_others(address))
-    return err_set(err, ERR_INVALID, "%.80s is not an IP address at which other machines reach a node", address);
+    return err_set(err, ERR_INVALID, "%.80s is not an IP address that other servers can reach", address);
   if (geteuid() != 0)
-    return err_set(err, ERR_DENIED, "%s is root's to change: run it with sudo", NODE_TOML);
+    return err_set(err, ERR_DENIED, "changing %s requires root: use sudo", NODE_TOML);
   if (access(NODE_TOML, F_OK) < 0)
-    return err_set(err, ERR_NOT_FOUND, "this machine is no node: run it on the one whose address has changed");
+    return err_set(err, ERR_NOT_FOUND, "this machine is not a node: run this command on the node whose address changed");
   if (access(WITNESS_ENABLED, F_OK) == 0)
-    return err_set(err, ERR_CONFLICT,
-                   "this machine is a witness, which has nothing to keep: remove it (`orcactl master rm NAME`), and let it join again");
+    return err_set(err, ERR_CONFLICT, "a witness cannot change its address: remove it with `orcactl master rm NAME`, then join it again");
   int rc = node_config_read(NODE_TOML, ret, &faults, err);
   spec_faults_free(&faults);
   return rc;
@@ -49,23 +48,23 @@ static int change_own(const struct node_config *config, struct node_address *cha
 
 static int change_masters(const struct node_config *config, const struct node_address *change, struct err *err) {
   if (change->behind_nat || change->public_address || strcmp(change->master, config->name) == 0)
-    return err_set(err, ERR_INVALID, "--of names another machine, and takes no further options");
+    return err_set(err, ERR_INVALID, "--of must specify another server and cannot be combined with other options");
   return address_change_write_lists(config, change->master, change->address, err) < 0 ? -1 : address_change_write(NODE_TOML, change, false, err);
 }
 
 static void print_result(const struct node_config *before, const struct node_address *change, bool stored, bool runs) {
-  const char *when = runs ? "now" : "once its daemons are started again";
+  const char *when = runs ? "now" : "after its daemons restart";
   if (change->master) {
     printf("This node reaches master %s at %s %s.\n", change->master, change->address, when);
     return;
   }
   printf("Other nodes reach %s at %s %s.\n", before->name, change->address, when);
   if (!socket_address_is_for_others(before->address)) {
-    printf("To add a machine: orcactl token create --join\n");
+    printf("To add a server: orcactl token create --join\n");
   } else if (before->role == NODE_MASTER && strcmp(before->address, change->address) != 0) {
     if (!stored)
-      printf("On each other node, run: sudo orcactl node address %s --of %s\n", change->address, before->name);
-    printf("Replace %s in [api] listen of cluster.toml, and in contexts: `orcactl login %s`\n", before->address, change->address);
+      printf("On every other node, run: sudo orcactl node address %s --of %s\n", change->address, before->name);
+    printf("Replace %s under [api] listen in cluster.toml, and update your contexts with `orcactl login %s`\n", before->address, change->address);
   }
 }
 

@@ -43,14 +43,14 @@ static int plan_context(struct plan *plan, const struct init_options *o, struct 
   snprintf(plan->context, sizeof plan->context, "%s", o->context ? o->context : "default");
   if (!spec_name_valid(plan->context) || (o->context && strcmp(o->context, plan->context) != 0)) {
     json_decref(all);
-    return err_set(err, ERR_INVALID, "not a context name: %s", o->context);
+    return err_set(err, ERR_INVALID, "invalid context name: %s", o->context);
   }
   memcpy(wanted, plan->context, sizeof wanted);
   for (unsigned n = 2; rc == 0 && (taken = json_object_get(contexts, plan->context)) && is_of_another_cluster(plan, taken); n++)
     if (o->node.free_ports)
       snprintf(plan->context, sizeof plan->context, "%.50s-%u", wanted, n);
     else
-      rc = err_set(err, ERR_CONFLICT, "context %s leads to %.200s: give the new cluster's a name of its own, --context NAME", plan->context,
+      rc = err_set(err, ERR_CONFLICT, "context %s already points to %.200s: choose another name with --context NAME", plan->context,
                    json_text_or_null(taken, "url"));
   json_decref(all);
   return rc;
@@ -127,7 +127,7 @@ static int plan_cluster_id(const char *wanted, struct node_setup *node, struct e
   if (!wanted)
     return crypto_random_id(node->cluster_id, sizeof node->cluster_id - 1, err);
   if (strlen(wanted) != sizeof node->cluster_id - 1 || strspn(wanted, "abcdefghijklmnopqrstuvwxyz0123456789") != sizeof node->cluster_id - 1)
-    return err_set(err, ERR_INVALID, "not the id of a cluster: %s", wanted);
+    return err_set(err, ERR_INVALID, "invalid cluster ID: %s", wanted);
   memcpy(node->cluster_id, wanted, sizeof node->cluster_id);
   return 0;
 }

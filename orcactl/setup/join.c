@@ -41,7 +41,7 @@ static int use_word(struct ctl *ctl, const struct join_word *word, struct err *e
     memcpy(c->ca, pem, strlen(pem) + 1);
   free(pem);
   if (rc < 0 && !*hash && err->code != ERR_INVALID)
-    return err_context(err, "the master's API does not answer (is TCP %u open to this machine?)", word->port);
+    return err_context(err, "the master's API is not responding (is TCP %u open to this machine?)", word->port);
   return rc;
 }
 
@@ -58,7 +58,7 @@ static int choose_in_network(const char *text, const struct machine_network *mac
   struct cidr range;
   char has[160];
   if (!cidr_parse(text, &range))
-    return err_set(err, ERR_INVALID, "--network %.80s: want a range like 10.0.0.0/16", text);
+    return err_set(err, ERR_INVALID, "--network %.80s: expected a CIDR range such as 10.0.0.0/16", text);
   const char *address = address_is_in(seen, &range) ? seen : machine_network_address_in(machine, &range);
   machine_network_print(machine, has);
   if (!address)
@@ -71,14 +71,14 @@ static int choose_in_network(const char *text, const struct machine_network *mac
 static int choose_by_route(const char *master, const struct machine_network *machine, const char *seen, char out[INET6_ADDRSTRLEN], struct err *err) {
   union socket_address at;
   if (!socket_address_set(&at, master, 1))
-    return err_set(err, ERR_INVALID, "%s is a name: say which address the other nodes reach this machine at, --address IP", master);
+    return err_set(err, ERR_INVALID, "%s is a hostname, so this server's address cannot be detected: specify it with --address IP", master);
   if (!socket_address_facing(master, out))
     return err_set(err, ERR_UNAVAILABLE, "there is no route to %s from this machine", master);
   if (!socket_address_is_for_others(seen) || machine_network_has(machine, seen) || !address_is_private(out))
     return 0;
   if (strcmp(seen, master) == 0)
     return err_set(err, ERR_CONFLICT,
-                   "this machine (%s) is behind the same router as the master %s: say which address the other nodes reach it at, --address IP", out,
+                   "this server (%s) is behind the same router as master %s: specify the address that other nodes should use with --address IP", out,
                    master);
   snprintf(out, INET6_ADDRSTRLEN, "%.45s", seen);
   return 0;
@@ -90,7 +90,7 @@ static int choose_address(const struct ctl *ctl, const char *master, const struc
   const char *network = ctl_value(ctl, "network"), *seen = json_text(needs, "client_address");
   options->behind_nat |= join->again && join->node.behind_nat;
   if (options->address)
-    return network ? err_set(err, ERR_INVALID, "--address and --network both choose the address: give one of them") : 0;
+    return network ? err_set(err, ERR_INVALID, "--address and --network cannot be used together") : 0;
   options->address = room;
   options->behind_nat = true;
   if (network)
@@ -118,7 +118,7 @@ static int check_port(const json_t *master, json_int_t port, bool must_listen, c
   int why = port ? machine_try_port(json_text(master, "address"), (uint16_t)port) : 0;
   if (!why || why == EINVAL /* a name */ || (why == ECONNREFUSED && !must_listen))
     return 0;
-  return err_set(err, ERR_CONFLICT, "TCP port %lld of master %.64s (%.64s) can't be reached from here: %s. Open it in the firewall: %s", port,
+  return err_set(err, ERR_CONFLICT, "TCP port %lld on master %.64s (%.64s) is unreachable: %s. Open it in the firewall: %s", port,
                  json_text(master, "name"), json_text(master, "address"), strerror(why), purpose);
 }
 
@@ -151,7 +151,7 @@ static void print_notes(const struct node_setup *node, const json_t *needs) {
   if (node->behind_nat)
     fprintf(stderr, "This machine is behind NAT: other nodes reach it at %s.\n", node->address);
   if (needs && !json_flag(needs, "wireguard") && (node->behind_nat || !address_is_private(node->address)))
-    fprintf(stderr, "Warning: what containers send to and from %s is not encrypted. Set [overlay] encrypt = \"wireguard\" in cluster.toml.\n",
+    fprintf(stderr, "Warning: container traffic to and from %s is not encrypted. Set [overlay] encrypt = \"wireguard\" in cluster.toml.\n",
             node->address);
 }
 
@@ -232,7 +232,7 @@ static int write_files(struct node_setup *node, const json_t *reply, struct err 
   size_t count = json_array_size(list);
   char path[PATH_MAX];
   if (!count || strlen(id) >= sizeof node->cluster_id)
-    return err_set(err, ERR_INTERNAL, "the master's answer names no master or no cluster");
+    return err_set(err, ERR_INTERNAL, "the master's response is missing the master list or cluster ID");
   struct node_setup_master *masters = xcalloc(count + 1, sizeof *masters);
   bool valid = strspn(id, "abcdefghijklmnopqrstuvwxyz0123456789") == strlen(id) && *id;
   for (size_t i = 0; i < count; i++) {
@@ -248,7 +248,7 @@ static int write_files(struct node_setup *node, const json_t *reply, struct err 
   }
   if (!valid) {
     free(masters);
-    return err_set(err, ERR_INVALID, "the master's answer has an invalid name, address or key");
+    return err_set(err, ERR_INVALID, "the master's response has an invalid name, address or key");
   }
   memcpy(node->cluster_id, id, strlen(id) + 1);
   node->ports[PORT_GATEWAY] = (uint16_t)json_int(reply, "gateway_port");
@@ -279,9 +279,8 @@ static int wait_ready(struct ctl *ctl, const char *name, struct err *err) {
     if (ready)
       return 0;
   }
-  return err_set(err, ERR_TIMEOUT,
-                 "node %s has joined, but is not ready after %d s: %.200s. Look at `systemctl status 'orca-*'` and `orcactl doctor`", name,
-                 READY_AFTER, why);
+  return err_set(err, ERR_TIMEOUT, "node %s has joined, but is not ready after %d s: %.200s. Check `systemctl status 'orca-*'` and `orcactl doctor`",
+                 name, READY_AFTER, why);
 }
 
 static int wait_for_witness(struct ctl *ctl, const struct node_setup *node, struct err *err) {
@@ -295,7 +294,7 @@ static int wait_for_witness(struct ctl *ctl, const struct node_setup *node, stru
       return 0;
   }
   return err_set(err, ERR_TIMEOUT,
-                 "the masters can't reach the store of this machine: open TCP 6883 between them, and look at `systemctl status orca-store`");
+                 "the masters cannot reach this server's store: open TCP 6883 between them, and check `systemctl status orca-store`");
 }
 
 static int start(struct ctl *ctl, const struct node_setup *node, struct err *err) {
@@ -335,7 +334,7 @@ int join_run(struct ctl *ctl, struct join *join, struct err *err) {
     return -1;
   if (ask(ctl, node, &reply, err) < 0) {
     if (!had_keys && is_refusal(err) && node_setup_remove_keys(node, &left) < 0)
-      fprintf(stderr, "Warning: the new keys are not removed: %s\n", left.msg);
+      fprintf(stderr, "Warning: failed to remove the new keys: %s\n", left.msg);
     return -1;
   }
   int rc = !join->again ? write_files(node, reply, err) : join->moved ? move(node, err) : 0;

@@ -10,7 +10,7 @@
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 static int refuse(struct err *err) {
-  return err_set(err, ERR_INVALID, "want TOKEN@HOST, as `orcactl token create --join` prints it on a master");
+  return err_set(err, ERR_INVALID, "expected TOKEN@HOST, as printed by `orcactl token create --join`");
 }
 
 /* HOST, HOST:PORT or [IPv6]:PORT */
@@ -47,7 +47,7 @@ int join_word_parse(const char *text, struct join_word *ret, struct err *err) {
       return refuse(err);
     memcpy(ret->ca_sha256, dot + 1, 64);
   } else if (strncmp(ret->host, "127.", 4) != 0 && strcmp(ret->host, "::1") != 0) {
-    return err_set(err, ERR_INVALID, "the token lacks the hash of the cluster's CA: copy the whole line that `orcactl token create --join` prints");
+    return err_set(err, ERR_INVALID, "the token is missing the CA hash: copy the whole line that `orcactl token create --join` prints");
   }
   return 0;
 }

@@ -48,7 +48,7 @@ int key_files_lock(const struct node_config *node, struct err *err) {
   if (snprintf(NULL, 0, "%s", node->key_dir) > 4000)
     return err_set(err, ERR_INVALID, "key_dir is too long");
   if (access(node->key_dir, W_OK) < 0 && errno == EACCES)
-    return err_set(err, ERR_DENIED, "%s is root's to change: run it with sudo", node->key_dir);
+    return err_set(err, ERR_DENIED, "changing %s requires root: use sudo", node->key_dir);
   int fd = open(node->key_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0)
     return err_errno(err, errno, "%s", node->key_dir);
@@ -56,7 +56,7 @@ int key_files_lock(const struct node_config *node, struct err *err) {
     return fd;
   int why = errno;
   close(fd);
-  return why == EWOULDBLOCK ? err_set(err, ERR_CONFLICT, "another orcactl is changing the keys in %s: wait until it has ended", node->key_dir)
+  return why == EWOULDBLOCK ? err_set(err, ERR_CONFLICT, "another orcactl process is changing the keys in %s: wait for it to finish", node->key_dir)
                             : err_errno(err, why, "lock %s", node->key_dir);
 }
 
@@ -74,7 +74,7 @@ static int save_for(const struct node_config *node, const char *daemon, const ch
   if (remove_pair(node, name, err) < 0 || bus_key_save(node->key_dir, name, pair, err) < 0)
     return -1;
   int fd = open(path_of(node, name, "", ".key", path), O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  int rc = fd < 0 || fchown(fd, present.st_uid, present.st_gid) < 0 || fsync(fd) < 0 ? err_errno(err, errno, "give %s its owner", path) : 0;
+  int rc = fd < 0 || fchown(fd, present.st_uid, present.st_gid) < 0 || fsync(fd) < 0 ? err_errno(err, errno, "chown %s", path) : 0;
   if (fd >= 0)
     close(fd);
   return rc;
@@ -87,7 +87,7 @@ static int keep_old_proxy_key(const struct node_config *node, struct err *err) {
     return -1;
   for (size_t i = 0; i < 2; i++)
     if (link(path_of(node, "proxy", "", suffixes[i], from), path_of(node, OLD_PROXY, "", suffixes[i], to)) < 0)
-      return err_errno(err, errno, "keep %s as %s", from, to);
+      return err_errno(err, errno, "save %s as %s", from, to);
   return 0;
 }
 

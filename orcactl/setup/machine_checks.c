@@ -24,7 +24,7 @@ struct machine_network *machine_read_network(struct err *err) {
   struct ifaddrs *all;
   struct buf routes = BUF_INIT(ANSWER_MAX);
   if (getifaddrs(&all) < 0) {
-    err_errno(err, errno, "the addresses of this machine");
+    err_errno(err, errno, "failed to list this server's IP addresses");
     return NULL;
   }
   struct machine_network *network = xcalloc(1, sizeof *network);
@@ -73,14 +73,13 @@ static int ask_docker(const char *socket_path, const char *path, struct buf *ans
   curl_easy_cleanup(curl);
   if (rc == CURLE_OK && status == 200)
     return 0;
-  return err_set(
-      err, ERR_CONFLICT,
-      "Docker does not answer at %.150s (%s). Install it (apt-get install docker.io) and start it (systemctl enable --now docker), or name "
-      "its socket: --docker SOCKET",
-      socket_path,
-      why              ? strerror((int)why)
-      : rc != CURLE_OK ? curl_easy_strerror(rc)
-                       : "it reports an error");
+  return err_set(err, ERR_CONFLICT,
+                 "cannot connect to Docker at %.150s (%s). Install it (apt-get install docker.io) and start it (systemctl enable --now docker), or "
+                 "specify its socket with --docker SOCKET",
+                 socket_path,
+                 why              ? strerror((int)why)
+                 : rc != CURLE_OK ? curl_easy_strerror(rc)
+                                  : "it reports an error");
 }
 
 static int judge_docker(const char *answer, struct err *err) {
@@ -88,7 +87,7 @@ static int judge_docker(const char *answer, struct err *err) {
   const char *api = json_text(version, "ApiVersion");
   int rc = 0;
   if (strstr(answer, "Podman Engine"))
-    rc = err_set(err, ERR_UNSUPPORTED, "Docker's socket is Podman's here, which orca does not support: apt-get install docker.io");
+    rc = err_set(err, ERR_UNSUPPORTED, "the Docker socket belongs to Podman, which orca does not support: run `apt-get install docker.io`");
   else if (!*api || (strncmp(api, "1.", 2) == 0 && strtoul(api + 2, NULL, 10) < 41))
     rc = err_set(err, ERR_UNSUPPORTED, "Docker %.40s is too old: install 20.10 or newer", json_text(version, "Version"));
   json_decref(version);
@@ -110,7 +109,7 @@ int machine_check_program(const char *program, const char *package, struct err *
     if (access(path, X_OK) == 0)
       return 0;
   }
-  return err_set(err, ERR_CONFLICT, "a node of this cluster needs the program `%s`: install the package %s", program, package);
+  return err_set(err, ERR_CONFLICT, "nodes in this cluster require `%s`: install the package %s", program, package);
 }
 
 /* ---- the private network ---- */
@@ -131,17 +130,17 @@ static int refuse_overlap(const struct machine_network *network, struct overlay_
   machine_entry_print(entry, taken);
   if (strncmp(entry->device, "orca-", 5) == 0) {
     snprintf(remedy, sizeof remedy,
-             "An earlier cluster has left this Docker network. Remove its containers (`docker ps --filter label=orca.cluster`), then `docker network "
-             "prune --filter label=orca.cluster`");
+             "This Docker network is from an earlier cluster. Remove its containers (`docker ps --filter label=orca.cluster`), then run `docker "
+             "network prune --filter label=orca.cluster`");
   } else if (strncmp(entry->device, "orca", 4) == 0) {
-    snprintf(remedy, sizeof remedy, "An earlier cluster has left this device: `ip link delete %s`", entry->device);
+    snprintf(remedy, sizeof remedy, "This device is from an earlier cluster: run `ip link delete %s`", entry->device);
   } else if (machine_networks_free_range(&network, 1, subnet.prefix, &free_range)) {
     overlay_print(free_range, other);
     snprintf(remedy, sizeof remedy, "Remove it, or set [overlay] subnet in cluster.toml to a range that no node uses: %s is free here", other);
   } else {
     snprintf(remedy, sizeof remedy, "Remove it: no other private range is free here");
   }
-  return err_set(err, ERR_CONFLICT, "the containers' range %s overlaps %s. %s", wanted, taken, remedy);
+  return err_set(err, ERR_CONFLICT, "the container subnet %s overlaps %s. %s", wanted, taken, remedy);
 }
 
 int machine_check_subnet(const struct machine_network *network, const char *subnet, const char *cluster_id, const char *docker, struct err *err) {

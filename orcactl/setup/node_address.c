@@ -73,9 +73,9 @@ int node_address_change(const char *text, size_t len, const struct node_address 
     buf_add(&changed, text, len);
     if (edit(&changed, &before, &wanted, err) < 0 || parse(buf_str(&changed), changed.len, &after, err) < 0 || !is_done(&after, &wanted) ||
         strcmp(after.name, before.name) != 0 || after.role != before.role)
-      rc = err_set(err, ERR_INVALID, "the file cannot be changed automatically: write address = \"%s\" in [node] and in `masters`", wanted.address);
+      rc = err_set(err, ERR_INVALID, "the file cannot be changed automatically: set address = \"%s\" in [node] and in `masters`", wanted.address);
     else if (buf_add(ret, changed.data, changed.len) < 0)
-      rc = err_set(err, ERR_MEMORY, "no memory");
+      rc = err_set(err, ERR_MEMORY, "out of memory");
   }
   node_config_free(&before);
   node_config_free(&after);

@@ -65,7 +65,7 @@ static int plan_root_dirs(struct node_setup *plan, const char *root, struct err 
   if (!realpath(root, absolute))
     return err_errno(err, errno, "%s", root);
   if (strpbrk(absolute, "\"\\\n"))
-    return err_set(err, ERR_INVALID, "a folder whose name has quotes, backslashes or line ends can't be used: %s", absolute);
+    return err_set(err, ERR_INVALID, "the directory path must not contain quotes, backslashes or newlines: %s", absolute);
   return join_text(plan->node_toml, absolute, "node.toml", err) || join_text(plan->key_dir, absolute, "keys", err) ||
                  join_text(plan->state_dir, absolute, "state", err) || join_text(plan->run_dir, absolute, "run", err)
              ? -1
@@ -87,21 +87,22 @@ int node_setup_check_address(const char *address, bool allow_nat, bool *ret_behi
     return err_set(err, ERR_INVALID, "not an IP address: %.80s", address);
   *ret_behind_nat = node_setup_port_taken(address, 0) == EADDRNOTAVAIL;
   if (*ret_behind_nat && !allow_nat)
-    return err_set(err, ERR_INVALID,
-                   "%s is no address of this machine (`ip address` shows them). If a router translates it to this machine, as clouds do with public "
-                   "addresses, add --behind-nat",
-                   address);
+    return err_set(
+        err, ERR_INVALID,
+        "%s is not assigned to this server (see `ip address`). If it is forwarded here by NAT, as is common for cloud public IPs, add --behind-nat",
+        address);
   if (*ret_behind_nat && (at.sa.sa_family != AF_INET || !socket_address_is_for_others(address)))
-    return err_set(err, ERR_INVALID, "%s is no address of this machine, and --behind-nat needs an IPv4 address that other machines reach", address);
+    return err_set(err, ERR_INVALID, "%s is not assigned to this server, and --behind-nat requires an IPv4 address that other servers can reach",
+                   address);
   return 0;
 }
 
 int node_setup_check_public_address(const char *address, bool is_worker, struct err *err) {
   if (is_worker)
-    return err_set(err, ERR_INVALID, "--public-address is where people reach the API, which only a master has");
+    return err_set(err, ERR_INVALID, "--public-address sets the API's address and applies only to masters");
   return socket_address_is_for_others(address)
              ? 0
-             : err_set(err, ERR_INVALID, "--public-address %.80s: want an IP address that other machines reach", address);
+             : err_set(err, ERR_INVALID, "--public-address %.80s: expected an IP address that other machines can reach", address);
 }
 
 static int plan_identity(struct node_setup *plan, const struct node_setup_options *o, struct err *err) {
@@ -113,7 +114,7 @@ static int plan_identity(struct node_setup *plan, const struct node_setup_option
   else
     node_setup_name_of_host(host, plan->name);
   if (!spec_name_valid(plan->name) || (o->name && strcmp(plan->name, o->name) != 0))
-    return err_set(err, ERR_INVALID, "not a node name: %s (lower-case letters, digits and -, at most 63)", o->name ? o->name : plan->name);
+    return err_set(err, ERR_INVALID, "invalid node name %s: use at most 63 lowercase letters, digits and hyphens", o->name ? o->name : plan->name);
   const char *address = o->address ? o->address : "127.0.0.1";
   if (node_setup_check_address(address, o->behind_nat, &plan->behind_nat, err) < 0 ||
       (o->public_address && node_setup_check_public_address(o->public_address, o->worker, err) < 0))
@@ -124,7 +125,7 @@ static int plan_identity(struct node_setup *plan, const struct node_setup_option
   snprintf(plan->docker, sizeof plan->docker, "%s", o->docker ? o->docker : "/run/docker.sock");
   struct sockaddr_un un;
   if (strlen(plan->run_dir) + sizeof "/agent.sock" > sizeof un.sun_path)
-    return err_set(err, ERR_INVALID, "%s: too long for the sockets in it (%zu characters at most)", plan->run_dir,
+    return err_set(err, ERR_INVALID, "%s: the path is too long for Unix sockets (%zu characters at most)", plan->run_dir,
                    sizeof un.sun_path - sizeof "/agent.sock");
   return 0;
 }
@@ -160,11 +161,11 @@ static bool port_planned(const struct node_setup *plan, unsigned before, uint16_
 }
 
 static int refuse_port(const struct node_setup *plan, unsigned i, uint32_t port, int why, struct err *err) {
-  return err_set(err, why == EACCES ? ERR_DENIED : ERR_CONFLICT, "port %" PRIu32 " (%s) %s%s: %sor take what is free: --free-ports", port,
-                 port_names[i], why == EACCES ? "is root's to open on " : "is taken on ", plan->address,
-                 i == PORT_HTTP    ? "name another, --http-port PORT, "
-                 : i == PORT_HTTPS ? "name another, --https-port PORT, "
-                                   : "stop what listens there, ");
+  return err_set(err, why == EACCES ? ERR_DENIED : ERR_CONFLICT, "port %" PRIu32 " (%s) %s%s: %sor use --free-ports to pick unused ports", port,
+                 port_names[i], why == EACCES ? "requires root on " : "is already in use on ", plan->address,
+                 i == PORT_HTTP    ? "specify another with --http-port PORT, "
+                 : i == PORT_HTTPS ? "specify another with --https-port PORT, "
+                                   : "stop the process that uses it, ");
 }
 
 static int plan_ports(struct node_setup *plan, const struct node_setup_options *o, struct err *err) {
@@ -185,7 +186,7 @@ static int plan_ports(struct node_setup *plan, const struct node_setup_options *
       port = port < 1024 ? port + 8000 : port + 10;
     }
     if (port > UINT16_MAX)
-      return err_set(err, ERR_CONFLICT, "no free port from %" PRIu32 " on for %s", first, port_names[i]);
+      return err_set(err, ERR_CONFLICT, "no free port at or above %" PRIu32 " for %s", first, port_names[i]);
     plan->ports[i] = (uint16_t)port;
   }
   return 0;
@@ -257,7 +258,7 @@ int node_setup_public_key(const struct node_setup *plan, const char *name, char 
 
 static int set_owner(const char *path, uid_t user, gid_t group, mode_t mode, struct err *err) {
   int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  int rc = fd < 0 || fchown(fd, user, group) < 0 || fchmod(fd, mode) < 0 ? err_errno(err, errno, "give %s its owner", path) : 0;
+  int rc = fd < 0 || fchown(fd, user, group) < 0 || fchmod(fd, mode) < 0 ? err_errno(err, errno, "chown %s", path) : 0;
   if (fd >= 0)
     close(fd);
   return rc;
@@ -306,9 +307,7 @@ static int set_owners(const struct node_setup *plan, struct err *err) {
 
 static int write_node_toml(const struct node_setup *plan, const struct node_setup_master *masters, size_t count, struct err *err) {
   struct buf text = BUF_INIT(1 << 16);
-  buf_printf(&text,
-             "# Written by orcactl %s. What this machine's daemons need before there is a cluster to ask.\n"
-             "[node]\nname = \"%s\"\naddress = \"%s\"\n%s",
+  buf_printf(&text, "# Written by orcactl %s. Startup configuration for this server's daemons.\n[node]\nname = \"%s\"\naddress = \"%s\"\n%s",
              plan->worker ? "join" : "init", plan->name, plan->address, plan->behind_nat ? "behind_nat = true\n" : "");
   if (*plan->public_address)
     buf_printf(&text, "public_address = \"%s\"\n", plan->public_address);
@@ -324,7 +323,7 @@ static int write_node_toml(const struct node_setup *plan, const struct node_setu
   buf_add_str(&text, "]\n\n[ports]\n");
   for (unsigned i = 0; i < PORT_COUNT; i++)
     buf_printf(&text, "%s = %u\n", port_names[i], plan->ports[i]);
-  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory") : file_write(plan->node_toml, text.data, text.len, 0644, err);
+  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "out of memory") : file_write(plan->node_toml, text.data, text.len, 0644, err);
   buf_free(&text);
   return rc;
 }
@@ -332,11 +331,11 @@ static int write_node_toml(const struct node_setup *plan, const struct node_setu
 int node_setup_plan(const struct node_setup_options *options, struct node_setup *ret, struct err *err) {
   *ret = (struct node_setup){.worker = options->worker};
   if (!options->root && geteuid() != 0)
-    return err_set(err, ERR_DENIED, "a node's files in /etc/orca are root's to make: run it with sudo, or in a folder of your own: --root DIR");
+    return err_set(err, ERR_DENIED, "writing to /etc/orca requires root: use sudo, or choose another directory with --root DIR");
   if (node_setup_paths(ret, options->root, err) < 0)
     return -1;
   if (access(ret->node_toml, F_OK) == 0)
-    return err_set(err, ERR_CONFLICT, "%s exists: this node has been initialised already", ret->node_toml);
+    return err_set(err, ERR_CONFLICT, "%s exists: this node is already initialized", ret->node_toml);
   return plan_identity(ret, options, err) < 0 || plan_ports(ret, options, err) < 0 ? -1 : 0;
 }
 
@@ -360,8 +359,8 @@ int node_setup_again(const struct node_setup_options *options, const char *maste
   if (rc < 0)
     return -1;
   if (config.role == NODE_MASTER || !has_master(&config, master))
-    rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is %s. To make it a node of another cluster, remove orca's files first", ret->node_toml,
-                 config.role == NODE_MASTER ? "a master" : "a node of a cluster with other masters");
+    rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is %s. To join another cluster, remove orca's files first", ret->node_toml,
+                 config.role == NODE_MASTER ? "a master" : "a node in a cluster with different masters");
   else if (options->name && strcmp(options->name, config.name) != 0)
     rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is node %s at %s. Join without --name, or delete that file first", ret->node_toml,
                  config.name, config.address);
@@ -380,8 +379,8 @@ int node_setup_check_no_store(const struct node_setup *setup, struct err *err) {
   if (there <= 0)
     return there;
   return err_set(err, ERR_CONFLICT,
-                 "%.150s has the keys of an earlier master, and a store can't return under them. Remove that master (`orcactl master rm NAME`), "
-                 "delete orca's files here (apt-get purge orca-master orca-worker orca-common), and join again",
+                 "%.150s contains a former master's keys, which cannot be reused. Remove that master (`orcactl master rm NAME`), delete orca's files "
+                 "here (apt-get purge orca-master orca-worker orca-common), and join again",
                  setup->key_dir);
 }
 

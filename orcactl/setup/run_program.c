@@ -48,11 +48,11 @@ static int input_file(const char *text, struct err *err) {
   size_t len = strlen(text);
   int fd = memfd_create("input", MFD_CLOEXEC);
   if (fd < 0)
-    return err_errno(err, errno, "memory for a program's input");
+    return err_errno(err, errno, "failed to buffer the command's input");
   if (pwrite(fd, text, len, 0) == (ssize_t)len)
     return fd;
   close(fd);
-  return err_set(err, ERR_MEMORY, "no memory for a program's input");
+  return err_set(err, ERR_MEMORY, "out of memory");
 }
 
 int run_program_with_input(const char *const *argv, const char *input, struct err *err) {
@@ -65,7 +65,7 @@ int run_program_with_input(const char *const *argv, const char *input, struct er
 int run_program_quietly(const char *const *argv, const char *input, struct buf *output, struct err *err) {
   int in = input_file(input, err), out = in < 0 ? -1 : memfd_create("output", MFD_CLOEXEC), rc = -1;
   if (in >= 0 && out < 0)
-    err_errno(err, errno, "memory for a program's output");
+    err_errno(err, errno, "failed to buffer the command's output");
   if (out >= 0) {
     rc = run(argv, in, out, out, err);
     lseek(out, 0, SEEK_SET);

@@ -22,9 +22,9 @@
 /* $1: the TCP ports that must be free. */
 static const char check_script[] =
     "PATH=$PATH:/usr/sbin:/sbin\n"
-    "[ \"$(id -u)\" = 0 ] || sudo -n true 2>/dev/null || { echo 'this user is not root, and can not use sudo without a password'; exit 1; }\n"
-    "command -v apt-get >/dev/null || { echo 'it does not use Debian packages: install orca there by hand, then use orcactl join'; exit 1; }\n"
-    "[ -d /run/systemd/system ] || { echo 'it does not run systemd'; exit 1; }\n"
+    "[ \"$(id -u)\" = 0 ] || sudo -n true 2>/dev/null || { echo 'this user is not root and cannot use sudo without a password'; exit 1; }\n"
+    "command -v apt-get >/dev/null || { echo 'the server does not use Debian packages: install orca manually, then use orcactl join'; exit 1; }\n"
+    "[ -d /run/systemd/system ] || { echo 'the server does not run systemd'; exit 1; }\n"
     "root() { if [ \"$(id -u)\" = 0 ]; then \"$@\"; else sudo -n \"$@\"; fi; }\n"
     "ports=$1\n"
     "set -- $SSH_CONNECTION\n"
@@ -44,12 +44,12 @@ static const char check_script[] =
     "if ! command -v docker >/dev/null; then :\n" /* the packages bring it */
     "elif docker --version 2>/dev/null | grep -qi podman; then fault 'its docker is Podman: apt-get remove podman-docker'\n"
     "elif ! version=$(root docker version -f '{{.Server.Version}}' 2>/dev/null </dev/null); then\n"
-    "  fault 'Docker is installed, but does not answer: systemctl enable --now docker'\n"
+    "  fault 'Docker is installed but not responding: run systemctl enable --now docker'\n"
     "elif dpkg --compare-versions \"$version\" lt 20.10; then fault \"Docker $version is too old: install 20.10 or newer\"\n"
     "fi\n"
     "for port in $ports; do\n"
     "  holder=$(root ss -Hltnp \"sport = :$port\" | sed -n -e '1!d' -e 's/.*users:((\"\\([^\"]*\\)\".*/\\1/p' -e t -e 's/.*/another program/p')\n"
-    "  [ -z \"$holder\" ] || fault \"TCP port $port is taken by $holder: stop that\"\n"
+    "  [ -z \"$holder\" ] || fault \"TCP port $port is in use by $holder: stop that process\"\n"
     "done\n"
     "[ -z \"$faults\" ] || { echo \"$faults\"; exit 1; }\n";
 
@@ -76,13 +76,13 @@ static const char start_script[] = PACKAGES_ADD_RECOMMENDED
     "export HOME=/root\n"
     "add_recommended \"$(echo \"$3\" | grep wireguard)\"\n"
     "[ -e /etc/orca/node.toml ] || orcactl init $1 >/dev/null\n"
-    "[ -d /root/.orca/tokens ] || { echo 'it has no admin token: log in on this machine (orcactl login), or see docs/cluster/recovery.md'; "
+    "[ -d /root/.orca/tokens ] || { echo 'the server has no admin token: log in on this machine (orcactl login), or see docs/cluster/recovery.md'; "
     "exit 1; }\n"
     "systemctl enable -q --now orca-master.target\n"
     "tries=0\n"
     "until orcactl nodes >/dev/null 2>&1; do\n"
     "  tries=$((tries + 1))\n"
-    "  [ $tries -lt 120 ] || { echo 'orca does not start: see journalctl -u \"orca-*\" there'; exit 1; }\n"
+    "  [ $tries -lt 120 ] || { echo 'orca failed to start: see journalctl -u \"orca-*\" there'; exit 1; }\n"
     "  sleep 0.5\n"
     "done\n"
     "dir=$(mktemp -d)\n"
@@ -111,7 +111,7 @@ static int run_script(const struct server *server, bool as_root, const char *scr
   for (size_t i = 0; i < 3; i++)
     buf_printf(&text, " '%s'", words[i] ? words[i] : "");
   buf_printf(&text, "\n%s", script);
-  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "no memory") : run_program_quietly(argv, buf_str(&text), output, err);
+  int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "out of memory") : run_program_quietly(argv, buf_str(&text), output, err);
   buf_free(&text);
   return rc < 0 ? fail(output, err) : 0;
 }
@@ -195,8 +195,8 @@ int server_check(struct server *server, bool master, struct err *err) {
   if (!server->is_node)
     node_setup_name_of_host(hostname, server->name);
   else if (!*server->name || !*server->cluster_id)
-    return err_set(err, ERR_INVALID, "its /etc/orca/node.toml does not say which node of which cluster it is");
-  return *server->network.local ? 0 : err_set(err, ERR_INVALID, "its ssh does not say at which address it was reached");
+    return err_set(err, ERR_INVALID, "/etc/orca/node.toml on the server does not identify the node and its cluster");
+  return *server->network.local ? 0 : err_set(err, ERR_INVALID, "the SSH session did not report the server's address");
 }
 
 int server_probe(const struct server *server, const char *places, char ret_closed[256], struct err *err) {
@@ -248,7 +248,7 @@ static int copy_packages(const struct server *server, const char *folder, const 
   }
   closedir(dir);
   if (!count)
-    return err_set(err, ERR_NOT_FOUND, "%s: no packages of orca: `make deb` makes them", folder);
+    return err_set(err, ERR_NOT_FOUND, "%s contains no orca packages: build them with `make deb`", folder);
   snprintf(there, sizeof there, "%s:%s/", server->target, to);
   argv[3 + count] = there;
   struct buf output = BUF_INIT(OUTPUT_MAX);
@@ -267,7 +267,8 @@ static int install_folder(const struct server *server, const char *folder, struc
     snprintf(to, sizeof to, "%.*s", (int)strcspn(line, "\r\n"), line);
   buf_reset(&output);
   if (rc == 0)
-    rc = strlen(to) == 18 && !strchr(to, '\'') ? copy_packages(server, folder, to, err) : err_set(err, ERR_INVALID, "it made no folder for packages");
+    rc = strlen(to) == 18 && !strchr(to, '\'') ? copy_packages(server, folder, to, err)
+                                               : err_set(err, ERR_INVALID, "failed to create a temporary directory for the packages");
   if (rc == 0)
     rc = run_script(server, true, folder_script, (const char *const[3]){to}, &output, err);
   buf_free(&output);
@@ -279,7 +280,7 @@ int server_install(const struct server *server, const char *from, struct err *er
   if (!is_repository(from))
     return install_folder(server, from, err);
   if (strpbrk(from, "'\\\n"))
-    return err_set(err, ERR_INVALID, "not the address of a package repository: %s", from);
+    return err_set(err, ERR_INVALID, "invalid package repository URL: %s", from);
   int rc = run_script(server, true, repository_script, (const char *const[3]){from}, &output, err);
   buf_free(&output);
   return rc;
@@ -292,7 +293,7 @@ static int read_login(const char *text, struct server_login *ret, struct err *er
   size_t len = token ? strcspn(++token, "\r\n") : 0;
   read_ca(text, ret->ca);
   if (!*ret->ca || !len || len >= sizeof ret->token)
-    return err_set(err, ERR_INVALID, "its orcactl gave no token");
+    return err_set(err, ERR_INVALID, "orcactl on the server returned no token");
   snprintf(ret->token, sizeof ret->token, "%.*s", (int)len, token);
   return 0;
 }

@@ -46,7 +46,7 @@ static int write_ca(const struct node_config *node, const char *pem, struct err 
   if (snprintf(path, sizeof path, "%s/ca.pem", node->key_dir) >= (int)sizeof path)
     return err_set(err, ERR_INVALID, "key_dir is too long");
   if (tls_certificate_read(pem, strlen(pem), &ca, err) < 0)
-    return err_context(err, "the CA in the master's answer");
+    return err_context(err, "invalid CA in the master's response");
   return file_write(path, pem, strlen(pem), 0444, err);
 }
 
@@ -56,7 +56,7 @@ int trusted_keys_write(const char *node_toml, const json_t *keys, struct err *er
   struct node_config node = {0};
   int rc = file_read(node_toml, 0, &text, err) < 0 ? -1 : node_config_parse(node_toml, buf_str(&text), text.len, &node, &faults, err);
   if (rc == 0 && strcmp(node.cluster_id, json_text(keys, "cluster_id")) != 0)
-    rc = err_set(err, ERR_CONFLICT, "this machine is a node of another cluster than the context's: choose one with --context, or `orcactl login`");
+    rc = err_set(err, ERR_CONFLICT, "this node does not belong to the current context's cluster: use --context, or run `orcactl login`");
   if (rc == 0)
     rc = write_ca(&node, json_text(keys, "ca_pem"), err) < 0 ? -1 : write_node_toml(node_toml, &text, &node, keys, err);
   node_config_free(&node);
@@ -73,8 +73,8 @@ static int read_list(const json_t *keys, struct master_list *ret, struct err *er
                                          !master_list_add_with_next(
                                              ret, json_text(m, "name"), json_text(m, "address"), json_text(m, "key"),
                                              json_text(m, "next_key"))) return err_set(err, ERR_INVALID,
-                                                                                       "the master's answer has an invalid name, address or key");
-  return ret->count ? 0 : err_set(err, ERR_INVALID, "the master's answer names no master");
+                                                                                       "the master's response has an invalid name, address or key");
+  return ret->count ? 0 : err_set(err, ERR_INVALID, "the master's response lists no masters");
 }
 
 int trusted_keys_write_lists(const struct node_config *node, const json_t *keys, struct err *err) {

@@ -115,7 +115,7 @@ static int copy_out(struct ctl *ctl, const char *name, const char *path, const c
   if (!into)
     *(char *)(uintptr_t)last_part(beside) = 0;
   if (!*part || strcmp(part, ".") == 0 || strcmp(part, "..") == 0)
-    return ctl_usage(ctl, "%s:%s: name a file or a folder below /", name, path);
+    return ctl_usage(ctl, "%s:%s: specify a file or directory below /", name, path);
   if (snprintf(scratch, sizeof scratch, "%s%s.orcactl-cp-XXXXXX", beside, into ? "/" : "") >= (int)sizeof scratch)
     return ctl_usage(ctl, "%s: the path is too long", local);
   if (!mkdtemp(scratch)) {
@@ -175,7 +175,7 @@ static int copy_in(struct ctl *ctl, const char *local, const char *name, const c
   snprintf(target, sizeof target, "%s", path);
   bool slash = path[strlen(path) - 1] == '/', into = is_folder(ctl, name, path);
   if ((slash || strcmp(path, "/") == 0) && !into)
-    return ctl_usage(ctl, "%s:%s: there is no such folder", name, path);
+    return ctl_usage(ctl, "%s:%s: no such directory", name, path);
   const char *end = last_part(target);
   quote(into ? last_part(source) : end, part, sizeof part);
   if (into)
@@ -198,6 +198,6 @@ int cmd_cp(struct ctl *ctl) {
   const char *from_path, *to_path;
   bool out = split(ctl->argv[0], from, &from_path), in = split(ctl->argv[1], to, &to_path);
   if (out == in)
-    return ctl_usage(ctl, "one of the two is in a container: NAME:/PATH");
+    return ctl_usage(ctl, "exactly one path must be in a container, written as NAME:/PATH");
   return out ? copy_out(ctl, from, from_path, ctl->argv[1]) : copy_in(ctl, ctl->argv[0], to, to_path);
 }

@@ -55,13 +55,13 @@ static int check(struct ctl *ctl, size_t *variable_count) {
   size_t n = 0;
   for (; (one = ctl_value_at(ctl, "env", n)); n++)
     if (!strchr(one, '=') || *one == '=')
-      return ctl_usage(ctl, "--env %s: want KEY=VALUE", one);
+      return ctl_usage(ctl, "--env %s: expected KEY=VALUE", one);
   *variable_count = n;
   const char *dir = ctl_value(ctl, "workdir");
   if (dir && *dir != '/')
     return ctl_usage(ctl, "--workdir %s: must begin with /", dir);
   if (ctl_flag(ctl, "tty") && ctl_flag(ctl, "stdin") && !isatty(STDIN_FILENO))
-    return ctl_usage(ctl, "-t with -i needs a terminal as stdin: leave -t out");
+    return ctl_usage(ctl, "-it requires stdin to be a terminal: omit -t");
   return CTL_OK;
 }
 

@@ -238,7 +238,7 @@ static int read_all(struct reader *r, const char *path, bool follow, bool endles
     if (r->got_some)
       r->said_lost = false;
     if (rc < 0 && !r->said_lost) {
-      fprintf(stderr, "orcactl: the connection was lost; retrying until the apiserver is back\n");
+      fprintf(stderr, "orcactl: the connection was lost; reconnecting to the API server\n");
       r->said_lost = true;
     }
     nanosleep(&(struct timespec){.tv_nsec = 300000000}, NULL);
@@ -297,7 +297,7 @@ static int show(struct ctl *ctl, const char *name) {
   char path[512];
   struct err err;
   if (tail && strcmp(tail, "all") != 0 && (!*tail || strspn(tail, "0123456789") != strlen(tail) || strlen(tail) > 18))
-    return ctl_usage(ctl, "--tail %s: want a number", tail);
+    return ctl_usage(ctl, "--tail %s: expected a number", tail);
   buf_add_str(&query, follow ? "events=true&follow=true" : "events=true");
   if (ctl_flag(ctl, "release"))
     buf_add_str(&query, "&release=true");
@@ -375,9 +375,9 @@ int cmd_logs(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
   struct err err;
   if (!ctl->argc && !project)
-    return ctl_usage(ctl, "`logs` needs NAME..., or -p PROJECT for all services of a project");
+    return ctl_usage(ctl, "`logs` requires NAME..., or -p PROJECT for all services in a project");
   if (ctl_flag(ctl, "summarize") && ctl_flag(ctl, "requests"))
-    return ctl_usage(ctl, "--summarize reads what instances have written: leave out --requests");
+    return ctl_usage(ctl, "--summarize cannot be used with --requests");
   if (ctl_flag(ctl, "summarize"))
     return ctl->argc == 1 ? cmd_logs_summarize(ctl) : ctl_usage(ctl, "--summarize takes one NAME");
   if (ctl->argc == 1)
@@ -389,7 +389,7 @@ int cmd_logs(struct ctl *ctl) {
     json_array_append_new(names, json_string(ctl->argv[i]));
   int rc = CTL_OK;
   if (json_array_size(names) > FOLLOWED_MAX)
-    rc = ctl_usage(ctl, "%zu services are too many at once: name at most %d", json_array_size(names), FOLLOWED_MAX);
+    rc = ctl_usage(ctl, "too many services (%zu): specify at most %d", json_array_size(names), FOLLOWED_MAX);
   else if (ctl_flag(ctl, "follow"))
     rc = follow_all(ctl, names);
   for (size_t i = 0; !ctl_flag(ctl, "follow") && rc == CTL_OK && i < json_array_size(names); i++)

@@ -49,14 +49,14 @@ int cmd_port_forward(struct ctl *ctl) {
   struct err err;
   if (!port_of(ports, colon ? (size_t)(colon - ports) : strlen(ports), &local) ||
       !port_of(colon ? colon + 1 : ports, strlen(colon ? colon + 1 : ports), &remote))
-    return ctl_usage(ctl, "%s: want LOCAL:PORT, or one port for both", ports);
+    return ctl_usage(ctl, "%s: expected LOCAL:PORT or PORT", ports);
   snprintf(query, sizeof query, "port=%u", remote);
   if (api_service_path(ctl->argv[0], "/port-forward", query, path, &err) < 0)
     return ctl_fail(ctl, &err);
   int listener = listen_on(local, &err);
   if (listener < 0)
     return ctl_fail(ctl, &err);
-  fprintf(stderr, "127.0.0.1:%u leads to port %u of %s; Ctrl-C ends it\n", local, remote, ctl->argv[0]);
+  fprintf(stderr, "Forwarding 127.0.0.1:%u to port %u of %s; press Ctrl-C to stop\n", local, remote, ctl->argv[0]);
   api_end(ctl); /* processes can't share a connection */
   for (int open = 0;;) {
     while (open && waitpid(-1, NULL, open >= CONNECTIONS_MAX ? 0 : WNOHANG) > 0)

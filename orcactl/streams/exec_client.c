@@ -67,7 +67,7 @@ static int wait_for(curl_socket_t fd, short events, int64_t until, const struct 
   struct pollfd p = {.fd = fd, .events = events};
   int64_t left = until - monotonic_ms();
   int n = left > 0 ? poll(&p, 1, (int)left) : 0;
-  return n > 0 || (n < 0 && errno == EINTR) ? 0 : err_set(err, ERR_UNAVAILABLE, "%s: no answer within %d s", ctl->context.url, HANDSHAKE_MS / 1000);
+  return n > 0 || (n < 0 && errno == EINTR) ? 0 : err_set(err, ERR_UNAVAILABLE, "%s: no response within %d s", ctl->context.url, HANDSHAKE_MS / 1000);
 }
 
 static int connect_api(struct client *c, struct err *err) {
@@ -145,7 +145,7 @@ static int read_answer(struct client *c, const char *key, struct err *err) {
   while (rc == 0 && u.state == HTTP_UPGRADE_MORE) {
     ssize_t n = on_read(c, piece, sizeof piece);
     if (n > 0 && http_upgrade_feed(&u, piece, (size_t)n, &used) == HTTP_UPGRADE_DONE && ws_give(c->ws, piece + used, (size_t)n - used) < 0)
-      rc = err_set(err, ERR_MEMORY, "no memory");
+      rc = err_set(err, ERR_MEMORY, "out of memory");
     else if (n < 0 && errno == EAGAIN)
       rc = wait_for(c->fd, POLLIN, until, c->ctl, err);
     else if (n <= 0)
@@ -176,7 +176,7 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
     if (!s->broken)
       buf_add(&s->out, data + 1, len - 1);
     if (buf_failed(&s->out))
-      fail_connection(c, ERR_MEMORY, "no memory");
+      fail_connection(c, ERR_MEMORY, "out of memory");
     if (s->out.len > OUT_HIGH)
       ws_hold(c->ws);
     return;
@@ -204,7 +204,7 @@ static void send_control(struct client *c, const struct exec_control *control) {
   struct buf b = BUF_INIT(256);
   exec_control_write(control, &b);
   if (buf_failed(&b) || ws_send(c->ws, b.data, b.len) < 0)
-    fail_connection(c, ERR_MEMORY, "no memory");
+    fail_connection(c, ERR_MEMORY, "out of memory");
   buf_free(&b);
 }
 
@@ -228,7 +228,7 @@ static void read_stdin(struct client *c) {
   }
   message[0] = EXEC_STDIN;
   if (ws_send(c->ws, message, (size_t)n + 1) < 0)
-    fail_connection(c, ERR_MEMORY, "no memory");
+    fail_connection(c, ERR_MEMORY, "out of memory");
 }
 
 /* Writes at most what a pipe accepts without blocking: the descriptor is shared with other processes and stays in blocking mode. */
@@ -288,7 +288,7 @@ static void transfer(struct client *c) {
   while (!c->ended || has_output(c)) {
     c->mute = c->mute || !ws_write(c->ws);
     if (c->over && !c->ended && !ws_is_held(c->ws)) { /* else the exit code may follow buffered output */
-      fail_connection(c, ERR_UNAVAILABLE, "the connection to the cluster is lost");
+      fail_connection(c, ERR_UNAVAILABLE, "the connection to the cluster was lost");
       continue;
     }
     bool reads_stdin = !c->ended && !c->mute && c->options->stdin_open && !c->stdin_over && ws_queued(c->ws) < 2 * PIECE;

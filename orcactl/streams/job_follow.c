@@ -49,11 +49,11 @@ static void print_state(struct follow *f, const json_t *run) {
   bool again = strcmp(state, "pending") == 0 && json_int(run, "attempts") && *json_text(run, "next_try");
   bool shown = other && f->ctl->output != CTL_JSON && json_is_integer(json_object_get(run, "run"));
   if (shown && again)
-    fprintf(stderr, "%s run %lld: attempt %lld failed: %s; it is tried again\n", job, json_int(run, "run"), json_int(run, "attempts"), reason);
+    fprintf(stderr, "%s run %lld: attempt %lld failed: %s; retrying\n", job, json_int(run, "run"), json_int(run, "attempts"), reason);
   else if (shown)
     fprintf(stderr, "%s run %lld: %s%s%s%s%s\n", job, json_int(run, "run"), CLEAN(state), *node ? " on " : "", node, *reason ? ": " : "", reason);
   else if (f->over && f->ctl->output != CTL_JSON && !json_is_integer(json_object_get(run, "run")))
-    fprintf(stderr, "%s: no run: %s\n", job, reason);
+    fprintf(stderr, "%s: not started: %s\n", job, reason);
 }
 
 /* Stops the run with a separate request while the stream is open. */
@@ -65,9 +65,9 @@ static void stop_run(struct follow *f) {
   if (f->asked_to_stop || !*job)
     return;
   f->asked_to_stop = true;
-  fprintf(stderr, "orcactl: stopping the run (Ctrl-C again: don't wait for its end)\n");
+  fprintf(stderr, "orcactl: stopping the run (press Ctrl-C again to exit without waiting)\n");
   if (api_job_path(job, "/stop", "", path, &err) < 0 || api_call(&beside, "POST", path, NULL, NULL, &err) < 0)
-    fprintf(stderr, "orcactl: it could not be stopped: %s\n", err.msg);
+    fprintf(stderr, "orcactl: failed to stop the run: %s\n", err.msg);
   api_end(&beside);
 }
 
@@ -92,7 +92,7 @@ static bool on_event(void *arg, const char *event, const char *data) {
   if (f->interrupted)
     stop_run(f);
   if (*json_text(run, "job") && !f->owned)
-    ctl_set_interrupt_note("the run continues: `orcactl job stop %s` stops it, `orcactl logs -f %s` shows its log", json_text(run, "job"),
+    ctl_set_interrupt_note("the run continues: stop it with `orcactl job stop %s`, or follow it with `orcactl logs -f %s`", json_text(run, "job"),
                            json_text(run, "job"));
   print_state(f, run);
   return !f->over && !(wants_reader(f) && json_int(run, "run"));
@@ -167,7 +167,7 @@ int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned
     /* Repeating the request would start another run, so after a lost connection it is followed by its number. */
     if (!lost || !f.last || !json_int(f.last, "run") || tries == LOST_TRIES) {
       if (rc == 0)
-        err_set(&err, ERR_UNAVAILABLE, "the apiserver stopped reporting progress; `orcactl job history` shows the state");
+        err_set(&err, ERR_UNAVAILABLE, "the API server stopped reporting progress: check `orcactl job history`");
       json_decref(f.last);
       return ctl_fail(ctl, &err);
     }

@@ -44,7 +44,7 @@ static int read_hidden(const char *prompt, struct buf *to, struct err *err) {
   struct termios before, hidden;
   /* Allocate the maximum: a growing buffer leaves copies in memory. */
   if (buf_reserve(to, to->cap) < 0)
-    return err_set(err, ERR_MEMORY, "no memory");
+    return err_set(err, ERR_MEMORY, "out of memory");
   if (tcgetattr(STDIN_FILENO, &before) < 0)
     return read_some(to, false, err);
   sigset_t all, old;

@@ -105,7 +105,7 @@ const struct table_form backup_nodes_table = {node_row, .heads = {"NODE", ">VOLU
 static void user_row(struct table *t, const json_t *row) {
   table_cell(t, TABLE_PLAIN, json_text(row, "name"));
   if (backup_row_lacks_backup(row))
-    table_cell(t, TABLE_RED, *json_text(row, "oldest_backup") ? "not of each volume" : "none");
+    table_cell(t, TABLE_RED, *json_text(row, "oldest_backup") ? "some volumes have none" : "none");
   else
     table_cell(t, TABLE_PLAIN, WHEN(json_text(row, "oldest_backup")));
   list_cell(t, json_object_get(row, "volumes"));
@@ -118,15 +118,15 @@ const struct table_form backup_users_table = {user_row, .heads = {"SERVICE", "LA
 int backup_restore_question(const json_t *b, char *out, size_t size, struct err *err) {
   const char *project = json_text(b, "project"), *service = json_text(b, "service"), *slot = json_text(b, "slot"), *gap = json_text(b, "incomplete");
   if (json_flag(b, "by_command"))
-    return err_set(err, ERR_UNPROCESSABLE, "%.63s/%.63s restores itself; for PostgreSQL: orcactl db restore", project, service);
+    return err_set(err, ERR_UNPROCESSABLE, "%.63s/%.63s manages its own backups: for PostgreSQL, use `orcactl db restore`", project, service);
   if (strcmp(project, "_") == 0)
-    return err_set(err, ERR_UNPROCESSABLE, "the cluster's own backups are restored on an empty machine: orcactl restore-cluster");
+    return err_set(err, ERR_UNPROCESSABLE, "to restore a cluster backup, run `orcactl restore-cluster` on a new server");
   if (!*json_text(b, "ended"))
-    return err_set(err, ERR_CONFLICT, "backup %.160s has not ended yet", json_text(b, "id"));
+    return err_set(err, ERR_CONFLICT, "backup %.160s is still in progress", json_text(b, "id"));
   struct buf volumes = BUF_INIT(LIST_MAX);
   json_each(name, json_object_get(b, "volumes"))
       buf_printf(&volumes, "%s%s/%s%s%s", name_at ? ", " : "", project, json_as_text(name), *slot ? "@" : "", slot);
-  snprintf(out, size, "Replace the data of %.63s/%.63s (%.300s) by backup %.160s of %s%s%.100s? It is stopped for a moment.", project, service,
+  snprintf(out, size, "Replace the data of %.63s/%.63s (%.300s) with backup %.160s from %s%s%.100s? The service stops briefly.", project, service,
            buf_str(&volumes), json_text(b, "id"), WHEN(json_text(b, "ended")), *gap ? ", though " : "", gap);
   buf_free(&volumes);
   return 0;

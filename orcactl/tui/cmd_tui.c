@@ -54,7 +54,7 @@ static int catch_signals(struct err *err) {
 
 static void wait_for_enter(void) {
   char c;
-  printf("\nEnter returns to orcactl tui. ");
+  printf("\nPress Enter to return to orcactl tui. ");
   fflush(stdout);
   while (read(STDIN_FILENO, &c, 1) == 1 && c != '\n')
     ;
@@ -201,7 +201,7 @@ int cmd_tui(struct ctl *ctl) {
   struct err err;
   json_t *status;
   if (!ctl->live || !isatty(STDIN_FILENO))
-    return ctl_usage(ctl, "`tui` needs a terminal; `orcactl status` prints the state once");
+    return ctl_usage(ctl, "`tui` requires a terminal: use `orcactl status` instead");
   if (api_call(ctl, "GET", "/api/v1/status", NULL, &status, &err) < 0)
     return ctl_fail(ctl, &err);
   tui_init(&s.tui, ctl->context.name, status, 24, 80, monotonic_ms());

@@ -197,7 +197,7 @@ struct fetch *fetch_new(const struct ctl *ctl, struct err *err) {
     pthread_mutex_unlock(&f->mutex);
   }
   if (!f->sender) {
-    err_errno(err, errno, "a thread for requests");
+    err_errno(err, errno, "failed to start the request thread");
     fetch_free(f);
     return NULL;
   }
@@ -248,7 +248,7 @@ void fetch_call(struct fetch *f, unsigned request, const char *method, const cha
 int fetch_follow(struct fetch *f, unsigned request, const char *path, struct err *err) {
   struct worker *w = worker_new(f, read_stream, path, request);
   if (!w)
-    return err_errno(err, errno, "a thread for a stream");
+    return err_errno(err, errno, "failed to start the stream thread");
   w->next = f->streams;
   f->streams = w;
   return 0;

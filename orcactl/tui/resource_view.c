@@ -18,46 +18,46 @@
   { 's', "shell", .kind = TUI_RUN, .words = "exec -it %s -- sh" }
 #define POST(key_, help_, tail_, question_, said_)                                                                                                   \
   { key_, help_, .kind = TUI_REQUEST, .method = "POST", .tail = tail_, .question = question_, .said = said_ }
-#define VERIFY POST('y', "verify", "/verify", NULL, "is being read and compared")
+#define VERIFY POST('y', "verify", "/verify", NULL, "is being verified")
 #define RESTORE                                                                                                                                      \
   { 'R', "restore", .kind = TUI_RESTORE, .words = "backup restore %s --yes", .pauses = true }
 
 // clang-format off
 const struct tui_view tui_views[] = {
-  {"services", "services, those with problems first", TUI_OF_STATUS, .list = "services", .objects = "services",
+  {"services", "services, unhealthy first", TUI_OF_STATUS, .list = "services", .objects = "services",
    .table = &view_service_table, .is_bad = rows_service_is_bad, .graphs = {"cpu", "requests_rate", "errors_rate", "memory"},
    .commands = {{'i', "instances", .kind = TUI_OPEN, .view = "service"}, LOGS, SHELL,
     {'x', "explain", .kind = TUI_RUN, .words = "explain %s", .pauses = true},
     {'e', "events", .kind = TUI_OPEN, .view = "events"},
     {'h', "history", .kind = TUI_RUN, .words = "history %s", .pauses = true},
-    {'c', "change the number of instances", .kind = TUI_SCALE, .method = "POST", .tail = "/scale", .said = "has a new number of instances"},
+    {'c', "scale", .kind = TUI_SCALE, .method = "POST", .tail = "/scale", .said = "was scaled"},
     POST('r', "restart", "/restart", "Replace all instances of %s with a rolling update?", "is restarting"),
-    POST('b', "roll back", "/rollback", "Return %s to its previous revision?", "is rolling back"),
+    POST('b', "roll back", "/rollback", "Roll back %s to its previous revision?", "is rolling back"),
     POST('S', "stop", "/stop", "Stop %s? Its spec is kept.", "is stopping"),
-    POST('R', "start again", "/start", NULL, "is starting"),
-    {'B', "back up its volumes now", .kind = TUI_RUN, .words = "backup create %s", .pauses = true}}},
-  {"instances", "instances of all services, with their usage", TUI_OF_TOP, .objects = "services", .items = rows_instances_of_all,
+    POST('R', "start", "/start", NULL, "is starting"),
+    {'B', "back up volumes", .kind = TUI_RUN, .words = "backup create %s", .pauses = true}}},
+  {"instances", "all instances and their resource usage", TUI_OF_TOP, .objects = "services", .items = rows_instances_of_all,
    .table = &rows_usage_table, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
   {"nodes", "nodes", TUI_OF_CLUSTER, "/api/v1/nodes", "nodes", "cluster/nodes",
    .table = &nodes_table, .is_bad = rows_node_is_bad, .graphs = {"cpu", "memory"},
-   .commands = {POST('d', "drain", "/drain", "Move all instances away from %s?", "is draining"),
-    POST('u', "undrain", "/undrain", NULL, "takes instances again"),
+   .commands = {POST('d', "drain", "/drain", "Drain %s and move its instances to other nodes?", "is draining"),
+    POST('u', "undrain", "/undrain", NULL, "accepts instances again"),
     {'b', "backups", .kind = TUI_OPEN, .view = "volumes"}}},
   {"jobs", "jobs and tasks", TUI_OF_STATUS, .list = "jobs", .objects = "jobs", .table = &job_table, .is_bad = rows_job_is_bad,
    .commands = {{'h', "runs", .kind = TUI_OPEN, .view = "runs"}, LOGS,
     POST('r', "run now", "/run", "Run %s now?", "was started"),
     POST('S', "stop", "/stop", "Stop the runs of %s and suspend its schedule?", "is stopped"),
-    POST('R', "start again", "/start", NULL, "has its schedule again")}},
+    POST('R', "start", "/start", NULL, "was resumed")}},
   {"events", "events, newest first", TUI_OF_CLUSTER, "/api/v1/events?limit=500", .items = rows_events_of, .table = &rows_event_table},
-  {"alerts", "what is wrong now, and who was told", TUI_OF_CLUSTER, "/api/v1/alerts", "alerts", "alerts", .table = &alerts_table,
-   .commands = {POST('m', "mute", "/silence", "Send no more messages about %s until it has ended?", "is silenced")}},
+  {"alerts", "active alerts and their notifications", TUI_OF_CLUSTER, "/api/v1/alerts", "alerts", "alerts", .table = &alerts_table,
+   .commands = {POST('m', "mute", "/silence", "Silence %s until it is resolved?", "is silenced")}},
   {"certificates", "domains and their certificates", TUI_OF_CLUSTER, "/api/v1/certificates", "certificates", "certificates",
    .table = &certificates_table,
    .commands = {{'x', "explain", .kind = TUI_RUN, .words = "cert explain %s", .pauses = true},
     POST('r', "retry", "/retry", NULL, "is being ordered")}},
-  {"backups", "backups of volumes", TUI_OF_CLUSTER, "/api/v1/backups", "backups", "backups", .table = &backups_table,
+  {"backups", "volume backups", TUI_OF_CLUSTER, "/api/v1/backups", "backups", "backups", .table = &backups_table,
    .commands = {VERIFY, RESTORE}},
-  {"node-backups", "each node's volumes, and how old their backups are", TUI_OF_CLUSTER, "/api/v1/volumes", .items = backup_rows_of_nodes,
+  {"node-backups", "backup status by node", TUI_OF_CLUSTER, "/api/v1/volumes", .items = backup_rows_of_nodes,
    .table = &backup_nodes_table, .is_bad = backup_row_lacks_backup,
    .commands = {{'i', "volumes", .kind = TUI_OPEN, .view = "volumes"}, {'h', "backups", .kind = TUI_OPEN, .view = "backups-of"},
     {'B', "back up all", .kind = TUI_BACK_UP, .question = "Back up every service that has volumes on %s now?"}}},
@@ -65,12 +65,12 @@ const struct tui_view tui_views[] = {
    .table = &webhooks_table,
    .commands = {{'h', "deliveries", .kind = TUI_OPEN, .view = "deliveries"},
     {'a', "add", .kind = TUI_ADD_WEBHOOK, .method = "POST"}, {'e', "edit", .kind = TUI_EDIT_WEBHOOK, .method = "PUT"},
-    POST('t', "test", "/test", "Do what a push to the repository of %s would do?", "was tested"),
-    {'D', "delete", .kind = TUI_REQUEST, .method = "DELETE", .tail = "", .question = "Delete webhook %s, with its secret and deliveries?", .said = "is deleted"}}},
-  {"secrets", "names of secrets", TUI_OF_CLUSTER, "/api/v1/secrets", "secrets", "secrets", .table = &secrets_table},
+    POST('t', "test", "/test", "Trigger %s as if its repository had received a push?", "was tested"),
+    {'D', "delete", .kind = TUI_REQUEST, .method = "DELETE", .tail = "", .question = "Delete webhook %s, with its secret and deliveries?", .said = "was deleted"}}},
+  {"secrets", "secret names", TUI_OF_CLUSTER, "/api/v1/secrets", "secrets", "secrets", .table = &secrets_table},
   {"masters", "masters and their stores", TUI_OF_CLUSTER, "/api/v1/cluster/masters", "masters", "cluster/masters",
    .table = &masters_table,
-   .commands = {POST('p', "promote", "/promote", "Let the store of %s vote?", "votes")}},
+   .commands = {POST('p', "promote", "/promote", "Promote %s to a voting master?", "votes")}},
   {"service", "instances of a service", TUI_OF_SERVICE, .list = "instances", .objects = "services",
    .table = &view_instance_table, .is_bad = rows_instance_is_bad, .graphs = {"cpu", "memory"}, .commands = {LOGS, SHELL}},
   {"runs", "runs of a job", TUI_OF_JOB, .items = rows_runs_of, .table = &job_run_table},
@@ -78,7 +78,7 @@ const struct tui_view tui_views[] = {
   {"volumes", "the services that have volumes on a node", TUI_OF_ROW, "/api/v1/volumes", .items = backup_rows_of_users,
    .table = &backup_users_table, .is_bad = backup_row_lacks_backup,
    .commands = {{'h', "backups", .kind = TUI_OPEN, .view = "backups-of"}, {'B', "back up now", .kind = TUI_BACK_UP}}},
-  {"backups-of", "the backups of a service, or those made on a node", TUI_OF_ROW, "/api/v1/backups", .objects = "backups",
+  {"backups-of", "backups of a service or node", TUI_OF_ROW, "/api/v1/backups", .objects = "backups",
    .items = backup_rows_made, .table = &backups_table, .commands = {VERIFY, RESTORE}},
   {"logs", "the log of a service, job or instance", .source = TUI_OF_LOG},
   {"details", "all fields of a row", .source = TUI_OF_TEXT},
@@ -156,7 +156,7 @@ int tui_list_path(const struct tui_view *view, const char *subject, char out[512
   case TUI_OF_TEXT:
     break;
   }
-  return err_set(err, ERR_INVALID, "%s has no list of its own", view->name);
+  return err_set(err, ERR_INVALID, "%s is not a list view", view->name);
 }
 
 int tui_object_path(const struct tui_view *view, const char *name, const char *tail, char out[512], struct err *err) {

@@ -177,7 +177,7 @@ static void end_batch(struct tui *t) {
   struct tui_batch *b = &t->batch;
   size_t count = json_array_size(b->subjects);
   if (!b->failed)
-    tui_say(t, false, "%s: %zu backup%s requested", b->of, count, count == 1 ? " is" : "s are");
+    tui_say(t, false, "%s: %zu backup%s requested", b->of, count, count == 1 ? "" : "s");
   else if (count == 1)
     tui_say(t, true, "%s", b->error);
   else
@@ -200,7 +200,7 @@ void tui_batch_step(struct tui *t, const struct tui_event *reply, struct tui_act
   a->method = "POST";
   a->body = json_pack("{s:s}", "service", slash + 1);
   snprintf(a->path, sizeof a->path, "/api/v1/backups?project=%.*s", (int)(slash - subject), subject);
-  tui_say(t, false, "%s: back up…", subject);
+  tui_say(t, false, "%s: backing up…", subject);
 }
 
 static void take_reply(struct tui *t, const struct tui_event *e, int64_t now, struct tui_actions *ret) {

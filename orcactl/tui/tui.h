@@ -107,7 +107,7 @@ enum tui_mode { TUI_BROWSE, TUI_ASK_VIEW, TUI_ASK_FILTER, TUI_ASK_NUMBER, TUI_AS
 struct tui_batch {
   json_t *subjects; /* "PROJECT/NAME"; NULL: there is no batch */
   size_t next, failed;
-  char error[300]; /* the first one */
+  char error[512]; /* the first one */
   char of[TUI_NAME_MAX];
   unsigned request;
 };
@@ -137,7 +137,7 @@ struct tui {
   struct form form;
   struct tui_batch batch;
   const char *said; /* of the change on its way */
-  char message[400];
+  char message[1024];
   bool message_is_error;
 };
 

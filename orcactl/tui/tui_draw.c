@@ -51,7 +51,7 @@ static void draw_title(const struct tui *t, struct grid *g) {
     at = put_clean(g, row, at, plain, here->filter);
   }
   if (tui_silent_ms(t)) {
-    snprintf(text, sizeof text, "  no answer for %lld s", (long long)(tui_silent_ms(t) / 1000));
+    snprintf(text, sizeof text, "  no response for %lld s", (long long)(tui_silent_ms(t) / 1000));
     grid_put(g, row, at, red, text);
   }
 }
@@ -90,7 +90,7 @@ static void draw_nothing(const struct tui *t, struct grid *g, unsigned row) {
   const struct tui_place *here = &t->places[t->depth - 1];
   bool waits = here->view->source == TUI_OF_LOG || !feed_of(t)->reply;
   if (here->view->table && feed_of(t)->err.code != ERR_NONE) {
-    put_wrapped(g, row, 3, red, feed_of(t)->err.msg);
+    put_wrapped(g, row, tui_body_rows(t), red, feed_of(t)->err.msg);
     return;
   }
   grid_put(g, row, 0, dim, *here->filter ? "Nothing matches the filter." : waits ? "Waiting for the cluster..." : "None.");
@@ -161,11 +161,9 @@ static void draw_view_input(const struct tui *t, struct grid *g, unsigned row) {
 }
 
 /* Over as many of the last rows as it needs: what it names must not be cut off. */
-static void draw_question(const struct tui *t, struct grid *g) {
-  char text[sizeof t->question + 8];
+static void draw_at_bottom(struct grid *g, struct grid_style style, const char *text) {
   struct buf wrapped = BUF_INIT((size_t)1 << 20);
   unsigned rows = 1;
-  snprintf(text, sizeof text, "%s [y/N]", t->question);
   text_wrap(CLEAN(text), 0, 0, g->columns, &wrapped);
   for (const char *c = buf_str(&wrapped); *c; c++)
     rows += *c == '\n' && c[1];
@@ -174,7 +172,13 @@ static void draw_question(const struct tui *t, struct grid *g) {
   for (unsigned row = g->rows - rows; row < g->rows; row++)
     for (unsigned column = 0; column < g->columns; column++)
       grid_put(g, row, column, plain, " ");
-  put_wrapped(g, g->rows - rows, rows, bold, text);
+  put_wrapped(g, g->rows - rows, rows, style, text);
+}
+
+static void draw_question(const struct tui *t, struct grid *g) {
+  char text[sizeof t->question + 8];
+  snprintf(text, sizeof text, "%s [y/N]", t->question);
+  draw_at_bottom(g, bold, text);
 }
 
 static void draw_form_keys(struct grid *g, unsigned row) {
@@ -199,7 +203,7 @@ static void draw_last_line(const struct tui *t, struct grid *g) {
     draw_input(t, g, row, "orcactl ");
     break;
   case TUI_ASK_NUMBER:
-    snprintf(text, sizeof text, "Number of instances of %s: ", t->target);
+    snprintf(text, sizeof text, "Replica count for %s: ", t->target);
     draw_input(t, g, row, text);
     break;
   case TUI_ASK_CONFIRM:
@@ -211,7 +215,7 @@ static void draw_last_line(const struct tui *t, struct grid *g) {
   case TUI_BROWSE:
   case TUI_SHOW_KEYS:
     if (*t->message)
-      put_clean(g, row, 0, t->message_is_error ? red : bold, t->message);
+      draw_at_bottom(g, t->message_is_error ? red : bold, t->message);
     else
       draw_key_line(t, g, row);
     break;
@@ -248,7 +252,7 @@ static void draw_form(const struct tui *t, struct grid *g) {
   for (size_t i = 0; i < t->form.count; i++)
     if (!t->form.fields[i].hidden)
       draw_field(g, ++row, &t->form.fields[i], i == t->form.focus);
-  put_wrapped(g, row + 2, 4, t->message_is_error ? red : bold, t->message);
+  put_wrapped(g, row + 2, t->rows > row + 3 ? t->rows - row - 3 : 0, t->message_is_error ? red : bold, t->message);
 }
 
 /* ---- the keys ---- */
@@ -264,8 +268,8 @@ static unsigned draw_help_line(struct grid *g, unsigned row, unsigned column, co
 static void draw_keys(const struct tui *t, struct grid *g) {
   static const struct {
     const char *key, *help;
-  } common[] = {{"Enter", "open the row"},   {"v", "all fields of the row"},       {"Esc", "back"}, {"/", "filter"},
-                {":", "go to another view"}, {"!", "run another verb of orcactl"}, {"q", "quit"}};
+  } common[] = {{"Enter", "open the row"},   {"v", "all fields of the row"},  {"Esc", "back"}, {"/", "filter"},
+                {":", "go to another view"}, {"!", "run an orcactl command"}, {"q", "quit"}};
   const struct tui_view *view = t->places[t->depth - 1].view;
   unsigned row = 0;
   grid_put(g, row++, 0, bold, view->name);

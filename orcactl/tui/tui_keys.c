@@ -12,7 +12,7 @@
 #include "orcactl/tui/webhook_form.h"
 
 #define REPLICAS_MAX 10000
-#define BUSY "the change before this one is still on its way"
+#define BUSY "the previous change is still in progress"
 
 /* ---- commands of a view ---- */
 
@@ -202,7 +202,7 @@ void tui_form_answered(struct tui *t, const struct tui_event *reply, struct tui_
   snprintf(tui_here(t)->selected, TUI_NAME_MAX, "%s", id);
   if (t->asked->kind == TUI_ADD_WEBHOOK || *json_text(reply->json, "secret"))
     show_text(t, id, webhook_form_result(reply->json), t->now, ret);
-  tui_say(t, false, "webhook %s is saved", id);
+  tui_say(t, false, "webhook %s saved", id);
 }
 
 /* The form stays until its response has come, which may have the only copy of a secret. */
@@ -227,7 +227,7 @@ static void finish_input(struct tui *t, int64_t now, struct tui_actions *ret) {
     if (view && tui_view_is_top(view))
       tui_open(t, view, "", now, ret);
     else
-      tui_say(t, true, "no view is named %s: ? lists them", t->input);
+      tui_say(t, true, "unknown view %s: press ? for a list", t->input);
   } else if (mode == TUI_ASK_WORDS && *t->input) {
     t->target[0] = 0;
     run_words(t, t->input, true, ret);
@@ -235,7 +235,7 @@ static void finish_input(struct tui *t, int64_t now, struct tui_actions *ret) {
     char *end;
     long n = strtol(t->input, &end, 10);
     if (*end || n < 0 || n > REPLICAS_MAX)
-      tui_say(t, true, "%s: want a number of instances from 0 to %d", t->input, REPLICAS_MAX);
+      tui_say(t, true, "%s: expected a replica count from 0 to %d", t->input, REPLICAS_MAX);
     else
       send_change(t, t->asked->tail, json_pack("{s:I}", "replicas", (json_int_t)n), ret);
   }

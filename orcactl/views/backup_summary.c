@@ -60,9 +60,9 @@ void backup_summary_print(const json_t *reply, int64_t now, struct buf *to) {
   const json_t *cluster = json_object_get(reply, "backup");
   buf_add_str(to, "\n");
   print_oldest(&last, "last backup", count, now, to);
-  print_oldest(&proven, "last proven restore", count, now, to);
+  print_oldest(&proven, "last verified restore", count, now, to);
   if (json_is_null(cluster)) {
-    buf_add_str(to, "the cluster's own state and keys are not backed up: `orcactl backup key`\n");
+    buf_add_str(to, "the cluster's state and keys are not backed up: run `orcactl backup key`\n");
   } else if (json_is_object(cluster) && *json_text(cluster, "last")) {
     buf_add_str(to, "last backup of the cluster's state and keys: ");
     print_age(now - text_time(json_text(cluster, "last")), to);

@@ -71,7 +71,7 @@ static int print_entries(struct print_entries *s, struct buf *path) {
   struct err err;
   json_t *reply;
   if (tail && (!*tail || strspn(tail, "0123456789") != strlen(tail) || strlen(tail) > 5))
-    return ctl_usage(ctl, "--tail %s: want a number", tail);
+    return ctl_usage(ctl, "--tail %s: expected a number", tail);
   buf_printf(path, "%s?limit=%s", s->of->path, tail ? tail : since ? "10000" : "100");
   if (api_add_query(path, "since", since) < 0)
     return ctl_usage(ctl, "--since is too long");

@@ -132,7 +132,7 @@ static void run_line(const struct ctl *ctl, const json_t *run) {
   view_put(&b);
   view_when(json_text(run, "next_try"), at);
   if (strncmp(at, "in ", 3) == 0)
-    printf("  next try %s\n", at);
+    printf("  next attempt %s\n", at);
 }
 
 static void log_lines(const char *log) {
@@ -168,7 +168,7 @@ void job_explain(struct ctl *ctl, const json_t *reply) {
       log_lines(json_text(one, "log"));
   }
   if (!json_array_size(json_object_get(job, "runs")))
-    printf("\nIt has not run yet.\n");
+    printf("\nThe job has not run yet.\n");
 }
 
 void job_inspect(struct ctl *ctl, const json_t *reply) {

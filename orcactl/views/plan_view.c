@@ -34,7 +34,7 @@ static void print_change(const struct ctl *ctl, const json_t *c) {
   else if (json_is_integer(json_object_get(c, "revision")))
     buf_printf(&b, ", revision %lld, %lld instance%s", json_int(c, "revision"), json_int(c, "replicas"), json_int(c, "replicas") == 1 ? "" : "s");
   if (json_flag(c, "stop_first"))
-    buf_add_str(&b, "; the old one stops first: it binds a port or a volume of its node");
+    buf_add_str(&b, "; the old instance stops first, because it uses a host port or volume");
   if (json_flag(c, "release"))
     buf_add_str(&b, "; its release command runs first");
   puts(buf_str(&b));
@@ -85,26 +85,40 @@ static void print_rejections(const json_t *verdicts) {
   }
 }
 
+/* An instance that never gets a node is reported as waiting, and again as blocked. */
+static bool is_repeated_as_blocked(const json_t *steps, const json_t *step) {
+  if (strcmp(json_text(step, "action"), "wait") != 0)
+    return false;
+
+  json_each(other, steps) {
+    if (strcmp(json_text(other, "action"), "blocked") == 0 && strcmp(json_text(other, "instance"), json_text(step, "instance")) == 0)
+      return strcmp(json_text(other, "reason"), json_text(step, "reason")) == 0;
+  }
+  return false;
+}
+
 void plan_print_steps(struct ctl *ctl, const json_t *plan) {
   const json_t *steps = json_object_get(plan, "steps");
-  size_t i;
-  json_t *s;
+  size_t printed = 0;
   if (!json_is_array(steps)) {
     const char *why = CLEAN(json_text(plan, "steps_missing"));
-    printf("\nThe instances to create and stop are not known: %s\n", *why ? why : "the apiserver gave no reason");
+    printf("\nThe rollout steps could not be determined: %s\n", *why ? why : "the API server gave no reason");
     return;
   }
   if (!json_array_size(steps)) {
     printf("\nNo instance would be created or stopped.\n");
     return;
   }
-  printf("\nIn this order:\n");
-  json_array_foreach(steps, i, s) {
+  printf("\nSteps:\n");
+  json_each(s, steps) {
+    if (is_repeated_as_blocked(steps, s))
+      continue;
+
     enum table_color color;
     const char *sign = sign_of(json_text(s, "action"), &color);
     struct buf b = BUF_INIT((size_t)1 << 20);
     step_text(s, &b);
-    printf("%5zu. %s%s %s%s\n", i + 1, ctl->color ? table_color_code(color) : "", sign, buf_str(&b),
+    printf("%5zu. %s%s %s%s\n", ++printed, ctl->color ? table_color_code(color) : "", sign, buf_str(&b),
            ctl->color && color != TABLE_PLAIN ? "\033[0m" : "");
     buf_free(&b);
     if (strcmp(json_text(s, "action"), "blocked") == 0)
@@ -128,7 +142,7 @@ void plan_print_kept(const json_t *plan) {
     text_clean(json_as_text(one), &names);
   }
   if (names.len)
-    printf("The cluster keeps its settings in %s: cluster.toml has no such section (an empty section clears them)\n", buf_str(&names));
+    printf("Not in cluster.toml, left unchanged: %s (add an empty section to clear its settings)\n", buf_str(&names));
   buf_free(&names);
 }
 
@@ -168,7 +182,7 @@ void plan_print(struct ctl *ctl, const json_t *plan) {
 
   const json_t *secrets = json_object_get(plan, "changed_secrets");
   json_each(secret, secrets) {
-    printf("~ secret %s/%s  gets another value from secrets.enc.toml\n", json_text(secret, "project"), CLEAN(json_text(secret, "name")));
+    printf("~ secret %s/%s  will be updated from secrets.enc.toml\n", json_text(secret, "project"), CLEAN(json_text(secret, "name")));
   }
 
   if (json_array_size(builds))

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
+#include "common/text_elide.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
@@ -16,7 +18,7 @@ void progress_free(struct progress *p) {
 }
 
 static void copy(char *to, size_t size, const char *from) {
-  snprintf(to, size, "%s", CLEAN(from));
+  text_format_elided(to, size, "%s", CLEAN(from));
 }
 
 static struct progress_line *line_of(struct progress *p, const char *service) {
@@ -30,6 +32,10 @@ static struct progress_line *line_of(struct progress *p, const char *service) {
   lines[p->count] = (struct progress_line){0};
   copy(lines[p->count].service, sizeof lines[p->count].service, service);
   return &lines[p->count++];
+}
+
+static bool is_in_place(const struct progress *p) {
+  return p->live && p->count + 1 < p->height;
 }
 
 static void print_line(const struct progress *p, const struct progress_line *l, struct buf *out) {
@@ -49,7 +55,10 @@ static void print_line(const struct progress *p, const struct progress_line *l, 
   unsigned used = text_width(l->service) + 2 + (text_width(state) > 12 ? text_width(state) : 12);
   const char *color = p->color ? table_color_code(view_status_color(l->state)) : "";
   buf_printf(out, "%s  %s%-12s%s", l->service, color, state, *color ? "\033[0m" : "");
-  text_cut(buf_str(&rest), p->width > used ? p->width - used : p->width ? 0 : 4096, out);
+  if (is_in_place(p) && p->width)
+    text_cut(buf_str(&rest), p->width > used ? p->width - used : 0, out);
+  else
+    buf_add_str(out, buf_str(&rest));
   buf_free(&rest);
 }
 
@@ -78,6 +87,21 @@ static void draw(struct progress *p, struct buf *out) {
   p->drawn = p->count;
 }
 
+/* Live lines are cut at the terminal's width, so an error that does not fit is printed once above them. */
+static void print_cut_error(struct progress *p, struct progress_line *l, struct buf *out) {
+  AUTO_BUF struct buf line = BUF_INIT(8192);
+  print_line(p, l, &line);
+  if (strstr(buf_str(&line), l->phase) || strcmp(l->told, l->phase) == 0)
+    return;
+
+  if (p->drawn)
+    buf_printf(out, "\033[%zuA", p->drawn);
+  buf_printf(out, "\r\033[J%s: %s\n", l->service, l->phase);
+
+  memcpy(l->told, l->phase, sizeof l->told);
+  p->drawn = 0;
+}
+
 static void on_progress(struct progress *p, const json_t *data, struct buf *out) {
   struct progress_line *l = line_of(p, json_text(data, "service"));
   if (!l)
@@ -89,10 +113,15 @@ static void on_progress(struct progress *p, const json_t *data, struct buf *out)
   l->ready = json_int(data, "ready");
   l->replicas = json_int(data, "replicas");
   l->old_ready = json_int(data, "old_ready");
-  if (p->live && p->count + 1 < p->height)
-    draw(p, out);
-  else
+
+  if (!is_in_place(p)) {
     append(p, l, moved, out);
+    return;
+  }
+
+  if (*why)
+    print_cut_error(p, l, out);
+  draw(p, out);
 }
 
 long long progress_new_release(struct progress *p, const json_t *data) {
@@ -103,6 +132,12 @@ long long progress_new_release(struct progress *p, const json_t *data) {
   l->release = run;
   p->drawn = 0; /* the lines are drawn again below the output */
   return run;
+}
+
+/* "build N failed: ..." or "build N finished, but ...": the service stays pending until it is built again. */
+static bool needs_new_build(const char *reason) {
+  int matched = 0;
+  return sscanf(reason, "build %*u %n", &matched) == 0 && matched;
 }
 
 static void on_done(struct progress *p, const json_t *data, struct buf *out) {
@@ -120,7 +155,7 @@ static void on_done(struct progress *p, const json_t *data, struct buf *out) {
     buf_add_str(out, p->color ? "\033[0m" : "");
     if (*json_text(s, "reason"))
       buf_printf(out, ": %s", CLEAN(json_text(s, "reason")));
-    if (strcmp(state, "pending") == 0 && !json_flag(s, "returned"))
+    if (strcmp(state, "pending") == 0 && !json_flag(s, "returned") && !needs_new_build(json_text(s, "reason")))
       buf_add_str(out, "; it is deployed and will start automatically");
     buf_add_byte(out, '\n');
     const struct progress_line *l = line_of(p, json_text(s, "service"));
@@ -128,8 +163,8 @@ static void on_done(struct progress *p, const json_t *data, struct buf *out) {
       view_add_output(out, json_object_get(s, "output"));
   }
   if (json_flag(data, "returned"))
-    buf_add_str(out, json_array_size(json_object_get(data, "notes")) ? "The deploy is atomic: its services were returned to what they were, except:\n"
-                                                                     : "The deploy is atomic: its services were returned to what they were\n");
+    buf_add_str(out, json_array_size(json_object_get(data, "notes")) ? "The atomic deploy was rolled back, except:\n"
+                                                                     : "The atomic deploy was rolled back\n");
   json_each(note, json_object_get(data, "notes")) buf_printf(out, "%s\n", CLEAN(json_as_text(note)));
 }
 

@@ -12,8 +12,8 @@
 #define PROGRESS_MAX 1024
 
 struct progress_line {
-  char service[136], state[32], phase[320];
-  char told[320]; /* without a terminal: the last phase or error that was printed */
+  char service[136], state[32], phase[1024];
+  char told[1024]; /* the last phase or error that was printed in full */
   long long ready, replicas, old_ready;
   long long release; /* the run of its release command whose output was printed; 0: none */
 };

@@ -235,7 +235,7 @@ static void add_instance_cells(struct table *t, const json_t *in) {
   }
   const json_t *check = json_array_get(json_object_get(in, "failed_checks"), 0);
   if (check && !*json_text(in, "reason"))
-    table_cellf(t, TABLE_PLAIN, "the check %s fails: %s", json_text(check, "name"), json_text(check, "reason"));
+    table_cellf(t, TABLE_PLAIN, "check %s is failing: %s", json_text(check, "name"), json_text(check, "reason"));
   else
     table_cellf(t, TABLE_PLAIN, "%s%s%s", json_text(in, "reason"), *json_text(in, "reason") && *json_text(in, "progress") ? ": " : "",
                 json_text(in, "progress"));
@@ -328,7 +328,7 @@ void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to) {
       continue;
     buf_add_str(to, first ? "\n" : "");
     first = false;
-    buf_printf(to, "%s/%s: secrets have changed since the instance started: `orcactl restart` applies them\n", CLEAN(json_text(s, "project")),
+    buf_printf(to, "%s/%s: secrets have changed since the instance started: run `orcactl restart` to apply them\n", CLEAN(json_text(s, "project")),
                CLEAN(json_text(s, "name")));
   }
   json_each(s, services) {

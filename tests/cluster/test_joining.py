@@ -56,8 +56,8 @@ WALL = "nft 'add table ip wall; add chain ip wall in { type filter hook input pr
 
 
 @pytest.mark.parametrize("where, damage, repair, options, words", [
-    ("n1", WALL, "nft delete table ip wall", "", "TCP port 6881 of master n1"),
-    ("n2", "systemctl stop docker.socket docker", "systemctl start docker", "", "Docker does not answer at /run/docker.sock"),
+    ("n1", WALL, "nft delete table ip wall", "", "TCP port 6881 on master n1"),
+    ("n2", "systemctl stop docker.socket docker", "systemctl start docker", "", "cannot connect to Docker at /run/docker.sock"),
     ("n2", "ip address add 10.70.0.5/24 dev eth0", "ip address del 10.70.0.5/24 dev eth0", "", "10.64.0.0/11 overlaps the address 10.70.0.5/24 on eth0"),
     ("n2", "ip route add blackhole 10.0.0.0/8", "ip route del 10.0.0.0/8", "", "overlaps the route 10.0.0.0/8"),
     ("n2", "ip link add orcavx-earlier0 type vxlan id 7 dstport 6885 && ip address add 10.66.0.1/32 dev orcavx-earlier0", "ip link delete orcavx-earlier0", "",
@@ -117,7 +117,7 @@ def test_the_only_master_gets_another_address(c):
     renumber(n1)
     advice = f"orcactl node address {n1.address} --of n1"
     assert advice in n1.sh(f"orcactl node address {n1.address}")
-    assert "knows no master" in refused(n2, advice.replace("of n1", "of n7"))
+    assert "master n7 is unknown to this node" in refused(n2, advice.replace("of n1", "of n7"))
     n2.sh(advice)
     wait_for(lambda: is_ready_at(c, "n1", n1.address) and is_ready_at(c, "n2", n2.address), 60, every=0.2, message="both are ready")
     answers(c)
@@ -147,7 +147,7 @@ def test_install_service_joins_a_leader(c):
     n3.sh("for deb in /root/debs/*.deb; do dpkg -x $deb /root/files; done && cp -a /root/files/usr/bin /root/files/usr/libexec /usr/local/")
     wait_for(lambda: not n3.sh("ss -Hltn 'sport = :80'"), 60, every=0.2, message="the earlier proxy has ended")
     command = f"/usr/local/bin/orcactl install-service --leader {n1.address}:6880"
-    assert "needs a token" in refused(n3, command)
+    assert "requires a join token" in refused(n3, command)
     assert not n3.sh("ls /etc/systemd/system/orca-agent.service", check=False)
     done = n3.run("sh", "-c", command, data=token(c)["join"].encode(), check=False)
     assert done.returncode == 0, done

@@ -31,7 +31,7 @@ def test_new_keys_and_a_new_ca():
             files, keys, containers = node.sh(FILES), node.sh("cat /etc/orca/keys/*.pub").split(), node.containers()
             with Load(node, connections=4, host="shop.test", pause_ms=10) as load:
                 said = node.sh("umask 077; orcactl keys rotate 2>&1")
-            assert "its old ones are refused" in said and "Warning" not in said, said
+            assert "Its old keys are revoked" in said and "Warning" not in said, said
             assert load.answered and not load.failed, load.text
             assert node.sh(FILES) == files
             assert node.containers() == containers, m.n1.sh("orcactl events | tail -n 20") + node.sh("journalctl -o short-precise -n 12 -g 'Start|Stop|Deactivated' _PID=1")
@@ -45,7 +45,7 @@ def test_new_keys_and_a_new_ca():
             node.sh("umask 077; orcactl keys fetch")
             assert node.sh("cat /etc/orca/keys/ca.pem") == m.n1.sh("cat /etc/orca/keys/ca.pem")
             assert not any("failed to load" in line or "unusable" in line for line in node.sh("journalctl -u orca-agent -u orca-proxy").splitlines())
-        assert "with sudo" in m.n3.sh("setpriv --reuid nobody orcactl keys rotate 2>&1", check=False)
+        assert "use sudo" in m.n3.sh("setpriv --reuid nobody orcactl keys rotate 2>&1", check=False)
 
         for node in m.all:
             node.sh("systemctl restart orca-worker.target" if node is m.n3 else "systemctl restart orca-master.target")

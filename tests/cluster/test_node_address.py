@@ -33,8 +33,8 @@ def test_a_master_for_one_machine_becomes_one_for_several():
         containers = n1.containers()
         assert len(containers) == 1
         assert "orcactl node address IP" in refused(n1, "orcactl token create --join --yes")
-        assert "no address of this machine" in refused(n1, "orcactl node address 192.0.2.1")
-        assert "at which other machines reach" in refused(n1, "orcactl node address 127.0.0.2")
+        assert "is not assigned to this server" in refused(n1, "orcactl node address 192.0.2.1")
+        assert "that other servers can reach" in refused(n1, "orcactl node address 127.0.0.2")
         before = n1.sh("cat /etc/orca/node.toml")
 
         n1.sh(f"orcactl node address {n1.address}")

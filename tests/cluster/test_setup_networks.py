@@ -73,8 +73,8 @@ def test_all_servers_are_checked_before_one_is_changed(cloud):
     refused = run_setup(cloud, cloud.all)
     s1.sh("systemctl stop other")
     s2.sh("systemctl start docker")
-    assert refused.returncode == 1 and f"root@{s1.address}: TCP port 80 is taken by systemd-socket" in refused.stderr, refused
-    assert f"root@{s2.address}: Docker is installed, but does not answer" in refused.stderr
+    assert refused.returncode == 1 and f"root@{s1.address}: TCP port 80 is in use by systemd-socket" in refused.stderr, refused
+    assert f"root@{s2.address}: Docker is installed but not responding" in refused.stderr
 
     s3.sh("hostname s2")
     refused = run_setup(cloud, cloud.all)
@@ -84,7 +84,7 @@ def test_all_servers_are_checked_before_one_is_changed(cloud):
     s1.sh("nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in tcp dport 6881 drop'")
     refused = run_setup(cloud, cloud.all)
     s1.sh("nft delete table ip wall")
-    assert refused.returncode == 1 and f"can't connect to {PRIVATE}.11:6881" in refused.stderr, refused
+    assert refused.returncode == 1 and f"cannot connect to {PRIVATE}.11:6881" in refused.stderr, refused
 
     (cloud.infra / "services/shop").mkdir(parents=True)
     (cloud.infra / "cluster.toml").write_text("[overlay]\nencrypt = true\n")

@@ -90,7 +90,7 @@ def test_a_folder_of_one_node_is_refused_for_three_members(databases):
         node.sh("install -d -o 999 /srv/own")
     databases.create("apart", "--replicas 3 --archive /srv/own")
     said = databases.ctl("deploy shop/apart 2>&1; echo exit $?")
-    assert said.endswith("exit 1") and "several members need one that all nodes mount" in said, said
+    assert said.endswith("exit 1") and "use a directory that all nodes mount" in said, said
     databases.ctl("stop shop/apart")
 
 

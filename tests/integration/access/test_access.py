@@ -101,7 +101,7 @@ def test_tokens_of_cluster_toml_come_and_go_with_it(cluster):
     for value in (first, second):
         found = subprocess.run(["grep", "-rlF", value, str(cluster.run)], capture_output=True, text=True, check=False).stdout
         assert not found
-    assert "keeps its settings in token" in deploy("").stdout  # another infra directory's, perhaps
+    assert "left unchanged: token" in deploy("").stdout  # another infra directory's, perhaps
     assert cluster.api("GET", "/api/v1/status", token=second).status == 200
     path.write_text("token = []\n" + text)
     assert "-name = \"ci\"" in cluster.ctl("-C", str(cluster.infra), "plan").stdout

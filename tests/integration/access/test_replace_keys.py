@@ -72,7 +72,7 @@ def test_a_master_gets_new_keys_and_its_worker_follows(cluster):
     c = cluster
     n2 = c.join("n2")
     before = public_keys(c)
-    assert "its old ones are refused" in rotate(c, c).stdout
+    assert "Its old keys are revoked" in rotate(c, c).stdout
     after = public_keys(c)
     assert sorted(after) == sorted(OF_A_MASTER) and not set(after.values()) & set(before.values())
     assert not any(key in (c.run / "node.toml").read_text() for key in before.values())
@@ -120,7 +120,7 @@ def test_https_goes_on_while_the_proxy_with_a_new_key_has_no_master(cluster):
     wait_for(lambda: (c.run / "state/proxy/sites").exists() and c.get("web.test").status == 308, message="HTTPS")
     proxy = c.pid("proxy")
     with start_rotation(c, c) as rotation:
-        assert "start again" in rotation.stdout.readline()
+        assert "Restarting the daemons" in rotation.stdout.readline()
         with Master(c, c).frozen("apiserver"):
             wait_for(lambda: c.pid("proxy") != proxy and c.log("proxy").count("ready") > 1, message="the proxy has started again")
             assert "failed to load the saved certificates" not in c.log("proxy") and c.get("web.test").status == 308
@@ -156,12 +156,12 @@ def test_a_worker_that_is_down_stops_the_change_or_fetches_the_keys_later(cluste
     n2.stop()
     before = public_keys(c)
     refused = rotate(c, c, check=False)
-    assert refused.returncode == 1 and "n2 can't be told" in refused.stderr and "--force" in refused.stderr and public_keys(c) == before
+    assert refused.returncode == 1 and "cannot be sent to n2" in refused.stderr and "--force" in refused.stderr and public_keys(c) == before
     assert "run `orcactl keys rotate` there again" in c.ctl("keys", "show").stdout
     assert "`orcactl keys fetch`" in rotate(c, c, "--force").stderr
     with Cluster() as other:
         refused = other.ctl("keys", "fetch", "--root", str(n2.run), check=False)
-        assert refused.returncode == 1 and "another cluster" in refused.stderr
+        assert refused.returncode == 1 and "does not belong to the current context's cluster" in refused.stderr
     c.ctl("keys", "fetch", "--root", str(n2.run))
     assert public_keys(c)["apiserver"] in (n2.run / "node.toml").read_text()
     n2.start()
@@ -180,7 +180,7 @@ def test_an_interruption_leaves_a_working_cluster(cluster, role, step):
     before, old = public_keys(node), copy_of_keys(c, node)
     if step == "switched":
         with start_rotation(c, node) as rotation:
-            assert "start again" in rotation.stdout.readline()
+            assert "Restarting the daemons" in rotation.stdout.readline()
             rotation.kill()
     else:  # these last for milliseconds, so the files are made here
         c.ctl("init", "--root", str(c.dir / "new"), "--free-ports", "--context", "other")
@@ -242,7 +242,7 @@ def test_a_master_that_was_down_learns_the_leaders_new_key_from_the_third(cluste
     c.deploy("shop", WEB)
     three = three_masters(c)
     three[2].node.stop()
-    assert "m3 can't be told" in rotate(c, c, check=False).stderr
+    assert "cannot be sent to m3" in rotate(c, c, check=False).stderr
     rotate(c, c, "--force")
     if THREE[0] != "etcd":
         subprocess.run([str(BIN / "orca-storectl"), "-c", str(c.run / "node.toml"), "transfer", "n1"], capture_output=True, timeout=20, check=False)  # it may lead already

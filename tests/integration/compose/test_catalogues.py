@@ -103,12 +103,12 @@ def test_sources_are_searched_updated_and_removed(run, tmp_path):
     (tmp_path / "coolify.git/templates/compose/linked.yaml").symlink_to(tmp_path / "Dokploy/templates/blueprints/notes/docker-compose.yml")
     commit(tmp_path / "coolify.git", {"templates/compose/new.yaml": "services: {a: {image: a}}\n"})
     assert [one["templates"] for one in json.loads(run("template", "source", "update", "-o", "json"))["sources"]] == [2, 1]
-    assert "neither Dokploy's" in run("template", "source", "add", commit(tmp_path / "other", {"a": "b"}), code=1)
+    assert "directory (Dokploy) or" in run("template", "source", "add", commit(tmp_path / "other", {"a": "b"}), code=1)
     assert "coolify" not in run("template", "source", "rm", "coolify") and os.listdir(tmp_path / "home/templates") == ["dokploy"]
 
 
 def test_a_template_of_dokploy(run, tmp_path):
-    assert "will refuse" not in run("template", "add", "dokploy/notes", "--domain", "notes.example.com")
+    assert "Fix these errors" not in run("template", "add", "dokploy/notes", "--domain", "notes.example.com")
     (web, admin), secrets = written(tmp_path, "notes")
     assert (web["domains"], web["port"], admin["domains"]) == (["notes.example.com"], 3000, ["admin.notes.example.com"])
     assert web["env"]["URL"] == "https://notes.example.com" and web["command"] == ["serve", "--cookie=${secrets.COOKIE}"] and len(secrets["COOKIE"]) == 20
@@ -119,8 +119,8 @@ def test_a_template_of_dokploy(run, tmp_path):
 
 
 def test_a_template_of_coolify(run, tmp_path):
-    assert "will refuse" not in run("template", "add", "coolify/notes", "--domain", "notes.example.com", "-p", "mine")
+    assert "Fix these errors" not in run("template", "add", "coolify/notes", "--domain", "notes.example.com", "-p", "mine")
     (web, db), secrets = written(tmp_path, "mine")
     assert (web["domain"], web["port"], web["env"]["SERVICE_URL_WEB"]) == ("notes.example.com", 3000, "https://notes.example.com")
     assert web["env"]["DATABASE"] == "postgres://app:${secrets.SERVICE_PASSWORD_DB}@db/notes" and db["volumes"] == ["data:/var/lib/postgresql/data"]
-    assert len(secrets["SERVICE_PASSWORD_DB"]) == 32 and "is there already" in run("template", "add", "coolify/notes", "-p", "mine", code=1)
+    assert len(secrets["SERVICE_PASSWORD_DB"]) == 32 and "already exists" in run("template", "add", "coolify/notes", "-p", "mine", code=1)

@@ -38,7 +38,7 @@ def test_the_first_backup_comes_by_itself_and_failures_are_seen(cluster):
     assert "ago, self-managed" in c.ctl("volume", "list").stdout
     assert c.api("GET", "/api/v1/volumes/data?project=shop").json()["last_backup"] == {"id": "shop.db.1", "time": first["ended"], "by_command": True, "only_on_node": False}
     status = c.ctl("status").stdout
-    assert "last proven restore: " in status and "no backup target" not in status and "Not healthy" not in status
+    assert "last verified restore: " in status and "no backup target" not in status and "Not healthy" not in status
     assert 'orca_backup_size_bytes{project="shop",service="db"} 2048' in c.api("GET", "/metrics").text
     assert "shop/db: the backup from" in c.ctl("drill", "backup").stdout
     for name in ("shop.db.1", "shop/db"):

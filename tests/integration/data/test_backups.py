@@ -88,7 +88,7 @@ def test_a_flipped_byte_is_found_and_the_other_target_restores():
         deploy(c, settings(local(one), local(two)))
         c.ctl("backup", "create", "shop/db")
         assert "ready in a sandbox" in c.ctl("backup", "verify", "shop.db.1").stdout
-        assert "last proven restore: " in c.ctl("status").stdout
+        assert "last verified restore: " in c.ctl("status").stdout
         flip(packs(one)[0])
         refused = c.ctl("backup", "verify", "shop.db.1", check=False)
         assert refused.returncode == 1 and str(one) in refused.stderr

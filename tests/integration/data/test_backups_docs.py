@@ -87,7 +87,7 @@ def test_a_destroyed_database_is_complete_after_following_the_page():
         assert "shop.db.1" in reader.said["orcactl backup list"]
         c.ctl("backup", "verify", "shop.db.1", timeout=300)
         status = c.ctl("status").stdout
-        assert re.search(r"^last proven restore: \d+ seconds? ago$", status, re.M), status
+        assert re.search(r"^last verified restore: \d+ seconds? ago$", status, re.M), status
 
 
 @pytest.mark.long

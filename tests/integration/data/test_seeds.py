@@ -221,12 +221,12 @@ def test_no_container_starts_on_half_of_a_seed(c):
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        wait_for(lambda: "has changed while it was read" in deploy(c, "half", text, check=False).stderr, 30, message="the change is noticed")
+        wait_for(lambda: "changed while it was being read" in deploy(c, "half", text, check=False).stderr, 30, message="the change is noticed")
     finally:
         stop.set()
         writer.join()
     folder.rename(folder.with_name("away"))
-    assert "waits for its files" in deploy(c, "half", text, check=False).stderr
+    assert "is waiting for its files" in deploy(c, "half", text, check=False).stderr
     folder.with_name("away").rename(folder)
     assert inspect(c, "half/data")["state"] == "filling" and not c.containers("half/db")
     assert c.api("GET", "/api/v1/services/db?project=half").json()["service"]["status"] == "deploying", "the rollout does not time out"
@@ -237,7 +237,7 @@ def test_no_container_starts_on_half_of_a_seed(c):
 
 def test_what_is_wrong_with_a_seed_is_said_before_anything_is_deployed(c):
     refused = deploy(c, "wrong", service(more=volume("wrong")), check=False)
-    assert "services/wrong/config does not exist: make that folder" in refused.stderr, refused
+    assert "services/wrong/config does not exist: create the directory" in refused.stderr, refused
     fill(c, "wrong", {"secret": "x"}).joinpath("secret").chmod(0)
     as_a_user = subprocess.run(["setpriv", "--bounding-set=-dac_override,-dac_read_search", c.programs / "orcactl", "-C", c.infra, "deploy", "--project", "wrong"],
                                env=c.env, capture_output=True, text=True, timeout=60, check=False)

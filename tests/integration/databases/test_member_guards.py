@@ -25,7 +25,7 @@ def peers(second, third):
 
 
 def test_a_new_etcd_needs_the_answer_of_every_member():
-    assert plan_empty_etcd(empty(1), peers(empty(2), None)).why == "waiting for an answer of db-3"
+    assert plan_empty_etcd(empty(1), peers(empty(2), None)).why == "waiting for a response from db-3"
     assert plan_empty_etcd(empty(1), peers(empty(2), empty(3))).founders == FOUNDERS
     assert plan_empty_etcd(empty(1), {}).founders == {"db-1": "a"}
 

@@ -155,12 +155,12 @@ def test_old_tags_go_and_cleaning_keeps_the_others(c):
 
 def test_what_is_refused(c):
     assert "build it with `--platform linux/amd64`" in try_push(c, Image(architecture="arm64"), "app:1", "-p", "bad").stderr
-    assert "want -p PROJECT" in try_push(c, Image(), "app:1").stderr
+    assert "project with -p PROJECT" in try_push(c, Image(), "app:1").stderr
     for name in ("orca.internal/shop/web:1", "070d347b2f12"):
         assert "must be NAME or NAME:TAG" in try_push(c, Image(), name, "-p", "bad").stderr
     assert "`docker` failed" in c.ctl("image", "push", "orca-test/none:1", "-p", "bad", check=False).stderr
     whole = Image().archive("app:1")
-    for content, message in ((b"text" * 500, "no tar archive"), (whole[:100_000], "its end is missing"), (b"", "lacks manifest.json")):
+    for content, message in ((b"text" * 500, "not a tar file"), (whole[:100_000], "is truncated"), (b"", "manifest.json is missing")):
         (c.dir / "bad.tar").write_bytes(content)
         assert message in c.ctl("image", "push", "app:1", "-p", "bad", "--archive", "bad.tar", check=False).stderr
     assert names(c, "bad") == []

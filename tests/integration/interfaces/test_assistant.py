@@ -107,7 +107,7 @@ def test_ask_looks_things_up_and_tells_no_secret(cluster, model):
                  text("It waits ", "for the \x1b[31mdatabase", " of orca_" + "a" * 52))
     done = cluster.ctl("ask", f"why is api slow with {SECRET}?")
     assert done.stdout == "It waits for the database of orca_" + "a" * 52 + "\n"
-    assert done.stderr.splitlines() == ["  looks at logs service=shop/api", "  looks at explain service=shop/api", "  looks at scale service=shop/api replicas=0"]
+    assert done.stderr.splitlines() == ["  calling logs service=shop/api", "  calling explain service=shop/api", "  calling scale service=shop/api replicas=0"]
     assert INJECTED in model.results()[0] and "[redacted]" in model.results()[0]
     assert model.results()[2] == "tool scale is not available"
     offered = {tool["function"]["name"] for tool in json.loads(model.seen[0])["tools"]}
@@ -155,7 +155,7 @@ def test_without_a_model_the_cluster_answers(cluster):
     (cluster.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n[ai]\n')
     cluster.deploy("shop", SERVICE)
     done = cluster.ctl("ask", "why is api slow?")
-    assert "shop/api: running, 1 of 1 ready" in done.stdout and "rollout" in done.stdout and "set [ai]" in done.stderr
+    assert "shop/api: running, 1 of 1 ready" in done.stdout and "rollout" in done.stdout and "configure [ai]" in done.stderr
     assert "shop/other" not in done.stdout and "cluster.changed" not in done.stdout, "only the events of that service"
     assert "node n1" in cluster.ctl("ask", "is all well?").stdout
     assert "starting" in cluster.ctl("logs", "shop/api", "--summarize").stdout

@@ -74,7 +74,7 @@ def test_running_containers(engine, tmp_path):
     secrets = tmp_path / "infra/services/shop/.env"
     assert secrets.read_text() == 'API_TOKEN="s3cr3t-value"\n' and secrets.stat().st_mode & 0o777 == 0o600
     again = run(tmp_path, "import", "docker", "--docker", engine)
-    assert again.returncode == 1 and "is there already" in again.stderr
+    assert again.returncode == 1 and "already exists" in again.stderr
     assert run(tmp_path, "import", "docker", "--docker", engine, "--force").returncode == 0
     assert "no matching container" in run(tmp_path, "import", "dokploy", "--docker", engine).stderr
 
@@ -131,7 +131,7 @@ def test_the_options_of_a_real_container(tmp_path):
 
 def test_no_engine(tmp_path):
     done = run(tmp_path, "import", "docker", "--docker", str(tmp_path / "none.sock"))
-    assert done.returncode == 1 and "Docker does not answer at" in done.stderr
+    assert done.returncode == 1 and "cannot connect to Docker at" in done.stderr
 
 
 def test_templates(tmp_path):
@@ -140,7 +140,7 @@ def test_templates(tmp_path):
     text = (tmp_path / "infra/services/wordpress/service.toml").read_text()
     assert 'domain = "blog.example.com"' in text and 'name = "cache"' in text and "${secrets.CACHE_PASSWORD}" in text
     again = run(tmp_path, "db", "create", "redis", "cache", "-p", "wordpress")
-    assert again.returncode == 1 and "has a service cache already" in again.stderr
+    assert again.returncode == 1 and "already defines service cache" in again.stderr
 
 
 COMPOSE = """
@@ -192,7 +192,7 @@ def test_a_real_swarm(cluster, tmp_path):
                  'secret_files = ["site_key"]', ':/etc/motd"', 'stop_grace = "5s"']:
         assert line in text, text
     assert (tmp_path / "infra/services/blog/motd").read_text() == "hello\n"
-    assert "blog_data  ->  volume data of project blog" in done.stdout
+    assert "blog_data  ->  volume data in project blog" in done.stdout
     # What was imported runs here, and answers.
     with open(tmp_path / "infra/cluster.toml", "a", encoding="utf-8") as file:
         file.write('[[node]]\nname = "n1"\nlabels = { zone = "eu" }\n')

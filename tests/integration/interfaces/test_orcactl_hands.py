@@ -18,7 +18,7 @@ def shared():
 def test_deploy_of_one_project_ends_with_its_addresses(shared):
     done = shared.ctl("-C", str(shared.infra), "deploy", "-p", "acme").stdout
     assert done.endswith(f"\nacme/web  http://acme.test:{shared.ports['http']}/\n") and "other/web" not in done
-    assert "no service and no job of project none" in shared.ctl("-C", str(shared.infra), "deploy", "-p", "none", check=False).stderr
+    assert "no services or jobs in project none" in shared.ctl("-C", str(shared.infra), "deploy", "-p", "none", check=False).stderr
     again = shared.ctl("-C", str(shared.infra), "up", "acme/web").stdout
     assert "Nothing to change" in again and "http://acme.test:" in again
     shared.ctl("apply", "-f", str(shared.infra / "services/other/service.toml"), "-d")

@@ -92,11 +92,11 @@ def test_each_verb_has_its_section(tmp_path):
 
 def test_init_says_what_is_in_its_way(tmp_path):
     other = orcactl(tmp_path, "init", "--root", "node", "--address", "192.0.2.10")
-    assert other.returncode == 1 and "no address of this machine" in other.stderr
+    assert other.returncode == 1 and "is not assigned to this server" in other.stderr
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = str(taken.getsockname()[1])
         refused = orcactl(tmp_path, "init", "--root", "node", "--address", "127.0.0.1", "--http-port", port)
-        assert refused.returncode == 1 and "is taken on 127.0.0.1: " in refused.stderr and "--free-ports" in refused.stderr
+        assert refused.returncode == 1 and "is already in use on 127.0.0.1: " in refused.stderr and "--free-ports" in refused.stderr
     assert not (tmp_path / "node/node.toml").exists()
 
 
@@ -107,7 +107,7 @@ def test_init_leaves_the_context_of_a_cluster_elsewhere(tmp_path):
     (home / "tokens/default").write_text("orca_far")
     refused = subprocess.run([ORCACTL, "init", "--root", "node", "--address", loopback_address()], cwd=tmp_path, env={**os.environ, "ORCA_HOME": str(home)}, capture_output=True,
                              text=True, check=False, timeout=20)
-    assert refused.returncode == 1 and "context default leads to https://10.0.0.1:6880: " in refused.stderr and "--context NAME" in refused.stderr
+    assert refused.returncode == 1 and "context default already points to https://10.0.0.1:6880: " in refused.stderr and "--context NAME" in refused.stderr
     assert (home / "tokens/default").read_text() == "orca_far" and not (tmp_path / "node/node.toml").exists()
 
 
@@ -120,7 +120,7 @@ def test_two_clusters_on_one_machine_have_a_context_each(tmp_path):
     first = json.loads(orcactl(tmp_path, "init", "--root", "a/run", "--context", "run", "--free-ports", "--use", "-o", "json").stdout)
     token = (tmp_path / "tokens/run").read_text()
     taken = orcactl(tmp_path, "init", "--root", "b/run", "--context", "run", "--address", loopback_address(), "--http-port", "18080", "--https-port", "18443")
-    assert first["context"] == "run" and taken.returncode == 1 and "give the new cluster's a name of its own" in taken.stderr
+    assert first["context"] == "run" and taken.returncode == 1 and "choose another name with --context" in taken.stderr
     second = json.loads(orcactl(tmp_path, "init", "--root", "b/run", "--context", "run", "--free-ports", "--use", "-o", "json").stdout)
     assert second["context"] == "run-2" and contexts() == {"run": False, "run-2": True}
     assert "The current context is run\n" in orcactl(tmp_path, "context", "rm", "run-2").stdout
@@ -167,7 +167,7 @@ def test_prune_refuses_an_empty_infra_directory(tmp_path):
     (tmp_path / "cluster.toml").write_text('[cluster]\nname = "c"\n')
     for verb in ("deploy", "plan"):
         refused = orcactl(tmp_path, "-C", ".", "--yes", verb, "--prune")
-        assert refused.returncode == 1 and "nothing was changed; to remove all, use --prune=all" in refused.stderr
+        assert refused.returncode == 1 and "nothing was changed; to confirm, use --prune=all" in refused.stderr
     assert "not logged in" in orcactl(tmp_path, "-C", ".", "--yes", "deploy", "--prune=all").stderr
     assert orcactl(tmp_path, "-C", ".", "deploy", "--prune=some").returncode == 2
 

@@ -52,14 +52,14 @@ def test_views_changes_and_a_shell(shop):
         t.type("y", "shop/web is restarting")
         wait_for(lambda: {i["id"] for i in shop.instances("web") if i["ready"]}.isdisjoint({"shop/web.1", "shop/web.2", "shop/web.3"}), 60)
 
-        t.type("x", "chosen", "Enter returns")
+        t.type("x", "chosen", "Enter to return")
         t.type(ENTER, "DOMAIN")
-        t.type("!version\r", "cluster", "Enter returns")
+        t.type("!version\r", "cluster", "Enter to return")
         t.type(ENTER, "DOMAIN")
 
         t.type(":nodes\r", "n1", "ready")
         t.type("dy", "draining")
-        t.type("u", "n1 takes instances again")
+        t.type("u", "n1 accepts instances again")
         t.type(":jobs\r", "shop/report")
         t.type("ry", "shop/report was started")
         t.type(ENTER, "succeeded")
@@ -116,14 +116,14 @@ def test_webhooks_are_edited_and_a_node_is_backed_up_and_restored(cluster, tmp_p
         t.type("\t\t\t\t\x7fb\r", "/api/v1/webhooks/github", "Secret:  ", "shown only once")
         assert hooks() == [("acme/shop", "shop/db", None)]
         t.type(ESC, "(each)")
-        t.type("e\t\tmain\r", "is saved")
+        t.type("e\t\tmain\r", " saved")
         assert hooks() == [("acme/shop", "shop/db", "main")]
         t.type("D", "(acme/shop, shop/db)")
-        t.type("y", "is deleted")
+        t.type("y", "was deleted")
         assert hooks() == []
 
         t.type(":node-backups\r", "WITHOUT BACKUP", "shop/db")
-        t.type("By", "n1: 1 backup is requested")
+        t.type("By", "n1: 1 backup requested")
         wait_for(lambda: backups.states(c) == {"shop.db.1": "complete"}, 120)
         backups.write(c, "after")
         t.type(ENTER, "shop/data", " ago")
@@ -131,5 +131,5 @@ def test_webhooks_are_edited_and_a_node_is_backed_up_and_restored(cluster, tmp_p
         t.type("R", "shop/db (shop/data)", "[y/N]")
         os.write(t.fd, b"y")
         wait_for(lambda: (backups.backups(c)[0]["restore"] or {}).get("ended"), 120)
-        t.sees("restored", "Enter returns")
+        t.sees("restored", "Enter to return")
         assert backups.read(c) == "before"

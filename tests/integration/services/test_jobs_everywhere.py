@@ -29,7 +29,7 @@ def test_only_jobs_are_deployed(cluster):
     status = cluster.ctl("status").stdout
     assert status.splitlines()[0] == "Healthy: 1 job" and "shop/hello" in status and "0 0 1 1 *" in status
     explained = cluster.ctl("explain", "hello").stdout
-    assert "job shop/hello: waiting" in explained and re.search(r"next run in \w+ \(\d{4}-01-01T00:00:00Z\)", explained) and "It has not run yet" in explained
+    assert "job shop/hello: waiting" in explained and re.search(r"next run in \w+ \(\d{4}-01-01T00:00:00Z\)", explained) and "The job has not run yet" in explained
     assert cluster.ctl("logs", "hello").stdout == ""
 
 
@@ -55,7 +55,7 @@ def test_who_interrupts_is_told_that_it_goes_on(cluster):
     assert "busy/slow run" in waiting.stderr.readline()
     waiting.send_signal(signal.SIGINT)
     _, said = waiting.communicate(timeout=10)
-    assert waiting.returncode == -signal.SIGINT and "the run continues: `orcactl job stop busy/slow` stops it" in said
+    assert waiting.returncode == -signal.SIGINT and "the run continues: stop it with `orcactl job stop busy/slow`" in said
     forget(cluster, "busy", "slow")
     wait_for(lambda: not cluster.containers("busy/slow"), message="it is gone")
 

@@ -67,7 +67,7 @@ def test_templates_are_what_orcactl_writes(w, tmp_path, path, body, command):
 
 def test_templates_keep_secrets_and_refuse_bad_input(w):
     listed = w.c.api("GET", "/api/v1/templates").json()
-    assert {"name": "grafana", "summary": "Grafana, dashboards; the first user is admin"} in listed["templates"] and len(listed["databases"]) == 5
+    assert {"name": "grafana", "summary": "Grafana, dashboards; log in as admin"} in listed["templates"] and len(listed["databases"]) == 5
     local = w.c.api("POST", "/api/v1/templates/n8n", {"project": "shop", "domain": "n8n.localhost"}).json()["files"]["service.toml"]
     assert '"http://n8n.localhost:8080/"' in local and "https" not in local
     w.c.api("PUT", "/api/v1/secrets/OLD_PASSWORD?project=shop", {"value": "kept"})

@@ -75,7 +75,7 @@ def test_plan_without_a_scheduler_says_so():
         try:
             wait_for(lambda: steps(c) is None, timeout=30, message="the plan goes without steps")
             text = plan(c)
-            assert "are not known" in text and "+ shop/web" in text
+            assert "steps could not be determined" in text and "+ shop/web" in text
         finally:
             os.kill(pid, signal.SIGCONT)
         wait_for(lambda: steps(c), message="a scheduler is connected again")

@@ -78,7 +78,7 @@ def test_files_are_copied_and_ports_forwarded(pod, tmp_path):
     assert (tmp_path / "back/pages/a & b|c").read_text() == "page"
     assert (tmp_path / "renamed").read_bytes() == (tmp_path / "back/big").read_bytes() == (site / "big").read_bytes()
     assert not list(tmp_path.glob(".orcactl*"))
-    for wrong, said in ((["cp", "web:/none", "x"], "/none"), (["cp", "a", "b"], "NAME:/PATH"), (["cp", str(site), "web:/none/"], "no such folder")):
+    for wrong, said in ((["cp", "web:/none", "x"], "/none"), (["cp", "a", "b"], "NAME:/PATH"), (["cp", str(site), "web:/none/"], "no such directory")):
         refused = pod.ctl(*wrong, check=False)
         assert refused.returncode and said in refused.stderr, refused.stderr
 

@@ -47,7 +47,7 @@ def test_an_emptied_master_refuses_and_joins_again(cluster, number):
             apiserver.terminate()
     join = ["join", cluster.join_word("--master"), "--master", "--root", str(emptied.run), "--name", name, "--address", emptied.address, "--free-ports"]
     (emptied.run / "node.toml").unlink()
-    assert "keys of an earlier master" in cluster.ctl(*join, check=False).stderr
+    assert "a former master's keys" in cluster.ctl(*join, check=False).stderr
     shutil.rmtree(emptied.run)
     cluster.ctl(*join)
     emptied.start()

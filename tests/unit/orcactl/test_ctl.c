@@ -245,6 +245,28 @@ static void feed(struct progress *p, const char *event, const char *data, struct
   json_decref(json);
 }
 
+static void test_progress_shows_the_whole_error(void **state) {
+  (void)state;
+  struct buf out = BUF_INIT(100000);
+  char error[500], event[600];
+  snprintf(error, sizeof error, "%0400d: run this command", 0);
+  snprintf(event, sizeof event, "{\"service\":\"a/b\",\"state\":\"pending\",\"last_error\":\"%s\"}", error);
+
+  for (unsigned height = 2; height <= 3; height++) { /* too low for live lines, and high enough */
+    struct progress p = {.live = true, .width = 40, .height = height};
+    feed(&p, "progress", event, &out);
+    assert_non_null(strstr(buf_str(&out), error));
+
+    feed(&p, "progress", event, &out);
+    assert_null(strstr(buf_str(&out), error));
+
+    feed(&p, "done", "{\"services\":[{\"service\":\"a/b\",\"state\":\"pending\",\"reason\":\"build 1 failed: add a Dockerfile\"}]}", &out);
+    assert_string_equal(buf_str(&out), "a/b: pending: build 1 failed: add a Dockerfile\n");
+    progress_free(&p);
+  }
+  buf_free(&out);
+}
+
 static void test_progress(void **state) {
   (void)state;
   struct buf out = BUF_INIT(100000);
@@ -342,6 +364,7 @@ int main(void) {
       cmocka_unit_test(test_paths),
       cmocka_unit_test(test_only_named_services),
       cmocka_unit_test(test_progress),
+      cmocka_unit_test(test_progress_shows_the_whole_error),
       cmocka_unit_test(test_status_page),
       cmocka_unit_test(test_a_page_fits_the_window),
   };

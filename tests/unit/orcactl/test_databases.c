@@ -22,13 +22,13 @@ static void times_need_a_zone_and_lie_in_the_past(void **state) {
       {"2026-03-01 15:29:59.123456789+01:00", "2026-03-01 14:29:59.123456+00"},
       {"2026-03-01 09:00:00-05", "2026-03-01 14:00:00+00"},
       {"2026-03-01 14:00:00 UTC", "2026-03-01 14:00:00+00"},
-      {"2026-03-01 14:00:00", "lacks its zone"},
+      {"2026-03-01 14:00:00", "time zone is missing"},
       {"2026-03-01 14:30:01Z", "in the future"},
-      {"2026-02-30 14:00:00Z", "want a time"},
-      {"2026-03-01 14:00:00 CET", "want a time"},
-      {"2026-03-01", "want a time"},
-      {"10", "want a time"},
-      {NULL, "want a time"},
+      {"2026-02-30 14:00:00Z", "expected a time"},
+      {"2026-03-01 14:00:00 CET", "expected a time"},
+      {"2026-03-01", "expected a time"},
+      {"10", "expected a time"},
+      {NULL, "expected a time"},
   };
   (void)state;
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

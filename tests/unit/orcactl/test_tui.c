@@ -182,11 +182,25 @@ static void test_changes_ask_first(void **state) {
   sees(&s, "shop/api: the token is a viewer's");
   type(&s, "c12x");
   press(&s, TUI_KEY_ENTER);
-  sees(&s, "12x: want a number of instances");
+  sees(&s, "12x: expected a replica count");
   assert_null(action(&s, TUI_CALL));
   type(&s, "c12");
   press(&s, TUI_KEY_ENTER);
   assert_int_equal(json_integer_value(json_object_get(action(&s, TUI_CALL)->body, "replicas")), 12);
+  end(&s);
+}
+
+static void test_a_long_error_keeps_its_remedy(void **state) {
+  (void)state;
+  struct screen s;
+  struct err failure;
+  err_set(&failure, ERR_CONFLICT, "CAUSE %0480d REMEDY", 0);
+  start(&s, 24, 80);
+
+  type(&s, "ry");
+  step(&s, &(struct tui_event){.type = TUI_REPLY, .request = action(&s, TUI_CALL)->request, .err = &failure});
+  sees(&s, "CAUSE");
+  sees(&s, "REMEDY");
   end(&s);
 }
 
@@ -231,16 +245,16 @@ static void test_a_silent_cluster_is_reported(void **state) {
   start(&s, 24, 80);
   s.now += 5000;
   step(&s, &(struct tui_event){.type = TUI_TIME});
-  sees_not(&s, "no answer");
+  sees_not(&s, "no response");
   for (int i = 0; i < 7; i++) {
     assert_in_range(tui_wakes_at(&s.tui), s.now + 1, s.now + 1000);
     s.now += 1000;
     step(&s, &(struct tui_event){.type = TUI_TIME});
     assert_int_equal(s.actions.count, 0);
   }
-  sees(&s, "no answer for 7 s");
+  sees(&s, "no response for 7 s");
   reply(&s, s.tui.status.request, STATUS);
-  sees_not(&s, "no answer");
+  sees_not(&s, "no response");
   end(&s);
 }
 
@@ -382,7 +396,7 @@ static void test_a_webhook_is_added(void **state) {
   type(&s, "ashop/apu");
   press(&s, TUI_KEY_ENTER);
   assert_null(action(&s, TUI_CALL));
-  sees(&s, "Repository is missing");
+  sees(&s, "Repository is required");
   type(&s, "acme/q\tmain");
   press(&s, TUI_KEY_ENTER);
   unsigned request = has_sent(&s, "POST", "/api/v1/webhooks", "{'repo': 'acme/q', 'service_name': 'shop/apu', 'branch': 'main', 'new_secret': true}");
@@ -412,7 +426,7 @@ static void test_a_webhook_is_edited_and_deleted(void **state) {
   type(&s, "e\t\t\025");
   press(&s, TUI_KEY_ENTER);
   reply(&s, has_sent(&s, "PUT", "/api/v1/webhooks/k3", "{'repo': 'acme/shop', 'previews': 'shop', 'branch': ''}"), "{'webhook': {'id': 'k3'}}");
-  sees(&s, "webhook k3 is saved");
+  sees(&s, "webhook k3 saved");
 
   type(&s, "e");
   press(&s, TUI_KEY_UP);
@@ -459,11 +473,11 @@ static void test_a_node_is_backed_up(void **state) {
 
   press(&s, TUI_KEY_ENTER);
   reply(&s, s.tui.list.request, VOLUMES);
-  sees(&s, "not of each volume");
+  sees(&s, "some volumes have none");
   sees_not(&s, "shop/files");
   type(&s, "B");
   reply(&s, has_sent(&s, "POST", "/api/v1/backups?project=shop", "{'service': 'db'}"), "{}");
-  sees(&s, "shop/db: 1 backup is requested");
+  sees(&s, "shop/db: 1 backup requested");
   end(&s);
 }
 
@@ -480,7 +494,7 @@ static void test_a_restore_names_what_it_replaces(void **state) {
         "{'id': 'shop.web.1', 'project': 'shop', 'service': 'web', 'node': 'n1'}]}");
   sees_not(&s, "shop.web.1");
   type(&s, "R");
-  sees(&s, "shop/pg restores itself");
+  sees(&s, "shop/pg manages its own backups");
   type(&s, "jR");
   sees(&s, "shop/db (shop/data, shop/dump)");
   sees(&s, "[y/N]");
@@ -502,6 +516,7 @@ int main(void) {
       cmocka_unit_test(test_log_lines_are_clean_and_searched),
       cmocka_unit_test(test_changes_ask_first),
       cmocka_unit_test(test_a_refused_list_ends_nothing),
+      cmocka_unit_test(test_a_long_error_keeps_its_remedy),
       cmocka_unit_test(test_events_refresh_at_most_once_a_second),
       cmocka_unit_test(test_a_silent_cluster_is_reported),
       cmocka_unit_test(test_every_size_is_drawn),

@@ -25,7 +25,7 @@ def status() -> dict[str, Any]:
         code, problem = request(name, MEMBER_PORT, "/ready", timeout=5)
         role = {"leader": "primary", "quorum_standby": "synchronous replica", "replica": "replica"}.get(one.get("role", ""))
         members.append({"name": name, "role": role if code else None, "timeline": one.get("timeline"), "ready": code == 200,
-                        "lag_bytes": one["lag"] if isinstance(one.get("lag"), int) and code else None, "problem": problem if code else "it does not answer"})
+                        "lag_bytes": one["lag"] if isinstance(one.get("lag"), int) and code else None, "problem": problem if code else "not responding"})
         members[-1] |= disk_status(name)
     primary = "".join(name for name, one in known.items() if one["role"] == "leader")
     return {"major": int(settings.variable("PG_MAJOR")), "members": members, "archive": archive_status(primary) if archive.is_wanted() else None}
@@ -72,7 +72,7 @@ def main(words: list[str]) -> int:
         case ["accept"]:
             raise Failure("this member has no data")
         case _:
-            raise Failure("want run, status, switchover [MEMBER], backup, prove, flush, apply-settings, new-archive or accept")
+            raise Failure("expected run, status, switchover [MEMBER], backup, prove, flush, apply-settings, new-archive or accept")
     return 0
 
 

@@ -56,7 +56,7 @@ def mark_folder(name: str) -> str:
         if not file.exists() or file.read_text() != marker:
             write(file, marker)
     except OSError as error:
-        raise Failure(f"cannot write to the archive's folder: {error.strerror}. It has to belong to user {os.getuid()} on the node") from None
+        raise Failure(f"cannot write to the archive directory: {error.strerror}. It must be owned by user {os.getuid()} on the node") from None
     return marker
 
 
@@ -65,7 +65,7 @@ def check_folder_is_shared(peers: Peers) -> None:
     for name, peer in peers.items():
         file = folder / f".member-{name}" if folder else None
         if file and peer and peer.marker and (not file.exists() or file.read_text() != peer.marker):
-            raise Failure(f"the archive's folder is not the one that {name} has: several members need one that all nodes mount, or an S3 bucket")
+            raise Failure(f"the archive directory is not shared with {name}: use a directory that all nodes mount, or an S3 bucket")
 
 
 def _place() -> str:
@@ -88,7 +88,7 @@ def backups() -> list[Any]:
     stanza = json.loads(run("pgbackrest", "info", "--output=json", timeout=30))[0]
     code, message = stanza["status"]["code"], stanza["repo"][0]["status"]["message"]
     if code in (1, 3):
-        raise Failure("the archive is missing: mount its disk, or begin a new one with `orca-postgres new-archive` in the primary")
+        raise Failure("the archive is missing: mount its disk, or create a new archive with `orca-postgres new-archive` on the primary")
     if code not in (0, 2):  # 2: no backup yet
         raise Failure(f"the archive can't be read: {' '.join(message.split())[:400]}")
     return list(stanza["backup"])
@@ -98,16 +98,16 @@ def why_backup_is_due(existing: list[Any]) -> str:
     if not existing:
         return "the archive has no backup yet"
     if GAP.exists():
-        return "WAL was dropped while the archive did not take it, and there is no backup since"
+        return "WAL was dropped while the archive was unavailable, and no backup has completed since"
     if existing[-1]["archive"]["stop"][:8] != sql("select pg_walfile_name(pg_current_wal_lsn())")[:8]:
-        return "there is no backup since this member became the primary"  # the former one may not have archived its last WAL
+        return "no backup has completed since this member became the primary"  # the former one may not have archived its last WAL
     return ""
 
 
 def check_wal_leaves() -> None:
     waiting = sql(f"select count(*) from pg_ls_archive_statusdir() where name like '%.ready' and modification < now() - interval '{WAL_WAITS_AT_MOST} s'")
     if waiting != "0":
-        raise Failure(f"{waiting} files of WAL wait for the archive: `orcactl logs` has pgBackRest's reason")
+        raise Failure(f"{waiting} WAL files are waiting to be archived: check `orcactl logs` for pgBackRest errors")
 
 
 def flush() -> None:

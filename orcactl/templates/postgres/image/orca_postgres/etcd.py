@@ -40,7 +40,7 @@ def is_healthy() -> bool:
 def knows_database(service: str) -> bool:
     status, body = request("127.0.0.1", LOCAL_PORT, "/v3/kv/range", {"key": base64.b64encode(f"/service/{service}/initialize".encode()).decode()})
     if status != 200:
-        raise Failure("waiting until etcd has a majority")
+        raise Failure("waiting for etcd quorum")
     return any(one.get("value") for one in body.get("kvs", []))
 
 
@@ -49,7 +49,7 @@ def _call(host: str, path: str, body: dict[str, Any]) -> Any:
     tls.load_cert_chain(CERTIFICATE, KEY)
     status, answer = request(host, TLS_PORT, f"/v3/cluster/member/{path}", body, timeout=10, tls=tls)
     if status != 200:
-        raise Failure(f"waiting until the etcd of {host} takes this member: {answer.get('message') if isinstance(answer, dict) else answer}")
+        raise Failure(f"waiting for etcd on {host} to accept this member: {answer.get('message') if isinstance(answer, dict) else answer}")
     return answer
 
 

@@ -35,7 +35,7 @@ class Plan:
 
 def _silent(peers: Peers) -> Optional[Plan]:
     names = [name for name, facts in peers.items() if not facts]
-    return Plan("wait", f"waiting for an answer of {', '.join(names)}") if names else None
+    return Plan("wait", f"waiting for a response from {', '.join(names)}") if names else None
 
 
 def plan_empty_etcd(me: Facts, peers: Peers) -> Plan:
@@ -47,7 +47,7 @@ def plan_empty_etcd(me: Facts, peers: Peers) -> Plan:
         if peer.etcd_healthy:
             return Plan("join", through=peer)
     if started:
-        return Plan("wait", "waiting until the other members' etcd has a majority")
+        return Plan("wait", "waiting for the other members to reach etcd quorum")
     return _silent(peers) or Plan("found", founders={one.name: one.etcd.nonce for one in [me, *peers.values()] if one})
 
 
@@ -75,4 +75,4 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool) -> Plan:
     if len(primaries) == 1:
         return Plan("start") if primaries == [me.name] else Plan("wait", f"waiting for {primaries[0]}, which was the primary")
     return Plan("wait", f"etcd has lost its data, and it is not known which of {', '.join(one.name for one in holders)} has all commits: "
-                "restore the archive, or run `orca-postgres accept` in the member to go on with")
+                "restore the archive, or run `orca-postgres accept` on the member whose data you want to keep")

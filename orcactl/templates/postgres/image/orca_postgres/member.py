@@ -47,7 +47,7 @@ def remove_unfinished_copy() -> None:
 def check_major_version(service: str) -> None:
     file, major = DATA / "PG_VERSION", variable("PG_MAJOR")
     if file.exists() and file.read_text().strip() != major:
-        raise Failure(f"the data is of PostgreSQL {file.read_text().strip()}: go back to that, and run `orcactl db upgrade {service} --to {major}`")
+        raise Failure(f"the data is from PostgreSQL {file.read_text().strip()}: revert to that version, then run `orcactl db upgrade {service} --to {major}`")
 
 
 class Member:
@@ -63,7 +63,7 @@ class Member:
         self.backup: Optional[threading.Thread] = None
         self.backup_error = ""
         self.archive_verdict = ("", time.monotonic())
-        self.waits = {"database": "it is starting"}  # why, for each task that does
+        self.waits = {"database": "the member is starting"}  # why, for each task that does
         self.ending = False
         self.failed = False
 
@@ -127,7 +127,7 @@ class Member:
             self.etcd_healthy = False
             crashes += bool(process)
             if not self.ending and (is_abandoned or crashes >= ETCD_CRASHES and guards.etcd_can_be_copied(self.peers())):
-                say("this member's etcd can't go on with its data, and begins again without")
+                say("this member's etcd data is unusable: discarding it and restarting etcd")
                 self.etcd.discard()
                 crashes = 0
             time.sleep(0.5)
@@ -150,7 +150,7 @@ class Member:
             archive.mark_folder(self.settings.name)
             archive.check_folder_is_shared(self.peers())
             if os.environ.get("POSTGRES_RESTORE_STANZA"):
-                self.note("database", "it is being restored from the archive")
+                self.note("database", "restoring from the archive")
                 recovery.restore_first_data()
         (DATA / "patroni.dynamic.json").unlink(missing_ok=True)  # it may be of a database with one member, which waited for no replica
         ACCEPTED.unlink(missing_ok=True)
@@ -164,7 +164,7 @@ class Member:
                 self.apply_settings()
             time.sleep(1)
         if not self.ending:
-            raise Failure(f"Patroni has ended with {self.patroni_process.returncode}")
+            raise Failure(f"Patroni exited with code {self.patroni_process.returncode}")
 
     def apply_settings(self) -> None:
         try:
@@ -176,7 +176,7 @@ class Member:
 
     def back_up(self) -> None:
         try:
-            say(f"the archive has the new backup {archive.back_up()['label']}")
+            say(f"created backup {archive.back_up()['label']}")
             self.backup_error = ""
         except (Failure, OSError) as error:
             self.backup_error = str(error)
@@ -196,7 +196,7 @@ class Member:
         if due and not (self.backup and self.backup.is_alive()):
             self.backup = self.spawn(self.back_up)
         if due and (self.backup_error or archive.GAP.exists()):
-            raise Failure(f"{due}; {self.backup_error or 'one is being made'}")
+            raise Failure(f"{due}; {self.backup_error or 'a backup is in progress'}")
 
     def keep_archive(self) -> None:
         while True:
@@ -219,18 +219,18 @@ class Member:
         if status:
             self.patroni_startup_deadline = 0.0
         starting = not self.ending and time.monotonic() < self.patroni_startup_deadline
-        return "" if status == 200 or starting else "Patroni does not answer"
+        return "" if status == 200 or starting else "Patroni is not responding"
 
     def why_not_ready(self) -> str:
         if self.ending:
-            return "it is stopping"
+            return "the member is stopping"
         if not self.etcd_healthy:
-            return self.waits.get("etcd") or "its etcd has no majority"
+            return self.waits.get("etcd") or "etcd has no quorum"
         return self.waits["database"] or patroni.why_not_ready()
 
     def why_not_archived(self) -> str:
         problem, since = self.archive_verdict
-        return "the archive does not answer" if archive.is_wanted() and time.monotonic() - since > ARCHIVE_VERDICT_LASTS else problem
+        return "the archive is not responding" if archive.is_wanted() and time.monotonic() - since > ARCHIVE_VERDICT_LASTS else problem
 
     def answer(self, path: str) -> tuple[int, str]:
         if path == "/facts":
@@ -238,7 +238,7 @@ class Member:
         if path == "/free":
             return 200, str(disk.free_bytes())
         probe = {"/live": self.why_not_live, "/ready": self.why_not_ready, "/archive": self.why_not_archived, "/disk": disk.why_nearly_full}.get(path)
-        problem = probe() if probe else "there is no such probe"
+        problem = probe() if probe else "unknown probe"
         return 503 if problem else 200, problem
 
     def serve(self) -> None:
@@ -268,7 +268,7 @@ class Member:
         time.sleep(0.3)  # if all members are stopped at once, the others know by then
         ready = [name for name in self.settings.peers if request(name, MEMBER_PORT, "/ready")[0] == 200]
         if ready:
-            say("switching over before the stop")
+            say("switching over before shutdown")
             try:
                 patroni.switch_over(self.settings.name, ready[0] if len(ready) == 1 else "", 20)
             except Failure as error:
@@ -305,7 +305,7 @@ class Member:
 
 def run(settings: Settings) -> int:
     if not os.access(VOLUME, os.W_OK):
-        raise Failure(f"{VOLUME} has to belong to user {os.getuid()}")
+        raise Failure(f"{VOLUME} must be owned by user {os.getuid()}")
     remove_unfinished_copy()
     check_major_version(settings.service)
     RUN.mkdir(mode=0o700, exist_ok=True)

@@ -81,17 +81,17 @@ def why_not_ready() -> str:
         return ""
     status, member = call(f"/replica?lag={READY_LAG}")
     if not isinstance(member, dict):
-        return "Patroni does not answer"
+        return "Patroni is not responding"
     if member.get("replication_state") != "streaming":
-        return f"PostgreSQL is {member.get('state')}, and gets no WAL from a primary"
-    return "" if status == 200 else "it is catching up with the primary"
+        return f"PostgreSQL is {member.get('state')} and is not receiving WAL from a primary"
+    return "" if status == 200 else "catching up with the primary"
 
 
 def switch_over(leader: str, candidate: str, timeout: float) -> None:
     sql("checkpoint", timeout=timeout)  # while clients are served; the one at the shutdown is short then
     status, answer = call("/switchover", {"leader": leader} | ({"candidate": candidate} if candidate else {}), timeout=timeout)
     if status != 200:
-        raise Failure(f"Patroni has not switched over: {answer}")
+        raise Failure(f"the Patroni switchover failed: {answer}")
 
 
 def apply_settings(settings: Settings) -> bool:
@@ -105,5 +105,5 @@ def apply_settings(settings: Settings) -> bool:
     sql(f"grant execute on function {', '.join(REWIND_FUNCTIONS)} to rewinder")
     status, answer = call("/config", shared_configuration(settings), "PUT", 10)
     if status != 200:
-        raise Failure(f"Patroni has not taken its configuration: {answer}")
+        raise Failure(f"failed to update the Patroni configuration: {answer}")
     return True

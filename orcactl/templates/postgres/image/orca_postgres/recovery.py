@@ -55,7 +55,7 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool =
                 if server.poll() is not None:
                     log.seek(0)
                     causes = [line.strip() for line in log if "FATAL" in line and "database system is" not in line or "last completed" in line or " in file " in line]
-                    raise Failure(f"the recovery has failed: {' '.join(causes[-3:])}")
+                    raise Failure(f"recovery failed: {' '.join(causes[-3:])}")
                 time.sleep(0.3)
             yield socket
         finally:
@@ -68,7 +68,7 @@ def restore_first_data() -> None:
     say(f"restoring {stanza} to {moment}")
     target = [] if moment == "latest" else ["--type=time", f"--target={moment}"]
     with _recovered(folder, stanza, *target, keep_wal=stanza == os.environ.get("PGBACKREST_STANZA")) as socket:
-        say(f"the last restored commit is of {sql('select pg_last_xact_replay_timestamp()', socket) or 'the backup'}")
+        say(f"the last restored commit is from {sql('select pg_last_xact_replay_timestamp()', socket) or 'the backup'}")
         sql("".join(f"alter system reset {name};" for name in RECOVERY_PARAMETERS), socket)
     folder.rename(DATA)
     sync_folder(VOLUME)
@@ -78,7 +78,7 @@ def prove() -> None:
     """Restores the newest backup with all WAL up to now, and reads every table."""
     folder, point, needed = VOLUME / "proof", f"proof-{secrets.token_hex(8)}", archive.data_size() + ROOM_TO_SPARE
     if shutil.disk_usage(VOLUME).free < needed:
-        raise Failure(f"the proof needs {needed >> 20} MiB of free disk on the primary's node")
+        raise Failure(f"the restore test requires {needed >> 20} MiB of free disk space on the primary's node")
     sql(f"select pg_create_restore_point('{point}')")
     archive.flush()
     try:

@@ -48,7 +48,7 @@ def parse_parameters(text: str) -> dict[str, str]:
     for line in filter(None, map(str.strip, text.splitlines())):
         name, equals, value = map(str.strip, line.partition("="))
         if not equals or not name or not value:
-            raise Failure(f"POSTGRES_PARAMETERS has the line {line!r}: want NAME = VALUE")
+            raise Failure(f"POSTGRES_PARAMETERS has an invalid line {line!r}: expected NAME = VALUE")
         parameters[name] = value.strip("'")
     return parameters
 
@@ -57,7 +57,7 @@ def load() -> Settings:
     service, _, number = variable("ORCA_MEMBER_NAME").rpartition("-")
     count = variable("POSTGRES_MEMBERS")
     if not count.isdigit() or int(count) == 2 or int(count) < int(number):
-        raise Failure(f"this is member {number}, and POSTGRES_MEMBERS is {count}: it has to equal `replicas`, which is 1, or 3 and more")
+        raise Failure(f"this is member {number}, but POSTGRES_MEMBERS is {count}: it must equal `replicas` (1, or at least 3)")
     return Settings(service, int(number), int(count), parse_parameters(os.environ.get("POSTGRES_PARAMETERS", "")))
 
 

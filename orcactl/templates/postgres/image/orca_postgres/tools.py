@@ -19,7 +19,7 @@ def run(*argv: str, text: str = "", env: Optional[dict[str, str]] = None, timeou
     try:
         done = subprocess.run(argv, input=text, env=env, capture_output=True, text=True, timeout=timeout, check=False)
     except subprocess.TimeoutExpired:
-        raise Failure(f"{argv[0]} has not ended within {timeout} s") from None
+        raise Failure(f"{argv[0]} timed out after {timeout} s") from None
     if done.returncode != 0:
         said = " ".join((done.stderr + done.stdout).split())
         raise Failure(f"{argv[0]}: {said[max(said.find('ERROR'), 0):][:600]}")
