@@ -43,7 +43,7 @@ def works(c):
 
 def empty_store(machine):
     machine.sh("systemctl stop orca-store && rm -rf /var/lib/orca/store && systemctl restart --no-block orca-master.target")
-    return wait_for(lambda: machine.sh("journalctl -u orca-store | grep -m 1 'this store has existed'", check=False), 30, every=0.5, message="the store refuses")
+    return wait_for(lambda: machine.sh("journalctl -u orca-store | grep -m 1 'this store was initialized before'", check=False), 30, every=0.5, message="the store refuses")
 
 
 @pytest.fixture(scope="module")

@@ -176,7 +176,7 @@ def test_the_application_goes_on_with_its_standby_copy(m, accident):
 
     wait_for(lambda: f"`orcactl volume failover shop/db` activates the standby copy on {second.name}, which is" in m.n1.sh("orcactl status", check=False), 120,
              every=0.5, message="status prints the command")
-    assert "also in shop/uploads" in m.n1.sh("orcactl volume failover shop/db --yes 2>&1")
+    assert "including in shop/uploads" in m.n1.sh("orcactl volume failover shop/db --yes 2>&1")
     wait_for(lambda: [i["node"] for i in ask(m, "inspect shop/app")["instances"] if i["ready"]] == [second.name], 120, every=0.5, message="it runs again")
     assert m.n1.sh("orcactl exec shop/app -- cat /checked").split() == ["ok", "0", "uploads"] * 2
     found = rows(m)

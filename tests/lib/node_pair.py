@@ -15,7 +15,7 @@ node = "{node}"
 [service.deploy]
 min_ready = "100ms"
 """
-FAULT = re.compile(r'msg="a check of this node (fails|passes again)" fault="(.*?)"(?: remedy="(.*)")?$', re.MULTILINE)
+FAULT = re.compile(r'msg="node check (failed|recovered)" fault="(.*?)"(?: remedy="(.*)")?$', re.MULTILINE)
 
 
 class NodePair:
@@ -54,14 +54,14 @@ class NodePair:
 
     @staticmethod
     def findings(node: Any) -> list[tuple[str, str, str]]:
-        """All that the agent's present process has logged: ("fails" or "passes again", text, remedy)."""
+        """All that the agent's present process has logged: ("failed" or "recovered", text, remedy)."""
         return FAULT.findall(node.sh(f"journalctl -o cat _PID={node.pid('agent')}"))
 
     def faults(self, node: Any) -> str:
         """The text and remedy of each fault that holds now, one a line."""
         found = {}
         for what, text, remedy in self.findings(node):
-            if what == "fails":
+            if what == "failed":
                 found[text] = remedy
             else:
                 del found[text]

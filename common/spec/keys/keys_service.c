@@ -36,7 +36,7 @@ static const struct spec_choice gpu_vendors[] = {{"nvidia", 0, false, false}, {"
 
 static const struct spec_key gpu_keys[] = {
     {KEY("count", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 64, .otherwise = "1", .help = "Number of GPUs."},
-    {KEY("vendor", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = gpu_vendors, .help = "GPU vendor. If unset, any vendor matches."},
+    {KEY("vendor", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = gpu_vendors, .help = "GPU vendor. A service that needs an AMD GPU must set it."},
     {KEY("model", REACH_NOTHING), .kind = SPEC_STRING, .check = spec_check_nonempty, .help = "GPU model. If unset, any model matches."},
     {KEY("vram_min", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 1 << 24, .help = "Minimum memory per GPU, in MiB."},
 };

@@ -65,8 +65,8 @@ def test_from_missing_to_forgotten(cluster):
     set_secret(c, "DB", b"p\xc3\xa4ss wort\n", "-p", "shop")  # the project's own goes first
     set_secret(c, "CERT", bytes(range(256)), "--project", "shop")  # binary
     wait_for(lambda: "secret shop/GLOBAL is missing" in state(c)["last_error"])
-    assert "every project can read this value" in c.ctl("secrets", "set", "GLOBAL", "of-all").stderr
-    assert "every project" not in c.ctl("secrets", "set", "GLOBAL", "of-all", "--all-projects").stderr
+    assert "all projects can read this value" in c.ctl("secrets", "set", "GLOBAL", "of-all").stderr
+    assert "all projects" not in c.ctl("secrets", "set", "GLOBAL", "of-all", "--all-projects").stderr
     wait_for(lambda: state(c)["status"] == "running", message="runs once the last one is set")
 
     container = the_container(c)

@@ -30,7 +30,7 @@ def test_wrong_data_is_restored_and_the_restore_undone(cluster):
     in_use = c.api("POST", "/api/v1/backups/shop.db.1/restore", {})
     assert in_use.status == 409 and "uses the volume" in in_use.text
     assert read(c) == "wrong"
-    assert "`orcactl volume revert shop/data` undoes" in shell(c, restore)
+    assert "To undo the restore, run `orcactl volume revert shop/data`" in shell(c, restore)
     assert read(c) == "precious"
     shell(c, undo)
     assert read(c) == "wrong"

@@ -62,7 +62,7 @@ def test_requests_and_tls_for_other_names(c):
 
 def test_one_service_has_each_and_needs_a_token_for_all_projects(c):
     second = {"services": [{"name": "second", "project": "blog", "image": APP, "node_ports": ["8080:80"]}]}
-    assert "write `domain`" in c.api("POST", "/api/v1/deploy", second).text
+    assert "use `domain`" in c.api("POST", "/api/v1/deploy", second).text
     token = c.api("POST", "/api/v1/tokens", {"name": "both", "role": "deployer", "projects": ["shop", "blog"]}).json()["value"]
     assert "token for all projects" in c.api("POST", "/api/v1/deploy", second, token).text
     second["services"][0].update(name="edge", project="shop")

@@ -24,5 +24,5 @@ def test_a_new_node_gets_an_instance():
         c.ctl("scale", "worker", "4")
         orca.wait_for(lambda: nodes(c, "worker") == ["n1"] * 4, message="all workers are where `db` is")
         assert re.search(r"shop/api\.\d+ would move from n1 to n2 \(350", c.ctl("rebalance", "--dry-run").stdout)
-        assert "moves from n1 to n2" in c.ctl("rebalance").stdout
+        assert "is moving from n1 to n2" in c.ctl("rebalance").stdout
         orca.wait_for(lambda: nodes(c, "api") == ["n1", "n2"], message="one has moved")

@@ -138,7 +138,7 @@ static void test_helpers(void **state) {
   assert_int_equal(docker_helper_get(&helpers, "../x", "r.example", on_login, &heard, &err), -1);
   assert_int_equal(docker_helper_get(&helpers, "hangs", "r.example", on_login, &heard, &err), 0);
   docker_helpers_close(&helpers);
-  assert_string_equal(heard.text, "||closed from this side");
+  assert_string_equal(heard.text, "||closed locally");
   bare_agent_free(a);
   setenv("PATH", before, 1);
   folder_remove(dir);
