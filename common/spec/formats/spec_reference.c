@@ -244,7 +244,7 @@ static void print_introduction(struct buf *to) {
                   "- Docker Compose keys and values with the same meaning, such as `environment` and `restart = \"unless-stopped\"`, "
                   "are accepted. For other Compose keys, the error message gives the equivalent.\n"
                   "- Keys marked *can access* have effects outside their project. "
-                  "See [Security](../cluster/security.md#what-a-spec-reaches) for who may use them.\n");
+                  "See [Threat model](threat-model.md#project-scoped-tokens) for who may use them.\n");
 }
 
 static void print_file_heading(const struct spec_table *file, struct buf *to) {

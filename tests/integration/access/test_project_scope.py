@@ -1,4 +1,4 @@
-"""docs/cluster/security.md: a token for one project reaches that project and nothing else, by whatever way its text comes in.
+"""docs/reference/threat-model.md: a token for one project reaches that project and nothing else, by whatever way its text comes in.
 
 The keys that reach further are read from docs/reference/configuration.md, which is made from the table of keys: one without a case here fails."""
 import hashlib
