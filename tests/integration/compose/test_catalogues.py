@@ -98,7 +98,7 @@ def written(tmp_path, project):
 def test_sources_are_searched_updated_and_removed(run, tmp_path):
     assert "\x1b" not in run("template", "list") and "wordpress" in run("template", "list") and "coolify/old" not in run("template", "list")
     assert [one["name"] for one in json.loads(run("template", "search", "NOTES", "writing", "-o", "json"))["templates"]] == ["dokploy/notes"]
-    assert "write coolify/notes or dokploy/notes" in run("template", "add", "notes", code=1)
+    assert "specify coolify/notes or dokploy/notes" in run("template", "add", "notes", code=1)
     assert "example/notes:3" in run("template", "show", "coolify/notes")
     (tmp_path / "coolify.git/templates/compose/linked.yaml").symlink_to(tmp_path / "Dokploy/templates/blueprints/notes/docker-compose.yml")
     commit(tmp_path / "coolify.git", {"templates/compose/new.yaml": "services: {a: {image: a}}\n"})

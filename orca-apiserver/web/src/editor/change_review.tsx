@@ -3,6 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { isConflict } from "../api/client.js";
 import { may } from "../api/session.js";
+import { Words } from "../ui/links.js";
 import { Notice } from "../ui/notice.js";
 import { Loading } from "../ui/use_live.js";
 import { writtenText, type Draft } from "./draft.js";
@@ -121,7 +122,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
         <div class="stack" aria-live="polite">
           {hasMoved && <Notice tone="warning" title="The plan has changed">The cluster changed during your review, so nothing was deployed. Review the updated plan.</Notice>}
           {planned ? <PlanView plan={planned.plan} draft={draft} /> : error === undefined ? <Loading /> : <Faults error={error} draft={draft} onRetry={() => { setAnswer(undefined); setAttempt(attempt + 1); }} />}
-          {planned?.reason && planned.plan.changes.length > 0 && <Notice tone={planned.way === "none" ? "warning" : "neutral"}>{planned.reason}</Notice>}
+          {planned?.reason && planned.plan.changes.length > 0 && <Notice tone={planned.way === "none" ? "warning" : "neutral"}><Words text={planned.reason} /></Notice>}
         </div>
       </div>
       {failure !== undefined && <Faults error={failure} draft={draft} />}

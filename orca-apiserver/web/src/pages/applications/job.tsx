@@ -22,7 +22,7 @@ const COLUMNS: readonly Column<Schema<"Run">>[] = [
   { title: "Duration", numeric: true, cell: (r) => between(r.started, r.ended) },
   { title: "By", minor: true, cell: (r) => r.by },
   { title: "Node", minor: true, cell: (r) => r.node },
-  { title: "", cell: ({ run, started }) => run !== null && started && <button type="button" class="small" aria-label={`Logs for run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Log</button> },
+  { title: "", cell: ({ run, started }) => run !== null && started && <button type="button" class="small" aria-label={`Logs for run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Logs</button> },
 ];
 
 function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
