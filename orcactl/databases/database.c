@@ -176,7 +176,7 @@ int database_need_no_volume(struct ctl *ctl, const char *project, const char *vo
     const char *slot = json_text(one, "slot");
     if (rc == 0 && strcmp(json_text(one, "project"), project) == 0 && strcmp(json_text(one, "name"), volume) == 0)
       rc = err_set(err, ERR_CONFLICT,
-                   "the new database's volume already exists: choose another name, or delete the volume with `orcactl volume rm %s/%s%s%s`", project,
+                   "the new database's volume already exists: if you no longer need its data, delete it with `orcactl volume rm %s/%s%s%s`", project,
                    volume, *slot ? "@" : "", slot);
   }
   json_decref(reply);

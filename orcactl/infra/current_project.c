@@ -77,7 +77,7 @@ const char *current_project_if_deployed(struct ctl *ctl) {
   return json_array_size(json_object_get(status, "services")) ? project : NULL;
 }
 
-/* Commands such as deploy, status and undelete are absent: for them, a bare name selects the services of all projects. */
+/* Commands such as deploy and status are absent: for them, a bare name selects the services of all projects. */
 static bool rejects_ambiguous_names(const struct ctl_command *c) {
   static int (*const handlers[])(struct ctl *) = {
       cmd_ps,         cmd_inspect,      cmd_explain,  cmd_history,        cmd_scale,         cmd_stop,      cmd_start,         cmd_pause,

@@ -50,8 +50,8 @@ bool notice_of_event(const struct api_cache *cache, const Model__Event *event, b
   else
     snprintf(ret->id, sizeof ret->id, "%.30s%s%.63s%s%.63s", kinds[k].id, *project ? "." : "", project, *name ? "." : "", name);
   snprintf(subject, sizeof subject, "%.63s%s%.63s", project, *name ? "/" : "", name);
-  text_format_elided(ret->text, sizeof ret->text, "%.40s%s%s%.20s: %s", kinds[k].before, *subject && *kinds[k].before ? " " : "", subject,
-                     kinds[k].after, PB_STR(event->message));
+  text_format_elided(ret->text, sizeof ret->text, "%s%s%s%s: %s", kinds[k].before, *subject && *kinds[k].before ? " " : "", subject, kinds[k].after,
+                     PB_STR(event->message));
   return true;
 }
 

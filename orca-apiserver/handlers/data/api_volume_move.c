@@ -12,8 +12,7 @@
 #define CANCEL_TRIES 5
 #define PING (200 * NS_PER_MS) /* only a write shows that the client has disconnected */
 
-static const char *const steps[] = {"preparing", "measuring", "copying while the services run", "stopping the services",
-                                    "copying the remaining changes"};
+static const char *const steps[] = {"preparing", "measuring", "copying while the services run", "stopping the services", "copying the rest"};
 #define STEPS (sizeof steps / sizeof *steps)
 
 struct follower {

@@ -28,7 +28,7 @@ static const char generate_task[] =
     "[service.env]\nPOSTGRES_PASSWORD = \"${secrets.GITEA_DB_PASSWORD}\"\n"
     "```\n"
     "Services of a project reach each other by name. Passwords are always ${secrets.NAME}. Further keys of [[service]]: replicas, command = [], "
-    "extra_ports = [\"2222:22\"], routes = [\"/api/*\"]. A scheduled container is a [[job]] with name, project, image, command and schedule (cron "
+    "host_ports = [\"2222:22\"], routes = [\"/api/*\"]. A scheduled container is a [[job]] with name, project, image, command and schedule (cron "
     "with "
     "seconds first). Use no other keys.";
 

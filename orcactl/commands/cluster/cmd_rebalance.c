@@ -7,7 +7,7 @@
 
 static void print_moves(struct ctl *ctl, const json_t *reply) {
   bool dry = ctl_flag(ctl, "dry-run");
-  const json_t *moves = json_object_get(reply, "is moving");
+  const json_t *moves = json_object_get(reply, "moves");
   if (!json_array_size(moves))
     view_say(stdout, "Nothing to move: %s.", json_text(reply, "reason"));
   json_each(move, moves) {

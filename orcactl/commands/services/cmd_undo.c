@@ -6,11 +6,15 @@
 #include "common/json.h"
 #include "orcactl/core/api.h"
 
-static bool is_named(const struct ctl *ctl, const json_t *service) {
+static bool has_name(const json_t *service, const char *name) {
   char full[140];
   snprintf(full, sizeof full, "%s/%s", json_text(service, "project"), json_text(service, "name"));
+  return strcmp(name, full) == 0 || strcmp(name, json_text(service, "name")) == 0;
+}
+
+static bool is_named(const struct ctl *ctl, const json_t *service) {
   for (int i = 0; i < ctl->argc; i++)
-    if (strcmp(ctl->argv[i], strchr(ctl->argv[i], '/') ? full : json_text(service, "name")) == 0)
+    if (has_name(service, ctl->argv[i]))
       return true;
   return false;
 }
@@ -25,19 +29,13 @@ static json_t *filter_by_project(const json_t *list, const char *project) {
   return matching;
 }
 
-/* Returns an argument that matches deleted services in several projects, or NULL. */
-static const char *find_ambiguous_name(const struct ctl *ctl, const json_t *list) {
-  for (int i = 0; i < ctl->argc; i++) {
-    size_t matches = 0;
-    json_each(service, list) {
-      matches += strcmp(json_text(service, "name"), ctl->argv[i]) == 0;
-    }
-
-    if (matches > 1)
-      return ctl->argv[i];
+static size_t count_matches(const json_t *list, const char *name) {
+  size_t matches = 0;
+  json_each(service, list) {
+    matches += has_name(service, name);
   }
 
-  return NULL;
+  return matches;
 }
 
 /* The named ones; without names, all of the last removal. */
@@ -66,13 +64,17 @@ int cmd_undo(struct ctl *ctl) {
     return ctl_fail(ctl, &err);
 
   AUTO_JSON json_t *deleted = filter_by_project(json_object_get(reply, "removed"), ctl_value(ctl, "project"));
-  const char *ambiguous = find_ambiguous_name(ctl, deleted);
-  if (ambiguous)
-    return ctl_error(ctl, ERR_CONFLICT, "%s was deleted in several projects: specify PROJECT/%s", ambiguous, ambiguous);
+  for (int i = 0; i < ctl->argc; i++)
+    if (count_matches(deleted, ctl->argv[i]) > 1)
+      return ctl_error(ctl, ERR_CONFLICT, "%s was deleted in several projects: specify PROJECT/%s", ctl->argv[i], ctl->argv[i]);
 
   AUTO_JSON json_t *chosen = choose(ctl, deleted);
   if (!json_array_size(chosen))
     return ctl_error(ctl, ERR_NOT_FOUND, "no %s was deleted in the last seven days", ctl->argc ? "such service" : "service");
+
+  for (int i = 0; i < ctl->argc; i++)
+    if (!count_matches(deleted, ctl->argv[i]))
+      fprintf(stderr, "warning: skipping %s: no such service was deleted in the last seven days\n", ctl->argv[i]);
 
   if (deploy(ctl, chosen, &err) < 0)
     return ctl_fail(ctl, &err);

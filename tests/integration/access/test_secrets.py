@@ -267,7 +267,7 @@ def test_a_key_that_others_can_read_is_refused():
         key.chmod(0o600)
         key.write_text("not a key\n")
         done = subprocess.run([str(BIN / "orca-apiserver"), *config], capture_output=True, text=True, timeout=20, check=False)
-        assert done.returncode != 0 and "not a key" in done.stderr
+        assert done.returncode != 0 and "invalid key: expected" in done.stderr
 
 
 def test_a_rotation_that_is_killed_loses_nothing(cluster):

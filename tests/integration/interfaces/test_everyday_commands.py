@@ -141,6 +141,11 @@ def test_down_never_guesses(c, tmp_path):
     assert "defines services for project staging" in run(c, "down", "--yes", cwd=misnamed).stderr
     assert "requires a project" in run(c, "-C", tmp_path, "down", "--yes", cwd=shop).stderr
 
+    (misnamed / "service.toml").write_text(box("web", 'proxy.error_pages = "./errors"'))
+    (misnamed / "service.staging.toml").touch()
+    assert "from project shop" in run(c, "down", cwd=misnamed).stderr
+    assert "use -p PROJECT" in run(c, "down", "-f", "service.staging.toml", "--yes", cwd=misnamed).stderr
+
     log_in(c, tmp_path, "blogger", "--role", "deployer", "-p", "blog")
     assert run(c, "down", "-p", "shop", "--yes", ORCA_HOME=tmp_path).returncode == 4
     assert deployed(c) == before
@@ -189,5 +194,5 @@ def test_undelete_stays_within_one_project(c):
     c.ctl("undelete", "-p", "shop")
     assert deployed(c) == before - {"blog/web"}
 
-    c.ctl("undelete", "blog/web")
+    assert "skipping typo" in c.ctl("undelete", "blog/web", "typo").stderr
     assert deployed(c) == before

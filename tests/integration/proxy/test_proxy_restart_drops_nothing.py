@@ -216,7 +216,7 @@ def test_sockets_that_come_from_systemd_are_used(tmp_path):
         time.sleep(0.2)
         p.process.send_signal(signal.SIGTERM)
         assert p.process.wait(5) == 0
-        assert "handed over" not in p.stderr()
+        assert "handed over" not in p.stderr() and "hand over" not in p.stderr()
     notify.close()
 
 

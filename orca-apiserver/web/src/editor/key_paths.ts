@@ -1,4 +1,5 @@
 /** The keys on the lines of a service.toml or a Compose file, read line by line, so that a text that is being typed has them too. */
+import { preferredName } from "./spellings.js";
 
 export interface KeyLine {
   /** From 1. */
@@ -36,7 +37,8 @@ export function lineOf(text: string, path: string): number | undefined {
   const [first = "", ...rest] = path.split(".");
   const lines = tomlKeys(text);
   for (let parts = [first, ...rest.map((part) => part.replace(/\[\d+\]$/, ""))]; parts.length; parts = parts.slice(0, -1)) {
-    const found = lines.find((key) => key.path === parts.join("."));
+    const spellings = [parts.join("."), parts.map(preferredName).join(".")];
+    const found = lines.find((key) => spellings.includes(key.path));
     if (found) return found.line;
   }
   return undefined;
