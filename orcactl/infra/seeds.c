@@ -230,7 +230,7 @@ static int send_awaited(struct ctl *ctl, json_t *pending, struct err *err) {
 
 /* A record that can't be read counts as ended: following it reports why. */
 static bool is_running(struct ctl *ctl, const char *deploy) {
-  static const struct api_collection deploys = {"/api/v1/deploys", "failed to generate a deploy ID"};
+  static const struct api_collection deploys = {"/api/v1/deploys", "a valid deploy ID"};
   char path[512];
   struct err err;
   json_t *record = NULL;
