@@ -127,7 +127,7 @@ static void start_step(struct run *run) {
 
   json_t *mounts = json_pack("[o, o]", volume_docker_mount(core, &source, "/from", false), volume_docker_mount(core, run->task, "/to", true));
   if (!mounts) {
-    on_step_started(run, "", "its device is not allowed by [security] in cluster.toml");
+    on_step_started(run, "", "its device is not allowed by [policy] in cluster.toml");
     return;
   }
   json_t *args = json_array();

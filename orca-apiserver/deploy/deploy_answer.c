@@ -113,7 +113,7 @@ static void missing_secret(struct missing *m, const char *project, const char *n
   if (*project)
     snprintf(text, sizeof *m->said, "secret %.64s/%.64s is missing: orcactl secrets set %.64s --project %.64s", project, name, name, project);
   else
-    snprintf(text, sizeof *m->said, "secret %.64s, used in cluster.toml, is missing: orcactl secrets set %.64s --cluster", name, name);
+    snprintf(text, sizeof *m->said, "secret %.64s (used in cluster.toml) is missing: orcactl secrets set %.64s --cluster", name, name);
   for (size_t other = 0; other < m->count; other++)
     if (strcmp(m->said[other], text) == 0)
       return;

@@ -70,13 +70,13 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
     if (volume && (count == 1 || volume_replacement(volume) || volume->renamed_to || recovery_restores_volume(cache, volume)))
       continue; /* volume_health() says it */
     if (volume && volume->state == MODEL__VOLUME_STATE__VOLUME_LOST)
-      text_format_elided(cause, sizeof cause, "has lost its volume %.64s: %s.", volume->name, PB_STR(volume->reason));
+      text_format_elided(cause, sizeof cause, "has lost its volume %.64s: %s. Run", volume->name, PB_STR(volume->reason));
     else if (*node && node_is_gone(cache, node))
-      snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding. If that node is permanently lost, replace the member.", node);
+      snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding. If that node is permanently lost, run", node);
     else
       continue;
-    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s Run `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member,
-                       project, name, cause, project, name, member, volume ? " with empty volumes" : "");
+    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member, project,
+                       name, cause, project, name, member, volume ? " with empty volumes" : "");
     api_json_str(problems, NULL, text);
   }
 }

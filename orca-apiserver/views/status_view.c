@@ -293,7 +293,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   if (v->waits_for_secret)
     error = missing;
   if (!*error && service->leaving)
-    error = "removed by a deploy: it keeps running until its replacement is ready";
+    error = "removed by a deploy: it keeps running until the deploy no longer needs it";
   v->last_error = current && has_given_up(v->rollout) && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
   if (v->spec && v->replicas && spec_awaits_build(v->spec)) {
     v->build_failed = api_build_is_stuck(cache, v->spec);

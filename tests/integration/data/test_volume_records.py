@@ -74,7 +74,7 @@ def test_a_pruned_volume_is_lost(cluster):
     c.api("POST", "/api/v1/services/db/start")
     wait_for(lambda: is_pending_for_its_volume(c), 45, message="the service waits")
     assert not docker_volumes(c)
-    assert "no longer exists on node" in c.ctl("events", "--kind", "volume.lost").stdout
+    assert "no longer has it" in c.ctl("events", "--kind", "volume.lost").stdout
 
 
 @pytest.mark.long
