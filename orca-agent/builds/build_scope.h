@@ -8,7 +8,7 @@
 #include "common/err.h"
 #include "orca-agent/builds/context_index.h"
 
-#define BUILD_SCOPE_REFUSAL "%.200s is not an image of the project: use an image in a registry, or `images` in [service.build]"
+#define BUILD_SCOPE_REFUSAL "%.200s does not belong to this project: use an image in a registry, or `images` in [service.build]"
 
 /* Returns whether the image was built or pushed for another project. */
 bool build_scope_excludes(const char *built, const char *image);

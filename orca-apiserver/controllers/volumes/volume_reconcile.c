@@ -178,6 +178,7 @@ static void check_current(struct round *r, const Model__VolumeRecord *cached) {
     return;
   bool in_docker = cached->storage == STORAGE(DOCKER), removed = !api_cache_node(r->cache, current->node, NULL);
   int has = removed ? 0 : cached->storage == STORAGE(HOST_PATH) ? -1 : node_has(r->cache, cached, current);
+  /* lose() compares this text with the stored reason, so it must not change between releases. */
   snprintf(reason, sizeof reason, removed ? "its node %s was removed" : "node %s no longer has it", current->node);
   if (removed || (in_docker && has == 0)) {
     lose(r, cached, reason);

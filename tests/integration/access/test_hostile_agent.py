@@ -77,7 +77,7 @@ def test_each_is_refused_with_its_key(job):
         except AssertionError:
             raise AssertionError(f"{len(wrong)}: {list(wrong.items())[:10]}") from None
         said = a.wait(lambda kind, v: kind == "event" and v["kind"] == "node.assignment_refused" and v)
-        assert said["message"].startswith(f"{unnamed} "), said
+        assert said["message"].startswith(f"ignored {unnamed} "), said
         assert set(latest(a)) == set(wanted), "one without a valid name is reported as an instance"
         nothing_made(a)
         assert not any(ord(ch) < 32 and ch != "\n" for ch in (a.dir / "log").read_text()), "its log has control characters"

@@ -104,7 +104,7 @@ def test_orphans_are_reported(c, tmp_path):
 
     project.write(web=box())
     for verb in ("plan", "deploy"):
-        assert "orphans/old is not in the Compose file and stays deployed: `orcactl deploy --prune`" in project.ctl(verb)
+        assert "orphans/old is not in the Compose file and stays deployed: remove it with `orcactl deploy --prune`" in project.ctl(verb)
     assert "stays deployed" not in project.ctl("deploy", "--prune", "--yes")
     assert project.services() == ["web"]
 
