@@ -371,7 +371,7 @@ static void verdict_text(const struct place_node *node, const struct place_reque
   const Model__NodeStatus *status = node->status;
   switch (reason) {
   case PLACE_FITS:
-    snprintf(out, PLACE_TEXT, "fits: %" PRIu32 "%% allocated after placement", place_fullness(node, need) / 10);
+    snprintf(out, PLACE_TEXT, "%" PRIu32 "%% allocated after placement", place_fullness(node, need) / 10);
     return;
   case PLACE_NOT_REGISTERED:
     snprintf(out, PLACE_TEXT, "node: not registered");

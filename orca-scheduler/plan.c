@@ -231,8 +231,8 @@ static void add_stranded_steps(struct sched_plan *plan, const char *name) {
       continue;
     instance_id(id, i->service->project, i->service->name, i->number);
     add_step(plan, "blocked", id, name,
-             spec_volumes_bind(i->counted_as->spec) ? "it would be down: its data is on this node"
-                                                    : "it would be down: `placement.node` requires this node",
+             spec_volumes_bind(i->counted_as->spec) ? "unavailable because its volume is on this node"
+                                                    : "unavailable because `placement.node` requires this node",
              PB_GET(i->record, revision, 0));
   }
 }

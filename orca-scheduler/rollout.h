@@ -44,7 +44,7 @@
 #include "proto/model.pb-c.h"
 
 #define ROLLOUT_TEXT 320
-#define ROLLOUT_WHY_LOST "its node is unreachable: another instance replaces it"
+#define ROLLOUT_WHY_LOST "rescheduled because its node is unreachable"
 #define ROLLOUT_NEVER INT64_MAX
 #define ROLLOUT_CRASHES 5u  /* restarts after which an instance that was never available fails the rollout */
 #define ROLLOUT_FAILURES 3u /* the same when its container cannot be created */

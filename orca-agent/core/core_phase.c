@@ -65,7 +65,7 @@ void agent_instance_set_running(struct agent_step *s, struct agent_instance *i) 
   char sidecar[160];
   if (agent_has_startup(i) || agent_has_readiness(i)) {
     bool passing = i->verdict.known && (agent_has_readiness(i) ? i->verdict.ready : i->verdict.started);
-    why = passing ? "" : i->verdict.known && i->verdict.reason[0] ? i->verdict.reason : "not probed yet";
+    why = passing ? "" : i->verdict.known && i->verdict.reason[0] ? i->verdict.reason : "awaiting health check";
   }
   if (!*why && !agent_sidecars_complete(s->core, i, sidecar))
     why = sidecar;

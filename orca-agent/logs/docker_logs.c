@@ -40,7 +40,7 @@ static void finish(struct docker_logs *d) {
 }
 
 static void fail(struct docker_logs *d, enum err_code code, const char *what) {
-  err_set(&d->why, code, "Docker's log: %s", what);
+  err_set(&d->why, code, "failed to read the Docker log: %s", what);
   finish(d);
 }
 

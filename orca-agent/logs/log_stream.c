@@ -240,7 +240,7 @@ static int push_some(struct log_stream *s) {
   }
   if (rc < 0) {
     struct err err;
-    err_set(&err, ERR_INVALID, "Docker's log: %s", from->fault);
+    err_set(&err, ERR_INVALID, "failed to read the Docker log: %s", from->fault);
     end_stream(s, &err);
     return -1;
   }
@@ -376,7 +376,7 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
     again_in(s, 0);
     return;
   }
-  if (err.code == ERR_NOT_FOUND) { /* the container was removed meanwhile */
+  if (err.code == ERR_NOT_FOUND || err.code == ERR_CONFLICT) { /* the container was removed, or is being removed */
     after_reading(s);
     return;
   }

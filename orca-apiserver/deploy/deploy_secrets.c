@@ -74,11 +74,11 @@ static void add_note(struct spec_set *set, const char *project, const char *name
 }
 
 static void note_changed(struct spec_set *set, const char *project, const char *name) {
-  add_note(set, project, name, "its value changes", "the services in this deploy that use it are restarted");
+  add_note(set, project, name, "will be updated", "services in this deploy that use it will restart");
 }
 
 void deploy_secrets_note_renamed(struct spec_set *set, const char *project, const char *name, const char *deployed_name) {
-  AUTO_FREE char *meaning = xasprintf("its value changes, and it replaces the secret %s", deployed_name);
+  AUTO_FREE char *meaning = xasprintf("will be updated, replacing the secret %s", deployed_name);
   add_note(set, project, name, meaning, "use the new name with `orcactl secrets set`");
 }
 
@@ -98,7 +98,7 @@ void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct key
 
       json_object_del(json_object_get(set->secrets, project), name);
       json_array_append_new(kept, json_pack("{s:s, s:s, s:O}", "project", project, "name", name, "value", value));
-      add_note(set, project, name, "the rotated value is kept, because the file has an earlier value",
+      add_note(set, project, name, "ignoring the outdated value in the file, because the secret has been rotated",
                "update the file, or revert with `orcactl secrets set`");
     }
   }

@@ -71,7 +71,7 @@ int preview_request(struct record_writer *writer, const struct preview_wish *wis
   const Model__Preview *old = preview_get(writer->cache, wish->name, &mod);
   const char *why = spec_check_name(wish->name);
   if (why)
-    return err_set(err, ERR_INVALID, "name: %s", why);
+    return err_set(err, ERR_INVALID, "invalid preview name: %s", why);
   if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING)
     return err_set(err, ERR_BUSY, "preview %s is being removed: try again in a moment", wish->name);
   if (old && (!wish->number || old->number != wish->number || strcmp(PB_STR(old->from), wish->from) != 0))

@@ -211,7 +211,7 @@ static bool wait_for_startup(struct api *api, struct api_request *r) {
 }
 
 static void reject_role(struct api_request *r) {
-  api_fail_with(r, ERR_DENIED, "token %s has the role %s: this requires %s", r->who.name, api_role_text(r->who.role),
+  api_fail_with(r, ERR_DENIED, "token %s has the %s role, but this operation requires the %s role", r->who.name, api_role_text(r->who.role),
                 api_role_text(api_role_for(r->route->permission)));
 }
 

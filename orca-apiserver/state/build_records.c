@@ -65,7 +65,7 @@ bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec 
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]) {
   const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
   if (!build)
-    snprintf(out, 400, "its image has not been built yet: push to its branch, or run `orcactl deploy --build DIR`");
+    snprintf(out, 400, "waiting for the first build; if none starts, push to the branch or run `orcactl deploy --build DIR`");
   else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED)
     text_format_elided(out, 400, "build %" PRIu64 " failed: %s", build->number, PB_STR(build->error));
   else if (api_build_is_over(build))

@@ -78,9 +78,9 @@ bool instance_is_lost(const struct api_cache *cache, const Model__Instance *inst
 void instance_lost_reason(const struct api_cache *cache, const Model__Instance *instance, char *out, size_t size) {
   const Model__ServiceSpec *spec = api_spec(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
   const char *bound = !spec                                               ? ""
-                      : spec_volumes_bind(spec)                           ? ": waiting for that node, which has its data"
-                      : spec->placement && *PB_STR(spec->placement->node) ? ": waiting for that node, which `placement.node` requires"
-                      : instance->member                                  ? ": waiting for that node, where it may still be running"
+                      : spec_volumes_bind(spec)                           ? ": cannot be rescheduled because its volume is on that node"
+                      : spec->placement && *PB_STR(spec->placement->node) ? ": cannot be rescheduled because of `placement.node`"
+                      : instance->member                                  ? ": cannot be rescheduled because it may still be running"
                                                                           : "";
   if (instance->member)
     text_format_elided(out, size, "member %u: its node %.63s is unreachable%s", instance->member, PB_STR(instance->node), bound);

@@ -64,8 +64,9 @@ static void open_session(struct api_request *r, Node__StartExec *(*parse)(const 
   const Model__Instance *one = choose_instance(r, &of, &err);
   if (!one) {
     if (of.job && err.code == ERR_CONFLICT)
-      err_set(&err, ERR_CONFLICT, "job %s/%s has no active run: start one with `orcactl job run`, or see the last one's output with `orcactl logs`",
-              of.project, of.name);
+      err_set(&err, ERR_CONFLICT,
+              "job %s/%s has no active run: start one with `orcactl job run %s/%s`, or view the last run with `orcactl logs %s/%s`", of.project,
+              of.name, of.project, of.name, of.project, of.name);
     api_fail(r, &err);
     return;
   }

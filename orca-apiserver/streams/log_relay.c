@@ -565,7 +565,7 @@ static void write_kept_lines(struct relay *r, struct buf *out) {
   if (r->since_ns && ns < r->since_ns)
     return;
   snprintf(text, sizeof text, "run %" PRIu64 " has ended (%s) and its container was removed%s", run->number, api_run_state_text(run->state),
-           len ? "; these are the last lines of its log" : "; its log was not kept");
+           len ? "; showing the saved log tail" : "; no log was saved");
   if (!r->run) /* not needed when one run was requested */
     write_note(r, out, id, text);
   const uint8_t *at = run->last_lines.data;

@@ -50,13 +50,13 @@ static bool review(const struct api_cache *cache, const struct kept_image *image
       return false;
     remedy = "add a node, or back up the cluster with `orcactl backup key` (the first time) or `orcactl backup create _/cluster`";
   } else if (copies->copying_to) {
-    remedy = "wait for the copy that is in progress";
+    remedy = "the image is being replicated; no action is needed";
   } else if (copies->n_converted_on) {
     remedy = "Docker's classic image store cannot supply this image: use the containerd image store on a second node, or back up the cluster";
   }
 
   ret->weight = ONE_COPY;
-  text_format_elided(ret->text, sizeof ret->text, "the %simage of %.63s/%.63s has one copy, on %.63s%s%s", image->in_use ? "" : "rollback ",
+  text_format_elided(ret->text, sizeof ret->text, "the %simage of %.63s/%.63s exists only on %.63s%s%s", image->in_use ? "" : "rollback ",
                      image->revision->project, image->revision->name, source, copies->error ? ": " : "", PB_STR(copies->error));
   text_format_elided(ret->remedy, sizeof ret->remedy, "%s", remedy);
   return true;

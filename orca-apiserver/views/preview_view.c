@@ -36,13 +36,13 @@ static void fail(struct preview_state *ret, const Model__Service *s, const char 
 void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
                    struct preview_state *ret) {
   struct api_records all = api_records(cache, API_SERVICES);
-  *ret = (struct preview_state){.word = "success", .text = "runs"};
+  *ret = (struct preview_state){.word = "success", .text = "the preview is running"};
   if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
     ret->word = preview->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED ? "failure" : "pending";
     text_format_elided(ret->text, sizeof ret->text, "%s",
-                       preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "is being removed"
+                       preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "removing the preview"
                        : *PB_STR(preview->error)                                ? preview->error
-                                                                                : "is being created");
+                                                                                : "creating the preview");
     return;
   }
   for (const Model__Service *s; (s = api_next(&all));) {

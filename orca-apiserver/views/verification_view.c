@@ -26,7 +26,7 @@ char *verification_summary(const Model__Backup *backup) {
 
   const Model__BackupUse *use = backup->verify;
   AUTO_BUF struct buf text = BUF_INIT(8192);
-  buf_add_str(&text, "every byte was read");
+  buf_add_str(&text, "all data is readable");
 
   if (use->depth == MODEL__VERIFY_DEPTH__DEPTH_APPLICATION)
     buf_printf(&text, ", and the service was restored and ready in a sandbox after %" PRIu64 " s", (use->recovery_ms + 999) / 1000);

@@ -312,7 +312,7 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
   } else if (backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
     buf_printf(text, " Its service uses its own backup command: restore it with the service's tools.");
   } else {
-    buf_printf(text, " It has no backup.");
+    buf_printf(text, " The volume has no backup.");
     suggest_former_name(cache, record, text);
   }
   buf_printf(text, " `orcactl volume reset %s` replaces it with an empty volume.", id);
@@ -365,7 +365,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
       members_wanted(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)) > 1)
     return; /* member_health() has the only way back */
   struct buf text = BUF_INIT(8192);
-  buf_printf(&text, "%s.%s", why, away ? " If that node is permanently lost:" : "");
+  buf_printf(&text, "%s.%s", why, away ? " Use the following commands only if that node is permanently lost." : "");
   way_back(cache, record, id, now_ms, &text);
   api_json_str(problems, NULL, buf_str(&text));
   buf_free(&text);

@@ -36,11 +36,11 @@ int encrypted_files_send(struct ctl *ctl, json_t *all, json_t *replies) {
 
     json_each(name, json_object_get(reply, "changed")) {
       if (json_int(json_object_get(reply, "versions"), json_as_text(name)) > 1)
-        fprintf(stderr, "warning: secret %s/%s: its value changes to the one in %s\n", project, CLEAN(json_as_text(name)), SPEC_ENCRYPTED_SECRETS);
+        fprintf(stderr, "warning: secret %s/%s: will be updated from %s\n", project, CLEAN(json_as_text(name)), SPEC_ENCRYPTED_SECRETS);
     }
     json_each(name, json_object_get(reply, "kept")) {
       fprintf(stderr,
-              "warning: secret %s/%s: the rotated value is kept, because %s has an earlier value: update the file, "
+              "warning: secret %s/%s: ignoring the outdated value in %s, because the secret has been rotated: update the file, "
               "or revert with `orcactl secrets set`\n",
               project, CLEAN(json_as_text(name)), SPEC_ENCRYPTED_SECRETS);
     }

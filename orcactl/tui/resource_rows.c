@@ -35,7 +35,7 @@ static void rows_event_row(struct table *t, const json_t *event) {
   table_cell(t, TABLE_PLAIN, json_text(event, "message"));
 }
 
-const struct table_form rows_event_table = {rows_event_row, .heads = {"TIME", "KIND", "ABOUT", "MESSAGE"}};
+const struct table_form rows_event_table = {rows_event_row, .heads = {"TIME", "KIND", "OBJECT", "MESSAGE"}};
 
 /* ---- what needs attention ---- */
 

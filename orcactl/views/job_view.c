@@ -22,25 +22,26 @@ enum table_color job_color(const char *state) {
   return TABLE_PLAIN;
 }
 
-static void last_run(const json_t *job, char out[64]) {
+static void last_run(const json_t *job, char out[96]) {
   const json_t *run = json_array_get(json_object_get(job, "runs"), 0);
-  char age[16];
+  char age[32];
   const char *when = json_text(run, "ended");
   when = *when ? when : *json_text(run, "started") ? json_text(run, "started") : json_text(run, "scheduled");
   if (!run) {
-    snprintf(out, 64, "-");
+    snprintf(out, 96, "-");
     return;
   }
-  view_age(when, age);
-  if (json_is_integer(json_object_get(run, "exit_code")) && strcmp(json_text(run, "state"), "failed") == 0)
-    snprintf(out, 64, "%lld, exit code %lld, %s", json_int(run, "run"), json_int(run, "exit_code"), age);
+  if (!*view_when(when, age))
+    snprintf(out, 96, "run %lld", json_int(run, "run"));
+  else if (json_is_integer(json_object_get(run, "exit_code")) && strcmp(json_text(run, "state"), "failed") == 0)
+    snprintf(out, 96, "%s (run %lld, exit code %lld)", age, json_int(run, "run"), json_int(run, "exit_code"));
   else
-    snprintf(out, 64, "%lld, %s", json_int(run, "run"), age);
+    snprintf(out, 96, "%s (run %lld)", age, json_int(run, "run"));
 }
 
 static void job_row(struct table *t, const json_t *job) {
   const char *schedule = json_text(job, "schedule"), *status = json_text(job, "status"), *tz = json_text(job, "tz"), *error = json_text(job, "error");
-  char last[64], next[32];
+  char last[96], next[32];
   last_run(job, last);
   view_when(json_text(job, "next"), next);
   table_cellf(t, TABLE_PLAIN, "%s/%s", json_text(job, "project"), json_text(job, "name"));
@@ -53,7 +54,7 @@ static void job_row(struct table *t, const json_t *job) {
 }
 
 const struct table_form job_table = {
-    job_row, {"JOB", "STATUS", "SCHEDULE", "NEXT", "LAST", "IMAGE"}, .minor = "IMAGE", .whole = "STATUS,SCHEDULE,LAST"};
+    job_row, {"JOB", "STATUS", "SCHEDULE", "NEXT RUN", "LAST RUN", "IMAGE"}, .minor = "IMAGE", .whole = "STATUS,SCHEDULE,LAST RUN"};
 
 static void duration(const json_t *run, char out[32]) {
   int64_t from = text_time(json_text(run, "started")), to = text_time(json_text(run, "ended"));
@@ -86,8 +87,8 @@ static void job_run_row(struct table *t, const json_t *run) {
 }
 
 const struct table_form job_run_table = {job_run_row,
-                                         {">RUN", "STATE", "EXIT", "STARTED", "TOOK", "TRIES", "REVISION", "NODE", "BY", "REASON"},
-                                         .minor = "REVISION,TRIES,TOOK,BY",
+                                         {">RUN", "STATE", "EXIT", "STARTED", "DURATION", "ATTEMPTS", "REVISION", "NODE", "TRIGGER", "REASON"},
+                                         .minor = "REVISION,ATTEMPTS,DURATION,TRIGGER",
                                          .whole = "STATE,STARTED,NODE",
                                          .remark = "REASON"};
 
@@ -183,8 +184,8 @@ void job_inspect(struct ctl *ctl, const json_t *reply) {
   view_line("Revision", text);
   snprintf(text, sizeof text, "%s%s%s", json_text(job, "schedule"), *json_text(job, "tz") ? ", " : "", json_text(job, "tz"));
   view_line("Schedule", text);
-  view_line("Next", json_text(job, "next"));
-  view_line("Success", json_text(job, "last_success"));
+  view_line("Next run", json_text(job, "next"));
+  view_line("Last success", json_text(job, "last_success"));
   view_line("Overlap", json_text(job, "overlap"));
   view_instances(ctl, json_object_get(reply, "instances"));
   if (json_array_size(json_object_get(job, "runs"))) {

@@ -33,6 +33,6 @@ static void row(struct table *t, const json_t *s) {
 
 void limits_print(struct ctl *ctl, const json_t *services) {
   static const struct table_form form = {
-      row, .heads = {"SERVICE", ">MEMORY LIMIT", ">PEAK", ">PROPOSED", ">CPU LIMIT", ">PEAK", ">PROPOSED", "MEASURED SINCE"}};
+      row, .heads = {"SERVICE", ">MEMORY LIMIT", ">PEAK", ">SUGGESTED", ">CPU LIMIT", ">PEAK", ">SUGGESTED", "MEASURED SINCE"}};
   view_table(ctl, &form, services, NULL);
 }

@@ -25,10 +25,11 @@ static void print_diff(const struct ctl *ctl, const char *diff) {
 
 static void print_change(const struct ctl *ctl, const json_t *c) {
   const char *action = json_text(c, "action");
+  const char *verb = strcmp(action, "retry") == 0 ? "redeploy" : action;
   bool creates = strcmp(action, "create") == 0, removes = strcmp(action, "remove") == 0;
   const char *color = ctl->color ? table_color_code(creates ? TABLE_GREEN : removes ? TABLE_RED : TABLE_YELLOW) : "";
   struct buf b = BUF_INIT((size_t)1 << 20);
-  buf_printf(&b, "%s%c %s%s  %s", color, creates ? '+' : removes ? '-' : '~', CLEAN(json_text(c, "service")), *color ? "\033[0m" : "", CLEAN(action));
+  buf_printf(&b, "%s%c %s%s  %s", color, creates ? '+' : removes ? '-' : '~', CLEAN(json_text(c, "service")), *color ? "\033[0m" : "", CLEAN(verb));
   if (json_flag(c, "job"))
     buf_printf(&b, " a job%s", json_flag(c, "runs") ? "; it runs once" : "");
   else if (json_is_integer(json_object_get(c, "revision")))

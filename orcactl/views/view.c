@@ -328,8 +328,9 @@ void view_status(const struct ctl *ctl, const json_t *reply, struct buf *to) {
       continue;
     buf_add_str(to, first ? "\n" : "");
     first = false;
-    buf_printf(to, "%s/%s: secrets have changed since the instance started: run `orcactl restart` to apply them\n", CLEAN(json_text(s, "project")),
-               CLEAN(json_text(s, "name")));
+    const char *project = CLEAN(json_text(s, "project")), *name = CLEAN(json_text(s, "name"));
+    buf_printf(to, "%s/%s: secrets have changed since the instance started: run `orcactl restart %s/%s` to apply them\n", project, name, project,
+               name);
   }
   json_each(s, services) {
     if (!*json_text(s, "last_error"))

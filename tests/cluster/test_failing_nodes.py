@@ -175,12 +175,12 @@ def test_a_dead_node_has_no_running_service_and_its_task_runs_elsewhere(m):
     orcactl(m, f"run --detach --name once {APP}")
     wait_for(lambda: run()["state"] == "running", every=0.5, message="the task runs")
     deploy_on(m, m.n2, 'volumes = ["data:/data"]\n')
-    assert "1. ! blocked shop/web.1 on n2: it would be down: its data is on this node" in orcactl(m, "whatif node-down n2")
+    assert "1. ! blocked shop/web.1 on n2: unavailable because its volume is on this node" in orcactl(m, "whatif node-down n2")
     m.n2.cut_power()
     try:
         wait_until_told(m, "node-gone.n2", "n2", time.monotonic())
         said = orcactl(m, "status", check=False)
-        assert "0/1" in said and "shop/web: its node n2 is unreachable: waiting for that node, which has its data" in said, said
+        assert "0/1" in said and "shop/web: its node n2 is unreachable: cannot be rescheduled because its volume is on that node" in said, said
         assert "  receiving traffic" not in orcactl(m, "explain shop/web")
         wait_for(lambda: run()["state"] == "running" and run()["node"] != "n2", 90, every=0.5, message="the task runs elsewhere")
         wait_for(lambda: "service-down.shop.web" in orcactl(m, "alerts"), 90, every=1, message="the service's alert")

@@ -103,7 +103,7 @@ static int diff(const char *name, struct lines *a, struct lines *b, struct buf *
   for (size_t i = 0; i < count; i++)
     differs |= s[i].sign != ' ';
   if (differs) {
-    buf_printf(out, "--- %s as deployed\n+++ %s as written\n", name, name);
+    buf_printf(out, "--- %s (current)\n+++ %s (proposed)\n", name, name);
     print_hunks(s, count, out);
   }
   free(s);

@@ -58,7 +58,7 @@ static const struct spec_synonym synonyms[] = {
     {.table = SERVICE, .key = "pids_limit", .advice = "use resources = { pids = 100 }"},
     {.table = SERVICE, .key = "logging", .advice = "use [logs] in cluster.toml"},
     {.table = SERVICE, .key = "profiles", .advice = "set replicas = 0 and start the service with `orcactl scale`, or use a [[job]]"},
-    {.table = SERVICE, .key = "cron", .advice = "use a [[job]] with `schedule`"},
+    {.table = SERVICE, .key = "cron", .advice = "cron expressions go in the `schedule` key of a [[job]]"},
     {.table = SERVICE, .key = "memswap_limit", .advice = "use resources = { memory = \"512Mi\", memory_swap = \"1Gi\" }"},
     {.table = SERVICE, .key = "mem_swappiness", .advice = "use resources = { swappiness = 0 }"},
     {.table = SIDECAR, .key = "cap_add", .same = "caps"},

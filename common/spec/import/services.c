@@ -283,7 +283,7 @@ static void note_variables(struct importer *im) {
     if (secret && (required || !c->input->lenient))
       compose_note(c, e->value, "", e->key, false,
                    required ? "this required variable is not set, so the project secret with the same name is used"
-                            : "this variable is not set, so the project secret with the same name is used, which is initially empty",
+                            : "this variable is not set, so it is empty unless the project has a secret with this name",
                    "set it in the environment or in .env");
     else if (!required && !c->input->lenient)
       compose_note(c, e->value, "", e->key, false, "this variable is not set, so it is empty unless it was deployed as a secret",

@@ -16,7 +16,7 @@ static void add_rows(struct table *t, const json_t *node) {
   }
 }
 
-static const struct table_form items = {add_rows, {"NODE", "KIND", ">SIZE", "NAME", "REMARK"}, .remark = "REMARK"};
+static const struct table_form items = {add_rows, {"NODE", "KIND", ">SIZE", "NAME", "DETAILS"}, .remark = "DETAILS"};
 
 int cmd_cleanup(struct ctl *ctl) {
   bool dry = ctl_flag(ctl, "dry-run"), failed = false;

@@ -378,7 +378,7 @@ static int wait_for_certificates(struct ctl *ctl, struct err *err) {
       json_each(one, json_object_get(reply, "certificates")) if (*json_text(one, "service")) {
         char url[300];
         snprintf(url, sizeof url, "https://%s/", json_text(one, "name"));
-        say(ctl, "", url);
+        say(ctl, "TLS certificate is ready", url);
       }
     json_decref(reply);
     if (!*name)
@@ -459,8 +459,11 @@ static int set_up(struct ctl *ctl, struct server *servers) {
     return code;
   if (write_infra(ctl, infra_dir(ctl), &err) < 0 || deploy(ctl, infra_dir(ctl), &err) < 0 || wait_for_certificates(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
-  if (ctl->output != CTL_JSON)
+
+  if (ctl->output != CTL_JSON) {
+    view_say(stdout, "The cluster is ready. To change it, edit the files in %s/ and run `orcactl deploy` there.", infra_dir(ctl));
     say_link(ctl);
+  }
   ctl_print_done(ctl, "context", json_string(ctl->context.name));
   return CTL_OK;
 }

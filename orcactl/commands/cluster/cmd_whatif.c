@@ -15,7 +15,7 @@ static void impact_row(struct table *t, const json_t *impact) {
 }
 
 static void print_impact(struct ctl *ctl, const json_t *reply) {
-  static const struct table_form form = {impact_row, .heads = {"SERVICE", "AWAY", "CAN LOSE", "WAY BACK"}};
+  static const struct table_form form = {impact_row, .heads = {"SERVICE", "DOWNTIME", "DATA AT RISK", "RECOVERY"}};
   if (json_array_size(json_object_get(reply, "impact")))
     view_table(ctl, &form, json_object_get(reply, "impact"), NULL);
   if (*json_text(reply, "impact_note"))

@@ -42,7 +42,7 @@ static void backups_row(struct table *t, const json_t *b) {
 }
 
 const struct table_form backups_table = {
-    backups_row, {"ID", "SERVICE", "STATE", "AGE", ">SIZE", ">ADDED", "PROVEN", "TARGETS", "ERROR"}, .minor = "ADDED,TARGETS", .remark = "ERROR"};
+    backups_row, {"ID", "SERVICE", "STATE", "AGE", ">SIZE", ">ADDED", "VERIFIED", "TARGETS", "ERROR"}, .minor = "ADDED,TARGETS", .remark = "ERROR"};
 
 int cmd_backup_list(struct ctl *ctl) {
   static const char none[] = "No backups. Run `orcactl backup create NAME`, or set a schedule under [backup] in cluster.toml.\n";

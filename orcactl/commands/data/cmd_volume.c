@@ -33,7 +33,15 @@ static bool volume_path(struct ctl *ctl, const char *tail, char out[PATH_SIZE]) 
 /* ---- list and inspect ---- */
 
 static const char *size_text(const json_t *of, char out[16]) {
-  return json_is_integer(json_object_get(of, "size")) ? text_bytes((uint64_t)json_int(of, "size"), out) : "-";
+  if (!json_is_integer(json_object_get(of, "size")))
+    return "-";
+
+  uint64_t bytes = (uint64_t)json_int(of, "size");
+  if (bytes >= 1024)
+    return text_bytes(bytes, out);
+
+  snprintf(out, 16, "%uB", (unsigned)bytes);
+  return out;
 }
 
 static void add_users(const json_t *volume, struct buf *to) {
@@ -121,7 +129,7 @@ static void print_standby(const json_t *standby) {
 }
 
 static void print_volume(struct ctl *ctl, const json_t *v) {
-  static const struct table_form form = {copy_row, .heads = {"COPY", "ROLE", "NODE", "SIZE", "SINCE", "EXPIRES", "ORIGIN", "IN DOCKER"}};
+  static const struct table_form form = {copy_row, .heads = {"COPY", "ROLE", "NODE", "SIZE", "SINCE", "EXPIRES", "ORIGIN", "DOCKER VOLUME"}};
   const json_t *backup = json_object_get(v, "last_backup");
   char text[400], when[32];
   struct buf users = BUF_INIT(8192);
@@ -132,9 +140,9 @@ static void print_volume(struct ctl *ctl, const json_t *v) {
   text_format_elided(text, sizeof text, "%s%s%s", json_text(v, "state"), *json_text(v, "reason") ? ": " : "", json_text(v, "reason"));
   view_line("state", text);
   if (*json_text(v, "seed_note"))
-    view_line("seed", json_text(v, "seed_note"));
+    view_line("sync", json_text(v, "seed_note"));
   if (*json_text(v, "seed_kept"))
-    view_line("kept", json_text(v, "seed_kept"));
+    view_line("kept files", json_text(v, "seed_kept"));
   view_line("node", json_text(v, "node"));
   view_line("storage", json_text(v, "storage"));
   view_line("used by", users.len ? buf_str(&users) : "nothing");

@@ -1,5 +1,6 @@
 /* alerts list, test, silence. */
 #include <stdio.h>
+#include <string.h>
 
 #include "common/http/http.h"
 #include "common/json.h"
@@ -20,12 +21,15 @@ static void alerts_row(struct table *t, const json_t *alert) {
   table_cell(t, TABLE_PLAIN, json_text(alert, "text"));
 }
 
-const struct table_form alerts_table = {alerts_row, {"ID", "SINCE", "TOLD", "TEXT"}, .remark = "TEXT"};
+const struct table_form alerts_table = {alerts_row, {"ID", "SINCE", "NOTIFIED", "MESSAGE"}, .remark = "MESSAGE"};
 
 static void print_notice(const json_t *notice) {
   const char *error = json_text(notice, "error");
+  char next[32];
+  view_when(json_text(notice, "next_try"), next);
+
   view_say(stdout, "Not sent yet: %s", json_text(notice, "text"));
-  view_say(stdout, "  %s%snext attempt %s", error, *error ? "; " : "", WHEN(json_text(notice, "next_try")));
+  view_say(stdout, "  %s%snext attempt %s", error, *error ? "; " : "", strncmp(next, "in ", 3) == 0 ? next : "now");
 }
 
 static void print_heartbeat(const json_t *heartbeat) {
@@ -52,7 +56,7 @@ int cmd_alerts_test(struct ctl *ctl) {
   if (api_call(ctl, "POST", "/api/v1/alerts/test", NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
   ctl_print_done(ctl, "sent", json_true());
-  ctl_say(ctl, "Sent.\n");
+  ctl_say(ctl, "Sent a test notification.\n");
   return CTL_OK;
 }
 

@@ -67,7 +67,7 @@ static void print_deploy(struct ctl *ctl, const json_t *deploy) {
   view_line("commit", json_text(deploy, "commit"));
   view_line("subject", json_text(deploy, "subject"));
   view_line("atomic", json_flag(deploy, "atomic") ? "yes" : "");
-  view_line("also", json_flag(deploy, "cluster_changed") ? "cluster.toml changed" : "");
+  view_line("settings", json_flag(deploy, "cluster_changed") ? "cluster.toml changed" : "");
   view_line("started", json_text(deploy, "started"));
   view_line("ended", json_text(deploy, "ended"));
   if (!json_array_size(services))

@@ -10,12 +10,12 @@
 static void verdict_row(struct table *t, const json_t *v) {
   bool chosen = json_flag(v, "chosen"), fits = json_flag(v, "fits");
   table_cellf(t, TABLE_PLAIN, "  %s", json_text(v, "node"));
-  table_cell(t, chosen ? TABLE_GREEN : fits ? TABLE_PLAIN : TABLE_YELLOW, chosen ? "chosen" : fits ? "fits" : "does not fit");
+  table_cell(t, chosen ? TABLE_GREEN : fits ? TABLE_PLAIN : TABLE_YELLOW, chosen ? "chosen" : fits ? "eligible" : "does not fit");
   table_cell(t, TABLE_PLAIN, json_text(v, "reason"));
 }
 
 static void verdicts(struct ctl *ctl, const json_t *list) {
-  static const struct table_form form = {verdict_row, .heads = {"  NODE", "VERDICT", "REASON"}};
+  static const struct table_form form = {verdict_row, .heads = {"  NODE", "RESULT", "REASON"}};
   struct table t = table_of(&form, list, false);
   struct buf out = BUF_INIT((size_t)64 << 20);
   table_print(&t, 0, ctl->color, &out); /* never cut reasons here */
@@ -102,11 +102,15 @@ static void instance(struct ctl *ctl, const json_t *in, bool routed) {
     verdicts(ctl, json_object_get(in, "verdicts"));
 }
 
+static const char *state_label(const char *state) {
+  return strcmp(state, "rolled_back") == 0 ? "rolled back" : state;
+}
+
 static void head(struct ctl *ctl, const json_t *reply) {
   struct buf b = BUF_INIT((size_t)1 << 20);
   const char *status = json_text(reply, "status");
   buf_printf(&b, "%s: ", CLEAN(json_text(reply, "service")));
-  view_colored(ctl, &b, view_status_color(status), status);
+  view_colored(ctl, &b, view_status_color(status), state_label(status));
   buf_printf(&b, json_int(reply, "ready_replicas") > json_int(reply, "replicas") ? ", %lld ready (%lld desired)" : ", %lld of %lld ready",
              json_int(reply, "ready_replicas"), json_int(reply, "replicas"));
   view_after(&b, ": ", json_text(reply, "last_error"));
@@ -115,7 +119,7 @@ static void head(struct ctl *ctl, const json_t *reply) {
   if (json_is_object(rollout) && strcmp(json_text(rollout, "state"), "complete") != 0) {
     struct buf r = BUF_INIT((size_t)1 << 20);
     buf_printf(&r, "rollout of revision %lld: ", json_int(rollout, "revision"));
-    text_clean(json_text(rollout, "state"), &r);
+    text_clean(state_label(json_text(rollout, "state")), &r);
     view_after(&r, ": ", *json_text(rollout, "reason") ? json_text(rollout, "reason") : json_text(rollout, "phase"));
     if (json_int(rollout, "stable_revision") && json_int(rollout, "stable_revision") != json_int(rollout, "revision"))
       buf_printf(&r, "; the last stable revision is %lld", json_int(rollout, "stable_revision"));

@@ -25,8 +25,8 @@ static void row(struct table *t, const json_t *r) {
 
 int cmd_history(struct ctl *ctl) {
   static const struct table_form form = {row,
-                                         {">REVISION", "STATE", "CREATED", "BY", "IMAGE", "REQUESTS DURING THE CHANGE", "CHANGED", "+RESOLVED"},
-                                         .minor = "RESOLVED,BY,REQUESTS DURING THE CHANGE,CREATED",
+                                         {">REVISION", "STATE", "CREATED", "BY", "IMAGE", "ROLLOUT REQUESTS", "CHANGED", "+RESOLVED"},
+                                         .minor = "RESOLVED,BY,ROLLOUT REQUESTS,CREATED",
                                          .whole = "STATE,BY",
                                          .remark = "CHANGED"};
   char path[512];

@@ -23,7 +23,7 @@ static void row(struct table *t, const json_t *b) {
   table_cell(t, TABLE_PLAIN, failed ? json_text(b, "error") : json_text(b, "subject"));
 }
 
-static const struct table_form builds = {row, {">BUILD", "STATE", "COMMIT", "NODE", "AGE", "BY", "REMARK"}, .remark = "REMARK"};
+static const struct table_form builds = {row, {">BUILD", "STATE", "COMMIT", "NODE", "AGE", "BY", "DETAILS"}, .remark = "DETAILS"};
 
 static int get_service(struct ctl *ctl, json_t **ret, struct err *err) {
   char path[512];

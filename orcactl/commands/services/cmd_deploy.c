@@ -50,7 +50,8 @@ static void print_jobs(const json_t *changes) {
   json_each(one, changes) {
     if (!json_flag(one, "job") || strcmp(json_text(one, "action"), "remove") == 0)
       continue;
-    printf("%s  job, revision %lld%s\n", CLEAN(json_text(one, "service")), json_int(one, "revision"), json_flag(one, "runs") ? ": running now" : "");
+    printf("%s  job deployed (revision %lld)%s\n", CLEAN(json_text(one, "service")), json_int(one, "revision"),
+           json_flag(one, "runs") ? ": running now" : "");
   }
 }
 
@@ -84,7 +85,7 @@ static void print_release(struct deploy *d, const json_t *data) {
     return;
   struct ctl own = {.command = d->ctl->command, .context_name = d->ctl->context_name, .tty = d->ctl->tty, .output = d->ctl->output};
   bool some;
-  printf("%s  release command:\n", CLEAN(json_text(data, "service")));
+  printf("%s  running the release command\n", CLEAN(json_text(data, "service")));
   fflush(stdout);
   logs_follow_run(&own, json_text(data, "service"), run, &some);
   api_end(&own);

@@ -25,8 +25,7 @@ static void row(struct table *t, const json_t *e) {
 }
 
 int cmd_env_list(struct ctl *ctl) {
-  static const struct table_form form = {
-      row, {"NAME", "FROM", "STATE", "ADDRESS", "BRANCH", "EXPIRES", "REMARK"}, .whole = "ADDRESS", .remark = "REMARK"};
+  static const struct table_form form = {row, {"NAME", "FROM", "STATE", "URL", "BRANCH", "EXPIRES", "MESSAGE"}, .whole = "URL", .remark = "MESSAGE"};
   if (ctl->alias && ctl->tty && ctl->output != CTL_JSON)
     fputs("note: this command lists previews; to see a service's environment variables, run `orcactl inspect NAME`\n", stderr);
 

@@ -34,8 +34,8 @@ static int print_state(struct ctl *ctl, const json_t *state) {
   view_line("Subject", json_text(state, "subject"));
   view_line("Result", *result ? result : "not deployed yet");
   view_line("Cause", json_text(state, "message"));
-  view_line("When", WHEN(json_text(state, "time")));
-  view_line("Fetch", json_text(state, "fetch_error"));
+  view_line("Time", WHEN(json_text(state, "time")));
+  view_line("Fetch error", json_text(state, "fetch_error"));
   return bad ? CTL_FAILED : CTL_OK;
 }
 

@@ -88,7 +88,7 @@ int cmd_stop(struct ctl *ctl) {
     return ctl->argc ? ctl_usage(ctl, "specify either names or --all, not both") : stop_all(ctl, ctl_value(ctl, "project"));
   if (!ctl->argc)
     return ctl_usage(ctl, "`stop` requires NAME... or --all");
-  return change(ctl, ctl->argc, "POST", "/stop", "", NULL, "stopped; run `orcactl start` to start it again");
+  return change(ctl, ctl->argc, "POST", "/stop", "", NULL, "stopped; run `orcactl start NAME` to start it again");
 }
 
 int cmd_restart(struct ctl *ctl) {
@@ -195,7 +195,7 @@ static int pause_or_resume(struct ctl *ctl, const char *tail, const char *list, 
 }
 
 int cmd_pause(struct ctl *ctl) {
-  return pause_or_resume(ctl, "/pause", "paused", "paused; run `orcactl resume` to start it again");
+  return pause_or_resume(ctl, "/pause", "paused", "paused; run `orcactl resume NAME` to start it again");
 }
 
 int cmd_resume(struct ctl *ctl) {

@@ -38,7 +38,7 @@ int cmd_template_list(struct ctl *ctl) {
   json_array_extend(own, others);
   json_each(one, own) if (matches(ctl, one)) json_array_append(list, one);
   if (!failed && ctl->output != CTL_JSON)
-    view_table(ctl, &(struct table_form){row, .heads = {"TEMPLATE", "WHAT IT IS"}}, list,
+    view_table(ctl, &(struct table_form){row, .heads = {"TEMPLATE", "DESCRIPTION"}}, list,
                json_array_size(others) ? "No matching templates." : "No matching templates. Add more with `orcactl template source add`.");
   if (!failed)
     ctl_print_done(ctl, "templates", json_incref(list));
@@ -149,7 +149,7 @@ int template_write(struct ctl *ctl, const struct template_addition *addition) {
   if (rc == 0 && ctl->output == CTL_JSON) {
     ctl_print_done(ctl, "written", json_incref(written));
   } else if (rc == 0) {
-    json_each(one, written) printf("%s/%s\n", dir, json_string_value(one));
+    json_each(one, written) printf("Wrote %s/%s\n", dir, json_string_value(one));
     printf("\nNext:\n  orcactl secrets import -f %s/services/%s/.env -p %s\n", dir, project, project);
     for (void *at = json_object_iter(addition->given); at; at = json_object_iter_next(addition->given, at))
       printf("  orcactl secrets set %s -p %s\n", json_object_iter_key(at), project);

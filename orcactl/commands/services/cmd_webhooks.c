@@ -144,7 +144,7 @@ static void deliveries_row(struct table *t, const json_t *delivery) {
   table_cell(t, TABLE_PLAIN, json_text(delivery, "message"));
 }
 
-const struct table_form deliveries_table = {deliveries_row, {"WHEN", "HOST", "EVENT", "BRANCH", "COMMIT", "RESULT", "MESSAGE"}, .remark = "MESSAGE"};
+const struct table_form deliveries_table = {deliveries_row, {"TIME", "HOST", "EVENT", "BRANCH", "COMMIT", "RESULT", "MESSAGE"}, .remark = "MESSAGE"};
 
 int cmd_webhooks_list(struct ctl *ctl) {
   struct err err;

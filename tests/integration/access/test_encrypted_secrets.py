@@ -71,13 +71,13 @@ def stage(cluster, tmp_path, value):
 
 def test_a_changed_value_is_reported(cluster, tmp_path):
     idle = SERVICE.replace("port =", "replicas = 0\nport =")
-    assert "its value changes" not in deploy(cluster, tmp_path, "first", idle).stderr
+    assert "will be updated" not in deploy(cluster, tmp_path, "first", idle).stderr
     assert "Nothing to do" in deploy(cluster, tmp_path, "first", idle, "--dry-run").stdout
 
     plan = deploy(cluster, tmp_path, "other", idle, "--dry-run").stdout
     assert "~ secret shop/DB_URL" in plan and "Nothing to do" not in plan
     assert "secret DB_URL" in cluster.ctl("-C", str(cluster.infra), "drift").stdout and version(cluster) == 1
-    assert "secret shop/DB_URL: its value changes" in deploy(cluster, tmp_path, "other", idle).stderr
+    assert "secret shop/DB_URL: will be updated" in deploy(cluster, tmp_path, "other", idle).stderr
 
 
 def test_a_rotation_survives_stale_files_and_failed_deploys(cluster, tmp_path):
@@ -85,7 +85,7 @@ def test_a_rotation_survives_stale_files_and_failed_deploys(cluster, tmp_path):
     cluster.ctl("secrets", "set", "DB_URL", "rotated", "-p", "shop")
     assert deploy(cluster, tmp_path, "new", CRASHING).returncode == 1 and version(cluster) == 2
 
-    assert "the rotated value is kept" in deploy(cluster, tmp_path, "first", SERVICE).stderr and version(cluster) == 2
+    assert "ignoring the outdated value" in deploy(cluster, tmp_path, "first", SERVICE).stderr and version(cluster) == 2
     assert deploy(cluster, tmp_path, "new", SERVICE, "api").returncode == 0 and has(cluster, "new")
 
     cluster.ctl("secrets", "set", "DB_URL", "again", "-p", "shop")

@@ -60,7 +60,7 @@ def test_unset_variables_keep_the_deployed_values(c, tmp_path):
     project.variables(POOL="9", MAIL_PASSWORD="Real-9")
     for verb in ("plan", "deploy"):
         done = project.ctl(verb)
-        assert "secret defaults/MAIL_PASSWORD: its value changes" in done.stderr and done.stderr.count("its value changes") == 1
+        assert "secret defaults/MAIL_PASSWORD: will be updated" in done.stderr and done.stderr.count("will be updated") == 1
         assert "Real-" not in done.stdout + done.stderr
 
     after = project.environment("web")
@@ -94,7 +94,7 @@ def test_names_from_earlier_releases_are_kept(c, tmp_path):
     project.variables()
     plan = json.loads(project.ctl("plan", "-o", "json").stdout)
     assert plan["deployed"] == ["earlier/orders"]
-    assert any("secret earlier/orders.DB_PASSWORD: its value changes, and it replaces the secret DB_PASSWORD" in warning for warning in plan["warnings"])
+    assert any("secret earlier/orders.DB_PASSWORD: will be updated, replacing the secret DB_PASSWORD" in warning for warning in plan["warnings"])
 
 
 @pytest.mark.parametrize("mode", ["atomic", "plain", pytest.param("revision", marks=pytest.mark.long)])
@@ -122,7 +122,7 @@ def test_a_failed_deploy_restores_the_previous_value(c, tmp_path, mode):
 
     project.variables(API_TOKEN="900000")
     plan = project.ctl("plan")
-    assert "its value changes" not in plan.stderr
+    assert "will be updated" not in plan.stderr
     assert ("Nothing to do" in plan.stdout) == atomic
 
     project.ctl("secrets", "set", "API_TOKEN", "800000", "-p", project.name)
@@ -188,10 +188,10 @@ def test_a_stale_env_file_keeps_a_rotated_value(c, tmp_path):
 
     for value in ("first", "second"):
         project.variables(API_TOKEN=value)
-        assert "the rotated value is kept" in project.ctl("deploy").stderr
+        assert "ignoring the outdated value" in project.ctl("deploy").stderr
         assert project.version("API_TOKEN") == version
 
-    assert "the rotated value is kept" in project.ctl("deploy", "--overwrite").stderr
+    assert "ignoring the outdated value" in project.ctl("deploy", "--overwrite").stderr
     assert project.version("API_TOKEN") == version
 
 
@@ -230,7 +230,7 @@ def test_every_password_in_a_value_counts(c, tmp_path):
     assert "Real" not in shown and "$FROM_SHELL" in shown and "public.test" in shown
 
     project.variables(T="Real6")
-    assert "secret markers/api.E: its value changes" in project.ctl("plan").stderr
+    assert "secret markers/api.E: will be updated" in project.ctl("plan").stderr
 
     project.write(api={})
     assert "to the Compose file" in project.ctl("drift").stdout
@@ -247,7 +247,7 @@ def test_a_stale_env_file_keeps_a_value_from_the_web_ui(c, tmp_path):
     body = {"services": [c.api("GET", "/api/v1/services/api?project=edited").json()["spec"]], "secrets": {"edited": {"API_TOKEN": "second"}}}
     assert c.api("POST", "/api/v1/deploy?edit=true", body).status == 200
     version = project.version("API_TOKEN")
-    assert "the rotated value is kept" in project.ctl("deploy").stderr and project.version("API_TOKEN") == version
+    assert "ignoring the outdated value" in project.ctl("deploy").stderr and project.version("API_TOKEN") == version
 
 
 @pytest.mark.long
@@ -271,14 +271,14 @@ def test_rotations_of_the_previous_release_are_kept(tmp_path):
         cluster.programs = BIN
         cluster.start()
         project.variables(**stale)
-        assert project.ctl("deploy").stderr.count("the rotated value is kept") == 2
+        assert project.ctl("deploy").stderr.count("ignoring the outdated value") == 2
         assert [project.environment("api")[name] for name in names] == ["rotated", "rotated", "first", "rotated"]
 
         project.write(api=variables | {"TEXT": "new"})
         project.variables(**stale | {"SET_TOKEN": "unknown"})
-        assert "SET_TOKEN: its value changes" in project.ctl("deploy").stderr
+        assert "SET_TOKEN: will be updated" in project.ctl("deploy").stderr
         project.ctl("rollback", "upgraded/api", "--wait")
         assert project.environment("api")["SET_TOKEN"] == "rotated"
 
         project.variables(**stale)
-        assert "SET_TOKEN: the rotated value is kept" in project.ctl("plan").stderr
+        assert "SET_TOKEN: ignoring the outdated value" in project.ctl("plan").stderr

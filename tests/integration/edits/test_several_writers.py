@@ -360,7 +360,7 @@ def test_a_push_repairs_the_secrets_that_a_stale_checkout_has_reverted(cluster, 
         assert "The cluster matches commit" in cluster.ctl("drift").stdout
 
         files.file.with_name("secrets.enc.toml").write_text(encrypt(cluster, STALE="first", ROTATED="first", REPLACED="new"))
-        assert "shop/STALE: its value changes" in files.deploy(idle())
+        assert "shop/STALE: will be updated" in files.deploy(idle())
         drift = cluster.ctl("drift").stdout
         assert "~ secret shop/STALE" in drift and "The cluster matches commit" not in drift
 

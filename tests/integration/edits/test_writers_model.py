@@ -144,8 +144,8 @@ class Model:
 
     def apply_secret(self, value, output):
         kept = self.secret in self.rotations and int(value[1:]) < int(self.secret[1:])
-        assert ("the rotated value is kept" in output) == kept, output
-        assert ("its value changes" in output) == (value != self.secret and not kept), output
+        assert ("ignoring the outdated value" in output) == kept, output
+        assert ("will be updated" in output) == (value != self.secret and not kept), output
         if not kept:
             self.secret = value
 

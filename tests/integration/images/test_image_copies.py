@@ -74,11 +74,11 @@ def test_images_get_a_second_copy_and_survive_their_node(site):
     built = c.api("GET", "/api/v1/services/built/builds").json()["builds"][0]["image"].split("@")[1]
 
     assert "until its image is built or pushed again" in c.ctl("whatif", "node-down", "n2", "-o", "json", check=False).stdout
-    site.wait_for_status("has one copy, on n2")
-    assert "the image of shop/built has one copy" in c.ctl("doctor", check=False).stdout
+    site.wait_for_status("exists only on n2")
+    assert "the image of shop/built exists only on" in c.ctl("doctor", check=False).stdout
 
     site.join("n3")
-    wait_for(lambda: "one copy" not in c.ctl("status").stdout, 60, every=0.3)
+    wait_for(lambda: "exists only on" not in c.ctl("status").stdout, 60, every=0.3)
     assert [site.holders(image) for image in (previous, current, built)] == [{"n2", "n3"}] * 3
     assert site.listed()["nodes"] == ["n2", "n3"]
     assert "its image" not in c.ctl("whatif", "node-down", "n2", "-o", "json", check=False).stdout
@@ -215,7 +215,7 @@ def test_a_manually_loaded_image_is_copied_and_backed_up(site):
     (c.dir / "image.tar").write_bytes(image.archive(name))
     site.engines["n2"].docker("load", "-i", c.dir / "image.tar")
     c.deploy("shop", f'[[service]]\nname = "manual"\nimage = "{name}"\n{COMMON}')
-    site.wait_for_status("the image of shop/manual has one copy, on n2")
+    site.wait_for_status("the image of shop/manual exists only on n2")
 
     c.ctl("backup", "key")
     n2.cut_power()

@@ -24,7 +24,7 @@ image = "{SHELL_IMAGE}"
 command = ["echo", "written"]
 pull = "never"
 """
-HEADS = {"alerts": "TOLD", "certificates": "EXPIRES", "backups": "PROVEN", "webhooks": "REPOSITORY", "secrets": "USED BY", "masters": "STORE"}
+HEADS = {"alerts": "NOTIFIED", "certificates": "EXPIRES", "backups": "VERIFIED", "webhooks": "REPOSITORY", "secrets": "USED BY", "masters": "STORE"}
 ESC, ENTER = "\033", "\r"
 
 
@@ -91,7 +91,7 @@ def test_a_token_sees_only_what_it_may_do(shop):
     with Terminal(shop, "tui", LC_ALL="C", NO_COLOR="1") as t:
         t.sees("shop/web")
         t.type("ry", "shop/web: ", "role")
-        t.type(":secrets\r", "this requires admin")
+        t.type(":secrets\r", "requires the admin role")
         t.type(":nodes\r", "n1")
         t.program.terminate()
         assert t.end() == 0

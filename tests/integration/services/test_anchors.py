@@ -27,7 +27,7 @@ def test_a_cache_follows_its_database():
         c.ctl("restart", "db")  # restart_with_anchor
         orca.wait_for(lambda: before not in [i["id"] for i in c.instances("cache")] and nodes(c, "cache") == nodes(c, "db"), message="the cache was restarted, too")
 
-        assert c.ctl("pause", "db", "--dependents").stdout.splitlines() == [f"shop/{name}: paused; run `orcactl resume` to start it again" for name in ("cache", "db")]
+        assert c.ctl("pause", "db", "--dependents").stdout.splitlines() == [f"shop/{name}: paused; run `orcactl resume NAME` to start it again" for name in ("cache", "db")]
         orca.wait_for(lambda: not c.running("shop/db") and not c.running("shop/cache"), message="both are stopped")
         c.deploy("shop", SERVICE.replace("port = 8080", "port = 8080\nlabels = { changed = \"yes\" }"))
         assert {s["name"]: s["status"] for s in c.api("GET", "/api/v1/status").json()["services"]} == {"db": "paused", "cache": "paused"}

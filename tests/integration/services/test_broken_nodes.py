@@ -49,11 +49,11 @@ def test_a_service_on_a_dead_node_is_down_and_others_are_deployed(cluster):
     n2 = cluster.join("n2")
     cluster.write("other", web())
     deploy_on_worker(cluster, web('volumes = ["data:/data"]'))
-    assert "1. ! blocked shop/web.1 on n2: it would be down: its data is on this node" in cluster.ctl("whatif", "node-down", "n2").stdout
+    assert "1. ! blocked shop/web.1 on n2: unavailable because its volume is on this node" in cluster.ctl("whatif", "node-down", "n2").stdout
     n2.cut_power()
     wait_for(lambda: n2.state() == "unreachable" and cluster.service(WEB)["service"]["ready_replicas"] == 0)
     text = cluster.ctl("status").stdout
-    assert "0/1" in text and "shop/web: its node n2 is unreachable: waiting for that node, which has its data" in text, text
+    assert "0/1" in text and "shop/web: its node n2 is unreachable: cannot be rescheduled because its volume is on that node" in text, text
     assert "  receiving traffic" not in cluster.ctl("explain", "shop/web").stdout
     cluster.write("other", web('env = {TEXT = "two"}'))
     cluster.ctl("-C", str(cluster.infra), "deploy", "other/web")

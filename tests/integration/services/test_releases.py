@@ -39,7 +39,7 @@ min_ready = "200ms"
 def test_a_release_command_runs_before_the_new_revision(cluster):
     lines = "".join(f"step {n}; echo " for n in range(1, 31))
     done = cluster.deploy("shop", spec("one", f"echo migrates to $TEXT; echo {lines}end"))
-    assert "shop/web  release command:\nmigrates to one\nstep 1\n" in done.stdout and "step 30\nend\n" in done.stdout, done.stdout
+    assert "shop/web  running the release command\nmigrates to one\nstep 1\n" in done.stdout and "step 30\nend\n" in done.stdout, done.stdout
     assert cluster.get("web.test").text == "one\n"
     assert len(cluster.containers("shop/web")) == 1
     assert "release command" not in cluster.deploy("shop", spec("one", f"echo migrates to $TEXT; echo {lines}end")).stdout, "once for each revision"

@@ -88,7 +88,7 @@ static void test_best_fit(void **state) {
   take(f, 2, &half);
   assert_string_equal(ask(f), "n3");
   assert_string_equal(verdict(f, "n3"), "best fit: 39% allocated after placement");
-  assert_string_equal(verdict(f, "n1"), "fits: 14% allocated after placement");
+  assert_string_equal(verdict(f, "n1"), "14% allocated after placement");
   assert_true(f->answer.verdicts[0].chosen && f->answer.verdicts[0].fits);
   f->need.memory = 600 * MIB;
   assert_string_equal(ask(f), "n1");
