@@ -118,7 +118,7 @@ def test_the_second_reboot_waits_for_the_first_member(c):
     wait_for(n3.is_off, 180, every=0.2, message="n3 goes down")
     assert c.now()[first]["ready"] and c.inside(n2, "db", "cat /data/stopped") == str(first)
     n3.power_on()
-    wait_for(lambda: "n3: is back" in c.n1.sh("cat /root/said"), 180, every=0.3, message="n3 is back")
+    wait_for(lambda: "n3: rebooted and schedulable again" in c.n1.sh("cat /root/said"), 180, every=0.3, message="n3 is back")
     c.ready(1, 2)
 
 

@@ -115,7 +115,7 @@ def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(
     assert "orcactl backup restore --all" in c.ctl("status").stdout
     assert "held" in c.ctl("backup", "create", "shop/web", check=False).stderr
     asked = c.ctl("backup", "restore", "--all", check=False)
-    assert asked.returncode == 2 and "kept on n2" in asked.stdout and "restored from shop.db.1 of 20" in asked.stdout, asked.stdout + asked.stderr
+    assert asked.returncode == 2 and "kept on n2" in asked.stdout and "restored from shop.db.1, taken 20" in asked.stdout, asked.stdout + asked.stderr
     assert not c.containers("shop/db")
     if target != "mounted":
         assert "Backups may be missing from the plan" in asked.stdout

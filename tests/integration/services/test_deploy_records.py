@@ -94,7 +94,7 @@ def test_a_sleeping_service_does_not_hide_a_failure(cluster):
         wait_for(lambda: not c.running("shop/web"), 60, every=0.2)
         assert c.deploy("shop", service("web", "web.test", env=CRASHES, more=sleeps), check=False).returncode == 1
     wait_for(lambda: not c.running("shop/web"), 60, every=0.2)
-    assert states(c) == {"web": "rolled_back"} and "All is well" not in c.ctl("status", check=False).stdout
+    assert states(c) == {"web": "rolled_back"} and "Healthy:" not in c.ctl("status", check=False).stdout
     assert answer(c, "web.test") == "web"
     assert [record["result"] for record in records(c)] == ["failed", "failed", "succeeded"]
 

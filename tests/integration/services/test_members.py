@@ -89,7 +89,7 @@ def test_scaling_keeps_volumes_and_a_volume_changes_hands(db):
     assert f"orcactl volume rename {db.project}/data {db.project}/data@1" in db.deploy(members(IMAGE), check=False).stderr
     db.c.ctl("stop", db.name)
     wait_for(lambda: not db.detail()["instances"], message="it has ended")
-    assert db.c.ctl("volume", "rename", f"{db.project}/data", "data@1").stdout.strip().endswith("/data@1 now")
+    assert db.c.ctl("volume", "rename", f"{db.project}/data", "data@1").stdout.strip().endswith(f"was renamed to {db.project}/data@1")
     db.deploy(members(IMAGE, 1, name="fill"), "--prune", "-y")
     db.deploy(members(IMAGE), "--prune", "-y")
     before = db.ready(1, 2, 3)

@@ -47,7 +47,7 @@ def is_noted(notes: list[dict[str, Any]], service: str, key: str, theirs: dict[s
     keys = (key, *NOTED_AS.get(key, ()))
     owners = {service, *(other.split(":")[0] for other in theirs.get("volumes_from", []))}
     return any(note["key"].split(".")[0] in keys and (note["service"] in owners or not note["service"] or key in SAID_ONCE or "copy of Docker volume" in note["meaning"])
-               and "open on every node" not in note["meaning"] for note in notes)
+               and "published on every node" not in note["meaning"] for note in notes)
 
 
 def compare(folder: pathlib.Path, files: list[str], variables: dict[str, str], their_files: list[str] | None = None) -> Result:
