@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/child.h"
@@ -19,6 +18,7 @@
 #include "common/list.h"
 #include "common/log.h"
 #include "common/spec/rules/spec_assets.h"
+#include "common/text_elide.h"
 #include "orca-agent/assets/asset_room.h"
 #include "orca-agent/network/device_names.h"
 

@@ -5,13 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/formats/read_file.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/secrets/secret_values.h"

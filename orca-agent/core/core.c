@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/loop.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
 
 #define MAX_ACTIONS 65536u

@@ -9,11 +9,11 @@
  *   never                     look */
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-agent/core/core_internal.h"
 #include "common/image_ref.h"
+#include "common/text_elide.h"
+#include "orca-agent/core/core_internal.h"
 
 #define FIRST_RETRY INT64_C(1000000000)
 

@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/mutant.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
+#include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
 
 /* ---- life ---- */

@@ -17,10 +17,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec_networks.h"
+#include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
 
 /* ---- names and subnets ---- */

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "orca-agent/core/core_internal.h"
 #include "common/text_elide.h"
+#include "orca-agent/core/core_internal.h"
 #include "orca-agent/core/probes.h"
 
 void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i) {

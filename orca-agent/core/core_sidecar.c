@@ -13,9 +13,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
 
 static bool is_of(const struct agent_instance *sidecar, const struct agent_instance *i) {

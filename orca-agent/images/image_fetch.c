@@ -4,13 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/image_copies.h"
 #include "orca-agent/gc/cleaner.h"

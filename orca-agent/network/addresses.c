@@ -11,11 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/child.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "orca-agent/gossip/gossip.h"
 #include "orca-agent/network/address_election.h"
 #include "orca-agent/network/device_of.h"

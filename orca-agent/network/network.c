@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "orca-agent/network/addresses.h"
 #include "orca-agent/network/bridges.h"
 #include "orca-agent/network/change_watch.h"

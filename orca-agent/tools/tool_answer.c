@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/text_elide.h"
 #include "orca-agent/docker/docker_frames.h"
 
 #define QUICK (60 * NS_PER_SEC)

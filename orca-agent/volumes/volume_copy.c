@@ -9,11 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/text_elide.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/prune_guard.h"

@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
@@ -16,6 +15,7 @@
 #include "common/log.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/seed/seed_manifest.h"
+#include "common/text_elide.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/volumes/seed_apply.h"

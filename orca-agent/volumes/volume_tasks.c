@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text_elide.h"
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/spec/volume_record.h"
+#include "common/text_elide.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_hold.h"

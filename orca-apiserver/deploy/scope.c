@@ -14,9 +14,9 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/text_elide.h"
-#include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/gateway/route_rules.h"
 
 #define SERVICE_LABEL "orca.service/"

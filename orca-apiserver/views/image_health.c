@@ -5,8 +5,8 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/text_elide.h"
-#include "orca-apiserver/state/kept_images.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/kept_images.h"
 
 enum weight { NO_ROLLBACK = 8, ONE_COPY = 11, INCOMPLETE_BACKUP = 36, NO_COPY = 82 };
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/engines/engine.h"
 #include "common/spec/members.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
@@ -16,7 +17,6 @@
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/role_view.h"
-#include "common/spec/engines/engine.h"
 
 const char *api_rollout_state_text(Model__RolloutState state) {
   switch (state) {

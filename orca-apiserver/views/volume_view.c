@@ -7,18 +7,18 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/backup_rules.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_image_volumes.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
-#include "common/spec/rules/spec_image_volumes.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/recovery_health.h"
 #include "orca-apiserver/views/standby_view.h"
-#include "common/spec/engines/backup_rules.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
 #define NAMED_IN_REFUSAL 3

@@ -41,10 +41,10 @@ int ctl_main(int argc, char **argv) {
   int rc = ctl_parse(&ctl, argc, argv, &stop);
   if (!stop)
     rc = service_names_read(&ctl);
-  if (!stop && rc == CTL_OK) {
-    current_project_qualify_names(&ctl);
+  if (!stop && rc == CTL_OK)
+    rc = current_project_qualify_names(&ctl);
+  if (!stop && rc == CTL_OK)
     rc = ctl.command->run(&ctl);
-  }
   api_end(&ctl);
   if (fflush(stdout) != 0 && rc == CTL_OK)
     rc = CTL_FAILED;

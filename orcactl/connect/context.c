@@ -10,6 +10,7 @@
 
 #include "common/alloc.h"
 #include "common/buf.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/json.h"
@@ -197,6 +198,33 @@ int context_replace_ca(const char *name, const char *pem, struct err *err) {
   }
   json_object_set_new(entry, "ca", json_string(pem));
   return write_config(config, err);
+}
+
+static bool have_same_login(const char *first, const char *second) {
+  AUTO(context_free) struct context a = {0};
+  AUTO(context_free) struct context b = {0};
+  return context_load(first, &a, NULL) == 0 && context_load(second, &b, NULL) == 0 && strcmp(a.url, b.url) == 0 && strcmp(a.token, b.token) == 0;
+}
+
+int context_set_aside(const char *name, char ret[64], struct err *err) {
+  char from[PATH_MAX], to[PATH_MAX];
+  AUTO_JSON json_t *config = context_all(err);
+  if (!config || token_path(from, name, err) < 0)
+    return -1;
+
+  json_t *contexts = json_object_get(config, "contexts"), *entry = json_object_get(contexts, name);
+  if (!entry || (access(from, F_OK) < 0 && errno == ENOENT))
+    return 0;
+
+  snprintf(ret, 64, "%.40s-previous", name);
+  for (unsigned n = 2; strcmp(name, ret) == 0 || (json_object_get(contexts, ret) && !have_same_login(name, ret)); n++)
+    snprintf(ret, 64, "%.40s-previous-%u", name, n);
+
+  json_object_del(entry, "masters"); /* the new login may have stored another cluster's */
+  json_object_set(contexts, ret, entry);
+  if (token_path(to, ret, err) < 0 || write_config(TAKE(config), err) < 0)
+    return -1;
+  return rename(from, to) < 0 ? err_errno(err, errno, "rename %s", from) : 1;
 }
 
 int context_use(const char *name, struct err *err) {

@@ -41,6 +41,8 @@ int context_home_path(char out[PATH_MAX], const char *below, struct err *err); /
 int context_save_masters(const struct context *context, struct err *err);
 /* Pins this CA in place of the one that the context has; one that pins none stays as it is. */
 int context_replace_ca(const char *name, const char *pem, struct err *err);
+/* Moves a context's token to NAME-previous, or NAME-previous-N if that holds another token. Returns 1 and the name, 0 if it has none, or -1. */
+int context_set_aside(const char *name, char ret[64], struct err *err);
 int context_use(const char *name, struct err *err);
 /* Deletes a context and its token. If it was the current one, the previous one becomes current. */
 int context_remove(const char *name, struct err *err);

@@ -19,7 +19,7 @@
 #define PROFILE {"profile", 0, "NAME", "enable a Compose profile (repeatable)"}
 #define ENV_FILE {"env-file", 0, "FILE", "read Compose variables from this file instead of .env"}
 #define VOLUMES {"volumes", 0, "MODE", "initial contents of new Compose volumes: `copy` (from the local Docker volumes) or `empty`"}
-#define SECRETS_OF {"project", 'p', "PROJECT", "project that owns the secret (default: shared with all projects)"}
+#define SECRETS_OF {"project", 'p', "PROJECT", "project that owns the secret (default: global, shared with all projects)"}
 #define ALL_PROJECTS {"all-projects", 0, NULL, "select secrets shared with all projects, without a warning"}
 #define OF_CLUSTER {"cluster", 0, NULL, "select secrets that only cluster.toml can reference"}
 #define NODE_ROOT {"root", 0, "DIR", "root directory of a node that was created with --root"}
@@ -83,7 +83,7 @@ const struct ctl_command ctl_commands[] = {
   {"stop", "NAME...", 0, -1, cmd_stop, "stop services without deleting them",
    NULL, "orcactl stop shop/web\norcactl stop --all -p shop", {OF_PROJECT, {"all", 0, NULL, "stop all services in the cluster, or in --project"}}},
   {"start", "NAME...", 1, -1, cmd_start, "start stopped services", NULL, "orcactl start shop/web", {OF_PROJECT}},
-  {"pause", "NAME...", 1, -1, cmd_pause, "stop services for maintenance",
+  {"pause", "NAME...", 1, -1, cmd_pause, "stop services and keep them stopped across deploys",
    "Deploys do not start a paused service. Run `orcactl resume` to start it, along with any services that --dependents paused.",
    "orcactl pause shop/db --dependents",
    {OF_PROJECT, {"dependents", 0, NULL, "also pause services that depend on these services or are anchored to them"}}},
@@ -112,11 +112,12 @@ const struct ctl_command ctl_commands[] = {
     {"file", 'f', "PATH", "Compose file (repeatable) or service.toml that identifies the project"},
     {"env", 0, "NAME", "apply compose.NAME.yaml when determining the project name"}, ENV_FILE,
     {"remove-orphans", 0, NULL, "ignored (for Compose compatibility); orphans are always deleted"},
-    {"volumes", 'v', NULL, "rejected; delete volumes explicitly with `orcactl volume rm`"}}},
+    {"volumes", 'v', NULL, "not supported; delete volumes with `orcactl volume rm`"}}},
   {"undelete", "[NAME...]", 0, -1, cmd_undo, "restore deleted services",
    "Redeploys services that `down`, `rm --purge` or `deploy --prune` deleted in the last 7 days, with their previous specs and volumes. Without\n"
    "names, restores all services from the most recent deletion. Jobs are not restored. To revert a deploy, use `orcactl rollback`.",
-   "orcactl undelete -p shop\norcactl undelete shop/web", {OF_PROJECT}},
+   "orcactl undelete -p shop\norcactl undelete shop/web",
+   {{"project", 'p', "PROJECT", "restore only this project's services (default: the current directory's project, except with `undo`)"}}},
   {"run", "IMAGE [--] [COMMAND...]", 1, -1, cmd_run, "run a one-off task in a new container",
    "Streams the output and waits for the container to exit. Ctrl-C stops the container. Use `orcactl job history` to view the result later. Exits\n"
    "with the command's exit code, 1 if the command could not be started, or 130 after Ctrl-C.",
@@ -487,9 +488,10 @@ const struct ctl_command ctl_commands[] = {
    "The current certificate is served until the new one is issued. Let's Encrypt allows only a few certificates per week for the same name.",
    "orcactl cert renew shop.example.com", {{0}}},
   {"login", "HOST", 1, 1, cmd_login, "log in to a cluster",
-   "HOST can include a port. Reads an API token from a prompt or stdin, verifies it and saves it in a context named after the host, or after\n"
+   "HOST can include a port. Reads an API token from a prompt or stdin, verifies it and saves it in a context named after the host, unless you pass\n"
    "--context. Remote connections use TLS 1.3. If `[cluster] domain` is set, orca.DOMAIN has a publicly trusted certificate. Otherwise, the\n"
-   "cluster CA is verified against the hash that `orcactl init` printed.",
+   "cluster CA is verified against the hash that `orcactl init` printed. If the context already has a different token that may still be\n"
+   "valid, that token is kept as context NAME-previous.",
    "orcactl login orca.example.com\norcactl login 10.0.0.1 --ca-hash sha256:HASH",
    {{"ca-hash", 0, "SHA256", "expected hash of the cluster CA; if omitted, you must confirm the hash interactively, even with --yes"}}},
   {"logout", "", 0, 0, cmd_logout, "log out of a cluster",
@@ -500,7 +502,8 @@ const struct ctl_command ctl_commands[] = {
   {"whoami", "", 0, 0, cmd_whoami, "show your token's name, role and projects, and the cluster URL", NULL, "orcactl whoami", {{0}}},
   {"open", "[NAME]", 0, 1, cmd_open, "open a service or the web UI in a browser",
    "Prints the URL and opens it with `$BROWSER`, or with xdg-open in a graphical session. A service's URL uses its first domain or published TCP\n"
-   "port. No credentials are passed to the browser; `orcactl web` prints a login link. With -o json, no browser is started.",
+   "port. No credentials are passed to the browser; `orcactl web` prints a login link. With -o json, no browser is started. Without NAME,\n"
+   "opens the current project's service if exactly one has a domain, or the web UI otherwise.",
    "orcactl open\norcactl open shop/web",
    {OF_PROJECT}},
   {"web", "", 0, 0, cmd_web, "print a one-time login link for the web UI",
@@ -592,7 +595,7 @@ const struct ctl_command ctl_commands[] = {
   {"db list", "", 0, 0, cmd_db_list, "list databases",
    "Lists every service that runs a recognized database engine, including services from Compose files and templates.",
    "orcactl db list\norcactl db list -p shop",
-   {PROJECT}},
+   {PROJECT, WHOLE_CLUSTER}},
   {"db create", "KIND NAME", 2, 2, cmd_db_create, "add a database to the infra directory",
    "KIND is postgres, mysql, mariadb, redis or mongodb. The service includes a volume, a health check and backup settings. A random password is\n"
    "written to a .env file for `orcactl secrets import`. With --replicas, --archive or --major, creates managed PostgreSQL, which runs under\n"

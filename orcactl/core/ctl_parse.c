@@ -218,6 +218,9 @@ static int unknown_sub(struct ctl *ctl, const char *group, const char *word) {
 
   AUTO_BUF struct buf subs = BUF_INIT((size_t)1 << 16);
   ctl_list_subs(group, &subs);
+  if (strcmp(typed, "env") == 0)
+    return ctl_usage(ctl, "unknown command `env %s`: `env` is an alias of `preview` (%s); %s", word, buf_str(&subs),
+                     foreign_hint_find(NULL, "config"));
   if (!subs.len)
     return ctl_usage(ctl, "unknown command `%s %s`: `%s` has no subcommands", typed, word, group);
   return ctl_usage(ctl, "unknown command `%s %s`: expected one of %s", typed, word, buf_str(&subs));

@@ -26,7 +26,8 @@ const struct foreign_hint foreign_hints[] = {
      "define the service in services/PROJECT/service.toml or a Compose file and run `orcactl deploy`, or start from `orcactl template list`"},
     {"edit set patch replace annotate", "edit services/PROJECT/service.toml and run `orcactl deploy`; for secrets, use `orcactl secrets set`"},
     {"config var vars variables configmap envify preview:set preview:get preview:unset preview:push preview:pull",
-     "set environment variables under `env` in service.toml and run `orcactl deploy`; use `orcactl inspect NAME` to view them, `orcactl secrets set` "
+     "set environment variables under `env` in service.toml (`environment` in a Compose file) and run `orcactl deploy`; use `orcactl inspect NAME` "
+     "to view them, `orcactl secrets set` "
      "for secrets, or `orcactl context use` to switch clusters"},
     {"secrets:get secrets:show secrets:inspect secrets:print secrets:reveal secrets:export",
      "secret values cannot be read back; use `orcactl secrets list` to see their names, or `orcactl secrets set` to replace a value"},

@@ -17,9 +17,11 @@ const struct ctl_help_entry ctl_sections[] = {
 
 const struct ctl_help_entry ctl_topics[] = {
     {"Names", "Refer to a service or job as NAME, or as PROJECT/NAME if the name exists in several projects. NAME.NUMBER selects one instance."},
-    {"Default project", "Inside services/PROJECT, or in a directory that contains a Compose file, an ambiguous service or job name refers to that "
-                        "project. The project is also the default for volume names, `logs`, `image push`, `image rm` and `preview create`. It does "
-                        "not limit `secrets`, `run`, `undelete`, `stop --all` or the deploy of an infra directory."},
+    {"Default project", "Inside services/PROJECT, or in a directory that contains a Compose file, a service or job name refers to that project. Use "
+                        "PROJECT/NAME for other projects. A name that exists in only one other project is accepted with a warning, "
+                        "except by `shell` and `open` or if the service was recently deleted from this project. The project is also the default for "
+                        "volume names, `logs`, `open`, `undelete`, `image push`, `image rm` and `preview create`. These commands do not default to "
+                        "it: `secrets`, `run`, `undo`, `stop --all`, and `deploy` in an infra directory."},
     {"Durations", "Write a duration as a number with a unit: 500ms, 30s, 10m, 1h30m or 7d."},
     {0},
 };

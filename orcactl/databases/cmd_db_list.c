@@ -6,6 +6,7 @@
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/databases/database.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/views/view.h"
 
 static void row(struct table *t, const json_t *database) {
@@ -43,6 +44,10 @@ int cmd_db_list(struct ctl *ctl) {
   struct err err;
   if (api_call(ctl, "GET", "/api/v1/status", NULL, &status, &err) < 0)
     return ctl_fail(ctl, &err);
+
+  if (ctl_value(ctl, "project"))
+    current_project_warn_if_unknown(ctl, ctl_value(ctl, "project"));
+  current_project_limit_listing(ctl);
 
   const char *project = ctl_value(ctl, "project");
   AUTO_JSON json_t *databases = allocated(json_array());

@@ -6,10 +6,12 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/compose_files.h"
 #include "orcactl/infra/project_directory.h"
 #include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
 
 static bool is_listed(const json_t *list, const char *name) {
   json_each(one, list) {
@@ -98,44 +100,85 @@ static bool is_bare_name(const struct ctl *ctl, int index) {
   return (index == 0 || strstr(ctl->command->args, "NAME...")) && !strchr(argument, '/');
 }
 
-/* Returns whether the name exists in this project and in another one. */
-static bool is_ambiguous(const struct ctl_command *c, const json_t *status, const char *project, const char *argument) {
-  AUTO_FREE char *name = xstrndup(argument, strcspn(argument, "=.:")); /* web=3, web.1:/path */
-  bool is_job = strncmp(c->name, "job ", 4) == 0 || !is_listed(json_object_get(status, "services"), name);
-
-  bool here = false, elsewhere = false;
-  json_each(one, json_object_get(status, is_job ? "jobs" : "services")) {
-    if (strcmp(json_text(one, "name"), name) != 0)
-      continue;
-
-    if (strcmp(json_text(one, "project"), project) == 0)
-      here = true;
-    else
-      elsewhere = true;
+static bool is_in_project(const json_t *list, const char *project, const char *name) {
+  json_each(one, list) {
+    if (strcmp(json_text(one, "name"), name) == 0 && strcmp(json_text(one, "project"), project) == 0)
+      return true;
   }
-  return here && elsewhere;
+  return false;
 }
 
-void current_project_qualify_names(struct ctl *ctl) {
+/* Scripts may rely on a name that is unique in the cluster, so they get only a warning, unless this project's service was deleted. */
+static int check_other_project(struct ctl *lookup, const char *project, const char *other, const char *name, struct err *err) {
+  bool strict = lookup->command->run == cmd_shell || lookup->command->run == cmd_open;
+  AUTO_JSON json_t *deleted = NULL;
+  if (!strict && api_call(lookup, "GET", "/api/v1/removed", NULL, &deleted, err) < 0 && err->code != ERR_NOT_FOUND)
+    return -1;
+
+  if (strict || is_in_project(json_object_get(deleted, "removed"), project, name))
+    return err_set(err, ERR_CONFLICT, "%s/%s not found (%s is this directory's project): did you mean %s/%s?", project, name, project, other, name);
+
+  view_say(stderr, "warning: using %s/%s, which is outside this directory's project (%s)", other, name, project);
+  return 0;
+}
+
+/* Returns 1 if the argument needs the directory's project, 0 if it stays as it is, or -1 if it is refused. */
+static int resolve_name(struct ctl *lookup, const json_t *status, const char *project, const char *argument, struct err *err) {
+  const struct ctl_command *c = lookup->command;
+  const json_t *services = json_object_get(status, "services"), *jobs = json_object_get(status, "jobs");
+  AUTO_FREE char *name = xstrndup(argument, strcspn(argument, "=.:")); /* web=3, web.1:/path */
+  const json_t *list = strncmp(c->name, "job ", 4) == 0 || !is_listed(services, name) ? jobs : services;
+
+  const char *other = NULL;
+  size_t others = 0;
+  json_each(one, list) {
+    if (strcmp(json_text(one, "name"), name) != 0 || strcmp(json_text(one, "project"), project) == 0)
+      continue;
+
+    other = json_text(one, "project");
+    others++;
+  }
+
+  bool reads_jobs = c->run == cmd_logs || c->run == cmd_ps || c->run == cmd_inspect || c->run == cmd_explain;
+  if (is_in_project(list, project, name) || (reads_jobs && is_in_project(jobs, project, name)))
+    return others > 0;
+  return others == 1 ? check_other_project(lookup, project, other, name, err) : 0;
+}
+
+int current_project_qualify_names(struct ctl *ctl) {
   bool is_volume = strncmp(ctl->command->args, "VOLUME", 6) == 0;
   if (ctl_value(ctl, "project") || ctl_flag(ctl, "all-projects") || !(is_volume || rejects_ambiguous_names(ctl->command)))
-    return;
+    return CTL_OK;
 
   bool any = false;
   for (int i = 0; i < ctl->argc; i++)
     any |= is_bare_name(ctl, i);
   const char *project = any ? current_project_name(ctl) : NULL;
   if (!project)
-    return;
+    return CTL_OK;
 
   /* The connection is separate because some commands fork. The command reports its own request's error. */
-  AUTO(api_end) struct ctl lookup = {.command = ctl->command, .context_name = ctl->context_name};
+  AUTO(api_end) struct ctl lookup = {.command = ctl->command, .context_name = ctl->context_name, .output = ctl->output};
   AUTO_JSON json_t *status = NULL;
   struct err err;
   if (!is_volume && api_call(&lookup, "GET", "/api/v1/status", NULL, &status, &err) < 0)
-    return;
+    return CTL_OK;
 
-  for (int i = 0; i < ctl->argc; i++)
-    if (is_bare_name(ctl, i) && (is_volume || is_ambiguous(ctl->command, status, project, ctl->argv[i])))
+  for (int i = 0; i < ctl->argc; i++) {
+    if (!is_bare_name(ctl, i))
+      continue;
+
+    int qualify = is_volume ? 1 : resolve_name(&lookup, status, project, ctl->argv[i], &err);
+    if (qualify < 0)
+      return ctl_fail(&lookup, &err);
+    if (qualify)
       ctl->argv[i] = xasprintf("%s/%s", project, ctl->argv[i]); /* never freed */
+  }
+  return CTL_OK;
+}
+
+void current_project_warn_if_unknown(struct ctl *ctl, const char *project) {
+  AUTO_JSON json_t *status = spec_name_valid(project) ? fetch_status(ctl, project) : NULL;
+  if (status && !json_array_size(json_object_get(status, "services")) && !json_array_size(json_object_get(status, "jobs")))
+    view_say(stderr, "warning: project %s does not exist or has nothing deployed: check the name with `orcactl status --all-projects`", project);
 }

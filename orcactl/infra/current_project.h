@@ -8,8 +8,11 @@
 const char *current_project_name(struct ctl *ctl);
 /* The same, but only if the project has services in the cluster. */
 const char *current_project_if_deployed(struct ctl *ctl);
-/* Adds the directory's project to arguments that would be rejected without one: volume names, and ambiguous service and job names. */
-void current_project_qualify_names(struct ctl *ctl);
+/* Adds the directory's project to arguments that would be rejected without one: volume names, and ambiguous service and job names.
+ * Refuses, or warns about, a bare name that exists only in another project. Returns an exit code. */
+int current_project_qualify_names(struct ctl *ctl);
+/* Warns if a project that the user specified has no services or jobs, which suggests a typo. */
+void current_project_warn_if_unknown(struct ctl *ctl, const char *project);
 
 /* For commands that only read. Sets --project if the Compose project is deployed and has the services that the arguments name. Returns whether it
  * did. */

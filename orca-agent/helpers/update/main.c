@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/text_elide.h"
 #include "common/daemon/daemon.h"
+#include "common/text_elide.h"
 #include "orca-agent/helpers/update/apt.h"
 #include "orca-agent/helpers/update/orca_version.h"
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/connect/ca_pin.h"
@@ -33,8 +34,8 @@ static int accept_ca(struct ctl *ctl, const struct server_address *place, const 
   char *pem = NULL, hash[65], question[512];
   if (!expected && (ctl->yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))) {
     *code = ctl_usage(ctl,
-                      "the CA of %.100s cannot be confirmed with --yes or without a terminal: pass --ca-hash with the hash that `orcactl keys show` "
-                      "prints on a master",
+                      "cannot verify the certificate of %.100s: log in to orca.DOMAIN if the cluster has a domain, or pass --ca-hash with the hash "
+                      "that `orcactl keys show` prints on a master",
                       place->host);
     return -1;
   }
@@ -99,6 +100,31 @@ static int make_context(struct ctl *ctl, const struct server_address *place, con
   return read_token(c, err);
 }
 
+/* A token that cannot be read or checked may still be valid. */
+static bool may_overwrite_token(const struct ctl *ctl, const struct context *login) {
+  AUTO(api_end) struct ctl saved = {.command = ctl->command, .has_context = true};
+  struct err err;
+  if (context_load(login->name, &saved.context, &err) < 0)
+    return false;
+  if (strcmp(saved.context.token, login->token) == 0)
+    return true;
+  if (strcmp(saved.context.url, login->url) != 0)
+    return false;
+
+  return api_call(&saved, "GET", "/api/v1/cluster/info", NULL, NULL, &err) < 0 && err.code == ERR_UNAUTHENTICATED;
+}
+
+static int save_login(const struct ctl *ctl, const struct context *login, struct err *err) {
+  char name[64];
+  int kept = may_overwrite_token(ctl, login) ? 0 : context_set_aside(login->name, name, err);
+  if (kept < 0)
+    return -1;
+  if (kept)
+    fprintf(stderr, "Saved the previous token as context %s. To switch back, run `orcactl context use %s`.\n", name, name);
+
+  return context_save(login, true, err);
+}
+
 int cmd_login(struct ctl *ctl) {
   char digits[65];
   const char *hash = server_ca_hash(ctl_value(ctl, "ca-hash"), digits);
@@ -118,7 +144,7 @@ int cmd_login(struct ctl *ctl) {
     rc = api_call(ctl, "GET", "/api/v1/cluster/info", NULL, &info, &err);
   }
   if (rc == 0)
-    rc = context_save(&context, true, &err);
+    rc = save_login(ctl, &context, &err);
   if (rc == 0) {
     ctl_say(ctl, "Logged in to cluster %s at %s. The current context is %s.\n",
             CLEAN(*json_text(info, "name") ? json_text(info, "name") : json_text(info, "id")), context.url, context.name);

@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "orcactl/commands/access/cmd_web.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -51,12 +52,20 @@ static char *url_of_address(const char *address) {
   return strpbrk(address, "/-") ? NULL : xasprintf("http://%s/", address);
 }
 
+static int fail_lookup(struct ctl *ctl, const char *name, const struct err *cause) {
+  char path[512];
+  struct err err;
+  if (cause->code == ERR_NOT_FOUND && api_job_path(name, "", "", path, &err) == 0 && api_call(ctl, "GET", path, NULL, NULL, &err) == 0)
+    return ctl_error(ctl, ERR_UNPROCESSABLE, "%s is a job and has no URL", name);
+  return ctl_fail(ctl, cause);
+}
+
 static int open_service(struct ctl *ctl, const char *name) {
   AUTO_JSON json_t *service = NULL;
   char path[512];
   struct err err;
   if (api_service_path(name, "", "", path, &err) < 0 || api_call(ctl, "GET", path, NULL, &service, &err) < 0)
-    return ctl_fail(ctl, &err);
+    return fail_lookup(ctl, name, &err);
 
   json_each(address, json_object_get(service, "addresses")) {
     AUTO_FREE char *url = url_of_address(json_as_text(address));
@@ -81,6 +90,28 @@ static int open_web_ui(struct ctl *ctl) {
   return open_url(ctl, url);
 }
 
+static int open_project(struct ctl *ctl, const char *project) {
+  AUTO_JSON json_t *status = NULL;
+  struct err err;
+  if (api_call(ctl, "GET", "/api/v1/status", NULL, &status, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  AUTO_FREE char *name = NULL;
+  json_each(service, json_object_get(status, "services")) {
+    if (strcmp(json_text(service, "project"), project) != 0 || !*json_text(service, "domain"))
+      continue;
+    if (name)
+      return open_web_ui(ctl);
+
+    name = xasprintf("%s/%s", project, json_text(service, "name"));
+  }
+  return name ? open_service(ctl, name) : open_web_ui(ctl);
+}
+
 int cmd_open(struct ctl *ctl) {
-  return ctl->argc ? open_service(ctl, ctl->argv[0]) : open_web_ui(ctl);
+  if (ctl->argc)
+    return open_service(ctl, ctl->argv[0]);
+
+  const char *project = ctl_value(ctl, "project") ? ctl_value(ctl, "project") : current_project_name(ctl);
+  return project ? open_project(ctl, project) : open_web_ui(ctl);
 }

@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/envfile/envfile.h"
 #include "common/http/http.h"
@@ -60,6 +61,10 @@ static int read_value(struct ctl *ctl, struct buf *value, struct err *err) {
   return 0;
 }
 
+static bool is_global(const struct ctl *ctl) {
+  return !ctl_value(ctl, "project") && !ctl_flag(ctl, "cluster");
+}
+
 /* Refuses an empty project, for example from an unset variable: it would mean all projects. */
 static int check_scope(struct ctl *ctl) {
   const char *project = ctl_value(ctl, "project");
@@ -70,23 +75,53 @@ static int check_scope(struct ctl *ctl) {
   return project && ctl_flag(ctl, "all-projects") ? ctl_usage(ctl, "--project and --all-projects cannot be combined") : CTL_OK;
 }
 
-static int print_change(struct ctl *ctl, json_t *reply) {
+/* The list only adds detail to the result. If the server refuses it, *ret stays NULL and the change reports its own error. */
+static int list_existing(struct ctl *ctl, json_t **ret, struct err *err) {
+  return api_call(ctl, "GET", "/api/v1/secrets", NULL, ret, err) < 0 && ctl->unreachable ? -1 : 0;
+}
+
+static bool exists_in_scope(const struct ctl *ctl, const json_t *existing, const char *name) {
+  const char *project = ctl_value(ctl, "project");
+  json_each(one, json_object_get(existing, "secrets")) {
+    if (strcmp(json_text(one, "name"), name) == 0 && strcmp(json_text(one, "project"), project ? project : "") == 0 &&
+        json_flag(one, "cluster") == ctl_flag(ctl, "cluster"))
+      return true;
+  }
+  return false;
+}
+
+static void report_secret(struct ctl *ctl, const json_t *existing, const char *name, const char *result) {
+  ctl_say(ctl, "%s: %s%s\n", CLEAN(name), result, is_global(ctl) ? " (global secret)" : "");
+  if (!is_global(ctl))
+    return;
+
+  bool deleting = ctl->command->run == cmd_secrets_rm;
+  json_each(one, json_object_get(existing, "secrets")) {
+    const char *project = json_text(one, "project");
+    if (*project && strcmp(json_text(one, "name"), name) == 0)
+      view_say(stderr, "note: project %s overrides %s and is not affected: to %s its secret, run `orcactl secrets %s %s -p %s`", project, name,
+               deleting ? "delete" : "change", deleting ? "rm" : "set", name, project);
+  }
+}
+
+static int print_change(struct ctl *ctl, const json_t *existing, json_t *reply) {
   bool several = json_array_size(json_object_get(reply, "changed")) + json_array_size(json_object_get(reply, "unchanged")) > 1;
   if (!ctl_value(ctl, "project") && !ctl_flag(ctl, "all-projects") && !ctl_flag(ctl, "cluster"))
     fprintf(stderr, "Services in all projects can read %s. Use `-p PROJECT` to limit access, or --all-projects to hide this warning.\n",
             several ? "these values" : "this value");
-  if (ctl->output == CTL_JSON) {
-    ctl_print_json(ctl, reply);
-    return CTL_OK;
-  }
+
   json_each(one, json_object_get(reply, "changed")) {
-    json_int_t version = json_int(json_object_get(reply, "versions"), json_as_text(one)); /* 0: from an earlier release */
-    if (version)
-      printf("%s: %s, version %" JSON_INTEGER_FORMAT "\n", CLEAN(json_as_text(one)), version == 1 ? "created" : "changed", version);
-    else
-      printf("%s: changed\n", CLEAN(json_as_text(one)));
+    const char *name = json_as_text(one);
+    json_int_t version = json_int(json_object_get(reply, "versions"), name); /* 0: from an earlier release */
+    bool created = existing ? !exists_in_scope(ctl, existing, name) : version == 1;
+    const char *action = created ? "created" : "changed";
+    AUTO_FREE char *result = version ? xasprintf("%s, version %" JSON_INTEGER_FORMAT, action, version) : xstrdup(action);
+    report_secret(ctl, existing, name, result);
   }
-  json_each(one, json_object_get(reply, "unchanged")) printf("%s: unchanged: it already has this value\n", CLEAN(json_as_text(one)));
+  json_each(one, json_object_get(reply, "unchanged")) report_secret(ctl, existing, json_as_text(one), "unchanged: it already has this value");
+  if (ctl->output == CTL_JSON)
+    return ctl_print_json(ctl, reply);
+
   json_each(one, json_object_get(reply, "outdated")) {
     const char *service = CLEAN(json_as_text(one));
     printf("%s still uses the previous value: run `orcactl restart %s` to apply the new one\n", service, service);
@@ -108,9 +143,13 @@ int cmd_secrets_set(struct ctl *ctl) {
     rc = err_set(&err, ERR_TOO_LARGE, "the value exceeds the limit of %zu KiB", VALUE_MAX >> 10);
   if (rc == 0)
     body = value_json((const uint8_t *)buf_str(&value), value.len);
+
+  AUTO_JSON json_t *existing = NULL;
+  if (rc == 0)
+    rc = list_existing(ctl, &existing, &err);
   if (rc == 0)
     rc = api_call(ctl, "PUT", path, body, &reply, &err);
-  int code = rc == 0 ? print_change(ctl, reply) : ctl_fail(ctl, &err);
+  int code = rc == 0 ? print_change(ctl, existing, reply) : ctl_fail(ctl, &err);
   json_decref(reply);
   json_decref(body);
   buf_wipe(&value);
@@ -157,9 +196,13 @@ int cmd_secrets_import(struct ctl *ctl) {
     rc = err_context(&err, "%s", file);
   if (rc == 0 && !json_object_size(values))
     rc = err_set(&err, ERR_INVALID, "%s: the file is empty", file);
+
+  AUTO_JSON json_t *existing = NULL;
+  if (rc == 0)
+    rc = list_existing(ctl, &existing, &err);
   if (rc == 0)
     rc = api_call(ctl, "POST", path, body, &reply, &err);
-  int code = rc == 0 ? print_change(ctl, reply) : ctl_fail(ctl, &err);
+  int code = rc == 0 ? print_change(ctl, existing, reply) : ctl_fail(ctl, &err);
   json_decref(reply);
   json_decref(values);
   json_decref(body);
@@ -193,19 +236,25 @@ int cmd_secrets_list(struct ctl *ctl) {
 int cmd_secrets_rm(struct ctl *ctl) {
   if (check_scope(ctl) != CTL_OK)
     return CTL_USAGE;
-  int rc = ctl_confirm_arguments(ctl, "Forget", "? Running instances keep their copy until they are replaced.");
+  int rc = ctl_confirm_arguments(ctl, is_global(ctl) ? "Delete global secret" : "Delete secret",
+                                 "? Running instances keep their copy until they are replaced.");
   if (rc != CTL_OK)
     return rc;
+
+  AUTO_JSON json_t *existing = NULL;
+  struct err err;
+  if (is_global(ctl) && list_existing(ctl, &existing, &err) < 0)
+    rc = ctl_fail(ctl, &err);
+
   json_t *done = json_array();
   for (int i = 0; i < ctl->argc && rc != CTL_UNREACHABLE; i++) {
-    struct err err;
     char path[1024];
     if (secrets_path(ctl, ctl->argv[i], path, &err) < 0 || api_call(ctl, "DELETE", path, NULL, NULL, &err) < 0) {
       rc = ctl_fail(ctl, &err);
       continue;
     }
     json_array_append_new(done, json_string(ctl->argv[i]));
-    ctl_say(ctl, "%s: deleted\n", ctl->argv[i]);
+    report_secret(ctl, existing, ctl->argv[i], "deleted");
   }
   ctl_print_done(ctl, "removed", done);
   return rc;

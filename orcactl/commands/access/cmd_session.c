@@ -64,7 +64,7 @@ static int report_logout(struct ctl *ctl, const json_t *session) {
   else
     puts("Logging out does not revoke the token. An admin can revoke it with `orcactl token rm NAME`.");
   if (*current)
-    view_say(stdout, "The current context is %s.", current);
+    view_say(stdout, "The current context is %s, where you are still logged in. Run `orcactl whoami` to see your role.", current);
   return CTL_OK;
 }
 

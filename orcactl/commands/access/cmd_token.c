@@ -4,10 +4,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
@@ -53,6 +55,9 @@ int cmd_token_create(struct ctl *ctl) {
     free(text);
   }
   json_decref(reply);
+
+  AUTO_JSON json_t *names = projects(ctl);
+  json_each(project, names) current_project_warn_if_unknown(ctl, json_as_text(project));
   return CTL_OK;
 }
 

@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/infra/project_directory.h"
 #include "orcactl/views/view.h"
 
@@ -45,6 +46,9 @@ static int report_empty(struct ctl *ctl, const char *project) {
   }
   if (!visible)
     return ctl_error(ctl, ERR_DENIED, "your token has no access to project %s: run `orcactl whoami` to see its projects", project);
+
+  if (ctl_value(ctl, "project"))
+    current_project_warn_if_unknown(ctl, project);
 
   ctl_say(ctl, "Nothing to delete: project %s has no services or jobs.\n", project);
   ctl_print_done(ctl, "removed", json_array());
@@ -87,7 +91,8 @@ static int take_down(struct ctl *ctl, const char *project) {
   json_each(name, json_object_get(reply, "removed")) {
     view_say(stdout, "%s: removed", json_as_text(name));
   }
-  printf("Volumes and secrets were kept. Run `orcactl deploy` to recreate the project, or `orcactl undelete -p %s` to restore its services.\n",
+  printf("Volumes and secrets were kept. Run `orcactl deploy` to recreate the project, or `orcactl undelete -p %s` to restore its services (but not "
+         "its jobs).\n",
          project);
   return CTL_OK;
 }

@@ -2,9 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 
 static bool has_name(const json_t *service, const char *name) {
   char full[140];
@@ -57,7 +59,28 @@ static int deploy(struct ctl *ctl, const json_t *chosen, struct err *err) {
   return rc;
 }
 
+/* PROJECT/NAME selects its own project. The alias `undo` ignores the directory, because scripts rely on that. */
+static void use_directory_project(struct ctl *ctl) {
+  const char *project = ctl->alias || ctl_value(ctl, "project") ? NULL : current_project_name(ctl);
+  if (!project)
+    return;
+
+  if (!ctl->argc)
+    ctl_set_option(ctl, "project", project);
+  for (int i = 0; i < ctl->argc; i++)
+    if (!strchr(ctl->argv[i], '/'))
+      ctl->argv[i] = xasprintf("%s/%s", project, ctl->argv[i]); /* never freed */
+}
+
+static int fail_nothing_to_restore(struct ctl *ctl) {
+  const char *project = ctl_value(ctl, "project");
+  return ctl_error(ctl, ERR_NOT_FOUND, "nothing to restore: found no deleted service%s%s%s%s (deleted services are kept for 7 days)",
+                   ctl->argc ? " named " : "", ctl->argc ? ctl->argv[0] : "", project ? " in project " : "", project ? project : "");
+}
+
 int cmd_undo(struct ctl *ctl) {
+  use_directory_project(ctl);
+
   struct err err;
   AUTO_JSON json_t *reply = NULL;
   if (api_call(ctl, "GET", "/api/v1/removed", NULL, &reply, &err) < 0)
@@ -70,11 +93,11 @@ int cmd_undo(struct ctl *ctl) {
 
   AUTO_JSON json_t *chosen = choose(ctl, deleted);
   if (!json_array_size(chosen))
-    return ctl_error(ctl, ERR_NOT_FOUND, "no %s was deleted in the last seven days", ctl->argc ? "such service" : "service");
+    return fail_nothing_to_restore(ctl);
 
   for (int i = 0; i < ctl->argc; i++)
     if (!count_matches(deleted, ctl->argv[i]))
-      fprintf(stderr, "warning: skipping %s: no such service was deleted in the last seven days\n", ctl->argv[i]);
+      fprintf(stderr, "warning: skipping %s: no deleted service with this name can be restored\n", ctl->argv[i]);
 
   if (deploy(ctl, chosen, &err) < 0)
     return ctl_fail(ctl, &err);

@@ -113,7 +113,7 @@ def test_a_living_worker_keeps_its_volume_and_the_master_gets_its_newest_backup(
     return_held(c, key)
 
     assert "orcactl backup restore --all" in c.ctl("status").stdout
-    assert "held" in c.ctl("backup", "create", "shop/web", check=False).stderr
+    assert "is on hold" in c.ctl("backup", "create", "shop/web", check=False).stderr
     asked = c.ctl("backup", "restore", "--all", check=False)
     assert asked.returncode == 2 and "kept on n2" in asked.stdout and "restored from shop.db.1, taken 20" in asked.stdout, asked.stdout + asked.stderr
     assert not c.containers("shop/db")
@@ -370,4 +370,4 @@ def test_a_backup_in_a_damaged_repository_is_not_complete_when_a_scan_finds_it(c
     said = c.ctl("backup", "restore", "--all", "--yes", timeout=120).stdout
     assert backups(c)[1]["state"] == before != "complete"
     assert "saved to a repository that had failed its integrity check" in said, said
-    assert "may reuse corrupt data" in c.ctl("backup", "create", "shop/db", check=False, timeout=200).stderr
+    assert "may reuse damaged data" in c.ctl("backup", "create", "shop/db", check=False, timeout=200).stderr

@@ -122,6 +122,51 @@ def test_logout_protects_admin_tokens(c, tmp_path):
     assert as_json(c, "logout", "--yes", ORCA_HOME=tmp_path) == {"removed": ["boss"], "token_name": "boss", "revoked": False, "current": ""}
 
 
+def test_another_project_is_never_used_silently(c):
+    shop = c.infra / "services/shop"
+    assert "warning: using blog/site" in c.ctl("inspect", "site", cwd=shop).stderr
+    for command in ("shell", "open"):
+        assert "did you mean blog/site?" in run(c, command, "site", cwd=shop).stderr
+
+
+def test_global_secrets_are_explicit(c):
+    shop = c.infra / "services/shop"
+    done = run(c, "secrets", "set", "WHO", stdin="one", cwd=shop)
+    assert done.stdout == "WHO: created, version 2 (global secret)\n" and "secrets set WHO -p shop" in done.stderr
+    assert run(c, "secrets", "import", "-f", "-", stdin="WHO=two", cwd=shop).stdout == "WHO: changed, version 3 (global secret)\n"
+    done = run(c, "secrets", "rm", "WHO", "--yes", cwd=shop)
+    assert done.stdout == "WHO: deleted (global secret)\n" and "secrets rm WHO -p shop" in done.stderr
+
+
+def test_login_keeps_a_valid_token(c, tmp_path):
+    first = log_in(c, tmp_path, "first", "--role", "admin")
+    second = c.ctl("token", "create", "--name", "second", "--role", "viewer").stdout
+    login = ("login", as_json(c, "whoami")["url"], "--context", "first")
+    assert "context first-previous" in run(c, *login, stdin=second, ORCA_HOME=tmp_path).stderr
+    assert as_json(c, "whoami", ORCA_HOME=tmp_path)["name"] == "second"
+    assert as_json(c, "whoami", "--context", "first-previous", ORCA_HOME=tmp_path)["name"] == "first"
+
+    c.ctl("token", "rm", "second")
+    for _ in ("replaces a revoked token", "repeats the same token"):
+        assert run(c, *login, stdin=first, ORCA_HOME=tmp_path).returncode == 0
+    assert {one.name for one in (tmp_path / "tokens").iterdir()} == {"first", "first-previous"}
+
+    (tmp_path / "tokens/first").chmod(0o644)  # orcactl refuses to read it
+    assert "context first-previous-2" in run(c, *login, stdin=first, ORCA_HOME=tmp_path).stderr
+
+
+def test_open_defaults_to_the_only_site(c):
+    assert "blog.test" in run(c, "open", cwd=c.infra / "services/blog").stdout
+    assert run(c, "open", cwd=c.infra / "services/shop").stdout == run(c, "open").stdout
+    assert "is a job" in run(c, "open", "shop/report").stderr
+
+
+def test_hints_for_mistakes(c):
+    assert "`environment` in a Compose file" in run(c, "env", "web").stderr
+    for args in (("down", "--yes"), ("db", "list"), ("token", "create", "--name", "typo", "--role", "viewer")):
+        assert "project shpo does not exist" in c.ctl(*args, "-p", "shpo").stderr
+
+
 def test_down_never_guesses(c, tmp_path):
     before = deployed(c)
     shop = c.infra / "services/shop"
@@ -159,6 +204,8 @@ def test_down_keeps_data_and_is_reversible(c):
     removed = set(as_json(c, "down", "--yes", cwd=shop)["removed"])
     assert removed == {"shop/web", "shop/db", "shop/report"} and deployed(c) == before - removed
     assert "Nothing to delete" in c.ctl("down", cwd=shop).stdout
+    refused = run(c, "stop", "web", cwd=shop)
+    assert refused.returncode == 1 and "shop/web not found" in refused.stderr and "blog/web" in refused.stderr
 
     c.ctl("undelete")
     assert deployed(c) == before - {"shop/report"}
@@ -176,6 +223,8 @@ def test_down_of_a_compose_project(c, tmp_path):
     (tmp_path / "src").mkdir()
     c.ctl("deploy", cwd=tmp_path)
     assert as_json(c, "inspect", "web", cwd=tmp_path)["service"]["project"] == "wiki"
+    assert "No databases" in c.ctl("db", "list", cwd=tmp_path).stdout
+    assert "shop/db" in c.ctl("db", "list", "--all-projects", cwd=tmp_path).stdout
 
     assert "requires a project" in run(c, "down", "--yes", cwd=tmp_path / "src").stderr
     assert "project other has no services" in c.ctl("down", "--yes", "-f", "other.yaml", cwd=tmp_path).stdout
@@ -191,8 +240,21 @@ def test_undelete_stays_within_one_project(c):
     assert "several projects" in run(c, "undelete", "web").stderr
     assert deployed(c) == before - {"shop/web", "blog/web"}
 
-    c.ctl("undelete", "-p", "shop")
+    shop = c.infra / "services/shop"
+    c.ctl("undelete", cwd=shop)
+    assert "no deleted service in project shop" in run(c, "undelete", "-p", "shop").stderr
+    assert "no deleted service named shop/web" in run(c, "undelete", "web", cwd=shop).stderr
     assert deployed(c) == before - {"blog/web"}
 
-    assert "skipping typo" in c.ctl("undelete", "blog/web", "typo").stderr
+    assert "skipping typo" in c.ctl("undelete", "blog/web", "typo", cwd=shop).stderr
     assert deployed(c) == before
+
+    c.ctl("rm", "blog/web", "--purge", "--yes")
+    c.ctl("undo", cwd=shop)
+    assert deployed(c) == before
+
+
+def test_a_failed_first_build_advises_a_retry(c):
+    c.write("broken", f'[[service]]\nname = "app"\nbuild.repo = "https://{c.address}:{c.ports["api"]}/app.git"\n')
+    done = run(c, "deploy", "-p", "broken", cwd=c.infra)
+    assert done.returncode == 1 and "run `orcactl build broken/app`" in done.stdout + done.stderr

@@ -22,7 +22,7 @@ def test_a_removal_is_taken_back():
         c.deploy("shop", service.format("db", "a") + service.format("web", "b"))
         docker("exec", c.running("shop/db")[0]["Id"], "sh", "-c", "echo precious >/data/words")
         refused = c.ctl("undo", check=False)
-        assert refused.returncode == 1 and "no service was deleted" in refused.stderr
+        assert refused.returncode == 1 and "found no deleted service" in refused.stderr
         c.ctl("rm", "--purge", "--yes", "shop/web")
         c.ctl("rm", "--purge", "--yes", "shop/db")
         wait_for(lambda: not c.containers("shop/db") and not c.containers("shop/web"))
