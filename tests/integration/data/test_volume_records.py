@@ -244,7 +244,7 @@ def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
     subprocess.run([*storectl, "restore", str(c.dir / "state")], check=True)
     (c.run / "keys/apiserver/restored-state").touch()
     c.start()
-    assert "held" in c.ctl("status", check=False).stdout
+    assert "on hold" in c.ctl("status", check=False).stdout
     c.ctl("backup", "restore", "--all", "--yes")
     wait_for(lambda: [one["Name"][-2:] for one in c.containers("shop/db")] == [".1"], message="only the state's instance has a container")
     runs_on(c, "n1")

@@ -139,20 +139,20 @@ def test_global_secrets_are_explicit(c):
 
 
 def test_login_keeps_a_valid_token(c, tmp_path):
-    first = log_in(c, tmp_path, "first", "--role", "admin")
-    second = c.ctl("token", "create", "--name", "second", "--role", "viewer").stdout
-    login = ("login", as_json(c, "whoami")["url"], "--context", "first")
-    assert "context first-previous" in run(c, *login, stdin=second, ORCA_HOME=tmp_path).stderr
-    assert as_json(c, "whoami", ORCA_HOME=tmp_path)["name"] == "second"
-    assert as_json(c, "whoami", "--context", "first-previous", ORCA_HOME=tmp_path)["name"] == "first"
+    owner = log_in(c, tmp_path, "owner", "--role", "admin")
+    guest = c.ctl("token", "create", "--name", "guest", "--role", "viewer").stdout
+    login = ("login", as_json(c, "whoami")["url"], "--context", "owner")
+    assert "context owner-previous" in run(c, *login, stdin=guest, ORCA_HOME=tmp_path).stderr
+    assert as_json(c, "whoami", ORCA_HOME=tmp_path)["name"] == "guest"
+    assert as_json(c, "whoami", "--context", "owner-previous", ORCA_HOME=tmp_path)["name"] == "owner"
 
-    c.ctl("token", "rm", "second")
+    c.ctl("token", "rm", "guest")
     for _ in ("replaces a revoked token", "repeats the same token"):
-        assert run(c, *login, stdin=first, ORCA_HOME=tmp_path).returncode == 0
-    assert {one.name for one in (tmp_path / "tokens").iterdir()} == {"first", "first-previous"}
+        assert run(c, *login, stdin=owner, ORCA_HOME=tmp_path).returncode == 0
+    assert {one.name for one in (tmp_path / "tokens").iterdir()} == {"owner", "owner-previous"}
 
-    (tmp_path / "tokens/first").chmod(0o644)  # orcactl refuses to read it
-    assert "context first-previous-2" in run(c, *login, stdin=first, ORCA_HOME=tmp_path).stderr
+    (tmp_path / "tokens/owner").chmod(0o644)  # orcactl refuses to read it
+    assert "context owner-previous-2" in run(c, *login, stdin=owner, ORCA_HOME=tmp_path).stderr
 
 
 def test_open_defaults_to_the_only_site(c):
@@ -246,7 +246,7 @@ def test_undelete_stays_within_one_project(c):
     assert "no deleted service named shop/web" in run(c, "undelete", "web", cwd=shop).stderr
     assert deployed(c) == before - {"blog/web"}
 
-    assert "skipping typo" in c.ctl("undelete", "blog/web", "typo", cwd=shop).stderr
+    assert "skipping shop/typo" in c.ctl("undelete", "blog/web", "typo", cwd=shop).stderr
     assert deployed(c) == before
 
     c.ctl("rm", "blog/web", "--purge", "--yes")
