@@ -60,8 +60,16 @@ void current_project_limit_listing(struct ctl *ctl) {
   if (ctl_flag(ctl, "all-projects") || ctl->output == CTL_JSON)
     return;
 
-  if (current_project_apply(ctl) && !ctl->argc)
+  bool applied = current_project_apply(ctl);
+  if (ctl->argc)
+    return;
+
+  char project[64];
+  struct err err; /* current_project_apply() has reported it */
+  if (applied)
     fprintf(stderr, "note: showing this directory's project, %s; --all-projects shows the whole cluster\n", ctl_value(ctl, "project"));
+  else if (!ctl_value(ctl, "project") && compose_files_project(ctl, project, &err) > 0)
+    fprintf(stderr, "note: found no services in this directory's project, %s; showing the whole cluster\n", project);
 }
 
 const char *current_project_name(struct ctl *ctl) {

@@ -15,6 +15,8 @@
 #include "common/json.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
+#include "orcactl/databases/database.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/terminal/prompt.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
@@ -104,6 +106,45 @@ static void report_secret(struct ctl *ctl, const json_t *existing, const char *n
   }
 }
 
+/* Such a server reads its password variable only when it initializes an empty volume. */
+static bool stores_its_password(const struct database *db) {
+  const char *engine = json_text(db->service, "engine");
+  return db->has_members || (*engine && strcmp(engine, "redis") != 0 && strcmp(engine, "valkey") != 0);
+}
+
+static void report_outdated(struct ctl *ctl, const json_t *services) {
+  json_each(one, services) {
+    AUTO(database_close) struct database db = {0};
+    struct err err;
+    if (database_open(&db, ctl, json_as_text(one), &err) < 0)
+      view_say(stderr, "warning: failed to check whether %s is a database: %s", json_as_text(one), err.msg);
+    else if (stores_its_password(&db))
+      view_say(stderr,
+               "warning: a restart does not change the password stored in database %s. If this secret is that password, change it in `orcactl db "
+               "shell %s` before you restart anything, or clients will fail to connect.",
+               db.id, db.id);
+  }
+
+  json_each(one, services) {
+    const char *service = CLEAN(json_as_text(one));
+    printf("%s still uses the previous value: run `orcactl restart %s` to apply the new one\n", service, service);
+  }
+}
+
+/* With a mistyped project, creating a secret would look like rotating one. */
+static void warn_if_project_is_new(struct ctl *ctl, const json_t *existing) {
+  const char *project = ctl_value(ctl, "project");
+  if (!project)
+    return;
+
+  json_each(one, json_object_get(existing, "secrets")) {
+    if (strcmp(json_text(one, "project"), project) == 0)
+      return;
+  }
+
+  current_project_warn_if_unknown(ctl, project);
+}
+
 static int print_change(struct ctl *ctl, const json_t *existing, json_t *reply) {
   bool several = json_array_size(json_object_get(reply, "changed")) + json_array_size(json_object_get(reply, "unchanged")) > 1;
   if (!ctl_value(ctl, "project") && !ctl_flag(ctl, "all-projects") && !ctl_flag(ctl, "cluster"))
@@ -122,10 +163,10 @@ static int print_change(struct ctl *ctl, const json_t *existing, json_t *reply) 
   if (ctl->output == CTL_JSON)
     return ctl_print_json(ctl, reply);
 
-  json_each(one, json_object_get(reply, "outdated")) {
-    const char *service = CLEAN(json_as_text(one));
-    printf("%s still uses the previous value: run `orcactl restart %s` to apply the new one\n", service, service);
-  }
+  if (ctl->command->run == cmd_secrets_set)
+    warn_if_project_is_new(ctl, existing);
+
+  report_outdated(ctl, json_object_get(reply, "outdated"));
   return CTL_OK;
 }
 

@@ -87,7 +87,7 @@ int cmd_stop(struct ctl *ctl) {
   if (ctl_flag(ctl, "all"))
     return ctl->argc ? ctl_usage(ctl, "specify either names or --all, not both") : stop_all(ctl, ctl_value(ctl, "project"));
   if (!ctl->argc)
-    return ctl_usage(ctl, "`stop` requires NAME... or --all");
+    return ctl_usage(ctl, "`stop` requires NAME..., or --all -p PROJECT to stop a project (`orcactl deploy` starts it again)");
   return change(ctl, ctl->argc, "POST", "/stop", "", NULL, "stopped; run `orcactl start NAME` to start it again");
 }
 

@@ -163,7 +163,7 @@ def test_open_defaults_to_the_only_site(c):
 
 def test_hints_for_mistakes(c):
     assert "`environment` in a Compose file" in run(c, "env", "web").stderr
-    for args in (("down", "--yes"), ("db", "list"), ("token", "create", "--name", "typo", "--role", "viewer")):
+    for args in (("down", "--yes"), ("db", "list"), ("secrets", "set", "KEY", "value"), ("token", "create", "--name", "typo", "--role", "viewer")):
         assert "project shpo does not exist" in c.ctl(*args, "-p", "shpo").stderr
 
 
@@ -229,6 +229,7 @@ def test_down_of_a_compose_project(c, tmp_path):
     assert "requires a project" in run(c, "down", "--yes", cwd=tmp_path / "src").stderr
     assert "project other has no services" in c.ctl("down", "--yes", "-f", "other.yaml", cwd=tmp_path).stdout
     assert "wiki/web: removed" in c.ctl("down", "--yes", cwd=tmp_path).stdout
+    assert "found no services in this directory's project, wiki" in c.ctl("ps", cwd=tmp_path).stderr
     assert deployed(c) == before
 
 
@@ -252,6 +253,16 @@ def test_undelete_stays_within_one_project(c):
     c.ctl("rm", "blog/web", "--purge", "--yes")
     c.ctl("undo", cwd=shop)
     assert deployed(c) == before
+
+
+def test_rotating_a_database_password_warns_that_a_restart_is_not_enough(c):
+    c.ctl("secrets", "set", "PASSWORD", "old", "-p", "bank")
+    uses = 'env.PASSWORD = "${secrets.PASSWORD}"\n'
+    c.deploy("bank", box("ledger", uses + 'backup.engine = "postgres"\nvolumes = ["data:/data"]') + box("teller", uses))
+
+    done = run(c, "secrets", "set", "PASSWORD", "-p", "bank", stdin="new")
+    assert "does not change the password stored in database bank/ledger" in done.stderr
+    assert "bank/teller" not in done.stderr and "`orcactl restart bank/teller`" in done.stdout
 
 
 def test_a_failed_first_build_advises_a_retry(c):
