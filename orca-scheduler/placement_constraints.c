@@ -15,7 +15,7 @@
 
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                               struct dependency_wait *ret) {
-  char why[ROLLOUT_TEXT] = "waiting for the first build of its image";
+  char why[ROLLOUT_TEXT] = "waiting for its image";
   *ret = (struct dependency_wait){0};
   if (!volumes_await_loader(service))
     dependencies_check(state, service, revision, ret);

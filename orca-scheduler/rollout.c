@@ -655,7 +655,7 @@ static void update_canary(struct step *s, bool ready) {
   if (ready) {
     r->state = MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
     r->reason[0] = 0;
-    set_phase(s, "canary: receives %" PRIu32 "%% of traffic until it is promoted", r->canary_weight);
+    set_phase(s, "canary: receives %" PRIu32 "%% of traffic until it is promoted (`orcactl promote`)", r->canary_weight);
   }
 }
 

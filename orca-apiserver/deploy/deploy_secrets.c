@@ -98,7 +98,7 @@ void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct key
 
       json_object_del(json_object_get(set->secrets, project), name);
       json_array_append_new(kept, json_pack("{s:s, s:s, s:O}", "project", project, "name", name, "value", value));
-      add_note(set, project, name, "ignoring the outdated value in the file, because the secret has been rotated",
+      add_note(set, project, name, "ignoring the outdated value in your Compose, .env or secrets file, because the secret has been rotated",
                "update the file, or revert with `orcactl secrets set`");
     }
   }

@@ -19,11 +19,11 @@ static const void *find(struct api_request *r, enum api_kind kind, uint64_t *mod
     if (strcmp(strrchr(all.key, '/') + 1, r->param) != 0 || !api_request_sees(r, PB_STR(its)))
       continue;
     size_t used = strlen(projects);
-    snprintf(projects + used, sizeof projects - used, "%s%s", found++ ? ", " : "", its);
+    snprintf(projects + used, sizeof projects - used, "%s%s/%s", found++ ? " or " : "", its, r->param);
     project = its;
   }
   if (found > 1) {
-    err_set(err, ERR_CONFLICT, "several projects have a %s named %s: %s; use PROJECT/%s (API: ?project=)", word, r->param, projects, r->param);
+    err_set(err, ERR_CONFLICT, "several projects have a %s named %s: use %s", word, r->param, projects);
     return NULL;
   }
   if (!project) {

@@ -84,7 +84,7 @@ static void explain_failure(const struct api_cache *cache, const char *project, 
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]) {
   const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
   if (!build)
-    snprintf(out, 400, "waiting for the first build; if none starts, push to the branch or run `orcactl deploy --build DIR`");
+    snprintf(out, 400, "waiting for the first build (from git, or from `orcactl deploy --build DIR`)");
   else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED)
     explain_failure(cache, project, name, build, out);
   else if (api_build_is_over(build))

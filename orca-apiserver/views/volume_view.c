@@ -300,7 +300,8 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
     const Model__VolumeCopy *copy = record->copies[i];
     minute_text(copy->since_ms, time);
     if (copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node)))
-      buf_printf(text, " `orcactl volume revert %s %u` activates the copy on %s, inactive since %s.", id, copy->number, copy->node, time);
+      buf_printf(text, " `orcactl volume revert %s %u` activates the copy on %s, which lacks all data written after %s.", id, copy->number,
+                 copy->node, time);
   }
   const char *kind = backup ? "backup" : "partial backup";
   if (!backup)

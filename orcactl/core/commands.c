@@ -20,7 +20,7 @@
 #define ENV_FILE {"env-file", 0, "FILE", "read Compose variables from this file instead of .env"}
 #define VOLUMES {"volumes", 0, "MODE", "initial contents of new Compose volumes: `copy` (from the local Docker volumes) or `empty`"}
 #define SECRETS_OF {"project", 'p', "PROJECT", "project that owns the secret (default: global, shared with all projects)"}
-#define ALL_PROJECTS {"all-projects", 0, NULL, "select secrets shared with all projects, without a warning"}
+#define ALL_PROJECTS {"all-projects", 0, NULL, "select global secrets, which are shared with all projects"}
 #define OF_CLUSTER {"cluster", 0, NULL, "select secrets that only cluster.toml can reference"}
 #define NODE_ROOT {"root", 0, "DIR", "root directory of a node that was created with --root"}
 #define ENGINE {"docker", 0, "SOCKET", "Docker socket (default: /run/docker.sock)"}

@@ -51,6 +51,10 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
     print_details(ctl->details);
   switch (err->code) {
   case ERR_UNAUTHENTICATED:
+    if (ctl->command && strcmp(ctl->command->name, "login") == 0) {
+      fputs("The token you entered was rejected. Ask an admin for a new one.\n", stderr);
+      return CTL_DENIED;
+    }
     if (ctl->context.from_environment) {
       fprintf(stderr, "The request to %s used ORCA_TOKEN.\n", ctl->context.url);
       return CTL_DENIED;

@@ -219,8 +219,8 @@ static int unknown_sub(struct ctl *ctl, const char *group, const char *word) {
   AUTO_BUF struct buf subs = BUF_INIT((size_t)1 << 16);
   ctl_list_subs(group, &subs);
   if (strcmp(typed, "env") == 0)
-    return ctl_usage(ctl, "unknown command `env %s`: `env` is an alias of `preview` (%s); %s", word, buf_str(&subs),
-                     foreign_hint_find(NULL, "config"));
+    return ctl_usage(ctl, "unknown command `env %s`: %s. `env` is an alias of `preview` (%s)", word, foreign_hint_find(NULL, "config"),
+                     buf_str(&subs));
   if (!subs.len)
     return ctl_usage(ctl, "unknown command `%s %s`: `%s` has no subcommands", typed, word, group);
   return ctl_usage(ctl, "unknown command `%s %s`: expected one of %s", typed, word, buf_str(&subs));
@@ -375,6 +375,8 @@ char *ctl_infra_dir(struct ctl *ctl, struct err *err) {
   }
   char cwd[PATH_MAX], *dir = given ? xstrdup(given) : getcwd(cwd, sizeof cwd) ? spec_find_infra(cwd) : NULL;
   if (!dir)
-    err_set(err, ERR_NOT_FOUND, "no cluster.toml found in this directory or its parents: specify the infra directory with -C DIR or $ORCA_DIR");
+    err_set(err, ERR_NOT_FOUND,
+            "no cluster.toml found in this directory or its parents: specify the infra directory with -C DIR or $ORCA_DIR. "
+            "To deploy a Compose file, run `orcactl deploy -f FILE`");
   return dir;
 }

@@ -17,7 +17,7 @@ const struct foreign_alias foreign_subcommand_aliases[] = {
 };
 
 const struct foreign_hint foreign_hints[] = {
-    {"get services service apps app projects stack deployments deployment pods namespace namespaces details",
+    {"get services service apps app project projects stack deployments deployment pods namespace namespaces details",
      "use `orcactl status` to list services and jobs, `orcactl ps` for instances, or `orcactl inspect NAME` for details"},
     {"containers container instances machine machines alloc dyno dynos", "use `orcactl ps` to list instances"},
     {"delete remove destroy purge teardown uninstall apps:destroy",
@@ -26,17 +26,18 @@ const struct foreign_hint foreign_hints[] = {
      "define the service in services/PROJECT/service.toml or a Compose file and run `orcactl deploy`, or start from `orcactl template list`"},
     {"edit set patch replace annotate", "edit services/PROJECT/service.toml and run `orcactl deploy`; for secrets, use `orcactl secrets set`"},
     {"config var vars variables configmap envify preview:set preview:get preview:unset preview:push preview:pull",
-     "set environment variables under `env` in service.toml (`environment` in a Compose file) and run `orcactl deploy`; use `orcactl inspect NAME` "
-     "to view them, `orcactl secrets set` "
-     "for secrets, or `orcactl context use` to switch clusters"},
+     "to see environment variables, run `orcactl inspect NAME`. To change them, edit `env` in service.toml (`environment` in a Compose file) "
+     "and run `orcactl deploy`. Use `orcactl secrets set` for secrets, or `orcactl context use` to switch clusters"},
     {"secrets:get secrets:show secrets:inspect secrets:print secrets:reveal secrets:export",
      "secret values cannot be read back; use `orcactl secrets list` to see their names, or `orcactl secrets set` to replace a value"},
+    {"secrets:rotate", "use `orcactl secrets set NAME` to rotate a secret's value, or `orcactl secrets rotate-key` to rotate the encryption key"},
     {"secrets:unset", "use `orcactl secrets rm NAME`"},
     {"secrets:add secrets:put secrets:update", "use `orcactl secrets set NAME`"},
     {"expose domains domain certs certificates ingress routes ssl cert:add cert:create",
      "use `orcactl cert list` to list domains; to publish a service, set `domain` or `host_port` in service.toml and run `orcactl deploy`"},
     {"port ports ips url", "use `orcactl open NAME` for a service's URL, or `orcactl explain NAME` for its routes and ports"},
     {"rollout wait watch", "use `orcactl status --watch` to follow rollouts; see also `orcactl restart`, `orcactl rollback` and `orcactl history`"},
+    {"canary", "set `strategy = \"canary\"` under [service.deploy] and deploy, then run `orcactl promote NAME` or `orcactl rollback NAME`"},
     {"releases release revisions versions", "use `orcactl history NAME` to list revisions, or `orcactl deploys` to list deploys"},
     {"revert releases:rollback job:revert", "use `orcactl rollback NAME`"},
     {"reload ps:restart job:restart", "use `orcactl restart NAME`, or `orcactl redeploy NAME` to also pull the image"},

@@ -180,8 +180,8 @@ static bool has_compose_service(const struct spec_set *set) {
 void compose_files_print_notes(const struct spec_set *set) {
   if (has_compose_service(set))
     fputs("note: unlike Compose, orca recreates a container on `orcactl restart` or when a mounted file changes, "
-          "which discards files outside volumes. Also, "
-          "reverse DNS returns orca's container names\n",
+          "which discards files outside volumes\n"
+          "note: reverse DNS returns orca's container names instead of Compose's\n",
           stderr);
 
   json_each(note, set->notes) {

@@ -74,9 +74,9 @@ json_t *webhook_form_body(struct form *form, struct err *err) {
 char *webhook_form_result(const json_t *reply) {
   const json_t *hook = json_object_get(reply, "webhook");
   const char *url = json_text(reply, "url"), *secret = json_text(reply, "secret");
-  return xasprintf(
-      "Add this webhook to %s on your git host:\n\nURL:     %sgithub  (or gitlab, gitea, generic)\nContent: application/json, on %s\n%s%s%s%s",
-      json_text(hook, "repo"), url, *json_text(hook, "previews") ? "pull requests" : "pushes", *secret ? "Secret:  " : "", secret,
-      *secret ? "\n\nThe secret is shown only once.\n" : "\n",
-      *url == '/' ? "Prefix the URL with the cluster's public address, or set [cluster] domain.\n" : "");
+  return xasprintf("Add this webhook to %s on your git host:\n\nURL:     %sgithub  (or gitlab, gitea, generic)\nContent type: application/json\n"
+                   "Events:  %s\n%s%s%s%s",
+                   json_text(hook, "repo"), url, *json_text(hook, "previews") ? "pull requests" : "push", *secret ? "Secret:  " : "", secret,
+                   *secret ? "\n\nThe secret is shown only once.\n" : "\n",
+                   *url == '/' ? "Prefix the URL with the cluster's public address, or set [cluster] domain.\n" : "");
 }

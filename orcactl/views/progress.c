@@ -52,6 +52,8 @@ static void print_line(const struct progress *p, const struct progress_line *l, 
     buf_printf(&rest, ", %lld old still serving", l->old_ready);
   if (*l->phase)
     buf_printf(&rest, "  %s", l->phase);
+  else if (strcmp(l->state, "canary") == 0)
+    buf_add_str(&rest, "  to continue, run `orcactl promote`");
   unsigned used = text_width(l->service) + 2 + (text_width(state) > 12 ? text_width(state) : 12);
   const char *color = p->color ? table_color_code(view_status_color(l->state)) : "";
   buf_printf(out, "%s  %s%-12s%s", l->service, color, state, *color ? "\033[0m" : "");

@@ -23,7 +23,7 @@ bool api_volume_name(struct api_request *r, struct volume_name *ret) {
   if (!project || !spec_name_valid(project))
     api_fail_with(r, ERR_INVALID, "project: is required");
   else if (!api_request_sees(r, project) || !volume_id_parse(id, ret->project, ret->name, ret->slot))
-    api_fail_with(r, ERR_NOT_FOUND, "no node has the volume %s", id);
+    api_fail_with(r, ERR_NOT_FOUND, "volume not found: %s", id);
   else
     return true;
   return false;
@@ -36,7 +36,7 @@ const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const 
   if (volume_exists(record))
     return record;
   volume_id(id, of->project, of->name, of->slot);
-  err_set(err, ERR_NOT_FOUND, "no node has the volume %s", id);
+  err_set(err, ERR_NOT_FOUND, "volume not found: %s", id);
   while (!*of->slot && (record = api_next(&slots)))
     if (volume_exists(record))
       err_set(err, ERR_UNPROCESSABLE, "%s: each %s has its own volume with this name%s: specify one, such as %s@%s", id,

@@ -237,7 +237,7 @@ int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *recor
     return err_set(err, ERR_UNPROCESSABLE, "%s: each node has its own volume with this name%s%s: there is nothing to move", record->name,
                    *links.per_node ? ", for " : "", links.per_node);
   if (strcmp(volume_home(record), node) == 0 && !MUTANT(MOVE_EMPTIES))
-    return err_set(err, ERR_UNPROCESSABLE, "node: the volume is already on %s", node);
+    return err_set(err, ERR_UNPROCESSABLE, "volume %s/%s is already on %s", record->project, record->name, node);
   if (record->storage == STORAGE(SHARED))
     return err_set(err, ERR_UNPROCESSABLE, "%s is shared by all nodes: there is nothing to move", record->name);
   if (volume_links_check_node(edit->cache, &links, node, err) < 0 || check_other_members(edit->cache, record, err) < 0)

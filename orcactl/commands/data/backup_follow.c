@@ -100,8 +100,8 @@ static void print_kept(const json_t *kept) {
   if (!json_array_size(kept))
     return;
   json_each(volume, kept) buf_printf(&names, "%s%s", names.len ? ", " : "", json_as_text(volume));
-  view_say(stdout, "The previous data in %s was kept. To undo the restore, run `orcactl volume revert %s`.", buf_str(&names),
-           json_as_text(json_array_get(kept, 0)));
+  view_say(stdout, "The previous data in %s was kept. To undo the restore, run `orcactl volume revert %s`%s.", buf_str(&names),
+           json_as_text(json_array_get(kept, 0)), json_array_size(kept) > 1 ? ", which reverts all of these volumes" : "");
   buf_free(&names);
 }
 

@@ -196,5 +196,5 @@ int cmd_backup_key(struct ctl *ctl) {
   char id[200];
   snprintf(id, sizeof id, "%s", json_text(reply, "backup"));
   json_decref(reply);
-  return backup_follow(ctl, id, NULL, "cluster state and keys saved");
+  return backup_follow(ctl, id, NULL, "backed up the cluster's state and keys");
 }

@@ -12,6 +12,7 @@
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
+#define SERVICES_STARTING "Services that were using the volume are starting. Run `orcactl status --watch` to follow them.\n"
 #define PATH_SIZE 700
 #define POLL_US 200000
 #define POLLS_UNANSWERED 300 /* a minute without a master */
@@ -111,8 +112,11 @@ static void copy_row(struct table *t, const json_t *copy) {
 static void print_operation(const char *name, const json_t *op) {
   char text[1000], when[32];
   const char *error = json_text(op, "error");
-  text_format_elided(text, sizeof text, "%s on %s, requested by %s %s: %s%s", json_text(op, "kind"), json_text(op, "node"), json_text(op, "by"),
-                     view_when(json_text(op, "requested"), when), *error ? "failed: " : json_text(op, "phase"), error);
+  const char *phase = *json_text(op, "ended") ? "completed" : json_text(op, "phase");
+  const char *preposition = strcmp(json_text(op, "kind"), "move") == 0 ? "to" : "on";
+
+  text_format_elided(text, sizeof text, "%s %s %s, requested by %s %s: %s%s", json_text(op, "kind"), preposition, json_text(op, "node"),
+                     json_text(op, "by"), view_when(json_text(op, "requested"), when), *error ? "failed: " : phase, error);
   if (json_is_object(op))
     view_line(name, text);
 }
@@ -271,7 +275,11 @@ int cmd_volume_failover(struct ctl *ctl) {
   json_decref(volume);
   if (code != CTL_OK)
     return code;
-  return switch_copy(ctl, "/failover", json_pack("{s:b}", "allow_empty", ctl_flag(ctl, "allow-empty")), "failed over to its standby copy");
+
+  code = switch_copy(ctl, "/failover", json_pack("{s:b}", "allow_empty", ctl_flag(ctl, "allow-empty")), "failed over to its standby copy");
+  if (code == CTL_OK && ctl->output != CTL_JSON)
+    fputs(SERVICES_STARTING, stdout);
+  return code;
 }
 
 static void print_renamed(struct ctl *ctl, const json_t *reply) {
@@ -325,7 +333,7 @@ static bool on_event(void *arg, const char *event, const char *data) {
     if (m->ctl->output == CTL_JSON)
       ctl_print_json(m->ctl, json);
     else
-      printf("moved to %s; its services were stopped for %.1f s. The old copy is kept on %s for a week\n", json_text(json, "to"),
+      printf("moved to %s; the final sync took %.1f s. The old copy is kept on %s for a week.\n" SERVICES_STARTING, json_text(json, "to"),
              (double)json_int(json, "stopped_ms") / 1000, json_text(json, "from"));
   } else if (strcmp(event, "failed") == 0) {
     text_format_elided(m->error, sizeof m->error, "%s", json_text(json, "error"));

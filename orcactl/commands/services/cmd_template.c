@@ -154,6 +154,7 @@ int template_write(struct ctl *ctl, const struct template_addition *addition) {
     for (void *at = json_object_iter(addition->given); at; at = json_object_iter_next(addition->given, at))
       printf("  orcactl secrets set %s -p %s\n", json_object_iter_key(at), project);
     printf("  orcactl -C %s deploy -p %s\n", dir, project);
+    puts("\nAfter the import, save any passwords you need from the .env file, then delete it.");
   }
   json_decref(written);
   free(dir);

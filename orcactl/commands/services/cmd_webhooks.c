@@ -34,8 +34,9 @@ static void print_webhook(const json_t *reply, struct buf *made) {
   printf("URL:     %sgithub  (or gitlab, gitea, generic)\n", CLEAN(url));
   if (made->len)
     printf("Secret:  %s\n", buf_str(made));
-  puts(strncmp(json_text(hook, "service"), "previews of ", 12) == 0 ? "Content: application/json, on pull requests (GitLab: merge requests)"
-                                                                    : "Content: application/json, on pushes");
+  puts(strncmp(json_text(hook, "service"), "previews of ", 12) == 0
+           ? "Content type: application/json\nEvents:  pull requests (GitLab: merge requests)"
+           : "Content type: application/json\nEvents:  push");
   fflush(stdout);
   if (*url == '/')
     fputs("Prefix this path with a cluster URL that the git host can reach. To get one (orca.DOMAIN), set `[cluster] domain` in cluster.toml.\n",

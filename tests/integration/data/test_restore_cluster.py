@@ -65,7 +65,7 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         c.ctl("backup", "create", "shop/db")
         shown = c.ctl("backup", "key").stdout
         key = shown.split()[0]
-        assert "cluster state and keys saved" in shown
+        assert "backed up the cluster's state and keys" in shown
         assert "the checksums match" in c.ctl("backup", "verify", "_.cluster.1").stdout
         assert key not in c.logs() + c.ctl("events").stdout + c.ctl("audit").stdout
 

@@ -72,7 +72,7 @@ def move(size_mb, engine):
         database.sql("vacuum (freeze, analyze) ballast", 300)  # else autovacuum rewrites all of it during the move
         database.sql("checkpoint", 60)
         refused = c.ctl("volume", "move", "shop/data", "n1", check=False)
-        assert "the volume is already on n1" in refused.stderr
+        assert "volume shop/data is already on n1" in refused.stderr
         command = [str(orca.BIN / "orcactl"), "volume", "move", "shop/data", "n2"]
         with c.workers[0].frozen("agent"), subprocess.Popen(command, env=c.env, stdout=subprocess.PIPE, text=True) as interrupted:
             assert "measuring" in [interrupted.stdout.readline().strip() for _ in range(2)]
