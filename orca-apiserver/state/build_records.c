@@ -63,22 +63,11 @@ bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec 
   return build ? build->state == MODEL__BUILD_STATE__BUILD_FAILED : !*PB_STR(spec->build->repo);
 }
 
-/* The git helper does not know the project, so its advice lacks -p. The caller frees the text. */
-static char *with_project_key(const char *error, const char *project) {
-  const char *command = strstr(error, "`orcactl git key`");
-  if (!command)
-    return xstrdup(error);
-
-  const char *end = strchr(command + 1, '`');
-  return xasprintf("%.*s -p %s%s", (int)(end - error), error, project, end);
-}
-
 static void explain_failure(const struct api_cache *cache, const char *project, const char *name, const Model__Build *build, char out[400]) {
   const Model__ServiceSpec *spec = build_spec(cache, project, name);
   bool has_repo = spec && spec->build && *PB_STR(spec->build->repo);
-  AUTO_FREE char *cause = with_project_key(PB_STR(build->error), project);
   AUTO_FREE char *remedy = has_repo ? xasprintf("; to retry, run `orcactl build %s/%s`", project, name) : xstrdup("");
-  text_format_elided(out, 400, "build %" PRIu64 " failed: %s%s", build->number, cause, remedy);
+  text_format_elided(out, 400, "build %" PRIu64 " failed: %s%s", build->number, PB_STR(build->error), remedy);
 }
 
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]) {

@@ -118,11 +118,11 @@ static struct impact impact_on_members(const struct question *q, const Model__Se
                            ""};
   if (postgres_has_members(spec))
     return (struct impact){"members",
-                           !p.has_role ? "no (the primary is unaffected)"
+                           !p.has_role ? "no: the primary is unaffected"
                            : q->quorum ? "up to 30 seconds"
                                        : "until the masters are back",
                            0, "no acknowledged commits", ""};
-  const char *away = spec_own_role(spec) && p.has_role ? "until another member takes over its role" : "no (other members are available)";
+  const char *away = spec_own_role(spec) && p.has_role ? "until another member takes over its role" : "no: other members are available";
   return (struct impact){"members", away, EVERYTHING, "data not yet replicated to other members", ""};
 }
 
@@ -165,7 +165,7 @@ static struct impact impact_on(const struct question *q, const Model__Service *s
   if (has_data && i.loses_ms == EVERYTHING && spec->backup && spec->backup->n_command)
     note_own_backups(q, service, spec, &i);
   if (p.here && p.elsewhere)
-    i.away = "no (other replicas are available)";
+    i.away = "no: other replicas are available";
   else if (p.here && !has_data)
     i.away = pinned || q->cache->tables[API_NODES].count == 1 ? UNTIL_BACK
              : q->quorum                                      ? "seconds, if another node has capacity"

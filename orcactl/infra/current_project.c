@@ -147,8 +147,9 @@ static int resolve_name(struct ctl *lookup, const json_t *status, const char *pr
     others++;
   }
 
-  bool reads_jobs = c->run == cmd_logs || c->run == cmd_ps || c->run == cmd_inspect || c->run == cmd_explain;
-  if (is_in_project(list, project, name) || (reads_jobs && is_in_project(jobs, project, name)))
+  bool accepts_jobs = c->run == cmd_logs || c->run == cmd_ps || c->run == cmd_inspect || c->run == cmd_explain || c->run == cmd_exec ||
+                      c->run == cmd_shell || c->run == cmd_cp || c->run == cmd_build;
+  if (is_in_project(list, project, name) || (accepts_jobs && is_in_project(jobs, project, name)))
     return others > 0;
   return others == 1 ? check_other_project(lookup, project, other, name, err) : 0;
 }

@@ -65,7 +65,7 @@ static int build_drain(struct api_write *w, struct storec_txn *txn, struct err *
     return -1;
   if (PB_GET(node, drain, false) != drain)
     api_service_event(w->api, txn, w->request, drain ? "node.drained" : "node.undrained", "", "",
-                      drain ? "node %s is draining; instances without volumes are being moved to other nodes" : "node %s is schedulable again",
+                      drain ? "node %s is draining; instances that can run elsewhere are being moved" : "node %s is schedulable again",
                       w->request->param);
   PB_SET(node, drain, drain);
   return put_node(w->request, node, mod, txn);

@@ -45,7 +45,8 @@ int git_explain(const char *repo, const char *branch, struct buf *output, struct
        "authentication is required: use the repository's SSH address, and add the key from `orcactl git key` as a deploy key"},
       {"Host key verification failed", "the SSH host key has changed: run `orcactl git key --forget-host` to accept the new key"},
       {"HOST IDENTIFICATION HAS CHANGED", "the SSH host key has changed: run `orcactl git key --forget-host` to accept the new key"},
-      {"Permission denied", "the SSH key was rejected: add the key from `orcactl git key` to the repository as a deploy key"},
+      {"Permission denied", "the SSH key was rejected: add the key from `orcactl git key` to the repository as a deploy key (use -p PROJECT if the "
+                            "project has its own key)"},
       {"not found", "the repository does not exist or is private: run `orcactl git key` to get a deploy key"},
       {"Could not resolve host", "the master cannot resolve the hostname"},
   };

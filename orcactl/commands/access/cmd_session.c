@@ -65,6 +65,14 @@ static int report_logout(struct ctl *ctl, const json_t *session) {
     puts("Logging out does not revoke the token. An admin can revoke it with `orcactl token rm NAME`.");
   if (*current)
     view_say(stdout, "The current context is %s, where you are still logged in. Run `orcactl whoami` to see your role.", current);
+
+  const char *name;
+  json_t *other;
+  json_object_foreach(json_object_get(contexts, "contexts"), name, other) {
+    if (strcmp(json_text(other, "url"), ctl->context.url) == 0)
+      view_say(stdout, "Context %s also has a token for this cluster. To delete it, run `orcactl logout --context %s`.", name, name);
+  }
+
   return CTL_OK;
 }
 

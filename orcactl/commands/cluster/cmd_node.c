@@ -9,7 +9,7 @@ static const struct api_collection nodes = {"/api/v1/cluster/nodes", "a valid no
 
 int cmd_node_drain(struct ctl *ctl) {
   return api_for_each(ctl, "POST", &nodes, "/drain", "draining",
-                      "draining; instances with volumes stay, and the others move. Run `orcactl nodes` to check progress");
+                      "draining; instances with local volumes or `placement.node` stay, and the others move. Run `orcactl nodes` to check progress");
 }
 
 int cmd_node_undrain(struct ctl *ctl) {

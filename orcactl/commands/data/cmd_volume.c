@@ -333,8 +333,8 @@ static bool on_event(void *arg, const char *event, const char *data) {
     if (m->ctl->output == CTL_JSON)
       ctl_print_json(m->ctl, json);
     else
-      printf("moved to %s; the final sync took %.1f s. The old copy is kept on %s for a week.\n" SERVICES_STARTING, json_text(json, "to"),
-             (double)json_int(json, "stopped_ms") / 1000, json_text(json, "from"));
+      printf("moved to %s; stopping the services and the final sync took %.1f s. The old copy is kept on %s for a week.\n" SERVICES_STARTING,
+             json_text(json, "to"), (double)json_int(json, "stopped_ms") / 1000, json_text(json, "from"));
   } else if (strcmp(event, "failed") == 0) {
     text_format_elided(m->error, sizeof m->error, "%s", json_text(json, "error"));
   }

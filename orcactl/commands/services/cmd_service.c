@@ -13,10 +13,11 @@
 #include "orcactl/infra/seeds.h"
 #include "orcactl/terminal/text.h"
 
-static void print_result(const json_t *reply, const char *said) {
+static void print_result(const struct ctl *ctl, const json_t *reply, const char *said) {
   const char *note = CLEAN(json_text(reply, "note"));
   bool changed = !json_is_false(json_object_get(reply, "changed"));
-  printf("%s: %s%s%s\n", CLEAN(json_text(reply, "service")), changed ? said : "unchanged", *note ? "; " : "", note);
+  const char *unchanged = ctl->command->run == cmd_promote ? "unchanged: no canary is waiting" : "unchanged";
+  printf("%s: %s%s%s\n", CLEAN(json_text(reply, "service")), changed ? said : unchanged, *note ? "; " : "", note);
 }
 
 static int verify_rollback(struct ctl *ctl, json_t *reply) {
@@ -44,7 +45,7 @@ static int change(struct ctl *ctl, int names, const char *method, const char *ta
       continue;
     }
     if (ctl->output != CTL_JSON && !ctl_flag(ctl, "wait"))
-      print_result(reply, said);
+      print_result(ctl, reply, said);
     else if (ctl->output != CTL_JSON && *json_text(reply, "note"))
       fprintf(stderr, "note: %s\n", CLEAN(json_text(reply, "note")));
     json_array_append_new(all, reply);

@@ -6,7 +6,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
-#include "orcactl/infra/current_project.h"
+#include "orcactl/infra/project_directory.h"
 
 static bool has_name(const json_t *service, const char *name) {
   char full[140];
@@ -60,16 +60,24 @@ static int deploy(struct ctl *ctl, const json_t *chosen, struct err *err) {
 }
 
 /* PROJECT/NAME selects its own project. The alias `undo` ignores the directory, because scripts rely on that. */
-static void use_directory_project(struct ctl *ctl) {
-  const char *project = ctl->alias || ctl_value(ctl, "project") ? NULL : current_project_name(ctl);
-  if (!project)
-    return;
+static int use_directory_project(struct ctl *ctl, struct err *err) {
+  static char project[64]; /* the option points to it until the program exits */
+  bool needs_project = !ctl->argc;
+  for (int i = 0; i < ctl->argc; i++)
+    needs_project |= !strchr(ctl->argv[i], '/');
+  if (!needs_project || ctl->alias || ctl_value(ctl, "project"))
+    return 0;
+
+  int found = project_directory_find(ctl, PROJECT_INSIDE, project, err);
+  if (found <= 0)
+    return found;
 
   if (!ctl->argc)
     ctl_set_option(ctl, "project", project);
   for (int i = 0; i < ctl->argc; i++)
     if (!strchr(ctl->argv[i], '/'))
       ctl->argv[i] = xasprintf("%s/%s", project, ctl->argv[i]); /* never freed */
+  return 0;
 }
 
 static int fail_nothing_to_restore(struct ctl *ctl) {
@@ -79,9 +87,10 @@ static int fail_nothing_to_restore(struct ctl *ctl) {
 }
 
 int cmd_undo(struct ctl *ctl) {
-  use_directory_project(ctl);
-
   struct err err;
+  if (use_directory_project(ctl, &err) < 0)
+    return ctl_fail(ctl, &err);
+
   AUTO_JSON json_t *reply = NULL;
   if (api_call(ctl, "GET", "/api/v1/removed", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);

@@ -153,6 +153,7 @@ def test_login_keeps_a_valid_token(c, tmp_path):
 
     (tmp_path / "tokens/owner").chmod(0o644)  # orcactl refuses to read it
     assert "context owner-previous-2" in run(c, *login, stdin=owner, ORCA_HOME=tmp_path).stderr
+    assert "Context owner-previous also has a token" in run(c, "logout", "--yes", ORCA_HOME=tmp_path).stdout
 
 
 def test_open_defaults_to_the_only_site(c):
@@ -184,6 +185,7 @@ def test_down_never_guesses(c, tmp_path):
     (tmp_path / "cluster.toml").touch()
     (misnamed / "service.toml").write_text(box("web", 'project = "staging"'))
     assert "defines services for project staging" in run(c, "down", "--yes", cwd=misnamed).stderr
+    assert run(c, "undelete", cwd=misnamed).stderr.endswith("specify the project\n")
     assert "requires a project" in run(c, "-C", tmp_path, "down", "--yes", cwd=shop).stderr
 
     (misnamed / "service.toml").write_text(box("web", 'proxy.error_pages = "./errors"'))
@@ -263,6 +265,14 @@ def test_rotating_a_database_password_warns_that_a_restart_is_not_enough(c):
     done = run(c, "secrets", "set", "PASSWORD", "-p", "bank", stdin="new")
     assert "does not change the password stored in database bank/ledger" in done.stderr
     assert "bank/teller" not in done.stderr and "`orcactl restart bank/teller`" in done.stdout
+
+
+def test_a_job_of_this_project_takes_precedence_over_another_projects_service(c):
+    c.deploy("press", box("report"))
+
+    assert run(c, "exec", "report", "--", "sh", "-c", ":", cwd=c.infra / "services/press").returncode == 0
+    done = run(c, "exec", "report", "--", "sh", "-c", ":", cwd=c.infra / "services/shop")
+    assert done.returncode == 1 and "shop/report" in done.stderr
 
 
 def test_a_failed_first_build_advises_a_retry(c):

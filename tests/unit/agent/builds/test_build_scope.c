@@ -55,7 +55,7 @@ static void line_continuations_do_not_hide_an_image(void **state) {
     struct err err;
     AUTO_BUF struct buf out = BUF_INIT(4096);
     assert_int_equal(apply(buf_str(&text), &out, &err), -1);
-    assert_non_null(strstr(err.msg, "Dockerfile:3: orca.internal/shop-2/a:1 is not"));
+    assert_non_null(strstr(err.msg, "Dockerfile:3: orca.internal/shop-2/a:1 does not belong"));
   }
 }
 

@@ -241,7 +241,7 @@ static void ambiguous_names_are_refused(void **state) {
   put_service(w, "a", "web", 1, 1);
   put_service(w, "b", "web", 1, 1);
   json_t *json = request_ok(w, "GET", "/api/v1/services/web", NULL, NULL, NULL, 409);
-  assert_non_null(strstr(json_string_value(json_object_get(json, "error")), "a, b"));
+  assert_non_null(strstr(json_string_value(json_object_get(json, "error")), "a/web or b/web"));
   json_decref(json);
   json_decref(request_ok(w, "GET", "/api/v1/services/web", NULL, "project", "b", 200));
   json_decref(request_ok(w, "GET", "/api/v1/services/web", NULL, "project", "c", 404));

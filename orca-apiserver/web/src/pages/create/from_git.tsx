@@ -30,7 +30,7 @@ interface Look {
 /* The form offers the deploy key as soon as it has an SSH URL. */
 function accessError(error: unknown): string {
   return errorText(formError(error))
-    .replace("add the key from `orcactl git key` to the repository as a deploy key", "add the deploy key below to the repository")
+    .replace(/add the key from `orcactl git key`.*$/, "add the deploy key below to the repository")
     .replace(/(use the (repository's )?SSH address|run `orcactl git key` to get).*$/, "use the SSH URL and add a deploy key to the repository");
 }
 
