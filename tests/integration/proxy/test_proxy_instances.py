@@ -1,5 +1,6 @@
 """The instances behind orca-proxy: balancing, retries, ejection, time limits; tables that change, drain, restarts."""
 import os
+import select
 import signal
 import socket
 import subprocess
@@ -42,7 +43,10 @@ def test_the_least_busy_instance_gets_the_request():
         held = [p.connect() for _ in range(4)]
         for w in held:
             w.send(f"GET / HTTP/1.1\r\nHost: {HOST}\r\n\r\n")
-        wait_for(lambda: len(a.requests) >= 1)
+
+        # Until b has responded to its share of these requests, it can be as busy as a.
+        wait_for(lambda: a.requests and len(a.requests) + len(select.select([w.sock for w in held], [], [], 0)[0]) == len(held))
+
         for _ in range(20):
             assert p.get().status == 200
         assert len(a.requests) <= 4 and len(b.requests) >= 20
