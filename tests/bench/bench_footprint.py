@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, pss_bytes, run_seconds, table  # noqa: E402
 from orca import APP, BIN, DAEMONS, ROOT, Cluster, wait_for  # noqa: E402
+from rounds import spread, target  # noqa: E402
 
 IDLE_SECONDS = 20
 
@@ -57,6 +58,7 @@ def main():
         for d in DAEMONS:
             start[d], start_cpu[d] = startup_ms(cluster, d)
     result = {"pss_bytes": pss, "idle_percent": idle, "start_ms": start, "start_cpu_ms": start_cpu, "node_start_ms": node_ms, "stripped_bytes": sizes}
+    result["targets"] = [target("the six daemons, MB", spread([sum(pss.values()) / 1e6]), 30)]
     rows = [[f"orca-{d}", f"{pss[d] / 1e6:.1f}", f"{idle[d]:.2f}", f"{start[d]:.1f}", f"{start_cpu[d]:.1f}", f"{sizes['orca-' + d] / 1e3:.0f}"] for d in DAEMONS]
     rows += [[p, "", "", "", "", f"{sizes[p] / 1e3:.0f}"] for p in sizes if p[5:] not in DAEMONS]
     rows.append(["together", f"{sum(pss.values()) / 1e6:.1f}", f"{sum(idle.values()):.2f}", f"{node_ms:.0f} (node)", f"{sum(start_cpu.values()):.1f}", f"{sum(sizes.values()) / 1e3:.0f}"])

@@ -1,8 +1,7 @@
-"""What a proxied request costs: orca-proxy beside a bare relay that parses nothing (the floor), haproxy and nginx, one core for the proxy, the other for
-origin and wrk, rounds interleaved. CPU per request is the process's own user and system time, and quoted as a ratio to the relay in the same run."""
+"""What a proxied request costs: orca-proxy beside its previous release, a bare relay that parses nothing (the floor), haproxy and nginx. The proxy has
+one core, and the origin and wrk share the other. CPU per request is the process's own time on a core, and is compared within each round."""
 import argparse
 import contextlib
-import json
 import os
 import pathlib
 import re
@@ -10,17 +9,22 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 
-from figures import cpu_seconds, median, require, table
+from figures import require, run_seconds, sleeps, table
+from rounds import interleave, medians, print_targets, ratio, target, text
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+from earlier_release import program_of  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin")).parent
-TICK = os.sysconf("SC_CLK_TCK")
-SIZES = [128, 65536]
+PREVIOUS_RELEASE = "2da409d9"
+ROUNDS = {128: 21, 65536: 7}  # by the size of the response
 CONNECTIONS = 64
-AIMS = {128: 1.08, 65536: 0.85}
+START_SECONDS = 60  # enough for valgrind
 
 HAPROXY = """global
   nbthread 1
@@ -85,14 +89,15 @@ def children(pid):
     return []
 
 
-def user_seconds(pid):
-    with open(f"/proc/{pid}/stat") as f:
-        return int(f.read().rsplit(")", 1)[1].split()[11]) / TICK
+def family(process):
+    return [process.pid, *children(process.pid)]
 
 
 class Bench:
-    def __init__(self, build):
+    def __init__(self, build, wrapper=()):
+        """wrapper: the command that runs each proxy."""
         self.build = build
+        self.wrapper = list(wrapper)
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-bench-proxy-"))
         self.processes = []
         cores = sorted(os.sched_getaffinity(0))
@@ -101,7 +106,7 @@ class Bench:
     def start(self, core, argv, port):
         p = subprocess.Popen(["taskset", "-c", core, *map(str, argv)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.processes.append(p)
-        end = time.monotonic() + 10
+        end = time.monotonic() + START_SECONDS
         while True:
             with contextlib.suppress(OSError):
                 socket.create_connection(("127.0.0.1", port), 1).close()
@@ -110,102 +115,122 @@ class Bench:
                 raise RuntimeError(f"{argv[0]} does not start")
             time.sleep(0.02)
 
+    def start_proxy(self, argv, port):
+        return port, self.start(self.proxy_core, [*self.wrapper, *argv], port)
+
+    def releases(self, only):
+        """name → orca-proxy"""
+        found = {}
+        if not only or "orca" in only:
+            found["orca"] = self.build / "bin/orca-proxy"
+        if not only or "previous" in only:
+            found["previous"] = program_of(PREVIOUS_RELEASE, "orca-proxy")
+        return found
+
     def origin(self, size):
         port = free_port()
         self.start(self.load_core, [self.build / "tests/bench/programs/origin", port, size], port)
         return port
 
-    def peers(self, origin, only):
-        """name → (port, pids whose time counts)"""
-        found = {}
-
-        def add(name, argv, port):
-            if only and name not in only:
-                return
-            p = self.start(self.proxy_core, argv, port)
-            found[name] = (port, p)
-
-        port = free_port()
-        add("relay", [self.build / "tests/bench/programs/relay", port, origin], port)
-        port = free_port()
-        d = self.dir / f"orca-{origin}"
-        for name in ("state/proxy", "run", "keys"):
-            (d / name).mkdir(parents=True)
+    def plain_orca(self, program, origin, name):
+        port, d = free_port(), self.dir / name
+        for folder in ("state/proxy", "run", "keys"):
+            (d / folder).mkdir(parents=True)
         (d / "node.toml").write_text(NODE.format(dir=d, port=port))
         subprocess.run([self.build / "tests/make-routes", "file", d / "state/proxy/routes"], check=True, text=True,
                        input=f"route bench/origin domain=127.0.0.1 to=bench/origin.1@127.0.0.1@{origin}\n")
-        add("orca", [self.build / "bin/orca-proxy", "-c", d / "node.toml", "--workers", 1], port)
+        return self.start_proxy([program, "-c", d / "node.toml", "--workers", 1], port)
+
+    def haproxy(self, port, config):
+        require("haproxy")
+        path = self.dir / f"haproxy-{port}.cfg"
+        path.write_text(config)
+        return self.start_proxy(["haproxy", "-db", "-f", path], port)
+
+    def nginx(self, port, config):
+        require("nginx")
+        path = self.dir / f"nginx-{port}.conf"
+        path.write_text(config)
+        return self.start_proxy(["nginx", "-c", path, "-e", self.dir / "error.log"], port)
+
+    def peers(self, origin, only):
+        """name → (port, process)"""
+        found = {name: self.plain_orca(program, origin, name) for name, program in self.releases(only).items()}
+        if not only or "relay" in only:
+            port = free_port()
+            found["relay"] = self.start_proxy([self.build / "tests/bench/programs/relay", port, origin], port)
         if not only or "haproxy" in only:
-            require("haproxy")
             port = free_port()
-            (d / "haproxy.cfg").write_text(HAPROXY.format(port=port, origin=origin))
-            add("haproxy", ["haproxy", "-db", "-f", d / "haproxy.cfg"], port)
+            found["haproxy"] = self.haproxy(port, HAPROXY.format(port=port, origin=origin))
         if not only or "nginx" in only:
-            require("nginx")
             port = free_port()
-            (d / "nginx.conf").write_text(NGINX.format(port=port, origin=origin, dir=d))
-            add("nginx", ["nginx", "-c", d / "nginx.conf", "-e", d / "error.log"], port)
+            found["nginx"] = self.nginx(port, NGINX.format(port=port, origin=origin, dir=self.dir))
         return found
 
-    def load(self, port, process, seconds):
-        pids = [process.pid, *children(process.pid)]
-        before, user = sum(map(cpu_seconds, pids)), sum(map(user_seconds, pids))
-        out = subprocess.run(["taskset", "-c", self.load_core, "wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", "--latency", f"http://127.0.0.1:{port}/"],
-                             capture_output=True, text=True, check=True).stdout
-        cpu, user = sum(map(cpu_seconds, pids)) - before, sum(map(user_seconds, pids)) - user
+    def cost(self, process, command):
+        """Seconds on a core that the command costs the server, and its output."""
+        pids = family(process)
+        before = sum(map(run_seconds, pids))
+        out = subprocess.run(["taskset", "-c", self.load_core, *map(str, command)], capture_output=True, text=True, check=True, timeout=120).stdout
+        return sum(map(run_seconds, pids)) - before, out
+
+    def wrk(self, process, url, seconds):
+        """Returns (seconds on a core, requests, sleeps). wrk's own duration is in whole seconds, but it also reports when it is interrupted."""
+        slept = sum(map(sleeps, family(process)))
+        cpu, out = self.cost(process, ["timeout", "--foreground", "--preserve-status", "--signal=INT", seconds, "wrk", "-t1", f"-c{CONNECTIONS}", "-d60s", url])
         requests = int(re.search(r"(\d+) requests in", out).group(1))
-        if "Non-2xx" in out or "Socket errors" in out:
+        if "Non-2xx" in out or "Socket errors" in out or not requests:
             raise RuntimeError(out)
-        p99 = re.search(r"99%\s+([\d.]+)(us|ms|s)", out)
-        scale = {"us": 1e-3, "ms": 1, "s": 1e3}[p99.group(2)]
-        return {"rate": requests / seconds, "cpu_us": cpu / requests * 1e6, "user_us": user / requests * 1e6, "p99_ms": float(p99.group(1)) * scale}
+        return cpu, requests, sum(map(sleeps, family(process))) - slept
 
     def close(self):
         for p in self.processes:
-            p.send_signal(signal.SIGKILL if p.poll() is None else 0)
-            with contextlib.suppress(ProcessLookupError):
-                for child in children(p.pid):
-                    os.kill(child, signal.SIGKILL)
+            workers = children(p.pid) if p.poll() is None else []
+            p.kill()
+            for worker in workers:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(worker, signal.SIGKILL)
             p.wait()
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
-def main(build=BUILD, rounds=3, seconds=4, only=None, sizes=None):
-    bench = Bench(pathlib.Path(build))
-    results = {}
-    try:
-        for size in sizes or SIZES:
-            peers = bench.peers(bench.origin(size), only)
-            samples = {name: [] for name in peers}
-            for name, (port, p) in peers.items():
-                bench.load(port, p, 1)
-            for _ in range(rounds):
-                for name, (port, p) in peers.items():
-                    samples[name].append(bench.load(port, p, seconds))
-            rows, sized = [], {}
-            for name, runs in samples.items():
-                figures = {key: median([r[key] for r in runs]) for key in runs[0]}
-                if "relay" in samples:  # of the same round: the floor moves with the machine
-                    figures["ratio"] = median([r["cpu_us"] / floor["cpu_us"] for r, floor in zip(runs, samples["relay"])])
-                sized[name] = figures
-                rows.append([name, f"{figures['rate']:.0f}", f"{figures['cpu_us']:.1f}", f"{figures['user_us']:.1f}", f"{figures.get('ratio', 0):.2f}",
-                             f"{figures['p99_ms']:.2f}"])
-            table(f"proxy, {size} bytes, {CONNECTIONS} connections, one core (aim: {AIMS.get(size, '-')} of the relay)",
-                  ["", "requests/s", "CPU µs/request", "user µs", "of relay", "p99 ms"], rows)
-            results[str(size)] = sized
-            for _, p in peers.values():
-                p.send_signal(signal.SIGTERM)
-    finally:
-        bench.close()
+def measure(build, size, rounds, seconds, only):
+    def one_round(peer):
+        port, process = peer
+        cpu, requests, slept = bench.wrk(process, f"http://127.0.0.1:{port}/", seconds)
+        return {"cpu_us": cpu / requests * 1e6, "sleeps": slept / requests}
+
+    with contextlib.closing(Bench(pathlib.Path(build))) as bench:
+        return interleave(bench.peers(bench.origin(size), only), rounds, one_round)
+
+
+def main(build=BUILD, rounds=None, seconds=0.4, only=None, sizes=None):
+    results = {"targets": []}
+    for size in sizes or ROUNDS:
+        samples = measure(build, size, rounds or ROUNDS.get(size, 7), seconds, only)
+        figures = {name: {**medians(runs), "of_relay": ratio(samples, name, "relay", "cpu_us"), "orca_of_it": ratio(samples, "orca", name, "cpu_us")}
+                   for name, runs in samples.items()}
+        table(f"proxy, {size} bytes, {CONNECTIONS} connections, one core", ["", "CPU µs/request", "sleeps/request", "of relay", "orca's ratio to it"],
+              [[name, f"{f['cpu_us']:.1f}", f"{f['sleeps']:.3f}", text(f["of_relay"]), text(f["orca_of_it"])] for name, f in figures.items()])
+        results[str(size)] = figures
+
+        if size == 128:
+            results["targets"] = [target("128-byte request, of the relay's CPU", ratio(samples, "orca", "relay", "cpu_us"), 1.10),
+                                  target("128-byte request, of HAProxy's CPU", ratio(samples, "orca", "haproxy", "cpu_us"), 0.80)]
     return results
 
 
+def command_line(run, **lists):
+    """Runs a proxy benchmark with the options that they share. lists: further options, and the type of their values."""
+    parser = argparse.ArgumentParser(argument_default=argparse.SUPPRESS)
+    parser.add_argument("--build")
+    parser.add_argument("--rounds", type=int)
+    parser.add_argument("--seconds", type=float, help="of each contestant in a round")
+    parser.add_argument("--only", nargs="*", help="the contestants")
+    for name, kind in lists.items():
+        parser.add_argument(f"--{name}", nargs="*", type=kind)
+    print_targets(run(**vars(parser.parse_args()))["targets"])
+
+
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--build", default=BUILD)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=4)
-    parser.add_argument("--only", nargs="*")
-    parser.add_argument("--sizes", nargs="*", type=int)
-    args = parser.parse_args()
-    print(json.dumps(main(args.build, args.rounds, args.seconds, args.only, args.sizes), indent=2))
+    command_line(main, sizes=int)

@@ -1,28 +1,26 @@
-"""What HTTPS costs: orca-proxy beside nginx and haproxy, one core for the proxy, the other for its clients and the origin, rounds interleaved. CPU is the
-process's own time; ratios are to nginx in the same round.
+"""What HTTPS costs: orca-proxy beside its previous release, nginx and haproxy. The proxy has one core, and its clients and the origin share the other.
 
-All use the same cipher and write no access log. orca adds seven forwarding fields and keeps its request log in memory; nginx and haproxy add only
-X-Forwarded-For, and "haproxy+" adds the same fields as orca. The clients' core is the bottleneck, so a proxy also pays for each time that it falls
-asleep: that varies from second to second, which is why the rounds are many and short, and their order rotates."""
-import argparse
-import collections
+All use the same cipher and key exchange, and write no access log. orca adds seven forwarding fields and keeps its request log in memory; nginx and haproxy add only
+X-Forwarded-For. "haproxy+" adds the same fields as orca, and runs only if --only names it. The clients' core is the bottleneck, so a proxy also pays
+for each time that it falls asleep, which varies from second to second."""
 import contextlib
-import json
 import pathlib
 import re
 import subprocess
 import sys
 import time
 
-from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, children, free_port
+from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, command_line, family, free_port
 from figures import median, pss_bytes, require, run_seconds, sleeps, table
+from rounds import interleave, medians, ratio, ratio_to_best, spread, target, text
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from certificates import Authority  # noqa: E402
 
-NAME = "localhost"  # wrk finds it, and asks for it by SNI
-HANDSHAKES = 1000
-IDLE = 4000
+NAME = "localhost"  # h2load finds it, and asks for it by SNI
+PEERS = ["haproxy", "nginx"]
+HANDSHAKES = 250
+IDLE = 2000
 CERTIFICATES = 1000
 CIPHER = "TLS_AES_128_GCM_SHA256"  # what orca chooses
 SAME_FIELDS = """  http-request set-header X-Forwarded-Proto https
@@ -49,15 +47,22 @@ gateway = {gateway}
 """
 
 
+def duration(seconds):
+    """h2load's arguments"""
+    return ["-D", f"{seconds * 1000:.0f}ms", "--warm-up-time=0"]
+
+
 class Tls(Bench):
-    def __init__(self, build):
-        super().__init__(build)
+    def __init__(self, build, wrapper=()):
+        super().__init__(build, wrapper)
         self.ca = Authority(self.dir / "ca")
         self.ca.issue(NAME)
         self.chain, self.key = self.dir / f"ca/{NAME}.pem", self.dir / f"ca/{NAME}.key"
-        self.gateway = None
+        self.both = self.dir / "both.pem"
+        self.both.write_text(self.chain.read_text() + self.key.read_text())
+        self.gateway = None  # of the orca that was started last
 
-    def orca(self, origin, name="orca"):
+    def orca(self, origin, name="orca", program=None):
         d = self.dir / name
         for folder in ("state/proxy", "run", "keys"):
             (d / folder).mkdir(parents=True)
@@ -69,55 +74,61 @@ class Tls(Bench):
         self.processes.append(self.gateway)
         self.gateway.stdin.write(f"route bench/origin domain={NAME} to=bench/origin.1@127.0.0.1@{origin}\nsite {NAME} {self.chain} {self.key}\n.\n")
         self.gateway.stdin.flush()
-        return https, self.start(self.proxy_core, [self.build / "bin/orca-proxy", "-c", d / "node.toml", "--workers", 1], https)
+        peer = self.start_proxy([program or self.build / "bin/orca-proxy", "-c", d / "node.toml", "--workers", 1], https)
+        self.told("sites 1")
+        return peer
+
+    def told(self, start):
+        """Waits until the proxy has acknowledged something to its gateway."""
+        while not (line := self.gateway.stdout.readline()).startswith(start):
+            if not line:
+                raise RuntimeError(f"the gateway exited before it printed {start!r}")
+
+    def nginx_config(self, port, origin, options=""):
+        listen = f"listen 127.0.0.1:{port} ssl{options}; ssl_certificate {self.both}; ssl_certificate_key {self.both};"
+        listen += f" ssl_protocols TLSv1.2 TLSv1.3; ssl_conf_command Ciphersuites {CIPHER}; keepalive_timeout 600s;"
+        config = NGINX.format(port=port, origin=origin, dir=self.dir).replace(f"listen 127.0.0.1:{port};", listen)
+        return config.replace("worker_connections 4096", "worker_connections 16384").replace("worker_processes 1;", "worker_processes 1;\nworker_rlimit_nofile 20000;")
+
+    def haproxy_config(self, port, origin, options=""):
+        config = HAPROXY.format(port=port, origin=origin).replace(f"bind 127.0.0.1:{port}", f"bind 127.0.0.1:{port} ssl crt {self.both} ciphersuites {CIPHER}{options}")
+        return config.replace("maxconn 4096", "maxconn 9000").replace("timeout client 60s", "timeout client 600s")
 
     def peers(self, origin, only):
-        found = {}
-        if not only or "orca" in only:
-            found["orca"] = self.orca(origin)
-        both = self.dir / "both.pem"
-        both.write_text(self.chain.read_text() + self.key.read_text())
+        found = {name: self.orca(origin, name, program) for name, program in reversed(self.releases(only).items())}
         if not only or "nginx" in only:
-            require("nginx")
-            port, config = free_port(), self.dir / "nginx.conf"
-            text = NGINX.format(port=port, origin=origin, dir=self.dir).replace(f"listen 127.0.0.1:{port};", f"listen 127.0.0.1:{port} ssl;\n    ssl_certificate {both}; ssl_certificate_key {both};"
-                                                                                f" ssl_protocols TLSv1.2 TLSv1.3; ssl_conf_command Ciphersuites {CIPHER}; keepalive_timeout 600s;")
-            config.write_text(text.replace("worker_connections 4096", "worker_connections 16384").replace("worker_processes 1;", "worker_processes 1;\nworker_rlimit_nofile 20000;"))
-            found["nginx"] = port, self.start(self.proxy_core, ["nginx", "-c", config, "-e", self.dir / "error.log"], port)
+            port = free_port()
+            found["nginx"] = self.nginx(port, self.nginx_config(port, origin))
         for name, fields in ("haproxy", ""), ("haproxy+", SAME_FIELDS):
-            if only and name not in only:
-                continue
-            require("haproxy")
-            port, config = free_port(), self.dir / f"{name}.cfg"
-            text = HAPROXY.format(port=port, origin=origin).replace(f"bind 127.0.0.1:{port}", f"bind 127.0.0.1:{port} ssl crt {both} ciphersuites {CIPHER}")
-            config.write_text(text.replace("maxconn 4096", "maxconn 9000").replace("timeout client 60s", "timeout client 600s") + fields)
-            found[name] = port, self.start(self.proxy_core, ["haproxy", "-db", "-f", config], port)
+            if name in (only or PEERS):
+                port = free_port()
+                found[name] = self.haproxy(port, self.haproxy_config(port, origin) + fields)
         return found
-
-    def cost(self, process, command):
-        """Seconds on a core that the command costs the server, and its output."""
-        pids = [process.pid, *children(process.pid)]
-        before = sum(map(run_seconds, pids))
-        out = subprocess.run(["taskset", "-c", self.load_core, *map(str, command)], capture_output=True, text=True, check=True).stdout
-        return sum(map(run_seconds, pids)) - before, out
 
     def clients(self, what, port, count):
         return [self.build / "tests/bench/programs/tls-clients", what, port, NAME, count]
 
+    def h2load(self, process, *args):
+        """Returns the server's seconds on a core, and the number of requests."""
+        require("h2load")
+        cpu, out = self.cost(process, ["h2load", "--groups=X25519", *args])
+        done = int(re.search(r"(\d+) succeeded", out).group(1))
+        if not done or re.search(r" ([1-9]\d*) failed", out):
+            raise RuntimeError(out)
+        return cpu, done
+
     def round(self, port, process, seconds):
         shake, _ = self.cost(process, self.clients("shake", port, HANDSHAKES))
-        pids = [process.pid, *children(process.pid)]
-        slept = sum(map(sleeps, pids))
-        kept, out = self.cost(process, ["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds}s", f"https://{NAME}:{port}/"])
-        requests = int(re.search(r"(\d+) requests in", out).group(1))
-        if "Non-2xx" in out or "Socket errors" in out or not requests:
-            raise RuntimeError(out)
+        slept = sum(map(sleeps, family(process)))
+        kept, requests = self.h2load(process, "--h1", f"-c{CONNECTIONS}", *duration(seconds), f"https://{NAME}:{port}/")
+        slept = sum(map(sleeps, family(process))) - slept
         kept -= shake / HANDSHAKES * CONNECTIONS
-        return {"handshake_us": shake / HANDSHAKES * 1e6, "request_us": kept / requests * 1e6, "sleeps": (sum(map(sleeps, pids)) - slept) / requests}
+        return {"handshake_us": shake / HANDSHAKES * 1e6, "request_us": kept / requests * 1e6, "sleeps": slept / requests}
 
     def idle(self, port, process):
         """Bytes of an idle connection that had one request."""
-        pids = [process.pid, *children(process.pid)]
+        self.cost(process, self.clients("idle", port, 16))  # loads the code that all connections share
+        pids = family(process)
         before = sum(map(pss_bytes, pids))
         with subprocess.Popen(["taskset", "-c", self.load_core, *map(str, self.clients("idle", port, IDLE))], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as clients:
             if clients.stdout.readline() != b"ready\n":
@@ -126,14 +137,10 @@ class Tls(Bench):
 
     def change(self, process):
         """One of many certificates changes: (CPU ms of the proxy, ms until it says that all workers use it)."""
-        def told(version):
-            while self.gateway.stdout.readline() != f"sites {version}\n":
-                pass
-
         lines = [f"site {i}.test {self.chain} {self.key}" for i in range(CERTIFICATES)]
         self.gateway.stdin.write("\n".join([*lines, "delta", "."]) + "\n")
         self.gateway.stdin.flush()
-        told(2)
+        self.told("sites 2\n")
         cpu, wall = [], []
         chain, key = (self.dir / "ca/new.test.pem", self.dir / "ca/new.test.key")
         for i in range(10):
@@ -142,55 +149,33 @@ class Tls(Bench):
             before, began = run_seconds(process.pid), time.monotonic()
             self.gateway.stdin.write(f"site {i}.test {chain} {key}\ndelta\n.\n")
             self.gateway.stdin.flush()
-            told(3 + i)
+            self.told(f"sites {3 + i}\n")
             wall.append((time.monotonic() - began) * 1e3)
             cpu.append((run_seconds(process.pid) - before) * 1e3)
         return median(cpu), median(wall)
 
 
-def main(build=BUILD, rounds=12, seconds=2, only=None):
-    bench = Tls(pathlib.Path(build))
-    results = {}
-    try:
+def main(build=BUILD, rounds=15, seconds=0.8, only=None):
+    with contextlib.closing(Tls(pathlib.Path(build))) as bench:
         peers = bench.peers(bench.origin(128), only)
-        samples = {name: [] for name in peers}
         idle = {name: bench.idle(*peer) for name, peer in peers.items()}
-        order = collections.deque(peers)
-        for _ in range(rounds):
-            for name in order:
-                samples[name].append(bench.round(*peers[name], seconds))
-            order.rotate()
-        rows = []
-        for name, runs in samples.items():
-            figures = {key: median([r[key] for r in runs]) for key in runs[0]}
-            figures["idle_bytes"] = idle[name]
-            if "nginx" in samples:
-                for key in "handshake_us", "request_us":
-                    figures[f"{key}_ratio"] = median([r[key] / n[key] for r, n in zip(runs, samples["nginx"])])
-            if "orca" in samples:
-                figures["rounds_above_orca"] = sum(r["request_us"] > o["request_us"] for r, o in zip(runs, samples["orca"]))
-            results[name] = figures
-            rows.append([name, f"{figures['handshake_us']:.0f}", f"{figures.get('handshake_us_ratio', 0):.2f}", f"{figures['request_us']:.1f}", f"{figures.get('request_us_ratio', 0):.2f}",
-                         f"{figures.get('rounds_above_orca', 0)} of {rounds}", f"{figures['sleeps']:.2f}", f"{figures['idle_bytes'] / 1e3:.1f}"])
-        table("HTTPS, one core (aims: a handshake 0.80 of nginx, a request below both, 12 kB idle)",
-              ["", "CPU µs/handshake", "of nginx", "CPU µs/request", "of nginx", "rounds above orca", "sleeps/request", "kB/idle connection"], rows)
-        if "orca" in peers:
-            cpu, wall = bench.change(peers["orca"][1])
-            results["change"] = {"certificates": CERTIFICATES, "cpu_ms": cpu, "wall_ms": wall}
-            table(f"One of {CERTIFICATES} certificates changes", ["", "CPU ms", "ms until all workers use it"], [["orca", f"{cpu:.1f}", f"{wall:.1f}"]])
-    finally:
-        with contextlib.suppress(OSError):
-            if bench.gateway:
-                bench.gateway.stdin.close()
-        bench.close()
+        samples = interleave(peers, rounds, lambda peer: bench.round(*peer, seconds))
+        change = bench.change(peers["orca"][1]) if "orca" in peers else None
+
+    results = {name: {**medians(runs), "idle_bytes": idle[name], "orca_handshake_of_it": ratio(samples, "orca", name, "handshake_us"),
+                      "orca_request_of_it": ratio(samples, "orca", name, "request_us")} for name, runs in samples.items()}
+    table("HTTPS, one core", ["", "CPU µs/handshake", "orca's ratio to it", "CPU µs/request", "orca's ratio to it", "sleeps/request", "kB/idle connection"],
+          [[name, f"{f['handshake_us']:.0f}", text(f["orca_handshake_of_it"]), f"{f['request_us']:.1f}", text(f["orca_request_of_it"]), f"{f['sleeps']:.3f}",
+            f"{f['idle_bytes'] / 1e3:.1f}"] for name, f in results.items()])
+    if change:
+        results["change"] = {"certificates": CERTIFICATES, "cpu_ms": change[0], "wall_ms": change[1]}
+        table(f"One of {CERTIFICATES} certificates changes", ["", "CPU ms", "ms until all workers use it"], [["orca", *(f"{ms:.1f}" for ms in change)]])
+
+    results["targets"] = [target("HTTPS request, of the better peer's CPU", ratio_to_best(samples, "orca", PEERS, "request_us"), 0.85),
+                          target("TLS handshake, of the better peer's CPU", ratio_to_best(samples, "orca", PEERS, "handshake_us"), 0.90),
+                          target("idle TLS connection, kB", spread([idle["orca"] / 1e3]) if "orca" in idle else None, 12)]
     return results
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--build", default=BUILD)
-    parser.add_argument("--rounds", type=int, default=12)
-    parser.add_argument("--seconds", type=int, default=2)
-    parser.add_argument("--only", nargs="*")
-    args = parser.parse_args()
-    print(json.dumps(main(args.build, args.rounds, args.seconds, args.only), indent=2))
+    command_line(main)

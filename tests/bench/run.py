@@ -13,7 +13,9 @@ import traceback
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 sys.path[:0] = [str(HERE), str(HERE / "data"), str(ROOT / "tests/lib")]
-BENCHES = ["deploy", "rollout", "sync", "compose", "handover", "push", "build", "image_push", "api", "proxy", "tls", "h2", "fairness", "ports", "store", "masters", "logs", "forwarding", "exec", "volume_move", "backup", "upgrade", "network", "service_address", "power_cut", "database", "gossip", "wasm", "web", "scale", "placement", "footprint"]
+from rounds import print_targets  # noqa: E402
+
+BENCHES = ["deploy", "rollout", "sync", "compose", "handover", "push", "build", "image_push", "api", "proxy", "tls", "h2", "proxy_counts", "fairness", "ports", "store", "masters", "logs", "forwarding", "exec", "volume_move", "backup", "upgrade", "network", "service_address", "power_cut", "database", "gossip", "wasm", "web", "scale", "placement", "footprint"]
 
 
 def main():
@@ -30,6 +32,8 @@ def main():
         except Exception:  # one bench that fails must not take the others' figures along
             failed.append(name)
             print(f"bench {name} failed:\n{traceback.format_exc()}", file=sys.stderr)
+    if targets := [target for result in results.values() if isinstance(result, dict) for target in result.get("targets", [])]:
+        print_targets(targets)
     if own_image:
         subprocess.run(["docker", "image", "rm", os.environ["ORCA_TEST_IMAGE"]], stdout=subprocess.DEVNULL, check=False)
     out = ROOT / "build/bench/results.json"

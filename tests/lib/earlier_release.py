@@ -1,4 +1,4 @@
-"""Debian packages of an earlier commit of this repository. They are built once, and kept in build/releases/COMMIT."""
+"""Debian packages and programs of an earlier commit of this repository. They are built once, and kept in build/releases/COMMIT."""
 import fcntl
 import os
 import shutil
@@ -17,7 +17,7 @@ def packages_of(commit):
     with open(home / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (home / "deb").exists():
-            _build(commit, home)
+            _build(commit, home, "deb", "build/deb")
     return home / "deb"
 
 
@@ -30,7 +30,19 @@ def programs_of(commit, directory):
     return programs
 
 
-def _build(commit, home):
+def program_of(commit, name):
+    """The path of one program, which builds much faster than the packages."""
+    home = ROOT / "build/releases" / commit
+    home.mkdir(parents=True, exist_ok=True)
+    with open(home / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (home / name).exists():
+            _build(commit, home, name, f"build/bin/{name}")
+    return home / name
+
+
+def _build(commit, home, goal, product):
+    """Runs `make goal`, and moves the product to home/goal."""
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip(f"this clone lacks commit {commit}, whose packages the test needs: if it is shallow, `git fetch --unshallow`")
@@ -39,7 +51,7 @@ def _build(commit, home):
     source.mkdir()
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}  # not the options of a make that runs the tests
-    built = subprocess.run(["make", f"-j{os.cpu_count()}", "deb"], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
-    assert built.returncode == 0, f"the packages of {commit} were not built:\n{built.stdout[-2000:]}{built.stderr[-2000:]}"
-    (source / "build/deb").rename(home / "deb")
+    built = subprocess.run(["make", f"-j{os.cpu_count()}", goal], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
+    assert built.returncode == 0, f"`make {goal}` failed for {commit}:\n{built.stdout[-2000:]}{built.stderr[-2000:]}"
+    (source / product).rename(home / goal)
     shutil.rmtree(source)

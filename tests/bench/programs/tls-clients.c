@@ -1,4 +1,4 @@
-/* Clients of an HTTPS server on 127.0.0.1, by TLS 1.3 without resumption:
+/* Clients of an HTTPS server on 127.0.0.1, by TLS 1.3 without resumption. Like browsers, they use X25519, whatever openssl.cnf prefers:
  *   tls-clients shake PORT NAME COUNT   COUNT connections that end after their handshake, 8 at a time; prints "done SECONDS"
  *   tls-clients idle PORT NAME COUNT    COUNT connections that stay open after one request; prints "ready", and ends with stdin
  *   tls-clients pace PORT NAME COUNT    COUNT requests on one connection, each a millisecond after the last answer; prints "p99 MICROSECONDS" */
@@ -113,7 +113,7 @@ int main(int argc, char **argv) {
   name = argv[3];
   atomic_init(&left, atol(argv[4]));
   ctx = SSL_CTX_new(TLS_client_method());
-  if (!ctx || !SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION))
+  if (!ctx || !SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) || !SSL_CTX_set1_groups_list(ctx, "X25519"))
     die("OpenSSL");
   SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
   if (strcmp(argv[1], "pace") == 0) {
