@@ -49,7 +49,7 @@ struct fetch {
 };
 
 struct assets {
-  struct agent *a;
+  struct agent_context *agent;
   struct fetch *fetches; /* the oldest first */
   struct loop_timer refresh_timer, turn_timer;
   char dir[PATH_MAX];
@@ -143,17 +143,17 @@ static void on_signalled(void *arg, const struct docker_reply *reply) {
     log_warn("failed to signal a container about an updated asset", "error", reply->message);
 }
 
-static void tell_instance(struct agent *a, const struct agent_instance *i, const Model__Asset *asset) {
+static void tell_instance(struct agent_context *agent, const struct agent_instance *i, const Model__Asset *asset) {
   if (i->c.state != AGENT_C_RUNNING)
     return;
   if (asset->on_change == MODEL__ASSET_CHANGE__ASSET_CHANGE_SIGNAL) {
-    docker_ask(a->docker, on_signalled, NULL, 30 * NS_PER_SEC, NULL, "POST", "/containers/%s/kill?signal=%.20s", i->c.id,
+    docker_ask(agent->docker, on_signalled, NULL, 30 * NS_PER_SEC, NULL, "POST", "/containers/%s/kill?signal=%.20s", i->c.id,
                asset->signal ? asset->signal : "SIGHUP");
   } else if (asset->on_change == MODEL__ASSET_CHANGE__ASSET_CHANGE_RESTART) {
     struct agent_event ev = {.kind = AGENT_EV_VERDICT, .instance = i->id, .container_id = i->c.id, .started_ms = i->c.started_ns / NS_PER_MS};
     ev.verdict = i->verdict;
     snprintf(ev.verdict.reason, sizeof ev.verdict.reason, "asset %.100s changed", PB_STR(asset->url));
-    agent_event(a, &ev);
+    agent_event(agent, &ev);
   }
 }
 
@@ -162,9 +162,9 @@ static bool is_same(const Model__Asset *a, const Model__Asset *b) {
 }
 
 static void tell_users(const struct assets *all, const Model__Asset *asset) {
-  struct agent *a = all->a;
-  for (size_t n = 0; n < a->core.count; n++) {
-    const Model__ServiceSpec *spec = agent_instance_spec(a->core.instances[n]);
+  struct agent_context *agent = all->agent;
+  for (size_t n = 0; n < agent->core->count; n++) {
+    const Model__ServiceSpec *spec = agent_instance_spec(agent->core->instances[n]);
     const Model__Asset *used = NULL;
     for (size_t k = 0; spec && k < spec->n_assets; k++)
       if (is_same(spec->assets[k], asset)) {
@@ -172,7 +172,7 @@ static void tell_users(const struct assets *all, const Model__Asset *asset) {
         used = used ? used : spec->assets[k];
       }
     if (used)
-      tell_instance(a, a->core.instances[n], used);
+      tell_instance(agent, agent->core->instances[n], used);
   }
 }
 
@@ -188,7 +188,7 @@ static void end_fetch(struct fetch *f, bool changed, const char *cause) {
   pb_make_utf8(why);
   if (!f->waiters && *cause) {
     log_warn("failed to refresh an asset", "error", why);
-  } else if (!f->waiters && changed && !all->a->closing) {
+  } else if (!f->waiters && changed && !all->agent->closing) {
     log_info("an asset has changed", "url", f->asset->url);
     tell_users(all, f->asset);
   }
@@ -198,7 +198,7 @@ static void end_fetch(struct fetch *f, bool changed, const char *cause) {
   }
   pb_free(f->asset);
   free(f);
-  loop_timer_in(all->a->loop, &all->turn_timer, 0);
+  loop_timer_in(all->agent->loop, &all->turn_timer, 0);
 }
 
 static void on_ended(void *fetch, const struct child_result *result) {
@@ -230,12 +230,12 @@ static int make_folder(const struct assets *all, const Model__Asset *asset, stru
 
 /* The text for orca-fetch, with the ports and ranges that are closed to it. The caller frees it. */
 static char *task_of(const struct fetch *f) {
-  const struct agent *a = f->all->a;
-  const struct node_config *config = &a->daemon->config;
+  const struct agent_context *agent = f->all->agent;
+  const struct node_config *config = &agent->daemon->config;
   char v4[20] = "", v6[NETWORK_V6_TEXT_SIZE] = "";
-  if (a->core.overlay.subnet.prefix) {
-    overlay_print(a->core.overlay.subnet, v4);
-    network_v6_print(config->cluster_id, a->core.overlay.subnet, v6);
+  if (agent->core->overlay.subnet.prefix) {
+    overlay_print(agent->core->overlay.subnet, v4);
+    network_v6_print(config->cluster_id, agent->core->overlay.subnet, v6);
   }
   return xasprintf("%s\n%s\n%" PRId64 "\n%u %u %u %u %u %s %s\n", PB_STR(f->asset->url), PB_STR(f->asset->sha256), f->room, config->port_api,
                    config->port_gateway, config->port_store, config->port_raft, config->port_gossip, v4, v6);
@@ -250,7 +250,7 @@ static int run_program(struct fetch *f, int file, struct err *err) {
   char *input = task_of(f);
   const struct subprocess_options options = {
       .helper = PROGRAM, .input = input, .files = {file, old < 0 ? 0 : old}, .output_max = OUTPUT_MAX, .errors_too = true};
-  int rc = child_start(&f->process, f->all->a->loop, &options, FETCH_TIMEOUT, on_ended, f, err);
+  int rc = child_start(&f->process, f->all->agent->loop, &options, FETCH_TIMEOUT, on_ended, f, err);
   free(input);
   if (old >= 0)
     close(old);
@@ -305,7 +305,7 @@ static struct fetch *fetch_of(struct assets *all, const Model__Asset *asset) {
   if (!*at) {
     *at = xmalloc(sizeof **at);
     **at = (struct fetch){.all = all, .asset = (Model__Asset *)pb_clone(&asset->base)};
-    loop_timer_in(all->a->loop, &all->turn_timer, 0);
+    loop_timer_in(all->agent->loop, &all->turn_timer, 0);
   }
   return *at;
 }
@@ -380,8 +380,8 @@ static void refresh(struct assets *all, const Model__Asset *asset, int64_t now_s
 
 static bool is_used(const struct assets *all, const char *folder) {
   char its[PATH_MAX];
-  for (size_t n = 0; n < all->a->core.count; n++) {
-    const Model__ServiceSpec *spec = agent_instance_spec(all->a->core.instances[n]);
+  for (size_t n = 0; n < all->agent->core->count; n++) {
+    const Model__ServiceSpec *spec = agent_instance_spec(all->agent->core->instances[n]);
     for (size_t k = 0; spec && k < spec->n_assets; k++) {
       asset_folder(all->dir, spec->assets[k], its);
       if (strcmp(strrchr(its, '/') + 1, folder) == 0)
@@ -411,9 +411,9 @@ static void sweep(const struct assets *all, int64_t now_s) {
 
 static void on_refresh_timer(void *arg) {
   struct assets *all = arg;
-  const struct agent_core *core = &all->a->core;
-  int64_t now_s = loop_wall(all->a->loop) / NS_PER_SEC;
-  loop_timer_in(all->a->loop, &all->refresh_timer, LOOK_EVERY);
+  const struct agent_core *core = all->agent->core;
+  int64_t now_s = loop_wall(all->agent->loop) / NS_PER_SEC;
+  loop_timer_in(all->agent->loop, &all->refresh_timer, LOOK_EVERY);
   for (size_t n = 0; n < core->count; n++) {
     const Model__ServiceSpec *spec = agent_instance_spec(core->instances[n]);
     for (size_t k = 0; spec && k < spec->n_assets; k++) {
@@ -425,13 +425,13 @@ static void on_refresh_timer(void *arg) {
     sweep(all, now_s);
 }
 
-struct assets *assets_open(struct agent *a) {
+struct assets *assets_open(struct agent_context *agent) {
   struct assets *all = xcalloc(1, sizeof *all);
-  all->a = a;
+  all->agent = agent;
   all->refresh_timer = (struct loop_timer){.cb = on_refresh_timer, .arg = all};
   all->turn_timer = (struct loop_timer){.cb = on_turn, .arg = all};
-  snprintf(all->dir, sizeof all->dir, "%.3000s", files_dir(a->files));
-  loop_timer_in(a->loop, &all->refresh_timer, LOOK_EVERY);
+  snprintf(all->dir, sizeof all->dir, "%.3000s", files_dir(agent->files));
+  loop_timer_in(agent->loop, &all->refresh_timer, LOOK_EVERY);
   return all;
 }
 
@@ -442,7 +442,7 @@ void assets_close(struct assets *all) {
     child_cancel(&all->fetches->process);
     end_fetch(all->fetches, false, "the agent is shutting down");
   }
-  loop_timer_cancel(all->a->loop, &all->turn_timer);
-  loop_timer_cancel(all->a->loop, &all->refresh_timer);
+  loop_timer_cancel(all->agent->loop, &all->turn_timer);
+  loop_timer_cancel(all->agent->loop, &all->refresh_timer);
   free(all);
 }

@@ -7,11 +7,11 @@
 
 #include <limits.h>
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 struct assets;
 
-struct assets *assets_open(struct agent *a);
+struct assets *assets_open(struct agent_context *agent);
 void assets_close(struct assets *all);
 
 /* The folder on the node that is mounted at the target of the spec's asset n. dir: files_dir(). False: an earlier asset has that target too. */

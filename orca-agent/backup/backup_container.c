@@ -40,16 +40,16 @@ static json_t *own_volume(const struct agent_core *core, const char *name, const
                    AGENT_LABEL_CLUSTER, core->cluster_id);
 }
 
-json_t *backup_container_volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
+json_t *backup_container_volumes(const struct backup_context *ctx, const Node__BackupTask *task, struct err *err) {
   json_t *mounts = json_array();
   bool write = backup_task_fills_volumes(task);
   for (size_t i = 0; i < task->n_volumes; i++) {
     char name[AGENT_NAME_MAX], path[128];
-    const Node__VolumeTask *permit = volume_tasks_permit(a, PB_STR(task->volumes[i]->copy), write);
+    const Node__VolumeTask *permit = volume_tasks_permit(ctx->volumes, PB_STR(task->volumes[i]->copy), write);
     backup_volume_path(task, task->volumes[i], path);
-    backup_scratch_name(&a->core, task->volumes[i], name);
-    json_t *mount = task->work == NODE__BACKUP_WORK__WORK_VERIFY ? own_volume(&a->core, name, path)
-                    : permit                                     ? volume_docker_mount(&a->core, permit, path, write)
+    backup_scratch_name(ctx->agent->core, task->volumes[i], name);
+    json_t *mount = task->work == NODE__BACKUP_WORK__WORK_VERIFY ? own_volume(ctx->agent->core, name, path)
+                    : permit                                     ? volume_docker_mount(ctx->agent->core, permit, path, write)
                                                                  : NULL;
     if (json_array_append_new(mounts, mount) < 0) {
       err_set(err, ERR_DENIED, "the volume %s %s", PB_STR(task->volumes[i]->name),
@@ -61,10 +61,10 @@ json_t *backup_container_volumes(const struct agent *a, const Node__BackupTask *
   return mounts;
 }
 
-static json_t *volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
-  const char *snapshot = snapshot_volume(a->backup_snapshot);
+static json_t *volumes(const struct backup_context *ctx, const Node__BackupTask *task, struct err *err) {
+  const char *snapshot = snapshot_volume(ctx->snapshot);
   if (!snapshot)
-    return backup_container_volumes(a, task, err);
+    return backup_container_volumes(ctx, task, err);
 
   json_t *mount = tool_container_volume(snapshot, "/volumes");
   json_object_set_new(mount, "ReadOnly", json_true());
@@ -86,32 +86,32 @@ static void add_target(const struct agent_core *core, const Node__BackupTask *ta
     json_object_set_new(host, "NetworkMode", json_string("host"));
 }
 
-json_t *backup_container_json(const struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const struct backup_files *files,
-                              struct err *err) {
+json_t *backup_container_json(const struct backup_context *ctx, const Node__BackupTask *task, const Keeper__BackupStep *step,
+                              const struct backup_files *files, struct err *err) {
   bool fills = backup_task_fills_volumes(task);
-  json_t *mounts = task->cluster ? cluster_files(files) : volumes(a, task, err);
+  json_t *mounts = task->cluster ? cluster_files(files) : volumes(ctx, task, err);
   if (!mounts)
     return NULL;
   if (task->cluster && task->images && task->images->n_ids)
-    json_array_append_new(mounts, tool_container_bind(image_backup_directory(a->image_backup), "/volumes/cluster/images", true));
+    json_array_append_new(mounts, tool_container_bind(image_backup_directory(ctx->image_backup), "/volumes/cluster/images", true));
   /* DAC_OVERRIDE: files of volumes, and a target's folder, may be any user's. What is not to be changed is mounted read-only. */
   json_t *capabilities = fills ? json_pack("[s, s, s, s]", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID") : json_pack("[s]", "DAC_OVERRIDE");
   json_t *host = json_pack("{s:{s:s, s:s*, s:s*}, s:o}", "Tmpfs", "/tmp", "", "/volumes/cluster", task->cluster ? "" : NULL, BACKUP_RESTORE_ROOT,
                            fills ? "" : NULL, "CapAdd", capabilities);
   if (task->n_repositories)
-    add_target(&a->core, task, step, mounts, host);
-  json_t *body = tool_container_json(&a->core, "/usr/bin/sleep", json_pack("[s]", LONGEST), mounts, host);
+    add_target(ctx->agent->core, task, step, mounts, host);
+  json_t *body = tool_container_json(ctx->agent->core, "/usr/bin/sleep", json_pack("[s]", LONGEST), mounts, host);
   if (!body)
     err_set(err, ERR_INVALID, "a path in the backup container is not valid UTF-8");
   return body;
 }
 
-json_t *backup_sqlite_container_json(const struct agent *a, const Node__BackupTask *task, struct err *err) {
-  json_t *mounts = volumes(a, task, err);
+json_t *backup_sqlite_container_json(const struct backup_context *ctx, const Node__BackupTask *task, struct err *err) {
+  json_t *mounts = volumes(ctx, task, err);
   if (!mounts)
     return NULL;
 
-  json_t *body = allocated(volume_tool_json(&a->core, json_pack("[s, s]", "check-sqlite", BACKUP_RESTORE_ROOT "/volumes"), mounts));
+  json_t *body = allocated(volume_tool_json(ctx->agent->core, json_pack("[s, s]", "check-sqlite", BACKUP_RESTORE_ROOT "/volumes"), mounts));
   json_object_set_new(json_object_get(body, "HostConfig"), "Memory", json_integer(SQLITE_MEMORY));
   return body;
 }

@@ -31,7 +31,7 @@
 #define NO_CPU_QUOTA (-1)
 
 struct backup_engine_step {
-  struct agent *a;
+  struct backup_context *ctx;
   const Node__BackupTask *task;
   Keeper__BackupStep *step;
   const struct backup_engine_ops *ops;
@@ -69,14 +69,14 @@ static void finish(struct backup_engine_step *s, const char *error) {
   if (s->returned)
     on_end(s);
   else
-    loop_timer_in(s->a->loop, &s->later, 0);
+    loop_timer_in(s->ctx->agent->loop, &s->later, 0);
 }
 
 /* ---- the container ---- */
 
 /* In run_dir, which is in memory. */
-static void secret_path(const struct agent *a, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%s/backup-secret", a->daemon->config.run_dir);
+static void secret_path(const struct backup_context *ctx, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%s/backup-secret", ctx->agent->daemon->config.run_dir);
 }
 
 /* orca-storectl is beside this program, or installed. */
@@ -107,20 +107,20 @@ static int read_mounted(struct backup_engine_step *s, struct err *err) {
 
 static int start_container(struct backup_engine_step *s, struct err *err) {
   char name[AGENT_NAME_MAX], storectl[PATH_MAX], secret[PATH_MAX];
-  const struct daemon *daemon = s->a->daemon;
+  const struct daemon *daemon = s->ctx->agent->daemon;
   if (s->task->n_repositories && access("/usr/bin/restic", X_OK) < 0 && access("/usr/local/bin/restic", X_OK) < 0)
-    return err_set(err, ERR_UNSUPPORTED, "restic is not installed on %s: apt-get install restic", s->a->core.node);
+    return err_set(err, ERR_UNSUPPORTED, "restic is not installed on %s: apt-get install restic", s->ctx->agent->core->node);
   find_storectl(storectl);
-  secret_path(s->a, secret);
+  secret_path(s->ctx, secret);
   if (read_mounted(s, err) < 0 ||
       (s->task->cluster && file_write_unsynced(secret, PB_STR(s->task->secret), strlen(PB_STR(s->task->secret)), 0600, err) < 0))
     return -1;
   const struct backup_files files = {daemon->config_file, daemon->config.key_dir, storectl, secret};
-  json_t *body = backup_container_json(s->a, s->task, s->step, &files, err);
+  json_t *body = backup_container_json(s->ctx, s->task, s->step, &files, err);
   if (!body)
     return -1;
-  backup_container_name(&s->a->core, name);
-  tool_container_start(s->a, name, body, on_started, s);
+  backup_container_name(s->ctx->agent->core, name);
+  tool_container_start(s->ctx->agent, name, body, on_started, s);
   return 0;
 }
 
@@ -139,18 +139,18 @@ static void on_done(void *arg, const char *error) {
 static void on_container_removed(void *arg, const struct docker_reply *reply) {
   struct backup_engine_step *s = arg;
   if (is_gone(reply) && backup_needs_snapshot(s->task))
-    backup_snapshot_release(s->a, s->task, on_done, s);
+    backup_snapshot_release(s->ctx, s->task, on_done, s);
   else
     on_removed(s, reply);
 }
 
 static int remove_container(struct backup_engine_step *s, struct err *err) {
   char name[AGENT_NAME_MAX], secret[PATH_MAX];
-  secret_path(s->a, secret);
+  secret_path(s->ctx, secret);
   if (s->task->cluster && unlink(secret) < 0 && errno != ENOENT)
     return err_errno(err, errno, "%s", secret);
-  backup_container_name(&s->a->core, name);
-  docker_ask(s->a->docker, on_container_removed, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
+  backup_container_name(s->ctx->agent->core, name);
+  docker_ask(s->ctx->agent->docker, on_container_removed, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
   return 0;
 }
 
@@ -162,8 +162,8 @@ static void remove_next_scratch(void *arg, const struct docker_reply *reply) {
     on_removed(s, reply);
     return;
   }
-  backup_scratch_name(&s->a->core, s->task->volumes[s->removed++], name);
-  docker_ask(s->a->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/volumes/%s", name);
+  backup_scratch_name(s->ctx->agent->core, s->task->volumes[s->removed++], name);
+  docker_ask(s->ctx->agent->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/volumes/%s", name);
 }
 
 /* ---- commands ---- */
@@ -175,7 +175,7 @@ static void on_output(void *arg, int stream, const uint8_t *data, size_t len) {
 
 static void set_cpu_quota(struct backup_engine_step *s, int quota_us, docker_done_fn *done) {
   json_t *body = json_pack("{s:i, s:i}", "CpuPeriod", CPU_PERIOD_US, "CpuQuota", quota_us);
-  docker_ask(s->a->docker, done, s, QUICK, body, "POST", "/containers/%s/update", s->throttled);
+  docker_ask(s->ctx->agent->docker, done, s, QUICK, body, "POST", "/containers/%s/update", s->throttled);
 }
 
 static void on_unthrottled(void *arg, const struct docker_reply *reply) {
@@ -190,7 +190,7 @@ static void on_command_ended(void *arg, const struct exec_result *result) {
   s->end.output = s->output;
   s->command = NULL;
 
-  if (*s->throttled && !result->err && !s->a->closing)
+  if (*s->throttled && !result->err && !s->ctx->agent->closing)
     set_cpu_quota(s, NO_CPU_QUOTA, on_unthrottled);
   else
     finish(s, result->err ? result->err->msg : "");
@@ -207,7 +207,7 @@ static struct exec_command *start_command(struct backup_engine_step *s, const Ke
   options.timeout_ns = command.timeout_ms * NS_PER_MS;
   options.errors_only = !backup_step_is_hook(step);
   options.arg = s;
-  return exec_command_start(s->a, &options);
+  return exec_command_start(s->ctx->exec, &options);
 }
 
 static void run_command(struct backup_engine_step *s, const char *container) {
@@ -218,7 +218,7 @@ static void run_command(struct backup_engine_step *s, const char *container) {
 
 static void on_throttled(void *arg, const struct docker_reply *reply) {
   struct backup_engine_step *s = arg;
-  if (s->aborted || s->a->closing) {
+  if (s->aborted || s->ctx->agent->closing) {
     finish(s, "the backup was canceled");
     return;
   }
@@ -264,7 +264,7 @@ static void save_and_list(struct backup_engine_step *s, const char *container) {
   Keeper__BackupStep list = KEEPER__BACKUP_STEP__INIT;
   PB_SET(&list, kind, KEEPER__STEP_KIND__STEP_LIST);
   PB_SET(&list, repository, s->step->repository);
-  PB_SET(&s->end, started_ms, loop_wall(s->a->loop) / NS_PER_MS);
+  PB_SET(&s->end, started_ms, loop_wall(s->ctx->agent->loop) / NS_PER_MS);
   s->listing = BUF_INIT(LISTING_MAX);
 
   run_command(s, container);
@@ -273,7 +273,7 @@ static void save_and_list(struct backup_engine_step *s, const char *container) {
 
 static void on_snapshot_taken(void *arg, const char *error) {
   struct backup_engine_step *s = arg;
-  PB_SET(&s->end, pause_ms, snapshot_pause_ms(s->a->backup_snapshot));
+  PB_SET(&s->end, pause_ms, snapshot_pause_ms(s->ctx->snapshot));
   finish(s, error);
 }
 
@@ -292,13 +292,13 @@ static void on_sqlite_checked(void *arg, const char *line) {
 
 /* Its container has the name of verify_hook's, so that STEP_REMOVE_SCRATCH removes either. */
 static int check_sqlite(struct backup_engine_step *s, struct err *err) {
-  json_t *body = backup_sqlite_container_json(s->a, s->task, err);
+  json_t *body = backup_sqlite_container_json(s->ctx, s->task, err);
   if (!body)
     return -1;
 
   char name[AGENT_NAME_MAX];
-  verify_hook_container_name(&s->a->core, name);
-  tool_answer_ask(s->a, name, body, false, on_sqlite_checked, s);
+  verify_hook_container_name(s->ctx->agent->core, name);
+  tool_answer_ask(s->ctx->agent, name, body, false, on_sqlite_checked, s);
   return 0;
 }
 
@@ -310,17 +310,18 @@ static void on_sqlite_killed(void *arg, const struct docker_reply *reply) {
 
 static void abort_sqlite_check(const struct backup_engine_step *s) {
   char name[AGENT_NAME_MAX];
-  verify_hook_container_name(&s->a->core, name);
-  docker_ask(s->a->docker, on_sqlite_killed, NULL, QUICK, NULL, "POST", "/containers/%s/kill", name);
+  verify_hook_container_name(s->ctx->agent->core, name);
+  docker_ask(s->ctx->agent->docker, on_sqlite_killed, NULL, QUICK, NULL, "POST", "/containers/%s/kill", name);
 }
 
-struct backup_engine_step *backup_engine_run(struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *container,
-                                             const struct backup_engine_ops *ops, void *arg) {
+struct backup_engine_step *backup_engine_run(struct backup_context *ctx, const Node__BackupTask *task, const Keeper__BackupStep *step,
+                                             const char *container, const struct backup_engine_ops *ops, void *arg) {
   struct backup_engine_step *s = xcalloc(1, sizeof *s);
   char name[AGENT_NAME_MAX];
   struct err err;
   int rc = 0;
-  *s = (struct backup_engine_step){.a = a, .task = task, .ops = ops, .arg = arg, .later = {.cb = on_end, .arg = s}, .end = KEEPER__STEP_END__INIT};
+  *s =
+      (struct backup_engine_step){.ctx = ctx, .task = task, .ops = ops, .arg = arg, .later = {.cb = on_end, .arg = s}, .end = KEEPER__STEP_END__INIT};
   s->step = (Keeper__BackupStep *)pb_clone(&step->base);
   switch (step->kind) {
   case KEEPER__STEP_KIND__STEP_START:
@@ -330,20 +331,20 @@ struct backup_engine_step *backup_engine_run(struct agent *a, const Node__Backup
     rc = remove_container(s, &err);
     break;
   case KEEPER__STEP_KIND__STEP_REMOVE_SCRATCH:
-    verify_hook_container_name(&a->core, name);
-    docker_ask(a->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
+    verify_hook_container_name(ctx->agent->core, name);
+    docker_ask(ctx->agent->docker, remove_next_scratch, s, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", name);
     break;
   case KEEPER__STEP_KIND__STEP_VERIFY_HOOK:
-    s->hook = verify_hook_run(a, task, on_done, s);
+    s->hook = verify_hook_run(ctx->agent, task, on_done, s);
     break;
   case KEEPER__STEP_KIND__STEP_CHECK_SQLITE:
     rc = check_sqlite(s, &err);
     break;
   case KEEPER__STEP_KIND__STEP_SNAPSHOT:
-    rc = backup_snapshot_take(a, task, on_snapshot_taken, s, &err);
+    rc = backup_snapshot_take(ctx, task, on_snapshot_taken, s, &err);
     break;
   case KEEPER__STEP_KIND__STEP_CHECK_UNCHANGED:
-    rc = snapshot_check_unchanged(a->backup_snapshot, on_done, s, &err);
+    rc = snapshot_check_unchanged(ctx->snapshot, on_done, s, &err);
     break;
   case KEEPER__STEP_KIND__STEP_INIT:
     init_repository(s, container);
@@ -370,5 +371,5 @@ void backup_engine_abort(struct backup_engine_step *s) {
     exec_command_end(s->lister);
   if (s->hook)
     verify_hook_abort(s->hook);
-  snapshot_abort(s->a->backup_snapshot);
+  snapshot_abort(s->ctx->snapshot);
 }

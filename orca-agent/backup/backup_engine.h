@@ -3,7 +3,7 @@
 #ifndef ORCA_AGENT_BACKUP_BACKUP_ENGINE_H
 #define ORCA_AGENT_BACKUP_BACKUP_ENGINE_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/backup/backup_context.h"
 #include "proto/keeper.pb-c.h"
 
 struct backup_engine_ops {
@@ -14,8 +14,8 @@ struct backup_engine_ops {
 struct backup_engine_step;
 /* The step has passed backup_step_check(). container: the id of the one that a command runs in. task is borrowed until the end,
  * the others until the return. Never calls back before it returns. The result is valid until `ended`. */
-struct backup_engine_step *backup_engine_run(struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *container,
-                                             const struct backup_engine_ops *ops, void *arg);
+struct backup_engine_step *backup_engine_run(struct backup_context *ctx, const Node__BackupTask *task, const Keeper__BackupStep *step,
+                                             const char *container, const struct backup_engine_ops *ops, void *arg);
 /* Kills the step's command, if it has one. `ended` follows later. */
 void backup_engine_abort(struct backup_engine_step *step);
 

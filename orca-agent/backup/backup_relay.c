@@ -26,7 +26,7 @@
 #define REMOVAL_WAIT (5 * NS_PER_SEC) /* before what could not be removed is tried again */
 
 struct backup_relay {
-  struct agent *a;
+  struct backup_context *ctx;
   struct bus_call *orders; /* the keeper's stream; NULL: no keeper takes backups */
   struct loop_timer timer;
 
@@ -85,7 +85,7 @@ static void drop_post_hook(Node__BackupTask *task) {
 /* Without the journal a post_hook or scratch volumes could be forgotten. A container alone is replaced by the next task's. */
 static int write_journal(const struct backup_relay *r, const Node__BackupTask *task, struct err *err) {
   Node__BackupTask *plain = without_secrets(task);
-  int rc = backup_journal_write(r->a->daemon->config.state_dir, plain, err);
+  int rc = backup_journal_write(r->ctx->agent->daemon->config.state_dir, plain, err);
   pb_free(plain);
   if (rc == 0 || has_post_hook(task) || task->work == WORK(VERIFY))
     return rc;
@@ -108,18 +108,18 @@ static void order(struct backup_relay *r) {
   pb_free(message.task);
 }
 
-static bool has_docker(const struct agent *a) {
-  return a->core.docker == AGENT_DOCKER_UP && a->node.storage && a->node.storage->listed;
+static bool has_docker(const struct backup_context *ctx) {
+  return ctx->agent->core->docker == AGENT_DOCKER_UP && ctx->agent->node.storage && ctx->agent->node.storage->listed;
 }
 
 /* Once a task is over for its master: forgets it, or has the keeper end what it has left. */
 static void tidy_up(void *arg) {
   struct backup_relay *r = arg;
   struct err err;
-  if (!r->task || r->ordered || r->running || r->a->closing)
+  if (!r->task || r->ordered || r->running || r->ctx->agent->closing)
     return;
   if (!r->left_container && !r->left_scratch && !r->owes_hook) {
-    if (backup_journal_write(r->a->daemon->config.state_dir, NULL, &err) < 0)
+    if (backup_journal_write(r->ctx->agent->daemon->config.state_dir, NULL, &err) < 0)
       log_warn("failed to delete the backup task journal", "error", err.msg);
     drop_task(r);
     return;
@@ -128,10 +128,10 @@ static void tidy_up(void *arg) {
   PB_SET(r->task, interrupted, true);
   if (!r->owes_hook)
     drop_post_hook(r->task);
-  if (r->orders && has_docker(r->a))
+  if (r->orders && has_docker(r->ctx))
     order(r);
   if (r->orders && !r->ordered)
-    loop_timer_in(r->a->loop, &r->timer, DOCKER_WAIT);
+    loop_timer_in(r->ctx->agent->loop, &r->timer, DOCKER_WAIT);
 }
 
 static void drop_step(struct backup_relay *r) {
@@ -152,7 +152,7 @@ static void interrupt(struct backup_relay *r, const char *why) {
   reply_error(&r->step, ERR_CANCELLED, "%s", why);
   drop_step(r);
   r->ordered = false;
-  if (r->running && r->running_kind != STEP(POST_HOOK) && !r->a->closing)
+  if (r->running && r->running_kind != STEP(POST_HOOK) && !r->ctx->agent->closing)
     backup_engine_abort(r->running);
   tidy_up(r);
 }
@@ -188,17 +188,17 @@ static void send_result(void *arg) {
   r->master = NULL;
 }
 
-static int check_volumes(const struct agent *a, const Node__BackupTask *task, struct err *err) {
+static int check_volumes(const struct backup_context *ctx, const Node__BackupTask *task, struct err *err) {
   bool write = backup_task_fills_volumes(task);
   for (size_t i = 0; !task->cluster && task->work != WORK(VERIFY) && i < task->n_volumes; i++) {
     const char *copy = PB_STR(task->volumes[i]->copy), *name = PB_STR(task->volumes[i]->name);
-    const Node__VolumeTask *permit = volume_tasks_permit(a, copy, write);
+    const Node__VolumeTask *permit = volume_tasks_permit(ctx->volumes, copy, write);
     if (!permit)
       return err_set(err, ERR_BUSY, "the node has not yet received the lock on volume %s/%s", PB_STR(task->project), name);
-    if (host_directory_is_copy_of(permit) &&
-        host_directory_check_contents(permit, a->core.cluster, docker_engine(a->docker)->root, a->daemon->config.state_dir, err) < 0)
+    if (host_directory_is_copy_of(permit) && host_directory_check_contents(permit, ctx->agent->core->cluster, docker_engine(ctx->agent->docker)->root,
+                                                                           ctx->agent->daemon->config.state_dir, err) < 0)
       return -1;
-    if (!write && !permit->definition && !volume_list_has(a, copy)) /* Docker would make an empty one */
+    if (!write && !permit->definition && !volume_list_has(ctx->volumes, copy)) /* Docker would make an empty one */
       return err_set(err, ERR_NOT_FOUND, "volume %s/%s does not exist on the node", PB_STR(task->project), name);
   }
   return 0;
@@ -212,12 +212,12 @@ static int check_assignment(const struct backup_relay *r, const Node__BackupTask
     return -1;
   if (!r->orders)
     return err_set(err, ERR_BUSY, "the keeper is not connected: run `systemctl status orca-keeper` on the node");
-  if (!has_docker(r->a))
+  if (!has_docker(r->ctx))
     return err_set(err, ERR_BUSY, "Docker is not responding");
   if (backup_relay_is_busy(r))
     return err_set(err, ERR_BUSY,
                    r->master ? "another backup is in progress on the node" : "the node is cleaning up an interrupted backup: see the keeper's log");
-  return check_volumes(r->a, task, err);
+  return check_volumes(r->ctx, task, err);
 }
 
 void backup_relay_assign(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
@@ -287,7 +287,7 @@ static void hook_is_paid(struct backup_relay *r) {
 
 static void on_ended(void *arg, const Keeper__StepEnd *end) {
   struct backup_relay *r = arg;
-  bool failed = *PB_STR(end->error), docker_lost = failed && (r->a->closing || r->a->core.docker != AGENT_DOCKER_UP);
+  bool failed = *PB_STR(end->error), docker_lost = failed && (r->ctx->agent->closing || r->ctx->agent->core->docker != AGENT_DOCKER_UP);
   r->running = NULL;
   if (r->running_kind == STEP(START))
     snprintf(r->container, sizeof r->container, "%s", PB_STR(end->container));
@@ -308,7 +308,7 @@ static void on_ended(void *arg, const Keeper__StepEnd *end) {
 /* A running container of the service, a ready one if there is any. Only the loader of a restore runs restore_hook, and it runs no other hook.
  * NULL: there is none; *ret_expected: one may still come. */
 static const struct agent_instance *hook_instance(const struct backup_relay *r, bool loader, bool *ret_expected) {
-  const struct agent_core *core = &r->a->core;
+  const struct agent_core *core = r->ctx->agent->core;
   const struct agent_instance *found = NULL;
   *ret_expected = !core->have_desired;
   for (size_t n = 0; n < core->count; n++) {
@@ -380,7 +380,7 @@ static void run_step(struct backup_relay *r, struct bus_call *call, const Keeper
   r->left_scratch |= step->kind == STEP(START) && r->task->work == WORK(VERIFY);
   r->owes_hook |= has_post_hook(r->task);
   r->running_kind = step->kind;
-  r->running = backup_engine_run(r->a, r->task, step, container, &ops, r);
+  r->running = backup_engine_run(r->ctx, r->task, step, container, &ops, r);
 }
 
 /* ---- the keeper ---- */
@@ -400,7 +400,7 @@ static void take_report(struct backup_relay *r, const Keeper__BackupReport *repo
     send_result(r);
   }
   if (r->left_container || r->left_scratch || r->owes_hook)
-    loop_timer_in(r->a->loop, &r->timer, REMOVAL_WAIT);
+    loop_timer_in(r->ctx->agent->loop, &r->timer, REMOVAL_WAIT);
   else
     tidy_up(r);
 }
@@ -435,11 +435,11 @@ void backup_relay_serve(struct backup_relay *r, struct bus_call *call, const Kee
   }
 }
 
-struct backup_relay *backup_relay_open(struct agent *a) {
+struct backup_relay *backup_relay_open(struct backup_context *ctx) {
   struct backup_relay *r = xcalloc(1, sizeof *r);
   struct err err;
-  *r = (struct backup_relay){.a = a, .timer = {.cb = tidy_up, .arg = r}, .out = BUF_INIT(UNSENT_MAX), .errors = BUF_INIT(UNSENT_MAX)};
-  if (backup_journal_read(a->daemon->config.state_dir, &r->task, &err) < 0 || (r->task && backup_task_check(r->task, &err) < 0)) {
+  *r = (struct backup_relay){.ctx = ctx, .timer = {.cb = tidy_up, .arg = r}, .out = BUF_INIT(UNSENT_MAX), .errors = BUF_INIT(UNSENT_MAX)};
+  if (backup_journal_read(ctx->agent->daemon->config.state_dir, &r->task, &err) < 0 || (r->task && backup_task_check(r->task, &err) < 0)) {
     log_warn("failed to load the backup task journal", "error", err.msg);
     drop_task(r);
   }
@@ -452,7 +452,7 @@ struct backup_relay *backup_relay_open(struct agent *a) {
 void backup_relay_close(struct backup_relay *r) {
   if (!r)
     return;
-  loop_timer_cancel(r->a->loop, &r->timer);
+  loop_timer_cancel(r->ctx->agent->loop, &r->timer);
   reply_error(&r->master, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->step, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->orders, ERR_UNAVAILABLE, "the agent was stopped");

@@ -7,10 +7,10 @@
 #ifndef ORCA_AGENT_BACKUP_BACKUP_RELAY_H
 #define ORCA_AGENT_BACKUP_BACKUP_RELAY_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/backup/backup_context.h"
 #include "proto/keeper.pb-c.h"
 
-struct backup_relay *backup_relay_open(struct agent *a);
+struct backup_relay *backup_relay_open(struct backup_context *ctx);
 void backup_relay_close(struct backup_relay *relay);                      /* after Docker's calls have ended; accepts NULL */
 void backup_relay_interrupt(struct backup_relay *relay, const char *why); /* the master repeats the task */
 bool backup_relay_is_busy(const struct backup_relay *relay);

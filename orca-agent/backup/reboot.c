@@ -17,7 +17,7 @@
 #define LIMIT_SECONDS 120
 
 struct reboot {
-  struct agent *a;
+  struct backup_context *ctx;
   struct bus_call *call; /* NULL: nobody waits for it any more */
 };
 
@@ -55,8 +55,9 @@ static void on_started(void *arg, const char *id, const char *error) {
     return;
   }
   exec_command_start(
-      r->a, &(struct exec_command_options){
-                .container = id, .argv = (char *[]){program, verb}, .argc = 2, .timeout_ns = LIMIT_SECONDS * NS_PER_SEC, .done = on_ended, .arg = r});
+      r->ctx->exec,
+      &(struct exec_command_options){
+          .container = id, .argv = (char *[]){program, verb}, .argc = 2, .timeout_ns = LIMIT_SECONDS * NS_PER_SEC, .done = on_ended, .arg = r});
 }
 
 /* It has systemd's sockets, by which systemctl reaches the machine's own one, and ends by itself. */
@@ -75,19 +76,19 @@ static bool is_loopback(const char *address) {
   return inet_pton(AF_INET, address, &v4) == 1 ? ntohl(v4.s_addr) >> 24 == 127 : strcmp(address, "::1") == 0;
 }
 
-void reboot_run(struct agent *a, struct bus_call *call, const Node__RunBackup *order) {
+void reboot_run(struct backup_context *ctx, struct bus_call *call, const Node__RunBackup *order) {
   char name[AGENT_NAME_MAX];
   if (order->work != NODE__BACKUP_WORK__WORK_REBOOT) {
     reply_error(&call, ERR_BUSY, "the node runs a newer release than the leader: finish `orcactl update`");
-  } else if (backup_relay_is_busy(a->backups)) {
+  } else if (backup_relay_is_busy(ctx->relay)) {
     reply_error(&call, ERR_BUSY, "a backup is in progress on this node");
-  } else if (is_loopback(a->daemon->config.address)) {
+  } else if (is_loopback(ctx->agent->daemon->config.address)) {
     reply_error(&call, ERR_CONFLICT, "other nodes may share this machine");
   } else {
     struct reboot *r = xcalloc(1, sizeof *r);
-    r->a = a;
+    r->ctx = ctx;
     reply_later(&r->call, call);
-    snprintf(name, sizeof name, "orca-%s-%s-reboot", a->core.cluster8, a->core.node);
-    tool_container_start(a, name, container(&a->core), on_started, r);
+    snprintf(name, sizeof name, "orca-%s-%s-reboot", ctx->agent->core->cluster8, ctx->agent->core->node);
+    tool_container_start(ctx->agent, name, container(ctx->agent->core), on_started, r);
   }
 }

@@ -3,8 +3,8 @@
 #ifndef ORCA_AGENT_BACKUP_REBOOT_H
 #define ORCA_AGENT_BACKUP_REBOOT_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/backup/backup_context.h"
 
-void reboot_run(struct agent *a, struct bus_call *call, const Node__RunBackup *order);
+void reboot_run(struct backup_context *ctx, struct bus_call *call, const Node__RunBackup *order);
 
 #endif

@@ -17,7 +17,7 @@
 #define OUTPUT_MAX 300u
 
 struct verify_hook {
-  struct agent *a;
+  struct agent_context *agent;
   const Node__BackupTask *task;
   verify_hook_fn *done;
   void *arg;
@@ -36,11 +36,11 @@ static void finish(void *arg, const struct docker_reply *reply) {
 }
 
 static void call(struct verify_hook *h, const char *method, const char *tail, int64_t timeout, docker_done_fn *done) {
-  if (h->a->closing) {
+  if (h->agent->closing) {
     snprintf(h->error, sizeof h->error, "the agent is shutting down");
     finish(h, NULL);
   } else {
-    docker_ask(h->a->docker, done, h, timeout, NULL, method, "/containers/%s%s", h->name, tail);
+    docker_ask(h->agent->docker, done, h, timeout, NULL, method, "/containers/%s%s", h->name, tail);
   }
 }
 
@@ -84,7 +84,7 @@ static void on_exit_code(void *arg, const struct docker_reply *reply) {
     snprintf(h->error, sizeof h->error, "exit code %lld", (long long)json_integer_value(code));
     snprintf(path, sizeof path, "/containers/%s/logs?stdout=1&stderr=1&tail=5", h->name);
     struct docker_options o = {.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_log, .done = on_logs_read, .arg = h};
-    docker_call(h->a->docker, &o);
+    docker_call(h->agent->docker, &o);
   }
 }
 
@@ -94,7 +94,7 @@ static void on_started(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE || h->aborted)
     fail(h, h->aborted ? "the hook was canceled" : reply->message);
   else
-    h->wait = docker_ask(h->a->docker, on_exit_code, h, timeout_ms * NS_PER_MS, NULL, "POST", "/containers/%s/wait", h->name);
+    h->wait = docker_ask(h->agent->docker, on_exit_code, h, timeout_ms * NS_PER_MS, NULL, "POST", "/containers/%s/wait", h->name);
 }
 
 static void on_created(void *arg, const struct docker_reply *reply) {
@@ -109,7 +109,7 @@ static json_t *mounts(const struct verify_hook *h) {
   json_t *list = json_array();
   for (size_t i = 0; i < h->task->n_volumes; i++) {
     char name[AGENT_NAME_MAX];
-    backup_scratch_name(&h->a->core, h->task->volumes[i], name);
+    backup_scratch_name(h->agent->core, h->task->volumes[i], name);
     if (*PB_STR(h->task->volumes[i]->target)) /* else the service has this volume no longer */
       json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "Type", "volume", "Source", name, "Target", PB_STR(h->task->volumes[i]->target)));
   }
@@ -120,10 +120,10 @@ static json_t *container(const struct verify_hook *h) {
   const Model__ServiceBackup *rules = h->task->rules;
   json_int_t memory = (json_int_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / 2; /* a hook may start a database */
   char copy[IMAGE_ID_SIZE];
-  const char *image = image_copies_find(files_dir(h->a->files), PB_STR(h->task->image), copy);
+  const char *image = image_copies_find(files_dir(h->agent->files), PB_STR(h->task->image), copy);
   return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:{s:o, s:s, s:[s], s:I, s:I, s:i}}", "Image", image, "Entrypoint", rules->verify_hook[0], "Cmd",
                    json_strings(rules->verify_hook + 1, rules->n_verify_hook - 1), "User", PB_STR(h->task->user), "Labels", AGENT_LABEL_CLUSTER,
-                   h->a->core.cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt", "no-new-privileges", "Memory",
+                   h->agent->core->cluster_id, "HostConfig", "Mounts", mounts(h), "NetworkMode", "none", "SecurityOpt", "no-new-privileges", "Memory",
                    memory, "MemorySwap", memory, "PidsLimit", PIDS_MAX);
 }
 
@@ -132,18 +132,18 @@ static void on_old_removed(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     fail(h, reply->message);
   else
-    docker_ask(h->a->docker, on_created, h, QUICK, container(h), "POST", "/containers/create?name=%s", h->name);
+    docker_ask(h->agent->docker, on_created, h, QUICK, container(h), "POST", "/containers/create?name=%s", h->name);
 }
 
 void verify_hook_container_name(const struct agent_core *core, char out[AGENT_NAME_MAX]) {
   snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-verify", core->cluster8, core->node);
 }
 
-struct verify_hook *verify_hook_run(struct agent *a, const Node__BackupTask *task, verify_hook_fn *done, void *arg) {
+struct verify_hook *verify_hook_run(struct agent_context *agent, const Node__BackupTask *task, verify_hook_fn *done, void *arg) {
   struct verify_hook *h = xcalloc(1, sizeof *h);
-  *h = (struct verify_hook){.a = a, .task = task, .done = done, .arg = arg};
-  verify_hook_container_name(&a->core, h->name);
-  docker_ask(a->docker, on_old_removed, h, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", h->name);
+  *h = (struct verify_hook){.agent = agent, .task = task, .done = done, .arg = arg};
+  verify_hook_container_name(agent->core, h->name);
+  docker_ask(agent->docker, on_old_removed, h, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", h->name);
   return h;
 }
 

@@ -34,8 +34,10 @@
 #define PORTS_APART (100 * NS_PER_MS) /* a container's start alone makes dozens of changes */
 
 struct balancer {
-  struct agent *a;
+  struct agent_context *agent;
+  struct gossip *gossip;
   balancer_ack_fn *ack;
+  void *ack_arg;
   Node__ServiceTargets *targets; /* NULL: none were received */
   bool changed;                  /* since the last comparison */
   uint32_t broken_paths;         /* at the last one */
@@ -57,7 +59,7 @@ struct balancer {
 /* ---- on disk ---- */
 
 static void saved_path(const struct balancer *b, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.4000s/targets", files_dir(b->a->files));
+  snprintf(out, PATH_MAX, "%.4000s/targets", files_dir(b->agent->files));
 }
 
 static void save(void *arg) {
@@ -68,7 +70,7 @@ static void save(void *arg) {
   saved_path(b, path);
   if (pb_pack(&b->targets->base, &packed) < 0 || file_write(path, packed.data, packed.len, 0600, &err) < 0) {
     log_warn("failed to save service addresses: after a reboot they are unavailable until a master is reachable", "error", err.msg);
-    loop_timer_in(b->a->loop, &b->save, REPLACE_EVERY);
+    loop_timer_in(b->agent->loop, &b->save, REPLACE_EVERY);
   }
   buf_free(&packed);
 }
@@ -116,16 +118,16 @@ static void on_kernel_change(void *arg) {
     b->changed |= !b->failing_since;
   }
   if (b->watch.links_changed && !loop_timer_is_set(&b->ports))
-    loop_timer_in(b->a->loop, &b->ports, PORTS_APART);
+    loop_timer_in(b->agent->loop, &b->ports, PORTS_APART);
   b->watch.rules_changed = b->watch.links_changed = false;
 }
 
 static int watch_kernel(struct balancer *b, bool wanted, struct err *err) {
   if (b->watching && !wanted) {
     change_watch_close(&b->watch);
-    loop_timer_cancel(b->a->loop, &b->ports);
+    loop_timer_cancel(b->agent->loop, &b->ports);
   }
-  if (!b->watching && wanted && change_watch_open(&b->watch, b->a->loop, on_kernel_change, b, err) < 0)
+  if (!b->watching && wanted && change_watch_open(&b->watch, b->agent->loop, on_kernel_change, b, err) < 0)
     return -1;
   b->watching = wanted;
   return 0;
@@ -134,15 +136,16 @@ static int watch_kernel(struct balancer *b, bool wanted, struct err *err) {
 /* ---- the rules ---- */
 
 /* Without bridges: the node's containers ask Docker for names, and get no addresses of services. */
-static struct balancer_table table_of(const struct agent *a) {
-  struct balancer_table table = {.masquerades = a->daemon->config.local_dns};
-  const struct agent_overlay *overlay = &a->core.overlay;
+static struct balancer_table table_of(const struct agent_context *agent) {
+  struct balancer_table table = {.masquerades = agent->daemon->config.local_dns};
+  const struct agent_overlay *overlay = &agent->core->overlay;
   if (table.masquerades) { /* the machine may be several nodes */
-    snprintf(table.name, sizeof table.name, "orca-%.8s-svc-%08x", a->core.cluster_id, crypto_crc32c(0, a->core.node, strlen(a->core.node)));
-    local_bridge_pattern(a->core.cluster_id, table.bridges);
+    snprintf(table.name, sizeof table.name, "orca-%.8s-svc-%08x", agent->core->cluster_id,
+             crypto_crc32c(0, agent->core->node, strlen(agent->core->node)));
+    local_bridge_pattern(agent->core->cluster_id, table.bridges);
     return table;
   }
-  snprintf(table.name, sizeof table.name, "orca-%.8s-svc", a->core.cluster_id);
+  snprintf(table.name, sizeof table.name, "orca-%.8s-svc", agent->core->cluster_id);
   if (overlay->subnet.prefix)
     network_bridge_pattern(overlay_node_slice(overlay->subnet, overlay->node), table.bridges);
   return table;
@@ -163,46 +166,47 @@ static uint32_t broken_paths(const Model__NodeStatus *node) {
 
 static bool is_down(void *arg, const Model__Endpoint *endpoint) {
   const struct balancer *b = arg;
-  const struct agent *a = b->a;
-  for (size_t n = 0; n < a->node.n_faults; n++)
-    if (path_is_broken(a->node.faults[n]) && strcmp(PB_STR(a->node.faults[n]->peer), PB_STR(endpoint->node)) == 0)
+  const struct agent_context *agent = b->agent;
+  for (size_t n = 0; n < agent->node.n_faults; n++)
+    if (path_is_broken(agent->node.faults[n]) && strcmp(PB_STR(agent->node.faults[n]->peer), PB_STR(endpoint->node)) == 0)
       return true;
-  if (!b->alone_since || loop_now(a->loop) - b->alone_since < ALONE_AFTER)
+  if (!b->alone_since || loop_now(agent->loop) - b->alone_since < ALONE_AFTER)
     return false;
-  if (strcmp(PB_STR(endpoint->node), a->core.node) != 0)
-    return gossip_has_failed(a->gossip, PB_STR(endpoint->node));
-  const struct agent_instance *i = agent_core_find(&a->core, PB_STR(endpoint->instance));
-  return a->core.docker == AGENT_DOCKER_UP && !(i && i->ready);
+  if (strcmp(PB_STR(endpoint->node), agent->core->node) != 0)
+    return gossip_has_failed(b->gossip, PB_STR(endpoint->node));
+  const struct agent_instance *i = agent_core_find(agent->core, PB_STR(endpoint->instance));
+  return agent->core->docker == AGENT_DOCKER_UP && !(i && i->ready);
 }
 
 /* Nodes that only the masters do not reach keep their endpoints. A member need not be ready. */
 static bool is_gone(void *arg, const Model__Endpoint *endpoint) {
   const struct balancer *b = arg;
-  const struct agent *a = b->a;
+  const struct agent_context *agent = b->agent;
   const char *node = PB_STR(endpoint->node);
-  bool alone = b->alone_since && loop_now(a->loop) - b->alone_since >= ALONE_AFTER;
-  if (strcmp(node, a->core.node) != 0)
-    return endpoint->unreachable ? !gossip_answers(a->gossip, node) : alone && gossip_has_failed(a->gossip, node);
-  const struct agent_instance *i = agent_core_find(&a->core, PB_STR(endpoint->instance));
-  return alone && a->core.docker == AGENT_DOCKER_UP && !(i && (i->phase == MODEL__PHASE__PHASE_RUNNING || i->phase == MODEL__PHASE__PHASE_STOPPING));
+  bool alone = b->alone_since && loop_now(agent->loop) - b->alone_since >= ALONE_AFTER;
+  if (strcmp(node, agent->core->node) != 0)
+    return endpoint->unreachable ? !gossip_answers(b->gossip, node) : alone && gossip_has_failed(b->gossip, node);
+  const struct agent_instance *i = agent_core_find(agent->core, PB_STR(endpoint->instance));
+  return alone && agent->core->docker == AGENT_DOCKER_UP &&
+         !(i && (i->phase == MODEL__PHASE__PHASE_RUNNING || i->phase == MODEL__PHASE__PHASE_STOPPING));
 }
 
 /* The node knows first what its own instances have lost. */
 static bool lacks_role(void *arg, const Model__Endpoint *endpoint, const char *role) {
   const struct balancer *b = arg;
-  const struct agent *a = b->a;
-  if (strcmp(PB_STR(endpoint->node), a->core.node) != 0)
+  const struct agent_context *agent = b->agent;
+  if (strcmp(PB_STR(endpoint->node), agent->core->node) != 0)
     return is_down(arg, endpoint);
-  const struct agent_instance *i = agent_core_find(&a->core, PB_STR(endpoint->instance));
-  bool alone = b->alone_since && loop_now(a->loop) - b->alone_since >= ALONE_AFTER;
-  if (alone && a->core.docker == AGENT_DOCKER_UP && agent_core_all_inspected(&a->core))
+  const struct agent_instance *i = agent_core_find(agent->core, PB_STR(endpoint->instance));
+  bool alone = b->alone_since && loop_now(agent->loop) - b->alone_since >= ALONE_AFTER;
+  if (alone && agent->core->docker == AGENT_DOCKER_UP && agent_core_all_inspected(agent->core))
     return !i || !agent_has_role(i, role);
   return i && agent_lacks_role(i, role);
 }
 
 static int change_kernel(struct balancer *b, const struct balancer_table *table, const struct balanced *wanted, struct err *err) {
   struct buf commands = BUF_INIT(RULES_MAX);
-  int64_t now = loop_now(b->a->loop);
+  int64_t now = loop_now(b->agent->loop);
   bool replaces = !b->replaced_at || now - b->replaced_at >= REPLACE_EVERY || strcmp(table->bridges, b->table.bridges) != 0 ||
                   wanted->range.address != b->applied.range.address || wanted->range.prefix != b->applied.range.prefix;
   if (!replaces)
@@ -210,12 +214,12 @@ static int change_kernel(struct balancer *b, const struct balancer_table *table,
   else if (wanted->range.prefix || !nftables_lacks_chain(table->name, BALANCER_CHAIN))
     balancer_write_all(table, wanted, &commands);
   int rc = buf_failed(&commands) ? err_set(err, ERR_MEMORY, "out of memory for firewall rules")
-           : commands.len        ? nftables_run(b->a->bus, buf_str(&commands), err)
+           : commands.len        ? nftables_run(b->agent->bus, buf_str(&commands), err)
                                  : 0;
   buf_free(&commands);
   b->replaced_at = rc < 0 ? 0 : replaces ? now : b->replaced_at;
   if (rc == 0 && replaces && wanted->range.prefix)
-    loop_timer_in(b->a->loop, &b->ports, 0);
+    loop_timer_in(b->agent->loop, &b->ports, 0);
   return rc;
 }
 
@@ -233,7 +237,7 @@ static bool has_left(void *arg, const struct flow *flow) {
 static int end_flows(struct balancer *b, const struct balanced *wanted, struct err *err) {
   struct err why;
   b->sweep_is_due |= balanced_roles_moved(&b->applied, wanted);
-  bool sweeps = b->sweep_is_due && loop_now(b->a->loop) >= b->sweeps_from;
+  bool sweeps = b->sweep_is_due && loop_now(b->agent->loop) >= b->sweeps_from;
   int rc = sweeps ? resets_sweep(b->resets, &b->applied, wanted, err) : 0;
   b->sweep_is_due &= !sweeps || rc < 0;
   if ((sweeps || balanced_has_lost(&b->applied, wanted)) && flows_forget(IPPROTO_UDP, has_left, &(struct change){&b->applied, wanted}, &why) < 0)
@@ -242,9 +246,9 @@ static int end_flows(struct balancer *b, const struct balanced *wanted, struct e
 }
 
 static int compare(struct balancer *b, const struct balancer_table *table, struct err *err) {
-  struct agent *a = b->a;
+  struct agent_context *agent = b->agent;
   struct balanced wanted;
-  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){a->core.overlay.subnet, is_down, b, is_gone, lacks_role}, &wanted);
+  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){agent->core->overlay.subnet, is_down, b, is_gone, lacks_role}, &wanted);
   if (watch_kernel(b, wanted.range.prefix != 0, err) < 0 || change_kernel(b, table, &wanted, err) < 0) {
     balanced_fini(&wanted);
     return -1;
@@ -256,19 +260,19 @@ static int compare(struct balancer *b, const struct balancer_table *table, struc
 }
 
 static void report(struct balancer *b, const struct err *error) {
-  int64_t now = loop_now(b->a->loop);
+  int64_t now = loop_now(b->agent->loop);
   char text[400];
   b->ack_is_due |= (error != NULL) != (b->failing_since != 0);
   if (!error) {
     b->failing_since = 0;
-    node_fault_clear(b->a, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, NULL);
+    node_fault_clear(b->agent, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, NULL);
   } else if (!b->failing_since) {
     b->failing_since = now;
     log_error("failed to update service address routing", "error", error->msg);
   } else if (now - b->failing_since >= FAULT_AFTER) {
     snprintf(text, sizeof text, "service address routing is out of date: %.255s", error->msg);
     pb_make_utf8(text);
-    node_fault_set(b->a, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "", text,
+    node_fault_set(b->agent, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "", text,
                    "fix the error, or set [overlay] service_addresses = false in cluster.toml");
   }
 }
@@ -277,22 +281,22 @@ void balancer_follow(struct balancer *b) {
   struct err err;
   if (!b->targets || (!b->targets->range && !b->changed && !b->ack_is_due))
     return;
-  struct balancer_table table = table_of(b->a);
-  uint32_t paths = broken_paths(&b->a->node);
-  if (b->changed || b->roles_seq != b->a->core.roles_seq || paths != b->broken_paths || strcmp(table.bridges, b->table.bridges) != 0) {
+  struct balancer_table table = table_of(b->agent);
+  uint32_t paths = broken_paths(&b->agent->node);
+  if (b->changed || b->roles_seq != b->agent->core->roles_seq || paths != b->broken_paths || strcmp(table.bridges, b->table.bridges) != 0) {
     b->changed = false;
     b->broken_paths = paths;
-    b->roles_seq = b->a->core.roles_seq;
+    b->roles_seq = b->agent->core->roles_seq;
     report(b, compare(b, &table, &err) < 0 ? &err : NULL);
     b->table = table;
     if (b->failing_since || b->applied.range.prefix)
-      loop_timer_in(b->a->loop, &b->again, b->failing_since || b->alone_since || b->applied.has_doubts ? AGAIN : REPLACE_EVERY);
+      loop_timer_in(b->agent->loop, &b->again, b->failing_since || b->alone_since || b->applied.has_doubts ? AGAIN : REPLACE_EVERY);
   }
   if (!b->ack_is_due)
     return;
-  b->ack_is_due = !b->ack(b->a, b->failing_since || !b->targets->range ? 0 : b->targets->version);
+  b->ack_is_due = !b->ack(b->ack_arg, b->failing_since || !b->targets->range ? 0 : b->targets->version);
   if (b->ack_is_due)
-    loop_timer_in(b->a->loop, &b->again, AGAIN);
+    loop_timer_in(b->agent->loop, &b->again, AGAIN);
 }
 
 static void on_again(void *arg) {
@@ -307,12 +311,12 @@ void balancer_take(struct balancer *b, const Node__ServiceTargets *message) {
   b->changed |= changed || b->sweep_is_due;
   b->sweeps_from = 0;
   int64_t delay = targets_have_roles(message) ? SAVE_ROLES_AFTER : SAVE_AFTER;
-  if (changed && (!loop_timer_is_set(&b->save) || b->save.at > loop_now(b->a->loop) + delay))
-    loop_timer_in(b->a->loop, &b->save, delay);
+  if (changed && (!loop_timer_is_set(&b->save) || b->save.at > loop_now(b->agent->loop) + delay))
+    loop_timer_in(b->agent->loop, &b->save, delay);
 }
 
 void balancer_set_alone(struct balancer *b, bool alone) {
-  b->alone_since = alone ? loop_now(b->a->loop) : 0;
+  b->alone_since = alone ? loop_now(b->agent->loop) : 0;
   b->changed |= b->targets && b->targets->range;
 }
 
@@ -322,12 +326,17 @@ bool balancer_has_service(const struct balancer *b, const char *project, const c
   return b->targets && targets_have(b->targets, id);
 }
 
-struct balancer *balancer_open(struct agent *a, balancer_ack_fn *ack) {
+struct balancer *balancer_open(struct agent_context *agent, struct gossip *gossip, balancer_ack_fn *ack, void *arg) {
   struct balancer *b = xcalloc(1, sizeof *b);
-  *b =
-      (struct balancer){.a = a, .ack = ack, .again = {.cb = on_again, .arg = b}, .save = {.cb = save, .arg = b}, .ports = {.cb = on_ports, .arg = b}};
-  b->resets = resets_new(a->loop);
-  b->sweeps_from = loop_now(a->loop) + ALONE_AFTER;
+  *b = (struct balancer){.agent = agent,
+                         .gossip = gossip,
+                         .ack = ack,
+                         .ack_arg = arg,
+                         .again = {.cb = on_again, .arg = b},
+                         .save = {.cb = save, .arg = b},
+                         .ports = {.cb = on_ports, .arg = b}};
+  b->resets = resets_new(agent->loop);
+  b->sweeps_from = loop_now(agent->loop) + ALONE_AFTER;
   load(b);
   balancer_set_alone(b, true);
   balancer_follow(b); /* before containers start */
@@ -339,9 +348,9 @@ void balancer_close(struct balancer *b) {
     return;
   if (loop_timer_is_set(&b->save))
     save(b);
-  loop_timer_cancel(b->a->loop, &b->save);
-  loop_timer_cancel(b->a->loop, &b->again);
-  loop_timer_cancel(b->a->loop, &b->ports);
+  loop_timer_cancel(b->agent->loop, &b->save);
+  loop_timer_cancel(b->agent->loop, &b->again);
+  loop_timer_cancel(b->agent->loop, &b->ports);
   if (b->watching)
     change_watch_close(&b->watch);
   rtnetlink_close(b->rtnetlink);

@@ -8,12 +8,13 @@
 #ifndef ORCA_AGENT_BALANCER_BALANCER_H
 #define ORCA_AGENT_BALANCER_BALANCER_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
+#include "orca-agent/gossip/gossip.h"
 
 /* Returns false if it has to be called again. version 0: none is in the kernel. */
-typedef bool balancer_ack_fn(struct agent *a, uint64_t version);
-struct balancer *balancer_open(struct agent *a, balancer_ack_fn *ack); /* after network_open() */
-void balancer_close(struct balancer *b);                               /* takes NULL */
+typedef bool balancer_ack_fn(void *arg, uint64_t version);
+struct balancer *balancer_open(struct agent_context *agent, struct gossip *gossip, balancer_ack_fn *ack, void *arg); /* after network_open() */
+void balancer_close(struct balancer *b);                                                                             /* takes NULL */
 
 void balancer_take(struct balancer *b, const Node__ServiceTargets *message);
 void balancer_set_alone(struct balancer *b, bool alone);

@@ -14,7 +14,7 @@
 #define OUTPUT_MAX ((size_t)16 << 10)
 
 struct build_limiter {
-  struct agent *a;
+  struct agent_context *agent;
   const struct build_limiter_ops *ops;
   void *arg;
   struct docker_call *logs;
@@ -44,7 +44,7 @@ static void on_timer(void *arg) {
     return;
   snprintf(line, sizeof line, "%.*s", (int)len, buf_str(&l->lines));
   buf_consume(&l->lines, len + 1);
-  loop_timer_in(l->a->loop, &l->timer, 0);
+  loop_timer_in(l->agent->loop, &l->timer, 0);
   if (strcmp(line, BUILD_LIMITS_READY) != 0) {
     l->ops->warn(l->arg, line);
   } else if (!l->ready) {
@@ -55,7 +55,7 @@ static void on_timer(void *arg) {
 
 static void give_up(struct build_limiter *l, const char *why) {
   buf_printf(&l->lines, "[build] memory and cpu are not applied: %.400s\n" BUILD_LIMITS_READY "\n", why);
-  loop_timer_in(l->a->loop, &l->timer, 0);
+  loop_timer_in(l->agent->loop, &l->timer, 0);
 }
 
 static void on_text(void *arg, int stream, const uint8_t *data, size_t len) {
@@ -63,7 +63,7 @@ static void on_text(void *arg, int stream, const uint8_t *data, size_t len) {
   (void)stream;
   if (l->lines.len + len <= OUTPUT_MAX / 2) /* give_up() has room in any case */
     buf_add(&l->lines, data, len);
-  loop_timer_in(l->a->loop, &l->timer, 0);
+  loop_timer_in(l->agent->loop, &l->timer, 0);
 }
 
 static bool on_logs(void *arg, const uint8_t *data, size_t len) {
@@ -88,17 +88,17 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 static void on_stopped(void *arg, const struct docker_reply *reply) {
   struct build_limiter *l = arg;
   (void)reply;
-  if (l->a->closing)
+  if (l->agent->closing)
     free(l);
   else
-    docker_ask(l->a->docker, on_removed, l, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", l->name);
+    docker_ask(l->agent->docker, on_removed, l, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", l->name);
 }
 
 static void stop_container(struct build_limiter *l) {
-  if (l->a->closing)
+  if (l->agent->closing)
     free(l);
   else
-    docker_ask(l->a->docker, on_stopped, l, QUICK, NULL, "POST", "/containers/%s/stop?t=5", l->name);
+    docker_ask(l->agent->docker, on_stopped, l, QUICK, NULL, "POST", "/containers/%s/stop?t=5", l->name);
 }
 
 static void on_started(void *arg, const char *id, const char *error) {
@@ -111,15 +111,16 @@ static void on_started(void *arg, const char *id, const char *error) {
   else if (*error)
     give_up(l, error);
   else
-    l->logs = docker_call(l->a->docker, &(struct docker_options){.method = "GET", .path = path, .data = on_logs, .done = on_logs_done, .arg = l});
+    l->logs = docker_call(l->agent->docker, &(struct docker_options){.method = "GET", .path = path, .data = on_logs, .done = on_logs_done, .arg = l});
 }
 
-struct build_limiter *build_limiter_start(struct agent *a, const struct build_limits *limits, const struct build_limiter_ops *ops, void *arg) {
+struct build_limiter *build_limiter_start(struct agent_context *agent, const struct build_limits *limits, const struct build_limiter_ops *ops,
+                                          void *arg) {
   struct build_limiter *l = xcalloc(1, sizeof *l);
-  *l = (struct build_limiter){.a = a, .ops = ops, .arg = arg, .lines = BUF_INIT(OUTPUT_MAX), .timer = {.cb = on_timer, .arg = l}};
+  *l = (struct build_limiter){.agent = agent, .ops = ops, .arg = arg, .lines = BUF_INIT(OUTPUT_MAX), .timer = {.cb = on_timer, .arg = l}};
   /* The container of the build before may still be being removed. */
-  snprintf(l->name, sizeof l->name, "orca-%s-%s-build-limits-%" PRId64, a->core.cluster8, a->core.node, loop_now(a->loop) / NS_PER_MS);
-  tool_container_start(a, l->name, body(&a->core, limits), on_started, l);
+  snprintf(l->name, sizeof l->name, "orca-%s-%s-build-limits-%" PRId64, agent->core->cluster8, agent->core->node, loop_now(agent->loop) / NS_PER_MS);
+  tool_container_start(agent, l->name, body(agent->core, limits), on_started, l);
   return l;
 }
 
@@ -128,7 +129,7 @@ void build_limiter_stop(struct build_limiter *l) {
     return;
   l->stopped = true;
   docker_cancel(l->logs);
-  loop_timer_cancel(l->a->loop, &l->timer);
+  loop_timer_cancel(l->agent->loop, &l->timer);
   buf_free(&l->lines);
   if (l->started) /* else on_started() does it */
     stop_container(l);

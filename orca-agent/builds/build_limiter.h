@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 struct build_limits {
   uint64_t memory; /* bytes */
@@ -17,7 +17,8 @@ struct build_limiter_ops {
   void (*warn)(void *arg, const char *text); /* which limit does not hold, and why */
 };
 struct build_limiter;
-struct build_limiter *build_limiter_start(struct agent *a, const struct build_limits *limits, const struct build_limiter_ops *ops, void *arg);
+struct build_limiter *build_limiter_start(struct agent_context *agent, const struct build_limits *limits, const struct build_limiter_ops *ops,
+                                          void *arg);
 void build_limiter_stop(struct build_limiter *limiter); /* takes NULL */
 
 #endif

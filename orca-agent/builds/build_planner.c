@@ -47,7 +47,7 @@ int build_planner_main(void) {
 /* ---- the container ---- */
 
 struct build_planner {
-  struct agent *a;
+  struct agent_context *agent;
   build_planner_fn *done;
   void *arg;
   const char *archive; /* borrowed until it is stopped */
@@ -89,10 +89,10 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 }
 
 static void remove_container(struct build_planner *p) {
-  if (p->a->closing)
+  if (p->agent->closing)
     free(p);
   else
-    docker_ask(p->a->docker, on_removed, p, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", p->name);
+    docker_ask(p->agent->docker, on_removed, p, QUICK, NULL, "DELETE", "/containers/%s?force=1&v=1", p->name);
 }
 
 static void on_started(void *arg, const char *id, const char *error) {
@@ -102,23 +102,24 @@ static void on_started(void *arg, const char *id, const char *error) {
     remove_container(p);
   } else if (*error) {
     snprintf(p->error, sizeof p->error, "failed to start nixpacks: %.400s", error);
-    loop_timer_in(p->a->loop, &p->timer, 0);
+    loop_timer_in(p->agent->loop, &p->timer, 0);
   } else {
-    p->wait = docker_ask(p->a->docker, on_ended, p, 0, NULL, "POST", "/containers/%s/wait", id); /* the build has a deadline */
+    p->wait = docker_ask(p->agent->docker, on_ended, p, 0, NULL, "POST", "/containers/%s/wait", id); /* the build has a deadline */
   }
 }
 
-struct build_planner *build_planner_start(struct agent *a, const char *archive, uint64_t memory, build_planner_fn *done, void *arg, struct err *err) {
+struct build_planner *build_planner_start(struct agent_context *agent, const char *archive, uint64_t memory, build_planner_fn *done, void *arg,
+                                          struct err *err) {
   if (access("/usr/local/bin/nixpacks", X_OK) < 0 && access("/usr/bin/nixpacks", X_OK) < 0) {
     err_set(err, ERR_NOT_FOUND,
             "the build context has no Dockerfile and is not a static site: add a Dockerfile, or install nixpacks in /usr/local/bin on node %s",
-            a->core.node);
+            agent->core->node);
     return NULL;
   }
   struct build_planner *p = xcalloc(1, sizeof *p);
-  *p = (struct build_planner){.a = a, .done = done, .arg = arg, .archive = archive, .timer = {.cb = on_timer, .arg = p}};
-  snprintf(p->name, sizeof p->name, "orca-%s-%s-build-plan-%" PRId64, a->core.cluster8, a->core.node, loop_now(a->loop) / NS_PER_MS);
-  tool_container_start(a, p->name, body(&a->core, archive, memory), on_started, p);
+  *p = (struct build_planner){.agent = agent, .done = done, .arg = arg, .archive = archive, .timer = {.cb = on_timer, .arg = p}};
+  snprintf(p->name, sizeof p->name, "orca-%s-%s-build-plan-%" PRId64, agent->core->cluster8, agent->core->node, loop_now(agent->loop) / NS_PER_MS);
+  tool_container_start(agent, p->name, body(agent->core, archive, memory), on_started, p);
   return p;
 }
 
@@ -127,7 +128,7 @@ void build_planner_stop(struct build_planner *p) {
     return;
   p->stopped = true;
   docker_cancel(p->wait);
-  loop_timer_cancel(p->a->loop, &p->timer);
+  loop_timer_cancel(p->agent->loop, &p->timer);
   if (p->started) /* else on_started() does it */
     remove_container(p);
 }

@@ -16,7 +16,7 @@
 #define ALL_BUILT "%7B%22reference%22%3A%7B%22" IMAGE_REF_BUILT "*/*%22%3Atrue%7D%7D"
 
 struct build_tags {
-  struct agent *a;
+  struct build_context *ctx;
   struct bus_conn *master;
   const Node__BuildImage *order;
   build_tags_fn *done; /* NULL: cancelled during a fetch */
@@ -66,8 +66,8 @@ static bool call_failed(struct build_tags *t, const struct docker_reply *reply) 
     return false;
 
   /* Docker's message may contain another project's tag. */
-  AUTO_FREE char *error =
-      xasprintf("Docker on node %s failed to list or tag images (HTTP status %d): check its log, then build again", t->a->core.node, reply->status);
+  AUTO_FREE char *error = xasprintf("Docker on node %s failed to list or tag images (HTTP status %d): check its log, then build again",
+                                    t->ctx->agent->core->node, reply->status);
   finish(t, error);
   return true;
 }
@@ -83,8 +83,8 @@ static void add_tag(struct build_tags *t, const char *image, const char *name, d
 
   const char *colon = strrchr(t->new_tag, ':');
   assert(colon);
-  t->call = docker_ask(t->a->docker, done, t, TIMEOUT, NULL, "POST", "/images/%s/tag?repo=%.*s&tag=%s", image, (int)(colon - t->new_tag), t->new_tag,
-                       colon + 1);
+  t->call = docker_ask(t->ctx->agent->docker, done, t, TIMEOUT, NULL, "POST", "/images/%s/tag?repo=%.*s&tag=%s", image, (int)(colon - t->new_tag),
+                       t->new_tag, colon + 1);
 }
 
 /* Makes the tag available under its name without the suffix. Docker lists the newest image first, and that one wins. */
@@ -121,7 +121,7 @@ static void on_retagged(void *arg, const struct docker_reply *reply) {
   }
 
   add_name(t, t->new_tag);
-  t->call = docker_ask(t->a->docker, on_untagged, t, TIMEOUT, NULL, "DELETE", "/images/%s?noprune=1", next_predictable(t));
+  t->call = docker_ask(t->ctx->agent->docker, on_untagged, t, TIMEOUT, NULL, "DELETE", "/images/%s?noprune=1", next_predictable(t));
 }
 
 /* ---- base images ---- */
@@ -162,13 +162,13 @@ static void on_base_tagged(void *arg, const struct docker_reply *reply) {
     fail_base(t, reply->message);
   } else {
     t->fetching = true;
-    image_fetch(t->a, t->master, t->order->bases[t->base]->value, on_fetched, t);
+    image_fetch(t->ctx->fetches, t->master, t->order->bases[t->base]->value, on_fetched, t);
   }
 }
 
 static void prepare_base(struct build_tags *t) {
   char local[IMAGE_ID_SIZE];
-  const char *id = image_copies_find(files_dir(t->a->files), PB_STR(t->order->bases[t->base]->value), local);
+  const char *id = image_copies_find(files_dir(t->ctx->agent->files), PB_STR(t->order->bases[t->base]->value), local);
   if (!image_ref_is_id(id)) {
     fail_base(t, "invalid image ID");
     return;
@@ -228,13 +228,14 @@ static void on_listed(void *arg, const struct docker_reply *reply) {
   advance(t);
 }
 
-struct build_tags *build_tags_prepare(struct agent *a, struct bus_conn *master, const Node__BuildImage *order, build_tags_fn *done, void *arg) {
+struct build_tags *build_tags_prepare(struct build_context *ctx, struct bus_conn *master, const Node__BuildImage *order, build_tags_fn *done,
+                                      void *arg) {
   struct build_tags *t = xmalloc(sizeof *t);
-  *t = (struct build_tags){.a = a, .master = master, .order = order, .done = done, .arg = arg};
+  *t = (struct build_tags){.ctx = ctx, .master = master, .order = order, .done = done, .arg = arg};
   t->predictable = json_array();
   t->names = json_object();
   t->tags_by_id = json_object();
 
-  t->call = docker_ask(a->docker, on_listed, t, TIMEOUT, NULL, "GET", "/images/json?filters=%s", ALL_BUILT);
+  t->call = docker_ask(ctx->agent->docker, on_listed, t, TIMEOUT, NULL, "GET", "/images/json?filters=%s", ALL_BUILT);
   return t;
 }

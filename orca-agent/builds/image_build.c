@@ -33,7 +33,7 @@
 #define TIMEOUT_MS ((uint64_t)30 * 60 * 1000)
 
 struct image_build {
-  struct agent *a;
+  struct build_context *ctx;
   uint64_t session;
   struct bus_call *call;
   struct bus_conn *conn;
@@ -68,16 +68,16 @@ static void stop(struct image_build *b) {
   b->planner = NULL;
   build_tags_cancel(b->tags);
   b->tags = NULL;
-  loop_timer_cancel(b->a->loop, &b->deadline);
+  loop_timer_cancel(b->ctx->agent->loop, &b->deadline);
   build_limiter_stop(b->limiter);
   b->limiter = NULL;
 }
 
 static void build_free(struct image_build *b) {
-  struct agent *a = b->a;
+  struct build_context *ctx = b->ctx;
   stop(b);
-  if (!a->closing)
-    network_release_builds(a->network);
+  if (!ctx->agent->closing)
+    network_release_builds(ctx->network);
   context_spool_free(b->spool);
   if (b->order) {
     for (size_t i = 0; i < b->order->n_secrets; i++)
@@ -93,7 +93,7 @@ static void build_free(struct image_build *b) {
   buf_free(&b->query);
   buf_free(&b->dockerfile);
   json_decref(b->names);
-  a->build = NULL;
+  ctx->build = NULL;
   free(b);
 }
 
@@ -176,7 +176,7 @@ static bool on_data(void *arg, const uint8_t *data, size_t len) {
 
 static void on_done(void *arg, const struct docker_reply *reply) {
   struct image_build *b = arg;
-  const struct docker_engine *engine = docker_engine(b->a->docker);
+  const struct docker_engine *engine = docker_engine(b->ctx->agent->docker);
   b->docker = NULL;
   if (reply->code != ERR_NONE && !b->output.error[0])
     snprintf(b->output.error, sizeof b->output.error, "%.500s", reply->message);
@@ -245,7 +245,8 @@ static void on_session(void *arg, const char *why) {
     return;
   }
   char *path = xasprintf("/build?version=2&remote=client-session%s", buf_str(&b->query));
-  b->docker = docker_call(b->a->docker, &(struct docker_options){.method = "POST", .path = path, .data = on_data, .done = on_done, .arg = b});
+  b->docker =
+      docker_call(b->ctx->agent->docker, &(struct docker_options){.method = "POST", .path = path, .data = on_data, .done = on_done, .arg = b});
   free(path);
 }
 
@@ -265,8 +266,8 @@ static void open_session(struct image_build *b) {
   b->served.dockerfile.data = b->dockerfile.data;
   b->served.dockerfile.size = b->dockerfile.len;
 
-  docker_api_prefix(b->a->docker, api);
-  b->grpc = build_session_open(b->a->loop, b->a->daemon->config.docker, api, b->order, &b->served, on_session, b, &err);
+  docker_api_prefix(b->ctx->agent->docker, api);
+  b->grpc = build_session_open(b->ctx->agent->loop, b->ctx->agent->daemon->config.docker, api, b->order, &b->served, on_session, b, &err);
   if (!b->grpc)
     fail(b, err.msg);
 }
@@ -292,12 +293,12 @@ static int take_input(struct image_build *b, const Node__ExecInput *m, struct er
     dockerfile += 2;
   b->context = context_spool_index(b->spool, dockerfile, err);
   if (!b->context && err->code == ERR_NOT_FOUND && strcmp(dockerfile, DOCKERFILE) == 0)
-    b->planner = build_planner_start(b->a, context_spool_path(b->spool), b->memory, on_planned, b, err);
+    b->planner = build_planner_start(b->ctx->agent, context_spool_path(b->spool), b->memory, on_planned, b, err);
   return b->context || b->planner ? 0 : -1;
 }
 
-bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecInput *m) {
-  struct image_build *b = a->build;
+bool image_build_input(struct build_context *ctx, struct bus_call *call, const Node__ExecInput *m) {
+  struct image_build *b = ctx->build;
   struct err err;
   if (!b || b->session != PB_GET(m, session, 0) || b->conn != bus_call_conn(call))
     return false;
@@ -338,17 +339,17 @@ static void on_network(void *arg, const struct docker_reply *reply) {
   int rc = 0;
   b->docker = NULL;
   if (reply->code == ERR_NONE)
-    rc = network_guard_builds(b->a->network, json_text(json_object_get(reply->json, "Options"), "com.docker.network.bridge.name"),
+    rc = network_guard_builds(b->ctx->network, json_text(json_object_get(reply->json, "Options"), "com.docker.network.bridge.name"),
                               json_is_true(json_object_get(reply->json, "EnableIPv6")), &err);
   else if (reply->code != ERR_NOT_FOUND)
     rc = err_set(&err, reply->code, "%s", reply->message);
   if (rc < 0) {
-    err_context(&err, "failed to apply the firewall to build steps on node %s", b->a->core.node);
+    err_context(&err, "failed to apply the firewall to build steps on node %s", b->ctx->agent->core->node);
     fail(b, err.msg);
     return;
   }
   const struct build_limits limits = {.memory = b->memory, .cpu_milli = b->cpu_milli, .timeout_ms = b->timeout_ms};
-  b->limiter = build_limiter_start(b->a, &limits, &ops, b);
+  b->limiter = build_limiter_start(b->ctx->agent, &limits, &ops, b);
   PB_SET(&out, started, true);                      /* the master sends the files now */
   bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)); /* the first item: there is credit */
 }
@@ -362,12 +363,12 @@ static void on_tags(void *arg, json_t *names, const char *error) {
   }
 
   b->names = json_incref(names);
-  b->docker = docker_ask(b->a->docker, on_network, b, QUICK, NULL, "GET", "/networks/bridge");
+  b->docker = docker_ask(b->ctx->agent->docker, on_network, b, QUICK, NULL, "GET", "/networks/bridge");
 }
 
 static int start(struct image_build *b, const Node__BuildImage *m, struct err *err) {
-  uint64_t half = b->a->node.memory / 2, memory = PB_GET(m, memory, MEMORY);
-  b->cpu_milli = PB_GET(m, cpu_milli, b->a->node.cpu_milli / 2);
+  uint64_t half = b->ctx->agent->node.memory / 2, memory = PB_GET(m, memory, MEMORY);
+  b->cpu_milli = PB_GET(m, cpu_milli, b->ctx->agent->node.cpu_milli / 2);
   b->memory = half && memory > half ? half : memory;
   b->timeout_ms = PB_GET(m, timeout_ms, TIMEOUT_MS);
 
@@ -378,26 +379,26 @@ static int start(struct image_build *b, const Node__BuildImage *m, struct err *e
   add_options(&b->query, m, tag);
   if (buf_failed(&b->query))
     return err_set(err, ERR_INVALID, "the build arguments are too long");
-  if (!(b->spool = context_spool_new(files_dir(b->a->files), err)))
+  if (!(b->spool = context_spool_new(files_dir(b->ctx->agent->files), err)))
     return -1;
-  loop_timer_in(b->a->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS);
+  loop_timer_in(b->ctx->agent->loop, &b->deadline, (int64_t)b->timeout_ms * NS_PER_MS);
   b->order = (Node__BuildImage *)(void *)pb_clone(&m->base);
   b->output.order = b->order;
-  b->tags = build_tags_prepare(b->a, b->conn, b->order, on_tags, b);
+  b->tags = build_tags_prepare(b->ctx, b->conn, b->order, on_tags, b);
   return 0;
 }
 
-void image_build_start(struct agent *a, struct bus_call *call, const Node__StartExec *m) {
+void image_build_start(struct build_context *ctx, struct bus_call *call, const Node__StartExec *m) {
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
   struct image_ref ref;
   struct err err;
-  struct image_build *b = a->build ? NULL : xcalloc(1, sizeof *b);
+  struct image_build *b = ctx->build ? NULL : xcalloc(1, sizeof *b);
   if (!b) {
-    err_set(&err, ERR_BUSY, "node %s is building another image", a->core.node);
+    err_set(&err, ERR_BUSY, "node %s is building another image", ctx->agent->core->node);
     bus_fail(call, &err);
     return;
   }
-  *b = (struct image_build){.a = a,
+  *b = (struct image_build){.ctx = ctx,
                             .call = call,
                             .conn = bus_call_conn(call),
                             .session = PB_GET(m, session, 0),
@@ -406,7 +407,7 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
                             .dockerfile = BUF_INIT(TEXT_HIGH),
                             .query = BUF_INIT(URL_MAX)};
   b->deadline = (struct loop_timer){.cb = on_deadline, .arg = b};
-  a->build = b;
+  ctx->build = b;
   int rc = image_ref_parse(PB_STR(m->build->name), &ref) < 0 || strncmp(m->build->name, IMAGE_REF_BUILT, sizeof IMAGE_REF_BUILT - 1) != 0
                ? err_set(&err, ERR_INVALID, "invalid image name for a build")
                : start(b, m->build, &err);
@@ -419,9 +420,9 @@ void image_build_start(struct agent *a, struct bus_call *call, const Node__Start
   bus_answer_on(call, &ops, b);
 }
 
-void image_build_close(struct agent *a) {
-  if (!a->build)
+void image_build_close(struct build_context *ctx) {
+  if (!ctx->build)
     return;
-  reply_error(&a->build->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", a->core.node);
-  build_free(a->build);
+  reply_error(&ctx->build->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", ctx->agent->core->node);
+  build_free(ctx->build);
 }

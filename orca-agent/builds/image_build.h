@@ -4,13 +4,13 @@
 #ifndef ORCA_AGENT_BUILDS_IMAGE_BUILD_H
 #define ORCA_AGENT_BUILDS_IMAGE_BUILD_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/builds/build_context.h"
 #include "proto/node.pb-c.h"
 
 /* Answers the call, now or later. */
-void image_build_start(struct agent *a, struct bus_call *call, const Node__StartExec *m);
+void image_build_start(struct build_context *ctx, struct bus_call *call, const Node__StartExec *m);
 /* false: the input is not for a build. */
-bool image_build_input(struct agent *a, struct bus_call *call, const Node__ExecInput *m);
-void image_build_close(struct agent *a); /* call it before Docker's client is freed */
+bool image_build_input(struct build_context *ctx, struct bus_call *call, const Node__ExecInput *m);
+void image_build_close(struct build_context *ctx); /* call it before Docker's client is freed */
 
 #endif

@@ -10,7 +10,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
-#include "orca-agent/agent.h"
+#include "orca-agent/containers/agent_docker.h"
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/host_folders.h"
@@ -22,7 +22,7 @@
 #include "orca-agent/volumes/volume_seed.h"
 
 struct prepare {
-  struct agent *a;
+  struct container_context *ctx;
   struct agent_action act;
   Node__Assignment *assigned; /* a copy: it may change meanwhile */
   Model__ServiceSpec *spec;   /* its spec */
@@ -37,7 +37,7 @@ static void finish(void *arg, enum err_code code, const char *why) {
   struct prepare *p = arg;
   struct err err;
   err_set(&err, code, "%s", why); /* makes it one printable line */
-  agent_done(p->a, &p->act, code, err.msg);
+  agent_done(p->ctx->agent, &p->act, code, err.msg);
   pb_free(p->assigned);
   free(p);
 }
@@ -54,7 +54,7 @@ static void on_file(void *arg, const uint8_t *content, size_t len, const struct 
   struct err err;
   if (!content) {
     finish(p, why->code, why->msg);
-  } else if (files_put(p->a->files, p->fetching, content, len, &err) < 0) {
+  } else if (files_put(p->ctx->agent->files, p->fetching, content, len, &err) < 0) {
     finish(p, err.code, err.msg);
   } else {
     p->file++;
@@ -72,10 +72,10 @@ static int fetch_missing(struct prepare *p, struct err *err) {
         continue;
       if (!*PB_STR(file->sha256))
         return err_set(err, ERR_INVALID, "a file has no hash");
-      if (files_have(p->a->files, file->sha256))
+      if (files_have(p->ctx->agent->files, file->sha256))
         continue;
       p->fetching = file->sha256;
-      gateway_get_file(p->a->gateway, file->sha256, on_file, p);
+      gateway_get_file(p->ctx->gateway, file->sha256, on_file, p);
       return 1;
     }
   }
@@ -86,9 +86,9 @@ static int create_files(struct prepare *p, struct err *err) {
   char path[PATH_MAX];
   for (size_t n = 0; n < p->spec->n_mounts; n++) {
     const Model__Mount *mount = p->spec->mounts[n];
-    if (mount->n_files && files_lay(p->a->files, p->container, p->spec, n, err) < 0)
+    if (mount->n_files && files_lay(p->ctx->agent->files, p->container, p->spec, n, err) < 0)
       return -1;
-    if (files_source(p->a->files, p->container, n, mount, p->a->core.cluster, path, err) < 0)
+    if (files_source(p->ctx->agent->files, p->container, n, mount, p->ctx->agent->core->cluster, path, err) < 0)
       return -1;
   }
   return 0;
@@ -99,7 +99,7 @@ static void on_assets(void *arg, enum err_code code, const char *why) {
   if (code != ERR_NONE)
     finish(p, code, why);
   else if (spec_names_secrets(p->spec))
-    agent_secrets_fetch(p->a, p->act.instance, finish, p);
+    agent_secrets_fetch(p->ctx, p->act.instance, finish, p);
   else
     finish(p, ERR_NONE, "");
 }
@@ -107,18 +107,18 @@ static void on_assets(void *arg, enum err_code code, const char *why) {
 static void run_next_step(struct prepare *p) {
   struct err err;
   if (p->volume < p->spec->n_volumes) {
-    volume_prepare(p->a, p->assigned, p->spec->volumes[p->volume++], on_step, p);
+    volume_prepare(p->ctx->volumes, p->assigned, p->spec->volumes[p->volume++], on_step, p);
     return;
   }
   int rc = fetch_missing(p, &err);
   if (rc == 1)
     return;
   if (rc == 0 && (p->seed = volume_seed_next(p->spec, p->seed)) < p->spec->n_volumes)
-    volume_seed_start(p->a, p->act.instance, p->assigned, p->spec->volumes[p->seed++], on_step, p);
+    volume_seed_start(p->ctx->volumes, p->act.instance, p->assigned, p->spec->volumes[p->seed++], on_step, p);
   else if (rc < 0 || create_files(p, &err) < 0)
     finish(p, err.code, err.msg);
   else
-    assets_fetch(p->a->assets, p->spec, on_assets, p);
+    assets_fetch(p->ctx->assets, p->spec, on_assets, p);
 }
 
 static int explain_missing(struct err *err) {
@@ -134,13 +134,13 @@ static int list_host_paths(const struct prepare *p, json_t *paths, struct err *e
   for (size_t n = 0; n < p->spec->n_mounts; n++) {
     if (p->spec->mounts[n]->n_files)
       continue;
-    if (files_source(p->a->files, p->container, n, p->spec->mounts[n], p->a->core.cluster, path, err) < 0)
+    if (files_source(p->ctx->agent->files, p->container, n, p->spec->mounts[n], p->ctx->agent->core->cluster, path, err) < 0)
       return err->sys_errno == ENOENT ? explain_missing(err) : -1;
     if (json_array_append_new(paths, json_string(path)) < 0)
       return err_set(err, ERR_UNPROCESSABLE, "mount %s: the resolved path is not valid UTF-8", PB_STR(p->spec->mounts[n]->target));
   }
   for (size_t n = 0; n < p->spec->n_volumes; n++) {
-    json_t *options = volume_docker_options(&p->a->core, p->spec->volumes[n], err);
+    json_t *options = volume_docker_options(p->ctx->agent->core, p->spec->volumes[n], err);
     if (!options)
       return err_context(err, "volume %s", PB_STR(p->spec->volumes[n]->source));
     if (volume_docker_host_path(options))
@@ -156,23 +156,23 @@ static void check_paths(void *arg, enum err_code code, const char *why) {
   json_t *paths = json_array();
   if (code != ERR_NONE)
     finish(p, code, why);
-  else if (egress_prepare(p->a->egress, p->spec, &err) < 0 || list_host_paths(p, paths, &err) < 0)
+  else if (egress_prepare(p->ctx->egress, p->spec, &err) < 0 || list_host_paths(p, paths, &err) < 0)
     finish(p, err.code, err.msg);
   else
-    link_check(p->a, p->container, json_incref(paths), on_step, p);
+    link_check(p->ctx->agent, p->container, json_incref(paths), on_step, p);
   json_decref(paths);
 }
 
-void agent_prepare(struct agent *a, const struct agent_action *act) {
-  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+void agent_prepare(struct container_context *ctx, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, act->instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   if (!spec) {
-    agent_done(a, act, ERR_CONFLICT, "no longer assigned");
+    agent_done(ctx->agent, act, ERR_CONFLICT, "no longer assigned");
     return;
   }
   struct prepare *p = xmalloc(sizeof *p);
-  *p = (struct prepare){.a = a, .act = *act, .assigned = (Node__Assignment *)pb_clone(&i->assigned->base)};
+  *p = (struct prepare){.ctx = ctx, .act = *act, .assigned = (Node__Assignment *)pb_clone(&i->assigned->base)};
   p->spec = p->assigned->revision->spec;
-  agent_container_name(&a->core, i, p->container);
-  host_folders_make(a, p->container, p->assigned, check_paths, p);
+  agent_container_name(ctx->agent->core, i, p->container);
+  host_folders_make(ctx->agent, p->container, p->assigned, check_paths, p);
 }

@@ -11,7 +11,7 @@
 #include "orca-agent/image_volumes/ledger.h"
 
 struct removal {
-  struct agent *a;
+  struct container_context *ctx;
   struct agent_action act;
   bool keeps_volumes;
   json_t *disposable; /* names of the anonymous volumes that are not kept */
@@ -30,8 +30,8 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
   AUTO_JSON json_t *disposable = r->disposable;
 
   if (reply->code == ERR_NONE && r->keeps_volumes) {
-    image_volumes_note_removed(r->a->image_volumes, r->act.container);
-    json_each(name, disposable) docker_ask(r->a->docker, on_volume_removed, NULL, QUICK, NULL, "DELETE", "/volumes/%s", json_as_text(name));
+    image_volumes_note_removed(r->ctx->image_volumes, r->act.container);
+    json_each(name, disposable) docker_ask(r->ctx->agent->docker, on_volume_removed, NULL, QUICK, NULL, "DELETE", "/volumes/%s", json_as_text(name));
   }
   r->done(r->arg, reply);
 }
@@ -39,10 +39,11 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 /* With v=1, Docker also deletes all anonymous volumes of the container. */
 static void remove_now(void *arg) {
   struct removal *r = arg;
-  if (r->a->closing)
+  if (r->ctx->agent->closing)
     on_removed(r, &(struct docker_reply){.code = ERR_CANCELLED, .message = "the agent is exiting"});
   else
-    docker_ask(r->a->docker, on_removed, r, CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=%d&force=1", r->act.container, !r->keeps_volumes);
+    docker_ask(r->ctx->agent->docker, on_removed, r, CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=%d&force=1", r->act.container,
+               !r->keeps_volumes);
 }
 
 /* A damaged container that Docker cannot describe is removed without its volumes. */
@@ -53,20 +54,20 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     return;
   }
 
-  image_volumes_note_inspected(r->a->image_volumes, reply->json, agent_core_find(&r->a->core, r->act.instance));
+  image_volumes_note_inspected(r->ctx->image_volumes, reply->json, agent_core_find(r->ctx->agent->core, r->act.instance));
   r->keeps_volumes = reply->code != ERR_NONE;
   json_each(mount, json_object_get(reply->json, "Mounts")) {
-    if (image_volumes_find(r->a->image_volumes, json_text(mount, "Name")))
+    if (image_volumes_find(r->ctx->image_volumes, json_text(mount, "Name")))
       r->keeps_volumes = true;
     else if (ledger_mount_origin(reply->json, mount) != MOUNT_NAMED)
       json_array_append(r->disposable, json_object_get(mount, "Name"));
   }
 
-  image_volumes_check(r->a->image_volumes, r->act.container, remove_now, r);
+  image_volumes_check(r->ctx->image_volumes, r->act.container, remove_now, r);
 }
 
-void container_remove(struct agent *a, const struct agent_action *act, docker_done_fn *done, void *arg) {
+void container_remove(struct container_context *ctx, const struct agent_action *act, docker_done_fn *done, void *arg) {
   struct removal *r = xmalloc(sizeof *r);
-  *r = (struct removal){.a = a, .act = *act, .disposable = json_array(), .done = done, .arg = arg};
-  docker_ask(a->docker, on_inspected, r, QUICK, NULL, "GET", "/containers/%s/json", act->container);
+  *r = (struct removal){.ctx = ctx, .act = *act, .disposable = json_array(), .done = done, .arg = arg};
+  docker_ask(ctx->agent->docker, on_inspected, r, QUICK, NULL, "GET", "/containers/%s/json", act->container);
 }

@@ -2,9 +2,9 @@
 #ifndef ORCA_AGENT_CONTAINERS_CONTAINER_REMOVAL_H
 #define ORCA_AGENT_CONTAINERS_CONTAINER_REMOVAL_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/containers/container_context.h"
 
 /* Copies the action. Never calls back before it returns. */
-void container_remove(struct agent *a, const struct agent_action *act, docker_done_fn *done, void *arg);
+void container_remove(struct container_context *ctx, const struct agent_action *act, docker_done_fn *done, void *arg);
 
 #endif

@@ -19,8 +19,8 @@ struct check {
   bool killed, died;
 };
 
-bool exit_check_needed(const struct agent *a, const struct agent_action *act, const struct agent_container *c) {
-  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+bool exit_check_needed(const struct container_context *ctx, const struct agent_action *act, const struct agent_container *c) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, act->instance);
   if (!i || i->completed || !c->ours || c->state != AGENT_C_EXITED || c->restart == MODEL__RESTART_POLICY__RESTART_ALWAYS)
     return false;
 
@@ -47,24 +47,26 @@ static void on_end(void *arg, const struct docker_reply *reply) {
   const struct agent_action *act = &check->op.act;
   check->c.interrupted = check->killed || !check->died;
   if (check->died || reply->code == ERR_NONE)
-    agent_event(check->op.a,
+    agent_event(check->op.ctx->agent,
                 &(struct agent_event){.kind = AGENT_EV_DONE, .op = act->op, .instance = act->instance, .text = "", .containers = &check->c});
   else /* it is inspected again; ERR_NOT_FOUND would say that the container is gone */
-    operation_answer(check->op.a, act, AGENT_EV_DONE, reply->code == ERR_NOT_FOUND ? ERR_INTERNAL : reply->code, reply->message);
+    operation_answer(check->op.ctx, act, AGENT_EV_DONE, reply->code == ERR_NOT_FOUND ? ERR_INTERNAL : reply->code, reply->message);
   docker_lines_fini(&check->lines);
   free(check);
 }
 
-void exit_check(struct agent *a, const struct agent_action *act, const struct agent_container *c) {
+void exit_check(struct container_context *ctx, const struct agent_action *act, const struct agent_container *c) {
   struct check *check = xmalloc(sizeof *check);
-  *check = (struct check){.op = {a, *act}, .c = *c, .lines = DOCKER_LINES_INIT};
-  int64_t now = loop_wall(a->loop), since = c->started_ns > 0 && c->started_ns < now ? c->started_ns : NS_PER_SEC; /* else the clock was set back */
+  *check = (struct check){.op = {ctx, *act}, .c = *c, .lines = DOCKER_LINES_INIT};
+  int64_t now = loop_wall(ctx->agent->loop),
+          since = c->started_ns > 0 && c->started_ns < now ? c->started_ns : NS_PER_SEC; /* else the clock was set back */
   int64_t until = c->finished_ns <= now && c->finished_ns + LATE_EVENT > now ? c->finished_ns + LATE_EVENT : now;
   char filters[200], escaped[3 * sizeof filters];
   snprintf(filters, sizeof filters, "{\"container\":[\"%.64s\"],\"event\":[\"kill\",\"die\"]}", c->id);
   http_escape(filters, escaped, sizeof escaped);
   char *path = xasprintf("/events?since=%" PRId64 ".%09" PRId64 "&until=%" PRId64 ".%09" PRId64 "&filters=%s", since / NS_PER_SEC, since % NS_PER_SEC,
                          until / NS_PER_SEC, until % NS_PER_SEC, escaped);
-  docker_call(a->docker, &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_data, .done = on_end, .arg = check});
+  docker_call(ctx->agent->docker,
+              &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_data, .done = on_end, .arg = check});
   free(path);
 }

@@ -3,11 +3,11 @@
 #ifndef ORCA_AGENT_CONTAINERS_EXIT_CHECK_H
 #define ORCA_AGENT_CONTAINERS_EXIT_CHECK_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/containers/container_context.h"
 
 /* Whether the answer to an inspection has to wait for the check. */
-bool exit_check_needed(const struct agent *a, const struct agent_action *act, const struct agent_container *c);
+bool exit_check_needed(const struct container_context *ctx, const struct agent_action *act, const struct agent_container *c);
 /* Answers the inspection with a copy of `c` that has `interrupted` set. */
-void exit_check(struct agent *a, const struct agent_action *act, const struct agent_container *c);
+void exit_check(struct container_context *ctx, const struct agent_action *act, const struct agent_container *c);
 
 #endif

@@ -11,7 +11,7 @@
 #include "orca-agent/tools/tool_run.h"
 
 struct making {
-  struct agent *a;
+  struct agent_context *agent;
   const Node__Assignment *assigned;
   size_t next, seen; /* of the mounts; of `path` */
   char name[AGENT_NAME_MAX], path[PATH_MAX];
@@ -34,8 +34,8 @@ static void on_made(void *arg, int exit_code, const char *error) {
     make_next(m);
     return;
   }
-  err_set(&err, m->a->closing ? ERR_CANCELLED : ERR_IO, "%.200s does not exist and cannot be created%s%s: create the directory on the node", m->path,
-          *error ? ": " : "", error);
+  err_set(&err, m->agent->closing ? ERR_CANCELLED : ERR_IO, "%.200s does not exist and cannot be created%s%s: create the directory on the node",
+          m->path, *error ? ": " : "", error);
   finish(m, err.code, err.msg);
 }
 
@@ -47,7 +47,7 @@ static void on_tested(void *arg, int exit_code, const char *error) {
     make_next(m);
   } else {
     json_t *args = json_pack("[s, o]", "-p", json_sprintf(LINK_CHECK_FOLDER "%s", m->path + m->seen));
-    tool_run(m->a, m->name, link_check_tool(&m->a->core, m->path, m->seen, "/usr/bin/mkdir", args, false), on_made, m);
+    tool_run(m->agent, m->name, link_check_tool(m->agent->core, m->path, m->seen, "/usr/bin/mkdir", args, false), on_made, m);
   }
 }
 
@@ -63,17 +63,17 @@ static void make_next(struct making *m) {
   while (m->next < spec->n_mounts) {
     const Model__Mount *mount = spec->mounts[m->next++];
     const char *source = PB_STR(mount->source);
-    if (is_new(m->assigned, source) && host_path_may_be_missing(source, m->a->core.cluster, m->path, &m->seen)) {
-      tool_run(m->a, m->name, link_check_test(&m->a->core, m->path, m->seen, false), on_tested, m);
+    if (is_new(m->assigned, source) && host_path_may_be_missing(source, m->agent->core->cluster, m->path, &m->seen)) {
+      tool_run(m->agent, m->name, link_check_test(m->agent->core, m->path, m->seen, false), on_tested, m);
       return;
     }
   }
   finish(m, ERR_NONE, "");
 }
 
-void host_folders_make(struct agent *a, const char *owner, const Node__Assignment *assigned, link_check_fn *done, void *arg) {
+void host_folders_make(struct agent_context *agent, const char *owner, const Node__Assignment *assigned, link_check_fn *done, void *arg) {
   struct making *m = xmalloc(sizeof *m);
-  *m = (struct making){.a = a, .assigned = assigned, .done = done, .arg = arg};
+  *m = (struct making){.agent = agent, .assigned = assigned, .done = done, .arg = arg};
   snprintf(m->name, sizeof m->name, "folders-%.*s", (int)sizeof m->name - 10, owner); /* no container of a service begins so */
   make_next(m);
 }

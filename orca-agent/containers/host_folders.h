@@ -6,6 +6,6 @@
 
 /* For the mounts of the assignment's spec that are among its new_paths. A path that [policy] refuses, or that has a link which leads nowhere, is left
  * to the checks that follow. The assignment is borrowed until `done` is called, which may be before this returns. */
-void host_folders_make(struct agent *a, const char *owner, const Node__Assignment *assigned, link_check_fn *done, void *arg);
+void host_folders_make(struct agent_context *agent, const char *owner, const Node__Assignment *assigned, link_check_fn *done, void *arg);
 
 #endif

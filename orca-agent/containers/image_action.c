@@ -32,13 +32,13 @@ static bool is_emulated(const char *architecture) {
 }
 
 /* Docker pulls an image of one architecture to any node, and its container then ends with "exec format error". */
-static int check_architecture(const struct agent *a, const json_t *image, struct err *err) {
+static int check_architecture(const struct container_context *ctx, const json_t *image, struct err *err) {
   const char *architecture = json_text(image, "Architecture");
   char own[ARCHITECTURE_TEXT];
-  if (architecture_fits(architecture_hosts_of_one(architecture), &a->node) || is_emulated(architecture))
+  if (architecture_fits(architecture_hosts_of_one(architecture), &ctx->agent->node) || is_emulated(architecture))
     return 0;
-  return err_set(err, ERR_UNSUPPORTED, "the image architecture is %.32s, but node %s is %s", architecture, a->core.node,
-                 architecture_text(architecture_parse(a->node.arch), own));
+  return err_set(err, ERR_UNSUPPORTED, "the image architecture is %.32s, but node %s is %s", architecture, ctx->agent->core->node,
+                 architecture_text(architecture_parse(ctx->agent->node.arch), own));
 }
 
 static void on_image(void *arg, const struct docker_reply *reply) {
@@ -47,15 +47,15 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   struct err err;
   struct agent_event ev = {.kind = AGENT_EV_IMAGE_INSPECTED, .op = d->act.op, .code = reply->code, .text = reply->message, .image_id = id};
   if (reply->code == ERR_NONE &&
-      (docker_parse_image(reply->json, d->act.name, id, digest, &err) < 0 || check_architecture(d->a, reply->json, &err) < 0)) {
+      (docker_parse_image(reply->json, d->act.name, id, digest, &err) < 0 || check_architecture(d->ctx, reply->json, &err) < 0)) {
     ev.code = err.code;
     ev.text = err.msg;
   }
   ev.image_digest = *digest ? digest : NULL;
-  ev.image_was_pulled = *id && image_copies_was_pulled(files_dir(d->a->files), id);
+  ev.image_was_pulled = *id && image_copies_was_pulled(files_dir(d->ctx->agent->files), id);
   agent_health_label(reply->json, health);
   ev.image_health = health;
-  agent_event(d->a, &ev);
+  agent_event(d->ctx->agent, &ev);
   free(d);
 }
 
@@ -63,25 +63,25 @@ static void on_image(void *arg, const struct docker_reply *reply) {
 static void on_image_by_id(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   char copy[IMAGE_ID_SIZE];
-  if (reply->code == ERR_NOT_FOUND && strcmp(image_copies_find(files_dir(d->a->files), d->act.name, copy), d->act.name) != 0)
-    docker_ask(d->a->docker, on_image, d, QUICK, NULL, "GET", "/images/%s/json", copy);
+  if (reply->code == ERR_NOT_FOUND && strcmp(image_copies_find(files_dir(d->ctx->agent->files), d->act.name, copy), d->act.name) != 0)
+    docker_ask(d->ctx->agent->docker, on_image, d, QUICK, NULL, "GET", "/images/%s/json", copy);
   else
     on_image(d, reply);
 }
 
-void image_action_inspect(struct agent *a, const struct agent_action *act) {
+void image_action_inspect(struct container_context *ctx, const struct agent_action *act) {
   struct image_ref ref;
   /* The name becomes part of a URL path: only valid ones are allowed. */
   if (!image_ref_is_id(act->name) && image_ref_parse(act->name, &ref) < 0) {
-    operation_answer(a, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "invalid image name");
+    operation_answer(ctx, act, AGENT_EV_IMAGE_INSPECTED, ERR_INVALID, "invalid image name");
     return;
   }
-  docker_ask(a->docker, image_ref_is_id(act->name) ? on_image_by_id : on_image, operation_new(a, act), QUICK, NULL, "GET", "/images/%s/json",
-             act->name);
+  docker_ask(ctx->agent->docker, image_ref_is_id(act->name) ? on_image_by_id : on_image, operation_new(ctx, act), QUICK, NULL, "GET",
+             "/images/%s/json", act->name);
 }
 
 struct pulling {
-  struct agent *a;
+  struct container_context *ctx;
   struct agent_action act;
   struct docker_call *call;
   struct docker_lines lines;
@@ -101,9 +101,9 @@ static void pull_end(struct pulling *p, enum err_code code, const char *why) {
     snprintf(text, sizeof text, "failed to load registry credentials: %.200s; Docker: %.150s", p->login.why, why);
   else
     snprintf(text, sizeof text, "%.390s", why);
-  operation_answer(p->a, &p->act, AGENT_EV_IMAGE_PULLED, code, text);
+  operation_answer(p->ctx, &p->act, AGENT_EV_IMAGE_PULLED, code, text);
   docker_auth_fini(&p->login);
-  loop_timer_cancel(p->a->loop, &p->idle);
+  loop_timer_cancel(p->ctx->agent->loop, &p->idle);
   docker_lines_fini(&p->lines);
   free(p);
 }
@@ -130,14 +130,14 @@ static bool on_pull_data(void *arg, const uint8_t *data, size_t len) {
     return false;
   char text[64];
   docker_pull_text(&p->pull, text);
-  int64_t now = loop_now(p->a->loop);
+  int64_t now = loop_now(p->ctx->agent->loop);
   /* Limit progress reports to two per second. */
   if (strcmp(text, p->said) != 0 && now - p->said_at >= 500 * NS_PER_MS) {
     memcpy(p->said, text, sizeof text);
     p->said_at = now;
-    operation_answer(p->a, &p->act, AGENT_EV_IMAGE_PROGRESS, ERR_NONE, text);
+    operation_answer(p->ctx, &p->act, AGENT_EV_IMAGE_PROGRESS, ERR_NONE, text);
   }
-  loop_timer_in(p->a->loop, &p->idle, PULL_IDLE);
+  loop_timer_in(p->ctx->agent->loop, &p->idle, PULL_IDLE);
   return true;
 }
 
@@ -158,14 +158,14 @@ static void on_registry_answer(void *arg, const struct docker_reply *reply) {
   const char *at = strchr(p->act.name, '@');
   if (!at)
     p->login.why[0] = 0;
-  if (p->a->closing)
+  if (p->ctx->agent->closing)
     pull_end(p, ERR_CANCELLED, "the agent is shutting down");
   else if (reply->code == ERR_NONE && at)
     on_fetched(p, ERR_DENIED, "this tag exists in the registry: if you built the image yourself, rename it");
   else if (reply->code == ERR_NONE)
     pull_end(p, ERR_DENIED, "a local image on another node has the same name as one in the registry: set pull = \"always\", or rename your image");
   else
-    image_fetch(p->a, gateway_for_call(p->a->gateway), at ? at + 1 : p->act.name, on_fetched, p);
+    image_fetch(p->ctx->fetches, gateway_for_call(p->ctx->gateway), at ? at + 1 : p->act.name, on_fetched, p);
 }
 
 /* p->ref: the name in the spec. */
@@ -173,18 +173,18 @@ static void ask_registry(struct pulling *p) {
   char path[800];
   const char *headers[] = {p->login.header, NULL};
   snprintf(path, sizeof path, "/distribution/%s/%s:%s/json", p->ref.registry, p->ref.path, p->ref.tag);
-  docker_call(p->a->docker,
+  docker_call(p->ctx->agent->docker,
               &(struct docker_options){.method = "GET", .path = path, .headers = headers, .timeout_ns = QUICK, .done = on_registry_answer, .arg = p});
 }
 
 /* The containerd image store gives an image that was built by hand a digest too, which no registry knows. */
 static void on_pull_failed(struct pulling *p, enum err_code code, const char *why) {
-  const char *name = p->a->closing ? NULL : agent_core_image_tag(&p->a->core, p->act.op);
+  const char *name = p->ctx->agent->closing ? NULL : agent_core_image_tag(p->ctx->agent->core, p->act.op);
   if (!name || image_ref_parse(name, &p->ref) < 0) {
     pull_end(p, code, why);
     return;
   }
-  loop_timer_cancel(p->a->loop, &p->idle);
+  loop_timer_cancel(p->ctx->agent->loop, &p->idle);
   p->pull_code = code;
   snprintf(p->pull_error, sizeof p->pull_error, "%.255s", why);
   ask_registry(p);
@@ -194,15 +194,15 @@ static void on_pull_failed(struct pulling *p, enum err_code code, const char *wh
 static void on_pulled_image(void *arg, const struct docker_reply *reply) {
   struct pulling *p = arg;
   struct err err;
-  if (reply->code != ERR_NONE || image_copies_mark_pulled(files_dir(p->a->files), json_text(reply->json, "Id"), &err) < 0)
+  if (reply->code != ERR_NONE || image_copies_mark_pulled(files_dir(p->ctx->agent->files), json_text(reply->json, "Id"), &err) < 0)
     log_warn("failed to record an image pull", "image", p->act.name, "error", reply->code != ERR_NONE ? reply->message : err.msg);
 
   pull_end(p, ERR_NONE, "");
 }
 
 static void record_pull(struct pulling *p) {
-  loop_timer_cancel(p->a->loop, &p->idle);
-  docker_ask(p->a->docker, on_pulled_image, p, QUICK, NULL, "GET", "/images/%s/json", p->act.name);
+  loop_timer_cancel(p->ctx->agent->loop, &p->idle);
+  docker_ask(p->ctx->agent->docker, on_pulled_image, p, QUICK, NULL, "GET", "/images/%s/json", p->act.name);
 }
 
 static void on_pull_done(void *arg, const struct docker_reply *reply) {
@@ -213,14 +213,14 @@ static void on_pull_done(void *arg, const struct docker_reply *reply) {
     on_pull_failed(p, reply->code, reply->message);
   else if (p->pull.error[0])
     on_pull_failed(p, ERR_NOT_FOUND, p->pull.error);
-  else if (docker_engine(p->a->docker)->containerd_store)
+  else if (docker_engine(p->ctx->agent->docker)->containerd_store)
     record_pull(p);
   else
     pull_end(p, ERR_NONE, "");
 }
 
 static void begin_pull(struct pulling *p) {
-  struct agent *a = p->a;
+  struct container_context *ctx = p->ctx;
   char name[600], escaped[1200], path[1600];
   if (image_ref_is_id(p->act.name)) {
     ask_registry(p);
@@ -231,20 +231,20 @@ static void begin_pull(struct pulling *p) {
     pull_end(p, ERR_INVALID, "the image name is too long");
     return;
   }
-  const char *headers[] = {p->login.header, NULL}, *platform = agent_core_image_platform(&a->core, p->act.op);
+  const char *headers[] = {p->login.header, NULL}, *platform = agent_core_image_platform(ctx->agent->core, p->act.op);
   snprintf(path, sizeof path, "/images/create?fromImage=%s&tag=%s%s%.60s", escaped, *p->ref.digest ? p->ref.digest : p->ref.tag,
            platform ? "&platform=" : "", platform ? platform : "");
   log_info("pulling", "image", p->act.name);
   p->call = docker_call(
-      a->docker,
+      ctx->agent->docker,
       &(struct docker_options){
           .method = "POST", .path = path, .headers = headers, .timeout_ns = PULL_TIMEOUT, .data = on_pull_data, .done = on_pull_done, .arg = p});
-  loop_timer_in(a->loop, &p->idle, PULL_IDLE);
+  loop_timer_in(ctx->agent->loop, &p->idle, PULL_IDLE);
 }
 
 static void on_login(void *arg, const char *user, const char *secret, const char *why) {
   struct pulling *p = arg;
-  if (p->a->closing) {
+  if (p->ctx->agent->closing) {
     pull_end(p, ERR_CANCELLED, why);
     return;
   }
@@ -262,7 +262,7 @@ static void use_own_login(struct pulling *p, const char *registry) {
   struct err err;
   docker_auth_read(registry, &p->login);
   if (*p->login.helper) {
-    if (docker_helper_get(&p->a->login_helpers, p->login.helper, docker_auth_server(registry), on_login, p, &err) == 0)
+    if (docker_helper_get(&p->ctx->agent->login_helpers, p->login.helper, docker_auth_server(registry), on_login, p, &err) == 0)
       return;
     snprintf(p->login.why, sizeof p->login.why, "%.390s", err.msg);
   }
@@ -271,7 +271,7 @@ static void use_own_login(struct pulling *p, const char *registry) {
 
 static void on_cluster_login(void *arg, const char *user, const char *password) {
   struct pulling *p = arg;
-  if (p->a->closing) {
+  if (p->ctx->agent->closing) {
     pull_end(p, ERR_CANCELLED, "the agent is shutting down");
   } else if (user) {
     p->login.header = docker_auth_header(p->ref.registry, user, password);
@@ -283,31 +283,31 @@ static void on_cluster_login(void *arg, const char *user, const char *password) 
 
 static void on_image_made(void *arg, enum err_code code, const char *why) {
   struct operation *d = arg;
-  operation_answer(d->a, &d->act, AGENT_EV_IMAGE_PULLED, code, why);
+  operation_answer(d->ctx, &d->act, AGENT_EV_IMAGE_PULLED, code, why);
   free(d);
 }
 
-void image_action_pull(struct agent *a, const struct agent_action *act) {
+void image_action_pull(struct container_context *ctx, const struct agent_action *act) {
   if (wasm_image_is(act->name)) {
-    wasm_image_import(a->loop, a->daemon->config.docker, act->name, on_image_made, operation_new(a, act));
+    wasm_image_import(ctx->agent->loop, ctx->agent->daemon->config.docker, act->name, on_image_made, operation_new(ctx, act));
     return;
   }
-  const char *name = image_ref_is_id(act->name) ? agent_core_image_name(&a->core, act->op) : act->name;
+  const char *name = image_ref_is_id(act->name) ? agent_core_image_name(ctx->agent->core, act->op) : act->name;
   if (!name) {
-    operation_answer(a, act, AGENT_EV_IMAGE_PULLED, ERR_CANCELLED, "no longer assigned");
+    operation_answer(ctx, act, AGENT_EV_IMAGE_PULLED, ERR_CANCELLED, "no longer assigned");
     return;
   }
   if (image_ref_is_id(act->name) && (image_ref_is_id(name) || strchr(name, '@') || wasm_image_is(name))) { /* no tag of a registry */
-    image_fetch(a, gateway_for_call(a->gateway), act->name, on_image_made, operation_new(a, act));
+    image_fetch(ctx->fetches, gateway_for_call(ctx->gateway), act->name, on_image_made, operation_new(ctx, act));
     return;
   }
   struct pulling *p = xcalloc(1, sizeof *p);
-  *p = (struct pulling){.a = a, .act = *act, .lines = DOCKER_LINES_INIT};
+  *p = (struct pulling){.ctx = ctx, .act = *act, .lines = DOCKER_LINES_INIT};
   p->idle = (struct loop_timer){.cb = on_pull_idle, .arg = p};
   if (image_ref_parse(name, &p->ref) < 0)
     pull_end(p, ERR_INVALID, "invalid image name");
-  else if (a->gateway)
-    gateway_get_login(a->gateway, name, on_cluster_login, p);
+  else if (ctx->gateway)
+    gateway_get_login(ctx->gateway, name, on_cluster_login, p);
   else
     use_own_login(p, p->ref.registry);
 }

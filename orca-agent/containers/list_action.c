@@ -12,7 +12,7 @@
 #include "orca-agent/volumes/volume_pause.h"
 
 struct listing {
-  struct agent *a;
+  struct container_context *ctx;
   uint64_t op;
   unsigned left;
   struct agent_container *containers;
@@ -40,11 +40,11 @@ static void listing_part(struct listing *l) {
                            .network_count = l->network_count};
   if (l->err.code != ERR_NONE && l->err.code != ERR_CANCELLED)
     log_warn("failed to list Docker resources", "error", l->err.msg);
-  agent_event(l->a, &ev);
-  if (!l->a->closing)
-    agent_secrets_sweep(l->a);
-  if (!l->a->closing && l->a->core.have_desired && l->a->core.ever_listed)
-    files_sweep(l->a->files, agent_knows, l->a, loop_wall(l->a->loop) / (1000 * NS_PER_MS));
+  agent_event(l->ctx->agent, &ev);
+  if (!l->ctx->agent->closing)
+    agent_secrets_sweep(l->ctx);
+  if (!l->ctx->agent->closing && l->ctx->agent->core->have_desired && l->ctx->agent->core->ever_listed)
+    files_sweep(l->ctx->agent->files, agent_knows, l->ctx->agent, loop_wall(l->ctx->agent->loop) / (1000 * NS_PER_MS));
   free(l->containers);
   free(l->networks);
   free(l);
@@ -54,13 +54,13 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
   struct listing *l = arg;
   struct err err;
   listing_note(l, reply->code, reply->message);
-  if (reply->code == ERR_NONE && docker_parse_list(reply->json, &l->a->self, &l->containers, &l->container_count, &err) < 0)
+  if (reply->code == ERR_NONE && docker_parse_list(reply->json, &l->ctx->agent->self, &l->containers, &l->container_count, &err) < 0)
     listing_note(l, err.code, err.msg);
-  if (reply->code == ERR_NONE && !l->a->closing) {
-    cleaner_note(l->a->cleaner, reply->json);
-    image_volumes_note_listed(l->a->image_volumes, reply->json);
-    volume_holds_remove_leftovers(l->a, reply->json);
-    volume_pauses_remove_leftovers(l->a, reply->json);
+  if (reply->code == ERR_NONE && !l->ctx->agent->closing) {
+    cleaner_note(l->ctx->cleaner, reply->json);
+    image_volumes_note_listed(l->ctx->image_volumes, reply->json);
+    volume_holds_remove_leftovers(l->ctx->volumes, reply->json);
+    volume_pauses_remove_leftovers(l->ctx->volumes, reply->json);
   }
   listing_part(l);
 }
@@ -69,16 +69,16 @@ static void on_networks(void *arg, const struct docker_reply *reply) {
   struct listing *l = arg;
   struct err err;
   listing_note(l, reply->code, reply->message);
-  if (reply->code == ERR_NONE && docker_parse_networks(reply->json, &l->a->self, &l->networks, &l->network_count, &err) < 0)
+  if (reply->code == ERR_NONE && docker_parse_networks(reply->json, &l->ctx->agent->self, &l->networks, &l->network_count, &err) < 0)
     listing_note(l, err.code, err.msg);
-  network_remove_twins(l->a, l->networks, l->network_count);
+  network_remove_twins(l->ctx, l->networks, l->network_count);
   listing_part(l);
 }
 
-void list_action_do(struct agent *a, const struct agent_action *act) {
+void list_action_do(struct container_context *ctx, const struct agent_action *act) {
   struct listing *l = xmalloc(sizeof *l);
-  *l = (struct listing){.a = a, .op = act->op, .left = 2};
-  docker_list(a->docker, on_containers, l, "/containers/json?all=1&", a->self.cluster_id, a->self.node);
-  docker_list(a->docker, on_networks, l, "/networks?", a->self.cluster_id, NULL);
-  volume_list_refresh(a);
+  *l = (struct listing){.ctx = ctx, .op = act->op, .left = 2};
+  docker_list(ctx->agent->docker, on_containers, l, "/containers/json?all=1&", ctx->agent->self.cluster_id, ctx->agent->self.node);
+  docker_list(ctx->agent->docker, on_networks, l, "/networks?", ctx->agent->self.cluster_id, NULL);
+  volume_list_refresh(ctx->volumes);
 }

@@ -12,18 +12,18 @@
 #define QUICK (30 * NS_PER_SEC)
 
 struct check {
-  struct agent *a;
+  struct container_context *ctx;
   struct agent_action act;
-  void (*go)(struct agent *a, const struct agent_action *act);
+  void (*go)(struct container_context *ctx, const struct agent_action *act);
   json_t *mounts; /* of the container */
 };
 
 static void finish(void *arg, enum err_code code, const char *why) {
   struct check *c = arg;
   if (code == ERR_NONE)
-    c->go(c->a, &c->act);
+    c->go(c->ctx, &c->act);
   else
-    agent_done(c->a, &c->act, code, why);
+    agent_done(c->ctx->agent, &c->act, code, why);
   json_decref(c->mounts);
   free(c);
 }
@@ -48,7 +48,7 @@ static void check_paths(struct check *c, const json_t *volumes) {
     if (path && is_mounted(c->mounts, json_text(volume, "Name")))
       json_array_append_new(paths, allocated(json_string(path)));
   }
-  link_check(c->a, c->act.container, paths, finish, c);
+  link_check(c->ctx->agent, c->act.container, paths, finish, c);
 }
 
 static void on_volumes(void *arg, const struct docker_reply *reply) {
@@ -70,7 +70,7 @@ static void on_container(void *arg, const struct docker_reply *reply) {
     volumes |= strcmp(json_text(mount, "Type"), "volume") == 0;
   }
   if (volumes)
-    docker_list(c->a->docker, on_volumes, c, "/volumes?", c->a->self.cluster_id, NULL);
+    docker_list(c->ctx->agent->docker, on_volumes, c, "/volumes?", c->ctx->agent->self.cluster_id, NULL);
   else
     check_paths(c, NULL);
 }
@@ -82,8 +82,8 @@ static bool has_device(const Model__Volume *v) {
   return false;
 }
 
-bool start_check_needed(const struct agent *a, const struct agent_action *act) {
-  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+bool start_check_needed(const struct container_context *ctx, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, act->instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   for (size_t n = 0; spec && n < spec->n_mounts; n++)
     if (!spec->mounts[n]->n_files)
@@ -94,8 +94,9 @@ bool start_check_needed(const struct agent *a, const struct agent_action *act) {
   return !spec; /* a container found at the start: its spec is not known yet */
 }
 
-void start_check(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act)) {
+void start_check(struct container_context *ctx, const struct agent_action *act,
+                 void (*go)(struct container_context *ctx, const struct agent_action *act)) {
   struct check *c = xcalloc(1, sizeof *c);
-  *c = (struct check){.a = a, .act = *act, .go = go};
-  docker_ask(a->docker, on_container, c, QUICK, NULL, "GET", "/containers/%s/json", act->container);
+  *c = (struct check){.ctx = ctx, .act = *act, .go = go};
+  docker_ask(ctx->agent->docker, on_container, c, QUICK, NULL, "GET", "/containers/%s/json", act->container);
 }

@@ -3,11 +3,12 @@
 #ifndef ORCA_AGENT_CONTAINERS_START_CHECK_H
 #define ORCA_AGENT_CONTAINERS_START_CHECK_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/containers/container_context.h"
 
 /* Returns whether the instance has such a path, or may have one. */
-bool start_check_needed(const struct agent *a, const struct agent_action *act);
+bool start_check_needed(const struct container_context *ctx, const struct agent_action *act);
 /* Calls go if the paths are valid, else reports the action as failed. */
-void start_check(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act));
+void start_check(struct container_context *ctx, const struct agent_action *act,
+                 void (*go)(struct container_context *ctx, const struct agent_action *act));
 
 #endif

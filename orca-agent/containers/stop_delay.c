@@ -15,9 +15,9 @@
 
 struct stop_delay {
   struct stop_delay *next;
-  struct agent *a;
+  struct container_context *ctx;
   struct agent_action act;
-  void (*stop)(struct agent *a, const struct agent_action *act);
+  void (*stop)(struct container_context *ctx, const struct agent_action *act);
   pid_t pid;
   int64_t until;
   struct loop_timer timer;
@@ -68,35 +68,36 @@ static bool has_clients(pid_t pid) {
 }
 
 static void look_again(void *arg) {
-  struct stop_delay *d = arg, **at = &d->a->stop_delays;
-  if (loop_now(d->a->loop) < d->until && has_clients(d->pid)) {
-    loop_timer_in(d->a->loop, &d->timer, LOOK_EVERY);
+  struct stop_delay *d = arg, **at = &d->ctx->stop_delays;
+  if (loop_now(d->ctx->agent->loop) < d->until && has_clients(d->pid)) {
+    loop_timer_in(d->ctx->agent->loop, &d->timer, LOOK_EVERY);
     return;
   }
   while (*at != d)
     at = &(*at)->next;
   *at = d->next;
-  d->stop(d->a, &d->act);
+  d->stop(d->ctx, &d->act);
   free(d);
 }
 
-void stop_delay(struct agent *a, const struct agent_action *act, void (*stop)(struct agent *a, const struct agent_action *act)) {
-  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
-  if (!i || i->want != AGENT_WANT_STOP || *i->sidecar || !i->c.pid || !balancer_has_service(a->balancer, i->project, i->service) ||
+void stop_delay(struct container_context *ctx, const struct agent_action *act,
+                void (*stop)(struct container_context *ctx, const struct agent_action *act)) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, act->instance);
+  if (!i || i->want != AGENT_WANT_STOP || *i->sidecar || !i->c.pid || !balancer_has_service(ctx->balancer, i->project, i->service) ||
       !has_clients(i->c.pid)) {
-    stop(a, act);
+    stop(ctx, act);
     return;
   }
   struct stop_delay *d = xmalloc(sizeof *d);
-  *d = (struct stop_delay){a->stop_delays, a, *act, stop, i->c.pid, loop_now(a->loop) + STOP_DELAY_MAX, {.cb = look_again, .arg = d}};
-  a->stop_delays = d;
-  loop_timer_in(a->loop, &d->timer, LOOK_EVERY);
+  *d = (struct stop_delay){ctx->stop_delays, ctx, *act, stop, i->c.pid, loop_now(ctx->agent->loop) + STOP_DELAY_MAX, {.cb = look_again, .arg = d}};
+  ctx->stop_delays = d;
+  loop_timer_in(ctx->agent->loop, &d->timer, LOOK_EVERY);
 }
 
-void stop_delays_end(struct agent *a) {
-  for (struct stop_delay *d; (d = a->stop_delays);) {
-    a->stop_delays = d->next;
-    loop_timer_cancel(a->loop, &d->timer);
+void stop_delays_end(struct container_context *ctx) {
+  for (struct stop_delay *d; (d = ctx->stop_delays);) {
+    ctx->stop_delays = d->next;
+    loop_timer_cancel(ctx->agent->loop, &d->timer);
     free(d);
   }
 }

@@ -20,18 +20,18 @@
 #define TOOLS 2
 
 struct subpath_hold {
-  struct agent *a;
+  struct container_context *ctx;
   struct subpath_hold *next; /* among those that wait for the end of their start */
   struct agent_action act;
-  void (*go)(struct agent *a, const struct agent_action *act);
+  void (*go)(struct container_context *ctx, const struct agent_action *act);
   char container[AGENT_NAME_MAX];
   json_t *subpaths; /* [{volume, folder, anonymous, link}] */
   size_t linked, tools;
   struct err err; /* of a start that ends here */
 };
 
-bool subpath_hold_needed(const struct agent *a, const struct agent_action *act) {
-  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+bool subpath_hold_needed(const struct container_context *ctx, const struct agent_action *act) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, act->instance);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   for (size_t n = 0; spec && n < spec->n_volumes; n++)
     if (spec->volumes[n]->subpath)
@@ -64,13 +64,13 @@ static void remove_tools(void *arg, const struct docker_reply *reply) {
   char name[AGENT_NAME_MAX];
   if (reply && reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND) /* it ends by itself, and is removed before the next with its name */
     log_warn("failed to remove a subpath helper container", "instance", h->act.instance, "error", reply->message);
-  if (h->tools && !h->a->closing) {
+  if (h->tools && !h->ctx->agent->closing) {
     tool_name(h, --h->tools, name);
-    docker_ask(h->a->docker, remove_tools, h, QUICK, NULL, "DELETE", "/containers/%s?force=1", name);
+    docker_ask(h->ctx->agent->docker, remove_tools, h, QUICK, NULL, "DELETE", "/containers/%s?force=1", name);
     return;
   }
   if (h->err.code != ERR_NONE)
-    agent_done(h->a, &h->act, h->err.code, h->err.msg);
+    agent_done(h->ctx->agent, &h->act, h->err.code, h->err.msg);
   hold_free(h);
 }
 
@@ -80,12 +80,12 @@ static void fail(struct subpath_hold *h, enum err_code code, const char *why) {
   remove_tools(h, NULL);
 }
 
-void subpath_holds_release(struct agent *a, uint64_t op) {
-  for (struct subpath_hold *h = a->subpath_holds, *next; h; h = next) {
+void subpath_holds_release(struct container_context *ctx, uint64_t op) {
+  for (struct subpath_hold *h = ctx->subpath_holds, *next; h; h = next) {
     next = h->next;
     if (op && h->act.op != op)
       continue;
-    LIST_UNLINK(a->subpath_holds, h);
+    LIST_UNLINK(ctx->subpath_holds, h);
     remove_tools(h, NULL);
   }
 }
@@ -104,14 +104,14 @@ static void run_tool(struct subpath_hold *h, bool check, tool_answer_fn *done) {
     if (check)
       json_array_append_new(mounts, tool_container_volume(json_text(one, "anonymous"), target));
   }
-  json_t *body = volume_tool_json(&h->a->core, words, mounts);
+  json_t *body = volume_tool_json(h->ctx->agent->core, words, mounts);
   json_object_set_new(json_object_get(body, "HostConfig"), "AutoRemove", json_true());
   tool_name(h, h->tools++, name);
-  tool_answer_ask(h->a, name, body, true, done, h);
+  tool_answer_ask(h->ctx->agent, name, body, true, done, h);
 }
 
 static bool has_failed(struct subpath_hold *h, const char *line) {
-  bool failed = strcmp(line, TOOL_OK) != 0 || h->a->closing;
+  bool failed = strcmp(line, TOOL_OK) != 0 || h->ctx->agent->closing;
   if (failed)
     fail(h, ERR_IO, tool_answer_error(line) ? tool_answer_error(line) : line);
   return failed;
@@ -121,16 +121,16 @@ static void on_checked(void *arg, const char *line) {
   struct subpath_hold *h = arg;
   if (has_failed(h, line))
     return;
-  const struct agent_instance *i = agent_core_find(&h->a->core, h->act.instance);
+  const struct agent_instance *i = agent_core_find(h->ctx->agent->core, h->act.instance);
   remove_links(h);
   if (h->err.code != ERR_NONE || !i || i->op_id != h->act.op) { /* the core may no longer wait for this start */
     remove_tools(h, NULL);
     return;
   }
   struct agent_action act = h->act; /* the action may end, and free the hold, before `go` returns */
-  h->next = h->a->subpath_holds;
-  h->a->subpath_holds = h;
-  h->go(h->a, &act);
+  h->next = h->ctx->subpath_holds;
+  h->ctx->subpath_holds = h;
+  h->go(h->ctx, &act);
 }
 
 static void link_next(struct subpath_hold *h);
@@ -143,9 +143,9 @@ static void on_volume(void *arg, const struct docker_reply *reply) {
   struct err err;
   int rc = 0;
   snprintf(name, sizeof name, SUBPATH_LINK, h->linked);
-  if (reply->code != ERR_NONE || *top != '/' || h->a->closing)
+  if (reply->code != ERR_NONE || *top != '/' || h->ctx->agent->closing)
     rc = err_set(&err, ERR_IO, "%s", reply->code != ERR_NONE ? reply->message : "cannot mount a subpath: the volume driver reports no mount point");
-  else if (files_scratch(h->a->files, h->container, name, link, &err) < 0)
+  else if (files_scratch(h->ctx->agent->files, h->container, name, link, &err) < 0)
     rc = -1;
   else if (symlink(folder, link) < 0)
     rc = err_errno(&err, errno, "%.300s", link);
@@ -162,7 +162,7 @@ static void on_volume(void *arg, const struct docker_reply *reply) {
 static void link_next(struct subpath_hold *h) {
   const json_t *one = json_array_get(h->subpaths, h->linked);
   if (one)
-    docker_ask(h->a->docker, on_volume, h, QUICK, NULL, "GET", "/volumes/%s", json_text(one, "volume"));
+    docker_ask(h->ctx->agent->docker, on_volume, h, QUICK, NULL, "GET", "/volumes/%s", json_text(one, "volume"));
   else
     run_tool(h, true, on_checked);
 }
@@ -205,19 +205,20 @@ static void on_container(void *arg, const struct docker_reply *reply) {
   if (json_array_size(h->subpaths)) {
     run_tool(h, false, on_made);
   } else {
-    h->go(h->a, &h->act);
+    h->go(h->ctx, &h->act);
     hold_free(h);
   }
 }
 
-void subpath_hold_start(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act)) {
-  const struct agent_instance *i = agent_core_find(&a->core, act->instance);
+void subpath_hold_start(struct container_context *ctx, const struct agent_action *act,
+                        void (*go)(struct container_context *ctx, const struct agent_action *act)) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, act->instance);
   if (!i) {
-    agent_done(a, act, ERR_CONFLICT, "no longer assigned");
+    agent_done(ctx->agent, act, ERR_CONFLICT, "no longer assigned");
     return;
   }
   struct subpath_hold *h = xmalloc(sizeof *h);
-  *h = (struct subpath_hold){.a = a, .act = *act, .go = go, .subpaths = allocated(json_array())};
-  agent_container_name(&a->core, i, h->container);
-  docker_ask(a->docker, on_container, h, QUICK, NULL, "GET", "/containers/%s/json", act->container);
+  *h = (struct subpath_hold){.ctx = ctx, .act = *act, .go = go, .subpaths = allocated(json_array())};
+  agent_container_name(ctx->agent->core, i, h->container);
+  docker_ask(ctx->agent->docker, on_container, h, QUICK, NULL, "GET", "/containers/%s/json", act->container);
 }

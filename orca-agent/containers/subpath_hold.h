@@ -11,11 +11,13 @@
 #ifndef ORCA_AGENT_CONTAINERS_SUBPATH_HOLD_H
 #define ORCA_AGENT_CONTAINERS_SUBPATH_HOLD_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/containers/container_context.h"
 
-bool subpath_hold_needed(const struct agent *a, const struct agent_action *act); /* whether the container may have subpaths */
+bool subpath_hold_needed(const struct container_context *ctx, const struct agent_action *act); /* whether the container may have subpaths */
 /* Calls `go` when they are held, or when there are none; otherwise ends the action with agent_done(). */
-void subpath_hold_start(struct agent *a, const struct agent_action *act, void (*go)(struct agent *a, const struct agent_action *act));
-void subpath_holds_release(struct agent *a, uint64_t op); /* call it when an action has ended; 0: all of them, when the agent is closing */
+void subpath_hold_start(struct container_context *ctx, const struct agent_action *act,
+                        void (*go)(struct container_context *ctx, const struct agent_action *act));
+void subpath_holds_release(struct container_context *ctx,
+                           uint64_t op); /* call it when an action has ended; 0: all of them, when the agent is closing */
 
 #endif

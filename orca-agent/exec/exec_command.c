@@ -7,7 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
-#include "orca-agent/agent.h"
+#include "orca-agent/exec/exec_context.h"
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/exec/exec_create.h"
 #include "orca-agent/exec/exec_marks.h"
@@ -18,7 +18,7 @@
 #define LOOK_AGAIN (50 * NS_PER_MS) /* for the process of a command whose time ended while Docker started it */
 
 struct exec_command {
-  struct agent *a;
+  struct exec_context *ctx;
   struct exec_command_options options; /* container, argv and env are not valid after the start */
   struct docker_call *docker, *inspection;
   struct loop_timer timer;
@@ -40,12 +40,12 @@ static void end(struct exec_command *e, const struct err *err, int32_t exit_code
     text[n++] = c >= 0x20 && c < 0x7f ? (char)c : c == '\n' ? ' ' : '?';
   }
   text[n] = 0;
-  loop_timer_cancel(e->a->loop, &e->timer);
+  loop_timer_cancel(e->ctx->agent->loop, &e->timer);
   exec_create_free(e->creation);
   docker_cancel(e->docker);
   docker_cancel(e->inspection);
   if (e->id[0] && e->finished)
-    exec_unmark(e->a->exec_marks, e->id);
+    exec_unmark(e->ctx->marks, e->id);
   e->options.done(e->options.arg, &(struct exec_result){.err = err, .exit_code = exit_code, .timed_out = e->timed_out, .output = text});
   free(e);
 }
@@ -98,8 +98,8 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
   }
   bool running = json_flag(reply->json, "Running");
   json_int_t code = json_int(reply->json, "ExitCode");
-  if (e->timed_out && e->docker && !exec_process_pid(reply->json) && loop_now(e->a->loop) < e->give_up_at) {
-    loop_timer_in(e->a->loop, &e->timer, LOOK_AGAIN);
+  if (e->timed_out && e->docker && !exec_process_pid(reply->json) && loop_now(e->ctx->agent->loop) < e->give_up_at) {
+    loop_timer_in(e->ctx->agent->loop, &e->timer, LOOK_AGAIN);
     return;
   }
   if (e->timed_out && e->docker && !exec_process_pid(reply->json)) { /* it keeps its mark: it may still start */
@@ -118,7 +118,7 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
 
 static void inspect(struct exec_command *e) {
   docker_cancel(e->inspection);
-  e->inspection = docker_ask(e->a->docker, on_inspected, e, QUICK, NULL, "GET", "/exec/%s/json", e->id);
+  e->inspection = docker_ask(e->ctx->agent->docker, on_inspected, e, QUICK, NULL, "GET", "/exec/%s/json", e->id);
 }
 
 static void on_ended(void *arg, const struct docker_reply *reply) {
@@ -129,7 +129,7 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
     return;
   }
   e->timed_out = e->timed_out || e->bad_frames; /* a command with malformed output is ended like one that hangs */
-  loop_timer_cancel(e->a->loop, &e->timer);
+  loop_timer_cancel(e->ctx->agent->loop, &e->timer);
   inspect(e);
 }
 
@@ -141,18 +141,18 @@ static void on_created(void *arg, const struct docker_reply *reply) {
     return;
   }
   snprintf(e->id, sizeof e->id, "%s", id);
-  exec_mark(e->a->exec_marks, e->id, e->container);
+  exec_mark(e->ctx->marks, e->id, e->container);
   char path[AGENT_CONTAINER_ID + 32];
   snprintf(path, sizeof path, "/exec/%s/start", e->id);
   json_t *body = json_pack("{s:b, s:b}", "Detach", 0, "Tty", 0);
-  e->docker = docker_call(e->a->docker,
+  e->docker = docker_call(e->ctx->agent->docker,
                           &(struct docker_options){.method = "POST", .path = path, .body = body, .data = on_stream, .done = on_ended, .arg = e});
 }
 
 static void on_timeout(void *arg) {
   struct exec_command *e = arg;
   if (!e->timed_out)
-    e->give_up_at = loop_now(e->a->loop) + QUICK;
+    e->give_up_at = loop_now(e->ctx->agent->loop) + QUICK;
   e->timed_out = true;
   if (e->id[0])
     inspect(e);
@@ -161,7 +161,7 @@ static void on_timeout(void *arg) {
 }
 
 void exec_command_end(struct exec_command *e) {
-  loop_timer_in(e->a->loop, &e->timer, 0);
+  loop_timer_in(e->ctx->agent->loop, &e->timer, 0);
 }
 
 static json_t *request(const struct exec_command_options *options) {
@@ -172,13 +172,13 @@ static json_t *request(const struct exec_command_options *options) {
   return json_pack("{s:o, s:o, s:b, s:b}", "Cmd", argv, "Env", env, "AttachStdout", 1, "AttachStderr", 1);
 }
 
-struct exec_command *exec_command_start(struct agent *a, const struct exec_command_options *options) {
+struct exec_command *exec_command_start(struct exec_context *ctx, const struct exec_command_options *options) {
   struct exec_command *e = xcalloc(1, sizeof *e);
-  e->a = a;
+  e->ctx = ctx;
   e->options = *options;
   snprintf(e->container, sizeof e->container, "%s", options->container);
   e->timer = (struct loop_timer){.cb = on_timeout, .arg = e};
-  loop_timer_in(a->loop, &e->timer, options->timeout_ns);
-  e->creation = exec_create_start(a, e->container, request(options), on_created, e);
+  loop_timer_in(ctx->agent->loop, &e->timer, options->timeout_ns);
+  e->creation = exec_create_start(ctx, e->container, request(options), on_created, e);
   return e;
 }

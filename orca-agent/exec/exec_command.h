@@ -10,7 +10,7 @@
 
 #include "common/err.h"
 
-struct agent;
+struct exec_context;
 struct exec_command;
 
 #define EXEC_COMMAND_TAIL 512u
@@ -35,7 +35,7 @@ struct exec_command_options {
   void *arg;
 };
 /* Copies what it needs. done is called exactly once, never before this returns. */
-struct exec_command *exec_command_start(struct agent *a, const struct exec_command_options *options);
+struct exec_command *exec_command_start(struct exec_context *ctx, const struct exec_command_options *options);
 void exec_command_end(struct exec_command *command); /* kills it, as after its timeout; done is called later */
 
 #endif

@@ -7,7 +7,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/engines/engine.h"
-#include "orca-agent/agent.h"
+#include "orca-agent/exec/exec_context.h"
 #include "orca-agent/volumes/volume_pause.h"
 
 #define DOCKER_TIMEOUT (10 * NS_PER_SEC)
@@ -15,7 +15,7 @@
 #define VARIABLE_MAX ((size_t)64 << 10) /* Linux limits one variable to 128 KiB */
 
 struct exec_create {
-  struct agent *a;
+  struct exec_context *ctx;
   const char *container;
   json_t *request; /* until Docker has it */
   struct docker_call *docker;
@@ -70,17 +70,17 @@ static void on_container_inspected(void *arg, const struct docker_reply *reply) 
 /* Docker refuses a command for a paused container. */
 static void advance(void *arg) {
   struct exec_create *c = arg;
-  if (volume_pause_left(c->a, c->container))
-    loop_timer_in(c->a->loop, &c->timer, VOLUME_PAUSE_POLL);
+  if (volume_pause_left(c->ctx->volumes, c->container))
+    loop_timer_in(c->ctx->agent->loop, &c->timer, VOLUME_PAUSE_POLL);
   else if (server_command_is_missing(c->request))
-    c->docker = docker_ask(c->a->docker, on_container_inspected, c, DOCKER_TIMEOUT, NULL, "GET", "/containers/%s/json", c->container);
+    c->docker = docker_ask(c->ctx->agent->docker, on_container_inspected, c, DOCKER_TIMEOUT, NULL, "GET", "/containers/%s/json", c->container);
   else
-    c->docker = docker_ask(c->a->docker, finish, c, DOCKER_TIMEOUT, TAKE(c->request), "POST", "/containers/%s/exec", c->container);
+    c->docker = docker_ask(c->ctx->agent->docker, finish, c, DOCKER_TIMEOUT, TAKE(c->request), "POST", "/containers/%s/exec", c->container);
 }
 
-struct exec_create *exec_create_start(struct agent *a, const char *container, json_t *request, docker_done_fn *done, void *arg) {
+struct exec_create *exec_create_start(struct exec_context *ctx, const char *container, json_t *request, docker_done_fn *done, void *arg) {
   struct exec_create *c = xmalloc(sizeof *c);
-  *c = (struct exec_create){.a = a, .container = container, .request = request, .timer = {.cb = advance, .arg = c}, .done = done, .arg = arg};
+  *c = (struct exec_create){.ctx = ctx, .container = container, .request = request, .timer = {.cb = advance, .arg = c}, .done = done, .arg = arg};
 
   advance(c);
   return c;
@@ -90,7 +90,7 @@ void exec_create_free(struct exec_create *c) {
   if (!c)
     return;
 
-  loop_timer_cancel(c->a->loop, &c->timer);
+  loop_timer_cancel(c->ctx->agent->loop, &c->timer);
   docker_cancel(c->docker);
   json_decref(c->request);
   free(c);

@@ -7,11 +7,11 @@
 
 #include "orca-agent/docker/docker.h"
 
-struct agent;
+struct exec_context;
 struct exec_create;
 
 /* Takes the request body, and borrows the container's ID. Calls `done` once with Docker's reply, never before it returns. */
-struct exec_create *exec_create_start(struct agent *a, const char *container, json_t *request, docker_done_fn *done, void *arg);
+struct exec_create *exec_create_start(struct exec_context *ctx, const char *container, json_t *request, docker_done_fn *done, void *arg);
 /* Cancels a pending creation. Accepts NULL, and may be called from `done`. */
 void exec_create_free(struct exec_create *creation);
 

@@ -22,7 +22,7 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
-#include "orca-agent/agent.h"
+#include "orca-agent/exec/exec_context.h"
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/exec/exec_fault.h"
 #include "orca-agent/exec/exec_marks.h"
@@ -78,7 +78,7 @@ struct session {
 };
 
 struct exec_sessions {
-  struct agent *a;
+  struct exec_context *ctx;
   struct session *list;
   size_t count;
 };
@@ -90,7 +90,7 @@ static void hang_up(struct session *s);
 static void close_stream(struct session *s) {
   if (s->fd < 0)
     return;
-  loop_io_remove(s->execs->a->loop, &s->io);
+  loop_io_remove(s->execs->ctx->agent->loop, &s->io);
   close(s->fd);
   s->fd = -1;
 }
@@ -119,12 +119,12 @@ static void session_free(struct session *s) {
   struct exec_sessions *execs = s->execs;
   reply_error(&s->input, ERR_NOT_FOUND, "the command has exited");
   if (s->exec_id[0] && (s->over || s->have_exit))
-    exec_unmark(execs->a->exec_marks, s->exec_id);
+    exec_unmark(execs->ctx->marks, s->exec_id);
   docker_cancel(s->docker);
   docker_cancel(s->resizing);
   exec_create_free(s->creation);
   close_stream(s);
-  loop_timer_cancel(execs->a->loop, &s->timer);
+  loop_timer_cancel(execs->ctx->agent->loop, &s->timer);
   http_upgrade_fini(&s->head);
   buf_free(&s->request);
   buf_free(&s->to_docker);
@@ -136,7 +136,7 @@ static void session_free(struct session *s) {
 }
 
 static void set_timer(struct session *s, int64_t in) {
-  loop_timer_in(s->execs->a->loop, &s->timer, in);
+  loop_timer_in(s->execs->ctx->agent->loop, &s->timer, in);
 }
 
 /* Fails the call, and ends the command if it may already run. */
@@ -182,7 +182,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
 }
 
 static void inspect(struct session *s, docker_done_fn *done) {
-  s->docker = docker_ask(s->execs->a->docker, done, s, QUICK, NULL, "GET", "/exec/%s/json", s->exec_id);
+  s->docker = docker_ask(s->execs->ctx->agent->docker, done, s, QUICK, NULL, "GET", "/exec/%s/json", s->exec_id);
 }
 
 static void hang_up(struct session *s) {
@@ -192,7 +192,7 @@ static void hang_up(struct session *s) {
   enum state was = s->state;
   s->state = HANGUP;
   close_stream(s);
-  loop_timer_cancel(s->execs->a->loop, &s->timer);
+  loop_timer_cancel(s->execs->ctx->agent->loop, &s->timer);
   if (was == CREATING || (was == ENDED && s->have_exit)) {
     session_free(s); /* nothing runs */
     return;
@@ -213,7 +213,7 @@ static void on_cancelled(void *arg) {
 static void update_events(struct session *s) {
   bool writes = s->state == STARTING ? s->request.len > 0 : s->to_docker.len > 0;
   uint32_t events = (s->unsent.len ? 0u : (uint32_t)EPOLLIN) | (writes ? (uint32_t)EPOLLOUT : 0u);
-  if (s->fd >= 0 && loop_io_set(s->execs->a->loop, &s->io, s->fd, events, NULL) < 0)
+  if (s->fd >= 0 && loop_io_set(s->execs->ctx->agent->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("failed to add a Docker stream to epoll");
 }
 
@@ -309,7 +309,7 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
 
 static void on_stream_end(struct session *s) {
   close_stream(s);
-  loop_timer_cancel(s->execs->a->loop, &s->timer);
+  loop_timer_cancel(s->execs->ctx->agent->loop, &s->timer);
   reply_error(&s->input, ERR_NOT_FOUND, "the command no longer accepts input");
   docker_cancel(s->docker); /* attempts to get its pid */
   s->docker = NULL;
@@ -335,7 +335,8 @@ static void resize(struct session *s) {
   if (!s->resized || s->resizing || s->state != RUNNING)
     return;
   s->resized = false;
-  s->resizing = docker_ask(s->execs->a->docker, on_resized, s, QUICK, NULL, "POST", "/exec/%s/resize?h=%u&w=%u", s->exec_id, s->rows, s->cols);
+  s->resizing =
+      docker_ask(s->execs->ctx->agent->docker, on_resized, s, QUICK, NULL, "POST", "/exec/%s/resize?h=%u&w=%u", s->exec_id, s->rows, s->cols);
 }
 
 static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
@@ -454,15 +455,15 @@ static void on_created(void *arg, const struct docker_reply *reply) {
     return;
   }
   snprintf(s->exec_id, sizeof s->exec_id, "%s", id);
-  exec_mark(s->execs->a->exec_marks, s->exec_id, s->container);
-  s->fd = docker_connect(s->execs->a->daemon->config.docker, &err);
-  if (s->fd < 0 || loop_io_add(s->execs->a->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err) < 0) {
+  exec_mark(s->execs->ctx->marks, s->exec_id, s->container);
+  s->fd = docker_connect(s->execs->ctx->agent->daemon->config.docker, &err);
+  if (s->fd < 0 || loop_io_add(s->execs->ctx->agent->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err) < 0) {
     give_up(s, ERR_UNAVAILABLE, err.msg);
     return;
   }
   s->state = STARTING;
   char api[DOCKER_API_PREFIX];
-  docker_api_prefix(s->execs->a->docker, api);
+  docker_api_prefix(s->execs->ctx->agent->docker, api);
   exec_request_start(api, s->exec_id, s->tty, &s->request);
   set_timer(s, QUICK);
   if (write_out(s))
@@ -498,11 +499,11 @@ static void on_timer(void *arg) {
 
 /* ---- requests of the masters ---- */
 
-static const struct agent_instance *find(struct agent *a, const char *instance, const char *sidecar, struct err *err) {
+static const struct agent_instance *find(struct exec_context *ctx, const char *instance, const char *sidecar, struct err *err) {
   char id[2 * INSTANCE_ID_MAX];
   snprintf(id, sizeof id, "%.190s%s%.64s", instance, *sidecar ? "/" : "", sidecar);
-  const struct agent_instance *i = agent_core_find(&a->core, id);
-  if (!i && *sidecar && agent_core_find(&a->core, instance))
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, id);
+  if (!i && *sidecar && agent_core_find(ctx->agent->core, instance))
     err_set(err, ERR_NOT_FOUND, "%.120s has no container %.64s", instance, sidecar);
   else if (!i || !i->assigned)
     err_set(err, ERR_NOT_FOUND, "instance %.120s not found on this node", id);
@@ -522,21 +523,21 @@ static struct session *by_id(const struct exec_sessions *execs, const struct bus
 
 static int start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
-  struct agent *a = execs->a;
+  struct exec_context *ctx = execs->ctx;
   if (!pipe_session_wanted(m) && exec_request_check(m, err) < 0)
     return -1;
-  const char *held = m->volumes ? volume_hold_container(a, m->volumes) : NULL;
-  const struct agent_instance *i = held ? NULL : find(a, PB_STR(m->instance), PB_STR(m->container), err);
+  const char *held = m->volumes ? volume_hold_container(ctx->volumes, m->volumes) : NULL;
+  const struct agent_instance *i = held ? NULL : find(ctx, PB_STR(m->instance), PB_STR(m->container), err);
   if (!i && !held)
     return -1;
   if (i && pipe_session_wanted(m)) {
-    pipe_session_start(a->pipes, call, m, i);
+    pipe_session_start(ctx->pipes, call, m, i);
     return 0;
   }
   if (by_id(execs, bus_call_conn(call), m->session))
     return err_set(err, ERR_CONFLICT, "this session is already open");
   if (execs->count >= EXEC_SESSIONS_MAX)
-    return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", a->core.node, EXEC_SESSIONS_MAX);
+    return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", ctx->agent->core->node, EXEC_SESSIONS_MAX);
   struct session *s = session_new(execs, held ? held : i->c.id);
   s->id = m->session;
   s->conn = bus_call_conn(call);
@@ -544,7 +545,7 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
   s->tty = PB_GET(m, tty, 0);
   s->stdin_open = PB_GET(m, stdin, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  s->creation = exec_create_start(s->execs->a, s->container, exec_request_json(m), on_created, s);
+  s->creation = exec_create_start(s->execs->ctx, s->container, exec_request_json(m), on_created, s);
   bus_answer_on(call, &ops, s);
   return 0;
 }
@@ -552,7 +553,7 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
 void exec_sessions_start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m) {
   struct err err;
   if (m->image)
-    pipe_session_start(execs->a->pipes, call, m, NULL);
+    pipe_session_start(execs->ctx->pipes, call, m, NULL);
   else if (start(execs, call, m, &err) < 0)
     bus_fail(call, &err);
 }
@@ -576,7 +577,7 @@ static int input(struct session *s, struct bus_call *call, const Node__ExecInput
 
 void exec_sessions_input(struct exec_sessions *execs, struct bus_call *call, const Node__ExecInput *m) {
   struct err err;
-  if (pipe_session_input(execs->a->pipes, call, m))
+  if (pipe_session_input(execs->ctx->pipes, call, m))
     return;
   if (input(by_id(execs, bus_call_conn(call), PB_GET(m, session, 0)), call, m, &err) < 0)
     bus_fail(call, &err);
@@ -592,10 +593,10 @@ static void left_behind(void *arg, const char *exec_id, const char *container) {
   hang_up(s);
 }
 
-struct exec_sessions *exec_sessions_open(struct agent *a) {
+struct exec_sessions *exec_sessions_open(struct exec_context *ctx) {
   struct exec_sessions *execs = xcalloc(1, sizeof *execs);
-  execs->a = a;
-  exec_marks_each(a->exec_marks, left_behind, execs);
+  execs->ctx = ctx;
+  exec_marks_each(ctx->marks, left_behind, execs);
   return execs;
 }
 
@@ -604,7 +605,7 @@ void exec_sessions_close(struct exec_sessions *execs) {
     return;
   while (execs->list) {
     struct session *s = execs->list;
-    reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->a->core.node);
+    reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->ctx->agent->core->node);
     exec_process_signal(s->container, s->pid, s->state == HANGUP ? SIGKILL : SIGHUP);
     session_free(s);
   }

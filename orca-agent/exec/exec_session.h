@@ -13,10 +13,10 @@
 
 #define EXEC_SESSIONS_MAX 64u
 
-struct agent;
+struct exec_context;
 struct exec_sessions;
 
-struct exec_sessions *exec_sessions_open(struct agent *a);
+struct exec_sessions *exec_sessions_open(struct exec_context *ctx);
 /* Must be called before Docker's client and the gateway are closed. Sends SIGHUP to running commands. Accepts NULL. */
 void exec_sessions_close(struct exec_sessions *execs);
 

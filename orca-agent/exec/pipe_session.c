@@ -44,7 +44,7 @@ struct pipe_session {
 };
 
 struct pipe_sessions {
-  struct agent *a;
+  struct agent_context *agent;
   struct pipe_session *list;
   size_t count;
 };
@@ -54,8 +54,8 @@ struct pipe_sessions {
 static void session_free(struct pipe_session *s) {
   struct pipe_sessions *all = s->all;
   reply_error(&s->input, ERR_NOT_FOUND, "the connection was closed");
-  loop_io_remove(all->a->loop, &s->io);
-  loop_timer_cancel(all->a->loop, &s->timer);
+  loop_io_remove(all->agent->loop, &s->io);
+  loop_timer_cancel(all->agent->loop, &s->timer);
   if (s->fd >= 0)
     close(s->fd);
   buf_free(&s->head);
@@ -91,7 +91,7 @@ static int push(struct pipe_session *s, const uint8_t *data, size_t len, bool en
 
 static void update_events(struct pipe_session *s) {
   uint32_t events = (s->held.len || s->over ? 0u : (uint32_t)EPOLLIN) | (s->out.len || !s->connected ? (uint32_t)EPOLLOUT : 0u);
-  if (loop_io_set(s->all->a->loop, &s->io, s->fd, events, NULL) < 0)
+  if (loop_io_set(s->all->agent->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("failed to add a container stream to epoll");
 }
 
@@ -204,7 +204,7 @@ static bool write_out(struct pipe_session *s) {
       return false;
     }
     s->connected = true;
-    loop_timer_cancel(s->all->a->loop, &s->timer);
+    loop_timer_cancel(s->all->agent->loop, &s->timer);
     push(s, NULL, 0, false); /* the first item: there is credit */
   }
   if (buf_send(&s->out, s->fd) < 0) /* what the peer has said before it closed is still to be read */
@@ -250,22 +250,23 @@ static void on_timeout(void *arg) {
 
 static int connect_port(struct pipe_session *s, const struct agent_instance *i, uint32_t port, struct err *err) {
   union socket_address to;
-  if (!socket_address_set(&to, i->c.host_network ? s->all->a->daemon->config.address : i->c.address, port))
+  if (!socket_address_set(&to, i->c.host_network ? s->all->agent->daemon->config.address : i->c.address, port))
     return err_set(err, ERR_INVALID, "%s has no IP address, or port %u is invalid", i->id, port);
   s->fd = socket(to.sa.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (s->fd < 0 || (connect(s->fd, &to.sa, socket_address_len(&to)) < 0 && errno != EINPROGRESS))
     return err_errno(err, errno, "%s port %u", i->id, port);
-  loop_timer_in(s->all->a->loop, &s->timer, CONNECT_TIMEOUT);
+  loop_timer_in(s->all->agent->loop, &s->timer, CONNECT_TIMEOUT);
   return 0;
 }
 
 /* "/containers/ID/archive?path=…", or "/images/ID/get". */
-static int write_url(const struct agent *a, const struct agent_instance *i, const Node__StartExec *m, struct buf *to, struct err *err) {
+static int write_url(const struct agent_context *agent, const struct agent_instance *i, const Node__StartExec *m, struct buf *to, struct err *err) {
   char escaped[3 * 4096 + 1];
   if (m->image) {
     /* A copy in the classic store has lost the manifest by which the receiver would recognise it. */
     char copy[IMAGE_ID_SIZE];
-    buf_printf(to, "/images/%s/get", docker_engine(a->docker)->containerd_store ? image_copies_find(files_dir(a->files), m->image, copy) : m->image);
+    buf_printf(to, "/images/%s/get",
+               docker_engine(agent->docker)->containerd_store ? image_copies_find(files_dir(agent->files), m->image, copy) : m->image);
     return image_ref_is_id(m->image) ? 0 : err_set(err, ERR_INVALID, "an image ID is required");
   }
   if (*m->path != '/' || http_escape(m->path, escaped, sizeof escaped) < 0)
@@ -277,14 +278,14 @@ static int write_url(const struct agent *a, const struct agent_instance *i, cons
 /* HTTP/1.0 asks for the archive as it is, up to the end of the connection. */
 static int connect_docker(struct pipe_session *s, const struct agent_instance *i, const Node__StartExec *m, struct err *err) {
   char api[DOCKER_API_PREFIX];
-  docker_api_prefix(s->all->a->docker, api);
+  docker_api_prefix(s->all->agent->docker, api);
   s->in_head = true;
   buf_printf(&s->out, "%s %s", s->kind == TO_PATH ? "PUT" : "GET", api);
-  if (write_url(s->all->a, i, m, &s->out, err) < 0)
+  if (write_url(s->all->agent, i, m, &s->out, err) < 0)
     return -1;
   buf_printf(&s->out, " HTTP/1.%d\r\nHost: docker\r\n%s\r\n", s->kind == TO_PATH,
              s->kind == TO_PATH ? "Content-Type: application/x-tar\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n" : "");
-  s->fd = docker_connect(s->all->a->daemon->config.docker, err);
+  s->fd = docker_connect(s->all->agent->daemon->config.docker, err);
   return s->fd < 0 ? -1 : 0;
 }
 
@@ -309,7 +310,7 @@ void pipe_session_start(struct pipe_sessions *pipes, struct bus_call *call, cons
   struct err err;
   struct pipe_session *s = PB_GET(m, session, 0) ? session_new(pipes) : NULL;
   if (!s) {
-    reply_error(&call, ERR_BUSY, "node %s has reached the limit of %u open streams", pipes->a->core.node, PIPE_SESSIONS_MAX);
+    reply_error(&call, ERR_BUSY, "node %s has reached the limit of %u open streams", pipes->agent->core->node, PIPE_SESSIONS_MAX);
     return;
   }
   s->kind = PB_GET(m, port, 0) ? TO_PORT : PB_GET(m, write, false) ? TO_PATH : FROM_PATH;
@@ -347,9 +348,9 @@ bool pipe_session_input(struct pipe_sessions *pipes, struct bus_call *call, cons
   return true;
 }
 
-struct pipe_sessions *pipe_sessions_open(struct agent *a) {
+struct pipe_sessions *pipe_sessions_open(struct agent_context *agent) {
   struct pipe_sessions *all = xcalloc(1, sizeof *all);
-  all->a = a;
+  all->agent = agent;
   return all;
 }
 

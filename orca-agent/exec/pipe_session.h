@@ -5,12 +5,12 @@
 #ifndef ORCA_AGENT_EXEC_PIPE_SESSION_H
 #define ORCA_AGENT_EXEC_PIPE_SESSION_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 struct pipe_sessions;
 #define PIPE_SESSIONS_MAX 256u
 
-struct pipe_sessions *pipe_sessions_open(struct agent *a);
+struct pipe_sessions *pipe_sessions_open(struct agent_context *agent);
 void pipe_sessions_close(struct pipe_sessions *pipes);
 
 bool pipe_session_wanted(const Node__StartExec *m);

@@ -69,7 +69,10 @@ struct target {
 };
 
 struct forwarder {
-  struct agent *a;
+  struct agent_context *agent;
+  struct log_streams *logs;
+  forwarder_login_fn *get_login;
+  void *arg;
   struct target *targets;
   bool ending;
 };
@@ -77,12 +80,12 @@ struct forwarder {
 static void work(struct target *t);
 
 static uint64_t limit_of(const struct forwarder *f) {
-  const Model__LogRotation *logs = f->a->core.cluster ? f->a->core.cluster->logs : NULL;
+  const Model__LogRotation *logs = f->agent->core->cluster ? f->agent->core->cluster->logs : NULL;
   return logs ? PB_GET(logs, buffer, BUFFER) : BUFFER;
 }
 
 static void set_timer(struct target *t, struct loop_timer *timer, int64_t delay) {
-  loop_timer_in(t->forwarder->a->loop, timer, delay);
+  loop_timer_in(t->forwarder->agent->loop, timer, delay);
 }
 
 /* ---- positions ---- */
@@ -167,7 +170,7 @@ static void on_login(void *arg, const char *user, const char *password) {
 
 static int ask_for_login(void *arg, struct post_link *l, const char *url, struct err *err) {
   const struct target *t = arg;
-  return agent_get_target_login(t->forwarder->a, url, on_login, l, err);
+  return t->forwarder->get_login(t->forwarder->arg, url, on_login, l, err);
 }
 
 static void send_body(struct target *t) {
@@ -184,7 +187,7 @@ static void send_body(struct target *t) {
     return;
   }
   snprintf(url, sizeof url, "%s%s", t->url, log_format_path(t->type));
-  t->request = http_start(t->forwarder->a->http,
+  t->request = http_start(t->forwarder->agent->http,
                           &(struct http_options){.method = "POST",
                                                  .url = url,
                                                  .headers = headers,
@@ -201,7 +204,7 @@ static void send_body(struct target *t) {
 
 /* Turns `filling` into `body`, when it is due. */
 static bool close_filling(struct target *t) {
-  int64_t now = loop_now(t->forwarder->a->loop);
+  int64_t now = loop_now(t->forwarder->agent->loop);
   if (!t->filling.len || (t->filling.len < BATCH && now < t->filling_since + (t->failures ? OUTAGE_TIME : BATCH_TIME) && !t->forwarder->ending))
     return false;
   log_format_end(t->type, &t->filling);
@@ -256,14 +259,14 @@ static void work(struct target *t) {
 static void add_chunk(struct target *t, const struct log_origin *origin, const Node__LogChunk *chunk) {
   if (!t->filling.len) {
     log_format_begin(t->type, &t->filling);
-    t->filling_since = loop_now(t->forwarder->a->loop);
+    t->filling_since = loop_now(t->forwarder->agent->loop);
   }
   log_format_chunk(t->type, origin, chunk, &t->filling);
 }
 
 static void add_lines(void *arg, const Node__LogChunk *chunk) {
   const struct source *s = arg;
-  const struct agent_core *core = &s->target->forwarder->a->core;
+  const struct agent_core *core = s->target->forwarder->agent->core;
   const struct agent_instance *i = agent_core_find(core, s->instance);
   char project[64], service[64];
   snprintf(project, sizeof project, "%.*s", (int)strcspn(s->instance, "/"), s->instance);
@@ -310,7 +313,7 @@ static int on_push(void *arg, const Node__LogChunk *chunk) {
     return 1;
   }
   if (!whole_lines_waiting(&s->lines))
-    loop_timer_cancel(t->forwarder->a->loop, &s->line_end);
+    loop_timer_cancel(t->forwarder->agent->loop, &s->line_end);
   else if (PB_GET(chunk->lines[chunk->n_lines - 1], partial, false) || !loop_timer_is_set(&s->line_end))
     set_timer(t, &s->line_end, LINE_END_WAIT);
   send_when_due(t);
@@ -321,7 +324,7 @@ static void on_end(void *arg, const struct err *why) {
   struct source *s = arg;
   s->stream = NULL;
   s->failed = why != NULL;
-  if (why && !s->target->forwarder->a->closing)
+  if (why && !s->target->forwarder->agent->closing)
     set_timer(s->target, &s->target->flush, RETRY_MIN);
 }
 
@@ -336,7 +339,7 @@ static void add_request(struct target *t, const struct request_line *request) {
   chunk.lines = lines;
   chunk.n_lines = 1;
   snprintf(instance, sizeof instance, "%s/%s/" REQUESTS, request->project, request->service);
-  add_chunk(t, &(struct log_origin){request->project, request->service, instance, t->forwarder->a->core.node}, &chunk);
+  add_chunk(t, &(struct log_origin){request->project, request->service, instance, t->forwarder->agent->core->node}, &chunk);
 }
 
 /* Adds the next lines to `filling`. Returns false when there are none. */
@@ -344,7 +347,7 @@ static bool read_requests(struct target *t) {
   struct buf lines = BUF_INIT(REQUEST_READ_MAX + 1);
   struct request_line request;
   struct err err;
-  int rc = request_files_read(t->forwarder->a->daemon->config.run_dir, &t->requests_seen, &lines, &err);
+  int rc = request_files_read(t->forwarder->agent->daemon->config.run_dir, &t->requests_seen, &lines, &err);
   if (rc < 0 && !t->requests_failed)
     log_warn("failed to forward the request log", "error", err.msg);
   if (rc > 0)
@@ -381,7 +384,7 @@ static int start_reader(struct source *s, struct err *err) {
     PB_SET(&what, after_err, s->lines.read.err);
   }
   s->failed = s->waits = false;
-  s->stream = log_streams_open_local(s->target->forwarder->a->logs, s->instance, &what, &ops, s, err);
+  s->stream = log_streams_open_local(s->target->forwarder->logs, s->instance, &what, &ops, s, err);
   return s->stream ? 0 : -1;
 }
 
@@ -427,7 +430,7 @@ static void drop_sources(struct target *t, bool all) {
   for (struct source **at = &t->sources; *at;) {
     struct source *s = *at;
     const struct log_mark *safe = positions_get(&t->positions, s->instance);
-    bool over = !s->stream && !whole_lines_waiting(&s->lines) && !agent_core_find(&t->forwarder->a->core, s->instance) &&
+    bool over = !s->stream && !whole_lines_waiting(&s->lines) && !agent_core_find(t->forwarder->agent->core, s->instance) &&
                 (!s->lines.read.ns || (safe && safe->ns == s->lines.read.ns));
     if (!all && !over) {
       at = &s->next;
@@ -436,7 +439,7 @@ static void drop_sources(struct target *t, bool all) {
     *at = s->next;
     t->source_count--;
     log_stream_close(s->stream);
-    loop_timer_cancel(t->forwarder->a->loop, &s->line_end);
+    loop_timer_cancel(t->forwarder->agent->loop, &s->line_end);
     whole_lines_fini(&s->lines);
     if (!all)
       positions_forget(&t->positions, s->instance);
@@ -450,9 +453,9 @@ static void free_target(struct target *t) {
     http_cancel(t->request);
   syslog_link_free(t->syslog);
   post_link_free(t->post);
-  loop_timer_cancel(t->forwarder->a->loop, &t->flush);
-  loop_timer_cancel(t->forwarder->a->loop, &t->retry);
-  loop_timer_cancel(t->forwarder->a->loop, &t->requests);
+  loop_timer_cancel(t->forwarder->agent->loop, &t->flush);
+  loop_timer_cancel(t->forwarder->agent->loop, &t->retry);
+  loop_timer_cancel(t->forwarder->agent->loop, &t->requests);
   positions_free(&t->positions);
   buf_free(&t->filling);
   buf_free(&t->body);
@@ -478,20 +481,20 @@ static struct target *new_target(struct forwarder *f, const Model__LogTarget *wa
   for (char *c = name; *c; c++)
     if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-", *c))
       *c = '_';
-  snprintf(dir, sizeof dir, "%.3000s/forward", files_dir(f->a->files));
+  snprintf(dir, sizeof dir, "%.3000s/forward", files_dir(f->agent->files));
   if (mkdir(dir, 0700) < 0 && errno != EEXIST) {
     err_errno(err, errno, "%s", dir);
     free_target(t);
     return NULL;
   }
-  snprintf(dir, sizeof dir, "%.3000s/forward/%s", files_dir(f->a->files), name);
+  snprintf(dir, sizeof dir, "%.3000s/forward/%s", files_dir(f->agent->files), name);
   if (spool_open(&t->spool, dir, err) < 0 || positions_open(&t->positions, dir, err) < 0 ||
-      (t->type == MODEL__LOG_TARGET_TYPE__LOG_TARGET_SYSLOG && !(t->syslog = syslog_link_new(f->a->loop, t->url, on_syslog, t, err)))) {
+      (t->type == MODEL__LOG_TARGET_TYPE__LOG_TARGET_SYSLOG && !(t->syslog = syslog_link_new(f->agent->loop, t->url, on_syslog, t, err)))) {
     free_target(t);
     return NULL;
   }
   if (strncmp(t->url, "https://", 8) == 0)
-    t->post = post_link_new(f->a->loop, PB_STR(wanted->url), &ops, t);
+    t->post = post_link_new(f->agent->loop, PB_STR(wanted->url), &ops, t);
   const struct log_mark *place = positions_get(&t->positions, REQUESTS);
   if (place)
     t->requests_seen = t->requests_sent = *place;
@@ -507,9 +510,9 @@ static bool is_same(const struct target *t, const Model__LogTarget *wanted) {
 }
 
 static void follow_settings(struct forwarder *f) {
-  const Model__LogRotation *logs = f->a->core.cluster ? f->a->core.cluster->logs : NULL;
+  const Model__LogRotation *logs = f->agent->core->cluster ? f->agent->core->cluster->logs : NULL;
   struct err err;
-  if (!f->a->core.have_desired)
+  if (!f->agent->core->have_desired)
     return;
   for (struct target **at = &f->targets; *at;) {
     struct target *t = *at;
@@ -540,7 +543,7 @@ static void follow_settings(struct forwarder *f) {
 }
 
 void forwarder_changed(struct forwarder *f) {
-  const struct agent_core *core = &f->a->core;
+  const struct agent_core *core = f->agent->core;
   if (f->ending)
     return;
   follow_settings(f);
@@ -554,22 +557,25 @@ void forwarder_changed(struct forwarder *f) {
 
 /* ---- life ---- */
 
-struct forwarder *forwarder_open(struct agent *a) {
+struct forwarder *forwarder_open(struct agent_context *agent, struct log_streams *logs, forwarder_login_fn *get_login, void *arg) {
   struct forwarder *f = xcalloc(1, sizeof *f);
-  f->a = a;
+  f->agent = agent;
+  f->logs = logs;
+  f->get_login = get_login;
+  f->arg = arg;
   return f;
 }
 
 void forwarder_finish(struct forwarder *f) {
   if (!f)
     return;
-  int64_t end = loop_now(f->a->loop) + FINISH_TIME;
+  int64_t end = loop_now(f->agent->loop) + FINISH_TIME;
   f->ending = true;
   for (;;) {
     bool busy = false;
     for (const struct target *t = f->targets; t; t = t->next)
       busy |= t->sending;
-    if (!busy || loop_now(f->a->loop) >= end || loop_once(f->a->loop, FINISH_TIME / 20, NULL) < 0)
+    if (!busy || loop_now(f->agent->loop) >= end || loop_once(f->agent->loop, FINISH_TIME / 20, NULL) < 0)
       return;
   }
 }

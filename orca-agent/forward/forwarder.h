@@ -6,9 +6,12 @@
 #ifndef ORCA_AGENT_FORWARD_FORWARDER_H
 #define ORCA_AGENT_FORWARD_FORWARDER_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/logs/log_stream.h"
 
-struct forwarder *forwarder_open(struct agent *a);
+/* Asks a master for the credentials of a target. Never calls back before it returns. */
+typedef int forwarder_login_fn(void *arg, const char *url, agent_login_fn *done, void *done_arg, struct err *err);
+
+struct forwarder *forwarder_open(struct agent_context *agent, struct log_streams *logs, forwarder_login_fn *get_login, void *arg);
 /* Waits for the answers of the targets, two seconds at most. Call it while the loop and Docker's connections still work. */
 void forwarder_finish(struct forwarder *f);
 void forwarder_close(struct forwarder *f);

@@ -10,7 +10,6 @@
 #include "common/json.h"
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/image_copies.h"
-#include "orca-agent/images/image_backup.h"
 #include "orca-agent/images/image_cache.h"
 #include "orca-agent/replies.h"
 
@@ -19,7 +18,8 @@
 #define VARIANTS_MAX 64u
 
 struct query {
-  struct agent *a;
+  struct agent_context *agent;
+  const char *image_cache;
   struct bus_call *call; /* NULL once it was cancelled */
   Node__Images *answer;
   bool in_registry;
@@ -34,7 +34,7 @@ struct query {
 static void ask_next(struct query *q);
 
 static void finish(struct query *q) {
-  if (q->call && !q->a->closing)
+  if (q->call && !q->agent->closing)
     bus_reply(q->call, NODE_REPLY(IMAGES, .images = q->answer));
   for (size_t n = 0; n < q->count; n++)
     docker_auth_fini(&q->list[n].login);
@@ -56,14 +56,14 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   char id[AGENT_IMAGE_MAX], digest[AGENT_IMAGE_MAX];
   if (reply->code == ERR_NONE && docker_parse_image(reply->json, q->list[q->at].name, id, digest, NULL) == 0) {
     found->image = xstrdup(*digest ? digest : id);
-    PB_SET(found, local, agent_image_may_be_local(id, *digest ? digest : NULL) && !image_copies_was_pulled(files_dir(q->a->files), id));
-    if (image_ref_is_id(q->list[q->at].name) && strcmp(q->list[q->at].name, id) != 0 && !docker_engine(q->a->docker)->containerd_store)
+    PB_SET(found, local, agent_image_may_be_local(id, *digest ? digest : NULL) && !image_copies_was_pulled(files_dir(q->agent->files), id));
+    if (image_ref_is_id(q->list[q->at].name) && strcmp(q->list[q->at].name, id) != 0 && !docker_engine(q->agent->docker)->containerd_store)
       PB_SET(found, converted, true);
     add_architecture(found, json_text(reply->json, "Os"), json_text(reply->json, "Architecture"));
   }
   if (!found->image && reply->code != ERR_NOT_FOUND)
     PB_SET(found, unknown, true);
-  if (!q->a->closing && image_cache_has(image_backup_directory(q->a->image_backup), q->list[q->at].name))
+  if (!q->agent->closing && image_cache_has(q->image_cache, q->list[q->at].name))
     PB_SET(found, cached, true);
   q->at++;
   ask_next(q);
@@ -71,7 +71,7 @@ static void on_image(void *arg, const struct docker_reply *reply) {
 
 static void inspect(struct query *q, const char *name) {
   char copy[IMAGE_ID_SIZE];
-  docker_ask(q->a->docker, on_image, q, LOOK_TIMEOUT, NULL, "GET", "/images/%s/json", image_copies_find(files_dir(q->a->files), name, copy));
+  docker_ask(q->agent->docker, on_image, q, LOOK_TIMEOUT, NULL, "GET", "/images/%s/json", image_copies_find(files_dir(q->agent->files), name, copy));
 }
 
 /* ---- registries ---- */
@@ -96,15 +96,16 @@ static void ask_registry(struct query *q) {
   char path[800];
   snprintf(path, sizeof path, "/distribution/%s/%s%c%s/json", ref->registry, ref->path, *ref->digest ? '@' : ':',
            *ref->digest ? ref->digest : ref->tag);
-  docker_call(q->a->docker, &(struct docker_options){
-                                .method = "GET", .path = path, .headers = headers, .timeout_ns = REGISTRY_TIMEOUT, .done = on_manifest, .arg = q});
+  docker_call(
+      q->agent->docker,
+      &(struct docker_options){.method = "GET", .path = path, .headers = headers, .timeout_ns = REGISTRY_TIMEOUT, .done = on_manifest, .arg = q});
 }
 
 static void on_login(void *arg, const char *user, const char *secret, const char *why) {
   struct query *q = arg;
   struct queried *one = &q->list[q->at];
   (void)why; /* the registry's refusal is the answer */
-  if (q->a->closing) {
+  if (q->agent->closing) {
     finish(q);
     return;
   }
@@ -130,7 +131,7 @@ static void ask_next(struct query *q) {
   struct err err;
   while (q->at < q->count && !*q->list[q->at].name)
     q->at++;
-  if (!q->call || q->a->closing || q->at == q->count) {
+  if (!q->call || q->agent->closing || q->at == q->count) {
     finish(q);
     return;
   }
@@ -138,14 +139,15 @@ static void ask_next(struct query *q) {
   if (!q->in_registry)
     inspect(q, one->name);
   else if (!*one->login.helper ||
-           docker_helper_get(&q->a->login_helpers, one->login.helper, docker_auth_server(one->ref.registry), on_login, q, &err) < 0)
+           docker_helper_get(&q->agent->login_helpers, one->login.helper, docker_auth_server(one->ref.registry), on_login, q, &err) < 0)
     ask_registry(q);
 }
 
-void image_query(struct agent *a, const Node__LookAtImages *what, struct bus_call *call) {
+void image_query(struct agent_context *agent, const char *image_cache, const Node__LookAtImages *what, struct bus_call *call) {
   size_t count = what->n_images < IMAGE_QUERY_MAX ? what->n_images : IMAGE_QUERY_MAX;
   struct query *q = xcalloc(1, sizeof *q + count * sizeof *q->list);
-  *q = (struct query){.a = a, .count = count, .in_registry = what->in_registry, .answer = pb_new(&node__images__descriptor)};
+  *q = (struct query){
+      .agent = agent, .image_cache = image_cache, .count = count, .in_registry = what->in_registry, .answer = pb_new(&node__images__descriptor)};
   q->answer->images = xcalloc(count + 1, sizeof(Node__ImageFound *));
   for (size_t n = 0; n < count; n++) {
     const char *name = what->images[n];

@@ -17,7 +17,7 @@
 #define PROBE_TIMEOUT (4 * NS_PER_SEC)
 
 struct query {
-  struct agent *a;
+  struct agent_context *agent;
   struct bus_call *call; /* NULL once it was cancelled */
   Node__FindPaths *request;
   Node__FoundPaths *reply;
@@ -41,7 +41,7 @@ static void on_tested(void *arg, int exit_code, const char *error) {
 }
 
 static const char *next_path(const struct query *q) {
-  bool is_wanted = q->call && !q->a->closing && q->reply->n_states < q->request->n_paths;
+  bool is_wanted = q->call && !q->agent->closing && q->reply->n_states < q->request->n_paths;
   return is_wanted ? q->request->paths[q->reply->n_states] : NULL;
 }
 
@@ -56,7 +56,7 @@ static void on_probed(void *arg, const struct child_result *result) {
   size_t seen;
   if (path && host_path_may_be_missing(path, &cluster, resolved, &seen)) {
     if (host_path_find_link(resolved, &err) > 0) {
-      tool_run(q->a, q->container, link_check_test(&q->a->core, resolved, seen, true), on_tested, q);
+      tool_run(q->agent, q->container, link_check_test(q->agent->core, resolved, seen, true), on_tested, q);
       return;
     }
     add_state(q, STATE(MISSING));
@@ -74,20 +74,20 @@ static void examine_rest(struct query *q) {
     struct err err;
     const char *const argv[] = {"find", "-H", path, "-maxdepth", "0", "-type", "d", "-empty", "-printf", "empty", NULL};
     const struct subprocess_options options = {.argv = argv, .output_max = PATH_MAX};
-    if (*path == '/' && child_start(&q->probe, q->a->loop, &options, PROBE_TIMEOUT, on_probed, q, &err) == 0)
+    if (*path == '/' && child_start(&q->probe, q->agent->loop, &options, PROBE_TIMEOUT, on_probed, q, &err) == 0)
       return;
 
     add_state(q, STATE(UNKNOWN));
   }
 
-  if (q->call && !q->a->closing)
+  if (q->call && !q->agent->closing)
     bus_reply(q->call, NODE_REPLY(FOUND_PATHS, .found_paths = q->reply));
   pb_free(q->request);
   pb_free(q->reply);
   free(q);
 }
 
-void path_query(struct agent *a, const Node__FindPaths *request, struct bus_call *call) {
+void path_query(struct agent_context *agent, const Node__FindPaths *request, struct bus_call *call) {
   uint64_t unique;
   struct err err;
   if (crypto_random(&unique, sizeof unique, &err) < 0) {
@@ -96,7 +96,7 @@ void path_query(struct agent *a, const Node__FindPaths *request, struct bus_call
   }
 
   struct query *q = xmalloc(sizeof *q);
-  *q = (struct query){.a = a, .request = (void *)pb_clone(&request->base), .reply = pb_new(&node__found_paths__descriptor)};
+  *q = (struct query){.agent = agent, .request = (void *)pb_clone(&request->base), .reply = pb_new(&node__found_paths__descriptor)};
   q->reply->states = xcalloc(request->n_paths + 1, sizeof *q->reply->states);
 
   snprintf(q->container, sizeof q->container, "paths-%016" PRIx64, unique);

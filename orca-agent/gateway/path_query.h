@@ -2,8 +2,8 @@
 #ifndef ORCA_AGENT_GATEWAY_PATH_QUERY_H
 #define ORCA_AGENT_GATEWAY_PATH_QUERY_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
-void path_query(struct agent *a, const Node__FindPaths *request, struct bus_call *call);
+void path_query(struct agent_context *agent, const Node__FindPaths *request, struct bus_call *call);
 
 #endif

@@ -7,7 +7,6 @@
 #include "common/crypto/crypto.h"
 #include "common/log.h"
 #include "orca-agent/docker/image_copies.h"
-#include "orca-agent/gateway/gateway_rpc.h"
 
 #define TIMEOUT (30 * NS_PER_SEC)
 #define LOGIN_TIMEOUT (5 * NS_PER_SEC) /* the pull waits for it */
@@ -98,11 +97,8 @@ void gateway_get_login(struct gateway *g, const char *image, agent_login_fn *don
   get_login(g, image, NULL, done, arg);
 }
 
-int agent_get_target_login(struct agent *a, const char *url, agent_login_fn *done, void *arg, struct err *err) {
-  if (!a->gateway)
-    return err_set(err, ERR_UNAVAILABLE, "no master is known");
-  get_login(a->gateway, NULL, url, done, arg);
-  return 0;
+void gateway_get_target_login(struct gateway *g, const char *url, agent_login_fn *done, void *arg) {
+  get_login(g, NULL, url, done, arg);
 }
 
 static void deliver_needed(const struct query *q, Node__Reply *reply, const struct err *why) {
@@ -112,7 +108,7 @@ static void deliver_needed(const struct query *q, Node__Reply *reply, const stru
   q->needed(q->arg, reply ? reply->needed : NULL, &err);
 }
 
-void needed_query(struct agent *a, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg) {
-  image_copies_name(files_dir(a->files), what);
-  ask(a->gateway, CALL(FIND_NEEDED, .find_needed = what), TIMEOUT, (struct query){NODE__REPLY__BODY_NEEDED, deliver_needed, arg, .needed = done});
+void gateway_find_needed(struct gateway *g, const char *directory, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg) {
+  image_copies_name(directory, what);
+  ask(g, CALL(FIND_NEEDED, .find_needed = what), TIMEOUT, (struct query){NODE__REPLY__BODY_NEEDED, deliver_needed, arg, .needed = done});
 }

@@ -2,6 +2,7 @@
 #ifndef ORCA_AGENT_GATEWAY_QUERIES_H
 #define ORCA_AGENT_GATEWAY_QUERIES_H
 
+#include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/gc/cleaner.h"
 
 /* content is NULL on failure. */
@@ -15,7 +16,10 @@ void gateway_get_secrets(struct gateway *g, const char *instance, uint64_t revis
 /* The cluster's login for an image that is about to be pulled. NULL: it has none, or no master answers. The password is wiped after the callback. */
 void gateway_get_login(struct gateway *g, const char *image, agent_login_fn *done, void *arg);
 
-/* Which images and volumes the cluster still needs. */
-cleaner_ask_fn needed_query;
+/* The same for a target of [logs] forward. */
+void gateway_get_target_login(struct gateway *g, const char *url, agent_login_fn *done, void *arg);
+
+/* Asks which images and volumes the cluster still needs. directory: files_dir(). */
+void gateway_find_needed(struct gateway *g, const char *directory, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg);
 
 #endif

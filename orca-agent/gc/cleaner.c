@@ -23,8 +23,10 @@
 #define ITEMS_MAX 1000u                 /* in an answer */
 
 struct cleaner {
-  struct agent *a;
+  struct agent_context *agent;
+  struct volume_context *volumes;
   cleaner_ask_fn *ask;
+  void *ask_arg;
   struct gc_record record;
   int64_t last_ms;      /* when a scheduled run has begun, or the agent */
   struct cleaning *run; /* NULL: none is under way */
@@ -53,20 +55,20 @@ static void free_run(struct cleaning *run) {
   free(run);
 }
 
-static void record_event(struct agent *a, const struct cleaning *run) {
+static void record_event(struct agent_context *agent, const struct cleaning *run) {
   struct agent_action act = {.kind = AGENT_ACT_EVENT, .severity = "info"};
   snprintf(act.name, sizeof act.name, "node.cleaned");
   snprintf(act.text, sizeof act.text, "removed %zu unused images, containers, volumes or caches: %" PRIu64 " MB freed",
            run->cleaned.n_items + run->cleaned.more, run->cleaned.freed / 1000000);
   log_info(act.name, "detail", act.text);
-  report_event(&a->report, &act, a->core.node, loop_wall(a->loop) / NS_PER_MS);
+  report_event(&agent->report, &act, agent->core->node, loop_wall(agent->loop) / NS_PER_MS);
 }
 
 /* why: NULL when all is done. */
 static void finish(struct cleaning *run, const struct err *why) {
   struct cleaner *c = run->cleaner;
   struct err err;
-  if (!c->a->closing && gc_record_save(&c->record, &err) < 0)
+  if (!c->agent->closing && gc_record_save(&c->record, &err) < 0)
     log_warn("failed to save image usage records", "error", err.msg);
   if (why && !run->call)
     log_warn("failed to remove unused images", "error", why->msg);
@@ -75,7 +77,7 @@ static void finish(struct cleaning *run, const struct err *why) {
   else if (run->call)
     bus_reply(run->call, NODE_REPLY(CLEANED, .cleaned = &run->cleaned));
   if (!why && !run->dry_run && run->cleaned.freed)
-    record_event(c->a, run);
+    record_event(c->agent, run);
   free_run(run);
 }
 
@@ -130,21 +132,21 @@ static void end_item(struct cleaning *run, const char *error) {
 
 static void on_removed(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
-  if (run->cleaner->a->closing)
+  if (run->cleaner->agent->closing)
     fail(run, ERR_CANCELLED, "the agent is shutting down");
   else
     end_item(run, reply->code == ERR_NONE || reply->code == ERR_NOT_FOUND ? NULL : reply->message);
 }
 
 static void remove_item(struct cleaning *run, const char *what, const char *name) {
-  docker_ask(run->cleaner->a->docker, on_removed, run, REMOVE_TIMEOUT, NULL, "DELETE", "/%s/%s", what, name);
+  docker_ask(run->cleaner->agent->docker, on_removed, run, REMOVE_TIMEOUT, NULL, "DELETE", "/%s/%s", what, name);
 }
 
 static void remove_name(struct cleaning *run);
 
 static void on_name_removed(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
-  if (run->cleaner->a->closing)
+  if (run->cleaner->agent->closing)
     fail(run, ERR_CANCELLED, "the agent is shutting down");
   else if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     end_item(run, reply->message);
@@ -157,12 +159,12 @@ static void on_name_inspected(void *arg, const struct docker_reply *reply) {
   struct cleaning *run = arg;
   const struct gc_item *item = &run->usage.items[run->at];
   const char *id = json_text_or_null(reply->json, "Id"), *name = disk_usage_image_name(&run->usage, item->id, run->name++);
-  if (run->cleaner->a->closing)
+  if (run->cleaner->agent->closing)
     fail(run, ERR_CANCELLED, "the agent is shutting down");
   else if (!id || strcmp(id, item->id) != 0)
     remove_name(run);
   else
-    docker_ask(run->cleaner->a->docker, on_name_removed, run, REMOVE_TIMEOUT, NULL, "DELETE", "/images/%s", name ? name : "");
+    docker_ask(run->cleaner->agent->docker, on_name_removed, run, REMOVE_TIMEOUT, NULL, "DELETE", "/images/%s", name ? name : "");
 }
 
 /* Docker removes an image by its id only when it has one tag. */
@@ -178,7 +180,7 @@ static void remove_name(struct cleaning *run) {
     end_item(run, "invalid image name");
     return;
   }
-  docker_ask(run->cleaner->a->docker, on_name_inspected, run, REMOVE_TIMEOUT, NULL, "GET", "/images/%s/json", name);
+  docker_ask(run->cleaner->agent->docker, on_name_inspected, run, REMOVE_TIMEOUT, NULL, "GET", "/images/%s/json", name);
 }
 
 static void on_cache_pruned(void *arg, const struct docker_reply *reply) {
@@ -193,7 +195,7 @@ static void on_cache_pruned(void *arg, const struct docker_reply *reply) {
 
 static void prune_cache(struct cleaning *run) {
   char filters[80], escaped[240];
-  int64_t now_ms = loop_wall(run->cleaner->a->loop) / NS_PER_MS;
+  int64_t now_ms = loop_wall(run->cleaner->agent->loop) / NS_PER_MS;
   uint64_t bytes = disk_usage_cache(&run->usage, now_ms - run->rules.grace_ms);
   /* The cache still holds the layers of images that were just removed. */
   if (run->dry_run || (!bytes && !run->cleaned.n_items)) {
@@ -204,12 +206,12 @@ static void prune_cache(struct cleaning *run) {
   }
   snprintf(filters, sizeof filters, "{\"until\":[\"%" PRId64 "s\"]}", run->rules.grace_ms / 1000);
   http_escape(filters, escaped, sizeof escaped); /* three times its size always fits */
-  docker_ask(run->cleaner->a->docker, on_cache_pruned, run, REMOVE_TIMEOUT, NULL, "POST", "/build/prune?filters=%s", escaped);
+  docker_ask(run->cleaner->agent->docker, on_cache_pruned, run, REMOVE_TIMEOUT, NULL, "POST", "/build/prune?filters=%s", escaped);
 }
 
 static void expire_layers(struct cleaning *run) {
-  const struct agent *a = run->cleaner->a;
-  uint64_t bytes = layer_files_expire(files_dir(a->files), PB_GET(&a->node, disk_percent, 0) >= GC_DISK_FILLING, run->dry_run);
+  const struct agent_context *agent = run->cleaner->agent;
+  uint64_t bytes = layer_files_expire(files_dir(agent->files), PB_GET(&agent->node, disk_percent, 0) >= GC_DISK_FILLING, run->dry_run);
   if (bytes)
     add_item(run, "cache", "layers of pushed images", bytes, NULL);
 }
@@ -230,7 +232,7 @@ static void remove_next(struct cleaning *run) {
   if (item->kind == GC_IMAGE)
     remove_name(run);
   else if (item->kind == GC_VOLUME)
-    prune_guard_delete(run->cleaner->a, item->id, REMOVE_TIMEOUT, NULL, on_removed, run);
+    prune_guard_delete(run->cleaner->volumes, item->id, REMOVE_TIMEOUT, NULL, on_removed, run);
   else
     remove_item(run, "containers", item->id);
 }
@@ -256,8 +258,8 @@ static void mark(struct cleaning *run, const Node__Needed *needed, int64_t now_m
 
 static void on_needed(void *arg, const Node__Needed *needed, const struct err *err) {
   struct cleaning *run = arg;
-  int64_t now_ms = loop_wall(run->cleaner->a->loop) / NS_PER_MS;
-  if (!needed || run->cleaner->a->closing) {
+  int64_t now_ms = loop_wall(run->cleaner->agent->loop) / NS_PER_MS;
+  if (!needed || run->cleaner->agent->closing) {
     fail(run, ERR_UNAVAILABLE, err ? err->msg : "the agent is shutting down");
     return;
   }
@@ -274,35 +276,35 @@ static void on_usage(void *arg, const struct docker_reply *reply) {
     fail(run, reply->code, reply->message);
     return;
   }
-  if (disk_usage_read(&run->usage, (json_t *)(uintptr_t)reply->json, &c->a->core, &c->record, loop_wall(c->a->loop) / NS_PER_MS, &err) < 0) {
+  if (disk_usage_read(&run->usage, (json_t *)(uintptr_t)reply->json, c->agent->core, &c->record, loop_wall(c->agent->loop) / NS_PER_MS, &err) < 0) {
     finish(run, &err);
     return;
   }
   run->count = run->usage.images + run->usage.volumes + run->usage.containers;
   if (run->usage.images < DISK_USAGE_MAX && run->usage.volumes < DISK_USAGE_MAX)
     gc_record_forget_missing(&c->record);
-  Node__FindNeeded *what = disk_usage_question(&run->usage, &run->cleaner->a->core);
-  c->ask(c->a, what, on_needed, run);
+  Node__FindNeeded *what = disk_usage_question(&run->usage, run->cleaner->agent->core);
+  c->ask(c->ask_arg, what, on_needed, run);
   pb_free(what);
 }
 
 /* ---- starting ---- */
 
-static const Model__GcPolicy *policy_of(const struct agent *a) {
-  return a->core.cluster ? a->core.cluster->gc : NULL;
+static const Model__GcPolicy *policy_of(const struct agent_context *agent) {
+  return agent->core->cluster ? agent->core->cluster->gc : NULL;
 }
 
 static int start(struct cleaner *c, bool dry_run, struct err *err) {
   if (c->run)
     return err_set(err, ERR_BUSY, "a cleanup is already in progress on this node: try again later");
-  if (c->a->core.docker != AGENT_DOCKER_UP)
+  if (c->agent->core->docker != AGENT_DOCKER_UP)
     return err_set(err, ERR_UNAVAILABLE, "Docker is not responding");
   struct cleaning *run = xcalloc(1, sizeof *run);
-  *run = (struct cleaning){.cleaner = c, .dry_run = dry_run, .rules = gc_rules_for(policy_of(c->a), PB_GET(&c->a->node, disk_percent, 0))};
+  *run = (struct cleaning){.cleaner = c, .dry_run = dry_run, .rules = gc_rules_for(policy_of(c->agent), PB_GET(&c->agent->node, disk_percent, 0))};
   node__cleaned__init(&run->cleaned);
   run->cleaned.items = xcalloc(ITEMS_MAX, sizeof(Node__CleanedItem *));
   c->run = run;
-  docker_ask(c->a->docker, on_usage, run, USAGE_TIMEOUT, NULL, "GET", "/system/df");
+  docker_ask(c->agent->docker, on_usage, run, USAGE_TIMEOUT, NULL, "GET", "/system/df");
   return 0;
 }
 
@@ -315,10 +317,10 @@ void cleaner_run(struct cleaner *c, const Node__CleanUp *what, struct bus_call *
 }
 
 static bool is_due(const struct cleaner *c, int64_t now_ms) {
-  const Model__GcPolicy *policy = policy_of(c->a);
+  const Model__GcPolicy *policy = policy_of(c->agent);
   struct cron cron;
   int64_t next;
-  if (PB_GET(&c->a->node, disk_percent, 0) >= GC_DISK_FULL && now_ms - c->last_ms > URGENT_EVERY_MS)
+  if (PB_GET(&c->agent->node, disk_percent, 0) >= GC_DISK_FULL && now_ms - c->last_ms > URGENT_EVERY_MS)
     return true;
   return cron_parse(policy && *PB_STR(policy->schedule) ? policy->schedule : SCHEDULE, &cron, NULL) == 0 &&
          cron_next(&cron, c->last_ms / 1000, NULL, NULL, &next) && next * 1000 <= now_ms;
@@ -333,7 +335,7 @@ static void note_image(struct cleaner *c, const json_t *container, int64_t now_m
   if (!image || !project || !service || !number || strlen(image) > 100)
     return;
   agent_instance_id(id, project, service, strtoull(number, NULL, 10), sidecar ? sidecar : "");
-  const struct agent_instance *i = agent_core_find(&c->a->core, id);
+  const struct agent_instance *i = agent_core_find(c->agent->core, id);
   const Model__ServiceSpec *spec = i ? agent_instance_spec(i) : NULL;
   const char *name = spec ? PB_STR(spec->image) : "", *slash = strrchr(name, '/'), *end = strpbrk(slash ? slash : name, ":@");
   if (strlen(name) < sizeof repository)
@@ -342,29 +344,31 @@ static void note_image(struct cleaner *c, const json_t *container, int64_t now_m
 }
 
 void cleaner_note(struct cleaner *c, const json_t *containers) {
-  int64_t now_ms = loop_wall(c->a->loop) / NS_PER_MS;
+  int64_t now_ms = loop_wall(c->agent->loop) / NS_PER_MS;
   struct err err;
   json_each(container, containers) note_image(c, container, now_ms);
   if (!c->run && gc_record_save(&c->record, &err) < 0)
     log_warn("failed to save image usage records", "error", err.msg);
-  if (c->run || !c->a->core.have_desired || !is_due(c, now_ms))
+  if (c->run || !c->agent->core->have_desired || !is_due(c, now_ms))
     return;
   c->last_ms = now_ms;
-  const Model__GcPolicy *policy = policy_of(c->a);
+  const Model__GcPolicy *policy = policy_of(c->agent);
   if (start(c, policy && PB_GET(policy, dry_run, false), &err) < 0)
     log_warn("failed to remove unused images", "error", err.msg);
 }
 
 void cleaner_adopt_image(struct cleaner *c, const char *id) {
-  gc_record_use(&c->record, id, "", loop_wall(c->a->loop) / NS_PER_MS);
+  gc_record_use(&c->record, id, "", loop_wall(c->agent->loop) / NS_PER_MS);
 }
 
-struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask) {
+struct cleaner *cleaner_open(struct agent_context *agent, struct volume_context *volumes, cleaner_ask_fn *ask, void *arg) {
   struct cleaner *c = xcalloc(1, sizeof *c);
-  c->a = a;
+  c->agent = agent;
+  c->volumes = volumes;
   c->ask = ask;
-  c->last_ms = loop_wall(a->loop) / NS_PER_MS;
-  gc_record_open(&c->record, files_dir(a->files));
+  c->ask_arg = arg;
+  c->last_ms = loop_wall(agent->loop) / NS_PER_MS;
+  gc_record_open(&c->record, files_dir(agent->files));
   return c;
 }
 

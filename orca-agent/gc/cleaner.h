@@ -5,14 +5,16 @@
 #ifndef ORCA_AGENT_GC_CLEANER_H
 #define ORCA_AGENT_GC_CLEANER_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
+
+struct volume_context;
 
 /* needed: NULL when no master has answered, and err says why. Borrowed. */
 typedef void cleaner_needed_fn(void *arg, const Node__Needed *needed, const struct err *err);
 /* Asks a master; calls `done` later, in any case. */
-typedef void cleaner_ask_fn(struct agent *a, Node__FindNeeded *what, cleaner_needed_fn *done, void *arg);
+typedef void cleaner_ask_fn(void *arg, Node__FindNeeded *what, cleaner_needed_fn *done, void *done_arg);
 
-struct cleaner *cleaner_open(struct agent *a, cleaner_ask_fn *ask);
+struct cleaner *cleaner_open(struct agent_context *agent, struct volume_context *volumes, cleaner_ask_fn *ask, void *arg);
 void cleaner_close(struct cleaner *c); /* once Docker's and the masters' calls have ended */
 
 /* Takes Docker's list of this node's containers (GET /containers/json): records which images are in use, and starts what [gc] schedule says. */

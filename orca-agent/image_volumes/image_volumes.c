@@ -31,8 +31,9 @@ struct waiter {
 };
 
 struct image_volumes {
-  struct agent *a;
-  uint64_t (*refresh)(struct agent *a);
+  struct agent_context *agent;
+  struct volume_context *volumes; /* opaque here: only for the two callbacks */
+  uint64_t (*refresh)(struct volume_context *volumes);
   image_volume_delete_fn *delete_protected;
   char *path, tool[AGENT_NAME_MAX];
   Model__ImageVolumes *ledger;
@@ -54,11 +55,11 @@ struct deletion {
 };
 
 static int64_t now_ms(const struct image_volumes *all) {
-  return loop_wall(all->a->loop) / NS_PER_MS;
+  return loop_wall(all->agent->loop) / NS_PER_MS;
 }
 
 static void step_soon(struct image_volumes *all) {
-  loop_timer_in(all->a->loop, &all->timer, 0);
+  loop_timer_in(all->agent->loop, &all->timer, 0);
 }
 
 /* After a failure the volumes are still kept, and saving is retried. */
@@ -71,7 +72,7 @@ static void save(struct image_volumes *all) {
 
 static void changed(struct image_volumes *all) {
   save(all);
-  all->refresh(all->a);
+  all->refresh(all->volumes);
   step_soon(all);
 }
 
@@ -83,7 +84,7 @@ static void announce_kept(const struct image_volumes *all, const Model__ImageVol
   agent_instance_id(event.instance, PB_STR(volume->project), PB_STR(volume->service), volume->instance, "");
   snprintf(event.text, sizeof event.text, "the data in VOLUME %.90s is kept for 7 days as Docker volume %.64s", PB_STR(volume->path), volume->name);
   pb_make_utf8(event.text);
-  report_event(&all->a->report, &event, all->a->core.node, now_ms(all));
+  report_event(&all->agent->report, &event, all->agent->core->node, now_ms(all));
 }
 
 /* ---- scans ---- */
@@ -91,7 +92,7 @@ static void announce_kept(const struct image_volumes *all, const Model__ImageVol
 static void release_waiter(void *arg) {
   AUTO_FREE struct waiter *waiter = arg;
   LIST_UNLINK(waiter->all->waiters, waiter);
-  loop_timer_cancel(waiter->all->a->loop, &waiter->timer);
+  loop_timer_cancel(waiter->all->agent->loop, &waiter->timer);
   waiter->done(waiter->arg);
 }
 
@@ -100,13 +101,13 @@ static void release_scanned(struct image_volumes *all) {
     if (waiter->state != IN_SCAN)
       continue;
     waiter->state = WAITS_FOR_TIMER;
-    loop_timer_at(all->a->loop, &waiter->timer, MAX(all->adoption_deadline, loop_now(all->a->loop)));
+    loop_timer_at(all->agent->loop, &waiter->timer, MAX(all->adoption_deadline, loop_now(all->agent->loop)));
   }
 }
 
 static void mark_written(struct image_volumes *all, Model__ImageVolume *volume) {
   PB_SET(volume, written, true);
-  all->adoption_deadline = loop_now(all->a->loop) + ADOPTION_TIME;
+  all->adoption_deadline = loop_now(all->agent->loop) + ADOPTION_TIME;
   announce_kept(all, volume);
 }
 
@@ -119,7 +120,7 @@ static void mark_databases(struct image_volumes *all) {
 
     char id[INSTANCE_ID_MAX];
     agent_instance_id(id, PB_STR(volume->project), PB_STR(volume->service), volume->instance, "");
-    const struct agent_instance *instance = agent_core_find(&all->a->core, id);
+    const struct agent_instance *instance = agent_core_find(all->agent->core, id);
     if (!instance || !spec_adopts_unwritten_volume(agent_instance_spec(instance), PB_STR(volume->path)))
       continue;
 
@@ -147,14 +148,14 @@ static void apply_scan(struct image_volumes *all, const json_t *scanned, const c
 static void on_scanned(void *arg, const char *answer) {
   struct image_volumes *all = arg;
   AUTO_JSON json_t *scanned = TAKE(all->scanned);
-  if (all->a->closing)
+  if (all->agent->closing)
     return;
 
   if (strlen(answer) == json_array_size(scanned) && strspn(answer, "01") == strlen(answer)) {
     apply_scan(all, scanned, answer);
   } else if (!all->watching || !all->outdated) {
     log_warn("failed to scan image volumes", "error", answer);
-    all->next_scan = loop_now(all->a->loop) + RETRY;
+    all->next_scan = loop_now(all->agent->loop) + RETRY;
   }
 
   release_scanned(all);
@@ -203,8 +204,8 @@ static void start_scan(struct image_volumes *all) {
   AUTO_JSON json_t *plan = json_pack("{s:O, s:i}", "volumes", volumes, "wait_ms", all->watching ? WATCH_MS : 0);
   AUTO_FREE char *text = json_dumps(plan, JSON_COMPACT);
   json_t *host = json_pack("{s:[s]}", "CapAdd", "DAC_OVERRIDE");
-  json_t *body = tool_container_json(&all->a->core, NULL, json_pack("[s, s]", "find-writes", text), TAKE(mounts), host);
-  tool_answer_ask(all->a, all->tool, body, false, on_scanned, all);
+  json_t *body = tool_container_json(all->agent->core, NULL, json_pack("[s, s]", "find-writes", text), TAKE(mounts), host);
+  tool_answer_ask(all->agent, all->tool, body, false, on_scanned, all);
 }
 
 /* The tool may not have started yet, so the next step repeats the request whatever its result. */
@@ -212,7 +213,7 @@ static void on_killed(void *arg, const struct docker_reply *reply) {
   struct image_volumes *all = arg;
   (void)reply;
   all->killing = false;
-  loop_timer_in(all->a->loop, &all->timer, all->scanned ? POLL : 0);
+  loop_timer_in(all->agent->loop, &all->timer, all->scanned ? POLL : 0);
 }
 
 /* ---- deletion ---- */
@@ -242,8 +243,8 @@ static bool is_still_unadopted(void *arg) {
 
 /* Without a master the agent cannot know whether a written volume has been adopted. */
 static void delete_expired(struct image_volumes *all) {
-  bool informed = all->a->core.have_desired && all->a->core.counted;
-  all->next_deletion = loop_now(all->a->loop) + RETRY;
+  bool informed = all->agent->core->have_desired && all->agent->core->counted;
+  all->next_deletion = loop_now(all->agent->loop) + RETRY;
 
   for (size_t i = 0; i < all->ledger->n_list; i++) {
     const Model__ImageVolume *volume = all->ledger->list[i];
@@ -254,20 +255,20 @@ static void delete_expired(struct image_volumes *all) {
     deletion->all = all;
     snprintf(deletion->name, sizeof deletion->name, "%s", volume->name);
     if (volume->written)
-      all->delete_protected(all->a, volume->name, QUICK, is_still_unadopted, on_deleted, deletion);
+      all->delete_protected(all->volumes, volume->name, QUICK, is_still_unadopted, on_deleted, deletion);
     else
-      docker_ask(all->a->docker, on_deleted, deletion, QUICK, NULL, "DELETE", "/volumes/%s", volume->name);
+      docker_ask(all->agent->docker, on_deleted, deletion, QUICK, NULL, "DELETE", "/volumes/%s", volume->name);
   }
 }
 
 static void step(void *arg) {
   struct image_volumes *all = arg;
-  int64_t now = loop_now(all->a->loop);
+  int64_t now = loop_now(all->agent->loop);
   if (all->ledger->n_list)
-    loop_timer_in(all->a->loop, &all->timer, RETRY);
+    loop_timer_in(all->agent->loop, &all->timer, RETRY);
   if (all->unsaved)
     save(all);
-  if (!docker_is_up(all->a->docker) || all->killing)
+  if (!docker_is_up(all->agent->docker) || all->killing)
     return;
 
   if (now >= all->next_deletion)
@@ -279,7 +280,7 @@ static void step(void *arg) {
     start_scan(all);
   } else if (all->scanned && all->watching && all->outdated) {
     all->killing = true;
-    docker_ask(all->a->docker, on_killed, all, QUICK, NULL, "POST", "/containers/%s/kill", all->tool);
+    docker_ask(all->agent->docker, on_killed, all, QUICK, NULL, "POST", "/containers/%s/kill", all->tool);
   }
 }
 
@@ -343,7 +344,7 @@ void image_volumes_note_listed(struct image_volumes *all, const json_t *containe
     return;
 
   for (size_t i = 0; i < all->ledger->n_list; i++)
-    set_retired(all, all->ledger->list[i], !container_exists(&all->a->core, containers, PB_STR(all->ledger->list[i]->container)));
+    set_retired(all, all->ledger->list[i], !container_exists(all->agent->core, containers, PB_STR(all->ledger->list[i]->container)));
   step_soon(all);
 }
 
@@ -354,7 +355,7 @@ void image_volumes_check(struct image_volumes *all, const char *container, void 
     if (volume->job || strcmp(PB_STR(volume->container), container) != 0)
       continue;
     unwritten |= !volume->written;
-    recent |= !volume->adopted_as && loop_now(all->a->loop) < all->adoption_deadline;
+    recent |= !volume->adopted_as && loop_now(all->agent->loop) < all->adoption_deadline;
   }
   if (!unwritten && !recent) {
     done(arg);
@@ -364,7 +365,7 @@ void image_volumes_check(struct image_volumes *all, const char *container, void 
   struct waiter *waiter = xmalloc(sizeof *waiter);
   *waiter = (struct waiter){.all = all, .timer = {.cb = release_waiter, .arg = waiter}, .done = done, .arg = arg, .next = all->waiters};
   all->waiters = waiter;
-  loop_timer_in(all->a->loop, &waiter->timer, CHECK_TIMEOUT);
+  loop_timer_in(all->agent->loop, &waiter->timer, CHECK_TIMEOUT);
 
   all->outdated = true;
   step_soon(all);
@@ -395,12 +396,14 @@ const Model__ImageVolume *image_volumes_find(const struct image_volumes *all, co
   return all ? ledger_find(all->ledger, name) : NULL;
 }
 
-struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a), image_volume_delete_fn *delete_protected) {
+struct image_volumes *image_volumes_open(struct agent_context *agent, struct volume_context *volumes,
+                                         uint64_t (*refresh)(struct volume_context *volumes), image_volume_delete_fn *delete_protected) {
   struct image_volumes *all = xmalloc(sizeof *all);
-  *all = (struct image_volumes){.a = a, .refresh = refresh, .populated = allocated(json_object()), .timer = {.cb = step, .arg = all}};
+  *all = (struct image_volumes){
+      .agent = agent, .volumes = volumes, .refresh = refresh, .populated = allocated(json_object()), .timer = {.cb = step, .arg = all}};
   all->delete_protected = delete_protected;
-  all->path = xasprintf("%s/image-volumes", files_dir(a->files));
-  snprintf(all->tool, sizeof all->tool, "orca-%s-%s-image-volumes", a->core.cluster8, a->core.node);
+  all->path = xasprintf("%s/image-volumes", files_dir(agent->files));
+  snprintf(all->tool, sizeof all->tool, "orca-%s-%s-image-volumes", agent->core->cluster8, agent->core->node);
 
   /* Containers and masters restore all entries but those of retired volumes, which then never expire. */
   struct err err;
@@ -421,7 +424,7 @@ void image_volumes_close(struct image_volumes *all) {
     release_waiter(waiter);
   }
 
-  loop_timer_cancel(all->a->loop, &all->timer);
+  loop_timer_cancel(all->agent->loop, &all->timer);
   json_decref(all->populated);
   pb_free(all->ledger);
   free(all->path);

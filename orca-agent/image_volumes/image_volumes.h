@@ -11,17 +11,17 @@
 
 #include <jansson.h>
 
-#include "orca-agent/core/core.h"
-#include "orca-agent/docker/docker.h"
+#include "orca-agent/context.h"
 
-struct agent;
+struct volume_context;
 
 /* See prune_guard_delete(). */
-typedef void image_volume_delete_fn(struct agent *a, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg), docker_done_fn *done,
-                                    void *arg);
+typedef void image_volume_delete_fn(struct volume_context *volumes, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg),
+                                    docker_done_fn *done, void *arg);
 
 /* refresh updates the node's report after a change. */
-struct image_volumes *image_volumes_open(struct agent *a, uint64_t (*refresh)(struct agent *a), image_volume_delete_fn *delete_protected);
+struct image_volumes *image_volumes_open(struct agent_context *agent, struct volume_context *volumes,
+                                         uint64_t (*refresh)(struct volume_context *volumes), image_volume_delete_fn *delete_protected);
 void image_volumes_close(struct image_volumes *all); /* after Docker's calls have ended */
 
 /* These take Docker's responses about the containers of this node. instance may be NULL. */

@@ -27,7 +27,7 @@ struct waiter {
 
 struct image_fetch {
   struct image_fetch *next;
-  struct agent *a;
+  struct fetch_context *ctx;
   char id[IMAGE_ID_SIZE], loaded[IMAGE_ID_SIZE]; /* what is wanted, and what Docker has made of the archive */
   struct bus_call *stream;
   struct docker_call *load;
@@ -48,8 +48,8 @@ static void end(struct image_fetch *f, enum err_code code, const char *why) {
   docker_cancel(f->load);
   docker_lines_fini(&f->lines);
   image_archive_fini(&f->archive);
-  loop_timer_cancel(f->a->loop, &f->stall);
-  LIST_UNLINK(f->a->image_fetches, f);
+  loop_timer_cancel(f->ctx->agent->loop, &f->stall);
+  LIST_UNLINK(f->ctx->image_fetches, f);
 
   for (size_t i = 0; i < f->waiter_count; i++)
     f->waiters[i].done(f->waiters[i].arg, code, text);
@@ -91,7 +91,7 @@ static void on_loaded(void *arg, const struct docker_reply *reply) {
     end(f, ERR_INTERNAL, f->error);
   else if (!image_ref_is_id(f->loaded) || !image_archive_has(&f->archive, f->id, f->loaded))
     end(f, ERR_DENIED, "another node sent a different image");
-  else if (image_copies_add(files_dir(f->a->files), f->id, f->loaded, &err) < 0)
+  else if (image_copies_add(files_dir(f->ctx->agent->files), f->id, f->loaded, &err) < 0)
     end(f, err.code, err.msg);
   else
     end(f, ERR_NONE, "");
@@ -111,7 +111,7 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   Node__Item *item = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, body, len, &err);
   const Node__ExecOutput *out = item && item->body_case == NODE__ITEM__BODY_EXEC ? item->exec : NULL;
   int rc = -1;
-  loop_timer_in(f->a->loop, &f->stall, STALL_TIMEOUT);
+  loop_timer_in(f->ctx->agent->loop, &f->stall, STALL_TIMEOUT);
   if (out)
     rc = image_archive_check(&f->archive, out->out.data, out->out.len, &err);
   else if (item)
@@ -146,14 +146,14 @@ static void on_stream_failed(void *arg, const struct err *why) {
   end(f, why->code, text);
 }
 
-static struct image_fetch *start(struct agent *a, struct bus_conn *master, const char *id) {
+static struct image_fetch *start(struct fetch_context *ctx, struct bus_conn *master, const char *id) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
   struct image_fetch *f = xcalloc(1, sizeof *f);
   Node__FetchImage fetch = NODE__FETCH_IMAGE__INIT;
   Node__Call call = NODE__CALL__INIT;
-  *f = (struct image_fetch){.a = a, .lines = DOCKER_LINES_INIT, .stall = {.cb = on_stalled, .arg = f}, .next = a->image_fetches};
-  a->image_fetches = f;
-  loop_timer_in(a->loop, &f->stall, STALL_TIMEOUT);
+  *f = (struct image_fetch){.ctx = ctx, .lines = DOCKER_LINES_INIT, .stall = {.cb = on_stalled, .arg = f}, .next = ctx->image_fetches};
+  ctx->image_fetches = f;
+  loop_timer_in(ctx->agent->loop, &f->stall, STALL_TIMEOUT);
   snprintf(f->id, sizeof f->id, "%.71s", id);
   image_archive_init(&f->archive);
   fetch.image = (char *)(uintptr_t)id;
@@ -161,18 +161,18 @@ static struct image_fetch *start(struct agent *a, struct bus_conn *master, const
   call.fetch_image = &fetch;
   f->stream = bus_call(master, &call.base, 0, &ops, f);
   f->load = docker_call(
-      a->docker,
+      ctx->agent->docker,
       &(struct docker_options){.method = "POST", .path = "/images/load?quiet=1", .room = on_room, .data = on_answer, .done = on_loaded, .arg = f});
   bus_call_hold(f->stream); /* until Docker takes it */
   return f;
 }
 
-void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg) {
-  struct image_fetch *f = a->image_fetches;
+void image_fetch(struct fetch_context *ctx, struct bus_conn *master, const char *id, image_fetch_fn *done, void *arg) {
+  struct image_fetch *f = ctx->image_fetches;
   while (f && strcmp(f->id, id) != 0)
     f = f->next;
   if (!f)
-    f = start(a, master, id);
+    f = start(ctx, master, id);
 
   ARRAY_PUSH(f->waiters, f->waiter_count, f->waiter_capacity) = (struct waiter){done, arg};
 }
@@ -180,7 +180,7 @@ void image_fetch(struct agent *a, struct bus_conn *master, const char *id, image
 /* ---- spare copies ---- */
 
 struct spare_copy {
-  struct agent *a;
+  struct fetch_context *ctx;
   struct bus_call *call; /* NULL once it was cancelled */
   char id[IMAGE_ID_SIZE];
 };
@@ -190,7 +190,7 @@ static void on_copied(void *arg, enum err_code code, const char *why) {
   char local[IMAGE_ID_SIZE];
 
   if (code == ERR_NONE) {
-    cleaner_adopt_image(copy->a->cleaner, image_copies_find(files_dir(copy->a->files), copy->id, local));
+    cleaner_adopt_image(copy->ctx->cleaner, image_copies_find(files_dir(copy->ctx->agent->files), copy->id, local));
     reply_done(&copy->call);
   } else {
     reply_error(&copy->call, code, "%s", why);
@@ -198,15 +198,15 @@ static void on_copied(void *arg, enum err_code code, const char *why) {
   free(copy);
 }
 
-void image_fetch_copy(struct agent *a, struct bus_conn *master, struct bus_call *call, const char *id) {
+void image_fetch_copy(struct fetch_context *ctx, struct bus_conn *master, struct bus_call *call, const char *id) {
   if (!image_ref_is_id(id)) {
     reply_error(&call, ERR_INVALID, "not an image ID");
     return;
   }
 
   struct spare_copy *copy = xcalloc(1, sizeof *copy);
-  copy->a = a;
+  copy->ctx = ctx;
   snprintf(copy->id, sizeof copy->id, "%.71s", id);
   reply_later(&copy->call, call);
-  image_fetch(a, master, id, on_copied, copy);
+  image_fetch(ctx, master, id, on_copied, copy);
 }

@@ -45,7 +45,7 @@ struct stream {
 };
 
 struct keeper_link {
-  struct agent *a;
+  struct keeper_context *ctx;
   struct bus_listener *listener;
   struct stream *streams;
 };
@@ -61,20 +61,20 @@ static bool is_unsure(const struct agent_instance *i) {
   return i->want == AGENT_WANT_RUN && i->phase == MODEL__PHASE__PHASE_RUNNING && !i->c.detailed;
 }
 
-static Keeper__Target *bare_target(const struct agent *a, const struct agent_instance *i, const char *key) {
+static Keeper__Target *bare_target(const struct keeper_context *ctx, const struct agent_instance *i, const char *key) {
   Keeper__Target *t = pb_new(&keeper__target__descriptor);
   t->instance = xstrdup(key);
   t->container_id = xstrdup(i->c.id);
-  t->address = xstrdup(i->c.host_network ? a->daemon->config.address : i->c.address);
+  t->address = xstrdup(i->c.host_network ? ctx->agent->daemon->config.address : i->c.address);
   PB_SET(t, started_ms, i->c.started_ns / NS_PER_MS);
   return t;
 }
 
-static Keeper__Target *target_of(const struct agent *a, const struct agent_instance *i) {
+static Keeper__Target *target_of(const struct keeper_context *ctx, const struct agent_instance *i) {
   struct agent_probes probes;
   if (agent_probes_of(i, &probes) < 0)
     return NULL;
-  Keeper__Target *t = bare_target(a, i, i->id);
+  Keeper__Target *t = bare_target(ctx, i, i->id);
   t->readiness = probes.readiness;
   t->startup = probes.startup;
   t->liveness = probes.liveness;
@@ -121,7 +121,7 @@ static void want_named(struct stream *s, struct wanted_targets *w, const struct 
     snprintf(key, sizeof key, "%s%s", i->id, name);
     if (!want(s, w, i, key, is_role ? i->assigned->last_absence_ms : 0))
       continue;
-    Keeper__Target *t = ARRAY_PUSH(w->message->set, w->message->n_set, w->set_size) = bare_target(s->k->a, i, key);
+    Keeper__Target *t = ARRAY_PUSH(w->message->set, w->message->n_set, w->set_size) = bare_target(s->k->ctx, i, key);
     *(is_role ? &t->role : &t->check) = agent_probe_filled(i, probe);
     if (is_role)
       PB_SET(t, last_absence_ms, i->assigned->last_absence_ms);
@@ -134,7 +134,7 @@ static void want_instance(struct stream *s, struct wanted_targets *w, const stru
     old->seen = true;
     ARRAY_PUSH(w->list, w->count, w->size) = *old;
   }
-  Keeper__Target *t = is_probed(i) && want(s, w, i, i->id, 0) ? target_of(s->k->a, i) : NULL;
+  Keeper__Target *t = is_probed(i) && want(s, w, i, i->id, 0) ? target_of(s->k->ctx, i) : NULL;
   if (t)
     ARRAY_PUSH(w->message->set, w->message->n_set, w->set_size) = t;
   want_named(s, w, i);
@@ -142,10 +142,10 @@ static void want_instance(struct stream *s, struct wanted_targets *w, const stru
 
 /* Sends the differences between the current targets and those sent before. */
 static void send_changes(struct stream *s) {
-  struct agent *a = s->k->a;
+  struct keeper_context *ctx = s->k->ctx;
   /* Wait until all containers and assignments are known. From an incomplete list the keeper would remove targets, and later add them again as not
    * ready. */
-  if (s->blocked || (!s->full_sent && !(a->core.have_desired && agent_core_all_inspected(&a->core))))
+  if (s->blocked || (!s->full_sent && !(ctx->agent->core->have_desired && agent_core_all_inspected(ctx->agent->core))))
     return;
   Keeper__Targets targets = KEEPER__TARGETS__INIT;
   struct wanted_targets wanted = {.message = &targets};
@@ -153,15 +153,15 @@ static void send_changes(struct stream *s) {
   targets.removed = xcalloc(s->count + 1, sizeof *targets.removed);
   for (size_t n = 0; n < s->count; n++)
     s->sent_target[n].seen = false;
-  for (size_t n = 0; n < a->core.count; n++)
-    want_instance(s, &wanted, a->core.instances[n]);
+  for (size_t n = 0; n < ctx->agent->core->count; n++)
+    want_instance(s, &wanted, ctx->agent->core->instances[n]);
   for (size_t n = 0; s->full_sent && n < s->count; n++)
     if (!s->sent_target[n].seen)
       targets.removed[targets.n_removed++] = s->sent_target[n].instance;
   int rc = 0;
   char log_level[sizeof s->log_level] = "";
-  if (a->core.cluster)
-    snprintf(log_level, sizeof log_level, "%s", *PB_STR(a->core.cluster->log_level) ? a->core.cluster->log_level : "info");
+  if (ctx->agent->core->cluster)
+    snprintf(log_level, sizeof log_level, "%s", *PB_STR(ctx->agent->core->cluster->log_level) ? ctx->agent->core->cluster->log_level : "info");
   bool level_due = *log_level && strcmp(log_level, s->log_level) != 0;
   if (level_due)
     targets.log_level = log_level;
@@ -190,17 +190,17 @@ static void send_changes(struct stream *s) {
 
 /* Sends the pauses of containers that have begun or ended. */
 static void send_pauses(struct stream *s) {
-  const struct agent *a = s->k->a;
-  if (s->blocked || !s->full_sent || (!a->volume_pauses && !s->paused.len))
+  const struct keeper_context *ctx = s->k->ctx;
+  if (s->blocked || !s->full_sent || (!ctx->volumes->pauses && !s->paused.len))
     return;
   Keeper__Targets targets = KEEPER__TARGETS__INIT;
   Keeper__Item item = {PROTOBUF_C_MESSAGE_INIT(&keeper__item__descriptor), .body_case = KEEPER__ITEM__BODY_TARGETS, .targets = &targets};
   Keeper__Pauses *pauses = targets.pauses = pb_new(&keeper__pauses__descriptor);
   struct buf paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID);
   size_t size = 0;
-  for (size_t n = 0; n < a->core.count; n++) {
-    const char *id = a->core.instances[n]->c.id;
-    int64_t left = volume_pause_left(a, id);
+  for (size_t n = 0; n < ctx->agent->core->count; n++) {
+    const char *id = ctx->agent->core->instances[n]->c.id;
+    int64_t left = volume_pause_left(ctx->volumes, id);
     if (left)
       buf_printf(&paused, "%s ", id);
     if (!*id || (left > 0) == (s->paused.len && strstr(buf_str(&s->paused), id)))
@@ -269,11 +269,11 @@ static void verdicts(struct keeper_link *k, const Keeper__Verdicts *m) {
   bool repeated = false;
   for (size_t n = 0; n < m->n_verdicts; n++) {
     struct agent_event ev = verdict_event(m->verdicts[n]);
-    agent_event(k->a, &ev);
+    agent_event(k->ctx->agent, &ev);
     repeated |= ev.kind == AGENT_EV_NAMED_VERDICT;
   }
   if (repeated)
-    verdicts_confirmed(k->a->verdicts);
+    verdicts_confirmed(k->ctx->verdicts);
 }
 
 static bool is_command(const Model__Probe *probe, const Keeper__Exec *m) {
@@ -302,7 +302,7 @@ static bool is_probe(const struct agent_instance *i, const Keeper__Exec *m, bool
 static void exec(struct keeper_link *k, struct bus_conn *conn, struct bus_call *call, const Keeper__Exec *m) {
   struct err err;
   bool of_spec;
-  const struct agent_instance *i = *PB_STR(m->container_id) ? agent_core_find_container(&k->a->core, m->container_id) : NULL;
+  const struct agent_instance *i = *PB_STR(m->container_id) ? agent_core_find_container(k->ctx->agent->core, m->container_id) : NULL;
   if (!i || strcmp(i->c.id, m->container_id) != 0 || strncmp(i->id, PB_STR(m->instance), strlen(i->id)) != 0)
     err_set(&err, ERR_NOT_FOUND, "no such container");
   else if (!m->n_argv || m->n_argv > MAX_ARGS)
@@ -311,7 +311,7 @@ static void exec(struct keeper_link *k, struct bus_conn *conn, struct bus_call *
     err_set(&err, ERR_DENIED, "the command does not match any probe of %s", i->id);
     bus_conn_refused(conn, err.msg);
   } else {
-    exec_run(k->a, call, m, of_spec);
+    exec_run(k->ctx->exec, call, m, of_spec);
     return;
   }
   bus_fail(call, &err);
@@ -347,7 +347,7 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
   case KEEPER__CALL__BODY_TAKE_BACKUPS:
   case KEEPER__CALL__BODY_BACKUP_STEP:
   case KEEPER__CALL__BODY_BACKUP_REPORT:
-    backup_relay_serve(k->a->backups, call, m);
+    backup_relay_serve(k->ctx->backups->relay, call, m);
     break;
   case KEEPER__CALL__BODY__NOT_SET:
   case _KEEPER__CALL__BODY__CASE_IS_INT_SIZE:
@@ -362,25 +362,25 @@ static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, con
 static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag) {
   struct keeper_link *k = arg;
   char key[BUS_KEY_LEN + 1];
-  if (bus_key_public(k->a->daemon->config.key_dir, "keeper", key, NULL) < 0 || strcmp(key, public_key) != 0)
+  if (bus_key_public(k->ctx->agent->daemon->config.key_dir, "keeper", key, NULL) < 0 || strcmp(key, public_key) != 0)
     return false;
-  snprintf(who, 64, "keeper@%.50s", k->a->core.node);
+  snprintf(who, 64, "keeper@%.50s", k->ctx->agent->core->node);
   *tag = 0;
   return true;
 }
 
-struct keeper_link *keeper_open(struct agent *a, struct err *err) {
+struct keeper_link *keeper_open(struct keeper_context *ctx, struct err *err) {
   static const struct bus_conn_ops ops = {.call = on_call};
   struct keeper_link *k = xcalloc(1, sizeof *k);
   char endpoint[PATH_MAX];
-  k->a = a;
-  if (mkdir(a->daemon->config.run_dir, 0755) < 0 && errno != EEXIST) {
-    err_errno(err, errno, "run_dir %s", a->daemon->config.run_dir);
+  k->ctx = ctx;
+  if (mkdir(ctx->agent->daemon->config.run_dir, 0755) < 0 && errno != EEXIST) {
+    err_errno(err, errno, "run_dir %s", ctx->agent->daemon->config.run_dir);
     free(k);
     return NULL;
   }
-  snprintf(endpoint, sizeof endpoint, "ipc://%s/agent.sock", a->daemon->config.run_dir);
-  k->listener = bus_listen(a->bus, endpoint, allow, &ops, k, err);
+  snprintf(endpoint, sizeof endpoint, "ipc://%s/agent.sock", ctx->agent->daemon->config.run_dir);
+  k->listener = bus_listen(ctx->agent->bus, endpoint, allow, &ops, k, err);
   if (!k->listener) {
     free(k);
     return NULL;

@@ -5,7 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-agent/agent.h"
+#include "orca-agent/exec/exec_context.h"
 #include "orca-agent/exec/exec_command.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/replies.h"
@@ -18,7 +18,7 @@
 #define QUICK (10 * NS_PER_SEC)
 
 struct probe {
-  struct agent *a;
+  struct exec_context *ctx;
   struct bus_call *call; /* NULL: the keeper has disconnected */
   Keeper__Exec *request;
   json_t *env; /* of the container, where the command has references; else NULL */
@@ -64,7 +64,7 @@ static void start(struct probe *p, char *const *argv) {
                                          .max_output = MAX_OUTPUT,
                                          .done = on_done,
                                          .arg = p};
-  exec_command_start(p->a, &options);
+  exec_command_start(p->ctx, &options);
 }
 
 static void on_inspected(void *arg, const struct docker_reply *reply) {
@@ -85,15 +85,15 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
   probe_secrets_free(argv, p->request->n_argv);
 }
 
-void exec_run(struct agent *a, struct bus_call *call, const Keeper__Exec *request, bool of_spec) {
+void exec_run(struct exec_context *ctx, struct bus_call *call, const Keeper__Exec *request, bool of_spec) {
   struct probe *p = xcalloc(1, sizeof *p);
   bool has_references = false;
-  *p = (struct probe){.a = a, .request = (Keeper__Exec *)pb_clone(&request->base)};
+  *p = (struct probe){.ctx = ctx, .request = (Keeper__Exec *)pb_clone(&request->base)};
   for (size_t n = 0; of_spec && n < request->n_argv; n++)
     has_references |= strstr(request->argv[n], "${") != NULL;
   reply_later(&p->call, call); /* without the keeper the command runs to its end, and its result is dropped */
   if (has_references)
-    docker_ask(a->docker, on_inspected, p, QUICK, NULL, "GET", "/containers/%s/json", request->container_id);
+    docker_ask(ctx->agent->docker, on_inspected, p, QUICK, NULL, "GET", "/containers/%s/json", request->container_id);
   else
     start(p, request->argv);
 }

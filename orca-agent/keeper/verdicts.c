@@ -28,7 +28,7 @@ struct remembered {
 };
 
 struct verdicts {
-  struct agent *a;
+  struct agent_context *agent;
   char path[PATH_MAX], temporary[PATH_MAX];
   struct remembered *list; /* saved before the start; removed as the containers are found */
   size_t count;
@@ -77,11 +77,11 @@ struct agent_event verdict_event(const Keeper__Verdict *said) {
   return ev;
 }
 
-struct verdicts *verdicts_open(struct agent *a, struct err *err) {
+struct verdicts *verdicts_open(struct agent_context *agent, struct err *err) {
   struct verdicts *v = xcalloc(1, sizeof *v);
-  v->a = a;
+  v->agent = agent;
   v->written = BUF_INIT(MAX_FILE);
-  const char *dir = a->daemon->config.state_dir;
+  const char *dir = agent->daemon->config.state_dir;
   if (snprintf(v->path, sizeof v->path, "%s/agent/verdicts", dir) >= (int)sizeof v->path ||
       snprintf(v->temporary, sizeof v->temporary, "%s/agent/verdicts.new", dir) >= (int)sizeof v->temporary) {
     err_set(err, ERR_INVALID, "state_dir is too long");
@@ -106,7 +106,7 @@ void verdicts_confirmed(struct verdicts *v) {
 }
 
 static void restore_named(struct verdicts *v, const struct remembered *r) {
-  int64_t age_ms = llabs(loop_wall(v->a->loop) / NS_PER_MS - v->confirmed_ms);
+  int64_t age_ms = llabs(loop_wall(v->agent->loop) / NS_PER_MS - v->confirmed_ms);
   struct agent_event ev = {.kind = AGENT_EV_NAMED_VERDICT,
                            .instance = r->key,
                            .container_id = r->container,
@@ -116,13 +116,13 @@ static void restore_named(struct verdicts *v, const struct remembered *r) {
   ev.named.passes = *r->key == AGENT_ROLE_MARK;
   ev.named.last_absence_ms = r->last_absence_ms;
   ev.named.age_ns = (age_ms < MAX_AGE_MS ? age_ms : MAX_AGE_MS) * NS_PER_MS;
-  agent_event(v->a, &ev);
+  agent_event(v->agent, &ev);
 }
 
 static void restore(struct verdicts *v) {
   for (size_t n = 0; n < v->count;) {
     struct remembered r = v->list[n];
-    const struct agent_instance *i = agent_core_find_container(&v->a->core, r.container);
+    const struct agent_instance *i = agent_core_find_container(v->agent->core, r.container);
     bool found = i && (*r.key ? agent_instance_runs(i) : i->phase == MODEL__PHASE__PHASE_RUNNING) && i->c.detailed;
     if (!found) {
       n++;
@@ -136,19 +136,19 @@ static void restore(struct verdicts *v) {
     struct agent_event ev = {.kind = AGENT_EV_VERDICT, .instance = i->id, .container_id = r.container, .started_ms = r.started_ms, .live = true};
     ev.verdict.started = r.started;
     ev.verdict.ready = r.ready;
-    agent_event(v->a, &ev);
+    agent_event(v->agent, &ev);
   }
 }
 
 /* Drops saved verdicts of containers that no longer exist, except for those that could not be inspected. */
 static void forget(struct verdicts *v) {
-  const struct agent_core *core = &v->a->core;
+  const struct agent_core *core = v->agent->core;
   for (size_t n = 0; v->count && n < core->count; n++)
     if (core->instances[n]->c.state == AGENT_C_UNKNOWN) /* any of the verdicts may be its container's */
       return;
   size_t kept = 0;
   for (size_t n = 0; n < v->count; n++) {
-    const struct agent_instance *i = agent_core_find_container(&v->a->core, v->list[n].container);
+    const struct agent_instance *i = agent_core_find_container(v->agent->core, v->list[n].container);
     if (i && i->operation_failed)
       v->list[kept++] = v->list[n];
   }
@@ -171,7 +171,7 @@ static void add_named(struct buf *text, const char *container, int64_t started_m
 
 /* They come last, where earlier releases stop reading. */
 static void add_all_named(const struct verdicts *v, struct buf *text) {
-  const struct agent_core *core = &v->a->core;
+  const struct agent_core *core = v->agent->core;
   for (size_t n = 0; n < core->count; n++) {
     const struct agent_instance *i = core->instances[n];
     for (size_t k = 0; k < i->named_count; k++) {
@@ -187,7 +187,7 @@ static void add_all_named(const struct verdicts *v, struct buf *text) {
 
 static void save(struct verdicts *v) {
   struct buf text = BUF_INIT(MAX_FILE);
-  const struct agent_core *core = &v->a->core;
+  const struct agent_core *core = v->agent->core;
   for (size_t n = 0; n < core->count; n++) {
     const struct agent_instance *i = core->instances[n];
     if (i->verdict.known && i->c.id[0])
@@ -210,7 +210,7 @@ static void save(struct verdicts *v) {
 
 void verdicts_restore(struct verdicts *v) {
   restore(v);
-  if (agent_core_all_inspected(&v->a->core)) {
+  if (agent_core_all_inspected(v->agent->core)) {
     forget(v);
     v->found = true;
   }

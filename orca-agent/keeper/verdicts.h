@@ -6,13 +6,13 @@
 #ifndef ORCA_AGENT_KEEPER_VERDICTS_H
 #define ORCA_AGENT_KEEPER_VERDICTS_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 #include "proto/keeper.pb-c.h"
 
 /* Converts a verdict to an event for the core; the event borrows its strings. */
 struct agent_event verdict_event(const Keeper__Verdict *said);
 
-struct verdicts *verdicts_open(struct agent *a, struct err *err);
+struct verdicts *verdicts_open(struct agent_context *agent, struct err *err);
 void verdicts_close(struct verdicts *v);
 /* Passes saved verdicts of newly found containers to the core, and saves changed verdicts. Call it after the core's state has changed. */
 void verdicts_restore(struct verdicts *v);

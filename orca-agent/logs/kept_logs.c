@@ -17,14 +17,15 @@
 #define READERS_MAX 32u
 
 struct kept_logs {
-  struct agent *a;
+  struct agent_context *agent;
+  struct log_streams *streams;
   char *folder;
   struct loop_timer prune;
   unsigned readers;
 };
 
 static int64_t wall_ms(const struct kept_logs *k) {
-  return loop_wall(k->a->loop) / NS_PER_MS;
+  return loop_wall(k->agent->loop) / NS_PER_MS;
 }
 
 static char *path_of(const struct kept_logs *k, const struct kept_file *file) {
@@ -37,7 +38,7 @@ static void on_prune(void *arg) {
   struct kept_logs *k = arg;
   size_t count;
   free(kept_files_list(k->folder, wall_ms(k), &count));
-  loop_timer_in(k->a->loop, &k->prune, PRUNE_EVERY);
+  loop_timer_in(k->agent->loop, &k->prune, PRUNE_EVERY);
 }
 
 /* ---- saving ---- */
@@ -82,8 +83,8 @@ static void on_end(void *arg, const struct err *why) {
     log_debug("the log of a container that is removed was not read to its end", "container", s->file.container, "error", why->msg);
   if (s->count && write_file(s, &err) < 0)
     log_warn("failed to retain the log of a removed container", "container", s->file.container, "error", err.msg);
-  if (s->count && k->prune.at > loop_now(k->a->loop) + PRUNE_SOON)
-    loop_timer_in(k->a->loop, &k->prune, PRUNE_SOON);
+  if (s->count && k->prune.at > loop_now(k->agent->loop) + PRUNE_SOON)
+    loop_timer_in(k->agent->loop, &k->prune, PRUNE_SOON);
   for (size_t i = s->first; i < s->count; i++)
     pb_free(s->lines[i]);
   free(s->lines);
@@ -92,7 +93,7 @@ static void on_end(void *arg, const struct err *why) {
 
 void kept_logs_save(struct kept_logs *k, const struct agent_action *removal) {
   static const struct log_sink_ops ops = {.push = on_lines, .end = on_end};
-  const struct agent_instance *i = agent_core_find(&k->a->core, removal->instance);
+  const struct agent_instance *i = agent_core_find(k->agent->core, removal->instance);
   if (!i || !i->assigned || !i->assigned->instance || i->c.state == AGENT_C_CREATED)
     return;
   struct saving *s = xmalloc(sizeof *s);
@@ -104,7 +105,7 @@ void kept_logs_save(struct kept_logs *k, const struct agent_action *removal) {
   snprintf(s->file.service, sizeof s->file.service, "%s", i->service);
   snprintf(s->file.sidecar, sizeof s->file.sidecar, "%.63s", i->sidecar);
   snprintf(s->file.container, sizeof s->file.container, "%.12s", removal->container);
-  if (!log_streams_open_local(k->a->logs, removal->instance, &what, &ops, s, &err))
+  if (!log_streams_open_local(k->streams, removal->instance, &what, &ops, s, &err))
     on_end(s, &err);
 }
 
@@ -194,17 +195,18 @@ void kept_logs_read(struct kept_logs *k, struct bus_call *call, const Node__Read
   send_lines(r);
 }
 
-struct kept_logs *kept_logs_open(struct agent *a) {
+struct kept_logs *kept_logs_open(struct agent_context *agent, struct log_streams *streams) {
   struct kept_logs *k = xmalloc(sizeof *k);
-  *k = (struct kept_logs){.a = a, .folder = xasprintf("%s/logs", files_dir(a->files)), .prune = {.cb = on_prune, .arg = k}};
-  loop_timer_in(a->loop, &k->prune, PRUNE_SOON);
+  *k = (struct kept_logs){
+      .agent = agent, .streams = streams, .folder = xasprintf("%s/logs", files_dir(agent->files)), .prune = {.cb = on_prune, .arg = k}};
+  loop_timer_in(agent->loop, &k->prune, PRUNE_SOON);
   return k;
 }
 
 void kept_logs_close(struct kept_logs *k) {
   if (!k)
     return;
-  loop_timer_cancel(k->a->loop, &k->prune);
+  loop_timer_cancel(k->agent->loop, &k->prune);
   free(k->folder);
   free(k);
 }

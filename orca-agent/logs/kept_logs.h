@@ -2,9 +2,9 @@
 #ifndef ORCA_AGENT_LOGS_KEPT_LOGS_H
 #define ORCA_AGENT_LOGS_KEPT_LOGS_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/logs/log_stream.h"
 
-struct kept_logs *kept_logs_open(struct agent *a);
+struct kept_logs *kept_logs_open(struct agent_context *agent, struct log_streams *streams);
 void kept_logs_close(struct kept_logs *k); /* after log_streams_close() and bus_free(), which end what it reads and sends */
 /* Begins to read the log of the container. Call it before log_streams_hold(), which delays the removal meanwhile. */
 void kept_logs_save(struct kept_logs *k, const struct agent_action *removal);

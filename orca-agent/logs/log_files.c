@@ -21,7 +21,7 @@
 #define FOLDER "/files"       /* where the container has the volumes */
 
 struct log_files {
-  struct agent *a;
+  struct agent_context *agent;
   struct loop_timer timer;
   size_t at; /* the next instance of this round */
 };
@@ -71,8 +71,8 @@ static json_t *body(const struct agent_core *core, const Node__Assignment *assig
 }
 
 static void wait_for(struct log_files *f, int64_t delay) {
-  if (!f->a->closing)
-    loop_timer_in(f->a->loop, &f->timer, delay);
+  if (!f->agent->closing)
+    loop_timer_in(f->agent->loop, &f->timer, delay);
 }
 
 static void on_ended(void *arg, const struct docker_reply *reply) {
@@ -84,12 +84,12 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
 
 static void on_started(void *arg, const char *id, const char *error) {
   struct log_files *f = arg;
-  if (*error && !f->a->closing)
+  if (*error && !f->agent->closing)
     log_warn("failed to rotate log files", "error", error);
-  if (*error || f->a->closing)
+  if (*error || f->agent->closing)
     wait_for(f, EVERY);
   else
-    docker_ask(f->a->docker, on_ended, f, LONGEST, NULL, "POST", "/containers/%s/wait", id);
+    docker_ask(f->agent->docker, on_ended, f, LONGEST, NULL, "POST", "/containers/%s/wait", id);
 }
 
 static bool is_ready(const Node__Assignment *assigned) {
@@ -102,23 +102,23 @@ static bool is_ready(const Node__Assignment *assigned) {
 static void on_timer(void *arg) {
   struct log_files *f = arg;
   char name[AGENT_NAME_MAX];
-  const struct agent_core *core = &f->a->core;
+  const struct agent_core *core = f->agent->core;
   while (f->at < core->count) {
     const struct agent_instance *i = core->instances[f->at++];
     const Model__ServiceSpec *spec = agent_instance_spec(i);
     if (!spec || !spec->log_files || *i->sidecar || i->c.state != AGENT_C_RUNNING || !is_ready(i->assigned))
       continue;
     snprintf(name, sizeof name, "orca-%s-%s-log-files", core->cluster8, core->node);
-    tool_container_start(f->a, name, body(core, i->assigned), on_started, f);
+    tool_container_start(f->agent, name, body(core, i->assigned), on_started, f);
     return;
   }
   f->at = 0;
   wait_for(f, EVERY);
 }
 
-struct log_files *log_files_open(struct agent *a) {
+struct log_files *log_files_open(struct agent_context *agent) {
   struct log_files *f = xcalloc(1, sizeof *f);
-  f->a = a;
+  f->agent = agent;
   f->timer = (struct loop_timer){.cb = on_timer, .arg = f};
   wait_for(f, FIRST);
   return f;
@@ -126,6 +126,6 @@ struct log_files *log_files_open(struct agent *a) {
 
 void log_files_close(struct log_files *f) {
   if (f)
-    loop_timer_cancel(f->a->loop, &f->timer);
+    loop_timer_cancel(f->agent->loop, &f->timer);
   free(f);
 }

@@ -3,11 +3,11 @@
 #ifndef ORCA_AGENT_LOGS_LOG_FILES_H
 #define ORCA_AGENT_LOGS_LOG_FILES_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 struct log_files;
 
-struct log_files *log_files_open(struct agent *a);
+struct log_files *log_files_open(struct agent_context *agent);
 void log_files_close(struct log_files *f); /* once Docker's calls have ended */
 
 #endif

@@ -79,7 +79,9 @@ struct held {
 };
 
 struct log_streams {
-  struct agent *a;
+  struct agent_context *agent;
+  log_removal_fn *remove_container;
+  void *arg;
   struct log_stream *streams;
   struct held *held;
   size_t count;
@@ -93,7 +95,7 @@ static void release(struct log_streams *all, bool all_of_them, const struct held
 static void stop_reading(struct log_stream *s) {
   docker_logs_close(s->read);
   s->read = NULL;
-  loop_timer_cancel(s->all->a->loop, &s->pause_timer);
+  loop_timer_cancel(s->all->agent->loop, &s->pause_timer);
 }
 
 static void stop_waking(struct log_stream *s) {
@@ -114,7 +116,7 @@ static void stream_free(struct log_stream *s) {
   stop_reading(s);
   stop_waking(s);
   log_file_close(&s->file);
-  loop_timer_cancel(all->a->loop, &s->again);
+  loop_timer_cancel(all->agent->loop, &s->again);
   DLIST_REMOVE(all->streams, s);
   all->count -= s->call != NULL;
   free(s);
@@ -138,11 +140,11 @@ static int push_chunk(const struct log_stream *s, Node__LogChunk *chunk) {
 }
 
 static void again_in(struct log_stream *s, int64_t delay) {
-  loop_timer_in(s->all->a->loop, &s->again, delay);
+  loop_timer_in(s->all->agent->loop, &s->again, delay);
 }
 
 static const struct agent_instance *instance_of(const struct log_stream *s) {
-  return agent_core_find(&s->all->a->core, s->instance);
+  return agent_core_find(s->all->agent->core, s->instance);
 }
 
 static bool ended_for_good(const struct agent_instance *i) {
@@ -257,7 +259,7 @@ static int push_some(struct log_stream *s) {
       from->at = at;
       s->starved = true;
       docker_logs_pause(s->read);
-      loop_timer_in(s->all->a->loop, &s->pause_timer, PAUSE_LIMIT);
+      loop_timer_in(s->all->agent->loop, &s->pause_timer, PAUSE_LIMIT);
       return -1;
     }
     s->lost = false;
@@ -288,7 +290,7 @@ static void on_ready(void *arg) {
   if (!s->starved)
     return;
   s->starved = false;
-  loop_timer_cancel(s->all->a->loop, &s->pause_timer);
+  loop_timer_cancel(s->all->agent->loop, &s->pause_timer);
   if (s->read)
     docker_logs_resume(s->read);
   else
@@ -317,12 +319,12 @@ static void on_wake_done(void *arg, struct docker_logs *logs, const struct err *
 
 static void sleep_until_written(struct log_stream *s) {
   static const struct docker_logs_ops ops = {on_wake_readable, on_wake_done};
-  struct agent *a = s->all->a;
+  struct agent_context *agent = s->all->agent;
   struct err err;
   if (!s->wake) {
     s->checks = 0;
-    s->wake =
-        docker_logs_open(a->loop, &(struct docker_logs_options){a->docker, a->daemon->config.docker, s->container, 0, 0, true, &ops, s, NULL}, &err);
+    s->wake = docker_logs_open(
+        agent->loop, &(struct docker_logs_options){agent->docker, agent->daemon->config.docker, s->container, 0, 0, true, &ops, s, NULL}, &err);
   }
   /* Lines written before Docker began to follow do not wake the stream: read once more. */
   if (!s->wake)
@@ -349,7 +351,7 @@ static void after_reading(struct log_stream *s) {
   }
   if (!s->told_live && !tell_live(s))
     return; /* again when there is credit */
-  int64_t took = loop_now(s->all->a->loop) - s->began;
+  int64_t took = loop_now(s->all->agent->loop) - s->began;
   if (s->fresh) {
     stop_waking(s);
     again_in(s, took * 4 < AGAIN_MIN ? AGAIN_MIN : took * 4 > AGAIN_MAX ? AGAIN_MAX : took * 4);
@@ -428,7 +430,7 @@ static bool open_file(struct log_stream *s) {
   struct err err;
   if (s->call || s->no_file || (s->from == FROM_START && (s->tail != DOCKER_LOGS_ALL || s->since_ns)))
     return false;
-  if (s->file.fd < 0 && log_file_open(&s->file, docker_engine(s->all->a->docker)->root, s->container, &err) < 0)
+  if (s->file.fd < 0 && log_file_open(&s->file, docker_engine(s->all->agent->docker)->root, s->container, &err) < 0)
     return false;
   if (s->from == FROM_MARK)
     s->window = DOCKER_LOGS_ALL;
@@ -437,9 +439,9 @@ static bool open_file(struct log_stream *s) {
 
 static void read_again(struct log_stream *s) {
   static const struct docker_logs_ops ops = {on_readable, on_read_done};
-  struct agent *a = s->all->a;
+  struct agent_context *agent = s->all->agent;
   const struct agent_instance *i = instance_of(s);
-  loop_timer_cancel(a->loop, &s->again);
+  loop_timer_cancel(agent->loop, &s->again);
   if (s->read || s->starved)
     return;
   if (i) {
@@ -447,14 +449,18 @@ static void read_again(struct log_stream *s) {
     s->seen_phase = i->phase;
   }
   s->fresh = 0;
-  s->began = loop_now(a->loop);
+  s->began = loop_now(agent->loop);
   if (!i || !i->c.id[0]) {
     after_reading(s);
     return;
   }
   enter_container(s, i);
-  struct docker_logs_options o = {
-      .docker = a->docker, .socket_path = a->daemon->config.docker, .container = s->container, .tail = DOCKER_LOGS_ALL, .ops = &ops, .arg = s};
+  struct docker_logs_options o = {.docker = agent->docker,
+                                  .socket_path = agent->daemon->config.docker,
+                                  .container = s->container,
+                                  .tail = DOCKER_LOGS_ALL,
+                                  .ops = &ops,
+                                  .arg = s};
   o.file = open_file(s) ? &s->file : NULL;
   switch (s->from) {
   case FROM_START: /* even if no old lines are requested, the newest one marks where to continue */
@@ -475,7 +481,7 @@ static void read_again(struct log_stream *s) {
     break;
   }
   struct err err;
-  s->read = docker_logs_open(a->loop, &o, &err);
+  s->read = docker_logs_open(agent->loop, &o, &err);
   if (!s->read && s->follow)
     again_in(s, RETRY);
   else if (!s->read)
@@ -514,7 +520,7 @@ static struct log_stream *stream_new(struct log_streams *all, const char *instan
   }
   s->again = (struct loop_timer){.cb = on_again, .arg = s};
   s->pause_timer = (struct loop_timer){.cb = on_patience, .arg = s};
-  loop_timer_in(all->a->loop, &s->again, 0);
+  loop_timer_in(all->agent->loop, &s->again, 0);
   DLIST_PUSH(all->streams, s);
   return s;
 }
@@ -526,9 +532,9 @@ void log_streams_read(struct log_streams *all, struct bus_call *call, const Node
   char instance[2 * INSTANCE_ID_MAX];
   struct log_stream *s = NULL;
   snprintf(instance, sizeof instance, "%.190s%s%.64s", PB_STR(what->instance), *sidecar ? "/" : "", sidecar);
-  if (*sidecar && !agent_core_find(&all->a->core, instance) && agent_core_find(&all->a->core, PB_STR(what->instance)))
+  if (*sidecar && !agent_core_find(all->agent->core, instance) && agent_core_find(all->agent->core, PB_STR(what->instance)))
     err_set(&err, ERR_NOT_FOUND, "container %.64s not found", sidecar);
-  else if (!agent_core_find(&all->a->core, instance))
+  else if (!agent_core_find(all->agent->core, instance))
     err_set(&err, ERR_NOT_FOUND, "no such instance on this node");
   else if (all->count >= LOG_STREAMS_MAX)
     err_set(&err, ERR_BUSY, "this node has reached the limit of %u log streams", LOG_STREAMS_MAX);
@@ -589,9 +595,9 @@ static void release(struct log_streams *all, bool all_of_them, const struct held
       continue;
     }
     *at = h->next;
-    loop_timer_cancel(all->a->loop, &h->limit);
+    loop_timer_cancel(all->agent->loop, &h->limit);
     if (!all_of_them)
-      agent_docker_do(all->a, &h->removal);
+      all->remove_container(all->arg, &h->removal);
     this_one = h == this_one ? NULL : this_one;
     free(h);
     at = &all->held; /* the call may have changed the list */
@@ -613,7 +619,7 @@ static void on_limit(void *arg) {
   if (!slow)
     release(h->all, false, h);
   else
-    loop_timer_in(h->all->a->loop, &h->limit, REMOVAL_WAIT);
+    loop_timer_in(h->all->agent->loop, &h->limit, REMOVAL_WAIT);
 }
 
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {
@@ -625,20 +631,22 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
     return false;
   *h = (struct held){.all = all, .removal = *removal, .lines = lines_taken(all, removal->instance), .next = all->held};
   h->limit = (struct loop_timer){.cb = on_limit, .arg = h};
-  loop_timer_in(all->a->loop, &h->limit, REMOVAL_WAIT);
+  loop_timer_in(all->agent->loop, &h->limit, REMOVAL_WAIT);
   all->held = h;
   for (struct log_stream *s = all->streams; s; s = s->next)
     if (strcmp(s->instance, removal->instance) == 0) {
       s->caught_up = false;
       if (!s->read && !s->starved)
-        loop_timer_in(all->a->loop, &s->again, 0);
+        loop_timer_in(all->agent->loop, &s->again, 0);
     }
   return true;
 }
 
-struct log_streams *log_streams_open(struct agent *a) {
+struct log_streams *log_streams_open(struct agent_context *agent, log_removal_fn *remove_container, void *arg) {
   struct log_streams *all = xcalloc(1, sizeof *all);
-  all->a = a;
+  all->agent = agent;
+  all->remove_container = remove_container;
+  all->arg = arg;
   return all;
 }
 

@@ -6,13 +6,15 @@
 #ifndef ORCA_AGENT_LOGS_LOG_STREAM_H
 #define ORCA_AGENT_LOGS_LOG_STREAM_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 #define LOG_STREAMS_MAX 256u
 
 struct log_streams;
 
-struct log_streams *log_streams_open(struct agent *a);
+/* Carries out a removal that log_streams_hold() has delayed. */
+typedef void log_removal_fn(void *arg, const struct agent_action *removal);
+struct log_streams *log_streams_open(struct agent_context *agent, log_removal_fn *remove_container, void *arg);
 void log_streams_close(struct log_streams *all);
 /* Answers the call, now or later. */
 void log_streams_read(struct log_streams *all, struct bus_call *call, const Node__ReadLogs *what);
@@ -31,7 +33,7 @@ void log_stream_close(struct log_stream *s); /* without a callback; accepts NULL
 
 /* Call it after instances have changed. */
 void log_streams_changed(struct log_streams *all);
-/* Delays the removal of a container whose log is still being read. Returns true when it takes over the action: it calls agent_docker_do() soon. */
+/* Delays the removal of a container whose log is still being read. Returns true when it takes over the action. */
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal);
 
 #endif

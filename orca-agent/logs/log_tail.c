@@ -71,7 +71,7 @@ struct reading {
 };
 
 struct log_tail {
-  struct agent *a;
+  struct agent_context *agent;
   struct reading *list;    /* in the order of the requests */
   unsigned count, waiting; /* running; queued */
   struct loop_timer slot;
@@ -85,13 +85,13 @@ static void drop(struct reading *r) {
   else
     w->waiting--;
   docker_logs_close(r->logs);
-  loop_timer_cancel(w->a->loop, &r->timer);
+  loop_timer_cancel(w->agent->loop, &r->timer);
   free(r);
 }
 
-static void report_tail(struct agent *a, const struct agent_action *act, const char *words, size_t len) {
-  agent_event(a, &(struct agent_event){
-                     .kind = AGENT_EV_LOG_TAIL, .instance = act->instance, .time_ns = (int64_t)act->number, .text = words, .text_len = len});
+static void report_tail(struct agent_context *agent, const struct agent_action *act, const char *words, size_t len) {
+  agent_event(agent, &(struct agent_event){
+                         .kind = AGENT_EV_LOG_TAIL, .instance = act->instance, .time_ns = (int64_t)act->number, .text = words, .text_len = len});
 }
 
 static void finish(struct reading *r) {
@@ -101,13 +101,13 @@ static void finish(struct reading *r) {
   log_tail_lines_end(&r->lines);
   lines = r->lines;
   drop(r);
-  loop_timer_in(w->a->loop, &w->slot, 0);
-  report_tail(w->a, &act, lines.text, lines.len);
+  loop_timer_in(w->agent->loop, &w->slot, 0);
+  report_tail(w->agent, &act, lines.text, lines.len);
 }
 
 /* Docker may timestamp a log line after the container's exit. Such a line belongs to another run only if the container has restarted. */
 static bool may_have_restarted(const struct reading *r) {
-  const struct agent_instance *i = agent_core_find(&r->all->a->core, r->act.instance);
+  const struct agent_instance *i = agent_core_find(r->all->agent->core, r->act.instance);
   if (!i)
     return true;
 
@@ -138,17 +138,17 @@ static void on_timeout(void *arg) {
 
 static void begin(struct reading *r) {
   static const struct docker_logs_ops ops = {on_readable, on_done};
-  struct agent *a = r->all->a;
+  struct agent_context *agent = r->all->agent;
   struct err err;
   r->under_way = true;
   r->all->count++;
   r->all->waiting--;
   r->logs = docker_logs_open(
-      a->loop, &(struct docker_logs_options){a->docker, a->daemon->config.docker, r->act.container, TAIL, 0, false, &ops, r, NULL}, &err);
+      agent->loop, &(struct docker_logs_options){agent->docker, agent->daemon->config.docker, r->act.container, TAIL, 0, false, &ops, r, NULL}, &err);
   if (!r->logs)
     finish(r);
   else
-    loop_timer_in(a->loop, &r->timer, TIMEOUT);
+    loop_timer_in(agent->loop, &r->timer, TIMEOUT);
 }
 
 static void on_turn(void *arg) {
@@ -159,13 +159,13 @@ static void on_turn(void *arg) {
   if (!r || w->count >= AT_ONCE)
     return;
   begin(r); /* r may have been freed */
-  loop_timer_in(w->a->loop, &w->slot, 0);
+  loop_timer_in(w->agent->loop, &w->slot, 0);
 }
 
 void log_tail_read(struct log_tail *w, const struct agent_action *act) {
   struct reading *r = w->waiting < WAITING_MAX ? xcalloc(1, sizeof *r) : NULL;
   if (!r) {
-    report_tail(w->a, act, "", 0);
+    report_tail(w->agent, act, "", 0);
     return;
   }
   r->all = w;
@@ -179,12 +179,12 @@ void log_tail_read(struct log_tail *w, const struct agent_action *act) {
   if (w->count < AT_ONCE)
     begin(r);
   else
-    loop_timer_in(w->a->loop, &r->timer, TURN_TIMEOUT);
+    loop_timer_in(w->agent->loop, &r->timer, TURN_TIMEOUT);
 }
 
-struct log_tail *log_tail_open(struct agent *a) {
+struct log_tail *log_tail_open(struct agent_context *agent) {
   struct log_tail *w = xcalloc(1, sizeof *w);
-  w->a = a;
+  w->agent = agent;
   w->slot = (struct loop_timer){.cb = on_turn, .arg = w};
   return w;
 }
@@ -194,6 +194,6 @@ void log_tail_close(struct log_tail *w) {
     return;
   while (w->list)
     drop(w->list);
-  loop_timer_cancel(w->a->loop, &w->slot);
+  loop_timer_cancel(w->agent->loop, &w->slot);
   free(w);
 }

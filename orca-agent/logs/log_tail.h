@@ -6,7 +6,7 @@
 #ifndef ORCA_AGENT_LOGS_LOG_TAIL_H
 #define ORCA_AGENT_LOGS_LOG_TAIL_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 #define LAST_LINES 10u
 #define LAST_BYTES ((size_t)4096)
@@ -21,7 +21,7 @@ void log_tail_lines_end(struct last_lines *l);
 
 struct log_tail;
 
-struct log_tail *log_tail_open(struct agent *a);
+struct log_tail *log_tail_open(struct agent_context *agent);
 void log_tail_close(struct log_tail *w);
 /* Carries out AGENT_ACT_LOG_TAIL. The result is AGENT_EV_LOG_TAIL within two seconds, or twelve when many containers end at once. */
 void log_tail_read(struct log_tail *w, const struct agent_action *act);

@@ -52,7 +52,8 @@ struct hook {
 };
 
 struct addresses {
-  struct agent *a;
+  struct agent_context *agent;
+  struct gossip *gossip;
   struct shared **list;
   size_t count;
   struct hook *hooks; /* at most one for each address */
@@ -75,12 +76,12 @@ static void __attribute__((format(printf, 4, 5))) report(struct addresses *all, 
   pb_make_utf8(event.text);
   snprintf(event.name, sizeof event.name, "%s", kind);
   log_info(event.name, "detail", event.text);
-  report_event(&all->a->report, &event, all->a->core.node, loop_wall(all->a->loop) / NS_PER_MS);
+  report_event(&all->agent->report, &event, all->agent->core->node, loop_wall(all->agent->loop) / NS_PER_MS);
 }
 
 /* The node's status lists what it has. */
 static void update_status(struct addresses *all) {
-  Model__NodeStatus *status = &all->a->node;
+  Model__NodeStatus *status = &all->agent->node;
   char **list = xcalloc(all->count + 1, sizeof *list);
   size_t count = 0;
   for (size_t i = 0; i < all->count; i++)
@@ -89,14 +90,14 @@ static void update_status(struct addresses *all) {
   free(status->shared_addresses);
   status->shared_addresses = list;
   status->n_shared_addresses = count;
-  all->a->report.node_dirty = true;
+  all->agent->report.node_dirty = true;
 }
 
 /* ---- the hook ---- */
 
 /* Beside the folder of keys: /etc/orca/address-hook. */
 static void hook_path(const struct addresses *all, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.4000s/../" HOOK, all->a->daemon->config.key_dir);
+  snprintf(out, PATH_MAX, "%.4000s/../" HOOK, all->agent->daemon->config.key_dir);
 }
 
 /* Kills the address-hook process for this IP address if it is still running, and frees its record. */
@@ -123,7 +124,7 @@ static void on_hook_end(void *arg, const struct child_result *result) {
     struct shared *s = all->list[i];
     if (s->by_hook && strcmp(s->ip, hook->ip) == 0) { /* another node shall try */
       s->election.holds = false;
-      s->unable_until = loop_now(all->a->loop) + AGAIN;
+      s->unable_until = loop_now(all->agent->loop) + AGAIN;
       update_status(all);
     }
   }
@@ -138,13 +139,13 @@ static void run_hook(const struct shared *s, bool take) {
   end_hook(all, s->ip);
   if (!s->by_hook && access(path, X_OK) < 0)
     return;
-  const char *const argv[] = {path, take ? "take" : "release", s->ip, all->a->core.node, NULL};
+  const char *const argv[] = {path, take ? "take" : "release", s->ip, all->agent->core->node, NULL};
   const struct subprocess_options options = {.argv = argv, .input = "", .output_max = 4096, .errors_too = true};
   struct hook *hook = xmalloc(sizeof *hook);
   *hook = (struct hook){.all = all, .takes = take, .next = all->hooks};
   memcpy(hook->ip, s->ip, sizeof hook->ip);
   all->hooks = hook;
-  if (child_start(&hook->child, all->a->loop, &options, HOOK_LIMIT, on_hook_end, hook, &err) < 0) {
+  if (child_start(&hook->child, all->agent->loop, &options, HOOK_LIMIT, on_hook_end, hook, &err) < 0) {
     report(all, "address.hook_failed", "error", "%s", err.msg);
     end_hook(all, s->ip);
   }
@@ -156,7 +157,7 @@ static void run_hook(const struct shared *s, bool take) {
  * is now. A packet that is made by hand would need CAP_NET_RAW. */
 static int ask_neighbour(const struct shared *s, int fd, uint32_t neighbour, struct err *err) {
   const struct kernel_entry known = {.kind = KERNEL_NEIGHBOUR, .link = s->link, .range = {neighbour, 32}};
-  struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(s->all->a->daemon->config.port_gossip), .sin_addr.s_addr = htonl(neighbour)};
+  struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(s->all->agent->daemon->config.port_gossip), .sin_addr.s_addr = htonl(neighbour)};
   if (rtnetlink_remove(s->all->rtnetlink, &known, err) < 0)
     return -1;
   return sendto(fd, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL, (const struct sockaddr *)&to, sizeof to) == 0 ? 0
@@ -213,7 +214,7 @@ static void take(struct shared *s) {
   struct err err;
   if (!s->by_hook && add_address(s, &err) < 0) {
     report(s->all, "address.failed", "error", "failed to acquire floating IP %s: %.300s", s->ip, err.msg);
-    s->unable_until = loop_now(s->all->a->loop) + AGAIN;
+    s->unable_until = loop_now(s->all->agent->loop) + AGAIN;
     return;
   }
   s->election.holds = true;
@@ -255,15 +256,15 @@ static void find_taken(struct shared *s) {
 /* ---- the other nodes ---- */
 
 static bool is_able(const struct shared *s) {
-  return s->all->proxy_answers && loop_now(s->all->a->loop) >= s->unable_until;
+  return s->all->proxy_answers && loop_now(s->all->agent->loop) >= s->unable_until;
 }
 
 static void send_beat(struct addresses *all, uint32_t peer) {
   Node__AddressBeat beat = NODE__ADDRESS_BEAT__INIT;
   Node__AddressState *states = xcalloc(all->count, sizeof *states), **list = xcalloc(all->count, sizeof *list);
   struct buf packed = BUF_INIT(MESSAGE_MAX);
-  beat.cluster = all->a->core.cluster_id;
-  beat.node = all->a->core.node;
+  beat.cluster = PB_BORROW(all->agent->core->cluster_id);
+  beat.node = PB_BORROW(all->agent->core->node);
   for (size_t i = 0; i < all->count; i++) {
     struct shared *s = all->list[i];
     bool is_peer = false;
@@ -279,7 +280,7 @@ static void send_beat(struct addresses *all, uint32_t peer) {
   }
   beat.states = list;
   if (beat.n_states && pb_pack(&beat.base, &packed) == 0)
-    gossip_send_datagram(all->a->gossip, peer, packed.data, packed.len);
+    gossip_send_datagram(all->gossip, peer, packed.data, packed.len);
   buf_free(&packed);
   free(states);
   free(list);
@@ -302,7 +303,7 @@ static void send_beats(struct addresses *all) {
 }
 
 static void decide(struct shared *s) {
-  int64_t now = loop_now(s->all->a->loop);
+  int64_t now = loop_now(s->all->agent->loop);
   switch (election_decide(&s->election, is_able(s), now)) {
   case ELECTION_KEEP:
     break;
@@ -317,14 +318,14 @@ static void decide(struct shared *s) {
 
 /* Only a node's own address counts: what it says of another is ignored. */
 static void on_beat(struct addresses *all, const Node__AddressBeat *beat, uint32_t from) {
-  if (strcmp(PB_STR(beat->cluster), all->a->core.cluster_id) != 0)
+  if (strcmp(PB_STR(beat->cluster), all->agent->core->cluster_id) != 0)
     return;
   for (size_t i = 0; i < beat->n_states; i++)
     for (size_t k = 0; k < all->count; k++) {
       struct shared *s = all->list[k];
       for (unsigned n = 0; strcmp(PB_STR(beat->states[i]->ip), s->ip) == 0 && n < s->election.count; n++)
         if (s->peers[n] == from && strcmp(PB_STR(beat->node), s->nodes[n]) == 0)
-          election_hear(&s->election, n, PB_GET(beat->states[i], able, false), PB_GET(beat->states[i], holds, false), loop_now(all->a->loop));
+          election_hear(&s->election, n, PB_GET(beat->states[i], able, false), PB_GET(beat->states[i], holds, false), loop_now(all->agent->loop));
     }
 }
 
@@ -335,7 +336,7 @@ static void on_message(void *arg, const uint8_t *data, size_t len, uint32_t from
     return;
   on_beat(all, beat, from);
   pb_free(beat);
-  loop_timer_in(all->a->loop, &all->heard, 0); /* decides when all beats that wait are read */
+  loop_timer_in(all->agent->loop, &all->heard, 0); /* decides when all beats that wait are read */
 }
 
 static void decide_all(void *arg) {
@@ -345,13 +346,13 @@ static void decide_all(void *arg) {
 }
 
 static void check_proxy(struct addresses *all) {
-  const struct node_config *config = &all->a->daemon->config;
-  const Model__ClusterSpec *cluster = all->a->core.cluster;
+  const struct node_config *config = &all->agent->daemon->config;
+  const Model__ClusterSpec *cluster = all->agent->core->cluster;
   struct in_addr own;
   uint16_t port = cluster && cluster->has_http_port ? (uint16_t)cluster->http_port : config->port_http;
   bool before = all->proxy_answers;
   all->proxy_answers =
-      inet_pton(AF_INET, config->address, &own) == 1 && proxy_check_run(&all->proxy, ntohl(own.s_addr), port, loop_now(all->a->loop));
+      inet_pton(AF_INET, config->address, &own) == 1 && proxy_check_run(&all->proxy, ntohl(own.s_addr), port, loop_now(all->agent->loop));
   if (before && !all->proxy_answers)
     report(all, "address.proxy_silent", "warning", "the proxy is not accepting connections on port %u: moving floating IPs to other nodes", port);
 }
@@ -363,7 +364,7 @@ static void on_time(void *arg) {
     announce(all->list[i]);
   decide_all(all);
   send_beats(all);
-  loop_timer_in(all->a->loop, &all->beat, ELECTION_BEAT);
+  loop_timer_in(all->agent->loop, &all->beat, ELECTION_BEAT);
 }
 
 /* ---- the settings ---- */
@@ -380,7 +381,7 @@ static void add_candidate(struct shared *s, const Node__OverlayNode *node) {
   unsigned n = s->election.count;
   if (!node || n == ELECTION_NODES || inet_pton(AF_INET, PB_STR(node->address), &in) != 1)
     return;
-  if (strcmp(node->name, s->all->a->core.node) == 0)
+  if (strcmp(node->name, s->all->agent->core->node) == 0)
     s->election.self = n;
   snprintf(s->nodes[n], sizeof s->nodes[n], "%s", node->name);
   s->peers[n] = ntohl(in.s_addr);
@@ -400,7 +401,7 @@ static struct shared *new_shared(struct addresses *all, const Node__Overlay *ove
   s->by_hook = strcmp(PB_STR(from->method), "hook") == 0;
   snprintf(s->ip, sizeof s->ip, "%s", from->ip);
   snprintf(s->device, sizeof s->device, "%s", PB_STR(from->device));
-  s->election = (struct address_election){.self = UINT32_MAX, .began = loop_now(all->a->loop)};
+  s->election = (struct address_election){.self = UINT32_MAX, .began = loop_now(all->agent->loop)};
   for (size_t i = 0; i < from->n_nodes; i++)
     add_candidate(s, find_node(overlay, from->nodes[i]));
   for (size_t i = 0; !from->n_nodes && i < overlay->n_nodes; i++)
@@ -434,7 +435,7 @@ static void follow_others(struct addresses *all, const Node__Overlay *overlay) {
   all->others = xcalloc(count + 1, sizeof *all->others);
   all->other_count = 0;
   for (size_t i = 0; i < count; i++)
-    if (strcmp(PB_STR(overlay->nodes[i]->name), all->a->core.node) != 0 && inet_pton(AF_INET, PB_STR(overlay->nodes[i]->address), &in) == 1)
+    if (strcmp(PB_STR(overlay->nodes[i]->name), all->agent->core->node) != 0 && inet_pton(AF_INET, PB_STR(overlay->nodes[i]->address), &in) == 1)
       all->others[all->other_count++] = ntohl(in.s_addr);
 }
 
@@ -464,10 +465,10 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   all->list = list;
   all->count = count;
   update_status(all);
-  if (count && gossip_share_port(all->a->gossip, on_message, all, &err) < 0)
+  if (count && gossip_share_port(all->gossip, on_message, all, &err) < 0)
     log_error("floating IP failover is unavailable: this node cannot communicate with the others", "error", err.msg);
   if (!count) {
-    loop_timer_cancel(all->a->loop, &all->beat);
+    loop_timer_cancel(all->agent->loop, &all->beat);
     proxy_check_stop(&all->proxy);
   } else if (!loop_timer_is_set(&all->beat))
     on_time(all);
@@ -476,7 +477,7 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
 int addresses_step_back(struct addresses *all, const char *ip, int64_t ns, struct err *err) {
   for (size_t i = 0; i < all->count; i++)
     if (strcmp(all->list[i]->ip, ip) == 0 && all->list[i]->election.holds) {
-      all->list[i]->unable_until = loop_now(all->a->loop) + ns;
+      all->list[i]->unable_until = loop_now(all->agent->loop) + ns;
       return 0;
     }
   return err_set(err, ERR_NOT_FOUND, "this node does not hold %.40s", ip);
@@ -484,9 +485,10 @@ int addresses_step_back(struct addresses *all, const char *ip, int64_t ns, struc
 
 /* ---- life ---- */
 
-struct addresses *addresses_open(struct agent *a) {
+struct addresses *addresses_open(struct agent_context *agent, struct gossip *gossip) {
   struct addresses *all = xcalloc(1, sizeof *all);
-  *all = (struct addresses){.a = a, .beat = {.cb = on_time, .arg = all}, .heard = {.cb = decide_all, .arg = all}, .proxy = PROXY_CHECK_INIT};
+  *all = (struct addresses){
+      .agent = agent, .gossip = gossip, .beat = {.cb = on_time, .arg = all}, .heard = {.cb = decide_all, .arg = all}, .proxy = PROXY_CHECK_INIT};
   return all;
 }
 
@@ -497,13 +499,13 @@ void addresses_close(struct addresses *all) {
     free(all->list[i]);
   while (all->hooks)
     end_hook(all, all->hooks->ip);
-  loop_timer_cancel(all->a->loop, &all->beat);
+  loop_timer_cancel(all->agent->loop, &all->beat);
   proxy_check_stop(&all->proxy);
-  loop_timer_cancel(all->a->loop, &all->heard);
+  loop_timer_cancel(all->agent->loop, &all->heard);
   rtnetlink_close(all->rtnetlink);
-  free(all->a->node.shared_addresses);
-  all->a->node.shared_addresses = NULL;
-  all->a->node.n_shared_addresses = 0;
+  free(all->agent->node.shared_addresses);
+  all->agent->node.shared_addresses = NULL;
+  all->agent->node.n_shared_addresses = 0;
   free(all->others);
   free(all->list);
   free(all);

@@ -3,9 +3,10 @@
 #ifndef ORCA_AGENT_NETWORK_ADDRESSES_H
 #define ORCA_AGENT_NETWORK_ADDRESSES_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
+#include "orca-agent/gossip/gossip.h"
 
-struct addresses *addresses_open(struct agent *a);
+struct addresses *addresses_open(struct agent_context *agent, struct gossip *gossip);
 void addresses_close(struct addresses *addresses); /* takes NULL */
 /* overlay: has the nodes and the addresses; NULL: none. Copies what it needs. */
 void addresses_follow(struct addresses *addresses, const Node__Overlay *overlay);

@@ -19,7 +19,7 @@
 #define PACKETS_AT_ONCE 256
 
 struct checks {
-  struct agent *a;
+  struct agent_context *agent;
   struct loop_io io;
   struct loop_timer timer;
   char device[NETWORK_DEVICE_SIZE];
@@ -36,7 +36,7 @@ static void close_device(struct checks *c) {
   if (!c->io.active)
     return;
   int fd = c->io.fd;
-  loop_io_remove(c->a->loop, &c->io);
+  loop_io_remove(c->agent->loop, &c->io);
   close(fd);
 }
 
@@ -48,7 +48,7 @@ static int open_device(struct checks *c, const char name[NETWORK_DEVICE_SIZE], s
   if (fd < 0)
     return err_errno(err, errno, TUN);
   int rc = ioctl(fd, TUNSETIFF, &request) < 0 ? err_errno(err, errno, "creating the TUN device %s", name)
-                                              : loop_io_add(c->a->loop, &c->io, fd, EPOLLIN, err);
+                                              : loop_io_add(c->agent->loop, &c->io, fd, EPOLLIN, err);
   if (rc < 0)
     close(fd);
   return rc;
@@ -87,9 +87,9 @@ static void send_packet(void *arg, const uint8_t *packet, size_t len) {
 static void report(void *arg, Model__NodeFaultKind kind, const char *peer, const char *text, const char *remedy) {
   const struct checks *c = arg;
   if (text)
-    node_fault_set(c->a, kind, peer, text, remedy);
+    node_fault_set(c->agent, kind, peer, text, remedy);
   else
-    node_fault_clear(c->a, kind, peer);
+    node_fault_clear(c->agent, kind, peer);
 }
 
 static void receive(struct checks *c) {
@@ -121,11 +121,11 @@ static bool forwarding_is_off(void) {
 static void on_round(void *arg) {
   struct checks *c = arg;
   receive(c);
-  c->facts.docker_runs = c->a->core.docker == AGENT_DOCKER_UP;
+  c->facts.docker_runs = c->agent->core->docker == AGENT_DOCKER_UP;
   c->facts.forwarding_is_off = forwarding_is_off();
   check_round(&c->core, &c->facts, &c->actions);
   if (c->facts.overlay || c->core.overlay.failed || c->core.address.failed)
-    loop_timer_in(c->a->loop, &c->timer, NS_PER_SEC);
+    loop_timer_in(c->agent->loop, &c->timer, NS_PER_SEC);
 }
 
 /* ---- life ---- */
@@ -134,7 +134,7 @@ void checks_set_up(struct checks *c, const struct network_plan *plan, struct rtn
   struct err err;
   c->facts.encrypted = plan->encrypted;
   c->facts.error = plan->overlap;
-  c->facts.missing_address = plan->has_address || c->a->daemon->config.behind_nat ? 0 : plan->members[0];
+  c->facts.missing_address = plan->has_address || c->agent->daemon->config.behind_nat ? 0 : plan->members[0];
   c->facts.can_send = set_up_device(c, plan, rtnetlink, has, &err) == 0;
   if (!c->facts.can_send && !c->has_warned)
     log_warn("DNS and connectivity checks are disabled on this node", "error", err.msg);
@@ -142,10 +142,10 @@ void checks_set_up(struct checks *c, const struct network_plan *plan, struct rtn
 }
 
 /* Other nodes check the path to this one once they know its MTU. */
-static void report_mtu(struct agent *a, uint32_t mtu) {
-  a->report.node_dirty |= a->node.overlay_mtu != mtu;
-  a->node.overlay_mtu = mtu;
-  a->node.has_overlay_mtu = mtu != 0;
+static void report_mtu(struct agent_context *agent, uint32_t mtu) {
+  agent->report.node_dirty |= agent->node.overlay_mtu != mtu;
+  agent->node.overlay_mtu = mtu;
+  agent->node.has_overlay_mtu = mtu != 0;
 }
 
 void checks_follow(struct checks *c, const Node__Overlay *wanted, const struct agent_overlay *overlay, const struct err *error) {
@@ -159,14 +159,14 @@ void checks_follow(struct checks *c, const Node__Overlay *wanted, const struct a
   c->facts.mtu = overlay->mtu;
   if (error)
     c->facts.error = *error;
-  report_mtu(c->a, overlay->mtu);
+  report_mtu(c->agent, overlay->mtu);
   if (wanted && !loop_timer_is_set(&c->timer))
-    loop_timer_in(c->a->loop, &c->timer, 0);
+    loop_timer_in(c->agent->loop, &c->timer, 0);
 }
 
-struct checks *checks_open(struct agent *a) {
+struct checks *checks_open(struct agent_context *agent) {
   struct checks *c = xcalloc(1, sizeof *c);
-  c->a = a;
+  c->agent = agent;
   c->io = (struct loop_io){.cb = on_readable, .arg = c};
   c->timer = (struct loop_timer){.cb = on_round, .arg = c};
   c->actions = (struct check_actions){send_packet, report, c};
@@ -176,7 +176,7 @@ struct checks *checks_open(struct agent *a) {
 void checks_close(struct checks *c) {
   if (!c)
     return;
-  loop_timer_cancel(c->a->loop, &c->timer);
+  loop_timer_cancel(c->agent->loop, &c->timer);
   close_device(c);
   free(c);
 }

@@ -5,11 +5,11 @@
 #ifndef ORCA_AGENT_NETWORK_CHECKS_H
 #define ORCA_AGENT_NETWORK_CHECKS_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 #include "orca-agent/network/network_plan.h"
 #include "orca-agent/network/rtnetlink.h"
 
-struct checks *checks_open(struct agent *a);
+struct checks *checks_open(struct agent_context *agent);
 void checks_close(struct checks *checks); /* takes NULL */
 
 /* Call it after the plan was carried out. A machine without TUN devices gets a warning in the log, and no checks of names and paths. */

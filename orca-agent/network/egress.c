@@ -38,7 +38,7 @@ struct limited { /* a container, with the memory that its rules borrow */
 };
 
 struct egress {
-  struct agent *a;
+  struct agent_context *agent;
   bool armed;               /* the table is there */
   struct buf rules, listed; /* the commands that made the table, and as nft lists it since then */
   struct loop_timer compare;
@@ -59,7 +59,7 @@ static void on_found(void *arg, const struct child_result *result) {
   struct egress *e = arg;
   e->asked->resolving = false;
 
-  int64_t now = loop_now(e->a->loop);
+  int64_t now = loop_now(e->agent->loop);
   bool was_unknown = egress_name_is_unknown(e->asked, now);
   bool failed = result->late || result->not_started || result->status != 0;
   egress_name_resolved(e->asked, failed ? NULL : result->output, now);
@@ -78,16 +78,16 @@ static void look_up_next(void *arg) {
   if (!n || !e->armed || e->lookup.running)
     return;
 
-  int64_t now = loop_now(e->a->loop);
+  int64_t now = loop_now(e->agent->loop);
   if (n->due > now) {
-    loop_timer_in(e->a->loop, &e->next_lookup, n->due - now);
+    loop_timer_in(e->agent->loop, &e->next_lookup, n->due - now);
     return;
   }
 
   struct err err;
   const char *const argv[] = {"/proc/self/exe", "resolve", n->text, NULL};
   n->due = now + EGRESS_LOOKUP_EVERY;
-  if (child_start(&e->lookup, e->a->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
+  if (child_start(&e->lookup, e->agent->loop, &(struct subprocess_options){.argv = argv, .output_max = 65536}, LOOKUP_LIMIT, on_found, e, &err) < 0) {
     log_warn("failed to resolve [service.egress] hostnames", "error", err.msg);
     return;
   }
@@ -97,7 +97,7 @@ static void look_up_next(void *arg) {
 }
 
 static void warn_quota_full(struct egress *e, const char *host, bool denied) {
-  int64_t now = loop_now(e->a->loop);
+  int64_t now = loop_now(e->agent->loop);
   if (now < e->next_quota_warning[denied])
     return;
 
@@ -127,17 +127,17 @@ static bool add_entry(struct egress *e, const char *text, bool denied, struct li
     return true;
   }
 
-  struct egress_name *n = egress_names_use(e->names, host, denied, loop_now(e->a->loop));
+  struct egress_name *n = egress_names_use(e->names, host, denied, loop_now(e->agent->loop));
   if (!n) {
     warn_quota_full(e, host, denied);
     return false;
   }
 
-  if (denied && egress_name_is_unknown(n, loop_now(e->a->loop)))
+  if (denied && egress_name_is_unknown(n, loop_now(e->agent->loop)))
     add_target(l, c, 0, 0, port);
 
   for (size_t i = 0; i < n->count; i++)
-    if (n->list[i].found + EGRESS_ADDRESS_VALID > loop_now(e->a->loop))
+    if (n->list[i].found + EGRESS_ADDRESS_VALID > loop_now(e->agent->loop))
       add_target(l, c, n->list[i].address, 32, port);
   return n->answered;
 }
@@ -172,7 +172,7 @@ static void add_networks(const struct agent_overlay *overlay, uint32_t index, st
 
 static void describe(struct egress *e, const Model__Egress *egress, bool has_way_out, uint32_t address, struct limited *l,
                      struct egress_container *c) {
-  const struct agent_overlay *overlay = &e->a->core.overlay;
+  const struct agent_overlay *overlay = &e->agent->core->overlay;
   uint32_t node, network;
   *c = (struct egress_container){.address = address, .targets = l->targets, .networks = l->networks};
   device_of(address, l->bridge);
@@ -195,7 +195,7 @@ static void describe(struct egress *e, const Model__Egress *egress, bool has_way
 
 /* Writes the table for the containers that run. *ret_needed: whether any instance is limited. */
 static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struct err *err) {
-  const struct agent_core *core = &e->a->core;
+  const struct agent_core *core = e->agent->core;
   struct egress_container *list = xcalloc(core->count + 1, sizeof *list);
   struct limited **memory = xcalloc(core->count + 1, sizeof *memory);
   size_t count = 0;
@@ -226,14 +226,14 @@ static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struc
 
 static int list_table(const struct egress *e, struct buf *to, struct err *err) {
   char what[EGRESS_TABLE_SIZE + 16] = "table ip ";
-  egress_table(e->a->core.cluster_id, what + strlen(what));
-  return nftables_list(e->a->bus, what, to, err);
+  egress_table(e->agent->core->cluster_id, what + strlen(what));
+  return nftables_list(e->agent->bus, what, to, err);
 }
 
 /* A file says that the node needs the table: after a reboot it is made before any container starts. */
 static void remember(const struct egress *e, bool needed) {
   char path[PATH_MAX];
-  snprintf(path, sizeof path, "%.4000s/egress", files_dir(e->a->files));
+  snprintf(path, sizeof path, "%.4000s/egress", files_dir(e->agent->files));
   int fd = needed ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
   if (fd >= 0)
     close(fd);
@@ -245,12 +245,12 @@ static void remember(const struct egress *e, bool needed) {
 
 static bool remembered(const struct egress *e) {
   char path[PATH_MAX];
-  snprintf(path, sizeof path, "%.4000s/egress", files_dir(e->a->files));
+  snprintf(path, sizeof path, "%.4000s/egress", files_dir(e->agent->files));
   return access(path, F_OK) == 0;
 }
 
 static int replace(struct egress *e, struct buf *rules, struct err *err) {
-  if (nftables_run(e->a->bus, buf_str(rules), err) < 0)
+  if (nftables_run(e->agent->bus, buf_str(rules), err) < 0)
     return -1;
   buf_free(&e->rules);
   e->rules = *rules;
@@ -261,8 +261,8 @@ static int replace(struct egress *e, struct buf *rules, struct err *err) {
 
 static void on_change(void *arg) {
   struct egress *e = arg;
-  if (e->watch.rules_changed && (!loop_timer_is_set(&e->compare) || e->compare.at > loop_now(e->a->loop) + COMPARE_SOON))
-    loop_timer_in(e->a->loop, &e->compare, COMPARE_SOON);
+  if (e->watch.rules_changed && (!loop_timer_is_set(&e->compare) || e->compare.at > loop_now(e->agent->loop) + COMPARE_SOON))
+    loop_timer_in(e->agent->loop, &e->compare, COMPARE_SOON);
 }
 
 static void arm(struct egress *e) {
@@ -270,12 +270,12 @@ static void arm(struct egress *e) {
   if (!e->armed)
     remember(e, true);
   e->armed = true;
-  if (!e->watching && change_watch_open(&e->watch, e->a->loop, on_change, e, &err) < 0)
+  if (!e->watching && change_watch_open(&e->watch, e->agent->loop, on_change, e, &err) < 0)
     log_warn("external changes to [service.egress] rules take up to 10 s to detect", "error", err.msg);
   else
     e->watching = true;
   if (!loop_timer_is_set(&e->compare))
-    loop_timer_in(e->a->loop, &e->compare, COMPARE_EVERY);
+    loop_timer_in(e->agent->loop, &e->compare, COMPARE_EVERY);
 }
 
 /* needed: by a container that is to be created. */
@@ -286,14 +286,14 @@ static int apply(struct egress *e, bool needed, struct err *err) {
   if (rc == 0 && !used && !needed && e->armed) { /* the last one is gone */
     char table[EGRESS_TABLE_SIZE];
     buf_reset(&rules);
-    egress_table(e->a->core.cluster_id, table);
+    egress_table(e->agent->core->cluster_id, table);
     buf_printf(&rules, "add table ip %s\ndelete table ip %s\n", table, table);
-    rc = nftables_run(e->a->bus, buf_str(&rules), err);
+    rc = nftables_run(e->agent->bus, buf_str(&rules), err);
     if (rc == 0) {
       remember(e, false);
       e->armed = false;
       buf_reset(&e->rules);
-      loop_timer_cancel(e->a->loop, &e->compare);
+      loop_timer_cancel(e->agent->loop, &e->compare);
     }
   } else if (rc == 0 && (used || needed)) {
     if (!e->rules.len || strcmp(buf_str(&rules), buf_str(&e->rules)) != 0)
@@ -307,7 +307,7 @@ static int apply(struct egress *e, bool needed, struct err *err) {
 
 void egress_follow(struct egress *e) {
   struct err err;
-  if (!e->a->core.have_desired) /* the specs are not known yet: the table stays as it is */
+  if (!e->agent->core->have_desired) /* the specs are not known yet: the table stays as it is */
     return;
   if (apply(e, false, &err) < 0)
     log_error("failed to update [service.egress] rules: allowed traffic may be blocked", "error", err.msg);
@@ -315,7 +315,7 @@ void egress_follow(struct egress *e) {
 }
 
 int egress_prepare(struct egress *e, const Model__ServiceSpec *spec, struct err *err) {
-  if (!spec_egress(spec, e->a->core.cluster) || e->armed)
+  if (!spec_egress(spec, e->agent->core->cluster) || e->armed)
     return 0;
   return apply(e, true, err) < 0 ? err_context(err, "[service.egress]") : 0;
 }
@@ -338,24 +338,24 @@ static void on_compare(void *arg) {
   buf_free(&now);
   e->watch.rules_changed = false;
   look_up_next(e);
-  loop_timer_in(e->a->loop, &e->compare, COMPARE_EVERY);
+  loop_timer_in(e->agent->loop, &e->compare, COMPARE_EVERY);
 }
 
 /* ---- life ---- */
 
-struct egress *egress_open(struct agent *a) {
+struct egress *egress_open(struct agent_context *agent) {
   struct egress *e = xcalloc(1, sizeof *e);
   struct buf listed = BUF_INIT(RULES_MAX), rules = BUF_INIT(RULES_MAX);
   struct err err;
   e->names = xcalloc(1, sizeof *e->names);
-  e->a = a;
+  e->agent = agent;
   e->rules = e->listed = BUF_INIT(RULES_MAX);
   e->next_lookup = (struct loop_timer){.cb = look_up_next, .arg = e};
   e->compare = (struct loop_timer){.cb = on_compare, .arg = e};
   if (remembered(e)) { /* until the specs are known, limited containers reach nothing new, and what the last process allowed */
     int there = list_table(e, &listed, &err);
-    egress_write(a->core.cluster_id, NULL, 0, &rules);
-    if (there < 0 || (there == 0 && nftables_run(e->a->bus, buf_str(&rules), &err) < 0))
+    egress_write(agent->core->cluster_id, NULL, 0, &rules);
+    if (there < 0 || (there == 0 && nftables_run(e->agent->bus, buf_str(&rules), &err) < 0))
       log_error("[service.egress] is not enforced", "error", err.msg);
     e->armed = there >= 0;
   }
@@ -367,9 +367,9 @@ struct egress *egress_open(struct agent *a) {
 void egress_close(struct egress *e) {
   if (!e)
     return;
-  loop_timer_cancel(e->a->loop, &e->next_lookup);
+  loop_timer_cancel(e->agent->loop, &e->next_lookup);
   child_cancel(&e->lookup);
-  loop_timer_cancel(e->a->loop, &e->compare);
+  loop_timer_cancel(e->agent->loop, &e->compare);
   if (e->watching)
     change_watch_close(&e->watch);
   buf_free(&e->rules);

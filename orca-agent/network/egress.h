@@ -6,9 +6,9 @@
 #ifndef ORCA_AGENT_NETWORK_EGRESS_H
 #define ORCA_AGENT_NETWORK_EGRESS_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
-struct egress *egress_open(struct agent *a);
+struct egress *egress_open(struct agent_context *agent);
 void egress_close(struct egress *egress); /* takes NULL; the rules stay */
 /* Call it before a container of the service is created. -1: it must not be, since nothing would limit it. */
 int egress_prepare(struct egress *egress, const Model__ServiceSpec *spec, struct err *err);

@@ -36,7 +36,9 @@
 #define MAX_COMMANDS 8192u
 
 struct network {
-  struct agent *a;
+  struct agent_context *agent;
+  struct addresses *addresses;
+  struct wireguard *wireguard;
   Node__Overlay *wanted; /* NULL: the masters want none, or none was received */
   bool api_is_open;
   struct rtnetlink *rtnetlink; /* this and the following: opened when they are first needed */
@@ -62,7 +64,7 @@ struct network {
 /* ---- the last message, on disk ---- */
 
 static void saved_path(const struct network *network, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.4000s/overlay", files_dir(network->a->files));
+  snprintf(out, PATH_MAX, "%.4000s/overlay", files_dir(network->agent->files));
 }
 
 static void save(const struct network *network) {
@@ -93,13 +95,13 @@ static void load(struct network *network) {
 static int list_tables(const struct network *network, bool v6, struct buf *listed, struct err *err) {
   char table[FIREWALL_NAME_SIZE + 16] = "table ip ";
   struct buf second = BUF_INIT(MAX_RULES);
-  firewall_name(network->a->core.cluster_id, table + strlen(table));
-  int exists = nftables_list(network->a->bus, table, listed, err);
+  firewall_name(network->agent->core->cluster_id, table + strlen(table));
+  int exists = nftables_list(network->agent->bus, table, listed, err);
   if (exists <= 0 || !v6)
     return exists;
   strcpy(table, "table ip6 ");
-  firewall_name(network->a->core.cluster_id, table + strlen(table));
-  exists = nftables_list(network->a->bus, table, &second, err);
+  firewall_name(network->agent->core->cluster_id, table + strlen(table));
+  exists = nftables_list(network->agent->bus, table, &second, err);
   buf_add(listed, second.data, second.len);
   buf_free(&second);
   return exists;
@@ -108,31 +110,31 @@ static int list_tables(const struct network *network, bool v6, struct buf *liste
 /* Removes the rule that drops connections until their address can be translated. */
 static int disable_client_ip(struct network *network, const char *table, const struct err *cause, struct err *err) {
   AUTO_FREE char *text = xasprintf("services see a node's address instead of client IP addresses: %s", cause->msg);
-  node_fault_set(network->a, CLIENT_IP_FAULT, "", text, "check that the kernel has the module nft_nat; the agent retries automatically");
-  network->client_ip_retry_at = loop_now(network->a->loop) + CLIENT_IP_RETRY;
+  node_fault_set(network->agent, CLIENT_IP_FAULT, "", text, "check that the kernel has the module nft_nat; the agent retries automatically");
+  network->client_ip_retry_at = loop_now(network->agent->loop) + CLIENT_IP_RETRY;
 
   AUTO_FREE char *command = xasprintf("flush chain ip %s " FIREWALL_CLIENT_CHAIN "\n", table);
-  return nftables_run(network->a->bus, command, err);
+  return nftables_run(network->agent->bus, command, err);
 }
 
 static bool client_ip_needs_repair(const struct network *network) {
   char table[FIREWALL_NAME_SIZE];
-  firewall_name(network->a->core.cluster_id, table);
-  return loop_now(network->a->loop) >= network->client_ip_retry_at && client_ip_rule_is_missing(table, FIREWALL_CLIENT_CHAIN);
+  firewall_name(network->agent->core->cluster_id, table);
+  return loop_now(network->agent->loop) >= network->client_ip_retry_at && client_ip_rule_is_missing(table, FIREWALL_CLIENT_CHAIN);
 }
 
 static int load_rules(struct network *network, const char *rules, struct err *err) {
-  if (nftables_run(network->a->bus, rules, err) < 0)
+  if (nftables_run(network->agent->bus, rules, err) < 0)
     return -1;
 
   char table[FIREWALL_NAME_SIZE];
-  firewall_name(network->a->core.cluster_id, table);
+  firewall_name(network->agent->core->cluster_id, table);
   struct err cause;
   if (client_ip_rule_insert(table, FIREWALL_CLIENT_CHAIN, &cause) < 0)
     return disable_client_ip(network, table, &cause, err);
 
   network->client_ip_retry_at = 0;
-  node_fault_clear(network->a, CLIENT_IP_FAULT, NULL);
+  node_fault_clear(network->agent, CLIENT_IP_FAULT, NULL);
   return 0;
 }
 
@@ -153,9 +155,9 @@ static int replace_rules(struct network *network, struct buf *rules, bool v6, st
 
 /* Returns 1 when it was changed, 0 when it was right. */
 static int compare_rules(struct network *network, const struct network_plan *plan, struct err *err) {
-  const struct agent *a = network->a;
+  const struct agent_context *agent = network->agent;
   struct buf rules = BUF_INIT(MAX_RULES), listed = BUF_INIT(MAX_RULES);
-  firewall_write(plan, a->core.cluster_id, &a->daemon->config, network->api_is_open, &rules);
+  firewall_write(plan, agent->core->cluster_id, &agent->daemon->config, network->api_is_open, &rules);
   bool same = network->rules_listed.len && strcmp(buf_str(&rules), buf_str(&network->rules)) == 0;
   int changed = 0;
   if (buf_failed(&rules))
@@ -178,19 +180,19 @@ static void end_lists(const char *table, struct buf *lists) {
 static int compare_host_chains(struct network *network, const struct network_plan *plan, struct err *err) {
   struct buf commands = BUF_INIT(MAX_COMMANDS), listed = BUF_INIT(MAX_RULES);
   char name[FIREWALL_NAME_SIZE];
-  int changed = nftables_read(network->a->bus, HOST_CHAINS_LIST, &listed, err);
+  int changed = nftables_read(network->agent->bus, HOST_CHAINS_LIST, &listed, err);
   if (changed == 0) {
     network->host_chains = host_chains_find(plan, buf_str(&listed));
-    firewall_name(network->a->core.cluster_id, name);
+    firewall_name(network->agent->core->cluster_id, name);
     host_chains_write_lists(&network->host_chains, &commands);
     end_lists(name, &commands);
     buf_reset(&listed);
-    changed = nftables_read(network->a->bus, buf_str(&commands), &listed, err);
+    changed = nftables_read(network->agent->bus, buf_str(&commands), &listed, err);
   }
   if (changed == 0) {
     buf_reset(&commands);
     host_chains_write_missing(&network->host_chains, buf_str(&listed), &commands);
-    changed = !commands.len ? 0 : nftables_run(network->a->bus, buf_str(&commands), err) < 0 ? -1 : 1;
+    changed = !commands.len ? 0 : nftables_run(network->agent->bus, buf_str(&commands), err) < 0 ? -1 : 1;
   }
   buf_free(&commands);
   buf_free(&listed);
@@ -211,7 +213,7 @@ static bool repair_host_chains(struct network *network, const struct network_pla
 static void restore_table(struct network *network) {
   char name[FIREWALL_NAME_SIZE];
   struct err err;
-  firewall_name(network->a->core.cluster_id, name);
+  firewall_name(network->agent->core->cluster_id, name);
   if (!network->announced.subnet.prefix || !nftables_lacks_chain(name, FIREWALL_CHAIN))
     return;
   if (load_rules(network, buf_str(&network->rules), &err) < 0)
@@ -259,7 +261,7 @@ static int compare_links(struct network *network, const struct network_plan *pla
 
 static void compare_by(struct network *network, int64_t at) {
   if (!loop_timer_is_set(&network->compare) || network->compare.at > at)
-    loop_timer_at(network->a->loop, &network->compare, at);
+    loop_timer_at(network->agent->loop, &network->compare, at);
 }
 
 static void on_kernel_change(void *arg) {
@@ -272,7 +274,7 @@ static void on_kernel_change(void *arg) {
 static int open_sockets(struct network *network, struct err *err) {
   if (network->rtnetlink)
     return 0;
-  if (change_watch_open(&network->watch, network->a->loop, on_kernel_change, network, err) == 0 && (network->rtnetlink = rtnetlink_open(err)))
+  if (change_watch_open(&network->watch, network->agent->loop, on_kernel_change, network, err) == 0 && (network->rtnetlink = rtnetlink_open(err)))
     return 0;
   change_watch_close(&network->watch);
   return -1;
@@ -280,23 +282,23 @@ static int open_sockets(struct network *network, struct err *err) {
 
 /* Makes the kernel's state the wanted one: rules first, so that no route exists without them. */
 static int set_up(struct network *network, struct agent_overlay *ret, struct err *err) {
-  const struct agent *a = network->a;
+  const struct agent_context *agent = network->agent;
   struct network_plan plan;
   uint8_t v6[NETWORK_V6_SIZE];
   if (open_sockets(network, err) < 0)
     return -1;
   if (PB_GET(network->wanted, ipv6, false)) {
-    network_v6(a->core.cluster_id, 0, v6);
+    network_v6(agent->core->cluster_id, 0, v6);
     rtnetlink_use_v6(network->rtnetlink, v6); /* up to the end of the process: what is not wanted any more is removed */
   }
   if (rtnetlink_read(network->rtnetlink, &network->has, err) < 0 ||
-      network_plan_make(network->wanted, a->core.node, a->core.cluster_id, &network->has, &plan, err) < 0)
+      network_plan_make(network->wanted, agent->core->node, agent->core->cluster_id, &network->has, &plan, err) < 0)
     return -1;
   if (!plan.member_count)
     return 0;
   plan.builders = network->builders;
   int rules = compare_rules(network, &plan, err);
-  int tunnel = rules < 0 ? -1 : wireguard_set_up(a->wireguard, network->wanted, &plan, network->rtnetlink, &network->has, err);
+  int tunnel = rules < 0 ? -1 : wireguard_set_up(network->wireguard, network->wanted, &plan, network->rtnetlink, &network->has, err);
   int links = tunnel < 0 ? -1 : compare_links(network, &plan, err);
   int bridges = links < 0 ? -1 : bridges_follow(&network->bridges, &network->has, network->rtnetlink, err);
   if (bridges < 0)
@@ -313,27 +315,27 @@ static int set_up(struct network *network, struct agent_overlay *ret, struct err
 }
 
 static void announce(struct network *network, const struct agent_overlay *overlay) {
-  struct agent *a = network->a;
+  struct agent_context *agent = network->agent;
   struct agent_overlay *before = &network->announced;
   if (strcmp(before->error, overlay->error) != 0) {
     if (overlay->error[0])
       log_error(overlay->subnet.prefix ? "failed to repair the private network" : "this node is not connected to the private network", "error",
                 overlay->error);
-    a->report.node_dirty = true;
+    agent->report.node_dirty = true;
   }
   bool same = strcmp(before->error, overlay->error) == 0 && before->subnet.address == overlay->subnet.address &&
               before->subnet.prefix == overlay->subnet.prefix && before->node == overlay->node && before->mtu == overlay->mtu &&
               before->v6 == overlay->v6 && before->message == overlay->message;
   *before = *overlay;
-  a->node.overlay_error = before->error[0] ? before->error : NULL;
+  agent->node.overlay_error = before->error[0] ? before->error : NULL;
   if (!same)
-    agent_event(a, &(struct agent_event){.kind = AGENT_EV_OVERLAY, .overlay = before});
+    agent_event(agent, &(struct agent_event){.kind = AGENT_EV_OVERLAY, .overlay = before});
 }
 
 static void compare(struct network *network) {
   struct agent_overlay overlay = {0};
   struct err err;
-  network->compared_at = loop_now(network->a->loop);
+  network->compared_at = loop_now(network->agent->loop);
   bool is_wanted = network->wanted && *PB_STR(network->wanted->subnet), failed = false;
   if (is_wanted) {
     failed = set_up(network, &overlay, &err) < 0;
@@ -372,7 +374,7 @@ static void on_rules(void *arg, const char *rules) {
 /* Most changes that the kernel reports are Docker's, and nothing is to repair: so the loop waits for nft only after the rules were found wrong. */
 static void on_timer(void *arg) {
   struct network *network = arg;
-  int64_t now = loop_now(network->a->loop);
+  int64_t now = loop_now(network->agent->loop);
   char name[FIREWALL_NAME_SIZE];
   struct buf lists = BUF_INIT(MAX_COMMANDS);
   struct err err;
@@ -391,7 +393,7 @@ static void on_timer(void *arg) {
   }
   network->watch.rules_changed = false;
   network->read_at = network->compared_at = now;
-  firewall_name(network->a->core.cluster_id, name);
+  firewall_name(network->agent->core->cluster_id, name);
   buf_printf(&lists, "list table ip %s\n", name);
   if (network->announced.v6)
     buf_printf(&lists, "list table ip6 %s\n", name);
@@ -410,7 +412,7 @@ int network_guard_builds(struct network *network, const char *bridge, bool v6, s
     return 0;
   if (!*bridge || strlen(bridge) >= sizeof network->builders.bridge || bridge[strspn(bridge, letters)])
     return err_set(err, ERR_UNAVAILABLE, "Docker's default network has no valid bridge name");
-  loop_timer_cancel(network->a->loop, &network->builders_gone);
+  loop_timer_cancel(network->agent->loop, &network->builders_gone);
   snprintf(network->builders.bridge, sizeof network->builders.bridge, "%s", bridge);
   network->builders.v6 |= v6;
   compare(network);
@@ -425,7 +427,7 @@ static void on_builders_gone(void *arg) {
 
 void network_release_builds(struct network *network) {
   if (network->builders.bridge[0])
-    loop_timer_in(network->a->loop, &network->builders_gone, BUILDERS_LINGER);
+    loop_timer_in(network->agent->loop, &network->builders_gone, BUILDERS_LINGER);
 }
 
 /* ---- life ---- */
@@ -447,30 +449,32 @@ void network_desired(struct network *network, const Node__DesiredState *desired)
   }
   compare(network);
   if (!same)
-    addresses_follow(network->a->addresses, network->wanted);
+    addresses_follow(network->addresses, network->wanted);
   pb_free(before); /* until now the core has used it */
 }
 
-struct network *network_open(struct agent *a) {
+struct network *network_open(struct agent_context *agent, struct addresses *addresses, struct wireguard *wireguard) {
   struct network *network = xcalloc(1, sizeof *network);
-  *network = (struct network){.a = a,
-                              .checks = checks_open(a),
+  *network = (struct network){.agent = agent,
+                              .addresses = addresses,
+                              .wireguard = wireguard,
+                              .checks = checks_open(agent),
                               .compare = {.cb = on_timer, .arg = network},
                               .builders_gone = {.cb = on_builders_gone, .arg = network},
-                              .reader = {.loop = a->loop, .done = on_rules, .arg = network},
+                              .reader = {.loop = agent->loop, .done = on_rules, .arg = network},
                               .rules = BUF_INIT(MAX_RULES),
                               .rules_listed = BUF_INIT(MAX_RULES)};
   load(network);
   compare(network);
-  addresses_follow(a->addresses, network->wanted);
+  addresses_follow(addresses, network->wanted);
   return network;
 }
 
 void network_close(struct network *network) {
   if (!network)
     return;
-  loop_timer_cancel(network->a->loop, &network->compare);
-  loop_timer_cancel(network->a->loop, &network->builders_gone);
+  loop_timer_cancel(network->agent->loop, &network->compare);
+  loop_timer_cancel(network->agent->loop, &network->builders_gone);
   checks_close(network->checks);
   rules_reader_cancel(&network->reader);
   change_watch_close(&network->watch);

@@ -7,10 +7,14 @@
 #ifndef ORCA_AGENT_NETWORK_NETWORK_H
 #define ORCA_AGENT_NETWORK_NETWORK_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
-struct network *network_open(struct agent *a); /* also sets up what the last message wanted */
-void network_close(struct network *network);   /* takes NULL */
+struct addresses;
+struct wireguard;
+
+/* Also sets up what the last message wanted. */
+struct network *network_open(struct agent_context *agent, struct addresses *addresses, struct wireguard *wireguard);
+void network_close(struct network *network); /* takes NULL */
 /* Takes in what a desired state says about the private network. Call it before the core gets the state, which may have instances for it. */
 void network_desired(struct network *network, const Node__DesiredState *desired);
 

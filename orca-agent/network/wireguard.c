@@ -25,7 +25,7 @@
 #define FALLBACK "wireguard-go" /* a file of RUN_DIR, which orca-wireguard.path looks for */
 
 struct wireguard {
-  struct agent *a;
+  struct agent_context *agent;
   char private_key[KEY_TEXT], public_key[KEY_TEXT];
   char next_public[KEY_TEXT]; /* of the next key; "": there is none */
   struct buf applied;         /* configuration of the device */
@@ -35,7 +35,7 @@ struct wireguard {
 /* ---- keys ---- */
 
 static void key_path(const struct wireguard *w, const char *name, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.4000s/wireguard.%s", files_dir(w->a->files), name);
+  snprintf(out, PATH_MAX, "%.4000s/wireguard.%s", files_dir(w->agent->files), name);
 }
 
 static int make_public(const char private_key[KEY_TEXT], char out[KEY_TEXT]) {
@@ -64,7 +64,7 @@ static int64_t read_key(const struct wireguard *w, const char *name, char privat
   private_key[ok ? n : 0] = 0;
   if (!ok || make_public(private_key, public_key) < 0)
     return -1;
-  int64_t age = loop_wall(w->a->loop) / NS_PER_SEC - st.st_mtim.tv_sec;
+  int64_t age = loop_wall(w->agent->loop) / NS_PER_SEC - st.st_mtim.tv_sec;
   return age > 0 ? age : 0;
 }
 
@@ -82,8 +82,8 @@ static int make_key(const struct wireguard *w, const char *name, struct err *err
 }
 
 static void report_key(struct wireguard *w) {
-  w->a->node.wireguard_key = w->next_public[0] ? w->next_public : w->public_key;
-  w->a->report.node_dirty = true;
+  w->agent->node.wireguard_key = w->next_public[0] ? w->next_public : w->public_key;
+  w->agent->report.node_dirty = true;
 }
 
 /* Makes the next key in time, and changes to it once the masters have told all nodes. */
@@ -92,7 +92,7 @@ static void rotate(struct wireguard *w, const Node__Overlay *overlay) {
   struct err err;
   const char *told = "";
   for (size_t i = 0; i < overlay->n_nodes; i++)
-    if (strcmp(PB_STR(overlay->nodes[i]->name), w->a->core.node) == 0)
+    if (strcmp(PB_STR(overlay->nodes[i]->name), w->agent->core->node) == 0)
       told = PB_STR(overlay->nodes[i]->wireguard_key);
   if (!w->next_public[0] && read_key(w, "key", unused, w->public_key) > INT64_C(86400) * KEY_DAYS) {
     if (make_key(w, "next", &err) < 0 || read_key(w, "next", unused, w->next_public) < 0)
@@ -117,7 +117,7 @@ static void rotate(struct wireguard *w, const Node__Overlay *overlay) {
 static int ask_for_fallback(const struct wireguard *w, const char *device, struct err *err) {
   char path[PATH_MAX], text[64];
   int len = snprintf(text, sizeof text, "DEVICE=%s\n", device);
-  snprintf(path, sizeof path, "%.4000s/" FALLBACK, w->a->daemon->config.run_dir);
+  snprintf(path, sizeof path, "%.4000s/" FALLBACK, w->agent->daemon->config.run_dir);
   int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
   bool ok = fd >= 0 && write(fd, text, (size_t)len) == len;
   int why = errno;
@@ -147,7 +147,7 @@ static int remove_device(struct wireguard *w, const struct network_plan *plan, s
   char path[PATH_MAX];
   if (!kernel_link_named(has, plan->tunnel.name))
     return 0;
-  snprintf(path, sizeof path, "%.4000s/" FALLBACK, w->a->daemon->config.run_dir);
+  snprintf(path, sizeof path, "%.4000s/" FALLBACK, w->agent->daemon->config.run_dir);
   unlink(path);
   buf_reset(&w->applied);
   return rtnetlink_remove_link(rtnetlink, plan->tunnel.name, err) < 0 ? -1 : 1;
@@ -197,10 +197,10 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
 
 /* ---- life ---- */
 
-struct wireguard *wireguard_open(struct agent *a, struct err *err) {
+struct wireguard *wireguard_open(struct agent_context *agent, struct err *err) {
   struct wireguard *w = xcalloc(1, sizeof *w);
   char unused[KEY_TEXT];
-  w->a = a;
+  w->agent = agent;
   w->applied = BUF_INIT(CONFIG_MAX);
   if (read_key(w, "key", w->private_key, w->public_key) < 0 &&
       (make_key(w, "key", err) < 0 || read_key(w, "key", w->private_key, w->public_key) < 0)) {
@@ -219,6 +219,6 @@ void wireguard_close(struct wireguard *w) {
     return;
   buf_wipe(&w->applied);
   crypto_wipe(w->private_key, sizeof w->private_key);
-  w->a->node.wireguard_key = NULL;
+  w->agent->node.wireguard_key = NULL;
   free(w);
 }

@@ -7,14 +7,14 @@
 #ifndef ORCA_AGENT_NETWORK_WIREGUARD_H
 #define ORCA_AGENT_NETWORK_WIREGUARD_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 #include "orca-agent/network/network_plan.h"
 #include "orca-agent/network/rtnetlink.h"
 
 struct wireguard;
 
 /* Makes the key when there is none, and puts the public one into the node's status. */
-struct wireguard *wireguard_open(struct agent *a, struct err *err);
+struct wireguard *wireguard_open(struct agent_context *agent, struct err *err);
 void wireguard_close(struct wireguard *wireguard); /* takes NULL; the device stays */
 /* Makes the device as the plan wants it, or removes it. Returns 1 when something was changed, 0 when all was right, -1 when it can't be had yet. */
 int wireguard_set_up(struct wireguard *wireguard, const Node__Overlay *overlay, const struct network_plan *plan, struct rtnetlink *rtnetlink,

@@ -16,7 +16,8 @@
 #define DOCKER_TIMEOUT (3 * NS_PER_SEC)
 
 struct diagnosis {
-  struct agent *a;
+  struct agent_context *agent;
+  struct gossip *gossip;
   struct bus_call *call; /* NULL once it was cancelled */
   json_t *info, *version;
   char error[256];
@@ -93,12 +94,12 @@ static size_t diagnose_ports(const struct agent_core *core, struct doctor_port *
   return count;
 }
 
-static void check_ports(struct agent *a, struct doctor_report *r) {
-  const struct node_config *c = &a->daemon->config;
+static void check_ports(struct agent_context *agent, struct doctor_report *r) {
+  const struct node_config *c = &agent->daemon->config;
   struct doctor_port *list = xcalloc(DIAGNOSE_PORTS, sizeof *list);
-  size_t count = diagnose_ports(&a->core, list, DIAGNOSE_PORTS - 16);
+  size_t count = diagnose_ports(agent->core, list, DIAGNOSE_PORTS - 16);
   bool master = c->role == NODE_MASTER;
-  const Model__ClusterSpec *cluster = a->core.cluster;
+  const Model__ClusterSpec *cluster = agent->core->cluster;
   uint16_t http = cluster && cluster->has_http_port ? (uint16_t)cluster->http_port : c->port_http;
   uint16_t https = cluster && cluster->has_https_port ? (uint16_t)cluster->https_port : c->port_https;
   count = add_port(list, count, DIAGNOSE_PORTS, "orca-proxy (http)", http, false, false);
@@ -116,19 +117,19 @@ static void check_ports(struct agent *a, struct doctor_report *r) {
   doctor_check_proxy_port(r, "https_port", https, cluster && cluster->acme && *PB_STR(cluster->acme->email) && holder.found, &holder);
 }
 
-static void check_gossip(const struct agent *a, struct doctor_report *r) {
+static void check_gossip(const struct agent_context *agent, const struct gossip *gossip, struct doctor_report *r) {
   struct buf silent = BUF_INIT(8192);
-  if (a->gossip)
-    gossip_list_silent(a->gossip, &silent);
+  if (gossip)
+    gossip_list_silent(gossip, &silent);
   if (silent.len)
     doctor_add(r, DOCTOR_WARNING, "gossip",
                "if these nodes are running, open the port between all nodes; otherwise a failed node receives requests for 3 s longer",
-               "no response on UDP port %u from %.150s", a->daemon->config.port_gossip, buf_str(&silent));
+               "no response on UDP port %u from %.150s", agent->daemon->config.port_gossip, buf_str(&silent));
   buf_free(&silent);
 }
 
-static void check_tun(const struct agent *a, struct doctor_report *r) {
-  if (a->core.overlay.subnet.prefix && access("/dev/net/tun", R_OK | W_OK) < 0)
+static void check_tun(const struct agent_context *agent, struct doctor_report *r) {
+  if (agent->core->overlay.subnet.prefix && access("/dev/net/tun", R_OK | W_OK) < 0)
     doctor_add(r, DOCTOR_WARNING, "network", "run `modprobe tun` or pass the device through to this server, then run `systemctl restart orca-agent`",
                "DNS and connectivity checks are disabled because /dev/net/tun is unavailable");
 }
@@ -137,7 +138,7 @@ static void check_tun(const struct agent *a, struct doctor_report *r) {
 
 static void check_all(struct diagnosis *d, struct doctor_report *r) {
   static const char *const keys[] = {"agent.key"};
-  const struct node_config *c = &d->a->daemon->config;
+  const struct node_config *c = &d->agent->daemon->config;
   struct doctor_clock clock;
   struct doctor_disk disk;
   doctor_read_clock(&clock);
@@ -145,14 +146,14 @@ static void check_all(struct diagnosis *d, struct doctor_report *r) {
   doctor_read_disk(c->state_dir, &disk);
   doctor_check_disk(r, "state directory", &disk);
   diagnose_docker(r, d->info, d->version, d->error);
-  const char *images = docker_engine(d->a->docker)->image_root;
+  const char *images = docker_engine(d->agent->docker)->image_root;
   if (*images)
     doctor_read_disk(images, &disk);
   if (*images && !disk.error)
     doctor_check_disk(r, "containerd's root", &disk);
-  check_ports(d->a, r);
-  check_gossip(d->a, r);
-  check_tun(d->a, r);
+  check_ports(d->agent, r);
+  check_gossip(d->agent, d->gossip, r);
+  check_tun(d->agent, r);
   doctor_probe_files(r, "the agent");
   doctor_probe_cgroup(r);
   doctor_probe_forward(r);
@@ -173,7 +174,7 @@ static void answer(struct diagnosis *d) {
     PB_SET(&findings[i], level, (uint32_t)r.list[i].level);
     list[diagnosis.n_findings++] = &findings[i];
   }
-  PB_SET(&diagnosis, now_ms, loop_wall(d->a->loop) / NS_PER_MS);
+  PB_SET(&diagnosis, now_ms, loop_wall(d->agent->loop) / NS_PER_MS);
   bus_reply(d->call, NODE_REPLY(DIAGNOSIS, .diagnosis = &diagnosis));
   free(list);
   free(findings);
@@ -181,7 +182,7 @@ static void answer(struct diagnosis *d) {
 }
 
 static void finish(struct diagnosis *d) {
-  if (d->a->closing)
+  if (d->agent->closing)
     reply_error(&d->call, ERR_UNAVAILABLE, "the agent is shutting down");
   if (d->call)
     answer(d);
@@ -204,7 +205,7 @@ static void on_info(void *arg, const struct docker_reply *reply) {
 }
 
 static void request_info(struct diagnosis *d, const char *path, docker_done_fn *done) {
-  docker_call(d->a->docker,
+  docker_call(d->agent->docker,
               &(struct docker_options){.method = "GET", .path = path, .any_version = true, .timeout_ns = DOCKER_TIMEOUT, .done = done, .arg = d});
 }
 
@@ -217,9 +218,10 @@ static void on_version(void *arg, const struct docker_reply *reply) {
     finish(d);
 }
 
-void diagnose(struct agent *a, struct bus_call *call) {
+void diagnose(struct agent_context *agent, struct gossip *gossip, struct bus_call *call) {
   struct diagnosis *d = xcalloc(1, sizeof *d);
-  d->a = a;
+  d->agent = agent;
+  d->gossip = gossip;
   reply_later(&d->call, call);
   request_info(d, "/version", on_version);
 }

@@ -6,11 +6,12 @@
 #include <jansson.h>
 
 #include "common/doctor/doctor.h"
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
+#include "orca-agent/gossip/gossip.h"
 
 #define DIAGNOSE_PORTS 4096u
 
 /* Answers the call (Reply.diagnosis) after Docker has answered, or after a timeout. */
-void diagnose(struct agent *a, struct bus_call *call);
+void diagnose(struct agent_context *agent, struct gossip *gossip, struct bus_call *call);
 
 #endif

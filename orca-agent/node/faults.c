@@ -10,8 +10,8 @@ static int compare(const Model__NodeFault *fault, Model__NodeFaultKind kind, con
   return fault->kind != kind ? (fault->kind < kind ? -1 : 1) : strcmp(fault->peer, peer);
 }
 
-void node_fault_set(struct agent *a, Model__NodeFaultKind kind, const char *peer, const char *text, const char *remedy) {
-  Model__NodeStatus *node = &a->node;
+void node_fault_set(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer, const char *text, const char *remedy) {
+  Model__NodeStatus *node = &agent->node;
   Model__NodeFault *fault = pb_new(&model__node_fault__descriptor);
   size_t at = 0;
   PB_SET(fault, kind, kind);
@@ -32,12 +32,12 @@ void node_fault_set(struct agent *a, Model__NodeFaultKind kind, const char *peer
     pb_free(node->faults[at]);
   }
   node->faults[at] = fault;
-  a->report.node_dirty = true;
+  agent->report.node_dirty = true;
   log_warn("node check failed", "fault", fault->text, "remedy", fault->remedy);
 }
 
-void node_fault_clear(struct agent *a, Model__NodeFaultKind kind, const char *peer) {
-  Model__NodeStatus *node = &a->node;
+void node_fault_clear(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer) {
+  Model__NodeStatus *node = &agent->node;
   size_t kept = 0;
   for (size_t i = 0; i < node->n_faults; i++) {
     Model__NodeFault *fault = node->faults[i];
@@ -46,14 +46,14 @@ void node_fault_clear(struct agent *a, Model__NodeFaultKind kind, const char *pe
       continue;
     }
     log_info("node check recovered", "fault", fault->text);
-    a->report.node_dirty = true;
+    agent->report.node_dirty = true;
     pb_free(fault);
   }
   node->n_faults = kept;
 }
 
-void node_faults_fini(struct agent *a) {
-  for (size_t i = 0; i < a->node.n_faults; i++)
-    pb_free(a->node.faults[i]);
-  free(a->node.faults);
+void node_faults_fini(struct agent_context *agent) {
+  for (size_t i = 0; i < agent->node.n_faults; i++)
+    pb_free(agent->node.faults[i]);
+  free(agent->node.faults);
 }

@@ -3,12 +3,12 @@
 #ifndef ORCA_AGENT_NODE_FAULTS_H
 #define ORCA_AGENT_NODE_FAULTS_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 /* peer: the other node of FAULT_PATH, else "". text continues "node NAME: ". Copies the texts; costs nothing if the fault is reported already. */
-void node_fault_set(struct agent *a, Model__NodeFaultKind kind, const char *peer, const char *text, const char *remedy);
+void node_fault_set(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer, const char *text, const char *remedy);
 /* peer NULL: all faults of this kind. */
-void node_fault_clear(struct agent *a, Model__NodeFaultKind kind, const char *peer);
-void node_faults_fini(struct agent *a);
+void node_fault_clear(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer);
+void node_faults_fini(struct agent_context *agent);
 
 #endif

@@ -18,8 +18,9 @@
 #define DISKS 4u
 
 struct node_checks {
-  struct agent *a;
-  bool (*keeper_probes)(const struct keeper_link *k);
+  struct agent_context *agent;
+  bool (*keeper_probes)(void *arg);
+  void *arg;
   struct loop_timer timer, silence;
   struct docker_call *question; /* NULL: none is open */
   unsigned disk_failures, keeper_failures;
@@ -53,11 +54,11 @@ bool disk_measure(const char *path, struct statvfs *ret) {
 }
 
 static void check_disks(struct node_checks *c) {
-  struct agent *a = c->a;
-  const struct docker_engine *engine = docker_engine(a->docker);
+  struct agent_context *agent = c->agent;
+  const struct docker_engine *engine = docker_engine(agent->docker);
   char store[PATH_MAX];
-  snprintf(store, sizeof store, "%.4000s/store", a->daemon->config.state_dir);
-  const char *paths[DISKS] = {*engine->root ? engine->root : "/var/lib/docker", a->daemon->config.state_dir, store,
+  snprintf(store, sizeof store, "%.4000s/store", agent->daemon->config.state_dir);
+  const char *paths[DISKS] = {*engine->root ? engine->root : "/var/lib/docker", agent->daemon->config.state_dir, store,
                               *engine->image_root ? engine->image_root : NULL};
   const char *full = NULL;
   unsigned most = 0;
@@ -67,18 +68,18 @@ static void check_disks(struct node_checks *c) {
       continue;
     most = used_percent(&fs) > most ? used_percent(&fs) : most;
     if (i == 0) /* the disk of volumes */
-      PB_SET(&a->node, docker_disk_size, (uint64_t)(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize & ~DISK_SIZE_ROUNDING);
+      PB_SET(&agent->node, docker_disk_size, (uint64_t)(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize & ~DISK_SIZE_ROUNDING);
     full = !full && disk_is_full(&fs, c->disk_failures >= FAILURES) ? paths[i] : full;
   }
-  a->report.node_dirty |= PB_GET(&a->node, disk_percent, 0) != most;
-  PB_SET(&a->node, disk_percent, most);
+  agent->report.node_dirty |= PB_GET(&agent->node, disk_percent, 0) != most;
+  PB_SET(&agent->node, disk_percent, most);
   c->disk_failures = full ? c->disk_failures + 1 : 0;
   if (!full) {
-    node_fault_clear(a, MODEL__NODE_FAULT_KIND__FAULT_DISK, NULL);
+    node_fault_clear(agent, MODEL__NODE_FAULT_KIND__FAULT_DISK, NULL);
   } else if (c->disk_failures >= FAILURES) {
     char text[256];
     snprintf(text, sizeof text, "the disk containing %.200s is full", full);
-    node_fault_set(a, MODEL__NODE_FAULT_KIND__FAULT_DISK, "", text, "free some disk space: `orcactl cleanup` removes unused images");
+    node_fault_set(agent, MODEL__NODE_FAULT_KIND__FAULT_DISK, "", text, "free some disk space: `orcactl cleanup` removes unused images");
   }
 }
 
@@ -86,42 +87,42 @@ static void check_disks(struct node_checks *c) {
 
 static void on_silence(void *arg) {
   const struct node_checks *c = arg;
-  struct agent *a = c->a;
-  snprintf(a->docker_error, sizeof a->docker_error, "a request has been pending for more than %d s", DOCKER_SILENCE_S);
-  log_error("Docker is not responding", "error", a->docker_error);
-  a->node.docker_ok = false;
-  a->report.node_dirty = true;
+  struct agent_context *agent = c->agent;
+  snprintf(agent->docker_error, sizeof agent->docker_error, "a request has been pending for more than %d s", DOCKER_SILENCE_S);
+  log_error("Docker is not responding", "error", agent->docker_error);
+  agent->node.docker_ok = false;
+  agent->report.node_dirty = true;
 }
 
 static void on_answer(void *arg, const struct docker_reply *reply) {
   struct node_checks *c = arg;
-  struct agent *a = c->a;
+  struct agent_context *agent = c->agent;
   c->question = NULL;
-  loop_timer_cancel(a->loop, &c->silence);
-  if (!reply->status || a->node.docker_ok || !docker_is_up(a->docker)) /* a lost connection is reported by the link */
+  loop_timer_cancel(agent->loop, &c->silence);
+  if (!reply->status || agent->node.docker_ok || !docker_is_up(agent->docker)) /* a lost connection is reported by the link */
     return;
   log_info("Docker is responding again");
-  a->docker_error[0] = 0;
-  a->node.docker_ok = true;
-  a->report.node_dirty = true;
+  agent->docker_error[0] = 0;
+  agent->node.docker_ok = true;
+  agent->report.node_dirty = true;
 }
 
 /* An engine that hangs keeps its connections, and one in a deadlock still answers /_ping. Other calls stay open: it may only be slow. */
 static void check_docker(struct node_checks *c) {
-  if (c->question || !docker_is_up(c->a->docker))
+  if (c->question || !docker_is_up(c->agent->docker))
     return;
-  c->question = docker_ask(c->a->docker, on_answer, c, 0, NULL, "GET", "/networks/none");
-  loop_timer_in(c->a->loop, &c->silence, DOCKER_SILENCE_S * NS_PER_SEC);
+  c->question = docker_ask(c->agent->docker, on_answer, c, 0, NULL, "GET", "/networks/none");
+  loop_timer_in(c->agent->loop, &c->silence, DOCKER_SILENCE_S * NS_PER_SEC);
 }
 
 /* ---- the keeper ---- */
 
 static void check_keeper(struct node_checks *c) {
-  c->keeper_failures = c->keeper_probes(c->a->keeper) ? 0 : c->keeper_failures + 1;
+  c->keeper_failures = c->keeper_probes(c->arg) ? 0 : c->keeper_failures + 1;
   if (!c->keeper_failures)
-    node_fault_clear(c->a, MODEL__NODE_FAULT_KIND__FAULT_PROBES, NULL);
+    node_fault_clear(c->agent, MODEL__NODE_FAULT_KIND__FAULT_PROBES, NULL);
   else if (c->keeper_failures > FAILURES)
-    node_fault_set(c->a, MODEL__NODE_FAULT_KIND__FAULT_PROBES, "", "the keeper is not connected, so health checks and backups are not running",
+    node_fault_set(c->agent, MODEL__NODE_FAULT_KIND__FAULT_PROBES, "", "the keeper is not connected, so health checks and backups are not running",
                    "run `systemctl restart orca-keeper` on the node; see `journalctl -u orca-keeper` for the cause");
 }
 
@@ -130,13 +131,14 @@ static void on_timer(void *arg) {
   check_disks(c);
   check_docker(c);
   check_keeper(c);
-  loop_timer_in(c->a->loop, &c->timer, EVERY);
+  loop_timer_in(c->agent->loop, &c->timer, EVERY);
 }
 
-struct node_checks *node_checks_open(struct agent *a, bool (*keeper_probes)(const struct keeper_link *k)) {
+struct node_checks *node_checks_open(struct agent_context *agent, bool (*keeper_probes)(void *arg), void *arg) {
   struct node_checks *c = xmalloc(sizeof *c);
-  *c = (struct node_checks){.a = a, .keeper_probes = keeper_probes, .timer = {.cb = on_timer, .arg = c}, .silence = {.cb = on_silence, .arg = c}};
-  loop_timer_in(a->loop, &c->timer, NS_PER_SEC);
+  *c = (struct node_checks){
+      .agent = agent, .keeper_probes = keeper_probes, .arg = arg, .timer = {.cb = on_timer, .arg = c}, .silence = {.cb = on_silence, .arg = c}};
+  loop_timer_in(agent->loop, &c->timer, NS_PER_SEC);
   return c;
 }
 
@@ -144,7 +146,7 @@ void node_checks_close(struct node_checks *c) {
   if (!c)
     return;
   docker_cancel(c->question);
-  loop_timer_cancel(c->a->loop, &c->timer);
-  loop_timer_cancel(c->a->loop, &c->silence);
+  loop_timer_cancel(c->agent->loop, &c->timer);
+  loop_timer_cancel(c->agent->loop, &c->silence);
   free(c);
 }

@@ -4,10 +4,10 @@
 
 #include <sys/statvfs.h>
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 /* keeper_probes: whether a keeper is connected. */
-struct node_checks *node_checks_open(struct agent *a, bool (*keeper_probes)(const struct keeper_link *k));
+struct node_checks *node_checks_open(struct agent_context *agent, bool (*keeper_probes)(void *arg), void *arg);
 void node_checks_close(struct node_checks *c); /* before docker_free() */
 
 /* Measures the path, or its nearest accessible parent other than "/". */

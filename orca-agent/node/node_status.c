@@ -1,4 +1,5 @@
-/* The reported status of the node: capacity, versions, Docker's state. */
+#include "orca-agent/node/node_status.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
@@ -9,7 +10,6 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/feature_level.h"
-#include "orca-agent/agent.h"
 #include "orca-agent/node/faults.h"
 
 static uint32_t pid_max(void) {
@@ -28,11 +28,11 @@ static char *boot_of(void) {
   return xasprintf("%s.%llu", id, at ? strtoull(at, NULL, 10) : 0ULL);
 }
 
-void agent_node_status_init(struct agent *a) {
-  Model__NodeStatus *st = &a->node;
+void agent_node_status_init(struct agent_context *agent) {
+  Model__NodeStatus *st = &agent->node;
   struct utsname u;
   model__node_status__init(st);
-  st->name = xstrdup(a->core.node);
+  st->name = xstrdup(agent->core->node);
   long cores = sysconf(_SC_NPROCESSORS_ONLN), pages = sysconf(_SC_PHYS_PAGES), page = sysconf(_SC_PAGESIZE);
   PB_SET(st, cpu_milli, cores > 0 ? (uint32_t)cores * 1000 : 1000);
   PB_SET(st, memory, pages > 0 && page > 0 ? (uint64_t)pages * (uint64_t)page : 0);
@@ -45,27 +45,27 @@ void agent_node_status_init(struct agent *a) {
   PB_SET(st, takes_members, true);
   PB_SET(st, feature_level, FEATURE_LEVEL_CURRENT);
   st->boot = boot_of();
-  st->docker_version = a->docker_version;
-  st->docker_error = a->docker_error;
+  st->docker_version = agent->docker_version;
+  st->docker_error = agent->docker_error;
   if (uname(&u) == 0) {
     st->kernel = xstrdup(u.release);
     st->arch = xstrdup(u.machine);
   }
 }
 
-void agent_node_status_check_reboot(struct agent *a) {
+void agent_node_status_check_reboot(struct agent_context *agent) {
   bool needs_reboot = access("/run/reboot-required", F_OK) == 0;
-  if (PB_GET(&a->node, needs_reboot, false) == needs_reboot)
+  if (PB_GET(&agent->node, needs_reboot, false) == needs_reboot)
     return;
-  PB_SET(&a->node, needs_reboot, needs_reboot);
-  a->report.node_dirty = true;
+  PB_SET(&agent->node, needs_reboot, needs_reboot);
+  agent->report.node_dirty = true;
 }
 
-void agent_node_status_fini(struct agent *a) {
-  Model__NodeStatus *st = &a->node;
+void agent_node_status_fini(struct agent_context *agent) {
+  Model__NodeStatus *st = &agent->node;
   char *owned[] = {st->name, st->version, st->kernel, st->arch, st->boot};
   for (size_t n = 0; n < sizeof owned / sizeof *owned; n++)
     if (owned[n] != protobuf_c_empty_string)
       free(owned[n]);
-  node_faults_fini(a);
+  node_faults_fini(agent);
 }

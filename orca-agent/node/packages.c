@@ -11,13 +11,14 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/packages/package_order.h"
+#include "orca-agent/node/node_status.h"
 #include "orca-agent/replies.h"
 
 #define LOOK_EVERY (250 * NS_PER_MS)
 #define FIND_TIMEOUT_MS (INT64_C(50) * 1000) /* less than clients of the API wait */
 
 struct packages {
-  struct agent *a;
+  struct agent_context *agent;
   struct loop_timer timer; /* set while orca-update works, or is about to */
   bool present;            /* this agent was installed as a package */
   uint64_t ordered;        /* not begun yet; 0: none */
@@ -56,20 +57,20 @@ static void read_status(struct packages *p) {
   PB_SET(&p->work, order, status.number);
   PB_SET(&p->work, state, states[status.state]);
   p->work.error = p->error;
-  p->a->node.package_work = &p->work;
-  agent_node_status_check_reboot(p->a); /* whether a reboot is due: masters decide by both */
-  p->a->report.node_dirty = true;
+  p->agent->node.package_work = &p->work;
+  agent_node_status_check_reboot(p->agent); /* whether a reboot is due: masters decide by both */
+  p->agent->report.node_dirty = true;
 }
 
 static void read_found(struct packages *p) {
   char text[PACKAGE_TEXT_MAX];
   struct package_found found;
   if (package_file_read(PACKAGE_FOUND_FILE, text, NULL) < 0 || package_found_parse(text, &found, NULL) < 0 || found.number != p->search_number) {
-    if (loop_wall(p->a->loop) / NS_PER_MS - (int64_t)p->search_number < FIND_TIMEOUT_MS)
+    if (loop_wall(p->agent->loop) / NS_PER_MS - (int64_t)p->search_number < FIND_TIMEOUT_MS)
       return;
-    reply_error(&p->search, ERR_TIMEOUT, "orca-update did not respond: see `journalctl -u orca-update` on %s", p->a->core.node);
+    reply_error(&p->search, ERR_TIMEOUT, "orca-update did not respond: see `journalctl -u orca-update` on %s", p->agent->core->node);
   } else if (!*found.newest) {
-    reply_error(&p->search, ERR_UNPROCESSABLE, "%s: %s", p->a->core.node, found.remark);
+    reply_error(&p->search, ERR_UNPROCESSABLE, "%s: %s", p->agent->core->node, found.remark);
   } else {
     Node__Version version = NODE__VERSION__INIT;
     version.newest = found.newest;
@@ -87,7 +88,7 @@ static bool has_order(void) {
 
 static void look_again(struct packages *p) {
   if (p->search || is_working(p) || has_order())
-    loop_timer_in(p->a->loop, &p->timer, LOOK_EVERY);
+    loop_timer_in(p->agent->loop, &p->timer, LOOK_EVERY);
 }
 
 static void on_timer(void *arg) {
@@ -98,10 +99,10 @@ static void on_timer(void *arg) {
   look_again(p);
 }
 
-struct packages *packages_open(struct agent *a) {
+struct packages *packages_open(struct agent_context *agent) {
   struct packages *p = xcalloc(1, sizeof *p);
   char text[PACKAGE_TEXT_MAX];
-  p->a = a;
+  p->agent = agent;
   p->timer = (struct loop_timer){.cb = on_timer, .arg = p};
   model__package_work__init(&p->work);
   p->present = is_packaged();
@@ -111,7 +112,7 @@ struct packages *packages_open(struct agent *a) {
     text[strcspn(text, "\n")] = 0;
     snprintf(p->version, sizeof p->version, "%.*s", (int)sizeof p->version - 1, text);
     if (package_version_valid(text))
-      a->node.packages = p->version;
+      agent->node.packages = p->version;
   }
   read_status(p);
   look_again(p);
@@ -121,9 +122,9 @@ struct packages *packages_open(struct agent *a) {
 void packages_close(struct packages *p) {
   if (!p)
     return;
-  loop_timer_cancel(p->a->loop, &p->timer);
-  p->a->node.packages = NULL;
-  p->a->node.package_work = NULL;
+  loop_timer_cancel(p->agent->loop, &p->timer);
+  p->agent->node.packages = NULL;
+  p->agent->node.package_work = NULL;
   free(p);
 }
 
@@ -148,8 +149,8 @@ static int confirm(uint64_t number, struct err *err) {
 
 static int check(const struct packages *p, struct err *err) {
   if (!p->present)
-    return err_set(err, ERR_UNSUPPORTED, "orca was not installed from packages on %s: update it manually", p->a->core.node);
-  return is_working(p) || p->search || has_order() ? err_set(err, ERR_BUSY, "a package operation is in progress on %s", p->a->core.node) : 0;
+    return err_set(err, ERR_UNSUPPORTED, "orca was not installed from packages on %s: update it manually", p->agent->core->node);
+  return is_working(p) || p->search || has_order() ? err_set(err, ERR_BUSY, "a package operation is in progress on %s", p->agent->core->node) : 0;
 }
 
 void packages_change(struct packages *p, const Node__ChangePackages *what, struct bus_call *call) {
@@ -177,7 +178,7 @@ void packages_change(struct packages *p, const Node__ChangePackages *what, struc
 }
 
 void packages_find(struct packages *p, const Node__FindVersion *what, struct bus_call *call) {
-  struct package_order order = {.number = (uint64_t)(loop_wall(p->a->loop) / NS_PER_MS), .task = PACKAGE_FIND};
+  struct package_order order = {.number = (uint64_t)(loop_wall(p->agent->loop) / NS_PER_MS), .task = PACKAGE_FIND};
   struct err err;
   snprintf(order.channel, sizeof order.channel, "%s", PB_STR(what->channel));
   if (check(p, &err) < 0 || write_order(p, &order, &err) < 0) {

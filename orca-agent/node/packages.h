@@ -3,9 +3,9 @@
 #ifndef ORCA_AGENT_NODE_PACKAGES_H
 #define ORCA_AGENT_NODE_PACKAGES_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
-struct packages *packages_open(struct agent *a);
+struct packages *packages_open(struct agent_context *agent);
 void packages_close(struct packages *p);
 
 /* Answers the call once the order is written. */

@@ -8,6 +8,7 @@
 #include "orca-agent/node/cgroup.h"
 #include "orca-agent/node/figures.h"
 #include "orca-agent/node/net_stats.h"
+#include "orca-agent/node/node_status.h"
 
 #define EVERY (15 * NS_PER_SEC)
 #define FIRST NS_PER_SEC /* delay of the first sample after a container has started */
@@ -33,7 +34,7 @@ struct sample {
 };
 
 struct usage {
-  struct agent *a;
+  struct agent_context *agent;
   struct loop_timer timer;
   struct sample *samples; /* one per running container, in the core's order */
   size_t count;
@@ -91,8 +92,8 @@ static void free_samples(struct usage *u) {
 
 /* Stored with the node, so only larger changes are told. */
 static void report_memory(struct usage *u) {
-  Model__NodeStatus *node = &u->a->node;
-  const Model__ClusterSpec *cluster = u->a->core.cluster;
+  Model__NodeStatus *node = &u->agent->node;
+  const Model__ClusterSpec *cluster = u->agent->core->cluster;
   const Model__RebalancePolicy *policy = cluster ? cluster->rebalance : NULL;
   uint32_t threshold = policy ? PB_GET(policy, memory_threshold_percent, MEMORY_THRESHOLD) : MEMORY_THRESHOLD;
   uint32_t before = PB_GET(node, memory_percent, 0), now = node->memory ? (uint32_t)(u->node_memory * 100 / node->memory) : 0;
@@ -101,12 +102,12 @@ static void report_memory(struct usage *u) {
     return;
   PB_SET(node, memory_percent, now);
   if (high != was_high)
-    PB_SET(node, memory_high_since_ms, high ? loop_wall(u->a->loop) / NS_PER_MS : 0);
-  u->a->report.node_dirty = true;
+    PB_SET(node, memory_high_since_ms, high ? loop_wall(u->agent->loop) / NS_PER_MS : 0);
+  u->agent->report.node_dirty = true;
 }
 
 static void sample_all(struct usage *u) {
-  const struct agent_core *core = &u->a->core;
+  const struct agent_core *core = u->agent->core;
   size_t count = 0;
   for (size_t n = 0; n < core->count; n++)
     count += runs(core->instances[n]);
@@ -126,9 +127,9 @@ static void sample_all(struct usage *u) {
     }
     now[count].was_ready = now[count].valid && now[count].ready;
     now[count].ready = i->ready;
-    take(&now[count], loop_now(u->a->loop));
+    take(&now[count], loop_now(u->agent->loop));
     if (!i->c.host_network && !*i->sidecar)
-      take_net(&now[count], i->c.address, u->watched_until > loop_now(u->a->loop));
+      take_net(&now[count], i->c.address, u->watched_until > loop_now(u->agent->loop));
     count++;
   }
   free_samples(u);
@@ -143,46 +144,46 @@ static void sample_all(struct usage *u) {
 static void on_timer(void *arg) {
   struct usage *u = arg;
   sample_all(u);
-  agent_node_status_check_reboot(u->a);
-  loop_timer_in(u->a->loop, &u->timer, u->watched_until > loop_now(u->a->loop) ? u->watched_every : EVERY);
+  agent_node_status_check_reboot(u->agent);
+  loop_timer_in(u->agent->loop, &u->timer, u->watched_until > loop_now(u->agent->loop) ? u->watched_every : EVERY);
 }
 
-struct usage *usage_open(struct agent *a) {
+struct usage *usage_open(struct agent_context *agent) {
   struct usage *u = xcalloc(1, sizeof *u);
-  u->a = a;
+  u->agent = agent;
   u->timer = (struct loop_timer){.cb = on_timer, .arg = u};
-  loop_timer_in(u->a->loop, &u->timer, FIRST);
+  loop_timer_in(u->agent->loop, &u->timer, FIRST);
   return u;
 }
 
 void usage_close(struct usage *u) {
   if (!u)
     return;
-  loop_timer_cancel(u->a->loop, &u->timer);
+  loop_timer_cancel(u->agent->loop, &u->timer);
   free_samples(u);
   free(u);
 }
 
 void usage_changed(struct usage *u) {
-  const struct agent_core *core = &u->a->core;
+  const struct agent_core *core = u->agent->core;
   for (size_t n = 0; n < core->count; n++) {
     if (!runs(core->instances[n]) || sample_of(u, core->instances[n]))
       continue;
-    int64_t soon = loop_now(u->a->loop) + FIRST;
+    int64_t soon = loop_now(u->agent->loop) + FIRST;
     if (!loop_timer_is_set(&u->timer) || u->timer.at > soon)
-      loop_timer_in(u->a->loop, &u->timer, FIRST);
+      loop_timer_in(u->agent->loop, &u->timer, FIRST);
     return;
   }
 }
 
 void usage_watch(struct usage *u, uint32_t interval_ms, uint32_t for_ms) {
-  int64_t now = loop_now(u->a->loop), every = interval_ms * NS_PER_MS, length = for_ms * NS_PER_MS;
+  int64_t now = loop_now(u->agent->loop), every = interval_ms * NS_PER_MS, length = for_ms * NS_PER_MS;
   bool began = u->watched_until > now;
   u->watched_every = every < WATCHED_EVERY_MIN ? WATCHED_EVERY_MIN : every > EVERY ? EVERY : every;
   u->watched_until = now + (length > WATCHED_FOR_MAX ? WATCHED_FOR_MAX : length);
   if (began || !loop_timer_is_set(&u->timer))
     return;
-  loop_timer_in(u->a->loop, &u->timer, 0);
+  loop_timer_in(u->agent->loop, &u->timer, 0);
 }
 
 bool usage_pending(const struct usage *u) {

@@ -3,9 +3,9 @@
 #ifndef ORCA_AGENT_NODE_USAGE_H
 #define ORCA_AGENT_NODE_USAGE_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
-struct usage *usage_open(struct agent *a);
+struct usage *usage_open(struct agent_context *agent);
 void usage_close(struct usage *u);
 /* Call it after instances have started or ended: samples soon. */
 void usage_changed(struct usage *u);

@@ -27,7 +27,7 @@
 #define HEX(digest) ((digest) + sizeof "sha256:" - 1)
 
 struct load {
-  struct agent *a;
+  struct agent_context *agent;
   struct bus_call *call; /* NULL once it was cancelled */
   struct docker_call *docker;
   char project[64], tag[200], error[300];
@@ -100,7 +100,7 @@ static bool is_repeated(const struct image_config *config, size_t n) {
 static int check_layers(const struct load *l, struct err *err) {
   char path[PATH_MAX];
   for (size_t n = 0; n < l->config.layer_count; n++) {
-    if (layer_file_path(files_dir(l->a->files), l->project, l->config.layers[n], path, err) < 0)
+    if (layer_file_path(files_dir(l->agent->files), l->project, l->config.layers[n], path, err) < 0)
       return -1;
     if (!layer_file_touch(path))
       return err_set(err, ERR_CONFLICT, "layer %s was not sent: push the image again", l->config.layers[n]);
@@ -118,7 +118,7 @@ static int open_layer(struct load *l, struct err *err) {
     return 0;
   }
   const char *layer = l->config.layers[l->next++];
-  if (layer_file_path(files_dir(l->a->files), l->project, layer, path, err) < 0)
+  if (layer_file_path(files_dir(l->agent->files), l->project, layer, path, err) < 0)
     return -1;
   if ((l->fd = open(path, O_RDONLY | O_CLOEXEC)) < 0 || fstat(l->fd, &file) < 0)
     return err_errno(err, errno, "%.300s", path);
@@ -167,7 +167,7 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
   /* The cluster knows it by the id of the classic store, under which a node with either store can pass it on. */
   const char *local = json_text(reply->json, "Id");
   struct err err;
-  if (strcmp(local, l->id) != 0 && image_copies_add(files_dir(l->a->files), l->id, local, &err) < 0) {
+  if (strcmp(local, l->id) != 0 && image_copies_add(files_dir(l->agent->files), l->id, local, &err) < 0) {
     fail(l, err.code, err.msg);
     return;
   }
@@ -198,7 +198,7 @@ static bool on_answer(void *arg, const uint8_t *data, size_t len) {
 static void remove_layers(const struct load *l) {
   char path[PATH_MAX];
   for (size_t n = 0; n < l->config.layer_count; n++)
-    if (layer_file_path(files_dir(l->a->files), l->project, l->config.layers[n], path, NULL) == 0 && unlink(path) < 0 && errno != ENOENT)
+    if (layer_file_path(files_dir(l->agent->files), l->project, l->config.layers[n], path, NULL) == 0 && unlink(path) < 0 && errno != ENOENT)
       log_warn("failed to remove a pushed layer", "layer", l->config.layers[n], "error", strerror(errno));
 }
 
@@ -211,7 +211,7 @@ static void on_loaded(void *arg, const struct docker_reply *reply) {
   } else if (reply->code != ERR_NONE) {
     fail(l, reply->code, reply->message);
   } else {
-    docker_ask(l->a->docker, on_inspected, l, INSPECT_TIMEOUT, NULL, "GET", "/images/%s/json", l->tag);
+    docker_ask(l->agent->docker, on_inspected, l, INSPECT_TIMEOUT, NULL, "GET", "/images/%s/json", l->tag);
   }
 }
 
@@ -224,10 +224,10 @@ static int choose_tag(struct load *l, struct err *err) {
   return 0;
 }
 
-void image_load(struct agent *a, struct bus_call *call, const Node__LoadImage *what) {
+void image_load(struct agent_context *agent, struct bus_call *call, const Node__LoadImage *what) {
   struct err err;
   struct load *l = xcalloc(1, sizeof *l);
-  *l = (struct load){.a = a, .lines = DOCKER_LINES_INIT, .out = BUF_INIT(2 * IMAGE_CONFIG_MAX), .fd = -1};
+  *l = (struct load){.agent = agent, .lines = DOCKER_LINES_INIT, .out = BUF_INIT(2 * IMAGE_CONFIG_MAX), .fd = -1};
   snprintf(l->project, sizeof l->project, "%.63s", PB_STR(what->project));
   reply_later(&l->call, call);
   if (image_config_parse((const char *)what->config.data, what->config.len, &l->config, &err) < 0 || check_layers(l, &err) < 0 ||
@@ -235,13 +235,13 @@ void image_load(struct agent *a, struct bus_call *call, const Node__LoadImage *w
     fail(l, err.code, err.msg);
     return;
   }
-  layer_files_keep(files_dir(a->files), l->project, what->keep, what->n_keep);
+  layer_files_keep(files_dir(agent->files), l->project, what->keep, what->n_keep);
   add_manifest(l, &what->config);
-  l->docker = docker_call(a->docker, &(struct docker_options){.method = "POST",
-                                                              .path = "/images/load?quiet=1",
-                                                              .timeout_ns = LOAD_TIMEOUT,
-                                                              .room = on_room,
-                                                              .data = on_answer,
-                                                              .done = on_loaded,
-                                                              .arg = l});
+  l->docker = docker_call(agent->docker, &(struct docker_options){.method = "POST",
+                                                                  .path = "/images/load?quiet=1",
+                                                                  .timeout_ns = LOAD_TIMEOUT,
+                                                                  .room = on_room,
+                                                                  .data = on_answer,
+                                                                  .done = on_loaded,
+                                                                  .arg = l});
 }

@@ -3,9 +3,9 @@
 #ifndef ORCA_AGENT_PUSHES_IMAGE_LOAD_H
 #define ORCA_AGENT_PUSHES_IMAGE_LOAD_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 /* Answers the call, now or later. */
-void image_load(struct agent *a, struct bus_call *call, const Node__LoadImage *what);
+void image_load(struct agent_context *agent, struct bus_call *call, const Node__LoadImage *what);
 
 #endif

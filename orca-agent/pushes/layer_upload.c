@@ -24,7 +24,7 @@
 #define RESERVE_MAX (UINT64_C(2) << 30)     /* a tenth of the disk stays free, or this much */
 
 struct layer_upload {
-  struct agent *a;
+  struct upload_context *ctx;
   struct layer_upload *next; /* the newest first */
   char project[64], layer[72];
   char path[PATH_MAX], part[PATH_MAX + 32]; /* where it will be, and where it is written */
@@ -37,14 +37,14 @@ struct layer_upload {
   struct loop_timer timer; /* continues with the piece; without one, ends the upload */
 };
 
-void layer_upload_find(struct agent *a, struct bus_call *call, const Node__FindLayers *what) {
+void layer_upload_find(struct upload_context *ctx, struct bus_call *call, const Node__FindLayers *what) {
   char path[PATH_MAX];
   struct err err;
   Node__MissingLayers missing = NODE__MISSING_LAYERS__INIT;
   int rc = 0;
   missing.layers = xcalloc(what->n_layers + 1, sizeof *missing.layers);
   for (size_t n = 0; rc == 0 && n < what->n_layers; n++)
-    if ((rc = layer_file_path(files_dir(a->files), PB_STR(what->project), what->layers[n], path, &err)) == 0 && !layer_file_touch(path))
+    if ((rc = layer_file_path(files_dir(ctx->agent->files), PB_STR(what->project), what->layers[n], path, &err)) == 0 && !layer_file_touch(path))
       missing.layers[missing.n_layers++] = what->layers[n];
   if (rc < 0)
     bus_fail(call, &err);
@@ -60,8 +60,8 @@ static void end_upload(struct layer_upload *u, const struct err *why) {
     reply_error(&u->call, why->code, "%s", why->msg);
   }
   reply_done(&u->call);
-  LIST_UNLINK(u->a->uploads, u);
-  loop_timer_cancel(u->a->loop, &u->timer);
+  LIST_UNLINK(u->ctx->uploads, u);
+  loop_timer_cancel(u->ctx->agent->loop, &u->timer);
   layer_digest_fini(&u->digest);
   buf_free(&u->piece);
   close(u->fd);
@@ -74,9 +74,9 @@ static void abandon(struct layer_upload *u) {
   end_upload(u, &err);
 }
 
-void layer_uploads_close(struct agent *a) {
-  while (a->uploads)
-    abandon(a->uploads);
+void layer_uploads_close(struct upload_context *ctx) {
+  while (ctx->uploads)
+    abandon(ctx->uploads);
 }
 
 static int keep_layer(struct layer_upload *u, struct err *err) {
@@ -93,21 +93,21 @@ static void on_timer(void *arg) {
   } else if (layer_digest_add(&u->digest, &u->piece, PER_ROUND, &err) < 0) {
     end_upload(u, &err);
   } else if (u->piece.len) {
-    loop_timer_in(u->a->loop, &u->timer, NS_PER_MS);
+    loop_timer_in(u->ctx->agent->loop, &u->timer, NS_PER_MS);
   } else if (u->is_last) {
     end_upload(u, keep_layer(u, &err) < 0 ? &err : NULL);
   } else {
     u->has_piece = false;
-    loop_timer_in(u->a->loop, &u->timer, IDLE);
+    loop_timer_in(u->ctx->agent->loop, &u->timer, IDLE);
     reply_done(&u->call);
   }
 }
 
 /* Interrupted pushes leave uploads behind, which must not keep new ones out. */
-static void make_room(struct agent *a, const char *project) {
+static void make_room(struct upload_context *ctx, const char *project) {
   struct layer_upload *oldest = NULL;
   unsigned count = 0;
-  for (struct layer_upload *u = a->uploads; u; u = u->next)
+  for (struct layer_upload *u = ctx->uploads; u; u = u->next)
     if (strcmp(u->project, project) == 0) {
       oldest = u;
       count++;
@@ -118,7 +118,7 @@ static void make_room(struct agent *a, const char *project) {
 
 static int open_part(struct layer_upload *u, struct err *err) {
   char folder[PATH_MAX];
-  if (layer_file_path(files_dir(u->a->files), u->project, u->layer, u->path, err) < 0)
+  if (layer_file_path(files_dir(u->ctx->agent->files), u->project, u->layer, u->path, err) < 0)
     return -1;
   snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(u->path, '/') - u->path), u->path);
   snprintf(u->part, sizeof u->part, "%s.%" PRIx64, u->path, u->id);
@@ -128,28 +128,28 @@ static int open_part(struct layer_upload *u, struct err *err) {
   return u->fd < 0 ? err_errno(err, errno, "%.300s", u->part) : 0;
 }
 
-static struct layer_upload *begin_upload(struct agent *a, const Node__PutLayer *piece, struct err *err) {
+static struct layer_upload *begin_upload(struct upload_context *ctx, const Node__PutLayer *piece, struct err *err) {
   struct layer_upload *u = xcalloc(1, sizeof *u);
-  *u = (struct layer_upload){.a = a, .id = piece->upload, .piece = BUF_INIT(BUS_MAX_MESSAGE), .timer = {.cb = on_timer, .arg = u}};
+  *u = (struct layer_upload){.ctx = ctx, .id = piece->upload, .piece = BUF_INIT(BUS_MAX_MESSAGE), .timer = {.cb = on_timer, .arg = u}};
   snprintf(u->project, sizeof u->project, "%.63s", PB_STR(piece->project));
   snprintf(u->layer, sizeof u->layer, "%.71s", PB_STR(piece->layer));
   if (open_part(u, err) < 0) {
     free(u);
     return NULL;
   }
-  make_room(a, u->project);
+  make_room(ctx, u->project);
   layer_digest_init(&u->digest);
-  u->next = a->uploads;
-  a->uploads = u;
+  u->next = ctx->uploads;
+  ctx->uploads = u;
   return u;
 }
 
-static struct layer_upload *find_upload(struct agent *a, const Node__PutLayer *piece, struct err *err) {
-  struct layer_upload *u = a->uploads;
+static struct layer_upload *find_upload(struct upload_context *ctx, const Node__PutLayer *piece, struct err *err) {
+  struct layer_upload *u = ctx->uploads;
   while (u && (u->id != piece->upload || strcmp(u->project, PB_STR(piece->project)) != 0 || strcmp(u->layer, PB_STR(piece->layer)) != 0))
     u = u->next;
   if (!u && !piece->offset)
-    return begin_upload(a, piece, err);
+    return begin_upload(ctx, piece, err);
   if (u && !u->has_piece && u->size == piece->offset)
     return u;
   err_set(err, ERR_CONFLICT, "cannot resume the layer upload at byte %" PRIu64 ": push the image again", piece->offset);
@@ -169,9 +169,9 @@ static int write_piece(struct layer_upload *u, const ProtobufCBinaryData *data, 
   return buf_add(&u->piece, data->data, data->len) < 0 ? err_set(err, ERR_MEMORY, "out of memory for a layer") : 0;
 }
 
-void layer_upload_put(struct agent *a, struct bus_call *call, const Node__PutLayer *piece) {
+void layer_upload_put(struct upload_context *ctx, struct bus_call *call, const Node__PutLayer *piece) {
   struct err err;
-  struct layer_upload *u = find_upload(a, piece, &err);
+  struct layer_upload *u = find_upload(ctx, piece, &err);
   if (!u) {
     bus_fail(call, &err);
     return;

@@ -23,7 +23,7 @@
 #define HOOK_REMEDY "write a dump with `dump_volume` or `pre_hook`"
 
 struct snapshot {
-  struct agent *a;
+  struct snapshot_context *ctx;
   char name[AGENT_NAME_MAX], container[AGENT_CONTAINER_ID], mark[COPY_MARK_MAX];
   char *owner;
   json_t *mounts, *copies;
@@ -54,7 +54,7 @@ static void report(struct snapshot *s, const char *error) {
 /* Returns whether the request is cancelled, and has then reported that. */
 static bool report_cancellation(struct snapshot *s) {
   s->command = NULL;
-  if (!s->aborted && !s->a->closing)
+  if (!s->aborted && !s->ctx->agent->closing)
     return false;
 
   report(s, "the snapshot was canceled");
@@ -65,7 +65,7 @@ static void run_tool(struct snapshot *s, const char *work, const char *argument,
   char *argv[] = {PB_BORROW("/orca-agent"), PB_BORROW("snapshot"), PB_BORROW(work), PB_BORROW(SNAPSHOT_SOURCES), PB_BORROW(argument)};
   const struct exec_command_options options = {
       .container = s->container, .argv = argv, .argc = sizeof argv / sizeof *argv, .timeout_ns = COMMAND_TIMEOUT, .done = done, .arg = s};
-  s->command = exec_command_start(s->a, &options);
+  s->command = exec_command_start(s->ctx->exec, &options);
 }
 
 static int exit_code(const struct exec_result *result) {
@@ -113,15 +113,15 @@ static void abandon_as_too_slow(struct snapshot *s) {
 static void watch_disk(void *arg) {
   struct snapshot *s = arg;
   struct statvfs fs;
-  if (snapshot_store_measure(s->a->snapshot_store, &fs) && snapshot_space_is_critical(&fs))
+  if (snapshot_store_measure(s->ctx->store, &fs) && snapshot_space_is_critical(&fs))
     s->disk_full(s->disk_full_arg);
   else
-    loop_timer_in(s->a->loop, &s->disk_watch, POLL);
+    loop_timer_in(s->ctx->agent->loop, &s->disk_watch, POLL);
 }
 
 static void succeed(struct snapshot *s) {
   s->consistent = true;
-  loop_timer_in(s->a->loop, &s->disk_watch, POLL);
+  loop_timer_in(s->ctx->agent->loop, &s->disk_watch, POLL);
   report(s, "");
 }
 
@@ -129,7 +129,7 @@ static void succeed(struct snapshot *s) {
 
 static void retry_pause(struct snapshot *s) {
   if (s->pauses < PAUSES_MAX)
-    loop_timer_in(s->a->loop, &s->retry, POLL);
+    loop_timer_in(s->ctx->agent->loop, &s->retry, POLL);
   else
     abandon(s);
 }
@@ -139,7 +139,7 @@ static void on_resumed(void *arg, const struct err *err) {
   if (report_cancellation(s))
     return;
   if (s->paused_at)
-    s->pause_ms += (uint64_t)((loop_now(s->a->loop) - s->paused_at) / NS_PER_MS);
+    s->pause_ms += (uint64_t)((loop_now(s->ctx->agent->loop) - s->paused_at) / NS_PER_MS);
 
   if (err && err->code == ERR_TIMEOUT) {
     abandon_as_too_slow(s);
@@ -163,7 +163,7 @@ static void on_finished(void *arg, const struct exec_result *result) {
   s->finish_code = exit_code(result);
   if (s->finish_code != SNAPSHOT_TOOL_OK)
     note_tool_failure(s, result);
-  volume_pause_resume(s->a, s->name, on_resumed, s);
+  volume_pause_resume(s->ctx->volumes, s->name, on_resumed, s);
 }
 
 static void on_paused(void *arg, const struct err *err) {
@@ -176,13 +176,13 @@ static void on_paused(void *arg, const struct err *err) {
     return;
   }
 
-  s->paused_at = volume_pause_has_writers(s->a, s->copies) ? loop_now(s->a->loop) : 0;
+  s->paused_at = volume_pause_has_writers(s->ctx->volumes, s->copies) ? loop_now(s->ctx->agent->loop) : 0;
   run_tool(s, "finish", COPY_MOUNT, on_finished);
 }
 
 static void begin_pause(struct snapshot *s) {
   s->pauses++;
-  volume_pause_begin(s->a, s->name, s->copies, s->max_pause_ms, on_paused, s);
+  volume_pause_begin(s->ctx->volumes, s->name, s->copies, s->max_pause_ms, on_paused, s);
 }
 
 /* ---- the live copy ---- */
@@ -195,7 +195,7 @@ static void on_copied(void *arg, const struct exec_result *result) {
 
   if (code == SNAPSHOT_TOOL_NO_SPACE && !s->evicted) {
     s->evicted = true;
-    snapshot_store_evict_all(s->a->snapshot_store);
+    snapshot_store_evict_all(s->ctx->store);
     copy(s);
     return;
   }
@@ -213,7 +213,7 @@ static void on_copied(void *arg, const struct exec_result *result) {
 
   if (code == SNAPSHOT_TOOL_OK)
     succeed(s);
-  else if (pass_ms > slowdown * s->max_pause_ms && volume_pause_has_writers(s->a, s->copies))
+  else if (pass_ms > slowdown * s->max_pause_ms && volume_pause_has_writers(s->ctx->volumes, s->copies))
     abandon_as_too_slow(s);
   else
     begin_pause(s);
@@ -233,13 +233,13 @@ static void on_started(void *arg, const char *id, const char *error) {
 
 /* The container runs until the release, so that `docker volume prune` cannot replace the snapshot with an empty volume. */
 static void start_container(struct snapshot *s) {
-  json_array_append_new(s->mounts, snapshot_store_claim(s->a->snapshot_store, s->name, s->owner, COPY_MOUNT));
+  json_array_append_new(s->mounts, snapshot_store_claim(s->ctx->store, s->name, s->owner, COPY_MOUNT));
   json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
   json_object_set_new(host, "CpuShares", json_integer(CPU_SHARES));
-  json_t *body = tool_container_json(&s->a->core, NULL, json_pack("[s]", "infinity"), TAKE(s->mounts), host);
+  json_t *body = tool_container_json(s->ctx->agent->core, NULL, json_pack("[s]", "infinity"), TAKE(s->mounts), host);
   json_object_set_new(body, "Entrypoint", json_pack("[s]", "/usr/bin/sleep"));
 
-  tool_container_start(s->a, s->name, body, on_started, s);
+  tool_container_start(s->ctx->agent, s->name, body, on_started, s);
 }
 
 static void copy(void *arg) {
@@ -248,11 +248,11 @@ static void copy(void *arg) {
   if (report_cancellation(s))
     return;
 
-  if (snapshot_store_is_removing(s->a->snapshot_store) || volume_pause_exists(s->a, s->name))
-    loop_timer_in(s->a->loop, &s->retry, POLL);
+  if (snapshot_store_is_removing(s->ctx->store) || volume_pause_exists(s->ctx->volumes, s->name))
+    loop_timer_in(s->ctx->agent->loop, &s->retry, POLL);
   else if (s->mounts)
     start_container(s);
-  else if (snapshot_store_measure(s->a->snapshot_store, &fs) && snapshot_space_check(&fs, 0, &s->failure) < 0)
+  else if (snapshot_store_measure(s->ctx->store, &fs) && snapshot_space_check(&fs, 0, &s->failure) < 0)
     abandon(s);
   else
     run_tool(s, "copy", COPY_MOUNT, on_copied);
@@ -260,9 +260,9 @@ static void copy(void *arg) {
 
 /* ---- requests ---- */
 
-struct snapshot *snapshot_take(struct agent *a, const struct snapshot_request *request, snapshot_fn *done, void *arg) {
+struct snapshot *snapshot_take(struct snapshot_context *ctx, const struct snapshot_request *request, snapshot_fn *done, void *arg) {
   struct snapshot *s = xmalloc(sizeof *s);
-  *s = (struct snapshot){.a = a,
+  *s = (struct snapshot){.ctx = ctx,
                          .owner = xstrdup(request->owner),
                          .copies = request->copies,
                          .mounts = request->mounts,
@@ -275,7 +275,7 @@ struct snapshot *snapshot_take(struct agent *a, const struct snapshot_request *r
                          .disk_watch = {.cb = watch_disk, .arg = s}};
   snprintf(s->name, sizeof s->name, "%s", request->name);
 
-  loop_timer_in(a->loop, &s->retry, 0);
+  loop_timer_in(ctx->agent->loop, &s->retry, 0);
   return s;
 }
 
@@ -303,7 +303,7 @@ void snapshot_abort(struct snapshot *s) {
   s->aborted = true;
   if (s->command)
     exec_command_end(s->command);
-  volume_pause_end(s->a, s->name);
+  volume_pause_end(s->ctx->volumes, s->name);
 }
 
 const char *snapshot_volume(const struct snapshot *s) {
@@ -322,12 +322,12 @@ void snapshot_free(struct snapshot *s) {
   if (!s)
     return;
 
-  assert(!s->done || s->a->closing);
+  assert(!s->done || s->ctx->agent->closing);
   if (s->done)
     report_cancellation(s);
 
-  loop_timer_cancel(s->a->loop, &s->retry);
-  loop_timer_cancel(s->a->loop, &s->disk_watch);
+  loop_timer_cancel(s->ctx->agent->loop, &s->retry);
+  loop_timer_cancel(s->ctx->agent->loop, &s->disk_watch);
   json_decref(s->mounts);
   free(s->owner);
   json_decref(s->copies);

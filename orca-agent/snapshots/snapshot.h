@@ -13,7 +13,12 @@
 
 #define SNAPSHOT_SOURCES "/volumes"
 
-struct agent;
+struct snapshot_context {
+  struct agent_context *agent;
+  struct volume_context *volumes;
+  struct exec_context *exec;
+  struct snapshot_store *store;
+};
 
 struct snapshot_request {
   const char *name;  /* from snapshot_store_name(); the caller releases it there */
@@ -26,7 +31,7 @@ struct snapshot_request {
 };
 
 /* The callback's error has the cause and the remedy. Never calls back before it returns. */
-struct snapshot *snapshot_take(struct agent *a, const struct snapshot_request *request, snapshot_fn *done, void *arg);
+struct snapshot *snapshot_take(struct snapshot_context *ctx, const struct snapshot_request *request, snapshot_fn *done, void *arg);
 uint64_t snapshot_pause_ms(const struct snapshot *snapshot);
 
 /* The remaining functions accept NULL. */

@@ -10,7 +10,7 @@
 #include "orca-agent/tools/tool_run.h"
 
 struct check {
-  struct agent *a;
+  struct agent_context *agent;
   json_t *paths;
   size_t next;
   const char *path; /* that a container examines */
@@ -30,7 +30,7 @@ static void finish(struct check *c, enum err_code code, const char *why) {
 
 static void on_tested(void *arg, int exit_code, const char *error) {
   struct check *c = arg;
-  if (c->a->closing)
+  if (c->agent->closing)
     err_set(&c->err, ERR_CANCELLED, "the agent is shutting down");
   else if (exit_code == 1)
     err_set(&c->err, ERR_DENIED, "%s is missing or contains a symbolic link that the agent cannot follow: specify the link's target instead",
@@ -74,16 +74,16 @@ static void check_next(struct check *c) {
   while (!seen && (c->path = json_string_value(json_array_get(c->paths, c->next++))))
     seen = host_path_find_link(c->path, &c->err);
   if (seen > 0)
-    tool_run(c->a, c->name, link_check_test(&c->a->core, c->path, (size_t)seen, true), on_tested, c);
+    tool_run(c->agent, c->name, link_check_test(c->agent->core, c->path, (size_t)seen, true), on_tested, c);
   else if (seen < 0)
     finish(c, c->err.code, c->err.msg);
   else
     finish(c, ERR_NONE, "");
 }
 
-void link_check(struct agent *a, const char *owner, json_t *paths, link_check_fn *done, void *arg) {
+void link_check(struct agent_context *agent, const char *owner, json_t *paths, link_check_fn *done, void *arg) {
   struct check *c = xmalloc(sizeof *c);
-  *c = (struct check){.a = a, .paths = paths, .done = done, .arg = arg};
+  *c = (struct check){.agent = agent, .paths = paths, .done = done, .arg = arg};
   snprintf(c->name, sizeof c->name, "links-%.*s", (int)sizeof c->name - 8, owner); /* no container of a service begins so */
   check_next(c);
 }

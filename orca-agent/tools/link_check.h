@@ -3,12 +3,12 @@
 #ifndef ORCA_AGENT_TOOLS_LINK_CHECK_H
 #define ORCA_AGENT_TOOLS_LINK_CHECK_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 typedef void link_check_fn(void *arg, enum err_code code, const char *why);
 /* paths: an array of strings; taken. owner: the name or id of the container that they are for, which has one check at a time. The callback may be
  * called before this returns. */
-void link_check(struct agent *a, const char *owner, json_t *paths, link_check_fn *done, void *arg);
+void link_check(struct agent_context *agent, const char *owner, json_t *paths, link_check_fn *done, void *arg);
 
 #define LINK_CHECK_FOLDER "/hidden"
 /* The body of a tool's container that has the first `seen` bytes of the path, or for 0 the root, at LINK_CHECK_FOLDER. Takes args. */

@@ -14,7 +14,7 @@
 #define LOOK_AGAIN (20 * NS_PER_MS) /* at the output of a program that stays */
 
 struct question {
-  struct agent *a;
+  struct agent_context *agent;
   char name[AGENT_NAME_MAX], line[400];
   size_t len;
   struct docker_frames frames;
@@ -39,10 +39,10 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
 static void finish(struct question *q, const char *error) {
   if (error)
     text_format_elided(q->line, sizeof q->line, TOOL_ERROR "%s", error);
-  if (q->stays || q->a->closing)
+  if (q->stays || q->agent->closing)
     on_removed(q, NULL);
   else
-    docker_ask(q->a->docker, on_removed, q, QUICK, NULL, "DELETE", "/containers/%s?force=1", q->name);
+    docker_ask(q->agent->docker, on_removed, q, QUICK, NULL, "DELETE", "/containers/%s?force=1", q->name);
 }
 
 static void on_text(void *arg, int stream, const uint8_t *data, size_t len) {
@@ -68,7 +68,7 @@ static void on_output_read(void *arg, const struct docker_reply *reply) {
     finish(q, NULL);
   else if (reply->code != ERR_NONE)
     finish(q, reply->message);
-  else if (q->ended || loop_now(q->a->loop) > q->deadline)
+  else if (q->ended || loop_now(q->agent->loop) > q->deadline)
     finish(q, "the agent's helper container returned no result");
   else
     wait_for_it(q);
@@ -77,7 +77,7 @@ static void on_output_read(void *arg, const struct docker_reply *reply) {
 static void on_waited(void *arg, const struct docker_reply *reply) {
   struct question *q = arg;
   char path[AGENT_NAME_MAX + 64];
-  if (q->a->closing || (reply->code != ERR_NONE && reply->code != ERR_TIMEOUT)) {
+  if (q->agent->closing || (reply->code != ERR_NONE && reply->code != ERR_TIMEOUT)) {
     finish(q, reply->message);
     return;
   }
@@ -85,30 +85,30 @@ static void on_waited(void *arg, const struct docker_reply *reply) {
   q->frames = (struct docker_frames){0};
   q->len = 0;
   snprintf(path, sizeof path, "/containers/%s/logs?stdout=1", q->name);
-  docker_call(q->a->docker,
+  docker_call(q->agent->docker,
               &(struct docker_options){.method = "GET", .path = path, .timeout_ns = QUICK, .data = on_output, .done = on_output_read, .arg = q});
 }
 
 /* Following the log instead can miss the last line of a program that ends at once. */
 static void wait_for_it(struct question *q) {
-  docker_ask(q->a->docker, on_waited, q, q->stays ? LOOK_AGAIN : LONGEST, NULL, "POST", "/containers/%s/wait", q->name);
+  docker_ask(q->agent->docker, on_waited, q, q->stays ? LOOK_AGAIN : LONGEST, NULL, "POST", "/containers/%s/wait", q->name);
 }
 
 static void on_started(void *arg, const char *id, const char *error) {
   struct question *q = arg;
   (void)id;
-  q->deadline = loop_now(q->a->loop) + QUICK;
-  if (*error || q->a->closing)
+  q->deadline = loop_now(q->agent->loop) + QUICK;
+  if (*error || q->agent->closing)
     finish(q, error);
   else
     wait_for_it(q);
 }
 
-void tool_answer_ask(struct agent *a, const char *name, json_t *body, bool stays, tool_answer_fn *done, void *arg) {
+void tool_answer_ask(struct agent_context *agent, const char *name, json_t *body, bool stays, tool_answer_fn *done, void *arg) {
   struct question *q = xmalloc(sizeof *q);
-  *q = (struct question){.a = a, .stays = stays, .done = done, .arg = arg};
+  *q = (struct question){.agent = agent, .stays = stays, .done = done, .arg = arg};
   snprintf(q->name, sizeof q->name, "%s", name);
   /* Docker's default may be a driver that can't be read. */
   json_object_set_new(json_object_get(body, "HostConfig"), "LogConfig", json_pack("{s:s}", "Type", "json-file"));
-  tool_container_start(a, name, body, on_started, q);
+  tool_container_start(agent, name, body, on_started, q);
 }

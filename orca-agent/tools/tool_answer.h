@@ -11,7 +11,7 @@
 typedef void tool_answer_fn(void *arg, const char *line);
 /* name, body: as for tool_container_start(). stays: the program goes on after its answer, and the caller removes the container; else it is removed
  * before the callback. The callback may be called before this returns. */
-void tool_answer_ask(struct agent *a, const char *name, json_t *body, bool stays, tool_answer_fn *done, void *arg);
+void tool_answer_ask(struct agent_context *agent, const char *name, json_t *body, bool stays, tool_answer_fn *done, void *arg);
 const char *tool_answer_error(const char *line); /* borrowed from it; NULL: it is no error */
 
 #endif

@@ -13,7 +13,7 @@
 #define QUICK (60 * NS_PER_SEC)
 
 struct tool {
-  struct agent *a;
+  struct agent_context *agent;
   json_t *body;
   tool_container_fn *done;
   void *arg;
@@ -52,11 +52,11 @@ static void call(struct tool *t, struct docker_options *o, docker_done_fn *done)
   o->timeout_ns = QUICK;
   o->done = done;
   o->arg = t;
-  if (t->a->closing) {
+  if (t->agent->closing) {
     json_decref(o->body);
     finish(t, "Docker is unavailable");
   } else {
-    docker_call(t->a->docker, o);
+    docker_call(t->agent->docker, o);
   }
 }
 
@@ -107,7 +107,7 @@ static void on_old_removed(void *arg, const struct docker_reply *reply) {
     finish(arg, reply->message);
 }
 
-static void begin(struct agent *a, const char *name, json_t *body, bool start, tool_container_fn *done, void *arg) {
+static void begin(struct agent_context *agent, const char *name, json_t *body, bool start, tool_container_fn *done, void *arg) {
   if (!body) {
     done(arg, "", "a path or argument of the helper container is not valid UTF-8");
     return;
@@ -119,18 +119,18 @@ static void begin(struct agent *a, const char *name, json_t *body, bool start, t
 
   struct tool *t = xcalloc(1, sizeof *t);
   char path[AGENT_NAME_MAX + 64];
-  *t = (struct tool){.a = a, .body = body, .start = start, .done = done, .arg = arg};
+  *t = (struct tool){.agent = agent, .body = body, .start = start, .done = done, .arg = arg};
   snprintf(t->name, sizeof t->name, "%s", name);
   snprintf(path, sizeof path, "/containers/%s?force=1&v=1", name); /* of an agent that was killed */
   call(t, &(struct docker_options){.method = "DELETE", .path = path}, on_old_removed);
 }
 
-void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
-  begin(a, name, body, true, done, arg);
+void tool_container_start(struct agent_context *agent, const char *name, json_t *body, tool_container_fn *done, void *arg) {
+  begin(agent, name, body, true, done, arg);
 }
 
-void tool_container_create(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg) {
-  begin(a, name, body, false, done, arg);
+void tool_container_create(struct agent_context *agent, const char *name, json_t *body, tool_container_fn *done, void *arg) {
+  begin(agent, name, body, false, done, arg);
 }
 
 json_t *tool_container_volume(const char *name, const char *target) {

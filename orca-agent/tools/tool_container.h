@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "orca-agent/agent.h"
+#include "orca-agent/context.h"
 
 json_t *tool_container_bind(const char *source, const char *target, bool read_only); /* an item of `mounts` */
 json_t *tool_container_volume(const char *name, const char *target);                 /* likewise */
@@ -17,8 +17,8 @@ json_t *tool_container_json(const struct agent_core *core, const char *program, 
 typedef void tool_container_fn(void *arg, const char *id, const char *error);
 /* Removes what has the name, then creates and starts the container. body: of tool_container_json(); taken, NULL is an error. The
  * callback may be called before this returns. */
-void tool_container_start(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg);
+void tool_container_start(struct agent_context *agent, const char *name, json_t *body, tool_container_fn *done, void *arg);
 /* The same without the start. */
-void tool_container_create(struct agent *a, const char *name, json_t *body, tool_container_fn *done, void *arg);
+void tool_container_create(struct agent_context *agent, const char *name, json_t *body, tool_container_fn *done, void *arg);
 
 #endif

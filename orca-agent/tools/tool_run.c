@@ -8,7 +8,7 @@
 #define QUICK (30 * NS_PER_SEC)
 
 struct run {
-  struct agent *a;
+  struct agent_context *agent;
   char name[AGENT_NAME_MAX], error[200];
   int exit_code;
   tool_run_fn *done;
@@ -18,16 +18,16 @@ struct run {
 static void on_removed(void *arg, const struct docker_reply *reply) {
   struct run *r = arg;
   (void)reply; /* one that stays is removed before the next with its name */
-  r->done(r->arg, r->a->closing ? -1 : r->exit_code, r->error);
+  r->done(r->arg, r->agent->closing ? -1 : r->exit_code, r->error);
   free(r);
 }
 
 static void remove_container(struct run *r, const char *error) {
   snprintf(r->error, sizeof r->error, "%.199s", error);
-  if (r->a->closing)
+  if (r->agent->closing)
     on_removed(r, NULL);
   else
-    docker_ask(r->a->docker, on_removed, r, QUICK, NULL, "DELETE", "/containers/%s?force=1", r->name);
+    docker_ask(r->agent->docker, on_removed, r, QUICK, NULL, "DELETE", "/containers/%s?force=1", r->name);
 }
 
 static void on_exit_code(void *arg, const struct docker_reply *reply) {
@@ -43,12 +43,12 @@ static void on_started(void *arg, const char *id, const char *error) {
   if (*error)
     remove_container(r, error);
   else
-    docker_ask(r->a->docker, on_exit_code, r, QUICK, NULL, "POST", "/containers/%s/wait", id);
+    docker_ask(r->agent->docker, on_exit_code, r, QUICK, NULL, "POST", "/containers/%s/wait", id);
 }
 
-void tool_run(struct agent *a, const char *name, json_t *body, tool_run_fn *done, void *arg) {
+void tool_run(struct agent_context *agent, const char *name, json_t *body, tool_run_fn *done, void *arg) {
   struct run *r = xmalloc(sizeof *r);
-  *r = (struct run){.a = a, .exit_code = -1, .done = done, .arg = arg};
+  *r = (struct run){.agent = agent, .exit_code = -1, .done = done, .arg = arg};
   snprintf(r->name, sizeof r->name, "%s", name);
-  tool_container_start(a, name, body, on_started, r);
+  tool_container_start(agent, name, body, on_started, r);
 }

@@ -7,6 +7,6 @@
 /* exit_code -1: it has not run to its end, and `error` may say why. */
 typedef void tool_run_fn(void *arg, int exit_code, const char *error);
 /* Takes the body. The callback may be called before this returns. */
-void tool_run(struct agent *a, const char *name, json_t *body, tool_run_fn *done, void *arg);
+void tool_run(struct agent_context *agent, const char *name, json_t *body, tool_run_fn *done, void *arg);
 
 #endif

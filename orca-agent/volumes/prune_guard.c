@@ -38,7 +38,7 @@ struct deletion {
 };
 
 struct prune_guard {
-  struct agent *a;
+  struct volume_context *ctx;
   char *prefix; /* of this node's containers; a hash of the volumes' names follows */
   json_t *seen; /* the last result of select_volumes(), or NULL */
   struct deletion *deletions;
@@ -57,7 +57,7 @@ static void on_volumes(void *arg, const struct docker_reply *reply);
 
 static void schedule_round(struct prune_guard *guard) {
   if (!loop_timer_is_set(&guard->debounce))
-    loop_timer_in(guard->a->loop, &guard->debounce, DEBOUNCE);
+    loop_timer_in(guard->ctx->agent->loop, &guard->debounce, DEBOUNCE);
 }
 
 /* ---- deletions ---- */
@@ -80,29 +80,29 @@ static void finish_deletion(void *arg, const struct docker_reply *reply) {
 }
 
 static void start_deletion(struct deletion *deletion) {
-  struct agent *a = deletion->guard->a;
-  if (a->closing || (deletion->confirm && !deletion->confirm(deletion->arg))) {
+  struct volume_context *ctx = deletion->guard->ctx;
+  if (ctx->agent->closing || (deletion->confirm && !deletion->confirm(deletion->arg))) {
     finish_deletion(deletion, &(struct docker_reply){.code = ERR_CANCELLED, .message = "the deletion was canceled"});
     return;
   }
 
   deletion->state = DELETING;
-  docker_ask(a->docker, finish_deletion, deletion, deletion->timeout_ns, NULL, "DELETE", "/volumes/%s", deletion->volume);
+  docker_ask(ctx->agent->docker, finish_deletion, deletion, deletion->timeout_ns, NULL, "DELETE", "/volumes/%s", deletion->volume);
 }
 
 /* ---- rounds ---- */
 
 /* Deletions are attempted even after a failure: Docker refuses those whose volume is still mounted. */
 static void end_round(struct prune_guard *guard, const struct docker_reply *result) {
-  if (result->code != ERR_NONE && !guard->a->closing)
+  if (result->code != ERR_NONE && !guard->ctx->agent->closing)
     log_warn("failed to update volume prune protection", "error", result->message);
   if (result->code != ERR_NONE || json_object_size(guard->seen))
-    loop_timer_in(guard->a->loop, &guard->check, CHECK_INTERVAL);
+    loop_timer_in(guard->ctx->agent->loop, &guard->check, CHECK_INTERVAL);
 
   struct deletion *deletion;
   while ((deletion = find_deletion(guard, UNMOUNTING)))
     start_deletion(deletion);
-  while (guard->a->closing && (deletion = find_deletion(guard, WAITING)))
+  while (guard->ctx->agent->closing && (deletion = find_deletion(guard, WAITING)))
     start_deletion(deletion);
 
   guard->busy = false;
@@ -127,21 +127,21 @@ static void remove_obsolete(struct prune_guard *guard) {
   }
 
   json_array_remove(guard->obsolete, 0);
-  docker_ask(guard->a->docker, on_removed, guard, QUICK, NULL, "DELETE", "/containers/%s?force=1", json_as_text(id));
+  docker_ask(guard->ctx->agent->docker, on_removed, guard, QUICK, NULL, "DELETE", "/containers/%s?force=1", json_as_text(id));
 }
 
 /* On a full disk the new guard container cannot start. The old one is still removed if a volume deletion waits for that. */
 static void on_started(void *arg, const char *id, const char *error) {
   struct prune_guard *guard = arg;
   (void)id;
-  if (guard->a->closing || (*error && !json_object_size(guard->released))) {
+  if (guard->ctx->agent->closing || (*error && !json_object_size(guard->released))) {
     end_round(guard, &(struct docker_reply){.code = ERR_UNAVAILABLE, .message = error});
     return;
   }
 
   if (*error && !guard->retried) { /* a listed volume may have vanished */
     guard->retried = true;
-    volume_docker_list(guard->a, on_volumes, guard);
+    volume_docker_list(guard->ctx, on_volumes, guard);
     return;
   }
 
@@ -172,9 +172,9 @@ static void start_container(struct prune_guard *guard, const char *name) {
   }
 
   json_t *host = json_pack("{s:{s:s}}", "RestartPolicy", "Name", "unless-stopped");
-  json_t *body = tool_container_json(&guard->a->core, "/usr/bin/sleep", json_pack("[s]", "infinity"), mounts, host);
+  json_t *body = tool_container_json(guard->ctx->agent->core, "/usr/bin/sleep", json_pack("[s]", "infinity"), mounts, host);
   json_object_set_new(body, "StopSignal", json_string("SIGKILL")); /* process 1 ignores SIGTERM */
-  tool_container_start(guard->a, name, body, on_started, guard);
+  tool_container_start(guard->ctx->agent, name, body, on_started, guard);
 }
 
 /* The caller frees the result. */
@@ -203,7 +203,7 @@ static bool is_running(const json_t *container) {
 
 /* Earlier agents created one container for each image volume, and named it after the volume. */
 static bool is_own(const struct prune_guard *guard, const char *name) {
-  return strncmp(name, guard->prefix, strlen(guard->prefix)) == 0 || image_volumes_find(guard->a->image_volumes, name + strlen(PREFIX));
+  return strncmp(name, guard->prefix, strlen(guard->prefix)) == 0 || image_volumes_find(guard->ctx->image_volumes, name + strlen(PREFIX));
 }
 
 static bool blocks_deletion(const struct prune_guard *guard, const json_t *container) {
@@ -250,7 +250,7 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
   bool blocked = false;
   json_each(container, reply->json) {
     const char *cluster = json_text(json_object_get(container, "Labels"), AGENT_LABEL_CLUSTER);
-    if (!prune_guard_is_container(container) || strcmp(cluster, guard->a->core.cluster_id) != 0)
+    if (!prune_guard_is_container(container) || strcmp(cluster, guard->ctx->agent->core->cluster_id) != 0)
       continue;
 
     bool blocks = blocks_deletion(guard, container);
@@ -272,26 +272,26 @@ static bool is_prunable(const json_t *volume) {
   return strcmp(json_text(volume, "Driver"), "local") == 0 && !json_object_size(json_object_get(volume, "Options"));
 }
 
-static bool is_data_copy(const struct agent *a, const json_t *labels) {
-  return strcmp(json_text(labels, AGENT_LABEL_CLUSTER), a->core.cluster_id) == 0 && *json_text(labels, AGENT_LABEL_VOLUME) &&
+static bool is_data_copy(const struct volume_context *ctx, const json_t *labels) {
+  return strcmp(json_text(labels, AGENT_LABEL_CLUSTER), ctx->agent->core->cluster_id) == 0 && *json_text(labels, AGENT_LABEL_VOLUME) &&
          !project_is_sandbox(json_text(labels, AGENT_LABEL_PROJECT));
 }
 
 /* Returns a new object: name of a volume to protect → whether this node created it. */
-static json_t *select_volumes(const struct agent *a, const json_t *volumes) {
+static json_t *select_volumes(const struct volume_context *ctx, const json_t *volumes) {
   json_t *selected = allocated(json_object());
   json_each(volume, volumes) {
     const char *name = json_text(volume, "Name");
-    if (!is_prunable(volume) || !volume_docker_copy(&a->core, name))
+    if (!is_prunable(volume) || !volume_docker_copy(ctx->agent->core, name))
       continue;
 
     const json_t *labels = json_object_get(volume, "Labels");
-    if (is_data_copy(a, labels)) {
-      json_object_set_new(selected, name, json_boolean(strcmp(json_text(labels, AGENT_LABEL_NODE), a->core.node) == 0));
+    if (is_data_copy(ctx, labels)) {
+      json_object_set_new(selected, name, json_boolean(strcmp(json_text(labels, AGENT_LABEL_NODE), ctx->agent->core->node) == 0));
       continue;
     }
 
-    const Model__ImageVolume *image = image_volumes_find(a->image_volumes, name);
+    const Model__ImageVolume *image = image_volumes_find(ctx->image_volumes, name);
     if (image && image->written)
       json_object_set_new(selected, name, json_true());
   }
@@ -308,9 +308,9 @@ static void omit_deleted(struct prune_guard *guard) {
   }
 
   size_t at = 0;
-  for (const char *copy; (copy = volume_tasks_next_removal(guard->a, &at));) {
+  for (const char *copy; (copy = volume_tasks_next_removal(guard->ctx, &at));) {
     char name[AGENT_NAME_MAX];
-    volume_docker_name(&guard->a->core, copy, name);
+    volume_docker_name(guard->ctx->agent->core, copy, name);
     json_object_del(guard->wanted, name);
   }
 }
@@ -323,12 +323,12 @@ static void on_volumes(void *arg, const struct docker_reply *reply) {
   }
 
   json_decref(guard->seen);
-  guard->seen = select_volumes(guard->a, json_object_get(reply->json, "Volumes"));
+  guard->seen = select_volumes(guard->ctx, json_object_get(reply->json, "Volumes"));
   json_decref(guard->wanted);
   guard->wanted = allocated(json_copy(guard->seen));
   omit_deleted(guard);
 
-  docker_ask(guard->a->docker, on_containers, guard, QUICK, NULL, "GET", "/containers/json?all=1&filters=%s", NAME_FILTER);
+  docker_ask(guard->ctx->agent->docker, on_containers, guard, QUICK, NULL, "GET", "/containers/json?all=1&filters=%s", NAME_FILTER);
 }
 
 static void start_round(struct prune_guard *guard) {
@@ -339,12 +339,12 @@ static void start_round(struct prune_guard *guard) {
     if (deletion->state == WAITING)
       deletion->state = UNMOUNTING;
 
-  volume_docker_list(guard->a, on_volumes, guard);
+  volume_docker_list(guard->ctx, on_volumes, guard);
 }
 
 static void on_timer(void *arg) {
   struct prune_guard *guard = arg;
-  if (guard->busy || !docker_is_up(guard->a->docker))
+  if (guard->busy || !docker_is_up(guard->ctx->agent->docker))
     schedule_round(guard);
   else
     start_round(guard);
@@ -354,13 +354,14 @@ void prune_guard_follow(struct prune_guard *guard, const json_t *volumes) {
   if (!guard)
     return;
 
-  AUTO_JSON json_t *selected = select_volumes(guard->a, volumes);
+  AUTO_JSON json_t *selected = select_volumes(guard->ctx, volumes);
   if (!json_equal(selected, guard->seen))
     schedule_round(guard);
 }
 
-void prune_guard_delete(struct agent *a, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg), docker_done_fn *done, void *arg) {
-  struct prune_guard *guard = a->prune_guard;
+void prune_guard_delete(struct volume_context *ctx, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg), docker_done_fn *done,
+                        void *arg) {
+  struct prune_guard *guard = ctx->prune_guard;
   struct deletion *deletion = xmalloc(sizeof *deletion);
   *deletion = (struct deletion){.guard = guard, .volume = xstrdup(volume), .timeout_ns = timeout_ns, .confirm = confirm, .done = done, .arg = arg};
   deletion->next = guard->deletions;
@@ -370,10 +371,10 @@ void prune_guard_delete(struct agent *a, const char *volume, int64_t timeout_ns,
     start_round(guard);
 }
 
-struct prune_guard *prune_guard_new(struct agent *a) {
+struct prune_guard *prune_guard_new(struct volume_context *ctx) {
   struct prune_guard *guard = xcalloc(1, sizeof *guard);
-  guard->a = a;
-  guard->prefix = xasprintf(PREFIX "%s-%s.", a->core.cluster8, a->core.node);
+  guard->ctx = ctx;
+  guard->prefix = xasprintf(PREFIX "%s-%s.", ctx->agent->core->cluster8, ctx->agent->core->node);
   guard->debounce = (struct loop_timer){.cb = on_timer, .arg = guard};
   guard->check = (struct loop_timer){.cb = on_timer, .arg = guard};
   guard->released = allocated(json_object());
@@ -386,8 +387,8 @@ void prune_guard_free(struct prune_guard *guard) {
     return;
 
   assert(!guard->busy && !guard->deletions);
-  loop_timer_cancel(guard->a->loop, &guard->debounce);
-  loop_timer_cancel(guard->a->loop, &guard->check);
+  loop_timer_cancel(guard->ctx->agent->loop, &guard->debounce);
+  loop_timer_cancel(guard->ctx->agent->loop, &guard->check);
   json_decref(guard->seen);
   json_decref(guard->wanted);
   json_decref(guard->released);

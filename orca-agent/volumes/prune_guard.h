@@ -8,9 +8,9 @@
 
 #include "orca-agent/docker/docker.h"
 
-struct agent;
+struct volume_context;
 
-struct prune_guard *prune_guard_new(struct agent *a);
+struct prune_guard *prune_guard_new(struct volume_context *ctx);
 /* Call after docker_free(). The container keeps running. */
 void prune_guard_free(struct prune_guard *guard);
 
@@ -19,7 +19,8 @@ void prune_guard_follow(struct prune_guard *guard, const json_t *volumes);
 
 /* Unmounts and deletes a volume; Docker refuses that while another container uses it. confirm, unless NULL, is called between the two steps, and
  * false results in ERR_CANCELLED. done is never called before this returns. */
-void prune_guard_delete(struct agent *a, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg), docker_done_fn *done, void *arg);
+void prune_guard_delete(struct volume_context *ctx, const char *volume, int64_t timeout_ns, bool (*confirm)(void *arg), docker_done_fn *done,
+                        void *arg);
 
 /* container: an item of Docker's list. */
 bool prune_guard_is_container(const json_t *container);

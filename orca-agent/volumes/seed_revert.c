@@ -12,7 +12,7 @@
 #include "orca-agent/volumes/volume_seed.h"
 
 struct revert {
-  struct agent *a;
+  struct volume_context *ctx;
   char instance[INSTANCE_ID_MAX];
   Node__Assignment *assigned;
   size_t volume;
@@ -25,8 +25,8 @@ static void revert_next(void *arg, enum err_code code, const char *why) {
     log_error("files were not restored after a failed release command or job; restart the service", "instance", revert->instance, "error", why);
 
   revert->volume = volume_seed_next(spec, revert->volume);
-  if (revert->volume < spec->n_volumes && !revert->a->closing) {
-    volume_seed_start(revert->a, revert->instance, revert->assigned, spec->volumes[revert->volume++], revert_next, revert);
+  if (revert->volume < spec->n_volumes && !revert->ctx->agent->closing) {
+    volume_seed_start(revert->ctx, revert->instance, revert->assigned, spec->volumes[revert->volume++], revert_next, revert);
     return;
   }
 
@@ -98,22 +98,22 @@ static void act_for_job(const struct agent_core *core, const struct agent_instan
       free(TAKE(spec->volumes[n]->seed));
 }
 
-void seed_revert_after_failure(struct agent *a, const char *container_id) {
-  const struct agent_instance *run = find_run(&a->core, container_id);
+void seed_revert_after_failure(struct volume_context *ctx, const char *container_id) {
+  const struct agent_instance *run = find_run(ctx->agent->core, container_id);
 
-  for (size_t n = 0; run && n < a->core.count; n++) {
-    const struct agent_instance *i = a->core.instances[n];
+  for (size_t n = 0; run && n < ctx->agent->core->count; n++) {
+    const struct agent_instance *i = ctx->agent->core->instances[n];
     if (!runs_previous_revision(i, run))
       continue;
 
     struct revert *revert = xmalloc(sizeof *revert);
-    *revert = (struct revert){.a = a, .assigned = (void *)pb_clone(&i->assigned->base)};
+    *revert = (struct revert){.ctx = ctx, .assigned = (void *)pb_clone(&i->assigned->base)};
     snprintf(revert->instance, sizeof revert->instance, "%s", i->id);
     for (size_t k = 0; k < revert->assigned->n_volumes; k++)
       revert->assigned->volumes[k]->has_seed_superseded = revert->assigned->volumes[k]->seed_superseded =
           false; /* a revert also restores a superseded seed */
     if (!run->assigned->instance->release)
-      act_for_job(&a->core, run, revert->assigned);
+      act_for_job(ctx->agent->core, run, revert->assigned);
 
     revert_next(revert, ERR_NONE, "");
     if (run->assigned->instance->release)

@@ -3,9 +3,9 @@
 #ifndef ORCA_AGENT_VOLUMES_SEED_REVERT_H
 #define ORCA_AGENT_VOLUMES_SEED_REVERT_H
 
-struct agent;
+struct volume_context;
 
 /* Call it for each container that has exited with an error. */
-void seed_revert_after_failure(struct agent *a, const char *container_id);
+void seed_revert_after_failure(struct volume_context *ctx, const char *container_id);
 
 #endif

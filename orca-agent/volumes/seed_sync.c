@@ -31,7 +31,7 @@
 #define DISK_RESERVE ((uint64_t)128 << 20)
 
 struct seed_sync {
-  struct agent *a;
+  struct volume_context *ctx;
   struct seed_sync *next;
   char copy[VOLUME_COPY_MAX], volume[AGENT_NAME_MAX];
   char *directory;
@@ -43,9 +43,9 @@ struct seed_sync {
 };
 
 static void sync_free(struct seed_sync *sync) {
-  loop_timer_cancel(sync->a->loop, &sync->idle);
-  loop_timer_cancel(sync->a->loop, &sync->poll);
-  LIST_UNLINK(sync->a->seed_syncs, sync);
+  loop_timer_cancel(sync->ctx->agent->loop, &sync->idle);
+  loop_timer_cancel(sync->ctx->agent->loop, &sync->poll);
+  LIST_UNLINK(sync->ctx->seed_syncs, sync);
 
   cleanup_fd(&sync->request);
   cleanup_fd(&sync->report);
@@ -68,7 +68,7 @@ static int send_report(struct seed_sync *sync, struct err *err) {
     return 0;
 
   sync->reported = true;
-  if (json_flag(parsed, "applied") && volume_seed_note_synced(sync->a, sync->volume, json_object_get(parsed, "kept") != NULL, err) < 0)
+  if (json_flag(parsed, "applied") && volume_seed_note_synced(sync->ctx, sync->volume, json_object_get(parsed, "kept") != NULL, err) < 0)
     return -1;
 
   Node__SeedReport report = NODE__SEED_REPORT__INIT;
@@ -86,7 +86,7 @@ static void poll_report(void *arg) {
   if (send_report(sync, &err) < 0)
     reply_error(&sync->call, err.code, "%s", err.msg);
   else if (!sync->reported)
-    loop_timer_in(sync->a->loop, &sync->poll, POLL);
+    loop_timer_in(sync->ctx->agent->loop, &sync->poll, POLL);
 }
 
 static void abandon(void *arg) {
@@ -101,7 +101,7 @@ static void run_tool(struct seed_sync *sync);
 static void on_answer(void *arg, const char *line) {
   struct seed_sync *sync = arg;
   const char *error = tool_answer_error(line);
-  bool wanted = !sync->abandoned && !sync->a->closing;
+  bool wanted = !sync->abandoned && !sync->ctx->agent->closing;
   sync->running = false;
 
   if (wanted && !sync->complete)
@@ -111,7 +111,7 @@ static void on_answer(void *arg, const char *line) {
     return;
   }
 
-  if (!error && !sync->a->closing)
+  if (!error && !sync->ctx->agent->closing)
     poll_report(sync);
   reply_error(&sync->call, ERR_UNPROCESSABLE, "%s", error ? error : "the sync tool exited without a report");
   sync_free(sync);
@@ -123,7 +123,7 @@ static void run_tool(struct seed_sync *sync) {
       json_pack("[o, o]", tool_container_volume(sync->volume, VOLUME_TOOL_TOP), tool_container_bind(sync->directory, VOLUME_TOOL_SEED, false));
 
   sync->running = true;
-  tool_answer_ask(sync->a, name, volume_tool_json(&sync->a->core, json_pack("[s]", "sync"), mounts), false, on_answer, sync);
+  tool_answer_ask(sync->ctx->agent, name, volume_tool_json(sync->ctx->agent->core, json_pack("[s]", "sync"), mounts), false, on_answer, sync);
 }
 
 static int create_file(const struct seed_sync *sync, const char *name, mode_t mode, int *ret, struct err *err) {
@@ -136,7 +136,7 @@ static int create_file(const struct seed_sync *sync, const char *name, mode_t mo
 }
 
 static int create_files(struct seed_sync *sync, struct err *err) {
-  AUTO_FREE char *parent = xasprintf("%s/seed-sync", files_dir(sync->a->files));
+  AUTO_FREE char *parent = xasprintf("%s/seed-sync", files_dir(sync->ctx->agent->files));
   if (!sync->next)
     file_remove_tree(parent); /* leftovers of a killed agent, which do no harm if they stay */
   if (file_mkdir_p(parent, 0711, err) < 0)
@@ -147,7 +147,7 @@ static int create_files(struct seed_sync *sync, struct err *err) {
   if (crypto_random_id(id, sizeof id - 1, err) < 0)
     return -1;
   sync->directory = xasprintf("%s/%s", parent, id);
-  if (file_mkdir_p(sync->directory, docker_engine(sync->a->docker)->remaps_users ? 0711 : 0700, err) < 0)
+  if (file_mkdir_p(sync->directory, docker_engine(sync->ctx->agent->docker)->remaps_users ? 0711 : 0700, err) < 0)
     return -1;
 
   if (create_file(sync, VOLUME_TOOL_ORDER, 0644, &sync->request, err) < 0)
@@ -157,11 +157,11 @@ static int create_files(struct seed_sync *sync, struct err *err) {
 
 /* An interrupted client leaves its upload behind, so the volume's oldest unfinished upload gives way. Returns false if the volume has no free slot.
  */
-static bool free_slot(struct agent *a, const char *copy) {
+static bool free_slot(struct volume_context *ctx, const char *copy) {
   struct seed_sync *oldest = NULL;
   size_t count = 0;
 
-  for (struct seed_sync *sync = a->seed_syncs; sync; sync = sync->next) {
+  for (struct seed_sync *sync = ctx->seed_syncs; sync; sync = sync->next) {
     if (sync->reported || sync->abandoned || strcmp(sync->copy, copy) != 0)
       continue;
     count++;
@@ -178,25 +178,25 @@ static bool free_slot(struct agent *a, const char *copy) {
   return true;
 }
 
-static struct seed_sync *find_or_create(struct agent *a, const Node__SyncSeed *piece) {
+static struct seed_sync *find_or_create(struct volume_context *ctx, const Node__SyncSeed *piece) {
   size_t count = 0;
-  for (struct seed_sync *sync = a->seed_syncs; sync; sync = sync->next, count++)
+  for (struct seed_sync *sync = ctx->seed_syncs; sync; sync = sync->next, count++)
     if (sync->upload == piece->upload && strcmp(sync->copy, PB_STR(piece->copy)) == 0)
       return sync;
-  if (count == SYNCS_MAX || (!piece->offset && !free_slot(a, PB_STR(piece->copy))))
+  if (count == SYNCS_MAX || (!piece->offset && !free_slot(ctx, PB_STR(piece->copy))))
     return NULL;
 
   struct seed_sync *sync = xmalloc(sizeof *sync);
-  *sync = (struct seed_sync){.a = a,
-                             .next = a->seed_syncs,
+  *sync = (struct seed_sync){.ctx = ctx,
+                             .next = ctx->seed_syncs,
                              .upload = piece->upload,
                              .request = -1,
                              .report = -1,
                              .idle = {.cb = abandon, .arg = sync},
                              .poll = {.cb = poll_report, .arg = sync}};
   snprintf(sync->copy, sizeof sync->copy, "%s", PB_STR(piece->copy));
-  volume_docker_name(&a->core, sync->copy, sync->volume);
-  a->seed_syncs = sync;
+  volume_docker_name(ctx->agent->core, sync->copy, sync->volume);
+  ctx->seed_syncs = sync;
   return sync;
 }
 
@@ -212,7 +212,7 @@ static int check_space(const struct seed_sync *sync, struct err *err) {
 
 static int append(struct seed_sync *sync, const Node__SyncSeed *piece, struct err *err) {
   /* Docker would create a missing volume. */
-  if (!volume_list_has(sync->a, sync->copy))
+  if (!volume_list_has(sync->ctx, sync->copy))
     return err_set(err, ERR_UNAVAILABLE, "the volume is not available: see `orcactl status`");
   if (piece->offset != sync->size)
     return err_set(err, ERR_CONFLICT, "the upload was interrupted: deploy again");
@@ -232,8 +232,8 @@ static int append(struct seed_sync *sync, const Node__SyncSeed *piece, struct er
   return 0;
 }
 
-void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed *piece) {
-  struct seed_sync *sync = find_or_create(a, piece);
+void seed_sync_put(struct volume_context *ctx, struct bus_call *call, const Node__SyncSeed *piece) {
+  struct seed_sync *sync = find_or_create(ctx, piece);
   if (!sync || sync->complete || sync->abandoned) {
     reply_error(&call, ERR_BUSY, "other uploads are in progress: deploy again later");
     return;
@@ -250,10 +250,10 @@ void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed 
   bool starts_tool = !sync->running && (piece->last || !piece->offset);
   if (piece->last) {
     reply_later(&sync->call, call);
-    loop_timer_cancel(a->loop, &sync->idle);
-    loop_timer_in(a->loop, &sync->poll, POLL);
+    loop_timer_cancel(ctx->agent->loop, &sync->idle);
+    loop_timer_in(ctx->agent->loop, &sync->poll, POLL);
   } else {
-    loop_timer_in(a->loop, &sync->idle, IDLE);
+    loop_timer_in(ctx->agent->loop, &sync->idle, IDLE);
     reply_done(&call);
   }
 
@@ -261,7 +261,7 @@ void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed 
     run_tool(sync);
 }
 
-void seed_syncs_close(struct agent *a) {
-  while (a->seed_syncs)
-    sync_free(a->seed_syncs);
+void seed_syncs_close(struct volume_context *ctx) {
+  while (ctx->seed_syncs)
+    sync_free(ctx->seed_syncs);
 }

@@ -6,10 +6,10 @@
 #include "common/bus/bus.h"
 #include "proto/node.pb-c.h"
 
-struct agent;
+struct volume_context;
 
 /* Answers the call, now or later. */
-void seed_sync_put(struct agent *a, struct bus_call *call, const Node__SyncSeed *piece);
-void seed_syncs_close(struct agent *a); /* after Docker's calls have ended */
+void seed_sync_put(struct volume_context *ctx, struct bus_call *call, const Node__SyncSeed *piece);
+void seed_syncs_close(struct volume_context *ctx); /* after Docker's calls have ended */
 
 #endif

@@ -21,7 +21,7 @@
 #define IDLE (600 * NS_PER_SEC)
 
 struct seed_upload {
-  struct agent *a;
+  struct volume_context *ctx;
   struct seed_upload *next;
   json_t *volume; /* the body of POST /volumes/create */
   char copy[VOLUME_COPY_MAX], container[AGENT_NAME_MAX];
@@ -62,8 +62,8 @@ static void upload_free(struct seed_upload *u) {
   reply_error(&u->call, ERR_CONFLICT, "another deploy is uploading files to the same volume");
   if (u->unpacking)
     docker_cancel(u->unpacking);
-  loop_timer_cancel(u->a->loop, &u->idle);
-  LIST_UNLINK(u->a->seed_uploads, u);
+  loop_timer_cancel(u->ctx->agent->loop, &u->idle);
+  LIST_UNLINK(u->ctx->seed_uploads, u);
   json_decref(u->volume);
   pb_free(u->piece);
   pb_free(u->top);
@@ -84,14 +84,14 @@ static void fail(struct seed_upload *u, enum err_code code, const char *why) {
   if (!u->call)
     err_set(&u->failure, code, "%s", why);
   reply_error(&u->call, code, "%s", why);
-  loop_timer_cancel(u->a->loop, &u->idle);
+  loop_timer_cancel(u->ctx->agent->loop, &u->idle);
   if (u->unpacking)
     docker_cancel(u->unpacking);
   u->unpacking = NULL;
-  if (u->a->closing)
+  if (u->ctx->agent->closing)
     upload_free(u);
   else
-    volume_copy_start(u->a, "", json_incref(u->volume), on_discarded, u);
+    volume_copy_start(u->ctx, "", json_incref(u->volume), on_discarded, u);
 }
 
 static void on_idle(void *arg) {
@@ -103,13 +103,13 @@ static void on_synced(void *arg, const char *line) {
   char id[VOLUME_ID_MAX];
   if (strcmp(line, TOOL_OK) != 0) {
     fail(u, ERR_IO, tool_answer_error(line) ? tool_answer_error(line) : line);
-  } else if (!find_awaited(&u->a->core, u->copy, id)) {
+  } else if (!find_awaited(u->ctx->agent->core, u->copy, id)) {
     fail(u, ERR_CONFLICT, "no instance on this node is waiting for the upload anymore");
-  } else if (volume_copy_set_whole(u->a, name_of(u)) < 0) {
+  } else if (volume_copy_set_whole(u->ctx, name_of(u)) < 0) {
     fail(u, ERR_IO, "failed to write to the agent's state directory");
   } else {
     log_info("seeded a volume", "volume", name_of(u));
-    volume_list_refresh(u->a);
+    volume_list_refresh(u->ctx);
     reply_done(&u->call);
     upload_free(u);
   }
@@ -119,15 +119,15 @@ static void on_synced(void *arg, const char *line) {
 static void on_unpacked(void *arg, const struct docker_reply *reply) {
   struct seed_upload *u = arg;
   u->unpacking = NULL;
-  if (reply->code != ERR_NONE || !u->top || u->a->closing) {
+  if (reply->code != ERR_NONE || !u->top || u->ctx->agent->closing) {
     fail(u, ERR_IO, reply->code != ERR_NONE ? reply->message : "the archive ended before its last chunk");
     return;
   }
-  loop_timer_cancel(u->a->loop, &u->idle);
+  loop_timer_cancel(u->ctx->agent->loop, &u->idle);
   json_t *words = json_pack("[s, o, o, o]", "top", json_sprintf("%" PRIu32, u->top->uid), json_sprintf("%" PRIu32, u->top->gid),
                             json_sprintf("%" PRIu32, u->top->mode));
   json_t *mounts = json_pack("[o]", tool_container_volume(name_of(u), VOLUME_TOOL_TOP));
-  tool_answer_ask(u->a, u->container, volume_tool_json(&u->a->core, words, mounts), false, on_synced, u);
+  tool_answer_ask(u->ctx->agent, u->container, volume_tool_json(u->ctx->agent->core, words, mounts), false, on_synced, u);
 }
 
 /* ---- pieces ---- */
@@ -157,14 +157,15 @@ static void on_container(void *arg, const char *id, const char *error) {
   static const char *const headers[] = {"Content-Type: application/x-tar", NULL};
   struct seed_upload *u = arg;
   char path[AGENT_CONTAINER_ID + 64];
-  if (*error || u->a->closing) {
+  if (*error || u->ctx->agent->closing) {
     fail(u, ERR_IO, error);
     return;
   }
   snprintf(path, sizeof path, "/containers/%s/archive?path=" VOLUME_TOOL_TOP, id);
-  u->unpacking = docker_call(
-      u->a->docker, &(struct docker_options){.method = "PUT", .path = path, .headers = headers, .room = on_room, .done = on_unpacked, .arg = u});
-  loop_timer_in(u->a->loop, &u->idle, IDLE);
+  u->unpacking =
+      docker_call(u->ctx->agent->docker,
+                  &(struct docker_options){.method = "PUT", .path = path, .headers = headers, .room = on_room, .done = on_unpacked, .arg = u});
+  loop_timer_in(u->ctx->agent->loop, &u->idle, IDLE);
 }
 
 /* Docker follows the archive's links within the container, which therefore has nothing of the node. */
@@ -176,38 +177,39 @@ static void on_volume(void *arg, enum err_code code, const char *why) {
     return;
   }
   json_t *only = json_pack("{s:[o]}", "Mounts", tool_container_volume(name_of(u), VOLUME_TOOL_TOP));
-  tool_container_create(u->a, u->container, tool_container_json(&u->a->core, "/none", json_array(), json_array(), only), on_container, u);
+  tool_container_create(u->ctx->agent, u->container, tool_container_json(u->ctx->agent->core, "/none", json_array(), json_array(), only),
+                        on_container, u);
 }
 
-static struct seed_upload *upload_new(struct agent *a, const Node__PutSeed *piece, struct seed_upload *earlier, struct err *err) {
+static struct seed_upload *upload_new(struct volume_context *ctx, const Node__PutSeed *piece, struct seed_upload *earlier, struct err *err) {
   char id[VOLUME_ID_MAX];
-  const Model__Volume *definition = find_awaited(&a->core, PB_STR(piece->copy), id);
+  const Model__Volume *definition = find_awaited(ctx->agent->core, PB_STR(piece->copy), id);
   if (!definition || (earlier && !earlier->unpacking && !earlier->discarded)) {
     err_set(err, ERR_BUSY, definition ? "an earlier upload is still in progress" : "no instance on this node is waiting for the upload");
     return NULL;
   }
-  json_t *volume = volume_docker_json(&a->core, piece->copy, id, definition, err);
+  json_t *volume = volume_docker_json(ctx->agent->core, piece->copy, id, definition, err);
   if (!volume)
     return NULL;
   if (earlier)
     upload_free(earlier);
   struct seed_upload *u = xmalloc(sizeof *u);
-  *u = (struct seed_upload){.a = a, .next = a->seed_uploads, .volume = volume, .id = piece->upload, .idle = {.cb = on_idle, .arg = u}};
+  *u = (struct seed_upload){.ctx = ctx, .next = ctx->seed_uploads, .volume = volume, .id = piece->upload, .idle = {.cb = on_idle, .arg = u}};
   snprintf(u->copy, sizeof u->copy, "%s", piece->copy);
   snprintf(u->container, sizeof u->container, "%.*s-copy", (int)sizeof u->container - 6, name_of(u));
-  return a->seed_uploads = u;
+  return ctx->seed_uploads = u;
 }
 
-void seed_upload_put(struct agent *a, struct bus_call *call, const Node__PutSeed *piece) {
+void seed_upload_put(struct volume_context *ctx, struct bus_call *call, const Node__PutSeed *piece) {
   struct err err;
-  struct seed_upload *u = a->seed_uploads;
+  struct seed_upload *u = ctx->seed_uploads;
   while (u && strcmp(u->copy, PB_STR(piece->copy)) != 0)
     u = u->next;
   err_set(&err, ERR_CONFLICT, "cannot resume the upload at byte %" PRIu64, piece->offset);
   if (u && u->id == piece->upload && u->failure.code != ERR_NONE)
     err = u->failure;
   if (!piece->offset)
-    u = upload_new(a, piece, u, &err);
+    u = upload_new(ctx, piece, u, &err);
   else if (u && (u->id != piece->upload || u->size != piece->offset || !u->has_room || !u->unpacking))
     u = NULL;
   if (!u) {
@@ -220,14 +222,14 @@ void seed_upload_put(struct agent *a, struct bus_call *call, const Node__PutSeed
   u->piece->top = NULL;
   u->size += piece->data.len;
   if (piece->offset) {
-    loop_timer_in(a->loop, &u->idle, IDLE);
+    loop_timer_in(ctx->agent->loop, &u->idle, IDLE);
     on_room(u);
   } else {
-    volume_copy_create_partial(a, json_incref(u->volume), on_volume, u);
+    volume_copy_create_partial(ctx, json_incref(u->volume), on_volume, u);
   }
 }
 
-void seed_uploads_close(struct agent *a) {
-  while (a->seed_uploads)
-    upload_free(a->seed_uploads);
+void seed_uploads_close(struct volume_context *ctx) {
+  while (ctx->seed_uploads)
+    upload_free(ctx->seed_uploads);
 }

@@ -5,10 +5,10 @@
 #ifndef ORCA_AGENT_VOLUMES_SEED_UPLOAD_H
 #define ORCA_AGENT_VOLUMES_SEED_UPLOAD_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/volumes/volume_context.h"
 
 /* Answers the call, now or later. ERR_BUSY: send the first piece again soon. */
-void seed_upload_put(struct agent *a, struct bus_call *call, const Node__PutSeed *piece);
-void seed_uploads_close(struct agent *a); /* after Docker's calls have ended */
+void seed_upload_put(struct volume_context *ctx, struct bus_call *call, const Node__PutSeed *piece);
+void seed_uploads_close(struct volume_context *ctx); /* after Docker's calls have ended */
 
 #endif

@@ -22,7 +22,7 @@
 #define LONGEST (24 * 3600 * NS_PER_SEC)
 
 struct copy {
-  struct agent *a;
+  struct volume_context *ctx;
   json_t *body;
   char from[AGENT_NAME_MAX], to[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
   char marker[PATH_MAX];  /* is there while the volume is not whole */
@@ -37,19 +37,19 @@ static void finish(struct copy *c, enum err_code code, const char *why) {
   free(c);
 }
 
-static void marker_path(const struct agent *a, const char *name, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.3000s/copying/%s", files_dir(a->files), name);
+static void marker_path(const struct volume_context *ctx, const char *name, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%.3000s/copying/%s", files_dir(ctx->agent->files), name);
 }
 
-bool volume_copy_is_partial(const struct agent *a, const char *name) {
+bool volume_copy_is_partial(const struct volume_context *ctx, const char *name) {
   char path[PATH_MAX];
-  marker_path(a, name, path);
+  marker_path(ctx, name, path);
   return access(path, F_OK) == 0;
 }
 
 static int sync_markers(const struct copy *c) {
   char folder[PATH_MAX];
-  marker_path(c->a, "", folder);
+  marker_path(c->ctx, "", folder);
   int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = fd < 0 ? -1 : fsync(fd);
   if (fd >= 0)
     close(fd);
@@ -92,7 +92,7 @@ static void on_copied(void *arg, const struct docker_reply *reply) {
     return;
   }
   log_info("copied volume data", "from", c->from, "to", c->to);
-  docker_ask(c->a->docker, on_removed, c, QUICK, NULL, "DELETE", "/containers/%s?force=1", c->id);
+  docker_ask(c->ctx->agent->docker, on_removed, c, QUICK, NULL, "DELETE", "/containers/%s?force=1", c->id);
 }
 
 static void on_started(void *arg, const char *id, const char *error) {
@@ -102,7 +102,7 @@ static void on_started(void *arg, const char *id, const char *error) {
     return;
   }
   snprintf(c->id, sizeof c->id, "%s", id);
-  docker_ask(c->a->docker, on_copied, c, LONGEST, NULL, "POST", "/containers/%s/wait", id);
+  docker_ask(c->ctx->agent->docker, on_copied, c, LONGEST, NULL, "POST", "/containers/%s/wait", id);
 }
 
 static void run_program(struct copy *c, const char *program, json_t *args) {
@@ -110,9 +110,9 @@ static void run_program(struct copy *c, const char *program, json_t *args) {
   json_t *mounts = json_pack("[{s:s, s:s, s:s, s:b}, {s:s, s:s, s:s, s:{s:b}}]", "Type", "volume", "Source", c->from, "Target", "/from", "ReadOnly",
                              1, "Type", "volume", "Source", c->to, "Target", "/to", "VolumeOptions", "NoCopy", 1);
   json_t *host = json_pack("{s:[s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "SETFCAP", "MKNOD");
-  json_t *body = tool_container_json(&c->a->core, program, args, mounts, host);
+  json_t *body = tool_container_json(c->ctx->agent->core, program, args, mounts, host);
   snprintf(name, sizeof name, "%s-copy", c->to);
-  tool_container_start(c->a, name, body, on_started, c);
+  tool_container_start(c->ctx->agent, name, body, on_started, c);
 }
 
 static void on_created(void *arg, const struct docker_reply *reply) {
@@ -129,7 +129,7 @@ static void on_dropped(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     finish(c, reply->code, reply->message);
   else if (*c->from || c->by_caller)
-    docker_ask(c->a->docker, on_created, c, QUICK, json_incref(c->body), "POST", "/volumes/create");
+    docker_ask(c->ctx->agent->docker, on_created, c, QUICK, json_incref(c->body), "POST", "/volumes/create");
   else if (remove_marker(c) < 0)
     finish(c, ERR_IO, "failed to write to the agent's state directory");
   else
@@ -141,12 +141,12 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
     finish(c, reply->code, reply->message);
   else
-    prune_guard_delete(c->a, c->to, QUICK, NULL, on_dropped, c);
+    prune_guard_delete(c->ctx, c->to, QUICK, NULL, on_dropped, c);
 }
 
 /* With half of the data, or none. The container of an interrupted copy still has it. */
 static void drop_target(struct copy *c) {
-  docker_ask(c->a->docker, on_leftover_removed, c, QUICK, NULL, "DELETE", "/containers/%s-copy?force=1", c->to);
+  docker_ask(c->ctx->agent->docker, on_leftover_removed, c, QUICK, NULL, "DELETE", "/containers/%s-copy?force=1", c->to);
 }
 
 /* Returns the name of a listed container that may write to its volumes, or NULL. */
@@ -179,7 +179,7 @@ static void on_users(void *arg, const struct docker_reply *reply) {
 
 /* An image volume has no labels. After the loss of the agent's list, only `adopted_as` has its project. */
 static bool is_foreign_image_volume(const struct copy *c, const char *project) {
-  const Model__ImageVolume *volume = image_volumes_find(c->a->image_volumes, c->from);
+  const Model__ImageVolume *volume = image_volumes_find(c->ctx->image_volumes, c->from);
   if (!volume)
     return false;
 
@@ -193,7 +193,7 @@ static const char *refusal(const struct copy *c, const json_t *source) {
   json_t *value;
   const char *key;
   char prefix[AGENT_NAME_MAX];
-  agent_copy_name(&c->a->core, "", prefix);
+  agent_copy_name(c->ctx->agent->core, "", prefix);
   bool is_orcas = strncmp(c->from, prefix, strlen(prefix)) == 0;
   json_object_foreach(json_object_get(source, "Labels"), key, value) is_orcas |= strncmp(key, "orca.", 5) == 0;
   if (strcmp(json_text(source, "Name"), c->from) != 0)
@@ -220,12 +220,13 @@ static void on_source(void *arg, const struct docker_reply *reply) {
     finish(c, ERR_DENIED, why);
   } else if (reply->code == ERR_NOT_FOUND) {
     text_format_elided(why, sizeof why, "copy_from: node %.60s has no volume %.100s: place the service on the node that has it, or remove copy_from",
-                       c->a->core.node, c->from);
+                       c->ctx->agent->core->node, c->from);
     finish(c, ERR_NOT_FOUND, why);
   } else if (reply->code != ERR_NONE) {
     finish(c, reply->code, reply->message);
   } else {
-    docker_ask(c->a->docker, on_users, c, QUICK, NULL, "GET", "/containers/json?filters=%%7B%%22volume%%22%%3A%%5B%%22%s%%22%%5D%%7D", c->from);
+    docker_ask(c->ctx->agent->docker, on_users, c, QUICK, NULL, "GET", "/containers/json?filters=%%7B%%22volume%%22%%3A%%5B%%22%s%%22%%5D%%7D",
+               c->from);
   }
 }
 
@@ -240,35 +241,35 @@ static void on_target(void *arg, const struct docker_reply *reply) {
   } else if (!*c->from) {
     drop_target(c);
   } else {
-    docker_ask(c->a->docker, on_source, c, QUICK, NULL, "GET", "/volumes/%s", c->from);
+    docker_ask(c->ctx->agent->docker, on_source, c, QUICK, NULL, "GET", "/volumes/%s", c->from);
   }
 }
 
-static void begin(struct agent *a, const char *from, bool by_caller, json_t *body, volume_copy_fn *done, void *arg) {
+static void begin(struct volume_context *ctx, const char *from, bool by_caller, json_t *body, volume_copy_fn *done, void *arg) {
   struct copy *c = xcalloc(1, sizeof *c);
   const char *to = json_text(body, "Name");
-  *c = (struct copy){.a = a, .body = body, .by_caller = by_caller, .done = done, .arg = arg};
+  *c = (struct copy){.ctx = ctx, .body = body, .by_caller = by_caller, .done = done, .arg = arg};
   snprintf(c->from, sizeof c->from, "%s", from);
   snprintf(c->to, sizeof c->to, "%s", to);
-  marker_path(a, "", c->marker);
+  marker_path(ctx, "", c->marker);
   if (mkdir(c->marker, 0700) < 0 && errno != EEXIST) {
     finish(c, ERR_IO, "failed to write to the agent's state directory");
     return;
   }
-  marker_path(a, to, c->marker);
-  docker_ask(c->a->docker, on_target, c, QUICK, NULL, "GET", "/volumes/%s", to);
+  marker_path(ctx, to, c->marker);
+  docker_ask(c->ctx->agent->docker, on_target, c, QUICK, NULL, "GET", "/volumes/%s", to);
 }
 
-void volume_copy_start(struct agent *a, const char *from, json_t *body, volume_copy_fn *done, void *arg) {
-  begin(a, from, false, body, done, arg);
+void volume_copy_start(struct volume_context *ctx, const char *from, json_t *body, volume_copy_fn *done, void *arg) {
+  begin(ctx, from, false, body, done, arg);
 }
 
-void volume_copy_create_partial(struct agent *a, json_t *body, volume_copy_fn *done, void *arg) {
-  begin(a, "", true, body, done, arg);
+void volume_copy_create_partial(struct volume_context *ctx, json_t *body, volume_copy_fn *done, void *arg) {
+  begin(ctx, "", true, body, done, arg);
 }
 
-int volume_copy_set_whole(struct agent *a, const char *name) {
-  struct copy c = {.a = a};
-  marker_path(a, name, c.marker);
+int volume_copy_set_whole(struct volume_context *ctx, const char *name) {
+  struct copy c = {.ctx = ctx};
+  marker_path(ctx, name, c.marker);
   return remove_marker(&c);
 }

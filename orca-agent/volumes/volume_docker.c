@@ -25,7 +25,7 @@ static const struct {
 };
 
 struct run {
-  struct agent *a;
+  struct volume_context *ctx;
   const Node__VolumeTask *task;
   char name[AGENT_NAME_MAX], container[AGENT_NAME_MAX + 8];
   size_t step;
@@ -34,11 +34,11 @@ struct run {
   void *arg;
 };
 
-void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg) {
-  if (image_volumes_exist(a->image_volumes)) /* they have no labels */
-    docker_ask(a->docker, done, arg, QUICK, NULL, "GET", "/volumes");
+void volume_docker_list(struct volume_context *ctx, docker_done_fn *done, void *arg) {
+  if (image_volumes_exist(ctx->image_volumes)) /* they have no labels */
+    docker_ask(ctx->agent->docker, done, arg, QUICK, NULL, "GET", "/volumes");
   else
-    docker_list(a->docker, done, arg, "/volumes?", a->core.cluster_id, NULL);
+    docker_list(ctx->agent->docker, done, arg, "/volumes?", ctx->agent->core->cluster_id, NULL);
 }
 
 static void finish(struct run *run, const char *error) {
@@ -65,10 +65,10 @@ static void on_container_removed(void *arg, const struct docker_reply *reply) {
 }
 
 static void end_mirror(struct run *run) {
-  if (run->a->closing)
+  if (run->ctx->agent->closing)
     finish(run, "the agent was stopped");
   else
-    docker_ask(run->a->docker, on_container_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
+    docker_ask(run->ctx->agent->docker, on_container_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
 }
 
 static void on_step_ended(void *arg, const struct docker_reply *reply) {
@@ -84,11 +84,11 @@ static void on_step_ended(void *arg, const struct docker_reply *reply) {
 
 static void on_step_started(void *arg, const char *id, const char *error) {
   struct run *run = arg;
-  if (*error || run->a->closing) {
+  if (*error || run->ctx->agent->closing) {
     err_set(&run->err, ERR_IO, "volume %s: %.300s", run->task->volume, error);
     end_mirror(run);
   } else {
-    docker_ask(run->a->docker, on_step_ended, run, LONGEST, NULL, "POST", "/containers/%s/wait", id);
+    docker_ask(run->ctx->agent->docker, on_step_ended, run, LONGEST, NULL, "POST", "/containers/%s/wait", id);
   }
 }
 
@@ -109,12 +109,13 @@ static json_t *extract_binds(json_t *mounts) {
 
 /* The old contents are saved first, so this fails the operation before it has changed anything. */
 static int check_host_path(const struct run *run, struct err *err) {
-  const struct agent *a = run->a;
-  return host_directory_check_contents(run->task, a->core.cluster, docker_engine(a->docker)->root, a->daemon->config.state_dir, err);
+  const struct volume_context *ctx = run->ctx;
+  return host_directory_check_contents(run->task, ctx->agent->core->cluster, docker_engine(ctx->agent->docker)->root,
+                                       ctx->agent->daemon->config.state_dir, err);
 }
 
 static void start_step(struct run *run) {
-  const struct agent_core *core = &run->a->core;
+  const struct agent_core *core = run->ctx->agent->core;
   Node__VolumeTask source = *run->task; /* shares its texts */
   source.copy = source.from;
   source.from_defined = !source.from_defined;
@@ -135,7 +136,8 @@ static void start_step(struct run *run) {
     json_array_append_new(args, json_string(*arg));
   json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
   json_object_set_new(host, "Binds", extract_binds(mounts));
-  tool_container_start(run->a, run->container, tool_container_json(core, mirror_steps[run->step].program, args, mounts, host), on_step_started, run);
+  tool_container_start(run->ctx->agent, run->container, tool_container_json(core, mirror_steps[run->step].program, args, mounts, host),
+                       on_step_started, run);
 }
 
 /* Docker would create a missing source, and the target would be emptied. */
@@ -154,24 +156,24 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   const Node__VolumeTask *task = run->task;
   char from[AGENT_NAME_MAX];
   json_t *body;
-  volume_docker_name(&run->a->core, PB_STR(task->from), from);
-  if (run->a->closing || (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND))
-    finish(run, run->a->closing ? "the agent was stopped" : reply->message);
+  volume_docker_name(run->ctx->agent->core, PB_STR(task->from), from);
+  if (run->ctx->agent->closing || (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND))
+    finish(run, run->ctx->agent->closing ? "the agent was stopped" : reply->message);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_REMOVE)
-    prune_guard_delete(run->a, run->name, LONGEST, NULL, on_last_call, run);
+    prune_guard_delete(run->ctx, run->name, LONGEST, NULL, on_last_call, run);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR)
-    docker_ask(run->a->docker, on_source, run, QUICK, NULL, "GET", "/volumes/%s", from);
-  else if ((body = volume_docker_json(&run->a->core, task->copy, task->volume, task->definition, &run->err)))
-    docker_ask(run->a->docker, on_last_call, run, QUICK, body, "POST", "/volumes/create");
+    docker_ask(run->ctx->agent->docker, on_source, run, QUICK, NULL, "GET", "/volumes/%s", from);
+  else if ((body = volume_docker_json(run->ctx->agent->core, task->copy, task->volume, task->definition, &run->err)))
+    docker_ask(run->ctx->agent->docker, on_last_call, run, QUICK, body, "POST", "/volumes/create");
   else
     finish(run, run->err.msg);
 }
 
-void volume_docker_run(struct agent *a, const Node__VolumeTask *task, volume_docker_fn *done, void *arg) {
+void volume_docker_run(struct volume_context *ctx, const Node__VolumeTask *task, volume_docker_fn *done, void *arg) {
   struct run *run = xmalloc(sizeof *run);
-  *run = (struct run){.a = a, .task = task, .done = done, .arg = arg};
-  volume_docker_name(&a->core, task->copy, run->name);
+  *run = (struct run){.ctx = ctx, .task = task, .done = done, .arg = arg};
+  volume_docker_name(ctx->agent->core, task->copy, run->name);
   snprintf(run->container, sizeof run->container, "%s-copy", run->name);
   /* That of an agent that was killed may still write to the copy, and keeps Docker from deleting it. */
-  docker_ask(a->docker, on_leftover_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
+  docker_ask(ctx->agent->docker, on_leftover_removed, run, QUICK, NULL, "DELETE", "/containers/%s?force=1", run->container);
 }

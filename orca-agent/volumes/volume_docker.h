@@ -2,7 +2,7 @@
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_DOCKER_H
 #define ORCA_AGENT_VOLUMES_VOLUME_DOCKER_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/volumes/volume_context.h"
 
 void volume_docker_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]);
 const char *volume_docker_copy(const struct agent_core *core, const char *name); /* the reverse, borrowed from name; NULL: it is no copy's */
@@ -18,10 +18,10 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
  * definition. NULL: the cluster does not allow its device, or the device is hidden from the agent; the log says which. */
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write);
 
-void volume_docker_list(struct agent *a, docker_done_fn *done, void *arg); /* GET /volumes, at least of this cluster */
+void volume_docker_list(struct volume_context *ctx, docker_done_fn *done, void *arg); /* GET /volumes, at least of this cluster */
 
 typedef void volume_docker_fn(void *arg, const char *error); /* "": it has succeeded */
 /* Carries out a TASK_CREATE, TASK_MIRROR or TASK_REMOVE. The task is borrowed until the callback, which is never called before this returns. */
-void volume_docker_run(struct agent *a, const Node__VolumeTask *task, volume_docker_fn *done, void *arg);
+void volume_docker_run(struct volume_context *ctx, const Node__VolumeTask *task, volume_docker_fn *done, void *arg);
 
 #endif

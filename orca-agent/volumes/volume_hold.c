@@ -23,28 +23,28 @@
 #define LABEL_OPERATION "orca.operation"
 
 struct volume_hold {
-  struct agent *a;
+  struct volume_context *ctx;
   struct bus_call *call; /* NULL: it is over */
   char operation[128], name[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
   bool starting, removing;
   struct volume_hold *next;
 };
 
-static struct volume_hold *find(const struct agent *a, const char *operation) {
-  struct volume_hold *hold = a->volume_holds;
+static struct volume_hold *find(const struct volume_context *ctx, const char *operation) {
+  struct volume_hold *hold = ctx->holds;
   while (hold && (hold->removing || strcmp(hold->operation, operation) != 0))
     hold = hold->next;
   return hold;
 }
 
 static void forget(struct volume_hold *hold) {
-  struct agent *a = hold->a;
-  struct volume_hold **link = &a->volume_holds;
+  struct volume_context *ctx = hold->ctx;
+  struct volume_hold **link = &ctx->holds;
   while (*link != hold)
     link = &(*link)->next;
   *link = hold->next;
   free(hold);
-  volume_list_refresh(a); /* its answer starts the removals that have waited */
+  volume_list_refresh(ctx); /* its answer starts the removals that have waited */
 }
 
 static void on_removed(void *hold, const struct docker_reply *reply) {
@@ -54,17 +54,17 @@ static void on_removed(void *hold, const struct docker_reply *reply) {
     forget(hold);
 }
 
-static void remove_container(struct agent *a, const char *id, struct volume_hold *hold) {
-  docker_ask(a->docker, on_removed, hold, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
+static void remove_container(struct volume_context *ctx, const char *id, struct volume_hold *hold) {
+  docker_ask(ctx->agent->docker, on_removed, hold, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
 }
 
 static void end(struct volume_hold *hold) {
   if (hold->starting || hold->removing)
     return;
   hold->removing = true;
-  volume_pause_end(hold->a, hold->operation);
-  if (*hold->id && !hold->a->closing) /* else the next process removes it */
-    remove_container(hold->a, hold->id, hold);
+  volume_pause_end(hold->ctx, hold->operation);
+  if (*hold->id && !hold->ctx->agent->closing) /* else the next process removes it */
+    remove_container(hold->ctx, hold->id, hold);
   else
     forget(hold);
 }
@@ -88,19 +88,20 @@ static void on_started(void *arg, const char *id, const char *error) {
     end(hold);
 }
 
-static json_t *mounts_of(const struct agent *a, const char *operation, struct err *err) {
+static json_t *mounts_of(const struct volume_context *ctx, const char *operation, struct err *err) {
   char project[64], name[VOLUME_NAME_MAX], slot[64], target[VOLUME_NAME_MAX + 16];
   json_t *mounts = json_array();
   size_t at = 0;
-  err_set(err, ERR_BUSY, "node %s has not been notified of the transfer yet", a->core.node);
-  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));) {
+  err_set(err, ERR_BUSY, "node %s has not been notified of the transfer yet", ctx->agent->core->node);
+  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(ctx, operation, &at));) {
     bool write = permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE;
-    if (permit->basis && !volume_list_has(a, permit->copy))
+    if (permit->basis && !volume_list_has(ctx, permit->copy))
       continue;
     volume_id_parse(permit->volume, project, name, slot);
     snprintf(target, sizeof target, "%s/%s", permit->basis ? COPY_BASIS : COPY_VOLUMES, name);
-    if ((!write && !volume_list_has(a, permit->copy)) || json_array_append_new(mounts, volume_docker_mount(&a->core, permit, target, write)) < 0) {
-      err_set(err, volume_list_number(a) ? ERR_NOT_FOUND : ERR_BUSY, "node %s does not have volume %s", a->core.node, permit->volume);
+    if ((!write && !volume_list_has(ctx, permit->copy)) ||
+        json_array_append_new(mounts, volume_docker_mount(ctx->agent->core, permit, target, write)) < 0) {
+      err_set(err, volume_list_number(ctx) ? ERR_NOT_FOUND : ERR_BUSY, "node %s does not have volume %s", ctx->agent->core->node, permit->volume);
       json_array_clear(mounts);
       break;
     }
@@ -128,7 +129,7 @@ static json_t *container_json(const struct agent_core *core, const char *operati
   return body;
 }
 
-void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldVolumes *request) {
+void volume_hold_start(struct volume_context *ctx, struct bus_call *call, const Node__HoldVolumes *request) {
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
   const char *operation = PB_STR(request->operation);
   struct err err;
@@ -137,51 +138,52 @@ void volume_hold_start(struct agent *a, struct bus_call *call, const Node__HoldV
     return;
   }
   /* The programs of a pass that was given up may still write to the same copy. */
-  if (find(a, operation) || volume_holds_ending(a) || strlen(operation) >= sizeof a->volume_holds->operation) {
+  if (find(ctx, operation) || volume_holds_ending(ctx) || strlen(operation) >= sizeof ctx->holds->operation) {
     reply_error(&call, ERR_BUSY, "the volumes are still locked by another transfer");
     return;
   }
-  json_t *mounts = mounts_of(a, operation, &err);
+  json_t *mounts = mounts_of(ctx, operation, &err);
   if (!mounts) {
     bus_fail(call, &err);
     return;
   }
   struct volume_hold *hold = xmalloc(sizeof *hold);
-  *hold = (struct volume_hold){.a = a, .call = call, .starting = true, .next = a->volume_holds};
-  a->volume_holds = hold;
+  *hold = (struct volume_hold){.ctx = ctx, .call = call, .starting = true, .next = ctx->holds};
+  ctx->holds = hold;
   snprintf(hold->operation, sizeof hold->operation, "%s", operation);
-  snprintf(hold->name, sizeof hold->name, "orca-%s-%s-move-%08x", a->core.cluster8, a->core.node, crypto_crc32c(0, operation, strlen(operation)));
+  snprintf(hold->name, sizeof hold->name, "orca-%s-%s-move-%08x", ctx->agent->core->cluster8, ctx->agent->core->node,
+           crypto_crc32c(0, operation, strlen(operation)));
   bus_answer_on(call, &ops, hold);
-  tool_container_start(a, hold->name, container_json(&a->core, operation, mounts), on_started, hold);
+  tool_container_start(ctx->agent, hold->name, container_json(ctx->agent->core, operation, mounts), on_started, hold);
 }
 
-const char *volume_hold_container(const struct agent *a, const char *operation) {
-  const struct volume_hold *hold = find(a, operation);
+const char *volume_hold_container(const struct volume_context *ctx, const char *operation) {
+  const struct volume_hold *hold = find(ctx, operation);
   return hold && !hold->starting ? hold->id : NULL;
 }
 
-void volume_holds_follow(struct agent *a) {
-  for (struct volume_hold *hold = a->volume_holds, *next; hold; hold = next) {
+void volume_holds_follow(struct volume_context *ctx) {
+  for (struct volume_hold *hold = ctx->holds, *next; hold; hold = next) {
     size_t at = 0;
     next = hold->next;
-    if (volume_tasks_next_permit(a, hold->operation, &at))
+    if (volume_tasks_next_permit(ctx, hold->operation, &at))
       continue;
     reply_done(&hold->call);
     end(hold);
   }
 }
 
-bool volume_holds_ending(const struct agent *a) {
-  for (const struct volume_hold *hold = a->volume_holds; hold; hold = hold->next)
+bool volume_holds_ending(const struct volume_context *ctx) {
+  for (const struct volume_hold *hold = ctx->holds; hold; hold = hold->next)
     if (!hold->call)
       return true;
   return false;
 }
 
-void volume_holds_remove_leftovers(struct agent *a, const json_t *containers) {
+void volume_holds_remove_leftovers(struct volume_context *ctx, const json_t *containers) {
   json_each(container, containers) {
     const char *operation = json_text(json_object_get(container, "Labels"), LABEL_OPERATION), *id = json_text(container, "Id");
-    if (*operation && !a->closing && !find(a, operation) && strspn(id, "0123456789abcdef") == strlen(id))
-      remove_container(a, id, NULL);
+    if (*operation && !ctx->agent->closing && !find(ctx, operation) && strspn(id, "0123456789abcdef") == strlen(id))
+      remove_container(ctx, id, NULL);
   }
 }

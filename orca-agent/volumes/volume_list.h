@@ -5,15 +5,15 @@
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_LIST_H
 #define ORCA_AGENT_VOLUMES_VOLUME_LIST_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/volumes/volume_context.h"
 
-void volume_list_open(struct agent *a);
-void volume_list_close(struct agent *a); /* after Docker's calls have ended; accepts an agent where it is not open */
+void volume_list_open(struct volume_context *ctx);
+void volume_list_close(struct volume_context *ctx); /* after Docker's calls have ended; accepts an agent where it is not open */
 
 /* Asks Docker again. Returns the number of a list that begins after this call. */
-uint64_t volume_list_refresh(struct agent *a);
-uint64_t volume_list_number(const struct agent *a);  /* of the newest list that has arrived */
-void volume_list_follow_containers(struct agent *a); /* call it when containers have come or gone */
-bool volume_list_has(const struct agent *a, const char *copy);
+uint64_t volume_list_refresh(struct volume_context *ctx);
+uint64_t volume_list_number(const struct volume_context *ctx);  /* of the newest list that has arrived */
+void volume_list_follow_containers(struct volume_context *ctx); /* call it when containers have come or gone */
+bool volume_list_has(const struct volume_context *ctx, const char *copy);
 
 #endif

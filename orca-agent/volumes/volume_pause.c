@@ -25,7 +25,7 @@
 enum state { QUEUED, STARTING, HOLDING, ENDING, OVER };
 
 struct volume_pause {
-  struct agent *a;
+  struct volume_context *ctx;
   enum state state;
   struct bus_call *call; /* waits for the beginning, or for the end */
   volume_pause_fn *done; /* likewise, for a pause of the agent itself */
@@ -40,15 +40,15 @@ struct volume_pause {
   struct volume_pause *next;
 };
 
-static struct volume_pause *find(const struct agent *a, const char *operation) {
-  struct volume_pause *p = a->volume_pauses;
+static struct volume_pause *find(const struct volume_context *ctx, const char *operation) {
+  struct volume_pause *p = ctx->pauses;
   while (p && strcmp(p->operation, operation) != 0)
     p = p->next;
   return p;
 }
 
 static void forget(struct volume_pause *p) {
-  LIST_UNLINK(p->a->volume_pauses, p);
+  LIST_UNLINK(p->ctx->pauses, p);
   buf_free(&p->paused);
   json_decref(p->copies);
   free(p);
@@ -68,12 +68,12 @@ static void answer(struct volume_pause *p, enum err_code code) {
     reply_done(&p->call);
 }
 
-static void start_queued(struct agent *a);
+static void start_queued(struct volume_context *ctx);
 
-int64_t volume_pause_left(const struct agent *a, const char *container) {
-  for (struct volume_pause *p = a->volume_pauses; p && *container; p = p->next)
-    if (p->state != OVER && p->until > loop_now(a->loop) && strstr(buf_str(&p->paused), container))
-      return p->until - loop_now(a->loop);
+int64_t volume_pause_left(const struct volume_context *ctx, const char *container) {
+  for (struct volume_pause *p = ctx->pauses; p && *container; p = p->next)
+    if (p->state != OVER && p->until > loop_now(ctx->agent->loop) && strstr(buf_str(&p->paused), container))
+      return p->until - loop_now(ctx->agent->loop);
   return 0;
 }
 
@@ -85,9 +85,9 @@ static void ignore_reply(void *arg, const struct docker_reply *reply) {
 }
 
 /* In place of a tool that was killed, or did not reach Docker. */
-static void unpause(struct agent *a, const char *ids) {
+static void unpause(struct volume_context *ctx, const char *ids) {
   for (size_t len; (len = strspn(ids, "0123456789abcdef")) && ids[len] == ' '; ids += len + 1)
-    docker_ask(a->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%.*s/unpause", (int)len, ids);
+    docker_ask(ctx->agent->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%.*s/unpause", (int)len, ids);
 }
 
 static bool has_undone_it(json_int_t code) {
@@ -95,7 +95,7 @@ static bool has_undone_it(json_int_t code) {
 }
 
 static void answer_end(struct volume_pause *p) {
-  LIST_UNLINK(p->a->volume_pauses, p); /* the callback may end the pause again */
+  LIST_UNLINK(p->ctx->pauses, p); /* the callback may end the pause again */
   answer(p, p->expired && !p->for_standby ? ERR_TIMEOUT : ERR_CONFLICT);
   forget(p);
 }
@@ -113,21 +113,21 @@ static void note_exit(struct volume_pause *p, json_int_t code) {
 
 static void on_tool_ended(void *arg, const struct docker_reply *reply) {
   struct volume_pause *p = arg;
-  struct agent *a = p->a;
+  struct volume_context *ctx = p->ctx;
   json_int_t code = reply->code == ERR_NONE ? json_int(reply->json, "StatusCode") : -1;
   p->state = OVER;
-  if (a->closing)
+  if (ctx->agent->closing)
     return;
   if (!has_undone_it(code))
-    unpause(a, buf_str(&p->paused));
+    unpause(ctx, buf_str(&p->paused));
   if (code >= 0)
-    docker_ask(a->docker, ignore_reply, NULL, QUICK, NULL, "DELETE", "/containers/%s", p->name);
+    docker_ask(ctx->agent->docker, ignore_reply, NULL, QUICK, NULL, "DELETE", "/containers/%s", p->name);
   if (!*p->error)
     note_exit(p, code);
-  agent_notify_of_pauses(a);
+  ctx->pauses_changed(ctx->arg);
   if (p->call || p->done || p->unwanted)
     answer_end(p);
-  start_queued(a);
+  start_queued(ctx);
 }
 
 static void resume(struct volume_pause *p) {
@@ -135,13 +135,13 @@ static void resume(struct volume_pause *p) {
     answer_end(p);
   } else if (p->state == HOLDING) {
     p->state = ENDING;
-    docker_ask(p->a->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%s/kill?signal=TERM", p->name);
+    docker_ask(p->ctx->agent->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%s/kill?signal=TERM", p->name);
   }
 }
 
-void volume_pause_end(struct agent *a, const char *operation) {
-  struct volume_pause *p = find(a, operation);
-  if (!p || a->closing)
+void volume_pause_end(struct volume_context *ctx, const char *operation) {
+  struct volume_pause *p = find(ctx, operation);
+  if (!p || ctx->agent->closing)
     return;
   p->unwanted = true;
   resume(p);
@@ -152,13 +152,13 @@ void volume_pause_end(struct agent *a, const char *operation) {
 static void on_begun(void *arg, const char *line) {
   struct volume_pause *p = arg;
   const char *error = tool_answer_error(line);
-  if (p->a->closing)
+  if (p->ctx->agent->closing)
     return;
   p->state = HOLDING;
   snprintf(p->error, sizeof p->error, "%s", PB_STR(error));
   p->unwanted |= error || (!p->call && !p->done);
   answer(p, ERR_CONFLICT);
-  docker_ask(p->a->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
+  docker_ask(p->ctx->agent->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
   if (p->unwanted)
     resume(p);
 }
@@ -190,9 +190,9 @@ static bool is_writer(const struct agent_instance *i, const json_t *copies) {
   return false;
 }
 
-bool volume_pause_has_writers(const struct agent *a, const json_t *copies) {
-  for (size_t n = 0; n < a->core.count; n++)
-    if (is_writer(a->core.instances[n], copies))
+bool volume_pause_has_writers(const struct volume_context *ctx, const json_t *copies) {
+  for (size_t n = 0; n < ctx->agent->core->count; n++)
+    if (is_writer(ctx->agent->core->instances[n], copies))
       return true;
   return false;
 }
@@ -216,20 +216,20 @@ static void add_instance(struct volume_pause *p, json_t *plan, const struct agen
     return;
   }
   add_container(p, plan, i);
-  for (const struct agent_instance *sidecar; (sidecar = agent_core_next_sidecar(&p->a->core, i, &at));)
+  for (const struct agent_instance *sidecar; (sidecar = agent_core_next_sidecar(p->ctx->agent->core, i, &at));)
     add_container(p, plan, sidecar);
 }
 
 /* NULL: nothing writes to the volumes. A container that starts later is not paused: the sender notices what it changes. */
 static json_t *plan_of(struct volume_pause *p) {
-  const struct agent_core *core = &p->a->core;
+  const struct agent_core *core = p->ctx->agent->core;
   json_t *plan = json_pack("{s:[], s:[]}", "pause", "hooks");
   for (size_t n = 0; n < core->count; n++)
     if (is_writer(core->instances[n], p->copies))
       add_instance(p, plan, core->instances[n]);
   size_t hooks = json_array_size(json_object_get(plan, "hooks"));
   p->limit_ms = p->limit_ms ? p->limit_ms : DEFAULT_LIMIT_MS;
-  p->until = loop_now(p->a->loop) + (int64_t)p->limit_ms * NS_PER_MS + (int64_t)hooks * PAUSE_TOOL_HOOK_S * NS_PER_SEC + START_MARGIN;
+  p->until = loop_now(p->ctx->agent->loop) + (int64_t)p->limit_ms * NS_PER_MS + (int64_t)hooks * PAUSE_TOOL_HOOK_S * NS_PER_SEC + START_MARGIN;
   json_object_set_new(plan, "limit_ms", json_integer((json_int_t)p->limit_ms));
   if (hooks || p->paused.len)
     return plan;
@@ -238,19 +238,20 @@ static json_t *plan_of(struct volume_pause *p) {
 }
 
 static json_t *container_json(struct volume_pause *p, const json_t *plan) {
-  const struct agent *a = p->a;
+  const struct volume_context *ctx = p->ctx;
   char *text = json_dumps(plan, JSON_COMPACT);
-  json_t *mounts = json_pack("[o]", tool_container_bind(a->daemon->config.docker, PAUSE_TOOL_SOCKET, false));
-  json_t *body = tool_container_json(&a->core, NULL, json_pack("[s, s, s]", "volume", "pause", text), mounts, json_object());
-  json_object_update_new(json_object_get(body, "Labels"), json_pack("{s:s, s:s}", AGENT_LABEL_NODE, a->core.node, LABEL_PAUSED, buf_str(&p->paused)));
+  json_t *mounts = json_pack("[o]", tool_container_bind(ctx->agent->daemon->config.docker, PAUSE_TOOL_SOCKET, false));
+  json_t *body = tool_container_json(ctx->agent->core, NULL, json_pack("[s, s, s]", "volume", "pause", text), mounts, json_object());
+  json_object_update_new(json_object_get(body, "Labels"),
+                         json_pack("{s:s, s:s}", AGENT_LABEL_NODE, ctx->agent->core->node, LABEL_PAUSED, buf_str(&p->paused)));
   free(text);
   return body;
 }
 
 /* Docker refuses to pause a paused container, so a backup and a standby pass take turns. */
 static bool must_wait(const struct volume_pause *p) {
-  const struct agent_core *core = &p->a->core;
-  for (const struct volume_pause *other = p->a->volume_pauses; other; other = other->next)
+  const struct agent_core *core = p->ctx->agent->core;
+  for (const struct volume_pause *other = p->ctx->pauses; other; other = other->next)
     for (size_t n = 0; other->state != OVER && other->paused.len && n < core->count; n++)
       if (is_writer(core->instances[n], p->copies) &&
           memmem(other->paused.data, other->paused.len, core->instances[n]->c.id, strlen(core->instances[n]->c.id)))
@@ -272,12 +273,12 @@ static void start(struct volume_pause *p) {
     return;
   }
 
-  agent_notify_of_pauses(p->a);
-  tool_answer_ask(p->a, p->name, container_json(p, plan), true, on_begun, p);
+  p->ctx->pauses_changed(p->ctx->arg);
+  tool_answer_ask(p->ctx->agent, p->name, container_json(p, plan), true, on_begun, p);
 }
 
-static void start_queued(struct agent *a) {
-  for (struct volume_pause *p = a->volume_pauses, *next; p; p = next) {
+static void start_queued(struct volume_context *ctx) {
+  for (struct volume_pause *p = ctx->pauses, *next; p; p = next) {
     next = p->next;
     if (p->state == QUEUED && !must_wait(p))
       start(p);
@@ -285,45 +286,45 @@ static void start_queued(struct agent *a) {
 }
 
 /* Takes copies. */
-static struct volume_pause *enqueue(struct agent *a, const char *operation, json_t *copies) {
+static struct volume_pause *enqueue(struct volume_context *ctx, const char *operation, json_t *copies) {
   struct volume_pause *p = xmalloc(sizeof *p);
-  *p = (struct volume_pause){.a = a, .copies = copies, .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID), .next = a->volume_pauses};
-  a->volume_pauses = p;
+  *p = (struct volume_pause){.ctx = ctx, .copies = copies, .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID), .next = ctx->pauses};
+  ctx->pauses = p;
 
   snprintf(p->operation, sizeof p->operation, "%s", operation);
   /* The container of the operation's previous pause may still be being removed. */
-  snprintf(p->name, sizeof p->name, "orca-%s-%s-pause-%08x", a->core.cluster8, a->core.node,
-           crypto_crc32c((uint32_t)loop_now(a->loop), operation, strlen(operation)));
+  snprintf(p->name, sizeof p->name, "orca-%s-%s-pause-%08x", ctx->agent->core->cluster8, ctx->agent->core->node,
+           crypto_crc32c((uint32_t)loop_now(ctx->agent->loop), operation, strlen(operation)));
   return p;
 }
 
-static void begin(struct agent *a, struct bus_call *call, const char *operation) {
-  struct volume_pause *p = enqueue(a, operation, json_array());
+static void begin(struct volume_context *ctx, struct bus_call *call, const char *operation) {
+  struct volume_pause *p = enqueue(ctx, operation, json_array());
   size_t at = 0;
-  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(a, operation, &at));)
+  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(ctx, operation, &at));)
     json_array_append_new(p->copies, json_string(permit->copy));
 
   p->for_standby = true;
   reply_later(&p->call, call);
-  start_queued(a);
+  start_queued(ctx);
 }
 
-bool volume_pause_exists(const struct agent *a, const char *operation) {
-  return find(a, operation) != NULL;
+bool volume_pause_exists(const struct volume_context *ctx, const char *operation) {
+  return find(ctx, operation) != NULL;
 }
 
-void volume_pause_begin(struct agent *a, const char *operation, json_t *copies, uint64_t limit_ms, volume_pause_fn *done, void *arg) {
-  assert(!find(a, operation));
+void volume_pause_begin(struct volume_context *ctx, const char *operation, json_t *copies, uint64_t limit_ms, volume_pause_fn *done, void *arg) {
+  assert(!find(ctx, operation));
 
-  struct volume_pause *p = enqueue(a, operation, json_incref(copies));
+  struct volume_pause *p = enqueue(ctx, operation, json_incref(copies));
   p->limit_ms = limit_ms;
   p->done = done;
   p->arg = arg;
-  start_queued(a);
+  start_queued(ctx);
 }
 
-void volume_pause_resume(struct agent *a, const char *operation, volume_pause_fn *done, void *arg) {
-  struct volume_pause *p = find(a, operation);
+void volume_pause_resume(struct volume_context *ctx, const char *operation, volume_pause_fn *done, void *arg) {
+  struct volume_pause *p = find(ctx, operation);
   assert(p && !p->done);
 
   p->done = done;
@@ -331,10 +332,10 @@ void volume_pause_resume(struct agent *a, const char *operation, volume_pause_fn
   resume(p);
 }
 
-void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__PauseVolumes *request) {
+void volume_pause_answer(struct volume_context *ctx, struct bus_call *call, const Node__PauseVolumes *request) {
   const char *operation = PB_STR(request->operation);
-  struct volume_pause *p = find(a, operation);
-  if (!volume_hold_container(a, operation)) {
+  struct volume_pause *p = find(ctx, operation);
+  if (!volume_hold_container(ctx, operation)) {
     reply_error(&call, ERR_NOT_FOUND, "the node no longer holds the volume locks");
   } else if (request->resume ? !p || p->call : p != NULL) {
     reply_error(&call, ERR_CONFLICT, "the containers are %s", p ? "already paused" : "not paused");
@@ -342,48 +343,48 @@ void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__Pau
     reply_later(&p->call, call);
     resume(p);
   } else {
-    begin(a, call, operation);
+    begin(ctx, call, operation);
   }
 }
 
 /* ---- what is left ---- */
 
-static bool is_followed(const struct agent *a, const json_t *container) {
+static bool is_followed(const struct volume_context *ctx, const json_t *container) {
   const char *name = json_as_text(json_array_get(json_object_get(container, "Names"), 0));
-  for (const struct volume_pause *p = a->volume_pauses; p; p = p->next)
+  for (const struct volume_pause *p = ctx->pauses; p; p = p->next)
     if (strcmp(name + (*name == '/'), p->name) == 0)
       return true;
   return false;
 }
 
 /* Ends the pause as one that is no longer wanted. */
-static void adopt(struct agent *a, const json_t *container, const char *ids) {
+static void adopt(struct volume_context *ctx, const json_t *container, const char *ids) {
   const char *name = json_as_text(json_array_get(json_object_get(container, "Names"), 0));
   struct volume_pause *p = xmalloc(sizeof *p);
-  *p = (struct volume_pause){.a = a,
+  *p = (struct volume_pause){.ctx = ctx,
                              .state = HOLDING,
                              .paused = BUF_INIT(AGENT_MAX_INSTANCES * AGENT_CONTAINER_ID),
-                             .until = loop_now(a->loop) + START_MARGIN,
+                             .until = loop_now(ctx->agent->loop) + START_MARGIN,
                              .unwanted = true,
-                             .next = a->volume_pauses};
-  a->volume_pauses = p;
+                             .next = ctx->pauses};
+  ctx->pauses = p;
   snprintf(p->name, sizeof p->name, "%s", name + (*name == '/'));
   buf_add_str(&p->paused, ids);
-  docker_ask(a->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
+  docker_ask(ctx->agent->docker, on_tool_ended, p, 0, NULL, "POST", "/containers/%s/wait", p->name);
   resume(p);
 }
 
-void volume_pauses_remove_leftovers(struct agent *a, const json_t *containers) {
+void volume_pauses_remove_leftovers(struct volume_context *ctx, const json_t *containers) {
   json_each(container, containers) {
     const char *ids = json_text_or_null(json_object_get(container, "Labels"), LABEL_PAUSED);
-    if (ids && !json_object_get(json_object_get(container, "Labels"), AGENT_LABEL_INSTANCE) && !is_followed(a, container))
-      adopt(a, container, ids);
+    if (ids && !json_object_get(json_object_get(container, "Labels"), AGENT_LABEL_INSTANCE) && !is_followed(ctx, container))
+      adopt(ctx, container, ids);
   }
 }
 
-void volume_pauses_close(struct agent *a) {
-  while (a->volume_pauses) {
-    reply_error(&a->volume_pauses->call, ERR_UNAVAILABLE, "the agent was stopped");
-    forget(a->volume_pauses);
+void volume_pauses_close(struct volume_context *ctx) {
+  while (ctx->pauses) {
+    reply_error(&ctx->pauses->call, ERR_UNAVAILABLE, "the agent was stopped");
+    forget(ctx->pauses);
   }
 }

@@ -2,7 +2,7 @@
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_PAUSE_H
 #define ORCA_AGENT_VOLUMES_VOLUME_PAUSE_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/volumes/volume_context.h"
 
 #define VOLUME_PAUSE_POLL (50 * NS_PER_MS) /* for what waits until a container is no longer paused */
 
@@ -11,17 +11,18 @@
 typedef void volume_pause_fn(void *arg, const struct err *err);
 
 /* Pauses the writers of these copies, an array of VolumeCopy.name. No pause of the operation may exist. */
-void volume_pause_begin(struct agent *a, const char *operation, json_t *copies, uint64_t limit_ms, volume_pause_fn *done, void *arg);
+void volume_pause_begin(struct volume_context *ctx, const char *operation, json_t *copies, uint64_t limit_ms, volume_pause_fn *done, void *arg);
 /* Ends a pause that has begun successfully. Fails unless the pause has lasted until now. */
-void volume_pause_resume(struct agent *a, const char *operation, volume_pause_fn *done, void *arg);
-bool volume_pause_exists(const struct agent *a, const char *operation);
-bool volume_pause_has_writers(const struct agent *a, const json_t *copies);
+void volume_pause_resume(struct volume_context *ctx, const char *operation, volume_pause_fn *done, void *arg);
+bool volume_pause_exists(const struct volume_context *ctx, const char *operation);
+bool volume_pause_has_writers(const struct volume_context *ctx, const json_t *copies);
 
-void volume_pause_answer(struct agent *a, struct bus_call *call, const Node__PauseVolumes *request);
-void volume_pause_end(struct agent *a, const char *operation); /* nobody needs it any more */
+void volume_pause_answer(struct volume_context *ctx, struct bus_call *call, const Node__PauseVolumes *request);
+void volume_pause_end(struct volume_context *ctx, const char *operation); /* nobody needs it any more */
 /* For how long the container may still be paused, in ns; 0: it is not, and is not about to be. */
-int64_t volume_pause_left(const struct agent *a, const char *container);
-void volume_pauses_remove_leftovers(struct agent *a, const json_t *containers); /* of GET /containers/json: the tools of an earlier process */
-void volume_pauses_close(struct agent *a);                                      /* after Docker's calls have ended; the tools end by themselves */
+int64_t volume_pause_left(const struct volume_context *ctx, const char *container);
+void volume_pauses_remove_leftovers(struct volume_context *ctx,
+                                    const json_t *containers); /* of GET /containers/json: the tools of an earlier process */
+void volume_pauses_close(struct volume_context *ctx);          /* after Docker's calls have ended; the tools end by themselves */
 
 #endif

@@ -7,6 +7,6 @@
 #include "orca-agent/volumes/volume_copy.h"
 
 /* Nothing is borrowed. The callback may be called before this returns. */
-void volume_prepare(struct agent *a, const Node__Assignment *assigned, const Model__Volume *volume, volume_copy_fn *done, void *arg);
+void volume_prepare(struct volume_context *ctx, const Node__Assignment *assigned, const Model__Volume *volume, volume_copy_fn *done, void *arg);
 
 #endif

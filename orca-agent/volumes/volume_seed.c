@@ -26,7 +26,7 @@
 #define PACKED_MAX ((size_t)16 << 20)
 
 struct seeding {
-  struct agent *a;
+  struct volume_context *ctx;
   const Node__Assignment *assigned;
   const Model__Volume *volume;
   char container[AGENT_NAME_MAX], name[AGENT_NAME_MAX];
@@ -60,8 +60,8 @@ static void finish(struct seeding *s, enum err_code code, const char *why) {
 #define CONFLICT_NOTES "seed-conflicts"
 #define KEPT_NOTES "seed-kept"
 
-static char *read_note(const struct agent *a, const char *kind, const char *name) {
-  AUTO_FREE char *path = xasprintf("%s/%s/%s", files_dir(a->files), kind, name);
+static char *read_note(const struct volume_context *ctx, const char *kind, const char *name) {
+  AUTO_FREE char *path = xasprintf("%s/%s/%s", files_dir(ctx->agent->files), kind, name);
   char text[300];
   if (file_read_start(path, text, sizeof text) <= 0)
     return NULL;
@@ -70,14 +70,14 @@ static char *read_note(const struct agent *a, const char *kind, const char *name
   return xstrdup(text);
 }
 
-void volume_seed_read_notes(const struct agent *a, const char *name, Model__FoundCopy *copy) {
-  copy->seed_conflict = read_note(a, CONFLICT_NOTES, name);
-  copy->seed_kept = read_note(a, KEPT_NOTES, name);
+void volume_seed_read_notes(const struct volume_context *ctx, const char *name, Model__FoundCopy *copy) {
+  copy->seed_conflict = read_note(ctx, CONFLICT_NOTES, name);
+  copy->seed_kept = read_note(ctx, KEPT_NOTES, name);
 }
 
 /* A NULL text deletes the note. */
-static int set_note(struct agent *a, const char *kind, const char *name, const char *text, struct err *err) {
-  AUTO_FREE char *directory = xasprintf("%s/%s", files_dir(a->files), kind);
+static int set_note(struct volume_context *ctx, const char *kind, const char *name, const char *text, struct err *err) {
+  AUTO_FREE char *directory = xasprintf("%s/%s", files_dir(ctx->agent->files), kind);
   AUTO_FREE char *path = xasprintf("%s/%s", directory, name);
 
   if (!text && unlink(path) < 0)
@@ -87,14 +87,14 @@ static int set_note(struct agent *a, const char *kind, const char *name, const c
   if (text && file_write(path, text, strlen(text), 0600, err) < 0)
     return -1;
 
-  volume_list_refresh(a);
+  volume_list_refresh(ctx);
   return 0;
 }
 
-int volume_seed_note_synced(struct agent *a, const char *name, bool keeps_files, struct err *err) {
-  if (!keeps_files && set_note(a, KEPT_NOTES, name, NULL, err) < 0)
+int volume_seed_note_synced(struct volume_context *ctx, const char *name, bool keeps_files, struct err *err) {
+  if (!keeps_files && set_note(ctx, KEPT_NOTES, name, NULL, err) < 0)
     return -1;
-  return set_note(a, CONFLICT_NOTES, name, NULL, err);
+  return set_note(ctx, CONFLICT_NOTES, name, NULL, err);
 }
 
 static const char *after_prefix(const char *line, const char *prefix) {
@@ -103,7 +103,7 @@ static const char *after_prefix(const char *line, const char *prefix) {
 
 /* A git push has no output that could list the files. Restarts do not repeat the event. */
 static void announce_kept(const struct seeding *s, const char *kept) {
-  AUTO_FREE char *announced = read_note(s->a, KEPT_NOTES, s->name);
+  AUTO_FREE char *announced = read_note(s->ctx, KEPT_NOTES, s->name);
   AUTO_FREE char *files = xstrdup(kept);
   pb_make_utf8(files);
   if (announced && strcmp(announced, files) == 0)
@@ -118,7 +118,7 @@ static void announce_kept(const struct seeding *s, const char *kept) {
   snprintf(event.text, sizeof event.text, "volume %.64s keeps removed files: %.105s. To delete them, run `orcactl deploy --delete-files`",
            PB_STR(s->volume->source), files);
   pb_make_utf8(event.text);
-  report_event(&s->a->report, &event, s->a->core.node, loop_wall(s->a->loop) / NS_PER_MS);
+  report_event(&s->ctx->agent->report, &event, s->ctx->agent->core->node, loop_wall(s->ctx->agent->loop) / NS_PER_MS);
 }
 
 static int handle_answer(const struct seeding *s, const char *line, struct err *err) {
@@ -132,7 +132,7 @@ static int handle_answer(const struct seeding *s, const char *line, struct err *
 
   /* A job is not rolled back, so its conflict remains until a deploy resolves it. */
   bool is_job = s->assigned->instance->job && !s->assigned->instance->release;
-  if (conflict && is_job && set_note(s->a, CONFLICT_NOTES, s->name, conflict, err) < 0)
+  if (conflict && is_job && set_note(s->ctx, CONFLICT_NOTES, s->name, conflict, err) < 0)
     return -1;
   if (conflict && binding && binding->seed_required)
     return err_set(err, ERR_UNPROCESSABLE, "%.240s. %s", conflict, spec_seed_remedy(conflict));
@@ -141,9 +141,9 @@ static int handle_answer(const struct seeding *s, const char *line, struct err *
     log_warn("failed to sync a directory", "volume", s->name, "conflict", conflict);
   if (kept)
     announce_kept(s, kept);
-  if (set_note(s->a, KEPT_NOTES, s->name, kept, err) < 0)
+  if (set_note(s->ctx, KEPT_NOTES, s->name, kept, err) < 0)
     return -1;
-  return set_note(s->a, CONFLICT_NOTES, s->name, conflict, err);
+  return set_note(s->ctx, CONFLICT_NOTES, s->name, conflict, err);
 }
 
 static void on_answer(void *arg, const char *line) {
@@ -181,7 +181,7 @@ static int add_file(const struct seeding *s, size_t n, const char *user, Model__
     return err_set(err, ERR_INVALID, "names that begin with " SPEC_SEED_STATE " are reserved");
   if (!file->sha256)
     return 0;
-  if (files_join(s->a->files, v->seed_files + n, v->n_seed_files - n, path, 0644, sha256, err) < 0)
+  if (files_join(s->ctx->agent->files, v->seed_files + n, v->n_seed_files - n, path, 0644, sha256, err) < 0)
     return -1;
   free(file->sha256);
   file->sha256 = xstrdup(sha256);
@@ -204,10 +204,10 @@ static int64_t deployed_ms(const struct seeding *s) {
 static int write_order(struct seeding *s, const char *user, struct err *err) {
   const Model__Volume *v = s->volume;
   char path[PATH_MAX + 24];
-  if (files_scratch(s->a->files, s->container, "seed", path, err) < 0)
+  if (files_scratch(s->ctx->agent->files, s->container, "seed", path, err) < 0)
     return -1;
   /* Root of a container with remapped users is nobody here. */
-  if (mkdir(path, docker_engine(s->a->docker)->remaps_users ? 0755 : 0700) < 0)
+  if (mkdir(path, docker_engine(s->ctx->agent->docker)->remaps_users ? 0755 : 0700) < 0)
     return err_errno(err, errno, "mkdir %s", path);
   snprintf(s->folder, sizeof s->folder, "%.4095s", path);
 
@@ -246,32 +246,32 @@ static void apply(struct seeding *s, const char *user) {
   }
   json_t *mounts = json_pack("[o, o]", tool_container_volume(s->name, VOLUME_TOOL_TOP), tool_container_bind(s->folder, VOLUME_TOOL_SEED, true));
   snprintf(name, sizeof name, "seed-%.*s", (int)sizeof name - 8, s->container); /* no container of a service begins so */
-  tool_answer_ask(s->a, name, volume_tool_json(&s->a->core, json_pack("[s]", "seed"), mounts), false, on_answer, s);
+  tool_answer_ask(s->ctx->agent, name, volume_tool_json(s->ctx->agent->core, json_pack("[s]", "seed"), mounts), false, on_answer, s);
 }
 
 static void on_image(void *arg, const struct docker_reply *reply) {
   struct seeding *s = arg;
-  if (reply->code != ERR_NONE || s->a->closing)
+  if (reply->code != ERR_NONE || s->ctx->agent->closing)
     finish(s, ERR_IO, reply->message);
   else
     apply(s, json_text(json_object_get(reply->json, "Config"), "User"));
 }
 
-void volume_seed_start(struct agent *a, const char *instance, const Node__Assignment *assigned, const Model__Volume *volume, volume_copy_fn *done,
-                       void *arg) {
-  const struct agent_instance *i = agent_core_find(&a->core, instance);
-  const struct agent_image *image = i ? agent_core_image(&a->core, i) : NULL;
+void volume_seed_start(struct volume_context *ctx, const char *instance, const Node__Assignment *assigned, const Model__Volume *volume,
+                       volume_copy_fn *done, void *arg) {
+  const struct agent_instance *i = agent_core_find(ctx->agent->core, instance);
+  const struct agent_image *image = i ? agent_core_image(ctx->agent->core, i) : NULL;
   const char *user = PB_STR(assigned->revision->spec->user);
   struct seeding *s = xmalloc(sizeof *s);
-  *s = (struct seeding){.a = a, .assigned = assigned, .volume = volume, .done = done, .arg = arg};
+  *s = (struct seeding){.ctx = ctx, .assigned = assigned, .volume = volume, .done = done, .arg = arg};
   if (!image) {
     finish(s, ERR_CONFLICT, "no longer assigned");
     return;
   }
-  agent_container_name(&a->core, i, s->container);
-  agent_volume_name(&a->core, assigned, PB_STR(volume->source), s->name);
+  agent_container_name(ctx->agent->core, i, s->container);
+  agent_volume_name(ctx->agent->core, assigned, PB_STR(volume->source), s->name);
   if (*user || !container_owns(volume))
     apply(s, user);
   else
-    docker_ask(a->docker, on_image, s, QUICK, NULL, "GET", "/images/%s/json", image->run);
+    docker_ask(ctx->agent->docker, on_image, s, QUICK, NULL, "GET", "/images/%s/json", image->run);
 }

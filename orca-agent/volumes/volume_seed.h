@@ -10,12 +10,12 @@
 size_t volume_seed_next(const Model__ServiceSpec *spec, size_t from);
 /* The volume must exist, and the files must be on the node. `assigned` and `volume` are borrowed until the callback, which may be called before this
  * returns. A conflict is an error only if the volume's binding requires the seed. */
-void volume_seed_start(struct agent *a, const char *instance, const Node__Assignment *assigned, const Model__Volume *volume, volume_copy_fn *done,
-                       void *arg);
+void volume_seed_start(struct volume_context *ctx, const char *instance, const Node__Assignment *assigned, const Model__Volume *volume,
+                       volume_copy_fn *done, void *arg);
 
 /* `name` is the Docker volume's in both. */
-void volume_seed_read_notes(const struct agent *a, const char *name, Model__FoundCopy *copy);
+void volume_seed_read_notes(const struct volume_context *ctx, const char *name, Model__FoundCopy *copy);
 /* Updates the notes after a sync request was applied without a rollout. */
-int volume_seed_note_synced(struct agent *a, const char *name, bool keeps_files, struct err *err);
+int volume_seed_note_synced(struct volume_context *ctx, const char *name, bool keeps_files, struct err *err);
 
 #endif

@@ -16,7 +16,7 @@
 #define WAITING_MAX 16
 
 struct volume_sizes {
-  struct agent *a;
+  struct volume_context *ctx;
   Node__VolumeSizes *known;
   int64_t begun, valid_until;
   bool measuring;
@@ -25,14 +25,14 @@ struct volume_sizes {
 
 static void read_sizes(struct volume_sizes *s, const json_t *answer) {
   size_t size = 0;
-  int64_t now = loop_now(s->a->loop);
+  int64_t now = loop_now(s->ctx->agent->loop);
   pb_free(s->known);
   s->known = pb_new(&node__volume_sizes__descriptor);
   s->valid_until = now - s->begun > SLOW ? now + FRESH : 0;
   json_each(volume, json_object_get(answer, "Volumes")) {
-    const char *copy = volume_docker_copy(&s->a->core, json_text(volume, "Name"));
+    const char *copy = volume_docker_copy(s->ctx->agent->core, json_text(volume, "Name"));
     json_int_t bytes = json_int(json_object_get(volume, "UsageData"), "Size"); /* -1: of a driver */
-    if (!copy || bytes < 0 || (image_volume_is_anonymous(copy) && !image_volumes_find(s->a->image_volumes, copy)))
+    if (!copy || bytes < 0 || (image_volume_is_anonymous(copy) && !image_volumes_find(s->ctx->image_volumes, copy)))
       continue;
     Node__VolumeSize *one = ARRAY_PUSH(s->known->sizes, s->known->n_sizes, size) = pb_new(&node__volume_size__descriptor);
     one->copy = xstrdup(copy);
@@ -54,11 +54,11 @@ static void on_measured(void *arg, const struct docker_reply *reply) {
   }
 }
 
-void volume_sizes_answer(struct agent *a, struct bus_call *call) {
-  struct volume_sizes *s = a->volume_sizes = a->volume_sizes ? a->volume_sizes : xcalloc(1, sizeof *s);
+void volume_sizes_answer(struct volume_context *ctx, struct bus_call *call) {
+  struct volume_sizes *s = ctx->sizes = ctx->sizes ? ctx->sizes : xcalloc(1, sizeof *s);
   size_t at = 0;
-  s->a = a;
-  if (loop_now(a->loop) < s->valid_until) {
+  s->ctx = ctx;
+  if (loop_now(ctx->agent->loop) < s->valid_until) {
     bus_reply(call, NODE_REPLY(VOLUME_SIZES, .volume_sizes = s->known));
     return;
   }
@@ -72,12 +72,12 @@ void volume_sizes_answer(struct agent *a, struct bus_call *call) {
   if (s->measuring)
     return;
   s->measuring = true;
-  s->begun = loop_now(a->loop);
-  docker_ask(a->docker, on_measured, s, TIMEOUT, NULL, "GET", "/system/df?type=volume");
+  s->begun = loop_now(ctx->agent->loop);
+  docker_ask(ctx->agent->docker, on_measured, s, TIMEOUT, NULL, "GET", "/system/df?type=volume");
 }
 
-void volume_sizes_close(struct agent *a) {
-  if (a->volume_sizes)
-    pb_free(a->volume_sizes->known);
-  free(a->volume_sizes);
+void volume_sizes_close(struct volume_context *ctx) {
+  if (ctx->sizes)
+    pb_free(ctx->sizes->known);
+  free(ctx->sizes);
 }

@@ -2,9 +2,9 @@
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_SIZES_H
 #define ORCA_AGENT_VOLUMES_VOLUME_SIZES_H
 
-#include "orca-agent/agent.h"
+#include "orca-agent/volumes/volume_context.h"
 
-void volume_sizes_answer(struct agent *a, struct bus_call *call);
-void volume_sizes_close(struct agent *a); /* after Docker's calls and the masters' have ended */
+void volume_sizes_answer(struct volume_context *ctx, struct bus_call *call);
+void volume_sizes_close(struct volume_context *ctx); /* after Docker's calls and the masters' have ended */
 
 #endif

@@ -20,7 +20,7 @@
 #define LOOK_AGAIN (250 * NS_PER_MS) /* for a copy that another container is about to create */
 
 struct task {
-  struct agent *a;
+  struct volume_context *ctx;
   Node__VolumeTask *order;
   bool wanted, running, ended;
   uint64_t list;    /* its result is reported with this list of copies, which shows what it did */
@@ -50,14 +50,14 @@ static bool is_valid(const Node__VolumeTask *order) {
 static void on_ended(void *arg, const char *error) {
   struct task *t = arg;
   t->running = false;
-  if (t->a->closing)
+  if (t->ctx->agent->closing)
     return;
   t->ended = true;
   text_format_elided(t->error, sizeof t->error, "%s", error);
-  t->retry_at = *error ? loop_now(t->a->loop) + RETRY : 0;
+  t->retry_at = *error ? loop_now(t->ctx->agent->loop) + RETRY : 0;
   if (!*error && t->order->kind == KIND(REMOVE))
-    image_volumes_forget(t->a->image_volumes, t->order->copy);
-  t->list = volume_list_refresh(t->a);
+    image_volumes_forget(t->ctx->image_volumes, t->order->copy);
+  t->list = volume_list_refresh(t->ctx);
   if (*error)
     log_warn("volume task failed", "volume", t->order->volume, "copy", t->order->copy, "error", error);
   else if (t->order->kind == KIND(REMOVE))
@@ -75,36 +75,36 @@ static bool may_begin(const struct volume_tasks *all, const struct task *t) {
   return running < RUNNING_MAX;
 }
 
-static void advance(struct agent *a, struct task *t) {
-  bool due = !t->ended || (t->retry_at && t->retry_at <= loop_now(a->loop));
-  if (!t->wanted || t->running || is_permit(t->order) || !due || agent_core_uses_copy(&a->core, t->order->copy))
+static void advance(struct volume_context *ctx, struct task *t) {
+  bool due = !t->ended || (t->retry_at && t->retry_at <= loop_now(ctx->agent->loop));
+  if (!t->wanted || t->running || is_permit(t->order) || !due || agent_core_uses_copy(ctx->agent->core, t->order->copy))
     return;
   if (t->order->kind == KIND(RELEASE)) {
     t->ended = true;
-  } else if (may_begin(a->volume_tasks, t) && !(t->order->kind == KIND(REMOVE) && volume_holds_ending(a))) {
+  } else if (may_begin(ctx->tasks, t) && !(t->order->kind == KIND(REMOVE) && volume_holds_ending(ctx))) {
     t->running = true;
-    volume_docker_run(a, t->order, on_ended, t);
+    volume_docker_run(ctx, t->order, on_ended, t);
   }
 }
 
 /* ---- their results ---- */
 
-static void publish(struct agent *a) {
-  const struct volume_tasks *all = a->volume_tasks;
-  Model__NodeVolumes *storage = a->node.storage;
+static void publish(struct volume_context *ctx) {
+  const struct volume_tasks *all = ctx->tasks;
+  Model__NodeVolumes *storage = ctx->agent->node.storage;
   Model__VolumeTaskResult **results = NULL;
   size_t count = 0, size = 0;
   for (size_t i = 0; i < all->count; i++) {
     const struct task *t = all->list[i];
-    if (!t->wanted || !t->ended || t->list > volume_list_number(a))
+    if (!t->wanted || !t->ended || t->list > volume_list_number(ctx))
       continue;
     Model__VolumeTaskResult *result = ARRAY_PUSH(results, count, size) = pb_new(&model__volume_task_result__descriptor);
     result->id = xstrdup(t->order->id);
     result->error = xstrdup(t->error);
   }
-  a->report.node_dirty |= count != storage->n_results;
+  ctx->agent->report.node_dirty |= count != storage->n_results;
   for (size_t i = 0; i < storage->n_results; i++) {
-    a->report.node_dirty |= i < count && !pb_equal(&results[i]->base, &storage->results[i]->base);
+    ctx->agent->report.node_dirty |= i < count && !pb_equal(&results[i]->base, &storage->results[i]->base);
     pb_free(storage->results[i]);
   }
   free(storage->results);
@@ -117,15 +117,15 @@ static void task_free(struct task *t) {
   free(t);
 }
 
-static bool awaits_copy(const struct agent *a, const struct task *t) {
-  return t->order->kind == KIND(WRITE) && !volume_list_has(a, t->order->copy);
+static bool awaits_copy(const struct volume_context *ctx, const struct task *t) {
+  return t->order->kind == KIND(WRITE) && !volume_list_has(ctx, t->order->copy);
 }
 
-void volume_tasks_step(struct agent *a) {
-  struct volume_tasks *all = a->volume_tasks;
-  int64_t now = loop_now(a->loop), next = INT64_MAX;
+void volume_tasks_step(struct volume_context *ctx) {
+  struct volume_tasks *all = ctx->tasks;
+  int64_t now = loop_now(ctx->agent->loop), next = INT64_MAX;
   size_t kept = 0;
-  bool known = all->whole && a->core.docker == AGENT_DOCKER_UP && !a->closing;
+  bool known = all->whole && ctx->agent->core->docker == AGENT_DOCKER_UP && !ctx->agent->closing;
   for (size_t i = 0; i < all->count; i++)
     if (all->list[i]->wanted || all->list[i]->running)
       all->list[kept++] = all->list[i];
@@ -134,13 +134,13 @@ void volume_tasks_step(struct agent *a) {
   all->count = kept;
   for (size_t i = 0; known && i < all->count; i++) {
     struct task *t = all->list[i];
-    advance(a, t);
-    int64_t at = awaits_copy(a, t) ? now + LOOK_AGAIN : t->retry_at > now ? t->retry_at : INT64_MAX;
+    advance(ctx, t);
+    int64_t at = awaits_copy(ctx, t) ? now + LOOK_AGAIN : t->retry_at > now ? t->retry_at : INT64_MAX;
     next = at < next ? at : next;
   }
   if (next != INT64_MAX && !loop_timer_is_set(&all->timer))
-    loop_timer_at(a->loop, &all->timer, next < now + NS_PER_SEC ? next : now + NS_PER_SEC);
-  publish(a);
+    loop_timer_at(ctx->agent->loop, &all->timer, next < now + NS_PER_SEC ? next : now + NS_PER_SEC);
+  publish(ctx);
 }
 
 static void on_timer(void *arg) {
@@ -149,70 +149,70 @@ static void on_timer(void *arg) {
 
 /* ---- what the masters want ---- */
 
-static void want(struct agent *a, const Node__VolumeTask *order) {
-  struct volume_tasks *all = a->volume_tasks;
+static void want(struct volume_context *ctx, const Node__VolumeTask *order) {
+  struct volume_tasks *all = ctx->tasks;
   for (size_t i = 0; i < all->count; i++)
     if (strcmp(all->list[i]->order->id, order->id) == 0) {
       all->list[i]->wanted = true;
       return;
     }
   struct task *t = ARRAY_PUSH(all->list, all->count, all->size) = xmalloc(sizeof *t);
-  *t = (struct task){.a = a, .order = (Node__VolumeTask *)(void *)pb_clone(&order->base), .wanted = true};
+  *t = (struct task){.ctx = ctx, .order = (Node__VolumeTask *)(void *)pb_clone(&order->base), .wanted = true};
 }
 
-void volume_tasks_follow(struct agent *a, const Node__DesiredState *desired) {
-  struct volume_tasks *all = a->volume_tasks;
+void volume_tasks_follow(struct volume_context *ctx, const Node__DesiredState *desired) {
+  struct volume_tasks *all = ctx->tasks;
   const Node__VolumeTasks *orders = desired->volume_tasks;
   all->whole = !PB_GET(desired, more, false);
   for (size_t i = 0; orders && i < all->count; i++)
     all->list[i]->wanted = false;
   for (size_t i = 0; orders && i < orders->n_tasks; i++)
     if (is_valid(orders->tasks[i]))
-      want(a, orders->tasks[i]);
+      want(ctx, orders->tasks[i]);
     else
       log_warn("rejected a message from the master", "error", "invalid volume task");
-  image_volumes_follow(a->image_volumes, orders);
-  volume_holds_follow(a);
-  volume_tasks_step(a);
+  image_volumes_follow(ctx->image_volumes, orders);
+  volume_holds_follow(ctx);
+  volume_tasks_step(ctx);
 }
 
-const Node__VolumeTask *volume_tasks_permit(const struct agent *a, const char *copy, bool write) {
-  for (size_t i = 0; i < a->volume_tasks->count; i++) {
-    const struct task *t = a->volume_tasks->list[i];
+const Node__VolumeTask *volume_tasks_permit(const struct volume_context *ctx, const char *copy, bool write) {
+  for (size_t i = 0; i < ctx->tasks->count; i++) {
+    const struct task *t = ctx->tasks->list[i];
     if (t->wanted && t->order->kind == (write ? KIND(WRITE) : KIND(READ)) && strcmp(t->order->copy, copy) == 0)
       return t->order;
   }
   return NULL;
 }
 
-const Node__VolumeTask *volume_tasks_next_permit(const struct agent *a, const char *operation, size_t *at) {
-  while (*at < a->volume_tasks->count) {
-    const struct task *t = a->volume_tasks->list[(*at)++];
+const Node__VolumeTask *volume_tasks_next_permit(const struct volume_context *ctx, const char *operation, size_t *at) {
+  while (*at < ctx->tasks->count) {
+    const struct task *t = ctx->tasks->list[(*at)++];
     if (t->wanted && is_permit(t->order) && strcmp(PB_STR(t->order->operation), operation) == 0)
       return t->order;
   }
   return NULL;
 }
 
-const char *volume_tasks_next_removal(const struct agent *a, size_t *at) {
-  while (*at < a->volume_tasks->count) {
-    const struct task *t = a->volume_tasks->list[(*at)++];
+const char *volume_tasks_next_removal(const struct volume_context *ctx, size_t *at) {
+  while (*at < ctx->tasks->count) {
+    const struct task *t = ctx->tasks->list[(*at)++];
     if (t->wanted && t->order->kind == KIND(REMOVE) && (!t->ended || t->retry_at))
       return t->order->copy;
   }
   return NULL;
 }
 
-void volume_tasks_open(struct agent *a) {
-  a->volume_tasks = xcalloc(1, sizeof *a->volume_tasks);
-  a->volume_tasks->timer = (struct loop_timer){.cb = on_timer, .arg = a};
+void volume_tasks_open(struct volume_context *ctx) {
+  ctx->tasks = xcalloc(1, sizeof *ctx->tasks);
+  ctx->tasks->timer = (struct loop_timer){.cb = on_timer, .arg = ctx};
 }
 
-void volume_tasks_close(struct agent *a) {
-  struct volume_tasks *all = a->volume_tasks;
+void volume_tasks_close(struct volume_context *ctx) {
+  struct volume_tasks *all = ctx->tasks;
   if (!all)
     return;
-  loop_timer_cancel(a->loop, &all->timer);
+  loop_timer_cancel(ctx->agent->loop, &all->timer);
   for (size_t i = 0; i < all->count; i++)
     task_free(all->list[i]);
   free(all->list);

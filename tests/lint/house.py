@@ -2,7 +2,7 @@
 """The rules of the house, checked from the includes: no circle among headers or among the folders of a
 daemon, no daemon including another's header, nothing in common/ beside common/spec including the model, no common/ including a daemon, generated
 code only through proto/. And from the tree: its top level is the designed one, no folder has too many modules, and the apiserver's controllers are
-in their table and apart from the rest."""
+in their table and apart from the rest, as are the agent's subsystems."""
 import collections
 import pathlib
 import re
@@ -32,6 +32,7 @@ INTERFACES = {
     "history/recorder.h": (HANDLERS, CONTROLLERS + "alerts/"),
     "triggers/triggers.h": (HANDLERS,),
 }
+AGENT_WIRING = {f"orca-agent/{name}" for name in ("main.c", "agent.c", "agent.h", "subsystems.c", "subsystems.h", "master_rpc.c", "master_rpc.h")}
 
 
 def room_of(path):
@@ -112,10 +113,22 @@ def controller_faults(includes):
     return faults
 
 
+def agent_faults(includes):
+    """The agent's subsystems get narrow contexts. Only the files that link them may know the whole agent."""
+    faults = []
+    for f in includes:
+        if room_of(f) != "orca-agent" or f in AGENT_WIRING:
+            continue
+        faults += ["a subsystem gets only context.h: " + " -> ".join(way) for header in AGENT_WIRING if (way := way_to(header, f, includes, set()))]
+        if re.search(r"\bstruct (agent|subsystems)\b", (ROOT / f).read_text()):
+            faults.append(f"{f}: a subsystem knows neither struct agent nor struct subsystems")
+    return faults
+
+
 def main():
     files = listed("--cached", "--others", "--exclude-standard")
     includes = {f: INCLUDE.findall((ROOT / f).read_text()) for f in files if f.endswith((".c", ".h"))}
-    faults = top_level_faults() + crowded_folders(files) + controller_faults(includes)
+    faults = top_level_faults() + crowded_folders(files) + controller_faults(includes) + agent_faults(includes)
     for f, targets in includes.items():
         if f.startswith("tests/"):
             continue

@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/loop.h"
+#include "orca-agent/agent.h"
 #include "orca-agent/keeper/verdicts.h"
 #include "orca-agent/report.h"
 #include "tests/fuzz/files.h"
@@ -74,7 +75,7 @@ static void say(struct agent *a, const uint8_t *data, size_t size) {
 static void remember(struct agent *a, const uint8_t *data, size_t size) {
   struct err err;
   fuzz_write("agent/verdicts", data, size);
-  struct verdicts *v = verdicts_open(a, &err);
+  struct verdicts *v = verdicts_open(&a->context, &err);
   if (!v)
     abort();
   verdicts_restore(v);
@@ -104,10 +105,11 @@ static void report(struct agent *a) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   static struct daemon daemon;
   static struct agent agent;
-  if (size < 1 || size > 1 << 16 || (!agent.loop && !(agent.loop = loop_new(NULL, NULL))))
+  static struct loop *loop;
+  if (size < 1 || size > 1 << 16 || (!loop && !(loop = loop_new(NULL, NULL))))
     return 0;
   daemon.config.state_dir = fuzz_dir;
-  agent.daemon = &daemon;
+  agent_init(&agent, &daemon, loop);
   agent.draining = true; /* what the core asks for stays in the queue */
   begin(&agent);
   if (data[0] & 1)
@@ -117,6 +119,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   report(&agent);
   agent_core_fini(&agent.core);
   agent_actions_fini(&agent.queue);
-  agent.queue = (struct agent_actions){0};
   return 0;
 }

@@ -12,26 +12,27 @@ struct agent *bare_agent_new(struct daemon *daemon) {
   struct err err;
   struct agent *a = calloc(1, sizeof *a);
   assert_non_null(a);
-  a->daemon = daemon;
+  struct loop *loop = loop_new(NULL, &err);
+  assert_non_null(loop);
+  agent_init(a, daemon, loop);
   a->draining = true; /* what the core wants done is not of interest */
-  assert_non_null(a->loop = loop_new(NULL, &err));
   assert_int_equal(agent_core_init(&a->core, "n1", "cluster00000", 2, &err), 0);
   return a;
 }
 
 void bare_agent_free(struct agent *a) {
-  a->closing = true;
-  docker_free(a->docker);
-  http_client_free(a->http);
+  a->context.closing = true;
+  docker_free(a->context.docker);
+  http_client_free(a->context.http);
   agent_actions_fini(&a->queue);
   agent_core_fini(&a->core);
-  loop_free(a->loop);
+  loop_free(a->context.loop);
   free(a);
 }
 
 void bare_agent_connect(struct agent *a, const char *path) {
-  assert_non_null(a->http = http_client_new(a->loop));
-  assert_non_null(a->docker = docker_new(a->loop, a->http, path));
+  assert_non_null(a->context.http = http_client_new(a->context.loop));
+  assert_non_null(a->context.docker = docker_new(a->context.loop, a->context.http, path));
 }
 
 struct agent_instance *bare_agent_add(struct agent *a, const char *id) {
@@ -50,8 +51,8 @@ static void time_is_up(void *arg) {
 
 void bare_agent_run(struct agent *a, int64_t ns) {
   struct err err;
-  struct loop_timer limit = {.cb = time_is_up, .arg = a->loop};
-  loop_timer_in(a->loop, &limit, ns);
-  assert_int_equal(loop_run(a->loop, &err), 0);
-  loop_timer_cancel(a->loop, &limit);
+  struct loop_timer limit = {.cb = time_is_up, .arg = a->context.loop};
+  loop_timer_in(a->context.loop, &limit, ns);
+  assert_int_equal(loop_run(a->context.loop, &err), 0);
+  loop_timer_cancel(a->context.loop, &limit);
 }

@@ -14,6 +14,7 @@
 
 #include "common/bus/pb.h"
 #include "common/loop.h"
+#include "orca-agent/containers/agent_docker.h"
 #include "orca-agent/docker/docker.h"
 #include "orca-agent/docker/docker_cause.h"
 #include "orca-agent/docker/docker_frames.h"
@@ -275,12 +276,12 @@ static void test_closing_the_client_ends_its_calls(void **state) {
   static const struct docker_link_ops ops = {nothing_up, nothing_up, no_event};
   struct agent *a = bare_agent_new(NULL);
   bare_agent_connect(a, "/nonexistent/docker.sock");
-  docker_link_start(a->docker, "{}", &ops, NULL);
+  docker_link_start(a->context.docker, "{}", &ops, NULL);
   struct ended ended = {0};
   for (int i = 0; i < 3; i++)
-    assert_non_null(docker_call(a->docker, &(struct docker_options){.method = "GET", .path = "/info", .done = on_ended, .arg = &ended}));
-  docker_free(a->docker);
-  a->docker = NULL;
+    assert_non_null(docker_call(a->context.docker, &(struct docker_options){.method = "GET", .path = "/info", .done = on_ended, .arg = &ended}));
+  docker_free(a->context.docker);
+  a->context.docker = NULL;
   assert_int_equal(ended.count, 3);
   assert_int_equal(ended.code, ERR_CANCELLED);
   bare_agent_free(a);
@@ -327,9 +328,9 @@ static void test_events_after_the_clock_was_set_back(void **state) {
   struct fake_docker d;
   fake_docker_open(&d, say_deaths);
   struct agent *a = bare_agent_new(NULL);
-  struct heard heard = {.loop = a->loop};
+  struct heard heard = {.loop = a->context.loop};
   bare_agent_connect(a, d.path);
-  docker_link_start(a->docker, "{}", &ops, &heard);
+  docker_link_start(a->context.docker, "{}", &ops, &heard);
   bare_agent_run(a, 2 * NS_PER_SEC);
   assert_int_equal(heard.events, 2);
   bare_agent_free(a);
@@ -363,14 +364,14 @@ static void test_outdated_actions_are_dropped(void **state) {
     struct agent_action act = {.kind = AGENT_ACT_INSTANCE, .op_kind = ops[n], .op = 7, .instance = "shop/api.1", .container = ID};
     i->op = AGENT_OP_NONE;
     i->op_id = 0;
-    agent_docker_do(a, &act);
+    agent_docker_do(&a->subsystems.containers, &act);
     if (ops[n] == AGENT_OP_START)
-      agent_docker_start_container(a, &act);
+      agent_docker_start_container(&a->subsystems.containers, &act);
     bare_agent_run(a, 20 * NS_PER_MS);
     assert_false(fake_docker_was_asked(&d));
     i->op = ops[n];
     i->op_id = 7;
-    agent_docker_do(a, &act);
+    agent_docker_do(&a->subsystems.containers, &act);
     bare_agent_run(a, 20 * NS_PER_MS);
     assert_true(fake_docker_was_asked(&d));
   }

@@ -95,8 +95,8 @@ static void on_login(void *arg, const char *user, const char *secret, const char
 
 static void helper_says(const char *name, const char *text) {
   struct agent *a = bare_agent_new(NULL); /* a loop runs once */
-  struct docker_helpers helpers = {.loop = a->loop};
-  struct heard heard = {.loop = a->loop};
+  struct docker_helpers helpers = {.loop = a->context.loop};
+  struct heard heard = {.loop = a->context.loop};
   struct err err;
   assert_int_equal(docker_helper_get(&helpers, name, "r.example", on_login, &heard, &err), 0);
   bare_agent_run(a, 5 * NS_PER_SEC);
@@ -130,8 +130,8 @@ static void test_helpers(void **state) {
   helper_says("locked", "||docker-credential-locked failed (exit code 3): the store is locked");
   helper_says("silly", "||docker-credential-silly returned no credentials");
   struct agent *a = bare_agent_new(NULL);
-  struct docker_helpers helpers = {.loop = a->loop};
-  struct heard heard = {.loop = a->loop};
+  struct docker_helpers helpers = {.loop = a->context.loop};
+  struct heard heard = {.loop = a->context.loop};
   struct err err;
   assert_int_equal(docker_helper_get(&helpers, "missing", "r.example", on_login, &heard, &err), -1);
   assert_string_equal(err.msg, "docker-credential-missing: No such file or directory");

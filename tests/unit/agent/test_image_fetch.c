@@ -19,18 +19,19 @@ static void an_item_of_another_kind_ends_the_fetch_with_its_reason(void **state)
   Node__Item item = {.base = PROTOBUF_C_MESSAGE_INIT(&node__item__descriptor), .body_case = NODE__ITEM__BODY_HELD, .held = &held};
   struct image_fetch *f = xmalloc(sizeof *f);
   struct err also_ended = {0};
-  struct agent a = {.loop = loop_new(NULL, &ended), .image_fetches = f};
+  struct agent_context agent = {.loop = loop_new(NULL, &ended)};
+  struct fetch_context fetches = {.agent = &agent, .image_fetches = f};
   (void)state;
-  *f = (struct image_fetch){.a = &a, .id = "sha256:1", .lines = DOCKER_LINES_INIT, .stall = {.cb = on_stalled, .arg = f}};
-  image_fetch(&a, NULL, "sha256:1", on_fetched, &ended);
-  image_fetch(&a, NULL, "sha256:1", on_fetched, &also_ended);
+  *f = (struct image_fetch){.ctx = &fetches, .id = "sha256:1", .lines = DOCKER_LINES_INIT, .stall = {.cb = on_stalled, .arg = f}};
+  image_fetch(&fetches, NULL, "sha256:1", on_fetched, &ended);
+  image_fetch(&fetches, NULL, "sha256:1", on_fetched, &also_ended);
   image_archive_init(&f->archive);
   on_item(f, body, node__item__pack(&item, body));
   assert_int_equal(ended.code, ERR_INVALID);
   assert_string_equal(ended.msg, "the master sent an unexpected message during the image transfer");
   assert_string_equal(also_ended.msg, ended.msg);
-  assert_null(a.image_fetches);
-  loop_free(a.loop);
+  assert_null(fetches.image_fetches);
+  loop_free(agent.loop);
 }
 
 int main(void) {

@@ -276,7 +276,7 @@ static void test_log_tails_of_many_containers(void **state) {
   struct daemon daemon = {.config.docker = d.path};
   struct agent *a = bare_agent_new(&daemon);
   bare_agent_connect(a, d.path);
-  assert_non_null(a->log_tail = log_tail_open(a));
+  assert_non_null(a->subsystems.log_tail = log_tail_open(&a->context));
   int64_t ended = INT64_C(1795262400) * NS_PER_SEC + 1;
   while (a->core.count < MANY) {
     char id[INSTANCE_ID_MAX];
@@ -286,14 +286,14 @@ static void test_log_tails_of_many_containers(void **state) {
   for (size_t n = 0; n < MANY; n++) {
     struct agent_action act = {.kind = AGENT_ACT_LOG_TAIL, .number = (uint64_t)ended, .container = "0123456789ab"};
     snprintf(act.instance, sizeof act.instance, "%s", a->core.instances[n]->id);
-    log_tail_read(a->log_tail, &act);
+    log_tail_read(a->subsystems.log_tail, &act);
   }
   bare_agent_run(a, NS_PER_SEC);
   for (size_t n = 0; n < MANY; n++) {
     assert_true(a->core.instances[n]->log_tail_ns == 0);
     assert_int_equal(a->core.instances[n]->last_lines_len, 3);
   }
-  log_tail_close(a->log_tail);
+  log_tail_close(a->subsystems.log_tail);
   bare_agent_free(a);
   fake_docker_close(&d);
 }

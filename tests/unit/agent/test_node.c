@@ -429,7 +429,7 @@ static void test_a_saved_verdict_survives_a_failed_inspect(void **state) {
   a->core.ever_listed = true;
   snprintf(i->c.id, sizeof i->c.id, "0123456789ab");
   i->operation_failed = true;
-  struct verdicts *v = verdicts_open(a, &err);
+  struct verdicts *v = verdicts_open(&a->context, &err);
   assert_non_null(v);
   verdicts_restore(v);
   assert_false(i->verdict.known);

@@ -7,6 +7,7 @@
 #include "orca-agent/agent.h"
 #include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/balancer/balancer.h"
+#include "orca-agent/containers/agent_docker.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/alone.h"
@@ -14,6 +15,7 @@
 #include "orca-agent/gateway/image_query.h"
 #include "orca-agent/gateway/path_query.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/images/image_backup.h"
 #include "orca-agent/network/hairpin.h"
 #include "orca-agent/pushes/image_load.h"
 #include "orca-agent/pushes/layer_upload.h"
@@ -95,7 +97,7 @@ void hairpin_follow(struct hairpin *hairpin) {
   (void)hairpin;
 }
 
-void path_query(struct agent *a, const Node__FindPaths *request, struct bus_call *call) {
+void path_query(struct agent_context *a, const Node__FindPaths *request, struct bus_call *call) {
   (void)a;
   (void)request;
   reply_error(&call, ERR_UNSUPPORTED, "host paths are not simulated");
@@ -120,7 +122,7 @@ void secret_files_drop(struct secret_files *s, const char *container) {
   (void)container;
 }
 
-void agent_secrets_drop(struct agent *a, const char *instance) {
+void agent_secrets_drop(struct container_context *a, const char *instance) {
   (void)a;
   (void)instance;
 }
@@ -143,8 +145,9 @@ void alone_set(const char *state_dir, int64_t since) {
   disk_put(path, &since, sizeof since);
 }
 
-void image_query(struct agent *a, const Node__LookAtImages *what, struct bus_call *call) {
+void image_query(struct agent_context *a, const char *image_cache, const Node__LookAtImages *what, struct bus_call *call) {
   struct err err;
+  (void)image_cache;
   (void)a;
   (void)what;
   err_set(&err, ERR_UNSUPPORTED, "no images are compared");
@@ -157,26 +160,31 @@ static void refuse_push(struct bus_call *call) {
   bus_fail(call, &err);
 }
 
-void layer_upload_find(struct agent *a, struct bus_call *call, const Node__FindLayers *what) {
+void layer_upload_find(struct upload_context *a, struct bus_call *call, const Node__FindLayers *what) {
   (void)a, (void)what;
   refuse_push(call);
 }
 
-void layer_upload_put(struct agent *a, struct bus_call *call, const Node__PutLayer *piece) {
+void layer_upload_put(struct upload_context *a, struct bus_call *call, const Node__PutLayer *piece) {
   (void)a, (void)piece;
   refuse_push(call);
 }
 
-void image_load(struct agent *a, struct bus_call *call, const Node__LoadImage *what) {
+void image_load(struct agent_context *a, struct bus_call *call, const Node__LoadImage *what) {
   (void)a, (void)what;
   refuse_push(call);
 }
 
 /* The instance's last log line; the container is there until it was read. */
 void log_tail_read(struct log_tail *w, const struct agent_action *act) {
-  struct agent *a = (struct agent *)(void *)w;
+  struct agent_context *a = (struct agent_context *)(void *)w;
   agent_event(
       a, &(struct agent_event){.kind = AGENT_EV_LOG_TAIL, .instance = act->instance, .time_ns = (int64_t)act->number, .text = "bye", .text_len = 3});
+}
+
+const char *image_backup_directory(const struct image_backup *backup) {
+  (void)backup;
+  return "";
 }
 
 /* ---- Docker ---- */
@@ -221,8 +229,8 @@ void house_agent_describe(const void *agent) {
   }
 }
 
-struct engine *engine_of(const struct agent *a) {
-  return ((const struct part *)(const void *)a)->engine;
+struct engine *engine_of(const struct agent_context *agent) {
+  return ((const struct part *)agent->host)->engine;
 }
 
 uint64_t house_agent_version(const void *agent) {
@@ -241,13 +249,14 @@ static struct engine_mount mount_of(const struct agent *a, const struct agent_in
   return mount;
 }
 
-void agent_docker_do(struct agent *a, const struct agent_action *act) {
-  const struct part *p = (const struct part *)(const void *)a;
+void agent_docker_do(struct container_context *ctx, const struct agent_action *act) {
+  const struct part *p = ctx->agent->host;
+  const struct agent *a = &p->agent;
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
   if (act->kind == AGENT_ACT_INSTANCE && act->op_kind == AGENT_OP_START && i && house_agent_ends(p, act->instance, i->c.epoch))
     house_fault("%s is started with epoch %llu, and its agent knows that this one is over", act->instance, (unsigned long long)i->c.epoch);
   if (act->kind == AGENT_ACT_LIST)
-    volume_list_refresh(a);
+    volume_list_refresh(ctx->volumes);
   if (act->kind != AGENT_ACT_INSTANCE || act->op_kind != AGENT_OP_CREATE) {
     engine_do(p->engine, act, NULL, NULL, NULL);
     return;
@@ -267,23 +276,25 @@ void agent_docker_do(struct agent *a, const struct agent_action *act) {
   engine_do(p->engine, act, &made, image->run, &mount);
 }
 
-void agent_prepare(struct agent *a, const struct agent_action *act) {
+void agent_prepare(struct container_context *ctx, const struct agent_action *act) {
+  const struct agent *a = ctx->agent->host;
   const struct engine_mount mount = mount_of(a, agent_core_find(&a->core, act->instance));
-  engine_do(engine_of(a), act, NULL, NULL, &mount);
+  engine_do(engine_of(ctx->agent), act, NULL, NULL, &mount);
 }
 
 static void on_engine(void *arg, const struct agent_event *event) {
   struct agent *a = arg;
   const struct agent_instance *i = event->kind == AGENT_EV_DONE ? agent_core_find(&a->core, event->instance) : NULL;
   if (i && i->op == AGENT_OP_PREPARE) /* as volume_prepare.c */
-    volume_list_refresh(a);
-  agent_event(a, event);
+    volume_list_refresh(&a->subsystems.volumes);
+  agent_event(&a->context, event);
 }
 
 /* ---- life ---- */
 
-static void on_tick(void *arg) {
-  agent_event(arg, &(struct agent_event){.kind = AGENT_EV_TICK});
+static void report_failed_node(void *arg, const char *node) {
+  const struct subsystems *all = arg;
+  gateway_report_failed_node(all->gateway, node);
 }
 
 static bool on_round(void *arg) {
@@ -296,64 +307,75 @@ static bool on_round(void *arg) {
 
 static void on_start(void *arg) {
   struct part *p = arg;
-  engine_connect(p->engine, p->agent.loop, on_engine, &p->agent);
+  engine_connect(p->engine, p->agent.context.loop, on_engine, &p->agent);
   if (p->engine->up)
-    agent_event(&p->agent, &(struct agent_event){.kind = AGENT_EV_DOCKER_UP});
+    agent_event(&p->agent.context, &(struct agent_event){.kind = AGENT_EV_DOCKER_UP});
 }
 
 void *house_agent_open(const struct house_place *place) {
   struct part *p = calloc(1, sizeof *p);
   struct agent *a = &p->agent;
+  struct agent_context *context = &a->context;
+  struct subsystems *all = &a->subsystems;
   const struct node_config *config = &place->daemon->config;
   struct err err;
-  *a = (struct agent){.daemon = place->daemon, .loop = place->daemon->loop, .bus = place->bus};
+
+  agent_init(a, place->daemon, place->daemon->loop);
+  context->bus = place->bus;
   p->engine = place->engine;
   p->start = (struct loop_timer){.cb = on_start, .arg = p};
-  a->tick = (struct loop_timer){.cb = on_tick, .arg = a};
   a->hook = (struct loop_hook){.cb = on_round, .arg = a};
-  a->log_tail = (struct log_tail *)(void *)a;
-  a->gossip = gossip_open(a->daemon, gateway_report_failed_node, a);
-  model__node_status__init(&a->node);
-  a->node.name = strdup(config->name);
-  PB_SET(&a->node, state, MODEL__NODE_STATE__NODE_READY);
-  PB_SET(&a->node, memory, UINT64_C(16) << 30);
-  PB_SET(&a->node, cpu_milli, 64000);
-  PB_SET(&a->node, docker_ok, 1);
-  volume_list_open(a);
-  volume_tasks_open(a);
-  if (agent_core_init(&a->core, config->name, config->cluster_id, 2, &err) < 0 || !(a->verdicts = verdicts_open(a, &err)) ||
-      !(a->keeper = keeper_open(a, &err)) || !(a->gateway = gateway_open(a, &err)))
+  all->log_tail = (struct log_tail *)(void *)context;
+  all->gossip = gossip_open(place->daemon, report_failed_node, all);
+
+  model__node_status__init(&context->node);
+  context->node.name = strdup(config->name);
+  PB_SET(&context->node, state, MODEL__NODE_STATE__NODE_READY);
+  PB_SET(&context->node, memory, UINT64_C(16) << 30);
+  PB_SET(&context->node, cpu_milli, 64000);
+  PB_SET(&context->node, docker_ok, 1);
+
+  volume_list_open(&all->volumes);
+  volume_tasks_open(&all->volumes);
+  if (agent_core_init(&a->core, config->name, config->cluster_id, 2, &err) < 0 || !(all->keeper_context.verdicts = verdicts_open(context, &err)) ||
+      !(all->keeper = keeper_open(&all->keeper_context, &err)) || !(all->gateway = gateway_open(context, NULL, all->gateway_ops, &err)))
     house_fault("agent: %s", err.msg);
-  a->backups = backup_relay_open(a);
+  all->backups.relay = backup_relay_open(&all->backups);
   snprintf(a->core.address, sizeof a->core.address, "%s", config->address);
-  loop_hook_add(a->loop, &a->hook);
+
+  loop_hook_add(context->loop, &a->hook);
   int64_t alone = alone_since(config->state_dir);
-  agent_event(a, &(struct agent_event){.kind = AGENT_EV_MASTERS, .time_ns = alone ? alone : time_now()});
-  loop_timer_in(a->loop, &p->start, NS_PER_MS);
+  agent_event(context, &(struct agent_event){.kind = AGENT_EV_MASTERS, .time_ns = alone ? alone : time_now()});
+  loop_timer_in(context->loop, &p->start, NS_PER_MS);
   return p;
 }
 
 void house_agent_close(void *agent) {
   struct part *p = agent;
   struct agent *a = &p->agent;
+  struct agent_context *context = &a->context;
+  struct subsystems *all = &a->subsystems;
+
   engine_disconnect(p->engine);
-  loop_hook_remove(a->loop, &a->hook);
-  loop_timer_cancel(a->loop, &p->start);
-  loop_timer_cancel(a->loop, &a->tick);
-  a->closing = true;
-  backup_steps_drop(a);
-  backup_relay_close(a->backups);
-  a->backups = NULL;
-  gateway_close(a->gateway);
-  gossip_close(a->gossip);
-  keeper_close(a->keeper);
-  verdicts_close(a->verdicts);
-  report_fini(&a->report);
+  loop_hook_remove(context->loop, &a->hook);
+  loop_timer_cancel(context->loop, &p->start);
+  loop_timer_cancel(context->loop, &a->tick);
+  context->closing = true;
+
+  backup_steps_drop(&all->backups);
+  backup_relay_close(all->backups.relay);
+  all->backups.relay = NULL;
+  gateway_close(all->gateway);
+  gossip_close(all->gossip);
+  keeper_close(all->keeper);
+  verdicts_close(all->keeper_context.verdicts);
+
+  report_fini(&context->report);
   agent_actions_fini(&a->queue);
-  volume_calls_drop(a);
-  volume_tasks_close(a);
-  volume_list_close(a);
-  free(a->node.name);
+  volume_calls_drop(&all->volumes);
+  volume_tasks_close(&all->volumes);
+  volume_list_close(&all->volumes);
+  free(context->node.name);
   agent_core_fini(&a->core);
   free(p);
 }

@@ -14,7 +14,7 @@
 #include "tests/sim/house/time.h"
 
 struct backup_engine_step {
-  struct agent *a;
+  struct backup_context *ctx;
   const Node__BackupTask *task;
   Keeper__BackupStep *step;
   const struct backup_engine_ops *ops;
@@ -30,23 +30,23 @@ static void step_free(struct backup_engine_step *s) {
   while (*at != s)
     at = &(*at)->next;
   *at = s->next;
-  loop_timer_cancel(s->a->loop, &s->timer);
+  loop_timer_cancel(s->ctx->agent->loop, &s->timer);
   pb_free(s->step);
   free(s);
 }
 
 static void on_step_time(void *arg) {
   struct backup_engine_step *s = arg;
-  const struct engine *engine = engine_of(s->a);
+  const struct engine *engine = engine_of(s->ctx->agent);
   Keeper__StepEnd end = KEEPER__STEP_END__INIT;
   bool in_container = s->step->kind == KEEPER__STEP_KIND__STEP_START || s->step->kind >= KEEPER__STEP_KIND__STEP_READ_CONFIG;
   const char *name = in_container && s->task->n_volumes ? s->task->volumes[0]->copy : NULL;
-  struct engine_volume *copy = name ? house_agent_mount(s->a, name, backup_task_fills_volumes(s->task)) : NULL;
+  struct engine_volume *copy = name ? house_agent_mount(s->ctx->agent->host, name, backup_task_fills_volumes(s->task)) : NULL;
   json_t *printed = NULL;
   if (s->aborted || !engine->up || (name && !copy) || (engine->faults && sim_chance(1)))
     end.error = PB_BORROW("the simulated Docker fails");
   else
-    printed = restic_run(s->task, s->step, copy, loop_wall(s->a->loop) / NS_PER_MS, &end);
+    printed = restic_run(s->task, s->step, copy, loop_wall(s->ctx->agent->loop) / NS_PER_MS, &end);
   if (printed) {
     char *text = json_dumps(printed, JSON_COMPACT), *line = xasprintf("%s\n", text);
     s->ops->output(s->arg, 1, (const uint8_t *)line, strlen(line));
@@ -58,14 +58,14 @@ static void on_step_time(void *arg) {
   step_free(s);
 }
 
-struct backup_engine_step *backup_engine_run(struct agent *a, const Node__BackupTask *task, const Keeper__BackupStep *step, const char *container,
-                                             const struct backup_engine_ops *ops, void *arg) {
+struct backup_engine_step *backup_engine_run(struct backup_context *ctx, const Node__BackupTask *task, const Keeper__BackupStep *step,
+                                             const char *container, const struct backup_engine_ops *ops, void *arg) {
   struct backup_engine_step *s = xmalloc(sizeof *s);
   (void)container;
-  *s = (struct backup_engine_step){.a = a, .task = task, .ops = ops, .arg = arg, .timer = {.cb = on_step_time, .arg = s}, .next = steps};
+  *s = (struct backup_engine_step){.ctx = ctx, .task = task, .ops = ops, .arg = arg, .timer = {.cb = on_step_time, .arg = s}, .next = steps};
   s->step = (Keeper__BackupStep *)(void *)pb_clone(&step->base);
   steps = s;
-  loop_timer_in(a->loop, &s->timer, sim_delay(10 * NS_PER_MS, 5 * NS_PER_SEC));
+  loop_timer_in(ctx->agent->loop, &s->timer, sim_delay(10 * NS_PER_MS, 5 * NS_PER_SEC));
   return s;
 }
 
@@ -73,10 +73,10 @@ void backup_engine_abort(struct backup_engine_step *s) {
   s->aborted = true;
 }
 
-void backup_steps_drop(const struct agent *a) {
+void backup_steps_drop(const struct backup_context *ctx) {
   for (struct backup_engine_step *s = steps, *next; s; s = next) {
     next = s->next;
-    if (s->a == a)
+    if (s->ctx == ctx)
       step_free(s);
   }
 }

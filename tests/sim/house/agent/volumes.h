@@ -5,9 +5,9 @@
 #include "orca-agent/agent.h"
 #include "tests/sim/house/engine.h"
 
-struct engine *engine_of(const struct agent *a);
+struct engine *engine_of(const struct agent_context *agent);
 /* Its process ends. */
-void volume_calls_drop(const struct agent *a);
-void backup_steps_drop(const struct agent *a);
+void volume_calls_drop(const struct volume_context *ctx);
+void backup_steps_drop(const struct backup_context *ctx);
 
 #endif
