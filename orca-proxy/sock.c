@@ -1,7 +1,9 @@
 /* Reads and writes of plain sockets, of TLS, and of streams that HTTP/2 carries. */
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -55,7 +57,7 @@ static ssize_t read_result(struct sock *s, ssize_t n, bool all) {
 
 /* Use syscall(): libc's wrappers are cancellation points, which cost two atomic operations per call in a process with threads, about 15 % of a
  * request's time. */
-static ssize_t plain_recv(int fd, void *data, size_t len) {
+ssize_t sock_recv(int fd, void *data, size_t len) {
   return syscall(SYS_recvfrom, fd, data, len, 0, NULL, NULL);
 }
 
@@ -78,13 +80,27 @@ static ssize_t sock_tls_read(struct sock *s, void *data, size_t len) {
   return n;
 }
 
+static ssize_t take_early_read(struct sock *s, void *data, size_t len) {
+  const struct early_read *early = s->early;
+  assert(len >= FIRST_READ);
+
+  s->early = NULL;
+  if (early->len > 0)
+    memcpy(data, early->data, (size_t)early->len);
+  else
+    errno = early->sys_errno;
+  return read_result(s, early->len, early->len == (ssize_t)FIRST_READ);
+}
+
 ssize_t sock_read(struct sock *s, void *data, size_t len) {
   if (__builtin_expect(s->layered, 0))
     return s->tls                 ? sock_tls_read(s, data, len)
            : s->kind == SOCK_CALL ? h2_call_read(s, data, len)
            : s->kind == SOCK_H2   ? h2_read(s, data, len)
                                   : body_buffer_read(s, data, len);
-  ssize_t n = plain_recv(s->fd, data, len);
+  if (s->early)
+    return take_early_read(s, data, len);
+  ssize_t n = sock_recv(s->fd, data, len);
   return read_result(s, n, n == (ssize_t)len);
 }
 

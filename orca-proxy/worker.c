@@ -1,5 +1,6 @@
 #include "orca-proxy/worker.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -435,6 +436,19 @@ static void dispatch(struct worker *w, struct sock *s, uint32_t events) {
   }
 }
 
+static void dispatch_all(struct worker *w, const struct epoll_event *events, int count) {
+  batch_begin(w, events, count);
+  for (int i = 0; i < count; i++) {
+    struct sock *s = events[i].data.ptr;
+    dispatch(w, s, events[i].events);
+    assert(!s->early || s->closed); /* the next round stores the data of other connections in its place */
+  }
+
+  unsigned writers = batch_end(w);
+  for (unsigned i = 0; i < writers; i++)
+    dispatch(w, w->batch.writers[i], EPOLLOUT);
+}
+
 static void run_timers(struct worker *w, struct wheel_timer *t) {
   struct sock *s = (struct sock *)((char *)t - offsetof(struct sock, timer));
   if (s->kind == SOCK_CLIENT || s->kind == SOCK_H2)
@@ -481,8 +495,7 @@ static void *run(void *arg) {
       take_checked(w);
     if (atomic_load_explicit(&w->handshakes.done, memory_order_relaxed))
       client_handshakes_done(w);
-    for (int i = 0; i < n; i++)
-      dispatch(w, events[i].data.ptr, events[i].events);
+    dispatch_all(w, events, n);
     for (struct wheel_timer *timer; (timer = wheel_due(&w->wheel, w->now_ms));)
       run_timers(w, timer);
     int64_t end = w->again_count || w->deferred_free ? worker_clock_us() + REST_US + n * EVENT_US : 0;

@@ -218,6 +218,8 @@ bool exchange_connect(struct worker *w, struct exchange *x) {
   x->state = EXCHANGE_SENDING;
   x->sent = 0;
   x->progress_ms = w->now_ms;
+  if (x->up->reused && x->idempotent) /* any other request must follow the check of the idle connection at once */
+    batch_defer_write(w, &x->up->sock);
   return send_request(w, x);
 }
 
@@ -375,6 +377,8 @@ static bool start_final_answer(struct worker *w, struct exchange *x, struct head
   if (n == 0)
     return exchange_send_page(w, x, 502, "%s: the response headers are too large", x->endpoint->instance);
   x->state = EXCHANGE_ANSWERING;
+  if (!x->endpoint->big)
+    batch_defer_write(w, &c->sock);
   if (!forward_head(w, x, n, rest, len))
     return false;
   if (x->body.state == FLOW_DONE)
@@ -408,7 +412,7 @@ static bool read_answer(struct worker *w, struct exchange *x) {
     struct upstream *u = x->up;
     uint8_t *data = u->in ? u->in->data : w->in;
     size_t have = u->in_len, room = u->in ? HEAD_MAX - have : FIRST_READ;
-    if (!have && x->endpoint->big)
+    if (!have && x->endpoint->big && !u->sock.early)
       room = 8192; /* the rest is spliced; after a smaller first read the splice costs twice as much (measured) */
     ssize_t n = sock_read(&u->sock, data + have, room);
     if (n <= 0) {
