@@ -26,6 +26,7 @@
 #include "orca-proxy/http/request_log.h"
 #include "orca-proxy/http/serial.h"
 #include "orca-proxy/http/target.h"
+#include "orca-proxy/recycler.h"
 #include "orca-proxy/routing/balance.h"
 #include "orca-proxy/routing/overload.h"
 #include "orca-proxy/routing/table.h"
@@ -97,11 +98,11 @@ struct sock {
   enum sock_kind kind;
   int fd;
   bool readable, writable;
-  bool hung_up;           /* the peer has sent FIN: an end of data will be read */
-  bool failed;            /* reset, or another error */
-  bool closed;            /* waits in deferred_free */
-  bool layered;           /* not plain TCP: TLS, or a stream of HTTP/2 */
-  struct tls_stream *tls; /* NULL: none */
+  bool hung_up;                   /* the peer has sent FIN: an end of data will be read */
+  bool failed;                    /* reset, or another error */
+  bool closed;                    /* waits in deferred_free */
+  bool layered;                   /* not plain TCP: TLS, or a stream of HTTP/2 */
+  struct tls_stream *tls;         /* NULL: none */
   const struct early_read *early; /* NULL: none. See batch.h */
   struct wheel_timer timer;
   struct sock *next; /* in deferred_free */
@@ -329,6 +330,7 @@ struct worker {
   struct password_check *_Atomic checked; /* their exchanges can go on */
   struct h2_wire *h2_dirty;               /* connections with something to send */
   struct h2 *h2_all;
+  struct recycler h2_memory;
   struct head h2_head;
   uint8_t h2_text[HEAD_MAX + 1024]; /* the head of a request */
   uint8_t h2_in[16384], h2_out[65536];

@@ -259,6 +259,8 @@ static void free_deferred(struct worker *w, int64_t end) {
           w->again[i] = NULL;
     if (s->kind == SOCK_LINK)
       h2_link_free(s);
+    else if (s->kind == SOCK_H2 || s->kind == SOCK_CALL)
+      recycler_put(&w->h2_memory, s);
     else
       free(s); /* a client or an upstream begins with its sock */
   }
@@ -614,6 +616,7 @@ void worker_free(struct worker *w) {
   w->again_count = 0;
   h2_flush(w); /* frees closed connections of HTTP/2 */
   free_deferred(w, INT64_MAX);
+  recycler_fini(&w->h2_memory);
   while (w->free_exchanges) {
     struct exchange *x = w->free_exchanges;
     w->free_exchanges = x->next;

@@ -167,7 +167,8 @@ static int make_session(struct h2 *h) {
   nghttp2_option_set_no_auto_window_update(option, 1);
   nghttp2_option_set_no_closed_streams(option, 1);
   nghttp2_option_set_stream_reset_rate_limit(option, H2_RESETS_BURST, H2_RESETS_RATE);
-  int rc = nghttp2_session_server_new2(&h->wire.session, callbacks, h, option);
+  nghttp2_mem allocator = h2_allocator(h->wire.w);
+  int rc = nghttp2_session_server_new3(&h->wire.session, callbacks, h, option, &allocator);
   nghttp2_option_del(option);
   nghttp2_session_callbacks_del(callbacks);
   return rc == 0 && nghttp2_submit_settings(h->wire.session, NGHTTP2_FLAG_NONE, settings, sizeof settings / sizeof *settings) == 0 &&

@@ -11,6 +11,7 @@ struct h2_stream {
   struct h2 *h2;
   int32_t id;
   struct h2_stream *next, *prev, *next_ready;
+  bool is_ready; /* it is in h2.ready */
   bool closed;   /* for nghttp2 */
   bool to_head;  /* the request's method is HEAD */
   bool in_ended; /* the request is complete */

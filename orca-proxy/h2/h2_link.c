@@ -2,15 +2,16 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "orca-proxy/h2/h2.h"
+#include "orca-proxy/h2/h2_request.h"
 #include "orca-proxy/h2/h2_wire.h"
 
 #define CONNECTION_WINDOW (1 << 24)
+#define USUAL_HEAD ((size_t)255) /* bytes */
 
 struct h2_call {
   struct upstream up; /* first */
@@ -18,6 +19,7 @@ struct h2_call {
   int32_t id; /* 0: its head was not submitted yet */
   struct h2_call *next, *prev;
   bool closed;  /* for nghttp2 */
+  bool due;     /* part of the answer has come since its exchange last ran */
   bool chunked; /* the answer's body has no length: it is given in chunks */
   struct h2_body request;
   /* The answer: heads as text, then the body, then trailers. */
@@ -34,7 +36,7 @@ struct h2_link {
   struct endpoint *endpoint;
   struct h2_link *next;
   struct h2_call calls; /* head of a ring */
-  unsigned count;
+  unsigned count, due_count;
   bool connected, leaving; /* leaving: the instance takes no new streams */
 };
 
@@ -53,6 +55,7 @@ static void call_free(struct h2_call *c) {
   c->prev->next = c->next;
   c->next->prev = c->prev;
   c->link->count--;
+  c->link->due_count -= c->due;
   if (c->in)
     block_put(w, c->in);
   h2_body_fini(w, &c->request);
@@ -65,9 +68,25 @@ static void call_free(struct h2_call *c) {
 
 /* Something of the answer has come, or the connection has changed. */
 static void run(struct h2_call *c) {
+  c->link->due_count -= c->due;
+  c->due = false;
   c->up.sock.readable = true;
   if (c->up.exchange)
     exchange_run(c->link->wire.w, c->up.exchange);
+}
+
+/* The head, body and trailers of a short answer usually arrive together, and are cheaper to forward at once. */
+static void run_after_read(struct h2_call *c) {
+  c->link->due_count += !c->due;
+  c->due = true;
+}
+
+static void run_due_calls(struct h2_link *link) {
+  for (struct h2_call *c = link->calls.next, *next; link->due_count && c != &link->calls; c = next) {
+    next = c->next;
+    if (c->due)
+      run(c);
+  }
 }
 
 static void call_failed(struct h2_call *c) {
@@ -96,20 +115,6 @@ void h2_call_close(struct worker *w, struct upstream *u) {
   wheel_remove(&c->link->wire.w->wheel, &u->sock.timer);
   nghttp2_submit_rst_stream(c->link->wire.session, NGHTTP2_FLAG_NONE, c->id, NGHTTP2_CANCEL);
   h2_touch(&c->link->wire); /* on_close() frees it */
-}
-
-static void put_answer_text(struct h2_call *c, const uint8_t *name, size_t name_len, const uint8_t *value, size_t value_len) {
-  buf_add(&c->text, name, name_len);
-  buf_add_str(&c->text, ": ");
-  buf_add(&c->text, value, value_len);
-  buf_add_str(&c->text, "\r\n");
-}
-
-static void add_trailer(struct h2_call *c, const uint8_t *name, size_t name_len, const uint8_t *value, size_t value_len) {
-  buf_add(&c->trailers, name, name_len);
-  buf_add_str(&c->trailers, ": ");
-  buf_add(&c->trailers, value, value_len);
-  buf_add_str(&c->trailers, "\r\n");
 }
 
 static const uint8_t crlf[] = {'\r', '\n'}, last_chunk[] = {'0', '\r', '\n'};
@@ -246,16 +251,19 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
   if (!c || frame->hd.type != NGHTTP2_HEADERS)
     return 0;
   if (c->has_head) {
-    add_trailer(c, name, name_len, value, value_len);
+    h2_add_field_line(&c->trailers, name, name_len, value, value_len);
     return 0;
   }
   if (name_len == 7 && memcmp(name, ":status", 7) == 0 && value_len == 3) {
     memcpy(c->status, value, 3);
     c->has_length = false;
-    buf_printf(&c->text, "HTTP/1.1 %s \r\n", c->status);
+    char line[] = "HTTP/1.1 000 \r\n";
+    memcpy(line + strlen("HTTP/1.1 "), value, 3);
+    buf_reserve(&c->text, USUAL_HEAD);
+    buf_add(&c->text, line, sizeof line - 1);
   } else if (name_len && name[0] != ':') {
     c->has_length |= name_len == 14 && memcmp(name, "content-length", 14) == 0;
-    put_answer_text(c, name, name_len, value, value_len);
+    h2_add_field_line(&c->text, name, name_len, value, value_len);
   }
   return 0;
 }
@@ -283,8 +291,10 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
   c->ended |= ended;
   if (buf_failed(&c->text) || buf_failed(&c->trailers))
     call_failed(c);
-  else if (ended || frame->hd.type == NGHTTP2_HEADERS)
+  else if (ended)
     run(c);
+  else if (frame->hd.type == NGHTTP2_HEADERS)
+    run_after_read(c);
   return 0;
 }
 
@@ -310,7 +320,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
   }
   memcpy(c->in->data + c->in_at + c->in_len, data, len);
   c->in_len += len;
-  run(c);
+  run_after_read(c);
   return 0;
 }
 
@@ -346,7 +356,8 @@ static int make_session(struct h2_link *link) {
   nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
   nghttp2_option_set_no_auto_window_update(option, 1);
-  int rc = nghttp2_session_client_new2(&link->wire.session, callbacks, link, option);
+  nghttp2_mem allocator = h2_allocator(link->wire.w);
+  int rc = nghttp2_session_client_new3(&link->wire.session, callbacks, link, option, &allocator);
   nghttp2_option_del(option);
   nghttp2_session_callbacks_del(callbacks);
   return rc == 0 && nghttp2_submit_settings(link->wire.session, NGHTTP2_FLAG_NONE, settings, sizeof settings / sizeof *settings) == 0 &&
@@ -441,7 +452,7 @@ struct upstream *h2_call_open(struct worker *w, struct endpoint *e, int *sys_err
     link = link->next;
   if (!link && !(link = link_open(w, e, sys_errno)))
     return NULL;
-  struct h2_call *c = calloc(1, sizeof *c);
+  struct h2_call *c = recycler_get_zeroed(&w->h2_memory, sizeof *c);
   if (!c) {
     *sys_errno = ENOMEM;
     return NULL;
@@ -498,6 +509,7 @@ void h2_link_event(struct worker *w, struct sock *s) {
       link_close(link);
       return;
     }
+    run_due_calls(link);
   }
   if (s->failed && !s->closed)
     link_close(link);

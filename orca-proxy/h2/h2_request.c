@@ -44,6 +44,19 @@ static void copy(struct h2_request *r, char *out, size_t size, const uint8_t *va
   out[len] = 0;
 }
 
+void h2_add_field_line(struct buf *lines, const uint8_t *name, size_t name_len, const uint8_t *value, size_t value_len) {
+  size_t len = name_len + value_len + 4;
+  if (buf_reserve(lines, len) < 0)
+    return;
+
+  uint8_t *at = mempcpy(lines->data + lines->len, name, name_len);
+  at = mempcpy(at, ": ", 2);
+  if (value_len)
+    at = mempcpy(at, value, value_len);
+  memcpy(at, "\r\n", 3);
+  lines->len += len;
+}
+
 void h2_request_add(struct h2_request *r, const uint8_t *name, size_t name_len, const uint8_t *value, size_t value_len) {
   if (r->too_large)
     return;
@@ -65,10 +78,7 @@ void h2_request_add(struct h2_request *r, const uint8_t *name, size_t name_len, 
       copy(r, r->authority, sizeof r->authority, value, value_len);
   } else {
     r->has_length |= is(name, name_len, "content-length");
-    buf_add(&r->fields, name, name_len);
-    buf_add_str(&r->fields, ": ");
-    buf_add(&r->fields, value, value_len);
-    buf_add_str(&r->fields, "\r\n");
+    h2_add_field_line(&r->fields, name, name_len, value, value_len);
   }
   if (r->path.len + r->fields.len + r->cookies.len > HEAD_MAX - 1024 || buf_failed(&r->path) || buf_failed(&r->fields) || buf_failed(&r->cookies))
     r->too_large = true;

@@ -22,4 +22,7 @@ void h2_request_add(struct h2_request *r, const uint8_t *name, size_t name_len, 
 /* Writes the head. ended: no body follows. ws_key: of a WebSocket, 24 characters. Returns its length; 0: it is too large. */
 size_t h2_request_write(struct h2_request *r, bool ended, const char *ws_key, char *out, size_t cap);
 
+/* Appends "name: value CR LF". A failure shows in buf_failed(). */
+void h2_add_field_line(struct buf *lines, const uint8_t *name, size_t name_len, const uint8_t *value, size_t value_len);
+
 #endif

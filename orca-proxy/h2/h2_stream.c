@@ -1,7 +1,6 @@
 /* A stream: the socket of an exchange, made of frames. */
 #include <errno.h>
 #include <openssl/evp.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,7 +12,7 @@ static struct h2_stream *stream_of(const struct sock *s) {
 }
 
 struct h2_stream *h2_stream_new(struct h2 *h, int32_t id) {
-  struct h2_stream *st = calloc(1, sizeof *st);
+  struct h2_stream *st = recycler_get_zeroed(&h->wire.w->h2_memory, sizeof *st);
   const struct client *c = h->client;
   if (!st)
     return NULL;
@@ -50,10 +49,12 @@ static void release_block(struct h2_stream *st) {
 static void leave_ready(struct h2_stream *st) {
   struct h2 *h = st->h2;
   struct h2_stream **at = &h->ready, *before = NULL;
-  for (; *at && *at != st; at = &before->next_ready)
-    before = *at;
-  if (!*at)
+  if (!st->is_ready)
     return;
+
+  for (; *at != st; at = &before->next_ready)
+    before = *at;
+  st->is_ready = false;
   *at = st->next_ready;
   if (h->last_ready == st)
     h->last_ready = before;
@@ -124,6 +125,7 @@ void h2_stream_prepare(struct h2_stream *st, bool ended) {
   else
     h->ready = st;
   h->last_ready = st;
+  st->is_ready = true;
 }
 
 bool h2_may_begin(struct h2 *h) {
@@ -140,8 +142,7 @@ void h2_stream_begin_ready(struct h2 *h, int64_t end_us) {
   for (bool any = false; h2_may_begin(h) && (!any || worker_clock_us() < end_us);) {
     struct h2_stream *st = h->ready;
     struct client *c = &st->client;
-    if (!(h->ready = st->next_ready))
-      h->last_ready = NULL;
+    leave_ready(st);
     if (!c->exchange)
       continue;
     c->state = CLIENT_BUSY;
@@ -209,11 +210,10 @@ static ssize_t next_data(nghttp2_session *session, int32_t id, uint8_t *buf, siz
 
 static int submit_head(struct h2_stream *st, const struct head *head, bool ended) {
   nghttp2_nv nv[HEAD_FIELDS_MAX + 1];
-  char status[4];
   size_t n = 0;
   unsigned code = head->status == 101 ? 200 : head->status; /* RFC 8441 section 5 */
-  snprintf(status, sizeof status, "%u", code % 1000);
-  nv[n++] = h2_field(SPAN(":status"), (struct span){(const uint8_t *)status, 3});
+  const uint8_t status[] = {(uint8_t)('0' + code / 100), (uint8_t)('0' + code / 10 % 10), (uint8_t)('0' + code % 10)};
+  nv[n++] = h2_field(SPAN(":status"), (struct span){status, sizeof status});
   for (unsigned i = 0; i < head->count; i++)
     if (!h2_is_hop_by_hop(head->fields[i].id))
       nv[n++] = h2_field(head->fields[i].name, head->fields[i].value);

@@ -1,11 +1,34 @@
 #include "orca-proxy/h2/h2_wire.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "orca-proxy/h2/h2.h"
 
 #define FRAME_MAX 17408 /* bytes that nghttp2 gives at once */
 #define BATCH_US 500    /* that frames may wait for others */
+
+static void *allocate(size_t size, void *recycler) {
+  return recycler_get(recycler, size);
+}
+
+static void *allocate_zeroed(size_t count, size_t size, void *recycler) {
+  size_t total;
+  return __builtin_mul_overflow(count, size, &total) ? NULL : recycler_get_zeroed(recycler, total);
+}
+
+static void *reallocate(void *memory, size_t size, void *recycler) {
+  (void)recycler;
+  return realloc(memory, size);
+}
+
+static void release(void *memory, void *recycler) {
+  recycler_put(recycler, memory);
+}
+
+nghttp2_mem h2_allocator(struct worker *w) {
+  return (nghttp2_mem){.mem_user_data = &w->h2_memory, .malloc = allocate, .calloc = allocate_zeroed, .realloc = reallocate, .free = release};
+}
 
 void h2_touch(struct h2_wire *wire) {
   if (wire->dirty)

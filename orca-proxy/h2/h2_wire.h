@@ -20,6 +20,8 @@ struct h2_wire {
   struct h2_wire *next_dirty;
 };
 
+nghttp2_mem h2_allocator(struct worker *w); /* for a new session, which copies it */
+
 void h2_touch(struct h2_wire *wire); /* it has something to send, or to acknowledge, or is closed */
 /* Sends what nghttp2 has, as far as the socket takes it, and at most that many times 64 KiB. false: the connection has failed. */
 bool h2_wire_send(struct h2_wire *wire, unsigned most);

@@ -104,7 +104,7 @@ static bool is_blank(uint8_t c) {
   return c == ' ' || c == '\t';
 }
 
-static struct span trim(const uint8_t *from, const uint8_t *to) {
+static inline struct span trim(const uint8_t *from, const uint8_t *to) {
   while (from < to && is_blank(*from))
     from++;
   while (to > from && is_blank(to[-1]))
@@ -228,6 +228,25 @@ static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, con
   }
 }
 
+/* Whether any of the 8 bytes is at most CR. */
+static bool has_low_byte(const uint8_t *at) {
+  const uint64_t each = UINT64_C(0x0101010101010101);
+  uint64_t word;
+  memcpy(&word, at, sizeof word);
+  return ((word - each * ('\r' + 1)) & ~word & each * 0x80) != 0;
+}
+
+/* Most values are too short for memchr() to pay off. */
+static bool has_line_break_or_nul(const uint8_t *at, size_t len) {
+  for (; len >= 8 && !has_low_byte(at); len -= 8)
+    at += 8;
+
+  for (; len; at++, len--)
+    if (*at <= '\r' && (*at == '\r' || *at == '\n' || *at == 0))
+      return true;
+  return false;
+}
+
 /* Everything between the start line and the blank line must be exactly NAME ":" VALUE CRLF: this refuses obs-fold, bare line feeds and white space
  * that llhttp accepts, and finds the values. `line` is where the first field must begin. */
 static enum head_result walk_fields(struct head *h, const uint8_t *data, const uint8_t *line) {
@@ -243,7 +262,7 @@ static enum head_result walk_fields(struct head *h, const uint8_t *data, const u
     if (next - value < 2 || next[-2] != '\r' || next[-1] != '\n')
       return bad(h, 400, "malformed header field");
     size_t raw = (size_t)(next - 2 - value);
-    if (memchr(value, '\n', raw) || memchr(value, '\r', raw) || memchr(value, 0, raw))
+    if (has_line_break_or_nul(value, raw))
       return bad(h, 400, "header fields may not be folded");
     f->value = trim(value, next - 2);
     f->id = field_id_of(f->name);
