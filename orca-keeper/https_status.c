@@ -13,6 +13,7 @@
 
 #include "common/alloc.h"
 #include "common/buf.h"
+#include "common/http/response.h"
 
 #define LIBRARY "libssl.so." OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
 #define READS_MAX 64 /* before the status: interim answers may go on without end */
@@ -36,8 +37,7 @@ struct https_status {
   int fd;
   SSL *ssl;
   struct buf request; /* empty once it is sent */
-  char answer[2048];  /* the status line, after any interim answers */
-  size_t len;
+  struct http_response response;
   unsigned reads;
   https_status_done *done;
   void *arg;
@@ -57,22 +57,6 @@ static int load_library(struct err *err) {
   return lib.ctx ? 0 : err_set(err, ERR_MEMORY, "out of memory for TLS");
 }
 
-/* Returns the status of the final answer; 0: more must come; -1: it is not HTTP. Removes interim answers. */
-static int parse_status(struct https_status *h) {
-  while (h->len >= strlen("HTTP/1.1 200")) {
-    if (strncmp(h->answer, "HTTP/1.", 7) != 0 || h->answer[8] != ' ' || strspn(h->answer + 9, "0123456789") != 3 || h->answer[9] == '0')
-      return -1;
-    if (h->answer[9] != '1')
-      return (int)strtol(h->answer + 9, NULL, 10);
-    const char *end = strstr(h->answer, "\r\n\r\n");
-    if (!end)
-      return h->len + 1 < sizeof h->answer ? 0 : -1;
-    h->len -= (size_t)(end + 4 - h->answer);
-    memmove(h->answer, end + 4, h->len + 1);
-  }
-  return 0;
-}
-
 /* rc: of a read or a write that has moved nothing. */
 static void wait_or_fail(struct https_status *h, int rc) {
   int sys_errno = errno, what = lib.SSL_get_error(h->ssl, rc);
@@ -87,28 +71,26 @@ static void wait_or_fail(struct https_status *h, int rc) {
 
 static void on_io(void *arg, uint32_t events) {
   struct https_status *h = arg;
-  int status = 0;
   (void)events;
-  while (!status) {
+
+  while (!h->response.status && h->response.state != HTTP_RESPONSE_BAD && h->reads < READS_MAX) {
+    uint8_t piece[2048];
     lib.ERR_clear_error();
     errno = 0;
-    int n = h->request.len ? lib.SSL_write(h->ssl, h->request.data, (int)h->request.len)
-                           : lib.SSL_read(h->ssl, h->answer + h->len, (int)(sizeof h->answer - 1 - h->len));
+    int n = h->request.len ? lib.SSL_write(h->ssl, h->request.data, (int)h->request.len) : lib.SSL_read(h->ssl, piece, (int)sizeof piece);
     if (n <= 0) {
       wait_or_fail(h, n);
       return;
     }
+
     if (h->request.len) {
       buf_reset(&h->request);
       continue;
     }
-    h->len += (size_t)n;
-    h->answer[h->len] = 0;
-    status = parse_status(h);
-    if (!status && ++h->reads == READS_MAX)
-      status = -1;
+    h->reads++;
+    http_response_decode(&h->response, piece, (size_t)n);
   }
-  h->done(h->arg, status < 0 ? 0 : status, "the response is not HTTP");
+  h->done(h->arg, h->response.status, "the response is not HTTP");
 }
 
 static int write_request(struct buf *out, const struct https_status_request *r, struct err *err) {
@@ -143,6 +125,7 @@ struct https_status *https_status_start(struct loop *loop, const struct https_st
     return NULL;
   struct https_status *h = xmalloc(sizeof *h);
   *h = (struct https_status){.loop = loop, .io = {.cb = on_io, .arg = h}, .fd = -1, .request = BUF_INIT(REQUEST_MAX), .done = done, .arg = arg};
+  http_response_init(&h->response);
   if (write_request(&h->request, request, err) == 0 && connect_to(h, request, err) == 0)
     return h;
   https_status_free(h);
