@@ -13,13 +13,13 @@ import sys
 import tempfile
 import time
 
-from figures import require, run_seconds, sleeps, table
-from rounds import interleave, medians, print_targets, ratio, target, text
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path[:0] = [str(ROOT / "tests/bench"), str(ROOT / "tests/lib")]
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from earlier_release import program_of  # noqa: E402
+from figures import require, run_seconds, sleeps, table  # noqa: E402
+from rounds import interleave, medians, print_targets, ratio, target, text  # noqa: E402
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin")).parent
 PREVIOUS_RELEASE = "2da409d9"
 ROUNDS = {128: 21, 65536: 7}  # by the size of the response

@@ -7,15 +7,12 @@ import contextlib
 import pathlib
 import re
 import subprocess
-import sys
 import time
 
 from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, command_line, family, free_port
+from certificates import Authority
 from figures import median, pss_bytes, require, run_seconds, sleeps, table
 from rounds import interleave, medians, ratio, ratio_to_best, spread, target, text
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-from certificates import Authority  # noqa: E402
 
 NAME = "localhost"  # h2load finds it, and asks for it by SNI
 PEERS = ["haproxy", "nginx"]
