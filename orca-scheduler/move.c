@@ -9,7 +9,7 @@ const char *move_replaces(const struct sched_instance *instance) {
   const Model__InstanceMove *move = service ? service->move : NULL;
   bool found = move && PB_GET(move, instance, 0) == instance->number && instance->record && !PB_GET(instance->record, job, false) &&
                strcmp(PB_STR(instance->record->node), PB_STR(move->from)) == 0;
-  return found ? "moving to a node with more free memory" : NULL;
+  return found ? "moving to a less loaded node" : NULL;
 }
 
 const char *move_target(const struct sched_service *service) {

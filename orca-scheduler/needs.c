@@ -28,6 +28,7 @@ void needs_resources(const Model__ServiceSpec *spec, struct place_need *ret) {
     ret->cpu_milli += sidecar ? PB_GET(sidecar, cpu_milli, 0) : 0;
     ret->pids += sidecar ? PB_GET(sidecar, pids, 0) : 0;
   }
+  ret->has_data = spec_volumes_bind(spec);
   Model__PortMap port;
   ret->ports_of = spec_node_port(spec, 0, &port) ? spec : NULL;
 }

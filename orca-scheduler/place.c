@@ -5,15 +5,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
+#include "common/spec/node_load.h"
 #include "common/spec/sandbox_name.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/place_index.h"
 #include "orca-scheduler/sched_map.h"
+
+#define VACANCY_SCALE 1000.0 /* keeps the scores of small, busy nodes apart */
+#define DATA_WEIGHT 4u       /* for an instance with a volume, each other such instance on the node counts as so many more */
+#define PREFERRED_TRIES 32u
 
 /* The nodes, grouped by their value of a label. Those without the label are one group. */
 struct groups {
@@ -147,6 +153,30 @@ static uint64_t label_bits(Model__Pair *const *labels, size_t count) {
   return bits;
 }
 
+static bool has_reservation(const struct place_need *need) {
+  return need->memory || need->cpu_milli;
+}
+
+static struct node_usage measured_usage(const struct place_node *node) {
+  return (struct node_usage){PB_GET(node->status, memory_percent, 0), PB_GET(node->status, cpu_percent, 0)};
+}
+
+/* Returns the node's headroom per instance, with one more. What is reserved counts as used. */
+static uint32_t vacancy(const struct place_node *node, struct node_usage usage, bool has_data) {
+  uint64_t memory = PB_GET(node->status, memory, 0), cpu = PB_GET(node->status, cpu_milli, 0);
+  if (memory)
+    usage.memory_percent = MAX(usage.memory_percent, (uint32_t)MIN(node->memory_used / (memory / 100 + 1), 100));
+  if (cpu)
+    usage.cpu_percent = MAX(usage.cpu_percent, (uint32_t)MIN(node->cpu_used * 100 / cpu, 100));
+
+  uint32_t instances = node->instances + 1;
+  if (has_data)
+    instances += DATA_WEIGHT * node->instances_with_data;
+
+  double score = VACANCY_SCALE * node_headroom(memory, usage) / instances;
+  return (uint32_t)MIN(score, UINT32_MAX);
+}
+
 static void update_index(const struct place_node *node) {
   struct place_index *index = node->cache->index;
   if (!index)
@@ -161,6 +191,7 @@ static void update_index(const struct place_node *node) {
   const struct place_load load = {.free = {(double)room(memory, node->memory_used), (double)room(cpu, node->cpu_used)},
                                   .share = {(double)node->memory_used * per_byte, (double)node->cpu_used * per_milli},
                                   .scale = {per_byte, per_milli},
+                                  .vacancy = vacancy(node, measured_usage(node), false),
                                   .labels = label_bits(node->record->labels, node->record->n_labels)};
   place_index_set(index, node->index, &load);
 }
@@ -239,6 +270,7 @@ void place_take(struct place_node *node, const struct place_need *need, int *gpu
   node->cpu_used += need->cpu_milli;
   node->pids_used += need->pids;
   node->instances++;
+  node->instances_with_data += need->has_data;
   update_index(node);
   *gpu_group = -1;
   if (need->gpu && node->record) {
@@ -257,9 +289,20 @@ void place_release(struct place_node *node, const struct place_need *need, int g
   node->cpu_used -= need->cpu_milli;
   node->pids_used -= need->pids;
   node->instances--;
+  node->instances_with_data -= need->has_data;
   update_index(node);
   if (gpu_group >= 0)
     node->gpus_used[gpu_group] -= PB_GET(need->gpu, count, 1);
+}
+
+void place_take_rest(struct place_node *copy, const struct place_node *original) {
+  assert(copy->instances <= original->instances);
+  copy->memory_used = original->memory_used;
+  copy->cpu_used = original->cpu_used;
+  copy->pids_used = original->pids_used;
+  copy->instances = original->instances;
+  copy->instances_with_data = original->instances_with_data;
+  update_index(copy);
 }
 
 /* ---- the filter ---- */
@@ -366,12 +409,23 @@ uint32_t place_fullness(const struct place_node *node, const struct place_need *
 
 /* ---- messages ---- */
 
+static void fit_text(const struct place_node *node, const struct place_need *need, const char *prefix, char out[PLACE_TEXT]) {
+  if (has_reservation(need)) {
+    snprintf(out, PLACE_TEXT, "%s%" PRIu32 "%% allocated after placement", prefix, place_fullness(node, need) / 10);
+    return;
+  }
+
+  struct node_usage usage = measured_usage(node);
+  snprintf(out, PLACE_TEXT, "%s%" PRIu32 " instance%s, %" PRIu32 "%% memory and %" PRIu32 "%% CPU in use", prefix, node->instances,
+           node->instances == 1 ? "" : "s", usage.memory_percent, usage.cpu_percent);
+}
+
 static void verdict_text(const struct place_node *node, const struct place_request *request, enum place_reason reason, char out[PLACE_TEXT]) {
   const struct place_need *need = request->need;
   const Model__NodeStatus *status = node->status;
   switch (reason) {
   case PLACE_FITS:
-    snprintf(out, PLACE_TEXT, "%" PRIu32 "%% allocated after placement", place_fullness(node, need) / 10);
+    fit_text(node, need, "", out);
     return;
   case PLACE_NOT_REGISTERED:
     snprintf(out, PLACE_TEXT, "node: not registered");
@@ -526,12 +580,18 @@ static void pending_text(const struct place_table *table, const struct place_req
 static void add_verdict(struct place_answer *answer, const struct place_node *node, const struct place_request *request, enum place_reason reason) {
   struct place_verdict *verdict = &answer->verdicts[answer->verdict_count++];
   verdict->node = node->name;
-  verdict->chosen = node == answer->node;
+  verdict->chosen = false;
   verdict->fits = reason == PLACE_FITS;
-  if (verdict->chosen)
-    snprintf(verdict->reason, sizeof verdict->reason, "best fit: %" PRIu32 "%% allocated after placement", place_fullness(node, request->need) / 10);
-  else
-    verdict_text(node, request, reason, verdict->reason);
+  verdict_text(node, request, reason, verdict->reason);
+}
+
+static void add_chosen_verdict(struct place_answer *answer, const struct place_need *need, bool preferred) {
+  struct place_verdict *verdict = &answer->verdicts[answer->verdict_count++];
+  verdict->node = answer->node->name;
+  verdict->chosen = verdict->fits = true;
+
+  const char *rule = has_reservation(need) ? "best fit: " : "least loaded: ";
+  fit_text(answer->node, need, preferred ? "ran here before: " : rule, verdict->reason);
 }
 
 /* ---- spread: instances of the service by the value of a label ---- */
@@ -584,8 +644,34 @@ static uint32_t add_to_group(struct groups *groups, const struct place_node *nod
 struct decision {
   const struct place_table *table;
   const struct place_request *request;
-  const struct groups *groups; /* NULL: spread over the nodes */
+  const struct groups *groups;       /* NULL: spread over the nodes */
+  const struct node_usage *baseline; /* the lowest usage of any node; NULL: small differences count too */
 };
+
+static uint32_t score_node(const struct decision *d, const struct place_node *node) {
+  const struct place_need *need = d->request->need;
+  if (has_reservation(need))
+    return place_fullness(node, need);
+
+  struct node_usage usage = measured_usage(node);
+  if (d->baseline)
+    usage = node->status->has_memory_percent ? node_usage_without_noise(usage, *d->baseline) : *d->baseline;
+  return vacancy(node, usage, need->has_data);
+}
+
+/* Leaves out nodes that have not reported their usage yet: they are not known to be idle. */
+static struct node_usage lowest_usage(const struct place_table *table) {
+  struct node_usage lowest = {100, 100};
+  for (size_t i = 0; i < table->count; i++) {
+    if (check_state(table->nodes[i]) != PLACE_FITS || !table->nodes[i]->status->has_memory_percent)
+      continue;
+
+    struct node_usage usage = measured_usage(table->nodes[i]);
+    lowest.memory_percent = MIN(lowest.memory_percent, usage.memory_percent);
+    lowest.cpu_percent = MIN(lowest.cpu_percent, usage.cpu_percent);
+  }
+  return lowest.memory_percent == 100 ? (struct node_usage){0} : lowest;
+}
 
 static struct place_rank rank_node(const void *arg, size_t i) {
   const struct decision *d = arg;
@@ -593,13 +679,44 @@ static struct place_rank rank_node(const void *arg, size_t i) {
   if (check_node(node, d->request) != PLACE_FITS)
     return PLACE_EXCLUDED;
   uint32_t own = d->request->own ? d->request->own[i] : 0;
-  return (struct place_rank){d->groups ? d->groups->instances[d->groups->of_node[i]] : own, place_fullness(node, d->request->need), own};
+  return (struct place_rank){d->groups ? d->groups->instances[d->groups->of_node[i]] : own, score_node(d, node), own};
 }
 
-struct place_node *place_exact(const struct place_table *table, const struct place_request *request) {
+/* Memory pressure is a reason to leave a node, unless clients depend on a port there. */
+static bool should_leave(const struct place_node *node, const struct place_node *best, const struct place_need *need) {
+  return !need->ports_of && PB_GET(node->status, memory_high_since_ms, 0) && !PB_GET(best->status, memory_high_since_ms, 0);
+}
+
+/* Returns a preferred node that spreads the service as well as `best` does; NULL: there is none. */
+static struct place_node *find_preferred(const struct decision *d, const struct place_node *best) {
+  const struct place_request *request = d->request;
+  if (!best || !request->preferred_count)
+    return NULL;
+
+  uint32_t spread_count = rank_node(d, best->index).spread_count;
+  for (size_t tried = 0; tried < MIN(request->preferred_count, PREFERRED_TRIES); tried++) {
+    const struct place_node *node = request->preferred[request->preferred_count - 1 - tried];
+    if (rank_node(d, node->index).spread_count == spread_count && !should_leave(node, best, request->need))
+      return d->table->nodes[node->index];
+  }
+  return NULL;
+}
+
+struct choice {
+  struct place_node *node; /* NULL: none fits */
+  bool preferred;
+};
+
+static struct choice choose(const struct decision *d, struct place_node *best) {
+  struct place_node *preferred = find_preferred(d, best);
+  return (struct choice){preferred ? preferred : best, preferred != NULL};
+}
+
+static struct choice scan(const struct place_table *table, const struct place_request *request) {
   const char *label = spread_label(request);
   struct groups groups = {0};
-  const struct decision decision = {table, request, label ? &groups : NULL};
+  const struct node_usage baseline = has_reservation(request->need) ? (struct node_usage){0} : lowest_usage(table);
+  const struct decision decision = {table, request, label ? &groups : NULL, &baseline};
   struct place_rank best = PLACE_EXCLUDED;
   struct place_node *node = NULL;
   if (label)
@@ -611,15 +728,21 @@ struct place_node *place_exact(const struct place_table *table, const struct pla
       node = table->nodes[i];
     }
   }
+
+  struct choice choice = choose(&decision, node);
   groups_fini(&groups);
-  return node;
+  return choice;
 }
 
-static struct place_node *search_index(const struct place_table *table, const struct place_request *request) {
+struct place_node *place_exact(const struct place_table *table, const struct place_request *request) {
+  return scan(table, request).node;
+}
+
+static struct choice search_index(const struct place_table *table, const struct place_request *request) {
   const char *named = request->placement && *PB_STR(request->placement->node) ? request->placement->node : request->only;
   if (named) {
     struct place_node *node = place_node_find(table, named);
-    return node && check_node(node, request) == PLACE_FITS ? node : NULL;
+    return (struct choice){node && check_node(node, request) == PLACE_FITS ? node : NULL, false};
   }
   struct place_cache *cache = table->cache;
   if (!cache->index) {
@@ -628,7 +751,7 @@ static struct place_node *search_index(const struct place_table *table, const st
       update_index(table->nodes[i]);
   }
   const char *label = spread_label(request);
-  const struct decision decision = {table, request, label ? &cache->groups : NULL};
+  const struct decision decision = {table, request, label ? &cache->groups : NULL, NULL};
   struct place_query query = {.need = {(double)request->need->memory, request->need->cpu_milli},
                               .labels = request->placement ? label_bits(request->placement->labels, request->placement->n_labels) : 0,
                               .continues = request->previous != NULL,
@@ -639,25 +762,27 @@ static struct place_node *search_index(const struct place_table *table, const st
   else if (label)
     count_by_group(&cache->groups, table, label, request->own);
   size_t found = place_index_search(cache->index, &query);
-  return found == SIZE_MAX ? NULL : table->nodes[found];
+  return choose(&decision, found == SIZE_MAX ? NULL : table->nodes[found]);
 }
 
 /* A service that is bound to a node with a fault, or has no other, would else be down for certain. */
-static struct place_node *accept_fault(const struct place_table *table, const struct place_request *request) {
+static struct choice accept_fault(const struct place_table *table, const struct place_request *request) {
   struct place_request lenient = *request;
   lenient.accepts_faults = true;
-  return place_exact(table, &lenient);
+  return scan(table, &lenient);
 }
 
 void place_instance(const struct place_table *table, const struct place_request *request, struct place_answer *ret) {
   bool small = table->count <= PLACE_EXACT_NODES;
-  ret->node = small ? place_exact(table, request) : search_index(table, request);
-  if (!ret->node && table->faults)
-    ret->node = accept_fault(table, request);
+  struct choice choice = small ? scan(table, request) : search_index(table, request);
+  if (!choice.node && table->faults)
+    choice = accept_fault(table, request);
+
+  ret->node = choice.node;
   ret->reason[0] = 0;
   ret->verdict_count = 0;
   if (ret->node)
-    add_verdict(ret, ret->node, request, PLACE_FITS);
+    add_chosen_verdict(ret, request->need, choice.preferred);
   else
     pending_text(table, request, ret->reason);
   /* In a large cluster the first nodes by name do not explain a choice, and their verdicts would be nine tenths of the stored record. */

@@ -1,8 +1,9 @@
 /* Chooses the node of one instance: a pure function of a table of nodes, whose resources in use are counted incrementally.
  *
  * Nodes are filtered first: each excluded node has exactly one reason (enum place_reason, in the order of the checks). Among the others: the one
- * with the fewest instances of the service, or, if the spec names a `spread` label, with the value that has the fewest; then the best fit (fullest
- * after); ties go to the node with the fewest instances of the service, then to the first by name. The same state gives the same result on every
+ * with the fewest instances of the service, or, if the spec names a `spread` label, with the value that has the fewest; then a node that the service
+ * ran on before; then the best fit (fullest after) for an instance with a reservation, and the most headroom per instance (node_load.h) for one
+ * without; ties go to the node with the fewest instances of the service, then to the first by name. The same state gives the same result on every
  * master. A node with a fault is chosen only if no other fits.
  *
  * Up to PLACE_EXACT_NODES nodes, a decision reads them all. With more it uses place_index.h: the spread is the same, the fit is at most 2 % worse,
@@ -28,6 +29,7 @@
 struct place_need {
   uint64_t memory;
   uint32_t cpu_milli, pids;
+  bool has_data;                      /* a volume will keep it on its node */
   const Model__Gpu *gpu;              /* borrowed from the revision's spec; NULL: none */
   const Model__ServiceSpec *ports_of; /* borrowed: the spec that says which ports it binds; NULL: none */
 };
@@ -53,7 +55,7 @@ struct place_node {
   uint32_t gpus_used[PLACE_GPU_GROUPS];
   struct place_ports *ports; /* specs whose instances here bind ports, in no order */
   size_t port_count, port_size;
-  uint32_t instances;
+  uint32_t instances, instances_with_data;
   struct sched_instance *first_instance; /* sched_state keeps this list */
   struct place_cache *cache;             /* the table's */
 };
@@ -76,6 +78,9 @@ void place_node_set(struct place_node *node, const Model__Node *record, const Mo
 /* Add and remove the resources of an instance. place_take() sets *gpu_group (-1: none), which place_release() needs. */
 void place_take(struct place_node *node, const struct place_need *need, int *gpu_group);
 void place_release(struct place_node *node, const struct place_need *need, int gpu_group);
+
+/* Counts on `copy`, which has some of the instances of `original`, the memory, CPU, pids and number of the others. */
+void place_take_rest(struct place_node *copy, const struct place_node *original);
 
 enum place_reason {
   PLACE_FITS,
@@ -107,19 +112,21 @@ enum place_reason {
 struct place_request {
   const char *project; /* NULL: any node may run it */
   const struct place_need *need;
-  const Model__Placement *placement; /* NULL: no placement rules */
-  const uint32_t *own;               /* instances of the service that are on the node */
-  bool one_per_node;                 /* exclude nodes with one of them */
-  const uint8_t *members;            /* another member of the service that has the node, or 0 */
-  const char *const *avoid;          /* the service on that node that excludes it, or NULL */
-  const bool *has_volumes;           /* nodes that have the service's volumes; NULL: any node will do */
-  const char *volume;                /* for the message: "shop/api-data is on n1" */
-  const bool *at_anchor;             /* nodes with the service that it is anchored to; NULL: it has no anchor */
-  const char *anchor;                /* for the message: "db is on n1" */
-  const bool *has_services;          /* nodes with the services of its labels orca.service/NAME; NULL: it has none */
-  const char *only;                  /* the only node that it may run on now; NULL: any */
-  uint32_t foreign;                  /* architectures on which its images do not run, as in architecture.h */
-  bool accepts_faults;               /* used by place.c alone */
+  const Model__Placement *placement;   /* NULL: no placement rules */
+  const uint32_t *own;                 /* instances of the service that are on the node */
+  bool one_per_node;                   /* exclude nodes with one of them */
+  const uint8_t *members;              /* another member of the service that has the node, or 0 */
+  const char *const *avoid;            /* the service on that node that excludes it, or NULL */
+  const bool *has_volumes;             /* nodes that have the service's volumes; NULL: any node will do */
+  const char *volume;                  /* for the message: "shop/api-data is on n1" */
+  const bool *at_anchor;               /* nodes with the service that it is anchored to; NULL: it has no anchor */
+  const char *anchor;                  /* for the message: "db is on n1" */
+  const bool *has_services;            /* nodes with the services of its labels orca.service/NAME; NULL: it has none */
+  const char *only;                    /* the only node that it may run on now; NULL: any */
+  uint32_t foreign;                    /* architectures on which its images do not run, as in architecture.h */
+  bool accepts_faults;                 /* used by place.c alone */
+  const struct place_node **preferred; /* previous_nodes.h; the last one is tried first */
+  size_t preferred_count;
   /* The node of the table's last decision, if that was for this request and the only change since is that instance; else NULL. */
   const struct place_node *previous;
 };

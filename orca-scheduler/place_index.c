@@ -29,7 +29,7 @@ struct place_index {
 bool place_ranks_higher(struct place_rank a, struct place_rank b) {
   if (a.spread_count != b.spread_count)
     return a.spread_count < b.spread_count;
-  return a.full != b.full ? a.full > b.full : a.own < b.own;
+  return a.score != b.score ? a.score > b.score : a.own < b.own;
 }
 
 /* ---- the tree ---- */
@@ -79,6 +79,7 @@ static struct subtree *summarize(struct subtree *branch) {
     branch->most.share[r] = MAX(a->share[r], b->share[r]);
     branch->most.scale[r] = MAX(a->scale[r], b->scale[r]);
   }
+  branch->most.vacancy = MAX(a->vacancy, b->vacancy);
   branch->most.labels = a->labels | b->labels;
   branch->search = 0;
   return branch;
@@ -151,13 +152,15 @@ static void set_bound(const struct search *s, struct subtree *tree) {
     double limit = query->need[r] > 0 ? 1000 : 2000; /* a resource that the instance does not request may be overcommitted */
     sum += (uint32_t)MIN(share, limit);
   }
-  tree->bound = !may_fit ? PLACE_EXCLUDED : (struct place_rank){query->least_spread, MIN(sum / 2, 1000), learned ? tree->bound.own : 0};
+  bool reserves = query->need[PLACE_OF_MEMORY] > 0 || query->need[PLACE_OF_CPU] > 0;
+  uint32_t score = reserves ? MIN(sum / 2, 1000) : tree->most.vacancy;
+  tree->bound = !may_fit ? PLACE_EXCLUDED : (struct place_rank){query->least_spread, score, learned ? tree->bound.own : 0};
 }
 
 static bool is_clearly_better(struct place_rank bound, struct place_rank best) {
   if (bound.spread_count != best.spread_count)
     return bound.spread_count < best.spread_count;
-  return bound.own < best.own ? bound.full >= best.full : bound.full * (100 - TOLERANCE_PERCENT) > best.full * 100;
+  return bound.own < best.own ? bound.score >= best.score : (uint64_t)bound.score * (100 - TOLERANCE_PERCENT) > (uint64_t)best.score * 100;
 }
 
 static void visit(struct search *s, struct subtree *tree) {

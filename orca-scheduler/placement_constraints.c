@@ -11,6 +11,7 @@
 #include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/move.h"
 #include "orca-scheduler/path_placement.h"
+#include "orca-scheduler/previous_nodes.h"
 #include "orca-scheduler/volume_placement.h"
 
 bool sched_dependencies_ready(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
@@ -118,13 +119,24 @@ void placement_constraints_init(struct placement_constraints *constraints, const
   gather_volumes(constraints, state, service, revision);
   anchor_gather(constraints, state, service, revision);
   gather_services(constraints, state, service, revision);
+  constraints->request.preferred = previous_nodes_list(state, service, revision, &constraints->request.preferred_count);
   constraints->request.own = constraints->own;
   for (size_t k = 0; k < service->instance_count; k++) {
     const struct sched_instance *instance = service->instances[k];
-    if (instance->counted && instance->counted_as == revision &&
+    if (instance->counted && previous_nodes_is_current(instance, revision) &&
         (!constraints->request.one_per_node || PB_GET(instance->record, generation, 0) == PB_GET(service->record, generation, 0)) &&
         PB_GET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_RUN)
       constraints->own[instance->counted->index]++;
+  }
+}
+
+/* Each previous instance has one successor. */
+static void use_preferred(struct place_request *request, const struct place_node *node) {
+  for (size_t i = request->preferred_count; i-- > 0;) {
+    if (request->preferred[i] != node)
+      continue;
+    request->preferred[i] = request->preferred[--request->preferred_count];
+    return;
   }
 }
 
@@ -132,6 +144,7 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
                                         const struct sched_service *service, const struct sched_revision *revision, const struct place_node *node) {
   constraints->own[node->index]++;
   constraints->request.previous = node;
+  use_preferred(&constraints->request, node);
   bool has_new_volumes = spec_volumes_bind(revision->spec) && !constraints->has_volumes;
   bool has_paths = service->record && service->record->host_paths;
   if ((has_new_volumes || has_paths) && !constraints->request.one_per_node) /* they have a node now */
@@ -140,6 +153,7 @@ void placement_constraints_add_instance(struct placement_constraints *constraint
 
 void placement_constraints_fini(struct placement_constraints *constraints) {
   free(constraints->own);
+  free(constraints->request.preferred);
   free(constraints->members);
   free(constraints->avoid);
   free(constraints->has_volumes);

@@ -215,6 +215,8 @@ static int set_node(struct sched_plan *plan, const char *name, const Model__Node
   PB_SET(&status, state, up ? MODEL__NODE_STATE__NODE_READY : MODEL__NODE_STATE__NODE_UNREACHABLE);
   status.has_suspected = 0; /* an added node has a copy of another one's status */
   status.n_faults = 0;
+  if (!there)
+    status.has_memory_percent = status.has_cpu_percent = status.has_memory_high_since_ms = 0;
   if (up)
     PB_SET(&status, docker_ok, 1);
   key_named(key, KEY_NODE_STATUS, name);

@@ -168,13 +168,8 @@ void sched_state_copy(struct sched_state *to, const struct sched_state *from, co
   for (size_t i = 0; i < from->nodes.count; i++) {
     const struct place_node *node = from->nodes.nodes[i];
     struct place_node *copy = place_node_find(&to->nodes, node->name);
-    int gpu_group;
-    if (copy && copy->instances < node->instances) /* the instances that were left out, as one */
-      place_take(copy,
-                 &(struct place_need){.memory = node->memory_used - copy->memory_used,
-                                      .cpu_milli = (uint32_t)(node->cpu_used - copy->cpu_used),
-                                      .pids = (uint32_t)(node->pids_used - copy->pids_used)},
-                 &gpu_group);
+    if (copy && copy->instances < node->instances)
+      place_take_rest(copy, node);
   }
   sched_map_fini(&s.services);
   to->synced = to->simulated = true;

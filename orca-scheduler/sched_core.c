@@ -18,6 +18,7 @@
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/node_loss.h"
 #include "orca-scheduler/placement_constraints.h"
+#include "orca-scheduler/previous_nodes.h"
 #include "orca-scheduler/release.h"
 #include "orca-scheduler/replica_numbers.h"
 #include "orca-scheduler/reroute.h"
@@ -345,8 +346,9 @@ static void stop_fenced(struct run *run, struct sched_instance *instance, const 
   run_end_instance(run, instance, MODEL__DESIRED__DESIRED_STOP, why);
 }
 
-/* Stops when the transaction is full. */
-static void apply_actions(struct sched_core *core, struct run *run, size_t count) {
+/* Stops when the transaction is full. Returns whether the rollout record has changed. */
+static bool apply_actions(struct sched_core *core, struct run *run, size_t count) {
+  bool vacated = false;
   for (size_t i = 0, kept = 0; i < count && !run_is_full(run); i++) {
     struct rollout_instance *decided = &core->scratch[i];
     if (may_start_again(decided) && ++kept > FENCED_KEPT) {
@@ -355,6 +357,9 @@ static void apply_actions(struct sched_core *core, struct run *run, size_t count
     }
     if (decided->action != ROLLOUT_KEEP && decided->leaving_why && decided->why == decided->leaving_why) /* no deploy or node explains it */
       run_record_event(run, core->scratch_of[i]->service, decided->number, "info", "instance.replaced", "%s", decided->why);
+    if (decided->action == ROLLOUT_DELETE)
+      vacated |= previous_nodes_vacate(core->scratch_of[i]);
+
     if (decided->action == ROLLOUT_DELETE)
       run_delete_instance(run, core->scratch_of[i]);
     else if (decided->action == ROLLOUT_STOP && decided->fenced)
@@ -365,6 +370,7 @@ static void apply_actions(struct sched_core *core, struct run *run, size_t count
     else if (decided->completed && (decided->leaves_node || !core->scratch_of[i]->record->completed))
       run_complete_instance(run, core->scratch_of[i], decided->leaves_node);
   }
+  return vacated;
 }
 
 /* 0: the revision's strategy is another. */
@@ -454,7 +460,8 @@ static bool advance(struct run *run, struct sched_service *service, struct rollo
       PB_SET(instance->record, member, out->members[i]);
   }
   bool placed = run_place_pending(run, service, false, first);
-  if ((out->changed || next != first))
+  bool reoccupied = placed && previous_nodes_reoccupy(run->state, service);
+  if (out->changed || next != first || reoccupied)
     write_rollout(run, service, rollout, next);
   for (size_t i = 0; i < out->event_count; i++)
     record_rollout_event(run, service, rollout, out->events[i]);
@@ -483,7 +490,7 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
   for (size_t i = 0; i < count; i++)
     if (core->scratch[i].look_again_ms && core->scratch[i].look_again_ms < service->wake_ms)
       service->wake_ms = core->scratch[i].look_again_ms;
-  apply_actions(core, run, count);
+  out.changed |= apply_actions(core, run, count);
   if (run_is_full(run)) {
     /* The rest is decided again after the transaction is stored. */
     run->actions->more = true;

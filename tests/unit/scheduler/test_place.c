@@ -185,6 +185,7 @@ static void test_ports(void **state) {
   Model__ServiceSpec tcp = MODEL__SERVICE_SPEC__INIT;
   PB_SET(&tcp, host_port, 53);
   needs_resources(&tcp, &f->need);
+  f->need.memory = 1; /* with a reservation, the first node that fits is chosen */
   assert_string_equal(ask(f), "n1");
 }
 
@@ -202,6 +203,7 @@ static void test_port_ranges_and_addresses(void **state) {
   struct place_need taken;
   needs_resources(&media, &taken);
   needs_resources(&one, &f->need);
+  f->need.memory = 1; /* with a reservation, the first node that fits is chosen */
   take(f, 0, &taken);
   assert_string_equal(ask(f), "n2");
   assert_string_equal(verdict(f, "n1"), "port: 10100/tcp is in use");

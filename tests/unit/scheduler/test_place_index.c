@@ -1,5 +1,6 @@
 /* Placement in large clusters against the exact scan, in random histories. ORCA_SEEDS: how many. */
 #include "common/alloc.h"
+#include "common/spec/node_load.h"
 #include "tests/unit/scheduler/core_rig.h"
 #include "tests/unit/scheduler/xorshift.h"
 
@@ -68,6 +69,17 @@ static uint32_t spread_count(const struct world *w, const struct place_request *
   return count;
 }
 
+/* The score of an instance without a reservation, from the documented rule. */
+static uint32_t vacancy(const struct place_node *node) {
+  uint64_t memory = node->status->memory, cpu = node->status->cpu_milli;
+  struct node_usage usage = {memory ? (uint32_t)(node->memory_used / (memory / 100 + 1)) : 0, cpu ? (uint32_t)(node->cpu_used * 100 / cpu) : 0};
+  return (uint32_t)(1000 * node_headroom(memory, usage) / (node->instances + 1));
+}
+
+static uint64_t score(const struct place_node *node, const struct place_need *need) {
+  return need->memory || need->cpu_milli ? place_fullness(node, need) : vacancy(node);
+}
+
 static struct place_node *place_and_compare(struct world *w, const struct place_request *request) {
   struct place_answer answer;
   const struct place_node *exact = place_exact(&w->table, request);
@@ -79,10 +91,10 @@ static struct place_node *place_and_compare(struct world *w, const struct place_
   }
   struct place_request there = *request;
   there.only = answer.node->name;
-  uint32_t full = place_fullness(answer.node, request->need), best = place_fullness(exact, request->need);
+  uint64_t full = score(answer.node, request->need), best = score(exact, request->need);
   if (!place_exact(&w->table, &there) || spread_count(w, request, answer.node) != spread_count(w, request, exact) || full * 100 < best * 98 ||
       (full == best && request->own[answer.node->index] != request->own[exact->index]))
-    fail_msg("seed %u: node %s (%u) instead of %s (%u)", (unsigned)w->seed, answer.node->name, full, exact->name, best);
+    fail_msg("seed %u: node %s (%u) instead of %s (%u)", (unsigned)w->seed, answer.node->name, (unsigned)full, exact->name, (unsigned)best);
   return answer.node;
 }
 
