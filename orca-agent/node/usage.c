@@ -9,12 +9,12 @@
 #include "orca-agent/node/figures.h"
 #include "orca-agent/node/net_stats.h"
 #include "orca-agent/node/node_status.h"
+#include "orca-agent/node/usage_average.h"
 
 #define EVERY (15 * NS_PER_SEC)
 #define FIRST NS_PER_SEC /* delay of the first sample after a container has started */
 #define WATCHED_EVERY_MIN (2 * NS_PER_SEC)
 #define WATCHED_FOR_MAX (60 * NS_PER_SEC)
-#define MEMORY_STEP 5u       /* percent */
 #define MEMORY_THRESHOLD 85u /* of [rebalance], when it says none */
 #define NET_TRIES 4u         /* number of searches for a container's interface: a silent one may never be found */
 
@@ -41,6 +41,7 @@ struct usage {
   bool fresh;
   int64_t watched_every, watched_until; /* sample more often until then */
   uint64_t node_cpu_ns, node_memory;
+  struct usage_average average;
 };
 
 static struct sample *sample_of(const struct usage *u, const struct agent_instance *i) {
@@ -90,20 +91,14 @@ static void free_samples(struct usage *u) {
   free(u->samples);
 }
 
-/* Stored with the node, so only larger changes are told. */
-static void report_memory(struct usage *u) {
-  Model__NodeStatus *node = &u->agent->node;
+static void update_status(struct usage *u) {
   const Model__ClusterSpec *cluster = u->agent->core->cluster;
   const Model__RebalancePolicy *policy = cluster ? cluster->rebalance : NULL;
   uint32_t threshold = policy ? PB_GET(policy, memory_threshold_percent, MEMORY_THRESHOLD) : MEMORY_THRESHOLD;
-  uint32_t before = PB_GET(node, memory_percent, 0), now = node->memory ? (uint32_t)(u->node_memory * 100 / node->memory) : 0;
-  bool high = now > threshold, was_high = PB_GET(node, memory_high_since_ms, 0) != 0;
-  if (!u->node_memory || (node->has_memory_percent && high == was_high && now < before + MEMORY_STEP && before < now + MEMORY_STEP))
-    return;
-  PB_SET(node, memory_percent, now);
-  if (high != was_high)
-    PB_SET(node, memory_high_since_ms, high ? loop_wall(u->agent->loop) / NS_PER_MS : 0);
-  u->agent->report.node_dirty = true;
+  const struct usage_sample sample = {loop_now(u->agent->loop), loop_wall(u->agent->loop) / NS_PER_MS, u->node_cpu_ns, u->node_memory};
+
+  if (usage_average_add(&u->average, &sample, threshold, &u->agent->node))
+    u->agent->report.node_dirty = true;
 }
 
 static void sample_all(struct usage *u) {
@@ -138,7 +133,7 @@ static void sample_all(struct usage *u) {
   if (cgroup_read_node("/proc", &u->node_cpu_ns, &u->node_memory) < 0)
     u->node_cpu_ns = u->node_memory = 0;
   u->fresh = true;
-  report_memory(u);
+  update_status(u);
 }
 
 static void on_timer(void *arg) {
