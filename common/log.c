@@ -1,12 +1,15 @@
 #include "common/log.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "common/log_fold.h"
 
 static enum log_level min_level = LOG_LEVEL_INFO;
 static int pinned;
@@ -115,10 +118,51 @@ static void put_time(struct line *l) {
   put_pair(l, "time", text);
 }
 
+static void write_line(const char *text, uint64_t repeated) {
+  struct line l = {.len = 0};
+  char count[24];
+  if (with_time) {
+    put_time(&l);
+    put(&l, ' ');
+  }
+  puts_raw(&l, text);
+
+  if (repeated) {
+    snprintf(count, sizeof count, "%" PRIu64, repeated);
+    put_pair(&l, "repeated", count);
+  }
+  l.text[l.len++] = '\n';
+
+  /* Ignore errors: there is no other way to report them. */
+  ssize_t written = write(STDERR_FILENO, l.text, l.len);
+  (void)written;
+}
+
+static struct log_fold fold;
+static pthread_mutex_t fold_lock = PTHREAD_MUTEX_INITIALIZER;
+
+/* Only warnings and errors are folded, and not while debugging. A thread that finds the lock taken writes its line rather than wait. */
+static bool admit(enum log_level level, const char *text) {
+  struct timespec now;
+  if (clock_gettime(CLOCK_MONOTONIC, &now) < 0 || pthread_mutex_trylock(&fold_lock) != 0)
+    return true;
+
+  log_fold_expire(&fold, now.tv_sec, write_line);
+  bool admitted = level < LOG_LEVEL_WARN || log_enabled(LOG_LEVEL_DEBUG) || log_fold_admit(&fold, text, now.tv_sec);
+  pthread_mutex_unlock(&fold_lock);
+  return admitted;
+}
+
+static void __attribute__((destructor)) report_folded_lines(void) {
+  if (pthread_mutex_trylock(&fold_lock) != 0)
+    return;
+
+  log_fold_expire(&fold, INT64_MAX, write_line);
+  pthread_mutex_unlock(&fold_lock);
+}
+
 void log_event(enum log_level level, const char *msg, ...) {
   struct line l = {.len = 0};
-  if (with_time)
-    put_time(&l);
   put_pair(&l, "level", level_names[level]);
   put_pair(&l, "daemon", self_daemon);
   put_pair(&l, "node", self_node);
@@ -132,10 +176,10 @@ void log_event(enum log_level level, const char *msg, ...) {
     put_pair(&l, key, value);
   }
   va_end(ap);
-  l.text[l.len++] = '\n';
-  /* Ignore errors: there is no other way to report them. */
-  ssize_t written = write(STDERR_FILENO, l.text, l.len);
-  (void)written;
+
+  l.text[l.len] = 0;
+  if (admit(level, l.text))
+    write_line(l.text, 0);
 }
 
 static char *number_slot(void) {

@@ -3,7 +3,8 @@
  *   log_info("started", "instance", id, "ms", log_u64(ms));   →   level=info instance=shop/api.3 msg="started" ms=212
  *
  * Fields are pairs of strings, NULL-terminated by the macro; values are quoted when they need it, control
- * characters escaped. Only daemons log: libraries return errors. Never pass a secret.
+ * characters escaped. Only daemons log: libraries return errors. Never pass a secret. Repeated warnings and errors are folded
+ * (log_fold.h): `repeated=N` stands for N further copies of a line.
  * Threads: any; one line is one write(2). */
 #ifndef ORCA_COMMON_LOG_H
 #define ORCA_COMMON_LOG_H

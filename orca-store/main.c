@@ -21,6 +21,7 @@
 #define HAND_OVER_NS (300 * NS_PER_MS) /* an election takes less */
 
 struct app {
+  uint64_t logged_leader, logged_term;
   struct daemon d;
   struct peers *peers; /* NULL until the store is open */
   struct acl acl;
@@ -91,8 +92,25 @@ static void on_send_wire(void *arg, Raft__Message *message) {
     peers_send_wire(app->peers, message);
 }
 
+static void log_leader(struct app *app) {
+  Store__StatusReply status = STORE__STATUS_REPLY__INIT;
+  uint64_t leader = store_leader(app->store);
+  store_leadership(app->store, &status);
+
+  if (leader && (leader != app->logged_leader || status.term != app->logged_term))
+    log_info("leader elected", "leader", status.leader_node, "term", log_u64(status.term));
+  else if (!leader && app->logged_leader)
+    log_warn("no leader: changes are refused until an election succeeds", "term", log_u64(status.term));
+
+  app->logged_leader = leader;
+  app->logged_term = status.term;
+}
+
 static void on_leader(void *arg) {
-  store_rpc_leader_changed(((struct app *)arg)->rpc);
+  struct app *app = arg;
+  if (app->store)
+    log_leader(app);
+  store_rpc_leader_changed(app->rpc);
 }
 
 static void on_members(void *arg, const struct raft_members *members, uint64_t index) {

@@ -70,16 +70,23 @@ uint64_t store_leader(const struct store *s) {
   return raft_leader(s->raft);
 }
 
+void store_leadership(struct store *s, Store__StatusReply *r) {
+  const struct raft_member *leader = raft_members_find(raft_members(s->raft), raft_leader(s->raft));
+  r->leader_node = leader ? PB_BORROW(leader->name) : NULL;
+  if (store_is_leader(s))
+    r->leader_node = s->node;
+
+  PB_SET(r, leader, store_is_leader(s));
+  PB_SET(r, term, raft_term(s->raft));
+}
+
 void store_status(struct store *s, Store__StatusReply *r) {
   const struct kv_state *st = kv_state(s->kv);
   uint64_t size, used;
   kv_sizes(s->kv, &size, &used);
   r->node = s->node;
   r->version = (char *)(uintptr_t)ORCA_VERSION;
-  PB_SET(r, leader, store_is_leader(s));
-  const struct raft_member *leader = raft_members_find(raft_members(s->raft), raft_leader(s->raft));
-  r->leader_node = store_is_leader(s) ? s->node : leader ? (char *)(uintptr_t)leader->name : NULL;
-  PB_SET(r, term, raft_term(s->raft));
+  store_leadership(s, r);
   PB_SET(r, commit_index, raft_commit(s->raft));
   PB_SET(r, applied_index, st->applied_index);
   PB_SET(r, revision, st->revision);

@@ -79,7 +79,8 @@ void store_transfer(struct store *s, uint64_t to); /* hands the leadership over;
 const struct raft_members *store_members(const struct store *s, uint64_t *ret_index); /* ret_index may be NULL */
 bool store_has_members(const struct store *s, uint64_t id);                           /* raft_has_members() */
 uint64_t store_id(const struct store *s);
-uint64_t store_leader(const struct store *s); /* 0: none known */
+void store_leadership(struct store *s, Store__StatusReply *reply); /* sets only leader, leader_node and term */
+uint64_t store_leader(const struct store *s);                      /* 0: none known */
 
 bool store_is_leader(const struct store *s);
 /* Whether another member leads, and this one has no room to apply what is committed: its state stays behind. */

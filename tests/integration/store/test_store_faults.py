@@ -160,6 +160,15 @@ def mount_small(kind, image, folder):
         pytest.skip("this kernel mounts no btrfs")
 
 
+@pytest.mark.raft
+def test_each_store_logs_a_change_of_leader():
+    with StoreGroup(3) as stores:
+        wait_for(lambda: len(stores.voters()) == 3)
+        stores.leader().kill()
+        line = f'msg="leader elected" leader={stores.leader().name} term='
+        wait_for(lambda: all(line in member.log() for member in stores.alive()), message="both survivors name the new leader")
+
+
 @pytest.mark.long
 @pytest.mark.raft
 def test_a_leader_with_a_full_disk_lets_another_lead():
