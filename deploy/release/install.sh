@@ -14,6 +14,17 @@ fail() { # CAUSE REMEDY
   exit 1
 }
 
+# Waits up to ten minutes for another apt, such as the first unattended upgrade of a new server.
+apt_get() {
+  apt_tries=0
+  until apt_output=$(LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" 2>&1 </dev/null); do
+    apt_tries=$((apt_tries + 1))
+    case $apt_output in *'Could not get lock'*) ;; *) apt_tries=200 ;; esac
+    [ "$apt_tries" -lt 200 ] || { printf '%s\n' "$apt_output" >&2; return 1; }
+    sleep 3
+  done
+}
+
 check_machine() { # DAEMONS: empty when only orcactl is installed
   [ "$(id -u)" = 0 ] || fail 'root privileges are required' "Run it as root: curl -fsS $url/install.sh | sudo sh"
   command -v apt-get >/dev/null ||
@@ -77,9 +88,8 @@ main() {
   check_machine "$daemons"
   add_source
   log=$(mktemp)
-  export DEBIAN_FRONTEND=noninteractive
   echo "installing $*" >&2
-  { apt-get update -q && apt-get install -y -q "$@"; } </dev/null >"$log" 2>&1 || {
+  { apt_get update -q && apt_get install -y -q "$@"; } >"$log" 2>&1 || {
     tail -n 20 "$log" >&2
     fail 'apt-get failed, see above' "The full output is in $log."
   }

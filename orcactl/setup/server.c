@@ -10,6 +10,7 @@
 
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
+#include "common/packages/apt_script.h"
 #include "common/packages/recommended.h"
 #include "common/socket_address.h"
 #include "orcactl/setup/node_setup.h"
@@ -61,14 +62,13 @@ static const char probe_script[] = "for place in $1; do\n"
                                    "wait\n";
 
 static const char repository_script[] =
-    "command -v curl >/dev/null || { apt-get update -q && apt-get install -y -q curl ca-certificates; } >/dev/null || exit\n"
-    "script=$(curl -fsS \"$1/install.sh\") || exit\n"
-    "printf '%s\\n' \"$script\" | sh -s orca-master\n";
+    PACKAGES_APT_GET "command -v curl >/dev/null || { apt_get update -q && apt_get install -y -q curl ca-certificates; } >/dev/null || exit\n"
+                     "script=$(curl -fsS \"$1/install.sh\") || exit\n"
+                     "printf '%s\\n' \"$script\" | sh -s orca-master\n";
 
-static const char folder_script[] = "export DEBIAN_FRONTEND=noninteractive\n"
-                                    "add_packages() { apt-get install -y -q \"$1\"/*.deb; }\n"
-                                    "add_packages \"$1\" >/dev/null 2>&1 || { apt-get update -q >/dev/null && add_packages \"$1\"; } || exit\n"
-                                    "rm -rf \"$1\"\n";
+static const char folder_script[] = PACKAGES_APT_GET "add_packages() { apt_get install -y -q \"$1\"/*.deb; }\n"
+                                                     "add_packages \"$1\" >/dev/null 2>&1 || { apt_get update -q && add_packages \"$1\"; } || exit\n"
+                                                     "rm -rf \"$1\"\n";
 
 /* $1: options of `orcactl init`, $2: the token's name, $3: cluster.toml. */
 static const char start_script[] = PACKAGES_ADD_RECOMMENDED

@@ -86,6 +86,19 @@ static int follow(struct ctl *ctl, const char *version) {
   return CTL_OK;
 }
 
+static int count_outdated_nodes(struct ctl *ctl, const char *version, size_t *ret, struct err *err) {
+  json_t *reply;
+  if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
+    return -1;
+
+  *ret = 0;
+  json_each(node, json_object_get(reply, "nodes")) {
+    *ret += strcmp(json_text(node, "packages"), version) != 0;
+  }
+  json_decref(reply);
+  return 0;
+}
+
 int cmd_update(struct ctl *ctl) {
   const char *to = ctl_value(ctl, "to");
   json_t *found = NULL;
@@ -101,6 +114,13 @@ int cmd_update(struct ctl *ctl) {
   }
   snprintf(version, sizeof version, "%s", to ? to : json_text(found, "newest"));
   json_decref(found);
+
+  size_t outdated;
+  if (count_outdated_nodes(ctl, version, &outdated, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (!outdated)
+    view_say(stderr, "Nothing to install: every node already has version %s. A rebuilt package needs a higher version number.", version);
+
   json_t *body = json_pack("{s:s}", "version", version);
   rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);
   json_decref(body);
