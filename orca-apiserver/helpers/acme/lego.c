@@ -124,6 +124,8 @@ static void make_arguments(const struct lego_order *o, bool version_4, const cha
     argv[n++] = "--dns.resolvers";
     argv[n++] = json_text(o->settings, "resolver");
   }
+  if (!version_4) /* its lookup before the record was set may have left "no such name" in the resolver's cache */
+    argv[n++] = "--dns.propagation.disable-rns";
   if (!json_flag(o->settings, "check_propagation"))
     argv[n++] = version_4 ? "--dns.disable-cp" : "--dns.propagation.disable-ans";
   if (version_4 && json_flag(json_object_get(o->request->directory, "meta"), "externalAccountRequired"))
