@@ -3,6 +3,8 @@ FROM debian:13
 ARG MAJOR=17
 # The same owner of files as in Docker's image of PostgreSQL, on every node and after every build.
 RUN groupadd --gid 999 postgres && useradd --uid 999 --gid 999 --home-dir /var/lib/postgresql --shell /bin/sh postgres
+# A new value bypasses the build cache for the steps below, which installs the latest minor version.
+ARG BUILT=
 # Debian has one major version. Others come from the PostgreSQL project's repository.
 RUN export DEBIAN_FRONTEND=noninteractive && apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates openssl postgresql-common \

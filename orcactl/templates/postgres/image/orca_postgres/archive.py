@@ -17,6 +17,7 @@ from .tools import run, sql, write
 GAP = VOLUME / "archive-gap"  # exists from when WAL was dropped until the next backup
 MARKER = VOLUME / "archive-marker"
 FULL_BACKUP_EVERY = 7 * 86400  # seconds
+LISTING_LASTS = 1800  # seconds
 WAL_WAITS_AT_MOST = 60  # seconds
 PLACE = ("STANZA", "REPO1_TYPE", "REPO1_PATH", "REPO1_S3_ENDPOINT", "REPO1_S3_BUCKET")
 
@@ -92,6 +93,23 @@ def backups() -> list[Any]:
     if code not in (0, 2):  # 2: no backup yet
         raise Failure(f"the archive can't be read: {' '.join(message.split())[:400]}")
     return list(stanza["backup"])
+
+
+class Listing:
+    """The archive's backups. Each listing costs about six requests, which a bucket's provider bills, so a healthy bucket is listed rarely."""
+
+    def __init__(self) -> None:
+        self._backups: list[Any] = []
+        self._valid_until = 0.0
+
+    def forget(self) -> None:
+        self._valid_until = 0.0
+
+    def get(self) -> list[Any]:
+        if _folder() or time.monotonic() >= self._valid_until:
+            self._backups = backups()
+            self._valid_until = time.monotonic() + LISTING_LASTS
+        return self._backups
 
 
 def why_backup_is_due(existing: list[Any]) -> str:

@@ -63,6 +63,7 @@ class Member:
         self.backup: Optional[threading.Thread] = None
         self.backup_error = ""
         self.archive_verdict = ("", time.monotonic())
+        self.archive_listing = archive.Listing()
         self.waits = {"database": "the member is starting"}  # why, for each task that does
         self.ending = False
         self.failed = False
@@ -190,9 +191,11 @@ class Member:
         archive.check_folder_is_shared(self.peers())
         if not archive.was_created():
             archive.create()
-        existing = archive.backups()
+        existing = self.archive_listing.get()
         archive.check_wal_leaves()
         due = archive.why_backup_is_due(existing)
+        if due:
+            self.archive_listing.forget()
         if due and not (self.backup and self.backup.is_alive()):
             self.backup = self.spawn(self.back_up)
         if due and (self.backup_error or archive.GAP.exists()):
@@ -205,6 +208,8 @@ class Member:
                 self.tend_archive()
             except (Failure, OSError) as error:
                 problem = str(error)
+            if problem or not was_primary:
+                self.archive_listing.forget()
             self.note("archive", problem)
             self.archive_verdict = (problem, time.monotonic())
             time.sleep(ARCHIVE_INTERVAL if was_primary else 2)
