@@ -64,11 +64,15 @@ static int set_memory(const char *group, bool v2, uint64_t bytes, struct err *er
   return swap_set ? 0 : write_optional(group, "memory.memsw.limit_in_bytes", text, err);
 }
 
-/* The group gets only the time that its siblings leave. Linux before 5.15 has only weights. */
+/* A low priority is a quarter of a container's weight: busy services slow a build down, but cannot stop it. */
 static int set_priority(const char *group, bool v2, bool low, struct err *err) {
-  if (write_value(group, "cpu.idle", low ? "1" : "0", err) == 0)
-    return 0;
-  return v2 ? write_value(group, "cpu.weight", low ? "1" : "100", err) : write_value(group, "cpu.shares", low ? "2" : "1024", err);
+  /* An idle group accepts no weight, and earlier versions may have left the parent idle. */
+  if (write_optional(group, "cpu.idle", "0", err) < 0)
+    return -1;
+
+  if (v2)
+    return write_value(group, "cpu.weight", low ? "25" : "100", err);
+  return write_value(group, "cpu.shares", low ? "256" : "1024", err);
 }
 
 static int set_cpu(const char *group, bool v2, uint64_t milli, struct err *err) {

@@ -1,4 +1,4 @@
-/* `orca-agent limit-builds MEMORY CPU_MILLI TIMEOUT_MS` writes limits and the lowest CPU priority to the control groups of BuildKit's steps, until
+/* `orca-agent limit-builds MEMORY CPU_MILLI TIMEOUT_MS` writes limits and a low CPU weight to the control groups of BuildKit's steps, until
  * SIGTERM or the timeout. It runs as root in a container (build_limiter.h) that has the machine's processes and control groups.
  *
  * It prints a line for each limit that it can't set, and BUILD_LIMITS_READY once steps may start. Threads: none. */

@@ -1,11 +1,14 @@
 """docs/services/builds.md: a push becomes an image and a rollout, on a cluster without a registry."""
 import base64
+import concurrent.futures
+import contextlib
 import hashlib
 import hmac
 import http.client
 import http.server
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -173,6 +176,28 @@ def test_projects_share_nothing_through_the_build_cache(cluster, tmp_path):
         cluster.ctl("secrets", "set", "TOKEN", f"of-{project}", "--project", project)
         said = build(cluster, tmp_path / "work", text, project, 'secrets = ["TOKEN"]\n')
         assert f"has of-{project}." in said.stdout and "warning" not in said.stdout, said.stdout + said.stderr
+
+
+def weights_of_build_steps():
+    found = set()
+    for pattern in ("cpu/docker/buildkit", "docker/buildkit", "system.slice/*.slice:docker:*", "cpu/system.slice/docker.service/*.slice:docker:*"):
+        for file in pathlib.Path("/sys/fs/cgroup").glob(f"{pattern}/cpu.*"):
+            with contextlib.suppress(OSError):  # the step has ended
+                found.add((file.name, file.read_text().strip()))
+    return found
+
+
+@pytest.mark.long
+def test_a_build_has_a_quarter_of_a_containers_cpu_weight(cluster, tmp_path):
+    step = f"echo {time.time_ns()}; /bin/busybox sleep 3"
+    weights = set()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        building = pool.submit(build, cluster, tmp_path / "work", BUSYBOX + f'RUN ["/bin/busybox", "sh", "-c", "{step}"]\n')
+        while not building.done():
+            weights |= weights_of_build_steps()
+            time.sleep(0.2)
+    assert building.result().returncode == 0, building.result().stderr
+    assert weights & {("cpu.shares", "256"), ("cpu.weight", "25")} and ("cpu.idle", "1") not in weights
 
 
 @pytest.mark.long
