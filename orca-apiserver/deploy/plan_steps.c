@@ -1,5 +1,6 @@
 #include "orca-apiserver/deploy/plan_steps.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,8 @@
 struct asking {
   struct api_request *request; /* counted */
   struct api_json json;
+  api_steps_fn *add; /* may be NULL */
+  char node[64];
 };
 
 static void step_json(const Node__PlanStep *step, struct api_json *json) {
@@ -55,7 +58,12 @@ static void steps_json(const struct api_request *r, const Node__Planned *planned
   api_json_array_end(json);
 }
 
-static void answer(struct api_request *r, struct api_json json, const Node__Planned *planned, const char *not_ready_reason) {
+static void answer(const struct asking *a, const Node__Planned *planned, const char *not_ready_reason) {
+  struct api_request *r = a->request;
+  struct api_json json = a->json;
+  if (a->add)
+    a->add(r, a->node, planned, &json);
+
   if (planned)
     steps_json(r, planned, &json);
   else
@@ -69,7 +77,7 @@ static void ask_done(void *arg, const uint8_t *body, size_t len) {
   struct err err;
   Node__Reply *reply = (Node__Reply *)(void *)pb_unpack(&node__reply__descriptor, body, len, &err);
   bool ok = reply && reply->body_case == NODE__REPLY__BODY_PLAN;
-  answer(a->request, a->json, ok ? reply->plan : NULL, reply ? "unexpected response from the scheduler" : err.msg);
+  answer(a, ok ? reply->plan : NULL, reply ? "unexpected response from the scheduler" : err.msg);
   if (reply)
     node__reply__free_unpacked(reply, NULL);
   api_request_unref(a->request);
@@ -78,26 +86,39 @@ static void ask_done(void *arg, const uint8_t *body, size_t len) {
 
 static void ask_failed(void *arg, const struct err *why) {
   struct asking *a = arg;
-  answer(a->request, a->json, NULL, why->msg);
+  answer(a, NULL, why->msg);
   api_request_unref(a->request);
   free(a);
 }
 
-void api_ask_steps(struct api_request *r, struct api_json json, Node__Plan *ask) {
+static void ask_scheduler(const struct asking *question, Node__Plan *ask) {
+  struct api_request *r = question->request;
   static const struct bus_call_ops ops = {.done = ask_done, .failed = ask_failed};
   struct bus_conn *scheduler = r->api->gateway ? gateway_scheduler(r->api->gateway) : NULL;
   Node__Call call = NODE__CALL__INIT;
   call.body_case = NODE__CALL__BODY_PLAN;
   call.plan = ask;
   if (!scheduler) {
-    answer(r, json, NULL, "no scheduler is connected");
+    answer(question, NULL, "no scheduler is connected");
   } else if (protobuf_c_message_get_packed_size(&call.base) + PLAN_ROOM > BUS_MAX_MESSAGE) {
-    answer(r, json, NULL, "the changes are too large for the scheduler to plan in one request");
+    answer(question, NULL, "the changes are too large for the scheduler to plan in one request");
   } else {
     struct asking *asking = xmalloc(sizeof *asking);
-    *asking = (struct asking){api_request_ref(r), json};
+    *asking = *question;
+    asking->request = api_request_ref(r);
     bus_call(scheduler, &call.base, PLAN_TIMEOUT, &ops, asking);
   }
+}
+
+void api_ask_steps(struct api_request *r, struct api_json json, Node__Plan *ask) {
+  ask_scheduler(&(struct asking){.request = r, .json = json}, ask);
+}
+
+void api_ask_steps_of_loss(struct api_request *r, struct api_json json, Node__Plan *ask, api_steps_fn *add) {
+  assert(ask->n_nodes_down == 1);
+  struct asking question = {.request = r, .json = json, .add = add};
+  api_text_copy(question.node, sizeof question.node, ask->nodes_down[0]);
+  ask_scheduler(&question, ask);
 }
 
 void api_plan_steps(struct api_request *r, struct api_json json, const struct api_plan *plan) {
@@ -118,7 +139,7 @@ void api_plan_steps(struct api_request *r, struct api_json json, const struct ap
     list[ask.n_changes++] = c;
   }
   if (!ask.n_changes)
-    answer(r, json, &none, NULL);
+    answer(&(struct asking){.request = r, .json = json}, &none, NULL);
   else
     api_ask_steps(r, json, &ask);
   free(list);

@@ -14,4 +14,8 @@ void api_plan_steps(struct api_request *request, struct api_json json, const str
 /* The same for any question to the scheduler; `ask` is borrowed until the function returns. */
 void api_ask_steps(struct api_request *request, struct api_json json, Node__Plan *ask);
 
+/* The same for a question about one node in `nodes_down`. `add` writes further fields first; `planned` is NULL if the steps are unknown. */
+typedef void api_steps_fn(struct api_request *request, const char *node, const Node__Planned *planned, struct api_json *json);
+void api_ask_steps_of_loss(struct api_request *request, struct api_json json, Node__Plan *ask, api_steps_fn *add);
+
 #endif

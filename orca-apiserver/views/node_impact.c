@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/postgres_version.h"
 #include "common/spec/roles.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -14,6 +16,7 @@
 
 #define EVERYTHING INT64_MAX
 #define WAL_ARCHIVED_WITHIN_MS 60000
+#define NOTE_MAX ((size_t)1 << 20)
 #define UNTIL_BACK "until the node is back"
 
 struct impact {
@@ -26,7 +29,8 @@ struct question {
   const struct api_cache *cache;
   const char *node;
   int64_t now_ms;
-  bool quorum; /* without the node */
+  bool quorum;                  /* without the node */
+  const Node__Planned *planned; /* NULL: not known */
 };
 
 struct presence {
@@ -156,10 +160,45 @@ static void note_only_image_copy(const struct question *q, const Model__Service 
     i->away = "until its image is built or pushed again";
 }
 
+/* The scheduler knows about capacity, constraints and dependencies. Without its complete plan, a replacement is assumed. */
+static bool gets_replacement(const struct question *q, const Model__Service *service) {
+  char prefix[INSTANCE_ID_MAX];
+  int len = snprintf(prefix, sizeof prefix, "%.63s/%.63s.", service->project, service->name);
+  if (!q->planned)
+    return true;
+
+  for (size_t i = 0; i < q->planned->n_steps; i++) {
+    const Node__PlanStep *step = q->planned->steps[i];
+    const char *what = PB_STR(step->what);
+    bool starts = strcmp(what, "create") == 0 || strcmp(what, "move") == 0;
+    if (strcmp(what, "more") == 0 || (starts && strncmp(PB_STR(step->instance), prefix, (size_t)len) == 0))
+      return true;
+  }
+  return false;
+}
+
+static bool is_pinned(const Model__ServiceSpec *spec) {
+  return spec->placement && *PB_STR(spec->placement->node);
+}
+
+/* For a service without data whose only ready instances are on the node. */
+static const char *stateless_downtime(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec) {
+  Model__PortMap port;
+  if (is_pinned(spec) || q->cache->tables[API_NODES].count == 1)
+    return UNTIL_BACK;
+  if (!q->quorum)
+    return "until the masters are back";
+  if (!gets_replacement(q, service))
+    return UNTIL_BACK;
+  if (spec_node_port(spec, 0, &port))
+    return "seconds, but its host ports move to another node's IP address";
+  return "seconds, if another node has capacity";
+}
+
 static struct impact impact_on(const struct question *q, const Model__Service *service, const Model__ServiceSpec *spec) {
   struct presence p = presence_of(q, service);
   struct impact i = {p.here ? "stateless" : "unaffected", "no", 0, "nothing", ""};
-  bool has_data = impact_on_data(q, spec, service->project, &i), pinned = spec->placement && *PB_STR(spec->placement->node);
+  bool has_data = impact_on_data(q, spec, service->project, &i), pinned = is_pinned(spec);
   if (spec->identity && p.elsewhere && (has_data || p.here))
     return impact_on_members(q, spec, p);
   if (has_data && i.loses_ms == EVERYTHING && spec->backup && spec->backup->n_command)
@@ -167,17 +206,56 @@ static struct impact impact_on(const struct question *q, const Model__Service *s
   if (p.here && p.elsewhere)
     i.away = "no: other replicas are available";
   else if (p.here && !has_data)
-    i.away = pinned || q->cache->tables[API_NODES].count == 1 ? UNTIL_BACK
-             : q->quorum                                      ? "seconds, if another node has capacity"
-                                                              : "until the masters are back";
+    i.away = stateless_downtime(q, service, spec);
   if (p.here && !p.elsewhere && !pinned && q->cache->tables[API_NODES].count > 1)
     note_only_image_copy(q, service, has_data, &i);
   return i;
 }
 
-void node_impact_json(const struct api_cache *cache, const char *node, int64_t now_ms, bool (*sees)(void *arg, const char *project), void *arg,
-                      struct api_json *json) {
-  const struct question q = {cache, node, now_ms, keeps_quorum(cache, node)};
+/* ---- notes: each sentence starts with a space ---- */
+
+static bool has_other_holder(const struct question *q, const Model__SharedAddress *address) {
+  struct api_records nodes = api_records(q->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    bool eligible = !address->n_nodes || names_contain(address->nodes, address->n_nodes, node->name);
+    if (eligible && strcmp(node->name, q->node) != 0 && !node_is_gone(q->cache, node->name))
+      return true;
+  }
+  return false;
+}
+
+static void note_floating_ips(const struct question *q, struct buf *note) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(q->cache, NULL);
+  const Model__NodeStatus *status = api_cache_node_status(q->cache, q->node);
+
+  for (size_t i = 0; cluster && status && i < cluster->n_addresses; i++) {
+    const Model__SharedAddress *address = cluster->addresses[i];
+    if (!names_contain(status->shared_addresses, status->n_shared_addresses, PB_STR(address->ip)))
+      continue;
+
+    const char *fate = has_other_holder(q, address) ? "moves to another node within seconds" : "is unreachable " UNTIL_BACK;
+    buf_printf(note, " The floating IP %s %s.", address->ip, fate);
+  }
+}
+
+static void note_jobs(const struct question *q, bool (*sees)(void *arg, const char *project), void *arg, struct buf *note) {
+  struct api_records jobs = api_records(q->cache, API_JOBS);
+  for (const Model__Job *job; (job = api_next(&jobs));) {
+    const Model__ServiceSpec *spec = api_spec(q->cache, job->project, job->name, job->revision);
+    struct impact i;
+    if (!spec || job->task || !sees(arg, PB_STR(job->project)))
+      continue;
+
+    if (impact_on_data(q, spec, job->project, &i))
+      buf_printf(note, " Job %s/%s cannot run %s, and may lose %s.", job->project, job->name, i.away, i.loses);
+    else if (is_pinned(spec) && strcmp(spec->placement->node, q->node) == 0)
+      buf_printf(note, " Job %s/%s cannot run " UNTIL_BACK ".", job->project, job->name);
+  }
+}
+
+void node_impact_json(const struct api_cache *cache, const char *node, const Node__Planned *planned, int64_t now_ms,
+                      bool (*sees)(void *arg, const char *project), void *arg, struct api_json *json) {
+  const struct question q = {cache, node, now_ms, keeps_quorum(cache, node), planned};
   struct api_records all = api_records(cache, API_SERVICES);
   api_json_array(json, "impact");
   for (const Model__Service *service; (service = api_next(&all));) {
@@ -198,8 +276,12 @@ void node_impact_json(const struct api_cache *cache, const char *node, int64_t n
     api_json_object_end(json);
   }
   api_json_array_end(json);
-  api_json_str(json, "impact_note",
-               q.quorum ? ""
-                        : "Without this node, the masters lose quorum. Instances on other nodes keep running, but nothing is replaced, failed over "
-                          "or restored until the node returns or the cluster is recovered.");
+
+  AUTO_BUF struct buf note = BUF_INIT(NOTE_MAX);
+  if (!q.quorum)
+    buf_add_str(&note, " Without this node, the masters lose quorum. Instances on other nodes keep running, but nothing is replaced, failed over "
+                       "or restored until the node returns or the cluster is recovered.");
+  note_floating_ips(&q, &note);
+  note_jobs(&q, sees, arg, &note);
+  api_json_str(json, "impact_note", buf_str(&note) + (note.len > 0));
 }

@@ -4,9 +4,11 @@
 
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
+#include "proto/node.pb-c.h"
 
-/* Writes the array "impact" and the text "impact_note". sees: whether the caller may know of a project. */
-void node_impact_json(const struct api_cache *cache, const char *node, int64_t now_ms, bool (*sees)(void *arg, const char *project), void *arg,
-                      struct api_json *json);
+/* Writes the array "impact" and the text "impact_note". planned: the scheduler's reaction to the loss; NULL: not known. sees: whether the caller may
+ * know of a project. */
+void node_impact_json(const struct api_cache *cache, const char *node, const Node__Planned *planned, int64_t now_ms,
+                      bool (*sees)(void *arg, const char *project), void *arg, struct api_json *json);
 
 #endif

@@ -38,6 +38,10 @@ static void add_per_node_changes(const struct api_cache *cache, Node__Plan *plan
   }
 }
 
+static void add_impact(struct api_request *r, const char *node, const Node__Planned *planned, struct api_json *json) {
+  node_impact_json(&r->api->cache, node, planned, api_now_ms(r->api), api_request_sees, r, json);
+}
+
 void api_get_whatif(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *down = api_request_query(r, "node_down"), *drained = api_request_query(r, "drain"), *named = down ? down : drained;
@@ -70,8 +74,9 @@ void api_get_whatif(struct api_request *r) {
   }
   struct api_json json = api_reply_json(r, 200);
   if (down)
-    node_impact_json(cache, down, api_now_ms(r->api), api_request_sees, r, &json);
-  api_ask_steps(r, json, &plan);
+    api_ask_steps_of_loss(r, json, &plan, add_impact);
+  else
+    api_ask_steps(r, json, &plan);
   for (size_t i = 0; i < plan.n_changes; i++)
     pb_free(plan.changes[i]);
   free(plan.changes);

@@ -287,7 +287,7 @@ static void expect_impact(struct world *w, const char *node, const char *kind, c
   struct buf out = BUF_INIT(65536);
   struct api_json json = {.out = &out};
   api_json_object(&json, NULL);
-  node_impact_json(&w->api.cache, node, now, sees_all, NULL, &json);
+  node_impact_json(&w->api.cache, node, NULL, now, sees_all, NULL, &json);
   api_json_object_end(&json);
   json_t *answer = json_loads(buf_str(&out), 0, NULL), *first = json_array_get(json_object_get(answer, "impact"), 0);
   assert_string_equal(json_text(first, "kind"), kind);
