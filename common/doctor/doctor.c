@@ -25,16 +25,23 @@ static void printable(char *s) {
       *s = '?';
 }
 
+/* In a full report, a finding replaces the least severe one. NULL: none is less severe. */
+static struct doctor_finding *finding_slot(struct doctor_report *r, enum doctor_level level) {
+  if (r->count < DOCTOR_MAX)
+    return &ARRAY_PUSH(r->list, r->count, r->size);
+
+  struct doctor_finding *least = r->list;
+  for (struct doctor_finding *f = r->list; f < r->list + r->count; f++)
+    if (f->level <= least->level)
+      least = f;
+  return least->level < level ? least : NULL;
+}
+
 void doctor_add(struct doctor_report *r, enum doctor_level level, const char *check, const char *advice, const char *fmt, ...) {
-  if (r->count == r->size) {
-    size_t size = r->size ? r->size * 2 : 16;
-    struct doctor_finding *list = size > DOCTOR_MAX ? NULL : xreallocarray(r->list, size, sizeof *list);
-    if (!list)
-      return;
-    r->list = list;
-    r->size = size;
-  }
-  struct doctor_finding *f = &r->list[r->count++];
+  struct doctor_finding *f = finding_slot(r, level);
+  if (!f)
+    return;
+
   *f = (struct doctor_finding){.level = level};
   snprintf(f->check, sizeof f->check, "%s", check);
   snprintf(f->advice, sizeof f->advice, "%s", level == DOCTOR_WELL ? "" : advice);

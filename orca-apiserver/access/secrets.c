@@ -158,6 +158,17 @@ bool secrets_has_git_key(const struct api_cache *cache, const char *project) {
   return secrets_get(cache, SECRETS_OF_GIT, name, NULL) != NULL;
 }
 
+/* Users decide how many of these exist, so they share the limits of other secrets. */
+static int check_internal_room(const struct api_cache *cache, const char *scope, const char *name, size_t value_len, struct err *err) {
+  if (strcmp(scope, SECRETS_OF_WEBHOOKS) != 0 && strcmp(scope, SECRETS_OF_REGISTRIES) != 0)
+    return 0;
+
+  struct secrets_room room = secrets_room_used(cache);
+  room.count++;
+  room.bytes += secrets_cost(scope, name, value_len);
+  return secrets_room_check(&room, err);
+}
+
 int secrets_put_internal(const struct api_cache *cache, const struct keyring *ring, const char *scope, const char *name, const struct buf *value,
                          int64_t now_ms, struct storec_txn *txn, struct err *err) {
   uint64_t key_mod, mod;
@@ -169,6 +180,9 @@ int secrets_put_internal(const struct api_cache *cache, const struct keyring *ri
   if (ring->rotating)
     return err_set(err, ERR_BUSY, "the key is being rotated: try again in a moment");
   const Model__Secret *old = secrets_get(cache, scope, name, &mod);
+  if (!old && check_internal_room(cache, scope, name, value->len, err) < 0)
+    return -1;
+
   Model__Secret *secret = secrets_new(scope, name, "apiserver");
   PB_SET(secret, version, old ? old->version + 1 : 1);
   PB_SET(secret, updated_ms, now_ms);

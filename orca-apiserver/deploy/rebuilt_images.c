@@ -79,11 +79,11 @@ static void request_images(struct api *api, struct asking *a, size_t first) {
   a->waiting++;
 }
 
-static bool is_first_of_node(const struct api_rebuilt *all, size_t n) {
+static bool starts_request(const struct api_rebuilt *all, size_t n) {
+  size_t earlier = 0;
   for (size_t i = 0; i < n; i++)
-    if (strcmp(all->list[i].node, all->list[n].node) == 0)
-      return false;
-  return true;
+    earlier += strcmp(all->list[i].node, all->list[n].node) == 0;
+  return earlier % ASKED_MAX == 0;
 }
 
 static bool is_pinned(const Model__Revision *revision) {
@@ -119,7 +119,7 @@ void api_rebuilt_find(struct api *api, const struct spec_set *set, api_rebuilt_f
   for (size_t i = 0; i < set->service_count; i++)
     add_service(&a->result, &api->cache, set->services[i]);
   for (size_t n = 0; n < a->result.count; n++)
-    if (*list[n].node && is_first_of_node(&a->result, n))
+    if (*list[n].node && starts_request(&a->result, n))
       request_images(api, a, n);
   finish_one(a);
 }

@@ -10,7 +10,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/git_state.h"
 
-#define WAITING_MAX 200u
+#define WAITING_MAX 1000u
 
 static void send_next(struct status_reports *all);
 

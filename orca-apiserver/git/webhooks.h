@@ -7,7 +7,7 @@
 #include "orca-apiserver/git/push_event.h"
 #include "orca-apiserver/rest/api.h"
 
-#define WEBHOOKS_MAX 64u      /* each one's secret is tried on a delivery */
+#define WEBHOOKS_MAX 1000u
 #define WEBHOOK_ID_MAX 16     /* with its NUL */
 #define WEBHOOK_SECRET_MIN 16 /* bytes */
 #define WEBHOOK_SECRET_MAX 256

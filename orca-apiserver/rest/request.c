@@ -335,17 +335,28 @@ static const char *parse_error_text(const json_error_t *fault) {
   }
 }
 
-int api_request_parse(struct api_request *r, struct err *err) {
-  if (!r->body.len)
-    return err_set(err, ERR_INVALID, "body: a JSON object is required");
-  if (check_shape(r->body.data, r->body.len, err) < 0)
-    return -1;
+json_t *api_parse_object(const struct buf *body, struct err *err) {
+  if (body->len && check_shape(body->data, body->len, err) < 0)
+    return NULL;
+
   json_error_t fault;
-  r->json = json_loadb((const char *)r->body.data, r->body.len, JSON_REJECT_DUPLICATES, &fault);
+  json_t *json = body->len ? json_loadb((const char *)body->data, body->len, JSON_REJECT_DUPLICATES, &fault) : json_null();
+  if (json_is_object(json))
+    return json;
+
+  if (json)
+    err_set(err, ERR_INVALID, "body: a JSON object is required");
+  else
+    err_set(err, ERR_INVALID, "body: line %d, column %d: %s", fault.line, fault.column, parse_error_text(&fault));
+  json_decref(json);
+  return NULL;
+}
+
+int api_request_parse(struct api_request *r, struct err *err) {
+  r->json = api_parse_object(&r->body, err);
   if (!r->json)
-    return err_set(err, ERR_INVALID, "body: line %d, column %d: %s", fault.line, fault.column, parse_error_text(&fault));
-  if (!json_is_object(r->json))
-    return err_set(err, ERR_INVALID, "body: a JSON object is required");
+    return -1;
+
   buf_free(&r->body); /* the parsed tree is sufficient */
   return 0;
 }

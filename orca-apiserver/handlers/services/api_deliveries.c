@@ -1,9 +1,13 @@
 /* POST /webhooks/github and the like: deliveries of git hosts and CI jobs, which prove themselves by a signature instead of a token. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
@@ -11,16 +15,24 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
-#define BODY_MAX ((size_t)2 << 20) /* hashed for each webhook, before anything else is known of the sender */
-#define REFUSALS_EVERY_MS 60000    /* anyone can cause them: at most one event in this time */
-#define ANSWER_MAX ((size_t)1 << 20)
+#define BODY_MAX ((size_t)2 << 20)
+#define HASHED_MAX ((size_t)8 << 20) /* bytes for one unauthenticated delivery: its body is hashed once for each secret, */
+#define SECRETS_TRIED_MIN 64u        /* but at least so many are tried */
+#define BATCH 32u                    /* webhooks in one transaction */
+#define REFUSALS_EVERY_MS 60000      /* anyone can cause them: at most one event in this time */
+#define ANSWER_MAX ((size_t)4 << 20)
 
 struct carried_out {
   struct webhook_delivery delivery;
   char ids[WEBHOOKS_MAX][WEBHOOK_ID_MAX];
   size_t count;
   bool failed;
-  struct buf results; /* of the last attempt, as JSON */
+  struct buf results; /* as JSON */
+  struct {            /* as of the last stored transaction */
+    size_t count, results_len;
+    bool failed, fetches;
+  } stored;
+  unsigned conflicts; /* api_write.tries at the last attempt */
 };
 
 static void carried_out_free(void *ctx) {
@@ -31,12 +43,29 @@ static void carried_out_free(void *ctx) {
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct carried_out *c = w->ctx;
-  struct api_json json = {.out = &c->results};
-  buf_reset(&c->results);
-  c->failed = c->delivery.fetches = false;
-  for (size_t i = 0; i < c->count; i++)
-    webhook_deliver(w, c->ids[i], &c->delivery, txn, &json, &c->failed);
-  return buf_failed(&c->results) ? err_set(err, ERR_MEMORY, "not enough memory for the response") : 0;
+  if (w->more && w->tries == c->conflicts) {
+    c->stored.count += BATCH;
+    c->stored.results_len = c->results.len;
+    c->stored.failed = c->failed;
+    c->stored.fetches = c->delivery.fetches;
+    w->tries = 0;
+  }
+  c->conflicts = w->tries;
+  c->results.len = c->stored.results_len;
+  c->failed = c->stored.failed;
+  c->delivery.fetches = c->stored.fetches;
+
+  size_t end = MIN(c->stored.count + BATCH, c->count);
+  for (size_t i = c->stored.count; i < end; i++) {
+    AUTO_BUF struct buf result = BUF_INIT(ANSWER_MAX);
+    webhook_deliver(w, c->ids[i], &c->delivery, txn, &(struct api_json){.out = &result}, &c->failed);
+    if (result.len)
+      buf_printf(&c->results, "%s%s", c->results.len ? "," : "", buf_str(&result));
+  }
+
+  if (buf_failed(&c->results))
+    return err_set(err, ERR_MEMORY, "not enough memory for the response");
+  return end < c->count ? 2 : 0;
 }
 
 static void answer(struct api_write *w) {
@@ -68,18 +97,83 @@ static void read_proof(struct api_request *r, bool with_token, struct push_proof
     proof->signature = api_request_header(r, names[i]);
 }
 
-/* Adds the webhooks whose secret the sender knows. Of a form, GitHub signs the whole body, and Gitea only the payload. */
+struct proving {
+  struct api_request *request;
+  const struct push_proof *proof;
+  const struct buf *payload; /* of a form; NULL: the body is none */
+  struct {
+    uint8_t digest[32];
+    bool proven;
+  } tried[WEBHOOKS_MAX]; /* the services of a monorepo share a secret */
+  size_t tried_count, tried_max;
+};
+
+/* Of a form, GitHub signs the whole body, and Gitea only the payload. */
+static bool sender_knows(struct proving *p, const struct buf *secret) {
+  uint8_t digest[32];
+  crypto_sha256(secret->data, secret->len, digest);
+  for (size_t i = 0; i < p->tried_count; i++)
+    if (memcmp(p->tried[i].digest, digest, sizeof digest) == 0)
+      return p->tried[i].proven;
+  if (p->tried_count == p->tried_max)
+    return false;
+
+  const struct buf *body = &p->request->body;
+  bool proven = push_is_proven(p->proof, secret->data, secret->len, body->data, body->len);
+  if (!proven && p->payload)
+    proven = push_is_proven(p->proof, secret->data, secret->len, p->payload->data, p->payload->len);
+
+  memcpy(p->tried[p->tried_count].digest, digest, sizeof digest);
+  p->tried[p->tried_count++].proven = proven;
+  return proven;
+}
+
+static void try_webhook(struct proving *p, const Model__Webhook *hook, struct carried_out *c) {
+  struct api *api = p->request->api;
+  struct buf secret = BUF_INIT(SECRETS_VALUE_MAX);
+  struct err err;
+  bool readable = secrets_open_internal(&api->cache, &api->keyring, SECRETS_OF_WEBHOOKS, PB_STR(hook->id), &secret, &err) == 0;
+
+  if (readable && c->count < WEBHOOKS_MAX && sender_knows(p, &secret))
+    snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
+  buf_wipe(&secret);
+}
+
+/* The body is not authenticated yet, so its claim decides only the order in which secrets are tried. */
+static void read_claim(const struct buf *body, struct push_event *ret) {
+  struct err malformed; /* reported once the sender is known */
+  json_t *json = api_parse_object(body, &malformed);
+  if (json)
+    push_event_read(json, ret);
+  json_decref(json);
+}
+
+/* Adds the webhooks whose secret the sender knows. If there are too many secrets to try, those of the named repository come first. */
 static void find_proven(struct api_request *r, const struct push_proof *proof, const struct buf *payload, struct carried_out *c) {
-  struct api_records all = api_records(&r->api->cache, API_WEBHOOKS);
-  for (const Model__Webhook *hook; c->count < WEBHOOKS_MAX && (hook = api_next(&all));) {
-    struct buf secret = BUF_INIT(SECRETS_VALUE_MAX);
-    struct err err;
-    if (secrets_open_internal(&r->api->cache, &r->api->keyring, SECRETS_OF_WEBHOOKS, PB_STR(hook->id), &secret, &err) == 0 &&
-        (push_is_proven(proof, secret.data, secret.len, r->body.data, r->body.len) ||
-         (payload && push_is_proven(proof, secret.data, secret.len, payload->data, payload->len))))
-      snprintf(c->ids[c->count++], WEBHOOK_ID_MAX, "%s", hook->id);
-    buf_wipe(&secret);
+  const struct api_records webhooks = api_records(&r->api->cache, API_WEBHOOKS);
+  struct push_event claim = {0};
+  if (!proof->signature && !proof->token)
+    return;
+
+  struct proving *p = xcalloc(1, sizeof *p);
+  p->request = r;
+  p->proof = proof;
+  p->payload = payload;
+  p->tried_max = MIN(MAX(HASHED_MAX / (r->body.len + 1), SECRETS_TRIED_MIN), WEBHOOKS_MAX);
+  if (webhooks.count > p->tried_max)
+    read_claim(payload ? payload : &r->body, &claim);
+
+  for (int pass = 0; pass < 2; pass++) {
+    struct api_records all = webhooks;
+    for (const Model__Webhook *hook; (hook = api_next(&all));) {
+      bool is_named = strcasecmp(claim.repo, PB_STR(hook->repo)) == 0;
+      if (is_named == (pass == 0))
+        try_webhook(p, hook, c);
+    }
   }
+
+  crypto_wipe(p, sizeof *p);
+  free(p);
 }
 
 static void refuse(struct api_request *r, const char *host, const struct push_proof *proof) {
