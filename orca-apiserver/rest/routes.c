@@ -173,7 +173,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/volumes/{name}/failover", API_PERM_ADMIN, api_post_volume_failover, ONE, "VolumeFailover", "VolumeChange", "Fail over to a volume's standby copy after its node is lost (202)")
   ROUTE("POST", "/api/v1/volumes/{name}/rename", API_PERM_ADMIN, api_post_volume_rename, ONE, "VolumeRename", "VolumeChange", "Rename a volume that is not in use, or move it to another project")
   ROUTE("POST", "/api/v1/volumes/{name}/move", API_PERM_ADMIN, api_post_volume_move, ONE, "VolumeMove", "text", "Move a volume and its services' other volumes to another node; streams progress events")
-  ROUTE("POST", "/api/v1/cluster/rebalance", API_PERM_ADMIN, api_post_rebalance, "dry_run:boolean", NULL, "Rebalance", "Move an instance from the node with the least free memory to the one with the most")
+  ROUTE("POST", "/api/v1/cluster/rebalance", API_PERM_ADMIN, api_post_rebalance, "dry_run:boolean max_moves:integer", NULL, "Rebalance", "Move instances to less loaded nodes")
   ROUTE("GET", "/api/v1/cluster/addresses", API_PERM_VIEW, api_get_addresses, "", NULL, "SharedAddresses", "List floating IPs and the nodes that hold them")
   ROUTE("POST", "/api/v1/cluster/addresses/{name}/drill", API_PERM_ADMIN, api_post_address_drill, "", NULL, "AddressDrill", "Release a floating IP for a few seconds to test failover")
   ROUTE("POST", "/api/v1/cluster/cleanup", API_PERM_ADMIN, api_post_cleanup, "dry_run:boolean node:string", NULL, "Cleanup", "Remove unused images, containers, build cache and volumes from all nodes, or from one")

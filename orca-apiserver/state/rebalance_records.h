@@ -5,6 +5,7 @@
 
 #include "orca-apiserver/state/rebalance.h"
 #include "orca-apiserver/state/record_writer.h"
+#include "orca-apiserver/state/stats.h"
 
 #define REBALANCE_MOVES_MAX 32u
 
@@ -18,7 +19,7 @@ struct rebalance_figures { /* names are borrowed from the cache */
 
 /* [rebalance] with its defaults; at most REBALANCE_MOVES_MAX moves. */
 void rebalance_read_rules(const struct api_cache *cache, bool asked, struct rebalance_rules *ret);
-void rebalance_read_figures(const struct api_cache *cache, struct rebalance_figures *ret);
+void rebalance_read_figures(const struct api_cache *cache, const struct api_stats *stats, struct rebalance_figures *ret);
 void rebalance_figures_fini(struct rebalance_figures *figures);
 /* Adds the move and its event to the transaction. actor: a token's name; NULL: the apiserver itself. */
 void rebalance_put_move(struct record_writer *writer, const char *actor, const struct rebalance_figures *figures, const struct rebalance_move *move,

@@ -44,7 +44,7 @@ static void rebalance(const struct controller_context *ctx) {
   if (forget_move(ctx) || !cluster || !cluster->rebalance || !PB_GET(cluster->rebalance, enabled, false))
     return;
   rebalance_read_rules(ctx->cache, false, &rules);
-  rebalance_read_figures(ctx->cache, &f);
+  rebalance_read_figures(ctx->cache, ctx->stats, &f);
   size_t count = rebalance_plan(&rules, f.nodes, f.node_count, f.instances, f.instance_count, f.last_move_ms, controller_now_ms(ctx), moves, why);
   struct storec_txn *txn = count ? storec_txn_new() : NULL;
   for (size_t i = 0; txn && i < count; i++)

@@ -12,6 +12,7 @@ struct asked {
     uint64_t memory;
   } moves[REBALANCE_MOVES_MAX];
   size_t count;
+  uint32_t max_moves; /* 0: as in [rebalance] */
   char why[160];
 };
 
@@ -23,14 +24,16 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct rebalance_figures f;
   bool dry = api_request_flag(w->request, "dry_run");
   rebalance_read_rules(&w->api->cache, true, &rules);
-  rebalance_read_figures(&w->api->cache, &f);
+  if (a->max_moves)
+    rules.max_moves = a->max_moves;
+  rebalance_read_figures(&w->api->cache, &w->api->stats, &f);
   a->count = rebalance_plan(&rules, f.nodes, f.node_count, f.instances, f.instance_count, 0, api_now_ms(w->api), moves, a->why);
   for (size_t i = 0; i < a->count; i++) {
     const struct rebalance_instance *instance = &f.instances[moves[i].instance];
     instance_id(a->moves[i].instance, instance->project, instance->service, instance->number);
     api_text_copy(a->moves[i].from, sizeof a->moves[i].from, f.nodes[instance->node].name);
     api_text_copy(a->moves[i].to, sizeof a->moves[i].to, f.nodes[moves[i].to].name);
-    a->moves[i].memory = instance->memory;
+    a->moves[i].memory = instance->memory ? instance->memory : instance->memory_used;
     if (!dry)
       rebalance_put_move(&w->api->writer, w->request->who.name, &f, &moves[i], txn);
   }
@@ -56,6 +59,17 @@ static void answer(struct api_write *w) {
 }
 
 void api_post_rebalance(struct api_request *r) {
-  if (api_requires_all_projects(r))
-    api_write_start(r, build, answer, xcalloc(1, sizeof(struct asked)), free);
+  if (!api_requires_all_projects(r))
+    return;
+
+  const char *text = api_request_query(r, "max_moves");
+  uint64_t max_moves = 0;
+  if (text && (!api_parse_number(text, &max_moves) || max_moves < 1 || max_moves > REBALANCE_MOVES_MAX)) {
+    api_fail_with(r, ERR_INVALID, "max_moves: expected a number from 1 to %u", REBALANCE_MOVES_MAX);
+    return;
+  }
+
+  struct asked *asked = xcalloc(1, sizeof *asked);
+  asked->max_moves = (uint32_t)max_moves;
+  api_write_start(r, build, answer, asked, free);
 }

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -17,5 +18,12 @@ static void print_moves(struct ctl *ctl, const json_t *reply) {
 }
 
 int cmd_rebalance(struct ctl *ctl) {
-  return api_show(ctl, "POST", ctl_flag(ctl, "dry-run") ? "/api/v1/cluster/rebalance?dry_run=true" : "/api/v1/cluster/rebalance", NULL, print_moves);
+  AUTO_BUF struct buf path = BUF_INIT(4096);
+  buf_add_str(&path, "/api/v1/cluster/rebalance");
+  if (api_add_query(&path, "dry_run", ctl_flag(ctl, "dry-run") ? "true" : NULL) < 0)
+    return ctl_usage(ctl, "the request is too long");
+  if (api_add_query(&path, "max_moves", ctl_value(ctl, "max-moves")) < 0)
+    return ctl_usage(ctl, "--max-moves: expected a number from 1 to 32");
+
+  return api_show(ctl, "POST", buf_str(&path), NULL, print_moves);
 }

@@ -26,3 +26,26 @@ def test_a_new_node_gets_an_instance():
         assert re.search(r"shop/api\.\d+ would move from n1 to n2 \(350", c.ctl("rebalance", "--dry-run").stdout)
         assert "is moving from n1 to n2" in c.ctl("rebalance").stdout
         orca.wait_for(lambda: nodes(c, "api") == ["n1", "n2"], message="one has moved")
+
+
+def test_services_without_reservations_are_spread_and_rebalanced():
+    def services(names, version=1):
+        return "".join(f'[[service]]\nname = "{name}"\nimage = "{orca.APP}"\nenv = {{ V = "{version}" }}\ndeploy = {{ min_ready = "0s" }}\n' for name in names)
+
+    def placement():
+        return {name: nodes(c, name) for name in "abcd"}
+
+    with orca.Cluster() as c:
+        c.deploy("shop", services("abcd"))
+        c.join("n2")
+        c.deploy("shop", services("abcd", version=2))
+        orca.wait_for(lambda: list(placement().values()) == [["n1"]] * 4, message="a rollout moves nothing")
+
+        assert c.ctl("rebalance", "--max-moves", "33", check=False).returncode != 0
+        assert c.ctl("rebalance", "--max-moves", "32").stdout.count("is moving from n1 to n2") == 2
+        assert "Nothing to move" in c.ctl("rebalance").stdout  # the moves that are under way count
+        orca.wait_for(lambda: sorted(placement().values()) == [["n1"], ["n1"], ["n2"], ["n2"]], message="two have moved")
+        assert "Nothing to move" in c.ctl("rebalance").stdout
+
+        c.deploy("blog", services("ef"))
+        assert sorted(nodes(c, "blog/e") + nodes(c, "blog/f")) == ["n1", "n2"]

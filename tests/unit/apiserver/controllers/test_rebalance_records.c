@@ -11,7 +11,7 @@ static bool takes(struct world *w, Model__Node *node, Model__NodeStatus *status)
   PB_SET(status, memory, UINT64_C(8) << 30);
   put(w, KEY_NODES "n1", &node->base);
   put(w, KEY_NODE_STATUS "n1", &status->base);
-  rebalance_read_figures(&w->api.cache, &f);
+  rebalance_read_figures(&w->api.cache, &w->api.stats, &f);
   bool result = f.nodes[0].takes && !f.nodes[0].unmeasured;
   rebalance_figures_fini(&f);
   return result;
@@ -33,7 +33,7 @@ static void a_node_without_a_figure_or_in_an_update_takes_none(void **state) {
 
 static void no_instance_moves_to_a_node_without_a_figure(void **state) {
   const struct rebalance_rules rules = {.threshold_percent = 1, .difference = 100, .max_moves = 1};
-  const struct rebalance_instance instance = {"shop", "web", 1, 0, 100, true, 0};
+  const struct rebalance_instance instance = {"shop", "web", 1, .memory = 100, .moves = true};
   struct rebalance_move move;
   char why[160];
   (void)state;
