@@ -5,11 +5,13 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/architecture.h"
 #include "orca-agent/containers/operation.h"
+#include "orca-agent/node/rejected_logins.h"
 #include "orca-agent/core/probes.h"
 #include "orca-agent/docker/docker_auth.h"
 #include "orca-agent/docker/docker_lines.h"
@@ -91,6 +93,8 @@ struct pulling {
   int64_t said_at;
   struct docker_auth login;
   struct image_ref ref; /* act.name, parsed; for an id, the name in the spec */
+  enum { LOGIN_OF_NODE, LOGIN_OF_CLUSTER, LOGIN_OF_NODE_AS_FALLBACK } login_source;
+  int64_t login_updated_ms; /* identifies the cluster's credentials; 0: none */
   char pull_error[256];
   enum err_code pull_code; /* of the failed pull of a digest that other nodes are asked for; ERR_NONE otherwise */
 };
@@ -177,8 +181,47 @@ static void ask_registry(struct pulling *p) {
               &(struct docker_options){.method = "GET", .path = path, .headers = headers, .timeout_ns = QUICK, .done = on_registry_answer, .arg = p});
 }
 
+static void report_cluster_login(struct pulling *p, bool rejected) {
+  struct agent_context *agent = p->ctx->agent;
+  if (!p->login_updated_ms || !rejected_logins_set(&agent->node, p->ref.registry, p->login_updated_ms, rejected))
+    return;
+
+  agent->report.node_dirty = true;
+}
+
+static void use_own_login(struct pulling *p, const char *registry);
+
+/* A credential helper on the node can outlast the stored password. Returns whether the pull is repeated. */
+static bool retry_with_own_login(struct pulling *p, const char *why) {
+  enum pull_refusal refusal = pull_refusal_of(why);
+  if (p->ctx->agent->closing || p->login_source != LOGIN_OF_CLUSTER || refusal == PULL_NOT_REFUSED)
+    return false;
+  if (refusal == PULL_UNAUTHORIZED)
+    report_cluster_login(p, true);
+
+  struct docker_auth own;
+  docker_auth_read(p->ref.registry, &own);
+  bool has_own = own.header || *own.helper;
+  docker_auth_fini(&own);
+  if (!has_own)
+    return false;
+
+  log_warn("the registry rejected the cluster's credentials: trying those of this node", "image", p->act.name, "error", why);
+  loop_timer_cancel(p->ctx->agent->loop, &p->idle);
+  docker_auth_fini(&p->login);
+  docker_lines_fini(&p->lines);
+  p->lines = DOCKER_LINES_INIT;
+  p->pull = (struct docker_pull){0};
+  p->login_source = LOGIN_OF_NODE_AS_FALLBACK;
+  use_own_login(p, p->ref.registry);
+  return true;
+}
+
 /* The containerd image store gives an image that was built by hand a digest too, which no registry knows. */
 static void on_pull_failed(struct pulling *p, enum err_code code, const char *why) {
+  if (retry_with_own_login(p, why))
+    return;
+
   const char *name = p->ctx->agent->closing ? NULL : agent_core_image_tag(p->ctx->agent->core, p->act.op);
   if (!name || image_ref_parse(name, &p->ref) < 0) {
     pull_end(p, code, why);
@@ -207,6 +250,9 @@ static void record_pull(struct pulling *p) {
 
 static void on_pull_done(void *arg, const struct docker_reply *reply) {
   struct pulling *p = arg;
+  if (reply->code == ERR_NONE && !p->pull.error[0])
+    report_cluster_login(p, p->login_source == LOGIN_OF_NODE_AS_FALLBACK);
+
   if (reply->code == ERR_CANCELLED)
     pull_end(p, ERR_INVALID, "invalid response from Docker");
   else if (reply->code != ERR_NONE)
@@ -269,12 +315,14 @@ static void use_own_login(struct pulling *p, const char *registry) {
   begin_pull(p);
 }
 
-static void on_cluster_login(void *arg, const char *user, const char *password) {
+static void on_cluster_login(void *arg, const Node__RegistryLogin *login) {
   struct pulling *p = arg;
   if (p->ctx->agent->closing) {
     pull_end(p, ERR_CANCELLED, "the agent is shutting down");
-  } else if (user) {
-    p->login.header = docker_auth_header(p->ref.registry, user, password);
+  } else if (login) {
+    p->login.header = docker_auth_header(p->ref.registry, PB_STR(login->username), PB_STR(login->password));
+    p->login_source = LOGIN_OF_CLUSTER;
+    p->login_updated_ms = login->updated_ms;
     begin_pull(p);
   } else {
     use_own_login(p, p->ref.registry);

@@ -16,6 +16,8 @@
 #include "orca-agent/core/core_internal.h"
 
 #define FIRST_RETRY INT64_C(1000000000)
+#define QUICK_PULLS 10u /* in about four minutes */
+#define SLOW_PULL_RETRY (300 * FIRST_RETRY)
 
 static bool is_pushed(const struct agent_image *image, const Model__Revision *revision) {
   for (size_t n = 0; n < revision->n_pushed; n++)
@@ -151,8 +153,13 @@ void agent_image_docker_down(struct agent_image *image) {
 }
 
 static void on_failed(struct agent_step *s, struct agent_image *image, const char *why) {
+  bool is_from_registry = (image->state == AGENT_IMAGE_PULLING || image->fallback) && !image_ref_is_id(image->ref);
   image->state = AGENT_IMAGE_FAILED;
   image->next_try = s->now.mono_ns + agent_backoff_failure(&image->failure, FIRST_RETRY);
+  /* Registries count each attempt against their rate limit. */
+  if (is_from_registry && image->failure.failures >= QUICK_PULLS)
+    image->next_try = s->now.mono_ns + SLOW_PULL_RETRY;
+
   if (why != image->error)
     text_format_elided(image->error, sizeof image->error, "%s", why);
 }

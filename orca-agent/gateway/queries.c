@@ -23,6 +23,7 @@ struct query {
     agent_login_fn *login;
     cleaner_needed_fn *needed;
   };
+  gateway_login_fn *pull_login; /* instead of `login` */
 };
 
 static void on_done(void *arg, const uint8_t *body, size_t len) {
@@ -80,25 +81,27 @@ static void deliver_login(const struct query *q, Node__Reply *reply, const struc
   bool is_there = login && (*PB_STR(login->username) || *PB_STR(login->password));
   if (err)
     log_debug("no login from a master", "error", err->msg); /* one of an earlier version has none */
-  q->login(q->arg, is_there ? PB_STR(login->username) : NULL, is_there ? PB_STR(login->password) : NULL);
+  if (q->pull_login)
+    q->pull_login(q->arg, is_there ? login : NULL);
+  else
+    q->login(q->arg, is_there ? PB_STR(login->username) : NULL, is_there ? PB_STR(login->password) : NULL);
   if (is_there && login->password)
     crypto_wipe(login->password, strlen(login->password));
 }
 
-static void get_login(const struct gateway *g, const char *image, const char *url, agent_login_fn *done, void *arg) {
+static void get_login(const struct gateway *g, const char *image, const char *url, struct query query) {
   Node__GetRegistryLogin get = NODE__GET_REGISTRY_LOGIN__INIT;
   get.image = PB_BORROW(image);
   get.log_target = PB_BORROW(url);
-  ask(g, CALL(GET_REGISTRY_LOGIN, .get_registry_login = &get), LOGIN_TIMEOUT,
-      (struct query){NODE__REPLY__BODY_REGISTRY_LOGIN, deliver_login, arg, .login = done});
+  ask(g, CALL(GET_REGISTRY_LOGIN, .get_registry_login = &get), LOGIN_TIMEOUT, query);
 }
 
-void gateway_get_login(struct gateway *g, const char *image, agent_login_fn *done, void *arg) {
-  get_login(g, image, NULL, done, arg);
+void gateway_get_login(struct gateway *g, const char *image, gateway_login_fn *done, void *arg) {
+  get_login(g, image, NULL, (struct query){NODE__REPLY__BODY_REGISTRY_LOGIN, deliver_login, arg, .pull_login = done});
 }
 
 void gateway_get_target_login(struct gateway *g, const char *url, agent_login_fn *done, void *arg) {
-  get_login(g, NULL, url, done, arg);
+  get_login(g, NULL, url, (struct query){NODE__REPLY__BODY_REGISTRY_LOGIN, deliver_login, arg, .login = done});
 }
 
 static void deliver_needed(const struct query *q, Node__Reply *reply, const struct err *why) {

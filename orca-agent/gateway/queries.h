@@ -14,7 +14,8 @@ typedef void gateway_secrets_fn(void *arg, Node__Secrets *values, const struct e
 void gateway_get_secrets(struct gateway *g, const char *instance, uint64_t revision, gateway_secrets_fn *done, void *arg);
 
 /* The cluster's login for an image that is about to be pulled. NULL: it has none, or no master answers. The password is wiped after the callback. */
-void gateway_get_login(struct gateway *g, const char *image, agent_login_fn *done, void *arg);
+typedef void gateway_login_fn(void *arg, const Node__RegistryLogin *login);
+void gateway_get_login(struct gateway *g, const char *image, gateway_login_fn *done, void *arg);
 
 /* The same for a target of [logs] forward. */
 void gateway_get_target_login(struct gateway *g, const char *url, agent_login_fn *done, void *arg);

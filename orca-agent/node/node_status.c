@@ -11,6 +11,7 @@
 #include "common/json.h"
 #include "common/spec/feature_level.h"
 #include "orca-agent/node/faults.h"
+#include "orca-agent/node/rejected_logins.h"
 
 static uint32_t pid_max(void) {
   char text[32];
@@ -68,4 +69,5 @@ void agent_node_status_fini(struct agent_context *agent) {
     if (owned[n] != protobuf_c_empty_string)
       free(owned[n]);
   node_faults_fini(agent);
+  rejected_logins_clear(&agent->node);
 }

@@ -7,7 +7,7 @@ import threading
 import types
 
 import pytest
-from orca import APP, BIN, docker, wait_for
+from orca import APP, BIN, Cluster, docker, wait_for
 from servers.registry import Registry
 
 SERVICE = '[[service]]\nname = "{}"\nimage = "{}"\nport = 8080\n[service.deploy]\nmin_ready = "0s"\ntimeout = "20s"\n'
@@ -55,6 +55,18 @@ def test_a_login_is_for_its_project(cluster):
         assert again.returncode == 1 and "credentials found for" in again.stderr
         fourth = registry.push("shop/api:3", APP)
         assert c.deploy("shop", SERVICE.format("api", fourth), "shop/api", check=False).returncode == 1
+
+
+def test_rejected_credentials_fall_back_to_the_nodes_and_are_reported():
+    with Registry() as registry, Cluster(start=False) as c:
+        c.env["DOCKER_CONFIG"] = registry.dir.name
+        c.start()
+        assert login(c, registry, "--no-verify", password="expired").returncode == 0
+        c.deploy("shop", SERVICE.format("api", registry.push("shop/api:1", APP)))
+        wait_for(lambda: f"credentials for {registry.name} were rejected in a pull on n1" in c.ctl("status").stdout, message="status reports them")
+
+        assert login(c, registry).returncode == 0
+        assert "rejected" not in c.ctl("status").stdout
 
 
 def test_a_neighbour_of_the_same_repository_lends_no_login(cluster):
