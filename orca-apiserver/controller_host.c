@@ -1,6 +1,7 @@
 #include "orca-apiserver/controller_host.h"
 
 #include "orca-apiserver/assistant/conversation.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
@@ -70,6 +71,11 @@ static struct conversation *ask_assistant(void *host, const struct conversation_
   return conversation_start(&with_api, err);
 }
 
+static int64_t ca_expires_ms(void *host) {
+  struct err unreadable; /* `doctor` reports it */
+  return cluster_ca_expires_ms(host, &unreadable);
+}
+
 struct controller_context controller_host_context(struct api *api) {
   static const struct controller_store store = {
       .is_connected = is_connected, .commit = commit, .wait_for_revision = wait_for_revision, .lease_new = lease_new};
@@ -83,6 +89,7 @@ struct controller_context controller_host_context(struct api *api) {
                                      .writer = &api->writer,
                                      .loop = api->loop,
                                      .started_ms = api->started_ms,
+                                     .ca_expires_ms = ca_expires_ms,
                                      .store = &store,
                                      .nodes = &nodes,
                                      .requests = &requests,

@@ -61,9 +61,10 @@ struct controller_context { /* everything is borrowed */
   const struct api_stats *stats;
   const struct node_config *config;
   struct keyring *keyring;
-  struct record_writer *writer; /* for events, and for the changes that handlers make too */
-  struct loop *loop;            /* the clock and timers */
-  int64_t started_ms;           /* of this process */
+  struct record_writer *writer;         /* for events, and for the changes that handlers make too */
+  struct loop *loop;                    /* the clock and timers */
+  int64_t started_ms;                   /* of this process */
+  int64_t (*ca_expires_ms)(void *host); /* of the cluster's CA; 0: it cannot be read */
   const struct controller_store *store;
   const struct controller_nodes *nodes;
   const struct controller_requests *requests;

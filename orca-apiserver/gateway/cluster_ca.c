@@ -1,7 +1,9 @@
 #include "orca-apiserver/gateway/cluster_ca.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "common/bus/pb.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/gateway/certificate.h"
 
@@ -31,6 +33,23 @@ int cluster_ca_certificate(const struct api *api, char out[API_CA_MAX], struct e
     err->code = ERR_INTERNAL;
   tls_wipe(&pem);
   return rc;
+}
+
+int64_t cluster_ca_expires_ms(struct api *api, struct err *err) {
+  const char *name = PB_STR(cluster_ca_replacement(&api->cache));
+  if (api->ca_expiry.ms && strcmp(api->ca_expiry.name, name) == 0)
+    return api->ca_expiry.ms;
+
+  char pem[API_CA_MAX];
+  struct tls_certificate ca;
+  if (cluster_ca_certificate(api, pem, err) < 0)
+    return 0;
+  if (tls_certificate_read(pem, strlen(pem), &ca, err) < 0)
+    return 0;
+
+  snprintf(api->ca_expiry.name, sizeof api->ca_expiry.name, "%s", name);
+  api->ca_expiry.ms = ca.not_after_s * 1000;
+  return api->ca_expiry.ms;
 }
 
 int cluster_ca_key(const struct api *api, struct buf *pem, struct err *err) {

@@ -15,6 +15,8 @@
 const char *cluster_ca_replacement(const struct api_cache *cache); /* its SHA-256, borrowed; NULL: the cluster has its first CA */
 int cluster_ca_certificate(const struct api *api, char out[API_CA_MAX], struct err *err); /* PEM */
 int cluster_ca_key(const struct api *api, struct buf *pem, struct err *err);              /* the caller wipes it */
+/* Returns when the CA expires. Reads it only once after each change. 0: it cannot be read, and err says why. */
+int64_t cluster_ca_expires_ms(struct api *api, struct err *err);
 /* Adds a new CA to the transaction. Increment api->keyring.sealing until that has ended. */
 int cluster_ca_replace(struct api *api, struct storec_txn *txn, char ret_sha256[65], struct err *err);
 

@@ -191,6 +191,7 @@ void gw_login_get(struct api *api, const char *node, struct bus_call *call, cons
     reply.registry_login = &login;
     if (found) {
       login.username = found->username;
+      PB_SET(&login, updated_ms, found->updated_ms);
       login.password = (char *)(uintptr_t)buf_str(&password);
     }
     bus_reply(call, &reply.base);

@@ -520,6 +520,8 @@ static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const 
     sanitize_text(said->faults[i]->text, 300);
     sanitize_text(said->faults[i]->remedy, 400);
   }
+  for (size_t i = 0; i < said->n_rejected_logins; i++)
+    sanitize_text(said->rejected_logins[i]->host, 255);
   for (size_t i = 0; i < said->n_volumes; i++)
     sanitize_text(said->volumes[i], INSTANCE_ID_MAX);
   for (size_t i = 0; said->storage && i < said->storage->n_results; i++)

@@ -59,6 +59,10 @@ struct api {
   struct api_request *streams;
   size_t stream_count;
   LIST_HEAD(, exec_relay) execs;
+  struct {
+    char name[65]; /* as from cluster_ca_replacement(); "": the first CA */
+    int64_t ms;
+  } ca_expiry;             /* cluster_ca.c */
   struct api_stats stats;  /* statistics that nodes report; not stored */
   struct gateway *gateway; /* NULL until it is open */
   struct api_sites sites;

@@ -307,8 +307,9 @@ static const struct { const char *name, *json; } schemas[] = {
   {"GitCommit", OBJECT(F("commit", STR))},
   {"Drift", OBJECT(F("commit", STR) "," F("subject", STR) "," F("changes", LIST(REF("PlannedChange"))) "," F("cluster_changed", BOOL) "," F("secrets", LIST(OBJECT(F("project", STR) "," F("changed", LIST(STR)) "," F("error", STR)))) "," F("by_hand", LIST(OBJECT(F("service", STR) "," F("change", STR)))))},
   {"RegistryLogin", "{\"type\":\"object\",\"required\":[\"host\",\"username\",\"password\"],\"additionalProperties\":false,\"properties\":{" F("host", STR) ","
-      F("username", STR) "," F("password", STR) "}}"},
-  {"Registry", OBJECT(F("host", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("username", STR) "," F("updated", TIME) "," F("updated_by", STR))},
+      F("username", STR) "," F("password", STR) "," F("expires", "{\"type\":[\"string\",\"null\"]}") "}}"},
+  {"Registry", OBJECT(F("host", STR) "," F("project", "{\"type\":[\"string\",\"null\"]}") "," F("username", STR) "," F("updated", TIME) "," F("updated_by", STR) ","
+      F("expires", TIME))},
   {"Registries", OBJECT(F("registries", LIST(REF("Registry"))))},
   {"Module", OBJECT(F("module", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}"))},
   {"ModuleParts", OBJECT(F("parts", LIST(STR)) "," F("content", "{\"type\":\"string\",\"contentEncoding\":\"base64\"}"))},

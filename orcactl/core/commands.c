@@ -258,10 +258,11 @@ const struct ctl_command ctl_commands[] = {
    "Nodes also clean up automatically. Both follow the `[gc]` rules in cluster.toml, and keep everything that a service needs to run or roll back.",
    "orcactl cleanup --dry-run\norcactl cleanup --node n2",
    {{"dry-run", 'n', NULL, "show what would be removed"}, {"node", 0, "NODE", "clean up only this node"}}},
-  {"rebalance", "", 0, 0, cmd_rebalance, "move an instance to the node with the most free memory",
-   "Applies the `[rebalance]` rules in cluster.toml immediately, regardless of the threshold. This is useful after adding a node.",
+  {"rebalance", "", 0, 0, cmd_rebalance, "move instances to less loaded nodes",
+   "Evens out the memory reservations of the nodes, regardless of the `[rebalance]` threshold in cluster.toml. Spreads instances without "
+   "reservations by usage and count. This is useful after adding a node.",
    "orcactl rebalance --dry-run",
-   {{"dry-run", 'n', NULL, "show what would be moved"}}},
+   {{"dry-run", 'n', NULL, "show what would be moved"}, {"max-moves", 0, "N", "move up to N instances, at most 32 (default: `max_moves`, or 1)"}}},
   {"member", "COMMAND", 0, 0, NULL, "manage members of stateful services", NULL, NULL, {{0}}},
   {"member replace", "NAME NUMBER", 2, 2, cmd_member_replace, "recreate a member with empty volumes",
    "The member stays on its node unless that node is lost or drained. The application must resynchronize its data from the other members. The\n"
@@ -406,6 +407,7 @@ const struct ctl_command ctl_commands[] = {
    "orcactl registry login ghcr.io -u acme-bot -p shop",
    {{"username", 'u', "USER", "registry username"},
     {"project", 'p', "PROJECT", "use the credentials only for this project (default: all projects)"},
+    {"expires", 0, "WHEN", "when the password expires, as a duration (720h) or a time; `status` and alerts warn before then"},
     {"no-verify", 0, NULL, "store the credentials without verifying them"},
     {"password-stdin", 0, NULL, "ignored (for Docker compatibility); piped stdin is always read"}}},
   {"registry list", "", 0, 0, cmd_registry_list, "list registries with stored credentials", NULL, "orcactl registry list", {{0}}},

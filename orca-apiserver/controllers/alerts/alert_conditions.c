@@ -13,6 +13,7 @@
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
+#include "orca-apiserver/views/expiry.h"
 #include "orca-apiserver/views/role_view.h"
 #include "orca-apiserver/views/status_view.h"
 
@@ -149,12 +150,23 @@ static void look_at_certificates(const struct search *s) {
   }
 }
 
+static void report_expiry(void *arg, const struct expiry *expiry) {
+  if (expiry->kind)
+    report(arg, expiry->kind, expiry->project, expiry->name, 0, "%s: %s", expiry->text, expiry->remedy);
+  if (expiry->critical) /* the first message is months old by now */
+    report(arg, "ca-expires-soon", expiry->project, expiry->name, 0, "%s: %s", expiry->text, expiry->remedy);
+}
+
+void alert_expiries(const struct api_cache *cache, int64_t ca_expires_ms, int64_t now_ms, alert_condition_fn *each, void *arg) {
+  expiry_find(cache, ca_expires_ms, now_ms, report_expiry, &(struct search){cache, now_ms, each, arg});
+}
+
 void alert_conditions(const struct api_cache *cache, const struct api_stats *stats, int64_t now_ms, alert_condition_fn *each, void *arg) {
   const struct search s = {cache, now_ms, each, arg};
+  look_at_nodes(&s); /* first: the number of alerts is limited, and these explain the others */
   look_at_services(&s, stats);
   look_at_volumes(&s);
   look_at_standby_copies(&s);
-  look_at_nodes(&s);
   look_at_certificates(&s);
   look_at_backups_of_jobs(&s);
   look_at_backups(&s, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, now_ms, "the cluster's state and keys");

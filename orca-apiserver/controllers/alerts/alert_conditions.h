@@ -15,5 +15,7 @@ struct alert_condition {
 typedef void alert_condition_fn(void *arg, const struct alert_condition *condition);
 
 void alert_conditions(const struct api_cache *cache, const struct api_stats *stats, int64_t now_ms, alert_condition_fn *each, void *arg);
+/* The conditions of expiry.h. */
+void alert_expiries(const struct api_cache *cache, int64_t ca_expires_ms, int64_t now_ms, alert_condition_fn *each, void *arg);
 
 #endif

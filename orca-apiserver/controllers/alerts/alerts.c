@@ -14,7 +14,7 @@
 
 #define EVERY (5 * NS_PER_SEC)
 #define START_MS INT64_C(30000) /* after a start, agents and proxies come back first */
-#define CONDITIONS_MAX 1000u
+#define CONDITIONS_MAX 4000u
 
 struct alerts {
   struct controller controller;
@@ -79,6 +79,7 @@ static void end_old(struct round *r) {
 /* Returns whether records have to change first. */
 static bool update_records(struct alerts *a) {
   struct round r = {.alerts = a, .txn = storec_txn_new()};
+  alert_expiries(a->ctx->cache, a->ctx->ca_expires_ms(a->ctx->host), controller_now_ms(a->ctx), on_condition, &r);
   alert_conditions(a->ctx->cache, a->ctx->stats, controller_now_ms(a->ctx), on_condition, &r);
   alert_rules(a->ctx->cache, recorder_history(a->controller.set), controller_now_ms(a->ctx), on_condition, &r);
   end_old(&r);

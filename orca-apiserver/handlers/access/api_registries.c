@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/registries.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/handlers/access/expires_field.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -17,6 +18,7 @@ static void registry_json(const Model__Registry *registry, const char *key, stru
   api_json_str(json, "username", PB_STR(registry->username));
   api_json_time(json, "updated", registry->updated_ms);
   api_json_str(json, "updated_by", PB_STR(registry->updated_by));
+  api_json_time(json, "expires", registry->expires_ms);
   api_json_object_end(json);
 }
 
@@ -39,6 +41,7 @@ struct login {
   struct keyring *ring;
   char project[64], host[REGISTRY_HOST_MAX], username[REGISTRY_USER_MAX];
   struct buf password;
+  int64_t expires_ms;       /* 0: not specified */
   Model__Registry registry; /* borrows the above */
 };
 
@@ -49,12 +52,14 @@ static void login_free(void *ctx) {
   free(l);
 }
 
-static void read_body(const json_t *body, struct login *l, struct spec_faults *faults) {
+static void read_body(const struct api_request *r, struct login *l, struct spec_faults *faults) {
   const char *key;
   json_t *value;
-  json_object_foreach((json_t *)(uintptr_t)body, key, value) {
+  json_object_foreach((json_t *)(uintptr_t)r->json, key, value) {
     const char *text = json_string_value(value);
-    if (!text || !*text) {
+    if (strcmp(key, "expires") == 0) {
+      api_read_expires(r, value, faults, &l->expires_ms);
+    } else if (!text || !*text) {
       api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "must be a string");
     } else if (strcmp(key, "host") == 0) {
       if (!image_ref_registry_host(text, l->host))
@@ -67,7 +72,7 @@ static void read_body(const json_t *body, struct login *l, struct spec_faults *f
         api_fault(faults, key, "is too long");
       buf_add_str(&l->password, text);
     } else {
-      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: expected host, username or password");
+      api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?", "unknown key: expected host, username, password or expires");
     }
   }
   if (!faults->count && !l->host[0])
@@ -86,6 +91,12 @@ static int build_login(struct api_write *w, struct storec_txn *txn, struct err *
   if (!old && api_records(&w->api->cache, API_REGISTRIES).count >= REGISTRIES_MAX)
     return err_set(err, ERR_TOO_LARGE, "the limit of %u registry credentials has been reached", REGISTRIES_MAX);
   PB_SET(&l->registry, updated_ms, api_now_ms(w->api));
+  int64_t lifetime_ms = registry_lifetime_ms(l->host, l->username);
+  if (l->expires_ms)
+    PB_SET(&l->registry, expires_ms, l->expires_ms);
+  else if (lifetime_ms)
+    PB_SET(&l->registry, expires_ms, l->registry.updated_ms + lifetime_ms);
+
   registry_id(l->project, l->host, id);
   if (secrets_put_internal(&w->api->cache, l->ring, SECRETS_OF_REGISTRIES, id, &l->password, l->registry.updated_ms, txn, err) < 0)
     return -1;
@@ -111,7 +122,7 @@ void api_post_registry(struct api_request *r) {
   l->ring->sealing++;
   l->password = BUF_INIT(SECRETS_VALUE_MAX);
   memcpy(l->project, project, sizeof project);
-  read_body(r->json, l, &faults);
+  read_body(r, l, &faults);
   model__registry__init(&l->registry);
   l->registry.host = l->host;
   l->registry.project = l->project;

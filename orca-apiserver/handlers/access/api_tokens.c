@@ -9,10 +9,9 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/access/tokens.h"
+#include "orca-apiserver/handlers/access/expires_field.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
-
-#define EXPIRES_MAX_MS (INT64_C(3650) * 24 * 3600 * 1000)
 
 static const Model__Token *own(const struct api_request *r) {
   return api_auth_token(&r->api->cache, &r->who);
@@ -108,24 +107,6 @@ static void read_projects(const json_t *value, struct making *m, struct spec_fau
   }
 }
 
-static void read_expires(struct api_request *r, const json_t *value, struct making *m, struct spec_faults *faults) {
-  const char *text = json_string_value(value);
-  int64_t now = api_now_ms(r->api), at = 0;
-  uint64_t age;
-  if (json_is_null(value))
-    return;
-  if (text && spec_parse_duration(text, &age, NULL) == 0)
-    at = age < EXPIRES_MAX_MS ? now + (int64_t)age : INT64_MAX;
-  else if (!text || api_time_parse(text, &at) < 0)
-    at = 0;
-  if (at <= now)
-    api_fault(faults, "expires", "must be a time in the future (2030-01-02T03:04:05Z), or a duration from now (720h)");
-  else if (at > now + EXPIRES_MAX_MS)
-    api_fault(faults, "expires", "must be within ten years");
-  else
-    PB_SET(&m->token, expires_ms, at);
-}
-
 static void read_body(struct api_request *r, struct making *m, struct spec_faults *faults) {
   const char *key;
   json_t *value;
@@ -144,7 +125,8 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     } else if (strcmp(key, "projects") == 0) {
       read_projects(value, m, faults);
     } else if (strcmp(key, "expires") == 0) {
-      read_expires(r, value, m, faults);
+      api_read_expires(r, value, faults, &m->token.expires_ms);
+      m->token.has_expires_ms = m->token.expires_ms != 0;
     } else if (strcmp(key, "uses") == 0) {
       if (!json_is_integer(value) || json_integer_value(value) < 1 || json_integer_value(value) > NODE_JOIN_USES_MAX)
         api_fault(faults, key, "must be the number of nodes that can join, from 1 to 100");

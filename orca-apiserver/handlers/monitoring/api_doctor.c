@@ -8,6 +8,7 @@
 #include "common/doctor/probe.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/gateway/certificate.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/handlers/monitoring/doctor_listen.h"
@@ -18,6 +19,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/views/backup_health.h"
+#include "orca-apiserver/views/expiry.h"
 #include "orca-apiserver/views/image_health.h"
 #include "orca-apiserver/views/role_view.h"
 
@@ -44,12 +46,14 @@ struct examination {
 
 static void check_apiserver(struct api *api, struct doctor_report *r) {
   static const char *const keys[] = {"apiserver.key", "apiserver/master.key", "apiserver/ca.key"};
-  char path[4200];
-  int64_t now_s = api_now_ms(api) / 1000;
   doctor_probe_files(r, "the API server");
   doctor_probe_keys(r, api->config->key_dir, keys, sizeof keys / sizeof *keys);
-  snprintf(path, sizeof path, "%.4000s/ca.pem", api->config->key_dir);
-  doctor_probe_pem(r, "the cluster's CA", path, now_s);
+
+  struct err err;
+  int64_t ca_expires_ms = cluster_ca_expires_ms(api, &err);
+  if (!ca_expires_ms)
+    doctor_check_certificate(r, "the cluster's CA", 0, 0, EXPIRY_CA_DAYS, err.msg);
+  expiry_doctor(&api->cache, ca_expires_ms, api_now_ms(api), r);
 }
 
 static void check_proxy(struct api *api, const struct route_table *table, const char *node, struct doctor_report *r) {

@@ -3,6 +3,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
@@ -15,6 +16,7 @@
 #include "orca-apiserver/views/backup_health.h"
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/explain_view.h"
+#include "orca-apiserver/views/expiry.h"
 #include "orca-apiserver/views/health_summary.h"
 #include "orca-apiserver/views/image_health.h"
 #include "orca-apiserver/views/image_volume_view.h"
@@ -114,6 +116,8 @@ void api_get_status(struct api_request *r) {
     if (!limited || api_auth_sees(cache, &r->who, volume->project))
       volume_health(cache, volume, api_now_ms(r->api), &h, &json);
   image_health_summary(&h, cache, limited ? api_request_sees : NULL, r, &json);
+  struct err unreadable; /* `doctor` reports it */
+  expiry_health(cache, cluster_ca_expires_ms(r->api, &unreadable), api_now_ms(r->api), &r->who, &h, &json);
   image_volumes_health(cache, api_request_sees, r, &h, &json);
   api_json_array_end(&json);
   if (!limited) /* of the cluster's state and keys */

@@ -41,6 +41,12 @@ static int try_login(const char *name, const char *user, const char *password, s
   return err_set(err, ERR_UNPROCESSABLE, "%s rejected the username or password, so nothing was saved; use --no-verify to skip this check", host);
 }
 
+static void warn_if_temporary(const json_t *registry) {
+  if (*json_text(registry, "expires"))
+    view_say(stderr, "warning: this registry issues temporary passwords, and this one expires by %s: run this command on a schedule to renew it",
+             json_text(registry, "expires"));
+}
+
 int cmd_registry_login(struct ctl *ctl) {
   struct err err;
   struct buf password = BUF_INIT(PASSWORD_MAX);
@@ -56,6 +62,8 @@ int cmd_registry_login(struct ctl *ctl) {
     rc = prompt_hidden(prompt, &password, &err);
   if (rc == 0 && !(body = json_pack("{s:s, s:s, s:s}", "host", ctl->argv[0], "username", ctl_value(ctl, "username"), "password", buf_str(&password))))
     rc = err_set(&err, ERR_INVALID, "the host, username and password must be valid UTF-8");
+  if (rc == 0 && ctl_value(ctl, "expires") && json_object_set_new(body, "expires", json_string(ctl_value(ctl, "expires"))) < 0)
+    rc = err_set(&err, ERR_INVALID, "--expires must be a time or a duration, such as 720h");
   if (rc == 0 && !ctl_flag(ctl, "no-verify"))
     rc = try_login(ctl->argv[0], ctl_value(ctl, "username"), buf_str(&password), &err);
   if (rc == 0)
@@ -65,6 +73,8 @@ int cmd_registry_login(struct ctl *ctl) {
     ctl_print_json(ctl, reply);
   else if (rc == 0)
     printf("%s: credentials saved\n", CLEAN(json_text(json_object_get(reply, "registry"), "host")));
+  if (rc == 0 && !ctl_value(ctl, "expires"))
+    warn_if_temporary(json_object_get(reply, "registry"));
   json_decref(reply);
   json_decref(body);
   buf_wipe(&password);
@@ -78,10 +88,11 @@ static void row(struct table *t, const json_t *one) {
   table_cell(t, TABLE_PLAIN, json_text(one, "username"));
   table_cell(t, TABLE_PLAIN, AGE(json_text(one, "updated")));
   table_cell(t, TABLE_PLAIN, json_text(one, "updated_by"));
+  table_cell(t, TABLE_PLAIN, json_text(one, "expires"));
 }
 
 int cmd_registry_list(struct ctl *ctl) {
-  static const struct table_form form = {row, {"REGISTRY", "PROJECT", "USER", "AGE", "BY"}, .minor = "BY,AGE"};
+  static const struct table_form form = {row, {"REGISTRY", "PROJECT", "USER", "AGE", "BY", "EXPIRES"}, .minor = "BY,AGE"};
   return view_list(ctl, "/api/v1/registries", "registries", &form, NULL);
 }
 
