@@ -233,8 +233,8 @@ static void note_floating_ips(const struct question *q, struct buf *note) {
     if (!names_contain(status->shared_addresses, status->n_shared_addresses, PB_STR(address->ip)))
       continue;
 
-    const char *fate = has_other_holder(q, address) ? "moves to another node within seconds" : "is unreachable " UNTIL_BACK;
-    buf_printf(note, " The floating IP %s %s.", address->ip, fate);
+    const char *outcome = has_other_holder(q, address) ? "moves to another node within seconds" : "is unreachable " UNTIL_BACK;
+    buf_printf(note, " The floating IP %s %s.", address->ip, outcome);
   }
 }
 
