@@ -10,6 +10,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/http/response.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/list.h"
@@ -20,7 +21,7 @@
 #include "orca-agent/replies.h"
 
 #define PIECE ((size_t)32 << 10)
-#define HEAD_MAX ((size_t)64 << 10) /* Docker's answer, with its error */
+#define REFUSAL_MAX ((size_t)64 << 10)
 #define CONNECT_TIMEOUT (10 * NS_PER_SEC)
 
 enum kind { TO_PORT, FROM_PATH, TO_PATH };
@@ -36,11 +37,10 @@ struct pipe_session {
   struct loop_io io;
   struct loop_timer timer; /* until it is connected */
   bool connected, eof, half_closed, over;
-  bool in_head;    /* the head of Docker's answer has not ended */
-  int status;      /* of Docker's answer */
-  struct buf head; /* of Docker's answer; with an error its body, too */
-  struct buf out;  /* for the socket */
-  struct buf held; /* one piece that waits for credit */
+  struct http_response response; /* Docker's */
+  struct buf refusal;            /* its body, unless the status is 200 */
+  struct buf out;                /* for the socket */
+  struct buf held;               /* one piece that waits for credit */
 };
 
 struct pipe_sessions {
@@ -58,7 +58,7 @@ static void session_free(struct pipe_session *s) {
   loop_timer_cancel(all->agent->loop, &s->timer);
   if (s->fd >= 0)
     close(s->fd);
-  buf_free(&s->head);
+  buf_free(&s->refusal);
   buf_free(&s->out);
   buf_free(&s->held);
   DLIST_REMOVE(all->list, s);
@@ -125,46 +125,52 @@ static void send_on(struct pipe_session *s, const uint8_t *data, size_t len) {
 
 /* ---- Docker's answer ---- */
 
-static bool refused(struct pipe_session *s) {
-  const char *body = strstr(buf_str(&s->head), "\r\n\r\n");
-  json_t *json = body ? docker_parse_json(body + 4, strlen(body + 4)) : NULL;
+static enum err_code code_of(int status) {
+  switch (status) {
+  case 400:
+    return ERR_INVALID;
+  case 403:
+    return ERR_DENIED;
+  case 404:
+    return ERR_NOT_FOUND;
+  default:
+    return ERR_CONFLICT;
+  }
+}
+
+static void fail_with_refusal(struct pipe_session *s) {
+  json_t *json = docker_parse_json(buf_str(&s->refusal), s->refusal.len);
   const char *message = json_text_or_null(json, "message");
-  fail(s,
-       s->status == 404   ? ERR_NOT_FOUND
-       : s->status == 400 ? ERR_INVALID
-       : s->status == 403 ? ERR_DENIED
-                          : ERR_CONFLICT,
-       message ? message : "Docker rejected the request and gave no reason");
+  fail(s, code_of(s->response.status), message ? message : "Docker rejected the request and gave no reason");
   json_decref(json);
-  return false;
 }
 
 /* Returns false when the session has ended. */
-static bool take_head(struct pipe_session *s, const uint8_t *data, size_t len) {
-  if (buf_add(&s->head, data, len) < 0 || buf_add_byte(&s->head, 0) < 0) {
+static bool take_response(struct pipe_session *s, uint8_t *data, size_t len) {
+  len = http_response_decode(&s->response, data, len);
+  if (s->response.state == HTTP_RESPONSE_BAD || (s->response.status != 200 && buf_add(&s->refusal, data, len) < 0)) {
     fail(s, ERR_UNAVAILABLE, "invalid response from Docker");
     return false;
   }
-  s->head.len--;
-  const char *text = (const char *)s->head.data, *end = strstr(text, "\r\n\r\n");
-  if (!end)
-    return true;
-  s->status = strncmp(text, "HTTP/1.", 7) == 0 && strlen(text) > 12 ? atoi(text + 9) : 0;
-  if (s->status != 200)
-    return true; /* its body says why; the end of the connection ends it */
-  s->in_head = false;
-  size_t used = (size_t)(end + 4 - text);
-  if (s->kind == FROM_PATH)
-    send_on(s, s->head.data + used, s->head.len - used);
+
+  if (s->response.status == 200 && s->kind == FROM_PATH)
+    send_on(s, data, len);
   return true;
 }
 
+/* Returns false when the session has ended. */
 static bool on_end(struct pipe_session *s) {
-  if (s->kind == TO_PORT || !s->in_head)
+  if (s->kind == TO_PORT)
     return finish(s);
-  if (s->status)
-    return refused(s);
-  fail(s, ERR_UNAVAILABLE, "Docker closed the connection");
+
+  http_response_end(&s->response);
+  if (s->response.status == 200 && s->response.state == HTTP_RESPONSE_DONE)
+    return finish(s);
+
+  if (s->response.status && s->response.status != 200)
+    fail_with_refusal(s);
+  else
+    fail(s, ERR_UNAVAILABLE, "Docker closed the connection");
   return false;
 }
 
@@ -228,11 +234,10 @@ static void on_io(void *arg, uint32_t events) {
     if (n <= 0) {
       if (!on_end(s))
         return;
-    } else if (s->in_head) {
-      if (!take_head(s, piece, (size_t)n))
-        return;
-    } else if (s->kind != TO_PATH) {
+    } else if (s->kind == TO_PORT) {
       send_on(s, piece, (size_t)n);
+    } else if (!take_response(s, piece, (size_t)n)) {
+      return;
     }
     if (buf_failed(&s->held)) {
       fail(s, ERR_MEMORY, "out of memory");
@@ -279,7 +284,7 @@ static int write_url(const struct agent_context *agent, const struct agent_insta
 static int connect_docker(struct pipe_session *s, const struct agent_instance *i, const Node__StartExec *m, struct err *err) {
   char api[DOCKER_API_PREFIX];
   docker_api_prefix(s->all->agent->docker, api);
-  s->in_head = true;
+  http_response_init(&s->response);
   buf_printf(&s->out, "%s %s", s->kind == TO_PATH ? "PUT" : "GET", api);
   if (write_url(s->all->agent, i, m, &s->out, err) < 0)
     return -1;
@@ -293,7 +298,8 @@ static struct pipe_session *session_new(struct pipe_sessions *all) {
   struct pipe_session *s = all->count < PIPE_SESSIONS_MAX ? xcalloc(1, sizeof *s) : NULL;
   if (!s)
     return NULL;
-  *s = (struct pipe_session){.all = all, .fd = -1, .head = BUF_INIT(HEAD_MAX), .out = BUF_INIT(EXEC_INPUT_MAX + 16384), .held = BUF_INIT(HEAD_MAX)};
+  *s =
+      (struct pipe_session){.all = all, .fd = -1, .refusal = BUF_INIT(REFUSAL_MAX), .out = BUF_INIT(EXEC_INPUT_MAX + 16384), .held = BUF_INIT(PIECE)};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   s->timer = (struct loop_timer){.cb = on_timeout, .arg = s};
   DLIST_PUSH(all->list, s);

@@ -12,7 +12,6 @@
 
 #include "common/alloc.h"
 
-#define HEAD_MAX ((size_t)8 << 10)
 #define CONNECT_RETRY (20 * NS_PER_MS)
 #define HEAD_TIMEOUT (30 * NS_PER_SEC)
 
@@ -26,7 +25,6 @@ struct docker_logs {
   const char *socket_path; /* of the node's configuration */
   struct err why;
   bool have_head, over;
-  size_t head_len;
   struct log_lines lines;
   char request[512];
   uint8_t buf[LOG_LINES_BUFFER];
@@ -46,48 +44,32 @@ static void fail(struct docker_logs *d, enum err_code code, const char *what) {
 
 /* ---- the response's head ---- */
 
-static enum err_code code_of(long status) {
+static enum err_code code_of(int status) {
   return status == 404 ? ERR_NOT_FOUND : status == 409 ? ERR_CONFLICT : ERR_INTERNAL;
 }
 
-/* Returns true when the body begins; its first bytes are in `lines`. */
-static bool read_head(struct docker_logs *d, size_t got) {
-  d->head_len += got;
-  char *head = (char *)d->buf, *end = memmem(head, d->head_len, "\r\n\r\n", 4);
-  if (!end) {
-    if (d->head_len >= HEAD_MAX)
-      fail(d, ERR_INVALID, "the response headers are too large");
+/* Returns whether the head is complete and announces a log. Any other status ends the read. */
+static bool accept_head(struct docker_logs *d) {
+  const struct http_response *response = &d->lines.response;
+  if (response->state == HTTP_RESPONSE_HEAD)
     return false;
-  }
-  size_t len = (size_t)(end - head) + 4;
-  end[2] = 0;
-  bool is_http = strncmp(head, "HTTP/1.1 ", 9) == 0;
-  long status = is_http ? strtol(head + 9, NULL, 10) : 0;
-  if (status != 200) {
+
+  if (response->status != 200) {
     char text[64];
-    snprintf(text, sizeof text, is_http ? "status %ld" : "the socket is not a Docker socket", status);
-    fail(d, is_http ? code_of(status) : ERR_INVALID, text);
+    snprintf(text, sizeof text, "status %d", response->status);
+    fail(d, code_of(response->status), text);
     return false;
   }
-  if (!strcasestr(head, "\r\nTransfer-Encoding: chunked\r\n")) {
-    fail(d, ERR_INVALID, "the response is not chunked");
-    return false;
-  }
-  size_t rest = d->head_len - len;
-  memmove(d->buf, d->buf + len, rest);
+
   d->have_head = true;
   loop_timer_cancel(d->loop, &d->timer);
-  if (!log_lines_received(&d->lines, rest)) {
-    fail(d, ERR_INVALID, d->lines.fault);
-    return false;
-  }
   return true;
 }
 
 /* ---- reading ---- */
 
 static void hand_on(struct docker_logs *d) {
-  bool complete = d->lines.state == LOG_CHUNK_OVER;
+  bool complete = d->lines.response.state == HTTP_RESPONSE_DONE;
   if (!d->ops->readable(d->arg, d)) /* d may have been freed */
     return;
   if (complete && log_lines_over(&d->lines)) {
@@ -103,8 +85,8 @@ static void hand_on(struct docker_logs *d) {
 static void on_io(void *arg, uint32_t events) {
   (void)events;
   struct docker_logs *d = arg;
-  size_t room = HEAD_MAX - d->head_len;
-  uint8_t *to = d->have_head ? log_lines_room(&d->lines, &room) : d->buf + d->head_len;
+  size_t room;
+  uint8_t *to = log_lines_room(&d->lines, &room);
   ssize_t got = room ? recv(d->io.fd, to, room, MSG_DONTWAIT) : 0;
   if (got < 0 && (errno == EAGAIN || errno == EINTR))
     return;
@@ -114,12 +96,9 @@ static void on_io(void *arg, uint32_t events) {
     fail(d, ERR_UNAVAILABLE, strerror(errno));
   } else if (got == 0) {
     fail(d, ERR_UNAVAILABLE, "the connection was lost");
-  } else if (!d->have_head) {
-    if (read_head(d, (size_t)got))
-      hand_on(d);
   } else if (!log_lines_received(&d->lines, (size_t)got)) {
-    fail(d, ERR_INVALID, d->lines.fault);
-  } else {
+    fail(d, ERR_INVALID, d->lines.response.status ? d->lines.fault : "the socket is not a Docker socket");
+  } else if (d->have_head || accept_head(d)) {
     hand_on(d);
   }
 }

@@ -13,10 +13,10 @@
 #define OFFSET_LEN 6u
 #define TIME_MAX (FRACTION_END + OFFSET_LEN + 1) /* with the space after it */
 #define MESSAGE_MAX (LOG_LINES_BUFFER / 2)       /* Docker sends chunks of slightly more than 16 KiB */
-#define TRAILER_MAX 4096u
 
 void log_lines_init(struct log_lines *l, uint8_t *buf) {
   *l = (struct log_lines){.buf = buf};
+  http_response_init(&l->response);
 }
 
 static bool bad(struct log_lines *l, const char *what) {
@@ -34,86 +34,14 @@ uint8_t *log_lines_room(struct log_lines *l, size_t *ret_room) {
   return l->buf + l->have;
 }
 
-static int hex(uint8_t c) {
-  if (c >= '0' && c <= '9')
-    return c - '0';
-  c |= 0x20;
-  return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* Decodes one byte of the chunked coding's framing (RFC 9112, section 7.1). */
-static bool chunk_byte(struct log_lines *l, uint8_t c) {
-  switch (l->state) {
-  case LOG_CHUNK_SIZE: {
-    int digit = hex(c);
-    if (digit >= 0) {
-      if (++l->digits > 8)
-        return bad(l, "a chunk is too large");
-      l->left = l->left << 4 | (uint64_t)digit;
-      return true;
-    }
-    if (!l->digits)
-      return bad(l, "a chunk has no size");
-    if (c == '\n')
-      break;
-    if (c != '\r' && c != ';' && c != ' ')
-      return bad(l, "invalid chunk size");
-    l->state = LOG_CHUNK_EXTENSION;
-    l->trailer = 0;
-    return true;
-  }
-  case LOG_CHUNK_EXTENSION:
-    if (c == '\n')
-      break;
-    return ++l->trailer < TRAILER_MAX || bad(l, "a chunk's extension is too long");
-  case LOG_CHUNK_DATA_END:
-    if (c == '\r')
-      return true;
-    if (c != '\n')
-      return bad(l, "a chunk exceeds its declared size");
-    l->state = LOG_CHUNK_SIZE;
-    l->left = 0;
-    l->digits = 0;
-    return true;
-  case LOG_CHUNK_TRAILER: /* digits: of the line */
-    if (c == '\n') {
-      if (!l->digits)
-        l->state = LOG_CHUNK_OVER;
-      l->digits = 0;
-    } else if (c != '\r') {
-      l->digits++;
-    }
-    return ++l->trailer < TRAILER_MAX || bad(l, "the trailer is too long");
-  case LOG_CHUNK_OVER:
-  case LOG_CHUNK_DATA:
-    return bad(l, "unexpected data after the last chunk");
-  }
-  l->state = l->left ? LOG_CHUNK_DATA : LOG_CHUNK_TRAILER;
-  l->digits = l->trailer = 0;
-  return true;
-}
-
 bool log_lines_received(struct log_lines *l, size_t len) {
-  const uint8_t *from = l->buf + l->have, *end = from + len;
   if (l->records) {
     l->have += len;
     return true;
   }
-  while (from < end) {
-    if (l->state != LOG_CHUNK_DATA) {
-      if (!chunk_byte(l, *from++))
-        return false;
-      continue;
-    }
-    size_t take = (size_t)(end - from) < l->left ? (size_t)(end - from) : (size_t)l->left;
-    memmove(l->buf + l->have, from, take);
-    l->have += take;
-    from += take;
-    l->left -= take;
-    if (!l->left)
-      l->state = LOG_CHUNK_DATA_END;
-  }
-  return true;
+
+  l->have += http_response_decode(&l->response, l->buf + l->have, len);
+  return l->response.state != HTTP_RESPONSE_BAD || bad(l, l->response.fault);
 }
 
 static int two(const uint8_t *s) {
@@ -182,7 +110,7 @@ static void drop_carriage_return(struct log_line *line) {
 
 /* The log of a container with a terminal has no frames: a message ends with its line, or after a piece. */
 static int next_of_terminal(struct log_lines *l, const uint8_t *head, size_t have, struct log_line *ret) {
-  bool over = l->state == LOG_CHUNK_OVER;
+  bool over = l->response.state == HTTP_RESPONSE_DONE;
   if (!(ret->text = after_time(l, head, have, &ret->ns)))
     return have < TIME_MAX && !over ? 0 : bad(l, "a message has no timestamp") - 1;
   size_t rest = have - (size_t)(ret->text - head), seen = rest < LOG_PIECE ? rest : LOG_PIECE;
@@ -242,5 +170,5 @@ int log_lines_next(struct log_lines *l, struct log_line *ret) {
 }
 
 bool log_lines_over(const struct log_lines *l) {
-  return l->state == LOG_CHUNK_OVER && l->at == l->have;
+  return l->response.state == HTTP_RESPONSE_DONE && l->at == l->have;
 }

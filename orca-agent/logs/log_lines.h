@@ -1,4 +1,4 @@
-/* Docker's answer to GET /containers/ID/logs?timestamps=1, cut into lines: chunked coding, frames of 8 bytes before each message, a timestamp with
+/* Docker's answer to GET /containers/ID/logs?timestamps=1, cut into lines: an HTTP response, frames of 8 bytes before each message, a timestamp with
  * nanoseconds, a space, the text. The time is UTC, or with the driver `local` up to 20.10.27, 23.0.9 and 24.0.7 the server's own time with its
  * offset. Docker cuts lines at 16 KiB: a message of that size without a line end goes on in the next one of its stream. The log of
  * a container with a terminal has no frames, and its lines end in CR LF.
@@ -12,9 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LOG_LINES_BUFFER ((size_t)64 << 10)
+#include "common/http/response.h"
 
-enum log_chunk_state { LOG_CHUNK_SIZE, LOG_CHUNK_EXTENSION, LOG_CHUNK_DATA, LOG_CHUNK_DATA_END, LOG_CHUNK_TRAILER, LOG_CHUNK_OVER };
+#define LOG_LINES_BUFFER ((size_t)64 << 10)
 
 enum log_format { LOG_FORMAT_UNKNOWN, LOG_FORMAT_FRAMES, LOG_FORMAT_TERMINAL };
 
@@ -24,9 +24,7 @@ struct log_lines {
   bool records;           /* the data is of Docker's files (log_record.h), not of its API */
   enum log_format format; /* by the first byte */
   bool in_long_line;      /* of a terminal: the last message was a full piece */
-  enum log_chunk_state state;
-  uint64_t left; /* of the chunk */
-  unsigned digits, trailer;
+  struct http_response response;
   char second[20];   /* the last timestamp's text up to its seconds, */
   int64_t second_ns; /* and its value without the offset */
   char fault[96];    /* an error sent by Docker (stream 3), or what is malformed */
@@ -42,7 +40,7 @@ struct log_line {
 void log_lines_init(struct log_lines *l, uint8_t *buf);
 /* Returns where to store received data. *ret_room is 0 while the buffer is full of lines that were not taken. */
 uint8_t *log_lines_room(struct log_lines *l, size_t *ret_room);
-/* Decodes len received bytes. Returns false and sets fault when they are malformed. */
+/* Decodes len received bytes. Returns false and sets fault when they are malformed. The owner checks response.status before it takes lines. */
 bool log_lines_received(struct log_lines *l, size_t len);
 /* Returns 1 and sets *ret to the next line, 0 when more data is needed, -1 when the data is malformed. */
 int log_lines_next(struct log_lines *l, struct log_line *ret);

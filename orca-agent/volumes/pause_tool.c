@@ -12,6 +12,7 @@
 
 #include "common/buf.h"
 #include "common/file.h"
+#include "common/http/response.h"
 #include "common/json.h"
 #include "orca-agent/tools/tool_answer.h"
 
@@ -25,28 +26,21 @@ struct answer {
 };
 
 static void read_answer(int fd, struct answer *ret) {
-  struct buf text = BUF_INIT(2 * ANSWER_MAX);
-  char piece[4096];
-  time_t deadline = time(NULL) + PAUSE_TOOL_HOOK_S;
-  ssize_t n;
-  while ((n = read(fd, piece, sizeof piece)) > 0 && time(NULL) <= deadline)
-    if (text.len < ANSWER_MAX)
-      buf_add(&text, piece, (size_t)n);
-  const char *all = buf_str(&text), *status = strchr(all, ' '), *body = strstr(all, "\r\n\r\n");
-  if (n == 0 && status && body)
-    *ret = (struct answer){(int)strtol(status, NULL, 10), json_loads(body, 0, NULL)};
-  buf_free(&text);
+  struct buf body = BUF_INIT(ANSWER_MAX);
+  struct err err;
+  int status = http_response_read(fd, PAUSE_TOOL_HOOK_S * INT64_C(1000), &body, &err);
+  if (status > 0)
+    *ret = (struct answer){status, json_loads(buf_str(&body), 0, NULL)};
+  buf_free(&body);
 }
 
 /* One request to Docker, for /KIND/ID/VERB; in HTTP/1.0 the answer ends with the connection. body: NULL or taken. The caller frees the JSON. */
 static struct answer ask(const char *method, const char *kind, const char *id, const char *verb, json_t *body) {
   const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = PAUSE_TOOL_SOCKET};
-  const struct timeval limit = {.tv_sec = PAUSE_TOOL_HOOK_S};
   struct answer answer = {0};
   char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
   int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit) == 0 &&
-      connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
+  if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
       dprintf(fd, "%s /%s/%s/%s HTTP/1.0\r\nHost: docker\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s", method, kind, id, verb,
               text ? strlen(text) : 0, text ? text : "") > 0)
     read_answer(fd, &answer);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/http/response.h"
 #include "common/tar.h"
 #include "common/spec/rules/spec_wasm.h"
 
@@ -98,17 +99,17 @@ static int send_file(int fd, const struct file *f, struct err *err) {
 /* Docker answers 200 before it has read the image, and says in the body what went wrong. */
 static int read_answer(int fd, struct err *err) {
   struct buf answer = BUF_INIT(ANSWER_MAX);
-  ssize_t n;
-  while ((n = buf_read(&answer, fd, 4096)) > 0)
-    continue;
+  int status = http_response_read(fd, -1, &answer, err);
   const char *text = buf_str(&answer), *error = strstr(text, "\"error\":\""), *message = strstr(text, "\"message\":\"");
   int rc = 0;
-  if (n < 0)
-    rc = err_errno(err, errno, "reading Docker's response");
+  if (status < 0)
+    rc = err_context(err, "Docker");
   else if (error)
     rc = err_set(err, ERR_INTERNAL, "Docker: %.*s", (int)strcspn(error + 9, "\""), error + 9);
-  else if (strncmp(text, "HTTP/1.1 200", 12) != 0)
-    rc = err_set(err, ERR_INTERNAL, "Docker: %.*s", message ? (int)strcspn(message + 11, "\"") : 40, message ? message + 11 : text);
+  else if (status != 200 && message)
+    rc = err_set(err, ERR_INTERNAL, "Docker: %.*s", (int)strcspn(message + 11, "\""), message + 11);
+  else if (status != 200)
+    rc = err_set(err, ERR_INTERNAL, "Docker: status %d", status);
   buf_free(&answer);
   return rc;
 }

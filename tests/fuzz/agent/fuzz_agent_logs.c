@@ -23,6 +23,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   log_seek_init(&seek, &mark);
   mark = (struct log_mark){0};
   log_lines_init(&l, buf);
+  static const char head[] = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+  memcpy(buf, head, sizeof head - 1);
+  if (!log_lines_received(&l, sizeof head - 1))
+    abort();
   l.records = data[0] == 254;
   last.len = 0;
   for (size_t at = 1; at < size;) {

@@ -58,6 +58,12 @@ static bool feed(struct log_lines *l, const uint8_t *data, size_t len) {
   return log_lines_received(l, len);
 }
 
+static void begin_log(struct log_lines *l) {
+  static const char head[] = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+  log_lines_init(l, buf);
+  assert_true(feed(l, (const uint8_t *)head, sizeof head - 1));
+}
+
 static void test_lines(void **state) {
   (void)state;
   for (size_t step = 1; step < 80; step++) { /* however it is cut up */
@@ -71,7 +77,7 @@ static void test_lines(void **state) {
     struct log_line line[5] = {0};
     char text[5][40];
     size_t n = 0;
-    log_lines_init(&l, buf);
+    begin_log(&l);
     for (size_t at = 0; at < wire.len; at += step) {
       assert_true(feed(&l, wire.bytes + at, wire.len - at < step ? wire.len - at : step));
       while (log_lines_next(&l, &line[n]) == 1) {
@@ -102,7 +108,7 @@ static void test_lines_of_a_terminal(void **state) {
     struct log_lines l;
     struct log_line line;
     size_t n = 0;
-    log_lines_init(&l, buf);
+    begin_log(&l);
     for (size_t at = 0; at < wire.len; at += step) {
       assert_true(feed(&l, wire.bytes + at, wire.len - at < step ? wire.len - at : step));
       for (; n < 6 && log_lines_next(&l, &line) == 1; n++) {
@@ -122,7 +128,7 @@ static void test_times_of_any_zone(void **state) {
   static const int64_t hours[] = {0, -1, 0, 0};
   struct log_lines l;
   struct log_line line;
-  log_lines_init(&l, buf);
+  begin_log(&l);
   for (size_t n = 0; n < sizeof texts / sizeof *texts; n++) {
     wire.len = 0;
     say(1, texts[n]);
@@ -137,7 +143,7 @@ static void test_times_of_any_zone(void **state) {
 static void refused(const char *bytes, size_t len, const char *why) {
   struct log_lines l;
   struct log_line line;
-  log_lines_init(&l, buf);
+  begin_log(&l);
   bool ok = feed(&l, (const uint8_t *)bytes, len);
   int rc = ok ? log_lines_next(&l, &line) : -1;
   assert_int_equal(rc, -1);
@@ -154,11 +160,11 @@ static void refused_message(int kind, const char *text, const char *why) {
 static void test_malformed(void **state) {
   (void)state;
 #define REFUSED(bytes, why) refused(bytes, sizeof bytes - 1, why)
-  REFUSED("zz\r\n", "no size");
-  REFUSED("\r\n", "no size");
-  REFUSED("123456789\r\n", "too large");
-  REFUSED("1\r\nxx", "exceeds its declared size");
-  REFUSED("0\r\n\r\nmore", "after the last chunk");
+  REFUSED("zz\r\n", "chunk size");
+  REFUSED("\r\n", "chunk size");
+  REFUSED("12345678901234567\r\n", "overflow");
+  REFUSED("1\r\nxx", "Expected");
+  REFUSED("0\r\n\r\nmore", "after the response");
   REFUSED("8\r\n\1\0\0\1\0\0\0\0\r\n", "invalid frame header");
   REFUSED("8\r\n\0\0\0\0\0\0\0\0\r\n", "invalid frame header");
   REFUSED("8\r\n\4\0\0\0\0\0\0\0\r\n", "invalid frame header");
