@@ -20,6 +20,7 @@
 #include "common/log.h"
 #include "common/logs/mark.h"
 #include "orca-agent/logs/docker_logs.h"
+#include "orca-agent/logs/log_feed.h"
 #include "orca-agent/replies.h"
 
 #define CHUNK_LINES 512u
@@ -27,7 +28,6 @@
 #define WINDOW_MIN 128u
 #define WINDOW_MAX (UINT64_C(1) << 20)
 #define AGAIN_MIN (50 * NS_PER_MS)
-#define AGAIN_MAX (500 * NS_PER_MS)
 #define CHECK_SOON (100 * NS_PER_MS)
 #define CHECK_LATE NS_PER_SEC
 #define RETRY NS_PER_SEC
@@ -37,38 +37,6 @@
 #define REMOVAL_WAIT NS_PER_SEC /* for readers that take nothing, */
 #define REMOVAL_WAITS 10u       /* multiplied by this for readers that take lines slowly */
 
-enum from { FROM_START, FROM_MARK, FROM_TIME, FROM_PLACE /* in `file` */ };
-
-struct log_stream {
-  struct log_streams *all;
-  struct bus_call *call; /* NULL: a reader on this node, */
-  const struct log_sink_ops *sink;
-  void *sink_arg;
-  char instance[INSTANCE_ID_MAX];
-  char container[AGENT_CONTAINER_ID];
-  bool follow;
-  uint64_t tail;
-  int64_t since_ns;
-  enum from from;
-  int64_t after_ns; /* FROM_TIME: lines later than this */
-  struct log_mark mark;
-  struct log_seek seek;
-  bool mark_whole;               /* the marked line is not part of a longer one: its timestamp is unique */
-  bool before_mark;              /* this read has returned an older line of the mark's stream */
-  bool in_pieces[2];             /* per output stream: the last line continues */
-  uint64_t window, fresh, lines; /* number of lines sent */
-  struct docker_logs *read, *wake;
-  struct log_file file;
-  bool no_file; /* this container's can't be read */
-  struct loop_timer again, pause_timer;
-  int64_t began;
-  bool starved, lost, caught_up, told_live;
-  unsigned checks, failures;
-  enum agent_cstate seen_state;
-  Model__Phase seen_phase;
-  struct log_stream *next, *prev;
-};
-
 struct held {
   struct log_streams *all;
   struct agent_action removal;
@@ -76,15 +44,6 @@ struct held {
   uint64_t lines; /* of the instance's readers, when the limit was set */
   unsigned waits;
   struct held *next;
-};
-
-struct log_streams {
-  struct agent_context *agent;
-  log_removal_fn *remove_container;
-  void *arg;
-  struct log_stream *streams;
-  struct held *held;
-  size_t count;
 };
 
 static void read_again(struct log_stream *s);
@@ -113,6 +72,7 @@ static void leave_file(struct log_stream *s) {
 
 static void stream_free(struct log_stream *s) {
   struct log_streams *all = s->all;
+  log_feed_unsubscribe(s);
   stop_reading(s);
   stop_waking(s);
   log_file_close(&s->file);
@@ -134,8 +94,7 @@ static void end_stream(struct log_stream *s, const struct err *why) {
   stream_free(s);
 }
 
-/* Returns 0 when the chunk was taken. */
-static int push_chunk(const struct log_stream *s, Node__LogChunk *chunk) {
+int log_stream_push(const struct log_stream *s, Node__LogChunk *chunk) {
   return s->call ? bus_push(s->call, NODE_ITEM(LOG, .log = chunk)) : s->sink->push(s->sink_arg, chunk);
 }
 
@@ -175,7 +134,7 @@ static enum taken judge(struct log_stream *s, const struct log_line *line) {
   return step == LOG_SEEK_NEW ? TAKEN_YES : TAKEN_NO;
 }
 
-static void note(struct log_stream *s, const struct log_line *line) {
+void log_stream_note(struct log_stream *s, const struct log_line *line) {
   bool piece = line->partial || s->in_pieces[line->err];
   log_mark_seen(&s->mark, line->err, line->ns);
   s->lines++;
@@ -216,7 +175,7 @@ static int push_some(struct log_stream *s) {
     }
     if (taken == TAKEN_NO)
       continue;
-    note(s, &line);
+    log_stream_note(s, &line);
     if (s->tail == 0 && s->from == FROM_START)
       continue;
     node__log_line__init(&lines[n]);
@@ -252,7 +211,7 @@ static int push_some(struct log_stream *s) {
     chunk.lines = line_list;
     if (s->lost)
       PB_SET(&chunk, lost, true);
-    if (push_chunk(s, &chunk)) {
+    if (log_stream_push(s, &chunk)) {
       before.pause_timer = s->pause_timer;
       before.again = s->again;
       *s = before;
@@ -336,30 +295,44 @@ static void sleep_until_written(struct log_stream *s) {
 static bool tell_live(struct log_stream *s) {
   Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
   PB_SET(&chunk, live, true);
-  s->told_live = push_chunk(s, &chunk) == 0;
+  s->told_live = log_stream_push(s, &chunk) == 0;
   s->starved = !s->told_live;
   return s->told_live;
+}
+
+static int64_t next_read_delay(const struct log_stream *s) {
+  int64_t delay = 4 * (loop_now(s->all->agent->loop) - s->began);
+  if (delay < AGAIN_MIN)
+    delay = AGAIN_MIN;
+  if (s->is_feed && delay < log_feed_interval(s))
+    delay = log_feed_interval(s);
+  return delay < LOG_AGAIN_MAX ? delay : LOG_AGAIN_MAX;
+}
+
+static bool is_running(const struct log_stream *s, const struct agent_instance *i) {
+  return i && i->c.state == AGENT_C_RUNNING && strcmp(i->c.id, s->container) == 0;
 }
 
 static void after_reading(struct log_stream *s) {
   s->caught_up = true;
   release(s->all, false, NULL);
   const struct agent_instance *i = instance_of(s);
-  if (!s->follow) {
+  if (!s->follow || (s->is_feed && !s->viewers)) {
     end_stream(s, NULL);
     return;
   }
   if (!s->told_live && !tell_live(s))
     return; /* again when there is credit */
-  int64_t took = loop_now(s->all->agent->loop) - s->began;
-  if (s->fresh) {
+  if (is_running(s, i) && log_feed_subscribe(s)) {
     stop_waking(s);
-    again_in(s, took * 4 < AGAIN_MIN ? AGAIN_MIN : took * 4 > AGAIN_MAX ? AGAIN_MAX : took * 4);
+  } else if (s->fresh) {
+    stop_waking(s);
+    again_in(s, next_read_delay(s));
   } else if (i && ended_for_good(i) && i->c.state != s->seen_state) {
     again_in(s, 0); /* the read may predate the last lines */
   } else if (ended_for_good(i)) {
     end_stream(s, NULL);
-  } else if (i->c.state == AGENT_C_RUNNING && strcmp(i->c.id, s->container) == 0) {
+  } else if (is_running(s, i)) {
     sleep_until_written(s);
   } else {
     stop_waking(s); /* log_streams_changed() continues */
@@ -376,6 +349,10 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
   if (err.code != ERR_NONE && s->file.fd >= 0) { /* files were rotated away: their lines are missed when the mark is looked for */
     leave_file(s);
     again_in(s, 0);
+    return;
+  }
+  if (err.code != ERR_NONE && s->is_feed) {
+    end_stream(s, &err);
     return;
   }
   if (err.code == ERR_NOT_FOUND || err.code == ERR_CONFLICT) { /* the container was removed, or is being removed */
@@ -428,7 +405,7 @@ static void enter_container(struct log_stream *s, const struct agent_instance *i
 
 static bool open_file(struct log_stream *s) {
   struct err err;
-  if (s->call || s->no_file || (s->from == FROM_START && (s->tail != DOCKER_LOGS_ALL || s->since_ns)))
+  if (s->call || s->is_feed || s->no_file || (s->from == FROM_START && (s->tail != DOCKER_LOGS_ALL || s->since_ns)))
     return false;
   if (s->file.fd < 0 && log_file_open(&s->file, docker_engine(s->all->agent->docker)->root, s->container, &err) < 0)
     return false;
@@ -442,6 +419,11 @@ static void read_again(struct log_stream *s) {
   struct agent_context *agent = s->all->agent;
   const struct agent_instance *i = instance_of(s);
   loop_timer_cancel(agent->loop, &s->again);
+  if (s->is_feed && !s->viewers) {
+    stream_free(s);
+    return;
+  }
+  log_feed_unsubscribe(s);
   if (s->read || s->starved)
     return;
   if (i) {
@@ -498,19 +480,41 @@ static void on_cancelled(void *arg) {
   stream_free(arg);
 }
 
+static struct log_stream *add_stream(struct log_streams *all, const char *instance) {
+  struct log_stream *s = xcalloc(1, sizeof *s);
+  s->all = all;
+  snprintf(s->instance, sizeof s->instance, "%s", instance);
+  s->tail = DOCKER_LOGS_ALL;
+  s->window = WINDOW_MIN;
+  s->file.fd = -1;
+  s->again = (struct loop_timer){.cb = on_again, .arg = s};
+  s->pause_timer = (struct loop_timer){.cb = on_patience, .arg = s};
+
+  loop_timer_in(all->agent->loop, &s->again, 0);
+  DLIST_PUSH(all->streams, s);
+  return s;
+}
+
+struct log_stream *log_stream_continue(const struct log_stream *from) {
+  struct log_stream *s = add_stream(from->all, from->instance);
+  memcpy(s->container, from->container, sizeof s->container);
+  memcpy(s->in_pieces, from->in_pieces, sizeof s->in_pieces);
+  s->from = FROM_MARK;
+  s->mark = from->mark;
+  s->mark_whole = from->mark_whole;
+  s->follow = s->told_live = true;
+  return s;
+}
+
 static struct log_stream *stream_new(struct log_streams *all, const char *instance, const Node__ReadLogs *what, struct err *err) {
   if (what->has_after_ns && (what->after_ns <= 0 || !PB_GET(what, after_count, 0))) {
     err_set(err, ERR_INVALID, "invalid log position");
     return NULL;
   }
-  struct log_stream *s = xcalloc(1, sizeof *s);
-  s->all = all;
-  snprintf(s->instance, sizeof s->instance, "%s", instance);
+  struct log_stream *s = add_stream(all, instance);
   s->follow = PB_GET(what, follow, false);
   s->tail = what->has_tail ? what->tail : DOCKER_LOGS_ALL;
   s->since_ns = PB_GET(what, since_ns, 0);
-  s->window = WINDOW_MIN;
-  s->file.fd = -1;
   if (what->has_after_ns) {
     bool of_err = PB_GET(what, after_err, false);
     s->mark = (struct log_mark){.ns = what->after_ns, .err = of_err, .count = what->after_count};
@@ -518,10 +522,6 @@ static struct log_stream *stream_new(struct log_streams *all, const char *instan
     s->from = FROM_MARK;
     s->window = DOCKER_LOGS_ALL;
   }
-  s->again = (struct loop_timer){.cb = on_again, .arg = s};
-  s->pause_timer = (struct loop_timer){.cb = on_patience, .arg = s};
-  loop_timer_in(all->agent->loop, &s->again, 0);
-  DLIST_PUSH(all->streams, s);
   return s;
 }
 
@@ -573,8 +573,10 @@ void log_streams_changed(struct log_streams *all) {
     next = s->next;
     const struct agent_instance *i = instance_of(s);
     bool same = i && i->c.state == s->seen_state && i->phase == s->seen_phase && strcmp(i->c.id, s->container) == 0;
-    if (s->follow && !s->read && !same)
+    if (s->follow && !s->read && !same) {
+      log_feed_unsubscribe(s);
       again_in(s, 0);
+    }
   }
 }
 
@@ -636,6 +638,7 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
   for (struct log_stream *s = all->streams; s; s = s->next)
     if (strcmp(s->instance, removal->instance) == 0) {
       s->caught_up = false;
+      log_feed_unsubscribe(s);
       if (!s->read && !s->starved)
         loop_timer_in(all->agent->loop, &s->again, 0);
     }

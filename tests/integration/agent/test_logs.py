@@ -1,6 +1,9 @@
 """Logs, from a container's mouth to orcactl's: nothing missing, nothing twice, whatever happens on the way."""
+import contextlib
+import http.client
 import json
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -185,6 +188,70 @@ def test_a_reader_that_pauses_and_rotation_lose_and_double_nothing(rotating):
         assert follower.stop() == 0
         assert not follower.wrong and list(follower.runs.values()) == [lines]
     assert most[0] < before + 12 and most[1] < 40, (before, most)
+
+
+def test_viewers_share_a_read_and_each_gets_every_line_once(cluster):
+    """Viewers arrive while the container writes. After the log has ended, they wait for more on one connection to Docker."""
+    lines, viewers = 3000, 12
+    cluster.deploy("shop", service(LOG_LINES=lines, LOG_KBPS=50))
+    agent = cluster.pid("agent")
+    before = descriptors(agent)
+    with contextlib.ExitStack() as stack:
+        followers = []
+        for n in range(viewers):
+            followers.append(stack.enter_context(Follower(cluster, "web")))
+            wait_for(lambda: followers[-1].lines > 100 * n, 30)
+        for follower in followers:
+            follower.wait_ended(1)
+        wait_for(lambda: steady(lambda: descriptors(agent) <= before + 3), 20, message="the viewers share one connection")
+
+        docker("restart", "--time", "0", cluster.running("shop/web")[0]["Id"])
+        wait_for(lambda: all(len(follower.runs) >= 2 for follower in followers), 30)
+        for follower in followers[:viewers // 2]:
+            assert follower.stop() == 0 and not follower.wrong
+        for follower in followers[viewers // 2:]:
+            follower.wait_ended(2)
+            assert follower.stop() == 0
+            assert not follower.wrong and len(follower.ended) == 2 and [follower.runs[run] for run in follower.ended] == [lines, lines]
+    wait_for(lambda: descriptors(agent) <= before + 1, message="the shared read ends with its last viewer")
+
+
+def steady(condition):
+    """Whether it holds for a second."""
+    for _ in range(20):
+        if not condition():
+            return False
+        time.sleep(0.05)
+    return True
+
+
+def test_a_stalled_viewer_delays_nobody_and_misses_nothing(rotating):
+    cluster, lines = rotating, 30000  # 30 MB: more than the credit and the buffers on the way
+    cluster.deploy("shop", service(LOG_LINES=lines, LOG_LEN=999, LOG_KBPS=3000, LOG_ERR=7))
+    agent = cluster.pid("agent")
+    before = memory(agent)
+
+    def follow():
+        connection = http.client.HTTPConnection(cluster.address, cluster.ports["api"], timeout=60)
+        stack.callback(connection.close)
+        connection.request("GET", "/api/v1/services/web/logs?follow=true", headers={"Authorization": f"Bearer {cluster.token()}"})
+        return connection.getresponse()
+
+    def numbers(response):
+        found, deadline = [], time.monotonic() + 60
+        while len(found) < lines:
+            line = response.readline()
+            assert line and time.monotonic() < deadline, f"got only {len(found)} lines, up to {found[-3:]}, then {line[:80]}"
+            if match := re.search(rb" (\d{8}) xxx", line):
+                found.append(int(match[1]))
+        return found
+
+    with contextlib.ExitStack() as stack:
+        stalled, reading = follow(), follow()
+        seen = numbers(reading)
+        assert sorted(seen) == list(range(lines))
+        assert memory(agent) < before + 12
+        assert numbers(stalled) == seen
 
 
 def test_cut_readers_leave_nothing_open(cluster):
