@@ -149,6 +149,15 @@ static bool not_running(const Model__InstanceStatus *status, char why[API_WHY_MA
   return not_routed(why, "its state is unknown");
 }
 
+static bool node_is_suspected(const struct api_cache *cache, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, node);
+  return status && PB_GET(status, suspected, false);
+}
+
+static bool node_is_silent(const struct api_cache *cache, const Model__Instance *instance) {
+  return instance_is_lost(cache, instance) || node_is_suspected(cache, PB_STR(instance->node));
+}
+
 bool api_explain_receives(const struct api_cache *cache, const struct route_table *table, const Model__Instance *instance, char why[API_WHY_MAX]) {
   char id[INSTANCE_ID_MAX], service[INSTANCE_ID_MAX], proxies[128];
   instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
@@ -170,6 +179,9 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
     return not_routed(why, "%s%s%s%s", instance->desired == MODEL__DESIRED__DESIRED_DRAIN ? "it is draining" : "it is being stopped",
                       *reason ? ": " : "", reason, proxies);
   }
+  /* The route keeps the last instances on silent nodes: such a node may only be cut off from the masters. */
+  if (node_is_silent(cache, instance) && endpoint_of(route, id))
+    return true;
   if (instance_is_lost(cache, instance)) {
     instance_lost_reason(cache, instance, why, API_WHY_MAX);
     return false;
@@ -184,6 +196,8 @@ bool api_explain_receives(const struct api_cache *cache, const struct route_tabl
     return not_routed(why, "it has no address");
   if (!route)
     return not_routed(why, "its service has no route");
+  if (node_is_suspected(cache, instance->node))
+    return not_routed(why, "its node %s is suspected to have failed", instance->node);
   if (!endpoint_of(route, id))
     return not_routed(why, "it is ready, but not in the route table yet");
   return true;
@@ -368,8 +382,11 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     api_json_str(json, "state", lost ? "lost" : api_phase_text(instance, status));
     api_json_bool(json, "ready", status && status->ready && wanted && !lost);
     api_json_str(json, "reason", *PB_STR(instance->reason) ? instance->reason : status ? PB_STR(status->reason) : "");
-    api_json_bool(json, "receives", api_explain_receives(cache, table, instance, why));
+    bool receives = api_explain_receives(cache, table, instance, why);
+    api_json_bool(json, "receives", receives);
     api_json_str(json, "receives_not", why);
+    if (receives && node_is_silent(cache, instance))
+      api_json_bool(json, "last_resort", true);
     role_view_json(cache, instance, status, json);
     api_explain_instance_fields(instance, status, json);
     api_json_object_end(json);

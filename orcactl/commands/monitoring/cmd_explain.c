@@ -87,7 +87,12 @@ static void instance(struct ctl *ctl, const json_t *in, bool routed) {
   buf_printf(&b, ", revision %lld", json_int(in, "revision"));
   view_after(&b, ": ", *json_text(in, "progress") ? json_text(in, "progress") : json_text(in, "reason"));
   view_put(&b);
-  if (routed && json_flag(in, "receives")) {
+  if (routed && json_flag(in, "last_resort")) {
+    struct buf line = BUF_INIT((size_t)1 << 20);
+    view_after(&line, "  proxies still send requests: node ", node);
+    buf_add_str(&line, " is not responding, but the service has no instance elsewhere. If the node is down, requests fail with 502 or 504");
+    view_put(&line);
+  } else if (routed && json_flag(in, "receives")) {
     printf("  receiving traffic\n");
   } else if (routed) {
     struct buf line = BUF_INIT((size_t)1 << 20);

@@ -48,13 +48,15 @@ def test_a_short_absence_ends_no_healthy_instance(cluster):
 def test_a_service_on_a_dead_node_is_down_and_others_are_deployed(cluster):
     n2 = cluster.join("n2")
     cluster.write("other", web())
-    deploy_on_worker(cluster, web('volumes = ["data:/data"]'))
+    deploy_on_worker(cluster, web('volumes = ["data:/data"]\nport = 8080\ndomain = "web.test"'))
     assert "1. ! blocked shop/web.1 on n2: unavailable because its volume is on this node" in cluster.ctl("whatif", "node-down", "n2").stdout
     n2.cut_power()
     wait_for(lambda: n2.state() == "unreachable" and cluster.service(WEB)["service"]["ready_replicas"] == 0)
     text = cluster.ctl("status").stdout
     assert "0/1" in text and "shop/web: its node n2 is unreachable: cannot be rescheduled because its volume is on that node" in text, text
-    assert "  receiving traffic" not in cluster.ctl("explain", "shop/web").stdout
+    explained = cluster.ctl("explain", "shop/web").stdout
+    assert "  receiving traffic" not in explained and "not receiving traffic" not in explained
+    assert "  proxies still send requests: node n2 is not responding, but the service has no instance elsewhere" in explained, explained
     cluster.write("other", web('env = {TEXT = "two"}'))
     cluster.ctl("-C", str(cluster.infra), "deploy", "other/web")
 

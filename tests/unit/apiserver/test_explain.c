@@ -148,6 +148,38 @@ static void ready_instances_without_requests(void **state) {
   not_ready_reason(w, &table, 2, "it is ready, but not in the route table yet");
 }
 
+static void put_silent_node(struct world *w, bool lost) {
+  char key[KEY_MAX];
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.name = TEXT("n1");
+  PB_SET(&status, state, lost ? MODEL__NODE_STATE__NODE_UNREACHABLE : MODEL__NODE_STATE__NODE_READY);
+  PB_SET(&status, suspected, !lost);
+  key_named(key, KEY_NODE_STATUS, "n1");
+  put(w, key, &status.base);
+  route_table_update(&table, &w->api.cache, "shop", "web");
+}
+
+static void instances_on_silent_nodes_are_a_last_resort(void **state) {
+  struct world *w = *state;
+  put_web(w, 2);
+  put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", "web", 1, "n1", MODEL__PHASE__PHASE_RUNNING, true);
+  for (int lost = 0; lost < 2; lost++) {
+    put_silent_node(w, lost);
+    not_ready_reason(w, &table, 1, "");
+    json_t *json = explained(w, "web", &table);
+    assert_true(json_is_true(json_object_get(json_array_get(json_object_get(json, "instances"), 0), "last_resort")));
+    json_decref(json);
+  }
+
+  put_instance(w, "shop", "web", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", "web", 2, "n2", MODEL__PHASE__PHASE_RUNNING, true);
+  put_silent_node(w, false);
+  not_ready_reason(w, &table, 1, "its node n1 is suspected to have failed");
+  put_silent_node(w, true);
+  not_ready_reason(w, &table, 1, "its node n1 is unreachable");
+}
+
 static void unassigned_and_stopping_instances(void **state) {
   struct world *w = *state;
   char key[KEY_MAX], longest[2 * API_WHY_MAX];
@@ -411,6 +443,7 @@ static void jobs_and_their_runs(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {TEST(each_phase_has_a_reason_for_missing_requests),
                                      TEST(ready_instances_without_requests),
+                                     TEST(instances_on_silent_nodes_are_a_last_resort),
                                      TEST(unassigned_and_stopping_instances),
                                      TEST(the_last_exit_is_described),
                                      TEST(long_lines_are_cut),
