@@ -109,8 +109,8 @@ int api_request_check_query(const struct api_request *request, struct err *err);
 const char *api_request_query(const struct api_request *request, const char *key); /* NULL when absent */
 const char *api_request_header(struct api_request *request, const char *name);     /* the same; only while the handler runs */
 bool api_request_flag(const struct api_request *request, const char *key);         /* true, 1, yes, or present without a value */
+json_t *api_parse_object(const struct buf *body, struct err *err);                 /* a new reference; NULL: err */
 /* False, and *ret stays, unless the text has only digits. A number that is too large becomes UINT64_MAX. */
-json_t *api_parse_object(const struct buf *body, struct err *err); /* a new reference; NULL: err */
 bool api_parse_number(const char *text, uint64_t *ret);
 
 /* Starts a JSON response: write it to the result, then call api_reply_end(). */

@@ -19,9 +19,7 @@ static void print_moves(struct ctl *ctl, const json_t *reply) {
 
 int cmd_rebalance(struct ctl *ctl) {
   AUTO_BUF struct buf path = BUF_INIT(4096);
-  buf_add_str(&path, "/api/v1/cluster/rebalance?");
-  if (api_add_query(&path, "dry_run", ctl_flag(ctl, "dry-run") ? "true" : NULL) < 0)
-    return ctl_usage(ctl, "the request is too long");
+  buf_printf(&path, "/api/v1/cluster/rebalance?dry_run=%s", ctl_flag(ctl, "dry-run") ? "true" : "false");
   if (api_add_query(&path, "max_moves", ctl_value(ctl, "max-moves")) < 0)
     return ctl_usage(ctl, "--max-moves: expected a number from 1 to 32");
 
