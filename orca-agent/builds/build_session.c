@@ -12,11 +12,13 @@
 #include "common/alloc.h"
 #include "common/buf.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/context/ignore.h"
 #include "common/crypto/crypto.h"
 #include "common/http/upgrade.h"
 #include "common/list.h"
 #include "orca-agent/builds/file_sync.h"
+#include "orca-agent/builds/session_tunnel.h"
 #include "orca-agent/docker/docker.h"
 
 #define GET_SECRET "/moby.buildkit.secrets.v1.Secrets/GetSecret"
@@ -29,6 +31,8 @@
 #define FRAME 5u /* a message begins with whether it is compressed, and its length */
 #define GRPC_NOT_FOUND "5"
 #define GRPC_UNIMPLEMENTED "12"
+
+static const char *const methods[] = {GET_FILES, GET_SECRET, GET_LOGIN, CHECK, NULL};
 
 struct question { /* one call of Docker */
   char path[80];
@@ -52,6 +56,9 @@ struct build_session {
   nghttp2_session *http2;
   struct question *questions;
   struct buf out;
+  char *docker_socket;
+  struct session_tunnel *tunnel; /* NULL: the connection carries `out` as it is */
+  struct buf wire;               /* `out` as the tunnel sends it */
   const Node__BuildImage *build;
   const struct context_index *context;
   void (*ready)(void *arg, const char *why);
@@ -301,23 +308,75 @@ static void end(struct build_session *s, const char *why) {
   report_ready(s, why);
 }
 
+/* Returns 1 if there is more to send as soon as the socket takes it, and not only when the tunnel's window opens. */
+static int send_through_tunnel(struct build_session *s) {
+  if (session_tunnel_send(s->tunnel, &s->out, &s->wire, OUT_HIGH) < 0)
+    return -1;
+
+  bool stopped_early = s->wire.len >= OUT_HIGH;
+  if (buf_send(&s->wire, s->fd) < 0)
+    return -1;
+  return stopped_early || s->wire.len || (s->out.len < OUT_HIGH && nghttp2_session_want_write(s->http2));
+}
+
+static int send_directly(struct build_session *s) {
+  if (buf_send(&s->out, s->fd) < 0)
+    return -1;
+  return s->out.len || nghttp2_session_want_write(s->http2);
+}
+
 static int write_out(struct build_session *s) {
   const uint8_t *data;
   ssize_t n = 0;
   while (s->out.len < OUT_HIGH && (n = nghttp2_session_mem_send(s->http2, &data)) > 0)
     buf_add(&s->out, data, (size_t)n);
-  if (n < 0 || buf_failed(&s->out) || buf_send(&s->out, s->fd) < 0)
+  if (n < 0 || buf_failed(&s->out))
     return -1;
-  bool more = s->out.len || nghttp2_session_want_write(s->http2);
+
+  int more = s->tunnel ? send_through_tunnel(s) : send_directly(s);
+  if (more < 0)
+    return -1;
   return loop_io_change(s->loop, &s->io, (uint32_t)EPOLLIN | (more ? (uint32_t)EPOLLOUT : 0u), NULL);
+}
+
+static int open_tunnel(struct build_session *s) {
+  struct err err;
+  loop_io_remove(s->loop, &s->io);
+  close(s->fd);
+  buf_reset(&s->out);
+  s->tunnel = session_tunnel_new(s->id, methods);
+
+  s->fd = docker_connect(s->docker_socket, &err);
+  if (s->fd < 0)
+    return -1;
+  return loop_io_add(s->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err);
+}
+
+/* BuildKit's first bytes show that it has accepted the session. */
+static int take_from_tunnel(struct build_session *s, const uint8_t *data, size_t len) {
+  AUTO_BUF struct buf plain = BUF_INIT(OUT_MAX);
+  if (session_tunnel_receive(s->tunnel, data, len, &plain) < 0)
+    return -1;
+  if (!plain.len)
+    return 0;
+
+  if (!s->upgraded && nghttp2_submit_settings(s->http2, NGHTTP2_FLAG_NONE, NULL, 0) != 0)
+    return -1;
+  s->upgraded = true;
+  return nghttp2_session_mem_recv(s->http2, plain.data, plain.len) < 0 ? -1 : 0;
 }
 
 static int take(struct build_session *s, const uint8_t *data, size_t len) {
   size_t used = 0;
+  if (s->tunnel)
+    return take_from_tunnel(s, data, len);
+
   if (!s->upgraded) {
     enum http_upgrade_state state = http_upgrade_feed(&s->head, data, len, &used);
     if (state == HTTP_UPGRADE_MORE)
       return 0;
+    if (state == HTTP_UPGRADE_REFUSED)
+      return open_tunnel(s);
     if (state != HTTP_UPGRADE_DONE)
       return -1;
     s->upgraded = true;
@@ -357,6 +416,8 @@ struct build_session *build_session_open(struct loop *loop, const char *docker_s
   struct build_session *s = xcalloc(1, sizeof *s);
   *s = (struct build_session){.loop = loop, .fd = -1, .out = BUF_INIT(OUT_MAX), .build = build, .context = context, .ready = ready, .arg = arg};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
+  s->docker_socket = xstrdup(docker_socket);
+  s->wire = BUF_INIT(OUT_MAX);
   http_upgrade_init(&s->head);
   int rc = crypto_random_id(s->id, sizeof s->id - 1, err);
   make_http2(s);
@@ -365,7 +426,7 @@ struct build_session *build_session_open(struct loop *loop, const char *docker_s
              "POST %s/session HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 0\r\n"
              "X-Docker-Expose-Session-Uuid: %s\r\nX-Docker-Expose-Session-Sharedkey: %s\r\nX-Docker-Expose-Session-Name: orca\r\n",
              api, s->id, s->id);
-  for (const char *const *method = (const char *const[]){GET_FILES, GET_SECRET, GET_LOGIN, CHECK, NULL}; *method; method++)
+  for (const char *const *method = methods; *method; method++)
     buf_printf(&s->out, "X-Docker-Expose-Session-Grpc-Method: %s\r\n", *method);
   buf_add_str(&s->out, "\r\n");
   if (rc == 0 && (s->fd = docker_connect(docker_socket, err)) >= 0 && loop_io_add(loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, err) == 0)
@@ -387,7 +448,10 @@ void build_session_close(struct build_session *s) {
   nghttp2_session_del(s->http2);
   while (s->questions)
     question_free(s, s->questions);
+  session_tunnel_free(s->tunnel);
+  buf_wipe(&s->wire);
   buf_wipe(&s->out);
+  free(s->docker_socket);
   http_upgrade_fini(&s->head);
   free(s);
 }

@@ -1,6 +1,7 @@
 /* The session of a build: BuildKit asks here for the Dockerfile, the context, secrets and logins of registries, as it asks `docker build`. It speaks
  * gRPC over a connection that we open to Docker (POST /session), on which we are the server: `moby.filesync.v1.FileSync`, `moby.filesync.v1.Auth`,
- * `moby.buildkit.secrets.v1.Secrets` and the health check that keeps the session alive. Threads: the loop's. */
+ * `moby.buildkit.secrets.v1.Secrets` and the health check that keeps the session alive. If Docker refuses that deprecated route, the same bytes go
+ * through session_tunnel.h. Threads: the loop's. */
 #ifndef ORCA_AGENT_BUILDS_BUILD_SESSION_H
 #define ORCA_AGENT_BUILDS_BUILD_SESSION_H
 
