@@ -48,4 +48,4 @@ def test_services_without_reservations_are_spread_and_rebalanced():
         assert "Nothing to move" in c.ctl("rebalance").stdout
 
         c.deploy("blog", services("ef"))
-        assert sorted(nodes(c, "blog/e") + nodes(c, "blog/f")) == ["n1", "n2"]
+        assert sorted(nodes(c, "e") + nodes(c, "f")) == ["n1", "n2"]
