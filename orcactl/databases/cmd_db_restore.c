@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "common/spec/edits/upgrade_plan.h"
 #include "common/spec/formats/spec_spelling.h"
 #include "common/spec/postgres_version.h"
 #include "orcactl/databases/database.h"

@@ -12,7 +12,7 @@
 #include "orcactl/core/api.h"
 #include "orcactl/databases/database_copy.h"
 #include "orcactl/databases/database_file.h"
-#include "orcactl/databases/upgrade_plan.h"
+#include "common/spec/edits/upgrade_plan.h"
 #include "orcactl/infra/drift.h"
 
 #define TEXT_MAX ((size_t)1 << 20)

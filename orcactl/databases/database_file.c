@@ -34,15 +34,6 @@ json_t *database_file_json(const struct database_file *file) {
   return allocated(spec_service_to_json(file->spec));
 }
 
-void database_detach(json_t *service, const char *name) {
-  static const char *const keys[] = {"domain",  "domains",   "routes",      "strip_prefix", "proxy",      "tls_cert",
-                                     "tls_key", "host_port", "extra_ports", "node_port",    "node_ports", "aliases",
-                                     "roles",   "checks",    "backup",      "release",      "update",     "containers"};
-  for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-    json_object_del(service, keys[i]);
-  json_object_set_new(service, "name", json_string(name));
-}
-
 int database_file_deploy(const struct database_file *file, struct ctl *ctl, json_t *service) {
   struct spec_set set = {0};
   struct spec_faults faults = {0};

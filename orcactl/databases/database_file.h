@@ -15,8 +15,6 @@ struct database_file {
 int database_file_load(struct database_file *file, struct ctl *ctl, const char *name);
 void database_file_free(struct database_file *file);
 json_t *database_file_json(const struct database_file *file); /* a copy of the service; the caller decrefs */
-/* Takes from `service` what only the original may have: domains, ports of nodes, further names, roles, checks and backups. */
-void database_detach(json_t *service, const char *name);
 /* Deploys `service` in its place, builds its image, and waits. Returns an exit code. */
 int database_file_deploy(const struct database_file *file, struct ctl *ctl, json_t *service);
 

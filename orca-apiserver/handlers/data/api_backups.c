@@ -16,9 +16,7 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/backup_records.h"
-#include "orca-apiserver/state/backups/backup_restore.h"
-#include "orca-apiserver/state/backups/member_restore.h"
-#include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/state/backups/backup_use_request.h"
 #include "orca-apiserver/views/backup_view.h"
 
 static void write_backup(const struct api *api, const Model__Backup *b, struct api_json *json) {
@@ -212,74 +210,20 @@ void api_post_backup(struct api_request *r) {
 
 /* ---- restores and proofs ---- */
 
-/* A restore does not wait for a proof, which gives way to it. */
-static int check_use(const Model__Backup *b, const struct change *c, struct err *err) {
-  if (!b->ended_ms || (c->restore && backup_use_is_open(b->restore)))
-    return err_set(err, ERR_CONFLICT, "backup %s is in use: it is still being %s. `orcactl backup list` shows the progress", c->id,
-                   b->ended_ms ? "restored" : "created");
-  if (!backup_is_restorable(b) && *PB_STR(b->error))
-    return err_set(err, ERR_CONFLICT, "backup %s failed: %s", c->id, b->error);
-  if (!backup_is_restorable(b))
-    return err_set(err, ERR_CONFLICT, "backup %s is no longer in any target: if it becomes available again, run `orcactl backup scan`", c->id);
-  if (c->restore && backup_is_cluster(b))
-    return err_set(err, ERR_CONFLICT, "cluster backups must be restored on a fresh server with `orcactl restore-cluster`");
-  return 0;
-}
-
-static int check_command(const struct api_cache *cache, const Model__Backup *b, const struct change *c, struct err *err) {
-  const Model__Service *service = api_cache_service(cache, b->project, b->service, NULL);
-  const Model__ServiceSpec *spec = api_service_spec(cache, service);
-  if (c->restore)
-    return err_set(
-        err, ERR_UNPROCESSABLE,
-        "%s/%s created this backup with its own backup command: restore it with the service's tools (for PostgreSQL, `orcactl db restore`)",
-        b->project, b->service);
-  if (!backup_is_by_command(spec) || !spec->backup->n_verify_command)
-    return err_set(err, ERR_UNPROCESSABLE, "cannot verify backup %s: %s/%s needs a `verify_command` in [service.backup]", c->id, b->project,
-                   b->service);
-  return service->stopped || !service->replicas ? err_set(err, ERR_CONFLICT, "verify_command requires a running instance: start the service first")
-                                                : 0;
-}
-
 static int build_use(struct api_write *w, struct storec_txn *txn, struct err *err) {
-  struct change *c = w->ctx;
-  char key[KEY_MAX];
-  uint64_t mod;
-  const Model__Backup *b = find(w->request, &mod, err);
-  if (!b || backup_check_cluster(&w->api->cache, err) < 0 || (b->by_command && check_command(&w->api->cache, b, c, err) < 0) ||
-      check_use(b, c, err) < 0)
+  const struct change *c = w->ctx;
+  const Model__Backup *b = find(w->request, NULL, err);
+  if (!b)
     return -1;
-  if (!c->restore && backup_use_is_open(b->verify)) {
-    backup_key(b, key);
-    storec_if_mod_revision(txn, key, mod);
-    api_service_event(w->api, txn, w->request, "backup.proof_requested", b->project, b->service,
-                      "requested for backup %s, which is already being verified", c->id);
-    return 0;
-  }
 
-  Model__Backup *record = api_copy_or_new(b, &model__backup__descriptor);
-  Model__BackupUse **slot = c->restore ? &record->restore : &record->verify, *use = pb_new(&model__backup_use__descriptor);
-  pb_free(*slot);
-  *slot = use;
-  PB_SET(use, requested_ms, api_now_ms(w->api));
-  PB_SET(use, stop, c->stop);
-  use->by = xstrdup(w->request->who.name);
-  use->earlier_error = c->restore ? NULL : xstrdup(backup_sandbox_error(b));
-  use->to = *c->to ? xstrdup(c->to) : NULL;
-  use->volume = *c->volume ? xstrdup(c->volume) : NULL;
-  use->node = *c->node ? xstrdup(c->node) : NULL;
-  struct volume_edit edit = volume_edit_begin(&w->api->writer, txn, w->request->who.name);
-  int rc = c->restore ? member_restore_check(&w->api->cache, record, err) : 0;
-  if (c->restore && rc == 0)
-    rc = backup_restore_begin(&edit, record, err);
-  volume_edit_end(&edit);
-  backup_key(b, key);
-  api_put_at(txn, key, mod, &record->base);
-  pb_free(record);
-  if (rc == 0)
-    api_service_event(w->api, txn, w->request, c->restore ? "backup.restore_requested" : "backup.proof_requested", b->project, b->service,
-                      "requested for backup %s", c->id);
-  return rc;
+  const struct backup_use_request request = {.restore = c->restore,
+                                             .stop = c->stop,
+                                             .volume = *c->volume ? c->volume : NULL,
+                                             .to = *c->to ? c->to : NULL,
+                                             .node = *c->node ? c->node : NULL,
+                                             .by = w->request->who.name,
+                                             .now_ms = api_now_ms(w->api)};
+  return backup_request_use(&w->api->writer, b, &request, txn, err);
 }
 
 static void start_use(struct api_request *r, struct change *c) {

@@ -9,7 +9,7 @@
 
 #include "common/spec/postgres_version.h"
 #include "orcactl/databases/restore_time.h"
-#include "orcactl/databases/upgrade_plan.h"
+#include "common/spec/edits/upgrade_plan.h"
 
 #define NOW 1772375400 /* 2026-03-01 14:30:00 UTC */
 #define SERVICE(image, volumes) "[[service]]\nname = \"db\" # ours\nimage = \"" image "\"\nvolumes = " volumes "\n"

@@ -1,6 +1,6 @@
 /* What another major version changes in a database's service, as JSON and in the text of its file. Threads: pure functions. */
-#ifndef ORCA_ORCACTL_UPGRADE_PLAN_H
-#define ORCA_ORCACTL_UPGRADE_PLAN_H
+#ifndef ORCA_COMMON_SPEC_EDITS_UPGRADE_PLAN_H
+#define ORCA_COMMON_SPEC_EDITS_UPGRADE_PLAN_H
 
 #include "common/spec/spec.h"
 
@@ -17,6 +17,8 @@ int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec,
                       struct err *err);
 void upgrade_plan_free(struct upgrade_plan *plan);
 void upgrade_plan_apply(const struct upgrade_plan *plan, json_t *service);
+/* Takes from `service` what only the original may have: domains, ports of nodes, further names, roles, checks and backups. */
+void database_detach(json_t *service, const char *name);
 /* Makes of the upgraded service one that only fills the new volume: with one instance, no archive and no scripts that fill a new database. */
 void upgrade_plan_reduce(const struct upgrade_plan *plan, json_t *service);
 /* The text of a service.toml with the changes; all else stays as written. false: the service is not there, or is written in another way. */

@@ -1,4 +1,4 @@
-#include "orcactl/databases/upgrade_plan.h"
+#include "common/spec/edits/upgrade_plan.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -117,6 +117,15 @@ void upgrade_plan_apply(const struct upgrade_plan *plan, json_t *service) {
     json_object_set_new(json_object_get(json_object_get(service, "build"), "args"), "MAJOR", json_sprintf("%u", plan->to));
   if (plan->new_stanza)
     json_object_set_new(json_object_get(service, "env"), "PGBACKREST_STANZA", json_string(plan->new_stanza));
+}
+
+void database_detach(json_t *service, const char *name) {
+  static const char *const keys[] = {"domain",  "domains",   "routes",      "strip_prefix", "proxy",      "tls_cert",
+                                     "tls_key", "host_port", "extra_ports", "node_port",    "node_ports", "aliases",
+                                     "roles",   "checks",    "backup",      "release",      "update",     "containers"};
+  for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    json_object_del(service, keys[i]);
+  json_object_set_new(service, "name", json_string(name));
 }
 
 static void drop_scripts(json_t *list) {
