@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "common/spec/postgres_version.h"
+#include "common/spec/volume_record.h"
+#include "orca-apiserver/state/records.h"
 
 /* The spec that the data is of: the newest that has run, or one with other data that is being rolled out, and may have taken writes. */
 static const Model__ServiceSpec *spec_in_use(const struct api_cache *cache, const Model__Service *service) {
@@ -16,7 +18,7 @@ static const Model__ServiceSpec *spec_in_use(const struct api_cache *cache, cons
              : stable->spec;
 }
 
-int major_version_check(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
+static int check_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Service *service = postgres_major(spec) ? api_cache_service(cache, spec->project, spec->name, NULL) : NULL;
   const Model__ServiceSpec *old = service ? spec_in_use(cache, service) : NULL;
   if (!old || !postgres_majors_differ(old, spec))
@@ -37,6 +39,34 @@ int major_version_check(const struct api_cache *cache, const Model__ServiceSpec 
                    "%s/%s` first",
                    to, from, spec->project, spec->name);
   return 0;
+}
+
+static bool drops_volume(const Model__ServiceSpec *current, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < current->n_volumes; i++)
+    if (!spec_uses_volume(spec, current->volumes[i]->source))
+      return true;
+  return false;
+}
+
+/* The file is outdated if orcactl exited during the upgrade. This does not depend on a version in the image's tag. */
+static int check_outdated_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
+  const Model__Service *service = api_cache_service(cache, spec->project, spec->name, NULL);
+  const Model__ServiceSpec *current = api_service_spec(cache, service);
+  if (!current || !service->outdated_volume || service->stopped)
+    return 0;
+  if (!spec_uses_volume(spec, service->outdated_volume) || spec_uses_volume(current, service->outdated_volume) || !drops_volume(current, spec))
+    return 0;
+
+  return err_set(err, ERR_UNPROCESSABLE,
+                 "the database would use the old volume %.64s, without the data written since the upgrade. Update the file with `orcactl export "
+                 "%s/%s`. To go back deliberately, run `orcactl stop %s/%s` first",
+                 service->outdated_volume, spec->project, spec->name, spec->project, spec->name);
+}
+
+int major_version_check(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
+  if (check_outdated_volume(cache, spec, err) < 0)
+    return -1;
+  return check_versions(cache, spec, err);
 }
 
 void major_versions_check_set(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {

@@ -1,7 +1,6 @@
 #include "orca-apiserver/exec/command_output.h"
 
 #include "common/cleanup.h"
-#include "proto/node.pb-c.h"
 
 static void tail_add(struct command_tail *tail, const ProtobufCBinaryData *piece) {
   size_t len = piece->len < COMMAND_TAIL ? piece->len : COMMAND_TAIL;
@@ -14,15 +13,19 @@ static void tail_add(struct command_tail *tail, const ProtobufCBinaryData *piece
   tail->len = kept + len;
 }
 
+void command_output_append(struct command_output *output, const Node__ExecOutput *exec) {
+  tail_add(&output->out, &exec->out);
+  tail_add(&output->errors, &exec->err);
+  if (exec->has_exit_code)
+    PB_SET(output, exit_code, exec->exit_code);
+}
+
 bool command_output_add(struct command_output *output, const uint8_t *item, size_t len) {
   struct err err;
   AUTO_PB Node__Item *message = (Node__Item *)(void *)pb_unpack(&node__item__descriptor, item, len, &err);
   if (!message || message->body_case != NODE__ITEM__BODY_EXEC)
     return false;
 
-  tail_add(&output->out, &message->exec->out);
-  tail_add(&output->errors, &message->exec->err);
-  if (message->exec->has_exit_code)
-    PB_SET(output, exit_code, message->exec->exit_code);
+  command_output_append(output, message->exec);
   return true;
 }

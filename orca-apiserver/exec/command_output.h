@@ -3,6 +3,7 @@
 #define ORCA_APISERVER_EXEC_COMMAND_OUTPUT_H
 
 #include "common/bus/pb.h"
+#include "proto/node.pb-c.h"
 
 #define COMMAND_TAIL 4096u
 
@@ -17,5 +18,6 @@ struct command_output {
 
 /* Adds an item of a StartExec call. Returns false if it is not one. */
 bool command_output_add(struct command_output *output, const uint8_t *item, size_t len);
+void command_output_append(struct command_output *output, const Node__ExecOutput *exec); /* the same for an unpacked item */
 
 #endif

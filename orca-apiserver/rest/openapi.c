@@ -135,7 +135,7 @@ static const struct { const char *name, *json; } schemas[] = {
       F("notices", LIST(OBJECT(F("id", STR) "," F("project", STR) "," F("text", STR) "," F("since", TIME) "," F("next_try", TIME) "," F("error", STR)))) ","
       F("heartbeat", OBJECT(F("enabled", BOOL) "," F("sent", TIME) "," F("error", STR))) "," F("warnings", LIST(STR)) "," F("has_receivers", BOOL))},
   {"SharedAddresses", OBJECT(F("addresses", LIST(OBJECT(F("ip", STR) "," F("method", STR) "," F("node", "{\"type\":[\"string\",\"null\"]}") "," F("nodes", LIST(STR))))))},
-  {"AddressDrill", OBJECT(F("node", STR) "," F("seconds", INT))},
+  {"AddressDrill", OBJECT(F("node", STR) "," F("seconds", INT) "," F("operation", STR))},
   {"Question", "{\"type\":\"object\",\"required\":[\"question\"],\"additionalProperties\":false,\"properties\":{\"question\":" STR "}}"},
   {"RpcMessage", OBJECT(F("jsonrpc", STR) "," F("id", "{\"type\":[\"string\",\"integer\",\"null\"]}") "," F("method", STR) "," F("params", "{\"type\":\"object\"}") ","
       F("result", "{\"type\":\"object\"}") "," F("error", OBJECT(F("code", INT) "," F("message", STR))))},
@@ -153,9 +153,17 @@ static const struct { const char *name, *json; } schemas[] = {
   {"BackupInit", "{\"type\":\"object\",\"required\":[\"target\"],\"additionalProperties\":false,\"properties\":{" F("target", STR) "," F("node", STR) "}}"},
   {"BackupInitDone", OBJECT(F("target", STR) "," F("missing", INT))},
   {"Operation", OBJECT(F("id", STR) "," F("kind", STR) "," F("state", STR) "," F("phase", STR) "," F("error", STR) "," F("cancel_requested", BOOL) "," F("by", STR) ","
-      F("created", TIME) "," F("ended", TIME) "," F("progress", OBJECT(F("done", INT) "," F("total", INT))) ","
+      F("created", TIME) "," F("ended", TIME) "," F("progress", OBJECT(F("done", INT) "," F("total", INT) "," F("detail", STR))) ","
+      F("subject", STR) "," F("projects", LIST(STR)) "," F("cancellable", BOOL) ","
+      F("database", OBJECT(F("source", STR) "," F("target", STR) "," F("from", INT) "," F("to", INT) "," F("image", STR) "," F("data_directory", STR) "," F("old_volume", STR) ","
+        F("new_volume", STR) "," F("restore_to", STR) "," F("bytes", INT) "," F("deploy", STR) "," F("plan", "{\"type\":\"object\"}"))) ","
+      F("drill", OBJECT(F("was_drained", BOOL) "," F("instances", INT) "," F("remaining", INT) "," F("from", STR) "," F("to", STR))) ","
       F("steps", LIST(OBJECT(F("kind", STR) "," F("subject", STR) "," F("state", STR) "," F("blocked", BOOL) "," F("detail", STR)))))},
   {"Operations", OBJECT(F("operations", LIST(REF("Operation"))))},
+  {"DatabaseUpgrade", "{\"type\":\"object\",\"required\":[\"to\"],\"additionalProperties\":false,\"properties\":{" F("to", INT) "," F("image", STR) "}}"},
+  {"DatabaseImport", "{\"type\":\"object\",\"required\":[\"from\"],\"additionalProperties\":false,\"properties\":{" F("from", STR) "}}"},
+  {"DatabaseRestore", "{\"type\":\"object\",\"required\":[\"from\",\"service\"],\"additionalProperties\":false,\"properties\":{" F("from", STR) "," F("service", "{\"type\":\"object\"}") "}}"},
+  {"BackupsRestore", "{\"type\":\"object\",\"required\":[\"backups\"],\"additionalProperties\":false,\"properties\":{" F("backups", LIST(STR)) "}}"},
   {"LostPath", OBJECT(F("volume", STR))},
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
   {"Recovery", OBJECT(F("held", BOOL) "," F("waits_for", STR) "," F("silent_nodes", LIST(STR)) "," F("problems", LIST(STR)) "," F("restores", LIST(STR)) ","

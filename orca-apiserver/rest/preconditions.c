@@ -193,7 +193,24 @@ static int find_project(struct api_request *request, const char **project, struc
   return *project ? 0 : -1;
 }
 
+static bool check_still_stopped(struct api_request *request, struct storec_txn *txn) {
+  uint64_t mod;
+  const Model__Service *service = api_record(&request->api->cache, API_SERVICES, request->stopped_service, &mod);
+  if (!service || !service->stopped || service->updated_ms != request->stopped_ms) {
+    api_fail_precondition(request, "the service was changed or started after its data was copied");
+    return false;
+  }
+
+  char key[KEY_MAX];
+  key_service(key, KEY_SERVICES, service->project, service->name);
+  if (txn)
+    storec_if_mod_revision(txn, key, mod);
+  return true;
+}
+
 bool preconditions_check(struct api_request *request, struct storec_txn *txn) {
+  if (*request->stopped_service)
+    return check_still_stopped(request, txn);
   if (!request->if_match || !api_route_changes(request->route))
     return true;
 

@@ -71,8 +71,10 @@ struct api_request {
   /* the answer */
   bool from_encrypted_file; /* for POST /secrets: the values of a secrets.enc.toml */
 
-  bool by_git;     /* the deploy of a push: prune removes only what an earlier push had */
-  bool by_preview; /* the deploy that makes a preview: no other may write into one */
+  bool by_git;               /* the deploy of a push: prune removes only what an earlier push had */
+  bool by_preview;           /* the deploy that makes a preview: no other may write into one */
+  char stopped_service[130]; /* as in struct controller_request; "": none */
+  int64_t stopped_ms;
   bool answered;
   bool last; /* close the connection after the response */
   int status;

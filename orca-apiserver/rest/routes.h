@@ -97,6 +97,11 @@ void api_get_operations(struct api_request *request); /* api_operations.c */
 void api_get_operation(struct api_request *request);
 void api_post_operation_cancel(struct api_request *request);
 void api_post_operation_retry(struct api_request *request);
+void api_post_database_upgrade(struct api_request *request); /* api_database_operations.c */
+void api_post_database_import(struct api_request *request);
+void api_post_database_restore(struct api_request *request);
+void api_post_backups_restore(struct api_request *request); /* api_backup_series.c */
+void api_post_backups_drill(struct api_request *request);
 void api_get_secrets(struct api_request *request); /* api_secrets.c */
 void api_post_secrets(struct api_request *request);
 void api_get_secret(struct api_request *request);
@@ -170,6 +175,7 @@ void api_post_session_by_link(struct api_request *request);
 
 void api_get_addresses(struct api_request *request); /* api_drill.c */
 void api_post_address_drill(struct api_request *request);
+void api_post_node_drill(struct api_request *request);
 void api_post_ask(struct api_request *request); /* api_ask.c */
 void api_post_generate(struct api_request *request);
 void api_post_mcp(struct api_request *request);            /* api_mcp.c */

@@ -5,16 +5,23 @@
 #include <time.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/file.h"
 #include "common/json.h"
 #include "common/spec/edits/upgrade_plan.h"
 #include "common/spec/formats/spec_spelling.h"
+#include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 #include "orcactl/databases/database.h"
 #include "orcactl/databases/database_file.h"
+#include "orcactl/databases/database_operation.h"
 #include "orcactl/databases/postgres_files.h"
 #include "orcactl/databases/restore_time.h"
 #include "orcactl/import/template.h"
 #include "orcactl/import/write_project.h"
+#include "orcactl/infra/encrypted_files.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
 
@@ -77,22 +84,16 @@ static int describe(json_t *service, const struct postgres_wish *wish, const cha
   return 0;
 }
 
-/* The newest commits are in the archive only a minute later. A database that is gone has none to send. */
-static void flush(struct ctl *ctl, const char *id) {
-  struct database db;
-  struct err err;
-  json_int_t primary = database_open(&db, ctl, id, &err) < 0 ? 0 : database_primary(&db, false, &err);
-  if (!primary || database_run(&db, primary, COMMAND_LINE("orca-postgres", "flush"), "archiving", NULL, &err) < 0)
-    fprintf(stderr, "%s has not archived its latest WAL, so the restore may be missing recent transactions.\n", id);
-  database_close(&db);
-}
-
 /* An old volume would be started as it is, and be taken for the restored one. */
-static int need_new_volume(struct ctl *ctl, const struct postgres_wish *wish, struct err *err) {
-  char *volume = xasprintf("%s-data-%u", wish->name, wish->major);
-  int rc = database_need_no_volume(ctl, wish->project, volume, err);
-  free(volume);
-  return rc;
+static int check_name_is_free(struct ctl *ctl, const struct postgres_wish *wish, const char *id, struct err *err) {
+  AUTO(database_close) struct database existing = {0};
+  if (database_open(&existing, ctl, id, err) == 0)
+    return err_set(err, ERR_CONFLICT, "%s already exists: connect with `orcactl db shell %s`, or choose another --name", id, id);
+  if (err->code != ERR_NOT_FOUND)
+    return -1;
+
+  AUTO_FREE char *volume = xasprintf("%s-data-%u", wish->name, wish->major);
+  return database_need_no_volume(ctl, wish->project, volume, err);
 }
 
 static int write_service(struct ctl *ctl, const Model__ServiceSpec *source, json_t *service, const char *moment, struct err *err) {
@@ -112,45 +113,151 @@ static int write_service(struct ctl *ctl, const Model__ServiceSpec *source, json
   return rc;
 }
 
-static int deploy(struct ctl *ctl, const struct postgres_wish *wish) {
-  struct database_file file;
-  char *id = xasprintf("%s/%s", wish->project, wish->name);
+/* The service's file before and after this command has added to it. */
+struct addition {
+  char *path;
+  struct buf before, after;
+};
+
+static void addition_free(struct addition *addition) {
+  free(addition->path);
+  buf_free(&addition->before);
+  buf_free(&addition->after);
+}
+
+/* An interrupted command may have added the same service already. */
+static int add_service(struct ctl *ctl, const Model__ServiceSpec *source, json_t *service, const char *moment, struct addition *addition,
+                       struct err *err) {
+  AUTO_FREE char *dir = import_target_dir(ctl->dir);
+  AUTO_FREE char *path = xasprintf("%s/services/%s/service.toml", dir, source->project);
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  bool has_file = file_read(path, 0, &addition->before, err) == 0;
+  if (has_file && spec_parse_services(path, buf_str(&addition->before), addition->before.len, source->project, &set, &faults) < 0)
+    set = (struct spec_set){0};
+
+  for (size_t i = 0; i < set.service_count; i++) {
+    const Model__ServiceSpec *spec = set.services[i];
+    if (strcmp(spec->name, json_text(service, "name")) == 0 && strcmp(spec_env(spec, "POSTGRES_RESTORE_TO"), moment) == 0 &&
+        strcmp(spec_env(spec, "POSTGRES_RESTORE_STANZA"), spec_env(source, "PGBACKREST_STANZA")) == 0)
+      return 0;
+  }
+
+  if (write_service(ctl, source, service, moment, err) < 0)
+    return -1;
+  if (has_file && file_read(path, 0, &addition->after, err) == 0)
+    addition->path = TAKE(path);
+  return 0;
+}
+
+/* Keeps a file that somebody has edited in the meantime. */
+static void remove_addition(const struct addition *addition) {
+  struct err err;
+  AUTO_BUF struct buf now = BUF_INIT(TEXT_MAX);
+  if (!addition->path || file_read(addition->path, 0, &now, &err) < 0 || now.len != addition->after.len ||
+      memcmp(now.data, addition->after.data, now.len) != 0)
+    return;
+
+  if (file_write(addition->path, addition->before.data, addition->before.len, 0644, &err) < 0)
+    view_say(stderr, "Remove the new service from %s: %s", addition->path, err.msg);
+  else
+    view_say(stderr, "Removed the new service from %s", addition->path);
+}
+
+/* The source may never have been deployed on this cluster, so its secrets may be missing. Returns an exit code. */
+static int send_secrets(struct ctl *ctl, const struct database_file *file) {
+  struct err err;
+  AUTO_JSON json_t *files = encrypted_files_read(ctl, &file->set, &err);
+  if (!files)
+    return ctl_fail(ctl, &err);
+
+  AUTO_JSON json_t *replies = allocated(json_object());
+  return encrypted_files_send(ctl, files, replies);
+}
+
+/* Returns an exit code. */
+static int start(struct ctl *ctl, const char *source, const char *id, json_t **ret) {
+  AUTO(database_file_free) struct database_file file = {0};
   int code = database_file_load(&file, ctl, id);
-  json_t *service = code == CTL_OK ? database_file_json(&file) : NULL;
-  if (service)
-    code = database_file_deploy(&file, ctl, service);
+  if (code != CTL_OK)
+    return code;
+
+  AUTO_JSON json_t *service = database_file_json(&file);
+  code = database_file_prepare(&file, ctl, service);
   if (code == CTL_OK)
-    ctl_say(ctl, "\nConnect with `orcactl db shell %s`.%s\n", id,
-            wish->archive ? "" : " The restored database has no WAL archive. To get one, restore with --replicas.");
-  json_decref(service);
-  database_file_free(&file);
-  free(id);
-  return code;
+    code = send_secrets(ctl, &file);
+  if (code != CTL_OK)
+    return code;
+
+  struct err err;
+  AUTO_JSON json_t *body = allocated(json_pack("{s:s, s:O}", "from", source, "service", service));
+  return operation_start(ctl, "/api/v1/database-restore", body, ret, &err) < 0 ? ctl_fail(ctl, &err) : CTL_OK;
+}
+
+static bool has_cleaned_up(const json_t *operation) {
+  json_each(step, json_object_get(operation, "steps")) {
+    if (strcmp(json_text(step, "kind"), "cleanup") == 0)
+      return operation_has_state(step, "succeeded");
+  }
+  return false;
+}
+
+static int follow(struct ctl *ctl, const json_t *started, const struct addition *addition) {
+  AUTO_JSON json_t *ended = NULL;
+  int code = database_operation_follow(ctl, started, &ended);
+  if (has_cleaned_up(ended))
+    remove_addition(addition);
+  if (code != CTL_OK)
+    return code;
+
+  database_operation_print_deploy(ctl, ended);
+  ctl_say(ctl, "\nConnect with `orcactl db shell %s`.%s\n", CLEAN(json_text(ended, "subject")),
+          ctl_value(ctl, "replicas") ? "" : " The restored database has no WAL archive. To get one, restore with --replicas.");
+  return CTL_OK;
+}
+
+/* A duration such as 10m means another time whenever the command is repeated. */
+static int attach(struct ctl *ctl, const json_t *running, const char *source, const char *moment) {
+  const json_t *work = json_object_get(running, "database");
+  const char *typed = ctl_value(ctl, "to"), *target = json_text(work, "restore_to");
+  bool is_duration = !strchr(typed, ':') && strcmp(typed, "latest") != 0 && strcmp(target, "latest") != 0;
+
+  if (strcmp(json_text(work, "source"), source) != 0 || (strcmp(target, moment) != 0 && !is_duration))
+    return ctl_error(ctl, ERR_CONFLICT, "operation %s is restoring %s to %s under this name: choose another --name, or cancel the operation",
+                     json_text(running, "id"), json_text(work, "source"), target);
+
+  view_say(stderr, "Operation %s is already restoring %s to %s; following it.", json_text(running, "id"), source, target);
+  return follow(ctl, running, &(struct addition){0});
 }
 
 static int restore(struct ctl *ctl, const struct database_file *source, unsigned members, const char *moment) {
   const Model__ServiceSpec *spec = source->spec;
+  AUTO_FREE char *name = ctl_value(ctl, "name") ? xstrdup(ctl_value(ctl, "name")) : xasprintf("%s-restored", spec->name);
+  AUTO_FREE char *source_id = xasprintf("%s/%s", spec->project, spec->name);
+  AUTO_FREE char *id = xasprintf("%s/%s", spec->project, name);
+  AUTO_JSON json_t *service = database_file_json(source);
+  if (!spec_name_valid(name) || strlen(name) > DATABASE_NAME_MAX + 9)
+    return ctl_usage(ctl, "--name: use at most %d lowercase letters, digits and hyphens", DATABASE_NAME_MAX + 9);
+  if (!postgres_has_members(spec) || !json_object_get(json_object_get(service, "env"), "PGBACKREST_STANZA"))
+    return ctl_error(ctl, ERR_UNPROCESSABLE, "%s has no WAL archive: restore a backup with `orcactl backup restore %s`", source_id, source_id);
+
   struct err err;
-  char *name = ctl_value(ctl, "name") ? xstrdup(ctl_value(ctl, "name")) : xasprintf("%s-restored", spec->name);
-  char *id = xasprintf("%s/%s", spec->project, spec->name);
-  json_t *service = database_file_json(source);
+  AUTO_JSON json_t *operation = NULL;
+  if (operation_find_running(ctl, "db-restore", id, &operation, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (operation)
+    return attach(ctl, operation, source_id, moment);
+
   const struct postgres_wish wish = {spec->project, name, members, postgres_major(spec), ctl_value(ctl, "replicas") ? "/archive" : NULL, NULL};
-  int code;
-  if (!spec_name_valid(name) || strlen(name) > DATABASE_NAME_MAX + 9) {
-    code = ctl_usage(ctl, "--name: use at most %d lowercase letters, digits and hyphens", DATABASE_NAME_MAX + 9);
-  } else if (!postgres_has_members(spec) || !json_object_get(json_object_get(service, "env"), "PGBACKREST_STANZA")) {
-    code = ctl_error(ctl, ERR_UNPROCESSABLE, "%s has no WAL archive: restore a backup with `orcactl backup restore %s`", id, id);
-  } else if (postgres_check_nodes(ctl, members, &err) < 0 || need_new_volume(ctl, &wish, &err) < 0 || describe(service, &wish, moment, &err) < 0 ||
-             write_service(ctl, spec, service, moment, &err) < 0) {
-    code = ctl_fail(ctl, &err);
-  } else {
-    flush(ctl, id);
-    code = deploy(ctl, &wish);
-  }
-  json_decref(service);
-  free(id);
-  free(name);
-  return code;
+  if (postgres_check_nodes(ctl, members, &err) < 0 || check_name_is_free(ctl, &wish, id, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  AUTO(addition_free) struct addition addition = {.before = BUF_INIT(TEXT_MAX), .after = BUF_INIT(TEXT_MAX)};
+  if (describe(service, &wish, moment, &err) < 0 || add_service(ctl, spec, service, moment, &addition, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  int code = start(ctl, spec->name, id, &operation);
+  return code == CTL_OK ? follow(ctl, operation, &addition) : code;
 }
 
 int cmd_db_restore(struct ctl *ctl) {

@@ -1,136 +1,50 @@
-/* orcactl db upgrade | import: the content of a database goes into a new one, and the old volume stays as it is. */
-#include <stdio.h>
+/* orcactl db upgrade: starts and follows the operation, and then updates the service's file.
+ *
+ * The file changes only after a success, because it would otherwise name a volume without data. While it is outdated, the cluster rejects its
+ * deploys, and repeating the command updates it. */
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/json.h"
-#include "common/spec/postgres_version.h"
-#include "orcactl/core/api.h"
-#include "orcactl/databases/database_copy.h"
-#include "orcactl/databases/database_file.h"
 #include "common/spec/edits/upgrade_plan.h"
+#include "common/spec/postgres_version.h"
+#include "common/spec/volume_record.h"
+#include "orcactl/core/api.h"
+#include "orcactl/databases/database.h"
+#include "orcactl/databases/database_file.h"
+#include "orcactl/databases/database_operation.h"
 #include "orcactl/infra/drift.h"
+#include "orcactl/terminal/text.h"
+#include "orcactl/views/view.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
+#define MEMBER_HOME "/var/lib/postgresql"
 
 struct upgrade {
   struct ctl *ctl;
-  struct database old;
+  struct database db;
   struct database_file file;
-  struct upgrade_plan plan;
-  char filler[160]; /* PROJECT/NAME of the service that fills the new volume */
+  unsigned to;
 };
 
-/* Its major version, and the folder with its data. */
-static int ask_server(const struct database *db, unsigned *ret_major, struct buf *data, struct err *err) {
-  struct buf version = BUF_INIT(64);
-  json_int_t primary = database_primary(db, false, err);
-  int rc = !primary || database_query(db, primary, "show server_version_num", &version, err) < 0
-               ? -1
-               : database_query(db, primary, "show data_directory", data, err);
-  *ret_major = (unsigned)(strtoul(buf_str(&version), NULL, 10) / 10000);
-  buf_free(&version);
-  return rc;
+static const json_t *deployed_spec(const struct upgrade *u) {
+  return json_object_get(u->db.service, "spec");
 }
 
-static int need_no_service(struct ctl *ctl, const char *id, struct err *err) {
-  struct database db;
-  int rc = database_open(&db, ctl, id, err);
-  database_close(&db);
-  if (rc == 0)
-    return err_set(err, ERR_CONFLICT, "service %s already exists: if it is left over from an interrupted upgrade, run `orcactl rm --purge %s`", id,
-                   id);
-  return err->code == ERR_NOT_FOUND ? 0 : -1;
+/* Returns 0 if the image's name does not tell. */
+static unsigned deployed_major(const struct upgrade *u) {
+  const char *argument = json_text(json_object_get(json_object_get(deployed_spec(u), "build"), "args"), "MAJOR");
+  if (u->db.has_members && *argument)
+    return (unsigned)strtoul(argument, NULL, 10);
+  return postgres_image_major(json_text(deployed_spec(u), "image"), NULL, NULL);
 }
 
-static int prepare(struct upgrade *u, unsigned to, struct err *err) {
-  if (database_check_source(&u->old, err) < 0)
-    return -1;
+/* ---- the start ---- */
 
-  struct buf data = BUF_INIT(4096);
-  unsigned from = 0;
-  snprintf(u->filler, sizeof u->filler, "%s/%.50s-upgrade", u->old.project, u->old.name);
-  int rc = ask_server(&u->old, &from, &data, err);
-  if (rc == 0 && upgrade_plan_make(&u->plan, u->file.spec, buf_str(&data), from, to, ctl_value(u->ctl, "image"), err) < 0)
-    rc = err_context(err, "%s", u->old.id);
-  buf_free(&data);
-  return rc < 0 || need_no_service(u->ctl, u->filler, err) < 0 ? -1 : database_need_no_volume(u->ctl, u->old.project, u->plan.new_volume, err);
-}
-
-static int deploy(struct upgrade *u, bool as_filler) {
-  json_t *service = database_file_json(&u->file);
-  enum ctl_output output = u->ctl->output;
-  bool aside = as_filler && output == CTL_JSON; /* stdout has one document */
-  upgrade_plan_apply(&u->plan, service);
-  if (as_filler) {
-    database_detach(service, strchr(u->filler, '/') + 1);
-    upgrade_plan_reduce(&u->plan, service);
-  }
-  int saved = aside ? dup(STDOUT_FILENO) : -1;
-  if (saved >= 0)
-    dup2(STDERR_FILENO, STDOUT_FILENO);
-  int code = database_file_deploy(&u->file, u->ctl, service);
-  fflush(stdout);
-  if (saved >= 0) {
-    dup2(saved, STDOUT_FILENO);
-    close(saved);
-  }
-  json_decref(service);
-  return code;
-}
-
-/* An image that keeps its data elsewhere would lose the copy with its container. */
-static int check_filler(const struct upgrade *u, const struct database *filler, struct err *err) {
-  struct buf data = BUF_INIT(4096);
-  unsigned major = 0;
-  int rc = ask_server(filler, &major, &data, err);
-  if (rc == 0 && (major != u->plan.to || !postgres_path_is_within(buf_str(&data), u->plan.new_target)))
-    rc = err_set(err, ERR_UNPROCESSABLE, "the new image runs PostgreSQL %u in %.200s, not %u in the volume at %.200s", major, buf_str(&data),
-                 u->plan.to, u->plan.new_target);
-  buf_free(&data);
-  return rc;
-}
-
-/* Returns an exit code. With CTL_OK, the old database is stopped, and no service has the new volume. */
-static int fill(struct upgrade *u) {
-  struct database filler;
-  struct err err;
-  bool copied = false;
-  int code = deploy(u, true);
-  bool exists = database_open(&filler, u->ctl, u->filler, &err) == 0;
-  database_close(&u->old); /* it may have another primary by now */
-  if (code == CTL_OK && (!exists || check_filler(u, &filler, &err) < 0 || database_open(&u->old, u->ctl, u->ctl->argv[0], &err) < 0 ||
-                         database_copy(&u->old, &filler, &copied, &err) < 0))
-    code = ctl_fail(u->ctl, &err);
-  if (exists && database_remove(&filler, &err) < 0)
-    code = ctl_fail(u->ctl, &err);
-  if (code != CTL_OK && exists)
-    fprintf(stderr, "The old volume is unchanged%s. Before you retry, delete the new volume %s: see `orcactl volume list`.\n",
-            copied ? " (run `orcactl start` to start the database on it)" : " and in use", u->plan.new_volume);
-  database_close(&filler);
-  return code;
-}
-
-static bool edit_file(const struct upgrade *u) {
-  struct buf text = BUF_INIT(TEXT_MAX), edited = BUF_INIT(TEXT_MAX);
-  struct err err;
-  char *dir = ctl_infra_dir(u->ctl, &err), *path = dir ? xasprintf("%s/services/%s/service.toml", dir, u->file.spec->project) : NULL;
-  bool done = path && file_read(path, 0, &text, &err) == 0 && upgrade_plan_edit(&u->plan, u->file.spec, buf_str(&text), &edited) &&
-              file_write(path, edited.data, edited.len, 0644, &err) == 0;
-  if (done)
-    fprintf(stderr, "Updated %s with the new version and volume\n", path);
-  free(path);
-  free(dir);
-  buf_free(&edited);
-  buf_free(&text);
-  return done;
-}
-
-/* The upgrade deploys exactly what the file has. */
+/* The file is about to be edited, and the image of members is built from it. */
 static int check_no_edits(const struct upgrade *u, struct err *err) {
   AUTO_JSON json_t *deployed = drift_fetch(u->ctl, u->file.spec->project, err);
   if (!deployed)
@@ -140,71 +54,174 @@ static int check_no_edits(const struct upgrade *u, struct err *err) {
   AUTO_JSON json_t *fields = drift_fields(file, json_array_get(deployed, 0), "");
   json_each(field, fields) {
     if (json_flag(field, "edit"))
-      return err_set(err, ERR_CONFLICT, "%s: the upgrade would discard %s, %s: run `orcactl export %s` first", u->old.id, json_text(field, "field"),
-                     json_text(field, "cause"), u->old.id);
+      return err_set(err, ERR_CONFLICT, "%s: the upgrade needs a current file, but it lacks %s, %s: run `orcactl export %s` first", u->db.id,
+                     json_text(field, "field"), json_text(field, "cause"), u->db.id);
   }
   return 0;
 }
 
-static int run(struct upgrade *u, unsigned to) {
+/* Returns an exit code. */
+static int build_member_image(const struct upgrade *u, char **ret) {
   struct err err;
-  struct buf changes = BUF_INIT(4096);
+  AUTO(upgrade_plan_free) struct upgrade_plan plan = {0};
+  if (upgrade_plan_make(&plan, u->file.spec, MEMBER_HOME, deployed_major(u), u->to, NULL, &err) < 0) {
+    err_context(&err, "%s", u->db.id);
+    return ctl_fail(u->ctl, &err);
+  }
+
+  AUTO_JSON json_t *service = database_file_json(&u->file);
+  upgrade_plan_apply(&plan, service);
+  int code = database_file_prepare(&u->file, u->ctl, service);
+  if (code == CTL_OK)
+    *ret = xstrdup(json_text(service, "image"));
+  return code;
+}
+
+static int confirm(const struct upgrade *u) {
+  AUTO_FREE char *from = deployed_major(u) ? xasprintf("from PostgreSQL %u to", deployed_major(u)) : xstrdup("to PostgreSQL");
+  AUTO_FREE char *question = xasprintf("Upgrade %s %s %u? The database is unavailable while its data is copied.", u->db.id, from, u->to);
+  return ctl_confirm(u->ctl, question);
+}
+
+/* Returns an exit code. */
+static int start(const struct upgrade *u, json_t **ret) {
+  struct err err;
   if (check_no_edits(u, &err) < 0)
     return ctl_fail(u->ctl, &err);
-  if (prepare(u, to, &err) < 0)
+
+  AUTO_FREE char *image = NULL;
+  if (upgrade_plan_image(u->file.spec, u->to, ctl_value(u->ctl, "image"), &image, &err) < 0) {
+    err_context(&err, "%s", u->db.id);
     return ctl_fail(u->ctl, &err);
-  char *question =
-      xasprintf("Upgrade %s from PostgreSQL %u to %u? The database is unavailable while its data is copied.", u->old.id, u->plan.from, to);
-  int code = ctl_confirm(u->ctl, question);
-  free(question);
-  if (code != CTL_OK || (code = fill(u)) != CTL_OK)
+  }
+
+  int code = confirm(u);
+  if (code == CTL_OK && !image)
+    code = build_member_image(u, &image);
+  if (code != CTL_OK)
     return code;
-  upgrade_plan_describe(&u->plan, &changes);
-  if (!edit_file(u))
-    fprintf(stderr, "Failed to update the file that defines %s. Make these changes manually:\n%s", u->file.spec->name, buf_str(&changes));
-  buf_free(&changes);
-  if ((code = deploy(u, false)) == CTL_OK)
-    ctl_say(u->ctl, "\n%s now runs PostgreSQL %u. The old data remains in volume %s until you delete it.\n", u->file.spec->name, to,
-            u->plan.old_volume);
-  return code;
+
+  AUTO_JSON json_t *body = json_pack("{s:i, s:s}", "to", (int)u->to, "image", image);
+  if (!body)
+    return ctl_usage(u->ctl, "--image is not UTF-8");
+
+  char path[512];
+  if (api_service_path(u->db.id, "/database-upgrade", "", path, &err) < 0 || operation_start(u->ctl, path, body, ret, &err) < 0)
+    return ctl_fail(u->ctl, &err);
+  return CTL_OK;
+}
+
+static bool is_same_upgrade(const struct upgrade *u, const json_t *operation) {
+  const json_t *work = json_object_get(operation, "database");
+  const char *image = ctl_value(u->ctl, "image");
+
+  if (strcmp(json_text(operation, "subject"), u->db.id) != 0 || json_int(work, "to") != u->to)
+    return false;
+  return !image || strcmp(image, json_text(work, "image")) == 0;
+}
+
+static bool is_deployed(const struct upgrade *u, const json_t *operation) {
+  json_each(volume, json_object_get(deployed_spec(u), "volumes")) {
+    if (strcmp(json_text(volume, "source"), json_text(json_object_get(operation, "database"), "new_volume")) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* Finds this upgrade if it is running, or if it has succeeded and the database still runs on its volume. */
+static int find_earlier(const struct upgrade *u, json_t **ret, struct err *err) {
+  AUTO_JSON json_t *all = NULL;
+  if (operations_of_kind(u->ctl, "db-upgrade", &all, err) < 0)
+    return -1;
+
+  json_each(operation, all) {
+    if (*ret || !is_same_upgrade(u, operation))
+      continue;
+
+    if (operation_has_state(operation, "running"))
+      operation_say_attached(operation);
+    if (operation_has_state(operation, "running") || (operation_has_state(operation, "succeeded") && is_deployed(u, operation)))
+      *ret = json_incref(operation);
+  }
+  return 0;
+}
+
+/* ---- the file ---- */
+
+static bool edit_file(const struct upgrade *u, const struct upgrade_plan *plan) {
+  struct err err;
+  AUTO_FREE char *dir = ctl_infra_dir(u->ctl, &err);
+  if (!dir)
+    return false;
+
+  AUTO_FREE char *path = xasprintf("%s/services/%s/service.toml", dir, u->file.spec->project);
+  AUTO_BUF struct buf text = BUF_INIT(TEXT_MAX);
+  AUTO_BUF struct buf edited = BUF_INIT(TEXT_MAX);
+  if (file_read(path, 0, &text, &err) < 0 || !upgrade_plan_edit(plan, u->file.spec, buf_str(&text), &edited))
+    return false;
+  if (file_write(path, edited.data, edited.len, 0644, &err) < 0)
+    return false;
+
+  fprintf(stderr, "Updated %s with the new version and volume\n", path);
+  return true;
+}
+
+static void update_file(const struct upgrade *u, const json_t *work) {
+  if (spec_uses_volume(u->file.spec, json_text(work, "new_volume")))
+    return;
+
+  struct err err;
+  AUTO(upgrade_plan_free) struct upgrade_plan plan = {0};
+  const char *image = u->file.spec->build ? NULL : json_text(work, "image");
+  int rc = upgrade_plan_make(&plan, u->file.spec, json_text(work, "data_directory"), (unsigned)json_int(work, "from"), u->to, image, &err);
+  if (rc < 0 || strcmp(plan.new_volume, json_text(work, "new_volume")) != 0) {
+    view_say(stderr, "The file that defines %s differs from the deployed database. Update it with `orcactl export %s`.", u->db.name, u->db.id);
+    return;
+  }
+  if (edit_file(u, &plan))
+    return;
+
+  AUTO_BUF struct buf changes = BUF_INIT(4096);
+  upgrade_plan_describe(&plan, &changes);
+  fprintf(stderr, "Failed to update the file that defines %s. Make these changes manually:\n%s", u->file.spec->name, buf_str(&changes));
+}
+
+static int run(const struct upgrade *u) {
+  struct err err;
+  AUTO_JSON json_t *started = NULL;
+  if (find_earlier(u, &started, &err) < 0)
+    return ctl_fail(u->ctl, &err);
+
+  ctl_set_interrupt_note("the upgrade continues in the cluster if it has started: run the command again to follow it and update the file");
+  int code = started ? CTL_OK : start(u, &started);
+  if (code != CTL_OK)
+    return code;
+
+  AUTO_JSON json_t *ended = NULL;
+  code = database_operation_follow(u->ctl, started, &ended);
+  if (code != CTL_OK)
+    return code;
+
+  const json_t *work = json_object_get(ended, "database");
+  update_file(u, work);
+  database_operation_print_deploy(u->ctl, ended);
+  ctl_say(u->ctl, "\n%s now runs PostgreSQL %u. The old data remains in volume %s until you delete it.\n", u->file.spec->name, u->to,
+          CLEAN(json_text(work, "old_volume")));
+  return CTL_OK;
 }
 
 int cmd_db_upgrade(struct ctl *ctl) {
-  struct upgrade u = {.ctl = ctl};
-  struct err err;
   const char *to = ctl_value(ctl, "to");
   if (!to || strlen(to) != 2 || strspn(to, "0123456789") != 2)
     return ctl_usage(ctl, "--to: expected a major version, such as 18");
-  int code = database_open(&u.old, ctl, ctl->argv[0], &err) < 0 ? ctl_fail(ctl, &err) : database_file_load(&u.file, ctl, u.old.id);
-  if (code == CTL_OK)
-    code = run(&u, (unsigned)strtoul(to, NULL, 10));
-  upgrade_plan_free(&u.plan);
-  database_file_free(&u.file);
-  database_close(&u.old);
-  return code;
-}
 
-int cmd_db_import(struct ctl *ctl) {
-  struct database from = {0}, to;
   struct err err;
-  bool copied;
-  if (!ctl_value(ctl, "from"))
-    return ctl_usage(ctl, "--from: specify the source database service");
-  int code = database_open(&to, ctl, ctl->argv[0], &err) < 0 || database_open(&from, ctl, ctl_value(ctl, "from"), &err) < 0 ? ctl_fail(ctl, &err)
-             : strcmp(from.id, to.id) == 0 ? ctl_usage(ctl, "--from: cannot import %s into itself", to.id)
-                                           : CTL_OK;
-  char *question = xasprintf("Copy %s into %s and stop the source database? Its clients are disconnected immediately.", from.id, to.id);
-  if (code == CTL_OK && (code = ctl_confirm(ctl, question)) == CTL_OK && database_copy(&from, &to, &copied, &err) < 0)
-    code = ctl_fail(ctl, &err);
-  if (code == CTL_OK) {
-    ctl_say(ctl,
-            "%s now has all databases, users and passwords from %s, which is stopped.\n"
-            "Point your clients to %s. Remove %s from your files, or the next deploy will start it again.\n",
-            to.id, from.id, to.name, from.name);
-    ctl_print_done(ctl, "imported", json_string(from.id));
-  }
-  free(question);
-  database_close(&from);
-  database_close(&to);
+  struct upgrade u = {.ctl = ctl, .to = (unsigned)strtoul(to, NULL, 10)};
+  int code = database_open(&u.db, ctl, ctl->argv[0], &err) < 0 ? ctl_fail(ctl, &err) : database_file_load(&u.file, ctl, u.db.id);
+  if (code == CTL_OK)
+    code = run(&u);
+
+  database_file_free(&u.file);
+  database_close(&u.db);
   return code;
 }

@@ -18,8 +18,6 @@
 #include "orcactl/streams/exec_client.h"
 
 #define EXEC_PATH_MAX ((size_t)30 << 10)
-#define POLL_US 200000
-#define STOP_POLLS 1500 /* five minutes */
 
 static int get(struct ctl *ctl, const char *name, json_t **ret, struct err *err) {
   char path[512];
@@ -95,17 +93,17 @@ int database_exec_path(const struct database *db, json_int_t instance, const cha
   return rc;
 }
 
-pid_t database_start(const struct database *db, json_int_t instance, const char *const *argv, int in, int out, int unused, struct err *err) {
+/* Runs a command in a child process, which closes `unused`. Its stderr is ours. Returns -1 on error. */
+static pid_t database_start(const struct database *db, json_int_t instance, const char *const *argv, int out, int unused, struct err *err) {
   struct buf path = BUF_INIT(EXEC_PATH_MAX);
   pid_t pid = -1, parent = getpid();
   api_disconnect(db->ctl); /* processes can't share a connection */
   fflush(NULL);
-  if (database_exec_path(db, instance, argv, in < 0 ? "" : "&stdin=true", &path, err) == 0 && (pid = fork()) < 0)
+  if (database_exec_path(db, instance, argv, "", &path, err) == 0 && (pid = fork()) < 0)
     err_errno(err, errno, "fork");
   if (pid == 0) {
-    const struct exec_options options = {.stdin_open = in >= 0, .redirected = true, .in = in, .out = out};
-    if (unused >= 0)
-      close(unused);
+    const struct exec_options options = {.redirected = true, .in = -1, .out = out};
+    close(unused);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     _exit(getppid() == parent ? exec_client_run(db->ctl, buf_str(&path), &options) : CTL_FAILED);
   }
@@ -113,7 +111,7 @@ pid_t database_start(const struct database *db, json_int_t instance, const char 
   return pid;
 }
 
-bool database_succeeds(pid_t pid) {
+static bool database_succeeds(pid_t pid) {
   int status = 0;
   while (waitpid(pid, &status, 0) < 0)
     if (errno != EINTR)
@@ -126,7 +124,7 @@ int database_run(const struct database *db, json_int_t instance, const char *con
   char piece[4096];
   if (pipe2(ends, O_CLOEXEC) < 0)
     return err_errno(err, errno, "pipe");
-  pid_t pid = database_start(db, instance, argv, -1, ends[1], ends[0], err);
+  pid_t pid = database_start(db, instance, argv, ends[1], ends[0], err);
   close(ends[1]);
   for (ssize_t n; (n = read(ends[0], piece, sizeof piece)) > 0 || (n < 0 && errno == EINTR);)
     if (to && n > 0)
@@ -137,36 +135,6 @@ int database_run(const struct database *db, json_int_t instance, const char *con
   if (pid < 0)
     return -1;
   return database_succeeds(pid) && !(to && buf_failed(to)) ? 0 : err_set(err, ERR_UNPROCESSABLE, "%s: %s failed", db->id, what);
-}
-
-int database_query(const struct database *db, json_int_t instance, const char *sql, struct buf *to, struct err *err) {
-  static const char script[] = DATABASE_SCRIPT "q \"$0\"";
-  return database_run(db, instance, COMMAND_LINE("sh", "-c", script, sql), "a query", to, err);
-}
-
-static int change(const struct database *db, const char *method, const char *tail, const char *query, struct err *err) {
-  char path[512];
-  return api_service_path(db->id, tail, query, path, err) < 0 ? -1 : api_call(db->ctl, method, path, NULL, NULL, err);
-}
-
-int database_stop(const struct database *db, struct err *err) {
-  if (change(db, "POST", "/stop", "", err) < 0)
-    return -1;
-  for (int polls = 0; polls < STOP_POLLS; polls++) {
-    json_t *service = NULL;
-    if (get(db->ctl, db->id, &service, err) < 0)
-      return -1;
-    size_t left = json_array_size(json_object_get(service, "instances"));
-    json_decref(service);
-    if (!left)
-      return 0;
-    usleep(POLL_US);
-  }
-  return err_set(err, ERR_TIMEOUT, "%s still has instances: see `orcactl explain %s`", db->id, db->id);
-}
-
-int database_remove(const struct database *db, struct err *err) {
-  return database_stop(db, err) < 0 ? -1 : change(db, "DELETE", "", "purge=true", err);
 }
 
 int database_need_no_volume(struct ctl *ctl, const char *project, const char *volume, struct err *err) {

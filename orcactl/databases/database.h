@@ -2,13 +2,9 @@
 #ifndef ORCA_ORCACTL_DATABASE_H
 #define ORCA_ORCACTL_DATABASE_H
 
-#include <sys/types.h>
-
 #include "common/buf.h"
 #include "orcactl/core/ctl.h"
 
-/* The start of a script for `sh -c`: PostgreSQL's programs then act as the superuser, in Docker's image as in orca's. */
-#define DATABASE_SCRIPT "set -e; export PGUSER=\"${POSTGRES_USER:-postgres}\"; q() { psql -XqAt -d postgres -v ON_ERROR_STOP=1 -c \"$1\"; }; "
 #define COMMAND_LINE(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct database {
@@ -28,18 +24,10 @@ json_int_t database_primary(const struct database *db, bool any_will_do, struct 
 
 /* The path of an exec, with `more` at the end of its query. */
 int database_exec_path(const struct database *db, json_int_t instance, const char *const *argv, const char *more, struct buf *path, struct err *err);
-/* Runs a command by a child process, which closes `unused` (may be -1). in: -1 for none. Its stderr is ours. -1: err. */
-pid_t database_start(const struct database *db, json_int_t instance, const char *const *argv, int in, int out, int unused, struct err *err);
-bool database_succeeds(pid_t pid); /* waits for it */
 /* Runs a command, and appends its stdout without the last line end; `to` may be NULL. what: for the error, "the switchover". */
 int database_run(const struct database *db, json_int_t instance, const char *const *argv, const char *what, struct buf *to, struct err *err);
-int database_query(const struct database *db, json_int_t instance, const char *sql, struct buf *to, struct err *err);
 
 /* Refuses a volume that exists, also as that of a member. */
 int database_need_no_volume(struct ctl *ctl, const char *project, const char *volume, struct err *err);
-
-/* Both return when no instance is left. */
-int database_stop(const struct database *db, struct err *err);
-int database_remove(const struct database *db, struct err *err);
 
 #endif

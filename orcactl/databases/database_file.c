@@ -3,8 +3,9 @@
 #include <stdlib.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
-#include "orcactl/commands/services/cmd_deploy.h"
+#include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/infra/infra.h"
 
 int database_file_load(struct database_file *file, struct ctl *ctl, const char *name) {
@@ -34,23 +35,19 @@ json_t *database_file_json(const struct database_file *file) {
   return allocated(spec_service_to_json(file->spec));
 }
 
-int database_file_deploy(const struct database_file *file, struct ctl *ctl, json_t *service) {
-  struct spec_set set = {0};
-  struct spec_faults faults = {0};
-  struct err err;
-  json_t *body = allocated(json_copy(file->body));
+int database_file_prepare(const struct database_file *file, struct ctl *ctl, json_t *service) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  AUTO_JSON json_t *body = allocated(json_copy(file->body));
   json_object_set_new(body, "services", json_pack("[O]", service));
-  int code = CTL_OK;
+
+  struct err err;
   if (spec_set_from_json(body, &set, &faults) < 0) {
     spec_faults_err(&faults, &err);
-    code = ctl_fail(ctl, &err);
-  } else {
-    if (file->set.place_count && file->set.places[0].build_folder && set.place_count)
-      set.places[0].build_folder = xstrdup(file->set.places[0].build_folder);
-    code = deploy_set(ctl, &set, body);
+    return ctl_fail(ctl, &err);
   }
-  spec_set_free(&set);
-  spec_faults_free(&faults);
-  json_decref(body);
-  return code;
+
+  if (file->set.place_count && file->set.places[0].build_folder && set.place_count)
+    set.places[0].build_folder = xstrdup(file->set.places[0].build_folder);
+  return deploy_build(ctl, &set, body, NULL);
 }

@@ -1,4 +1,4 @@
-/* A database as the infra directory has it, and deploys of changed forms of it. Threads: none. */
+/* A database as the infra directory has it, and the images of changed forms of it. Threads: none. */
 #ifndef ORCA_ORCACTL_DATABASE_FILE_H
 #define ORCA_ORCACTL_DATABASE_FILE_H
 
@@ -15,7 +15,7 @@ struct database_file {
 int database_file_load(struct database_file *file, struct ctl *ctl, const char *name);
 void database_file_free(struct database_file *file);
 json_t *database_file_json(const struct database_file *file); /* a copy of the service; the caller decrefs */
-/* Deploys `service` in its place, builds its image, and waits. Returns an exit code. */
-int database_file_deploy(const struct database_file *file, struct ctl *ctl, json_t *service);
+/* Builds the image of `service`, a changed form of the database, and writes its name into `service`. Returns an exit code. */
+int database_file_prepare(const struct database_file *file, struct ctl *ctl, json_t *service);
 
 #endif

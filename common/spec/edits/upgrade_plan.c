@@ -60,6 +60,15 @@ static int choose_image(struct upgrade_plan *plan, const Model__ServiceSpec *spe
   return 0;
 }
 
+int upgrade_plan_image(const Model__ServiceSpec *spec, unsigned to, const char *image, char **ret, struct err *err) {
+  AUTO(upgrade_plan_free) struct upgrade_plan plan = {.to = to};
+  if (choose_image(&plan, spec, image, err) < 0)
+    return -1;
+
+  *ret = TAKE(plan.new_image);
+  return 0;
+}
+
 int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, const char *image,
                       struct err *err) {
   const Model__Volume *volume = volume_with(spec, data);

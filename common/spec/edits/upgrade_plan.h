@@ -11,6 +11,8 @@ struct upgrade_plan {
   char *old_stanza, *new_stanza; /* NULL: it has no archive */
 };
 
+/* Chooses the new image as upgrade_plan_make() does. The caller frees *ret, which is NULL if the cluster builds the image. */
+int upgrade_plan_image(const Model__ServiceSpec *spec, unsigned to, const char *image, char **ret, struct err *err);
 /* data: the folder that the running server has its data in. image: the new one, or NULL to change the version in the tag.
  * The caller frees the plan, also after a failure. */
 int upgrade_plan_make(struct upgrade_plan *plan, const Model__ServiceSpec *spec, const char *data, unsigned from, unsigned to, const char *image,

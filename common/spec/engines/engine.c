@@ -17,6 +17,7 @@
 
 EMBED_TEXT(engine_common, "common/spec/engines/common.sh");
 EMBED_TEXT(engine_postgres, "common/spec/engines/postgres.sh");
+EMBED_TEXT(engine_postgres_copy, "common/spec/engines/postgres_copy.sh");
 EMBED_TEXT(engine_mysql, "common/spec/engines/mysql.sh");
 EMBED_TEXT(engine_mariadb, "common/spec/engines/mariadb.sh");
 EMBED_TEXT(engine_mysql_family, "common/spec/engines/mysql_family.sh");
@@ -272,12 +273,14 @@ static char *append_code(char *end, const char *file, bool with_backups) {
 static char *script(const struct engine *engine, enum engine_action action) {
   const char *family = engine ? engine->family : "";
   const char *file = engine ? engine->file : "";
-  char *text = xmalloc(strlen(engine_common) + strlen(family) + strlen(file) + sizeof RUN_ACTION);
+  const char *copy = action >= ENGINE_DESCRIBE ? engine_postgres_copy : "";
+  char *text = xmalloc(strlen(engine_common) + strlen(family) + strlen(file) + strlen(copy) + sizeof RUN_ACTION);
 
-  bool is_sent_in_url = action == ENGINE_SHELL || action == ENGINE_IMPORT || action == ENGINE_ACCEPT_MD5;
+  bool is_sent_in_url = action == ENGINE_SHELL;
   char *end = append_code(text, engine_common, !is_sent_in_url);
-  end = append_code(end, family, action != ENGINE_SHELL);
-  end = append_code(end, file, action != ENGINE_SHELL);
+  end = append_code(end, family, !is_sent_in_url);
+  end = append_code(end, file, !is_sent_in_url);
+  end = append_code(end, copy, true);
   memcpy(end, RUN_ACTION, sizeof RUN_ACTION);
   return text;
 }
@@ -293,10 +296,16 @@ struct engine_command engine_command(const struct engine *engine, enum engine_ac
       [ENGINE_LOAD] = "load",
       [ENGINE_LOAD_PARTIAL] = "load_partial",
       [ENGINE_SHELL] = "shell",
-      [ENGINE_ACCEPT_MD5] = "accept_md5",
-      [ENGINE_IMPORT] = "import_dump",
       [ENGINE_FIND_UNLOGGED] = "find_unlogged",
       [ENGINE_FIND_UNLOGGED_AFTER] = "find_unlogged_after",
+      [ENGINE_DESCRIBE] = "describe_server",
+      [ENGINE_LOCK] = "lock_clients",
+      [ENGINE_LOCK_TIME] = "lock_time",
+      [ENGINE_UNLOCK] = "unlock_clients",
+      [ENGINE_EXPORT] = "export_dump",
+      [ENGINE_IMPORT] = "import_dump",
+      [ENGINE_UNDO_IMPORT] = "undo_import",
+      [ENGINE_ARCHIVE_WAL] = "archive_wal",
   };
   assert(engine || action == ENGINE_CHECK_DUMPS);
 

@@ -27,10 +27,18 @@ enum engine_action {
   ENGINE_DUMP,                /* DIRECTORY [OBSOLETE_FILE...] */
   ENGINE_LOAD,                /* DATA_MOUNT DIRECTORY...: replaces all of the server's contents */
   ENGINE_LOAD_PARTIAL,        /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
-  ENGINE_IMPORT,              /* PostgreSQL only: loads the output of pg_dumpall from standard input */
-  ENGINE_ACCEPT_MD5,          /* PostgreSQL only: lets users with MD5 password hashes log in */
   ENGINE_SHELL,               /* CLIENT_ARGUMENT... */
   ENGINE_CHECK_RESTORE,       /* MOUNT...: only reads. Fails if the server has ignored the restored files; "unable" for a stale password */
+
+  /* Only for PostgreSQL, and described in postgres_copy.sh. These must come last. */
+  ENGINE_DESCRIBE,
+  ENGINE_LOCK,
+  ENGINE_LOCK_TIME,
+  ENGINE_UNLOCK,
+  ENGINE_EXPORT,
+  ENGINE_IMPORT,      /* [LAST_ROLE] */
+  ENGINE_UNDO_IMPORT, /* LAST_ROLE */
+  ENGINE_ARCHIVE_WAL,
 };
 
 struct engine_command {

@@ -144,15 +144,15 @@ write_dump() {
   done
 }
 
-# Removes everything that the image's first start and its init scripts have created.
+# reset_server OID: removes all databases and roles, except for the roles up to that OID. It can be repeated after an interruption.
 reset_server() {
-  sql -c 'create database orca_reset template template0'
-  sql -d orca_reset >/dev/null <<'SQL'
+  sql -d orca_reset -c 'select' >/dev/null 2>&1 || sql -c 'create database orca_reset template template0'
+  sql -d orca_reset -v last_kept="$1" >/dev/null <<'SQL'
 select format('alter database %I is_template false allow_connections false', datname),
        format('select pg_terminate_backend(pid) from pg_stat_activity where datname = %L', datname),
        format('drop database %I', datname)
   from pg_database where datname not in ('template0', 'orca_reset') \gexec
-create temporary view generated_roles as select rolname from pg_roles where oid >= 16384 and rolname <> current_user;
+create temporary view generated_roles as select rolname from pg_roles where oid > :last_kept and rolname <> current_user;
 select format('drop owned by %I', rolname) from generated_roles \gexec
 select format('drop role %I', rolname) from generated_roles \gexec
 alter role current_user reset all;
@@ -180,22 +180,11 @@ accept_md5() {
 # From version 16, only the first superuser and a role's administrators can be its grantors.
 any_grantor="s/^\(GRANT .*\) GRANTED BY .*;/DO \$do\$ BEGIN & EXCEPTION WHEN insufficient_privilege THEN \1; END \$do\$;/;"
 
-# Loads the output of pg_dumpall from standard input into a new server, which has some roles already. Members must keep the passwords of theirs.
-import_dump() {
-  export PGUSER="${POSTGRES_USER:-postgres}"
-  edits="s/^CREATE ROLE .*;\$/DO \$do\$ BEGIN & EXCEPTION WHEN duplicate_object THEN NULL; END \$do\$;/;"
-  LC_ALL=C sed "1,/^\\\\connect/{ $edits $any_grantor }" | sql -d postgres >/dev/null
-
-  [ -z "${POSTGRES_MEMBERS:-}" ] || orca-postgres apply-settings
-  vacuumdb -q --all --analyze-only
-  sql -d postgres -c checkpoint
-}
-
 read_dump() {
   check_sql_dump all.sql
   directory=$(data_directory)
   configuration=configuration-$(major_version)
-  reset_server
+  reset_server 16383 # the last OID of a built-in object
 
   # Role statements precede the first \connect. The current user exists already, and its password changes last, because psql reconnects.
   self=$(sql -c 'select quote_ident(current_user)' | sed 's/[][\/.*^$]/\\&/g')

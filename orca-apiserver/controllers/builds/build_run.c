@@ -277,6 +277,19 @@ void build_run_fail(struct build_run *run, const char *why) {
   finish(run, "", why);
 }
 
+void build_runs_cancel(struct build_runs *all, const Model__Build *record) {
+  for (struct build_run *run = all->list; run; run = run->next) {
+    if (!run->record || run->record->number != record->number || strcmp(run->project, record->project) != 0 ||
+        strcmp(run->name, record->service) != 0)
+      continue;
+
+    git_task_cancel(run->fetch);
+    run->fetch = NULL;
+    finish(run, "", PB_STR(record->error));
+    return;
+  }
+}
+
 /* ---- its files ---- */
 
 static void wait_for_node(struct build_run *run) {

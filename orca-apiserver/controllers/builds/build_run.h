@@ -26,6 +26,8 @@ void build_runs_follow_prerequisites(struct build_runs *all);
 struct build_run *build_run_waiting(const struct build_runs *all, const Model__ServiceSpec **ret_spec);
 void build_run_begin(struct build_run *run, const char *node);
 void build_run_fail(struct build_run *run, const char *why);
+/* Ends the run of a build that another writer has marked as failed. */
+void build_runs_cancel(struct build_runs *all, const Model__Build *record);
 void build_runs_close(struct build_runs *all);
 
 bool build_runs_use_node(const struct build_runs *all, const char *node);

@@ -181,9 +181,14 @@ const char *builds_find_image(const struct api_cache *cache, const Model__Servic
 }
 
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  struct builds *b = arg;
+  const Model__Build *build = kind == API_BUILDS ? (const void *)now : NULL;
   (void)key;
   (void)old;
-  (void)now;
+
+  /* This cannot wait for the timer: the run's next progress report would overwrite the record. */
+  if (build && build->state == MODEL__BUILD_STATE__BUILD_FAILED)
+    build_runs_cancel(&b->runs, build);
   if (kind == API_SERVICES || kind == API_JOBS || kind == API_REVISIONS || kind == API_BUILDS)
     run_soon(arg);
 }

@@ -3,6 +3,7 @@
 #define ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
 
 #include "orca-apiserver/controllers/operations/database_checks.h"
+#include "orca-apiserver/controllers/operations/operation_tasks.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/record_writer.h"
 #include "orca-apiserver/state/stats.h"
@@ -15,15 +16,19 @@ struct operation_round {
   Model__Operation *operation; /* a copy to change */
   struct storec_txn *txn;      /* is committed together with that copy, so a new leader never repeats or misses a step */
   struct database_checks *checks;
+  struct operation_tasks *tasks;
+  bool took_over; /* the previous round ran in another process or term, so its task is gone */
 };
 
 /* Both callbacks are called repeatedly until they end the operation. They keep no state outside of the records. */
 struct operation_kind {
   const char *name;
   void (*advance)(const struct operation_round *round);
-  void (*cancel)(const struct operation_round *round); /* NULL: there is nothing to clean up */
+  void (*cancel)(const struct operation_round *round); /* also after operation_fail(). NULL: there is nothing to clean up */
 };
 
-extern const struct operation_kind restore_cluster_kind;
+extern const struct operation_kind restore_cluster_kind, restore_backups_kind;
+extern const struct operation_kind db_upgrade_kind, db_import_kind, db_restore_kind;
+extern const struct operation_kind drill_node_kind, drill_address_kind, drill_backup_kind;
 
 #endif

@@ -1,5 +1,9 @@
 /* Advances the stored operations on the leading master, and deletes old ones. Threads: the loop's. */
+#include <inttypes.h>
+
+#include "common/alloc.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -7,13 +11,16 @@
 #define SOON (100 * NS_PER_MS)
 #define POLL NS_PER_SEC
 #define IDLE (60 * NS_PER_SEC)
-#define KEPT_MS (INT64_C(7) * 86400000)
 
-static const struct operation_kind *const kinds[] = {&restore_cluster_kind};
+static const struct operation_kind *const kinds[] = {&restore_cluster_kind, &restore_backups_kind, &db_upgrade_kind,    &db_import_kind,
+                                                     &db_restore_kind,      &drill_node_kind,      &drill_address_kind, &drill_backup_kind};
 
 struct operations {
   struct controller controller;
   struct database_checks checks;
+  struct operation_tasks tasks;
+  unsigned term; /* counts how often this process has given up its tasks */
+  int64_t next_expiry; /* by the loop's clock. Searching for old records is too slow for every round */
   bool any_running;
 };
 
@@ -24,30 +31,84 @@ static const struct operation_kind *kind_of(const Model__Operation *operation) {
   return NULL;
 }
 
+/* A record from a cluster backup is older than the services and volumes, so neither continuing nor cleaning up is safe. */
+static bool predates_recovery(const struct api_cache *cache, const Model__Operation *operation) {
+  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+  return recovery && recovery->created_revision > operation->created_revision;
+}
+
+/* Returns whether another process or term ran the previous round. */
+static bool take_over(const struct operations *self, Model__Operation *operation) {
+  const struct controller_context *ctx = self->controller.ctx;
+  AUTO_FREE char *runner = xasprintf("%s/%" PRId64 "/%u", ctx->config->name, ctx->started_ms, self->term);
+  bool took_over = operation->runner && strcmp(operation->runner, runner) != 0;
+
+  api_set_text(&operation->runner, runner);
+  if (took_over)
+    PB_SET(operation, failovers, operation->failovers + 1);
+  return took_over;
+}
+
+static void check_caller(const struct operation_round *round) {
+  struct api_principal who;
+  Model__Operation *operation = round->operation;
+
+  if (!operation->irreversible && !operation_caller(round->cache, operation, round->now_ms, &who))
+    operation_fail(operation, "token %s was deleted, has expired or no longer has the required permissions", PB_STR(operation->by));
+}
+
+static void run_kind(const struct operation_kind *kind, const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+
+  if (!operation->cancel_requested && !operation->failing)
+    kind->advance(round);
+  else if (kind->cancel)
+    kind->cancel(round);
+  else
+    operation_end_cleanup(operation, round->now_ms);
+}
+
 static void advance(struct operations *self, const Model__Operation *stored, struct storec_txn *txn) {
   const struct controller_context *ctx = self->controller.ctx;
   const struct operation_kind *kind = kind_of(stored);
   if (!kind) /* a master of a later release continues it */
     return;
+  if (tasks_must_wait(&self->tasks, stored))
+    return;
 
   AUTO_PB Model__Operation *operation = api_copy_or_new(stored, &model__operation__descriptor);
-  const struct operation_round round = {ctx->cache, ctx->stats, ctx->writer, controller_now_ms(ctx), operation, txn, &self->checks};
-  if (!operation->cancel_requested)
-    kind->advance(&round);
-  else if (kind->cancel)
-    kind->cancel(&round);
-  else
-    operation_end(operation, OPERATION(CANCELLED), NULL, round.now_ms);
+  const struct operation_round round = {.cache = ctx->cache,
+                                        .stats = ctx->stats,
+                                        .writer = ctx->writer,
+                                        .now_ms = controller_now_ms(ctx),
+                                        .operation = operation,
+                                        .txn = txn,
+                                        .checks = &self->checks,
+                                        .tasks = &self->tasks,
+                                        .took_over = take_over(self, operation)};
+  if (kind == &restore_cluster_kind) { /* it continues whatever happens to its caller's token */
+    run_kind(kind, &round);
+  } else if (predates_recovery(ctx->cache, operation)) {
+    operation_end(operation, OPERATION(FAILED),
+                  "the cluster was restored from a backup, so nothing was cleaned up: check the operation's services, volumes and nodes",
+                  round.now_ms);
+  } else {
+    check_caller(&round);
+    run_kind(kind, &round);
+  }
 
+  /* The event of an operation on several projects is visible only to tokens for all projects. */
   if (operation->ended_ms)
-    writer_service_event(ctx->writer, txn, NULL, "operation.ended", "", "", "operation %s %s", operation->id, operation_state_name(operation->state));
+    writer_service_event(ctx->writer, txn, NULL, "operation.ended", operation_project(operation), "", "operation %s %s", operation->id,
+                         operation_state_name(operation->state));
   if (storec_txn_ops(txn) || !pb_equal(&operation->base, &stored->base))
     operation_put(ctx->cache, operation, txn);
 }
 
-/* An open operation stays, because only its record can resume it. */
-static bool has_expired(const Model__Operation *operation, int64_t now_ms) {
-  return !operation_is_open(operation) && now_ms - operation->ended_ms > KEPT_MS;
+static void drop_tasks(struct operations *self) {
+  database_checks_clear(&self->checks);
+  tasks_clear(&self->tasks);
+  self->term++;
 }
 
 static void run(void *arg) {
@@ -61,26 +122,31 @@ static void run(void *arg) {
   if (self->controller.storing || !ctx->store->is_connected(ctx->host) || ctx->cache->revision < self->controller.revision)
     return;
   if (!controller_leads(ctx) || cluster_is_held(ctx->cache)) {
-    database_checks_clear(&self->checks);
+    drop_tasks(self);
     return;
   }
+  tasks_sweep(&self->tasks);
 
   struct storec_txn *txn = storec_txn_new();
+  bool expires = loop_now(ctx->loop) >= self->next_expiry;
   self->any_running = false;
   for (const Model__Operation *operation; !storec_txn_ops(txn) && (operation = api_next(&all));) {
     self->any_running |= operation->state == OPERATION(RUNNING);
     if (operation->state == OPERATION(RUNNING))
       advance(self, operation, txn);
-    else if (has_expired(operation, controller_now_ms(ctx)))
+    else if (expires && operation_has_expired(ctx->cache, operation, controller_now_ms(ctx)))
       api_put_at(txn, all.key, all.mod, NULL);
   }
-  database_checks_sweep(&self->checks);
 
   if (storec_txn_ops(txn)) {
     controller_commit(&self->controller, txn);
     return;
   }
+
+  database_checks_sweep(&self->checks); /* only now has every operation had its round */
   storec_txn_free(txn);
+  if (expires)
+    self->next_expiry = loop_now(ctx->loop) + IDLE;
   if (!self->any_running)
     controller_run_in(&self->controller, IDLE);
 }
@@ -91,18 +157,18 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   (void)old;
   (void)now;
 
-  if (kind == API_OPERATIONS || self->any_running)
+  if (kind == API_OPERATIONS || kind == API_LEADER || self->any_running)
     controller_run_within(&self->controller, SOON);
 }
 
 static void start(void *arg) {
   struct operations *self = arg;
   self->checks.controller = &self->controller;
+  self->tasks.controller = &self->controller;
 }
 
 static void stop(void *arg) {
-  struct operations *self = arg;
-  database_checks_clear(&self->checks);
+  drop_tasks(arg);
 }
 
 const struct controller_ops operations_controller = {

@@ -8,6 +8,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/node_maintenance.h"
+#include "orca-apiserver/state/operations/drills.h"
 #include "orca-apiserver/views/node_view.h"
 
 void api_get_nodes(struct api_request *r) {
@@ -68,7 +69,10 @@ static int build_drain(struct api_write *w, struct storec_txn *txn, struct err *
                       drain ? "node %s is draining; instances that can run elsewhere are being moved" : "node %s is schedulable again",
                       w->request->param);
   PB_SET(node, drain, drain);
-  return put_node(w->request, node, mod, txn);
+
+  bool changes_drill = drill_keep_drain(&w->api->cache, w->request->param, drain, txn);
+  int rc = put_node(w->request, node, mod, txn);
+  return changes_drill ? 0 : rc;
 }
 
 void api_post_drain(struct api_request *r) {

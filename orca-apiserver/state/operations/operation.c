@@ -8,6 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/text_elide.h"
 
 #define DETAIL_MAX 600
@@ -41,6 +42,44 @@ const Model__Operation *operation_newest(const struct api_cache *cache, const ch
   return newest;
 }
 
+bool operation_is(const Model__Operation *operation, const char *kind) {
+  return strcmp(PB_STR(operation->kind), kind) == 0;
+}
+
+const Model__Operation *operation_running(const struct api_cache *cache, const char *kind, const char *subject) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+
+  for (const Model__Operation *operation; (operation = api_next(&all));)
+    if (operation->state == OPERATION(RUNNING) && operation_is(operation, kind) && strcmp(PB_STR(operation->subject), subject) == 0)
+      return operation;
+  return NULL;
+}
+
+bool operation_has_expired(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms) {
+  /* Only its record can resume a failed recovery. */
+  bool is_recovery = operation_is(operation, OPERATION_RESTORE_CLUSTER);
+  if (operation->state == OPERATION(RUNNING) || (is_recovery && operation_is_open(operation)))
+    return false;
+  if (now_ms - operation->ended_ms > OPERATION_KEPT_MS)
+    return true;
+
+  size_t newer = 0;
+  struct api_records all = api_records(cache, API_OPERATIONS);
+  for (const Model__Operation *other; (other = api_next(&all));)
+    newer += other->ended_ms > operation->ended_ms && strcmp(operation_project(other), operation_project(operation)) == 0;
+  return !is_recovery && newer >= OPERATIONS_KEPT;
+}
+
+void operation_add_project(Model__Operation *operation, const char *project) {
+  size_t capacity = operation->n_projects;
+  if (!names_contain(operation->projects, operation->n_projects, project))
+    ARRAY_PUSH(operation->projects, operation->n_projects, capacity) = xstrdup(project);
+}
+
+const char *operation_project(const Model__Operation *operation) {
+  return operation->n_projects == 1 ? operation->projects[0] : "";
+}
+
 const char *operation_state_name(Model__OperationState state) {
   static const char *const names[] = {"running", "succeeded", "failed", "cancelled"};
   return (size_t)state < sizeof names / sizeof *names ? names[state] : "unknown";
@@ -60,6 +99,25 @@ void operation_end(Model__Operation *operation, Model__OperationState state, con
   for (size_t i = 0; i < operation->n_steps; i++)
     if (operation->steps[i]->state == OPERATION(RUNNING))
       PB_SET(operation->steps[i], state, state);
+}
+
+void operation_fail(Model__Operation *operation, const char *fmt, ...) {
+  if (operation->failing)
+    return;
+
+  char error[OPERATION_ERROR_MAX];
+  va_list args;
+  va_start(args, fmt);
+  text_vformat_elided(error, sizeof error, fmt, args);
+  va_end(args);
+
+  PB_SET(operation, failing, true);
+  api_set_text(&operation->error, error);
+}
+
+void operation_end_cleanup(Model__Operation *operation, int64_t now_ms) {
+  AUTO_FREE char *error = operation->failing ? TAKE(operation->error) : NULL;
+  operation_end(operation, operation->failing ? OPERATION(FAILED) : OPERATION(CANCELLED), error, now_ms);
 }
 
 void operation_retry(Model__Operation *operation, int64_t now_ms) {
@@ -87,9 +145,9 @@ bool operation_is_open(const Model__Operation *operation) {
 
 void operation_cancel(Model__Operation *operation) {
   assert(operation_is_open(operation));
-  PB_SET(operation, state, OPERATION(RUNNING));
-  PB_SET(operation, ended_ms, 0);
   PB_SET(operation, cancel_requested, true);
+  if (operation->state == OPERATION(FAILED))
+    PB_SET(operation, state, OPERATION(CANCELLED));
 }
 
 bool operation_step_is_blocked(const Model__OperationStep *step) {

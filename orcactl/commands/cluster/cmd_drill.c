@@ -12,15 +12,14 @@
 
 #include "common/cleanup.h"
 #include "common/clock.h"
-#include "common/http/http.h"
 #include "common/json.h"
+#include "orcactl/commands/data/backup_follow.h"
+#include "orcactl/commands/data/operation_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
 #define CONNECT_MS 250
 #define EVERY_MS 20
-#define DRAIN_SECONDS 300
-#define PROOF_SECONDS 3600
 
 static void pause_ms(long ms) {
   nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
@@ -76,6 +75,12 @@ int cmd_drill_address(struct ctl *ctl) {
     return ctl_fail(ctl, &err);
   const char *ip = find_address(json_object_get(before, "addresses"), ctl->argc ? ctl->argv[0] : NULL, &node);
   int rc = -1;
+  AUTO_JSON json_t *running = NULL;
+  if (ip && operation_find_running(ctl, "drill-address", ip, &running, &err) == 0 && running) {
+    json_decref(before);
+    operation_say_attached(running);
+    return operation_follow(ctl, json_text(running, "id"));
+  }
   if (!ip)
     err_set(&err, ERR_NOT_FOUND, "floating IP not found: check [[address]] in cluster.toml");
   else if (inet_pton(AF_INET, ip, &in) != 1 || !connects(in, (uint16_t)number))
@@ -103,139 +108,91 @@ int cmd_drill_address(struct ctl *ctl) {
 
 /* ---- node ---- */
 
-static long long instances_on(struct ctl *ctl, const char *node, struct err *err) {
-  json_t *reply;
-  long long count = -1;
-  if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
-    return -1;
-  json_each(one, json_object_get(reply, "nodes")) if (strcmp(json_text(one, "name"), node) == 0) count = json_int(one, "instances");
-  json_decref(reply);
-  return count < 0 ? err_set(err, ERR_NOT_FOUND, "node not found: %.64s", node) : count;
-}
+static void print_node_result(const json_t *operation) {
+  const json_t *drill = json_object_get(operation, "drill");
+  const char *node = json_text(operation, "subject");
+  json_int_t remaining = json_int(drill, "remaining");
 
-/* Adds to `down` the services that want instances and have none that is ready. */
-static int find_down(struct ctl *ctl, json_t *down, struct err *err) {
-  json_t *reply;
-  if (api_call(ctl, "GET", "/api/v1/status", NULL, &reply, err) < 0)
-    return -1;
-  json_each(one, json_object_get(reply, "services")) {
-    char name[160];
-    snprintf(name, sizeof name, "%s/%s", json_text(one, "project"), json_text(one, "name"));
-    if (json_int(one, "replicas") > json_int(one, "completed_replicas") && !json_int(one, "ready_replicas"))
-      json_object_set_new(down, name, json_true());
+  json_each(step, json_object_get(operation, "steps")) {
+    if (strcmp(json_text(step, "kind"), "node") == 0)
+      view_say(stdout, "%s. %s", json_text(step, "detail"),
+               json_flag(drill, "was_drained") ? "The node stays drained." : "The node is schedulable again.");
+    else if (strcmp(json_text(step, "kind"), "service") == 0)
+      view_say(stdout, "%s %s", json_text(step, "subject"), json_text(step, "detail"));
+    else
+      view_say(stderr, "Warning: %s", json_text(step, "detail"));
   }
-  json_decref(reply);
-  return 0;
+
+  if (remaining)
+    view_say(stdout, "%lld could not move because they use a local volume or fit on no other node. Run `orcactl whatif node-down %s` for details.",
+             remaining, node);
 }
 
-static int drain(struct ctl *ctl, const char *node, bool on, struct err *err) {
-  char escaped[200], path[300];
-  if (http_escape(node, escaped, sizeof escaped) < 0)
-    return err_set(err, ERR_INVALID, "invalid node name");
-  snprintf(path, sizeof path, "/api/v1/cluster/nodes/%s/%s", escaped, on ? "drain" : "undrain");
-  return api_call(ctl, "POST", path, NULL, NULL, err);
+/* An interrupted drill has no result. */
+static bool has_node_result(const json_t *operation) {
+  json_each(step, json_object_get(operation, "steps")) {
+    if (strcmp(json_text(step, "kind"), "node") == 0)
+      return !operation_has_state(step, "cancelled");
+  }
+  return false;
 }
 
 int cmd_drill_node(struct ctl *ctl) {
-  const char *node = ctl->argv[0], *name;
-  json_t *before = json_object(), *down = json_object(), *value;
-  struct err err, undrained;
-  int64_t began = monotonic_ms();
-  long long left = instances_on(ctl, node, &err), had = left;
-  int rc = left < 0 || find_down(ctl, before, &err) < 0 ? -1 : drain(ctl, node, true, &err);
-  bool drained = rc == 0;
-  while (rc == 0 && left && monotonic_ms() - began < DRAIN_SECONDS * 1000) {
-    pause_ms(500);
-    left = instances_on(ctl, node, &err);
-    rc = left < 0 || find_down(ctl, down, &err) < 0 ? -1 : 0;
-  }
-  double seconds = (double)(monotonic_ms() - began) / 1000;
-  if (drained && drain(ctl, node, false, &undrained) < 0)
-    view_say(stderr, "%s is still drained: run `orcactl node undrain %s` (%s)", node, node, undrained.msg);
-  if (rc == 0) {
-    unsigned hurt = 0;
-    view_say(stdout, "%lld of %lld instances left %s in %.0f s. The node is schedulable again.", had - left, had, node, seconds);
-    if (left)
-      view_say(stdout, "%lld could not move because they use a local volume or fit on no other node. Run `orcactl whatif node-down %s` for details.",
-               left, node);
-    json_object_foreach(down, name, value) if (!json_object_get(before, name)) {
-      view_say(stdout, "%s was unavailable during the drill", name);
-      hurt++;
-    }
-    rc = left || hurt ? 1 : 0;
-  }
-  json_decref(before);
-  json_decref(down);
-  return rc < 0 ? ctl_fail(ctl, &err) : rc ? CTL_FAILED : CTL_OK;
+  static const struct api_collection nodes = {"/api/v1/cluster/nodes", "a valid node name"};
+  char path[512];
+  struct err err;
+  AUTO_JSON json_t *started = NULL;
+  if (api_item_path(&nodes, ctl->argv[0], "/drill", path, &err) < 0 || operation_start(ctl, path, NULL, &started, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (ctl->output == CTL_JSON)
+    return operation_follow(ctl, json_text(started, "id"));
+
+  AUTO_JSON json_t *operation = NULL;
+  if (operation_wait(ctl, json_text(started, "id"), &(struct operation_watch){0}, &operation, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (!has_node_result(operation))
+    return operation_report_failure(ctl, operation);
+
+  print_node_result(operation);
+  return operation_has_state(operation, "succeeded") ? CTL_OK : CTL_FAILED;
 }
 
 /* ---- backup ---- */
 
-/* The newest complete backup of each service, as {PROJECT/NAME: backup}; lists come newest first. */
-static json_t *newest_backups(struct ctl *ctl, struct err *err) {
-  json_t *reply, *newest = json_object();
-  if (api_call(ctl, "GET", "/api/v1/backups", NULL, &reply, err) < 0) {
-    json_decref(newest);
-    return NULL;
-  }
-  json_each(one, json_object_get(reply, "backups")) {
-    char name[160];
-    const char *slot = json_int(one, "member") ? json_text(one, "slot") : "";
-    snprintf(name, sizeof name, "%s/%s%s%s", json_text(one, "project"), json_text(one, "service"), *slot ? "@" : "", slot);
-    const json_t *known = json_object_get(newest, name);
-    if (strcmp(json_text(one, "state"), "complete") == 0 && *json_text(one, "project") &&
-        (!known || strcmp(json_text(one, "requested"), json_text(known, "requested")) > 0))
-      json_object_set(newest, name, one);
-  }
-  json_decref(reply);
-  return newest;
-}
+static void print_verification(void *arg, const json_t *step) {
+  struct ctl *ctl = arg;
+  const char *id = json_text(step, "subject"), *detail = json_text(step, "detail");
+  if (operation_has_state(step, "cancelled"))
+    return;
 
-/* Waits for a verification, and returns its JSON. */
-static int prove(struct ctl *ctl, const char *id, json_t **ret, struct err *err) {
-  char path[300], asked[40];
-  json_t *reply;
-  snprintf(path, sizeof path, "/api/v1/backups/%.100s/verify", id);
-  if (api_call(ctl, "POST", path, NULL, &reply, err) < 0)
-    return -1;
-  snprintf(asked, sizeof asked, "%s", json_text(json_object_get(reply, "verify"), "requested"));
-  json_decref(reply);
-  snprintf(path, sizeof path, "/api/v1/backups/%.100s", id);
-  for (int64_t began = monotonic_ms(); monotonic_ms() - began < PROOF_SECONDS * 1000; pause_ms(500)) {
-    if (api_call(ctl, "GET", path, NULL, &reply, err) < 0)
-      return -1;
-    json_t *proof = json_object_get(reply, "verify");
-    bool over = *json_text(proof, "ended") && strcmp(json_text(proof, "requested"), asked) >= 0;
-    if (over)
-      *ret = json_incref(proof);
-    json_decref(reply);
-    if (over)
-      return 0;
+  char path[512];
+  struct err err;
+  AUTO_JSON json_t *backup = NULL;
+  if (backup_path(id, "", path, &err) < 0 || backup_get(ctl, path, &backup, &err) < 0) {
+    view_say(stdout, "%s: %s: %s", id, json_text(step, "state"), detail);
+    return;
   }
-  return err_set(err, ERR_TIMEOUT, "verification of backup %.100s timed out after one hour", id);
+
+  const char *slot = json_int(backup, "member") ? json_text(backup, "slot") : "";
+  view_say(stdout, "%s/%s%s%s: the backup from %s %s be restored%s%s", json_text(backup, "project"), json_text(backup, "service"), *slot ? "@" : "",
+           slot, WHEN(json_text(backup, "ended")), operation_has_state(step, "succeeded") ? "can" : "cannot", *detail ? ": " : "", detail);
 }
 
 int cmd_drill_backup(struct ctl *ctl) {
   struct err err;
-  const char *name;
-  json_t *backup, *newest = newest_backups(ctl, &err);
-  unsigned failed = 0;
-  if (!newest)
-    return ctl_fail(ctl, &err);
-  if (!json_object_size(newest))
-    printf("There are no complete backups.\n");
-  json_object_foreach(newest, name, backup) {
-    AUTO_JSON json_t *result = NULL;
-    const char *why = prove(ctl, json_text(backup, "id"), &result, &err) < 0 ? err.msg : json_text(result, "error");
-    const char *summary = json_text(result, "summary");
-
-    if (*why)
-      view_say(stdout, "%s: the backup from %s cannot be restored: %s", name, WHEN(json_text(backup, "ended")), why);
-    else
-      view_say(stdout, "%s: the backup from %s can be restored%s%s", name, WHEN(json_text(backup, "ended")), *summary ? ": " : "", summary);
-    fflush(stdout);
-    failed += *why != 0;
+  AUTO_JSON json_t *started = NULL;
+  if (operation_start(ctl, "/api/v1/backup-drill", NULL, &started, &err) < 0) {
+    if (err.code != ERR_UNPROCESSABLE)
+      return ctl_fail(ctl, &err);
+    puts("There are no complete backups.");
+    return CTL_OK;
   }
-  json_decref(newest);
-  return failed ? CTL_FAILED : CTL_OK;
+  if (ctl->output == CTL_JSON)
+    return operation_follow(ctl, json_text(started, "id"));
+
+  const struct operation_watch watch = {.step_ended = print_verification, .arg = ctl};
+  AUTO_JSON json_t *operation = NULL;
+  if (operation_wait(ctl, json_text(started, "id"), &watch, &operation, &err) < 0)
+    return ctl_fail(ctl, &err);
+  return operation_has_state(operation, "succeeded") ? CTL_OK : operation_report_failure(ctl, operation);
 }

@@ -3,8 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/commands/data/backup_follow.h"
+#include "orcactl/commands/data/operation_follow.h"
 #include "orcactl/commands/data/recovery.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -59,12 +62,16 @@ static int request(struct ctl *ctl, const char *id, const json_t *body, struct e
   return 0;
 }
 
+static void warn(const json_t *b) {
+  if (*json_text(b, "restore_warning"))
+    view_say(stderr, "Warning: %s: %s", json_text(b, "id"), json_text(b, "restore_warning"));
+}
+
 static int restore(struct ctl *ctl, const json_t *b) {
   static const char *const options[] = {"to", "volume", "node"};
   struct err err;
   bool asked;
-  if (*json_text(b, "restore_warning"))
-    view_say(stderr, "Warning: %s: %s", json_text(b, "id"), json_text(b, "restore_warning"));
+  warn(b);
 
   int rc = confirm(ctl, b, &asked);
   if (rc != CTL_OK)
@@ -116,6 +123,83 @@ static json_t *newest_of(const struct ctl *ctl, const json_t *backups, const jso
   return list;
 }
 
+/* ---- --all ---- */
+
+/* The step of a restore that was refused has no result in the backup's record. */
+static void print_restore(void *arg, const json_t *step) {
+  struct ctl *ctl = arg;
+  const char *id = json_text(step, "subject");
+  if (operation_has_state(step, "cancelled"))
+    return;
+
+  char path[512];
+  struct err err;
+  AUTO_JSON json_t *b = NULL;
+  bool is_known = backup_path(id, "", path, &err) == 0 && backup_get(ctl, path, &b, &err) == 0;
+  const char *error = json_text(json_object_get(b, "restore"), "error");
+  if (is_known && (operation_has_state(step, "succeeded") || (*error && strcmp(error, json_text(step, "detail")) == 0)))
+    backup_follow(ctl, id, "restore", "restored");
+  else
+    view_say(stderr, "%s: %s", id, json_text(step, "detail"));
+}
+
+static int follow_restores(struct ctl *ctl, const json_t *started) {
+  const struct operation_watch watch = {.step_ended = print_restore, .arg = ctl};
+  AUTO_JSON json_t *operation = NULL;
+  struct err err;
+  if (operation_wait(ctl, json_text(started, "id"), &watch, &operation, &err) < 0)
+    return ctl_fail(ctl, &err);
+  return operation_has_state(operation, "succeeded") ? CTL_OK : operation_report_failure(ctl, operation);
+}
+
+/* Services are compared instead of backups, because a restored service may have a newer backup by now. */
+static bool restores_services_of(const json_t *operation, const json_t *backups) {
+  json_each(b, backups) {
+    AUTO_FREE char *prefix = xasprintf("%s.%s.", json_text(b, "project"), json_text(b, "service"));
+    bool found = false;
+    json_each(step, json_object_get(operation, "steps")) found |= strncmp(json_text(step, "subject"), prefix, strlen(prefix)) == 0;
+    if (!found)
+      return false;
+  }
+  return true;
+}
+
+static int restore_all(struct ctl *ctl, const json_t *backups) {
+  struct err err;
+  AUTO_JSON json_t *operations = NULL;
+  if (operations_of_kind(ctl, "restore-backups", &operations, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  json_each(operation, operations) {
+    if (operation_has_state(operation, "running") && restores_services_of(operation, backups)) {
+      operation_say_attached(operation);
+      return follow_restores(ctl, operation);
+    }
+  }
+
+  int declined = CTL_OK;
+  AUTO_JSON json_t *ids = allocated(json_array());
+  json_each(b, backups) {
+    bool asked;
+    warn(b);
+    int code = confirm(ctl, b, &asked);
+    if (code == CTL_OK)
+      json_array_append(ids, json_object_get(b, "id"));
+    else
+      declined = code;
+  }
+  if (!json_array_size(ids))
+    return declined;
+
+  AUTO_JSON json_t *body = allocated(json_pack("{s:O}", "backups", ids));
+  AUTO_JSON json_t *started = NULL;
+  if (operation_start(ctl, "/api/v1/backup-restore", body, &started, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  int code = follow_restores(ctl, started);
+  return code == CTL_OK ? declined : code;
+}
+
 /* Of the service that the argument names, or of all. only: of these services; NULL: of any. */
 static int restore_newest(struct ctl *ctl, const json_t *only) {
   struct buf path = BUF_INIT(1024);
@@ -137,6 +221,8 @@ static int restore_newest(struct ctl *ctl, const json_t *only) {
     worst = ctl_usage(ctl, "each member is backed up separately: specify a backup ID");
   else if (json_array_size(newest) > 1 && ctl_value(ctl, "to"))
     worst = ctl_usage(ctl, "each node is backed up separately: specify a backup ID with --to");
+  else if (listed && !ctl->argc)
+    worst = restore_all(ctl, newest);
   else
     json_each(b, newest) {
       int rc = restore(ctl, b);

@@ -1,30 +1,13 @@
 """A single PostgreSQL in an image like Docker's gets another major version by `orcactl db upgrade`, and by no deploy."""
-import os
+import json
 import subprocess
 import threading
 
 import pytest
 from backups import local, settings
-from docker_images.debian_image import debian_13_image
 from docker_images.engine_images import ENTRYPOINTS
+from docker_images.postgres_majors import REPOSITORY, SERVICE, plain_images
 from orca import APP, BIN, Cluster, docker, wait_for
-
-REPOSITORY = f"orca-test/{os.getpid()}/postgres"
-SERVICE = """[[service]]
-name = "db" # stays
-image = "%s"
-volumes = ["data:/var/lib/postgresql/data"]
-deploy = { min_ready = "0s" }
-stop_signal = "SIGINT"
-"""
-DOCKERFILE = """FROM %s
-RUN cd /etc/apt/sources.list.d && cp older.list.off older.list && apt-get update && apt-get install -y --no-install-recommends postgresql-15 postgresql-17
-ARG MAJOR
-ENV PATH=/usr/lib/postgresql/$MAJOR/bin:$PATH PGDATA=/var/lib/postgresql/data
-RUN install -d -m 700 -o postgres $PGDATA
-CMD [ -s $PGDATA/PG_VERSION ] || { runuser -u postgres -- initdb -A trust && echo host all all all trust >>$PGDATA/pg_hba.conf; }; \\
-    exec setpriv --reuid postgres --regid postgres --init-groups postgres -h '*'
-"""
 
 
 def test_another_major_version_on_the_same_volume_is_refused():
@@ -48,10 +31,8 @@ def test_another_major_version_on_the_same_volume_is_refused():
 
 @pytest.fixture(scope="module")
 def images():
-    for major in (15, 17):
-        subprocess.run(["docker", "build", "-qt", f"{REPOSITORY}:{major}", "--build-arg", f"MAJOR={major}", "-"], input=DOCKERFILE % debian_13_image(), text=True, check=True)
-    yield
-    docker("image", "rm", "--no-prune", f"{REPOSITORY}:15", f"{REPOSITORY}:17")
+    with plain_images():
+        yield
 
 
 @pytest.fixture
@@ -103,16 +84,51 @@ def test_after_a_failed_or_killed_upgrade_the_old_database_serves(shop):
     with subprocess.Popen([BIN / "orcactl", *upgrade], env=shop.env) as running:
         wait_for(lambda: "rejects connection" in by_network(shop, "select 1").stderr, 120, every=0.2, message="clients are locked out")
         running.kill()
-    wait_for(lambda: by_network(shop, "select 1").returncode == 0, 30, every=0.2, message="clients are served again")
-    assert "orcactl rm --purge shop/db-upgrade" in shop.ctl(*upgrade, check=False).stderr
+    operation = shop.api("GET", "/api/v1/operations").json()["operations"][0]["id"]
+    assert "Not healthy: shop/db is unavailable while its data is copied" in shop.ctl("status", check=False).stdout
+    shop.ctl("operations", "cancel", operation)
+    assert "cancelled" in shop.ctl("operations", "follow", operation, check=False).stderr
+    assert by_network(shop, "select 1").returncode == 0
 
-    shop.ctl("rm", "--purge", "shop/db-upgrade", "--yes")
-    assert "orcactl volume rm shop/data-17" in shop.ctl(*upgrade, check=False).stderr
-    wait_for(lambda: shop.ctl("volume", "rm", "shop/data-17", "--yes", check=False).returncode == 0, 60, every=0.5, message="the new volume is removed")
     sql(shop, "drop table waits; create table fails (id int check (current_setting('server_version_num') < '16')); insert into fails values (1)")
     failed = shop.ctl(*upgrade, check=False, timeout=300)
     assert failed.returncode == 1 and "violates check constraint" in failed.stderr and "unchanged and in use" in failed.stderr
     assert by_network(shop, "insert into orders values (1)").returncode == 0
+    assert "data-17" not in shop.ctl("volume", "list").stdout and ":15" in (shop.infra / "services/shop/service.toml").read_text()
+    assert [service["name"] for service in shop.api("GET", "/api/v1/status").json()["services"]] == ["db"]
+    assert "failed: see `orcactl operations follow db-upgrade-" in shop.ctl("status", check=False).stdout
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_an_upgrade_returns_to_the_old_version_if_the_new_one_never_becomes_ready(images, cluster):
+    probe = 'readiness = { exec = ["sh", "-c", "pg_isready -h 127.0.0.1 && grep -q 15 $PGDATA/PG_VERSION"], interval_secs = 1 }\n'
+    cluster.deploy("shop", (SERVICE % f"{REPOSITORY}:15").replace('min_ready = "0s"', 'min_ready = "0s", timeout = "30s"') + probe)
+    sql(cluster, "create table orders as select 7 as id")
+
+    failed = run_upgrade(cluster, check=False)
+    assert failed.returncode == 1 and "shop/db did not become ready" in failed.stderr and "unchanged and in use" in failed.stderr, failed.stderr
+    wait_for(lambda: by_network(cluster, "select 1").returncode == 0, 60, every=0.5, message="the old database serves")
+    assert sql(cluster, "select id, left(version(), 13) from orders") == "7|PostgreSQL 15"
+    assert "data-17" not in cluster.ctl("volume", "list").stdout
+    cluster.ctl("-C", str(cluster.infra), "deploy")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_failed_import_leaves_an_empty_destination_and_can_be_repeated(official_images, cluster):
+    cluster.deploy("shop", official_service("17-plain") + official_service("15-plain", "old").replace('"word"', '"other"'))
+    old = ["db", "shell", "shop/old", "--", "-c"]
+    cluster.ctl(*old, "create role clerk; create table fails (id int check (current_setting('server_version_num') < '16')); insert into fails values (1)")
+
+    failed = cluster.ctl("db", "import", "shop/db", "--from", "shop/old", "--yes", check=False, timeout=300)
+    assert failed.returncode == 1 and "violates check constraint" in failed.stderr and "nothing was imported" in failed.stderr, failed.stderr
+    assert sql(cluster, "select to_regclass('fails') is null, to_regrole('clerk') is null") == "t|t"
+    cluster.ctl("exec", "shop/db", "--", "sh", "-c", "PGPASSWORD=word psql -h $(hostname) -U postgres -c 'select 1'")
+    cluster.ctl("exec", "shop/old", "--", "psql", "-h", "127.0.0.1", "-U", "postgres", "-c", "drop table fails")
+
+    cluster.ctl("db", "import", "shop/db", "--from", "shop/old", "--yes", timeout=300)
+    assert sql(cluster, "select to_regrole('clerk')") == "clerk"
 
 
 @pytest.fixture(scope="module")
@@ -209,4 +225,22 @@ def test_an_upgrade_does_not_discard_web_ui_edits(cluster):
     cluster.ctl("deploys", cluster.api("POST", "/api/v1/deploy?edit=true", {"services": [spec]}).json()["deploy"], "--wait")
 
     refused = cluster.ctl("-C", str(cluster.infra), "db", "upgrade", "shop/db", "--to", "17", "--yes", check=False)
-    assert refused.returncode == 1 and "the upgrade would discard env.MODE" in refused.stderr
+    assert refused.returncode == 1 and "but it lacks env.MODE" in refused.stderr
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_an_image_from_the_infra_directory_is_built_for_the_upgrade(images, cluster):
+    """The service is declared like a member. tests/cluster/data/test_database_recovery.py upgrades real ones."""
+    context = cluster.infra / "services/shop/db-image"
+    context.mkdir(parents=True)
+    (context / "Dockerfile").write_text(f"ARG MAJOR\nFROM {REPOSITORY}:$MAJOR\nRUN ln -s /bin/true /usr/local/bin/orca-postgres\n")
+    cluster.deploy("shop", SERVICE.replace('image = "%s"', "identity = true").replace("postgresql/data", "postgresql")
+                   + 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }\nenv = { POSTGRES_MEMBERS = "1" }\n'
+                   + '[service.build]\nin_infra = true\ncontext = "services/shop/db-image"\nargs = { MAJOR = "15" }\n', timeout=300)
+    sql(cluster, "create table orders as select 7 as id")
+
+    result = json.loads(run_upgrade(cluster, "-o", "json").stdout)
+    assert result["ok"] and result["deployed"] == ["shop/db"] and result["services"][0]["service"] == "shop/db"
+    assert sql(cluster, "select id, left(version(), 13) from orders") == "7|PostgreSQL 17"
+    assert "Nothing to change" in cluster.ctl("-C", str(cluster.infra), "deploy").stdout

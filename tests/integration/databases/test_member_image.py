@@ -6,21 +6,15 @@ import subprocess
 
 import pytest
 from backups import inside, local, settings
-from docker_images.debian_image import debian_13_image
-from orca import BIN, Cluster, docker, wait_for
+from docker_images.postgres_majors import member_image
+from orca import BIN, docker, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
 
 @pytest.fixture(scope="module")
 def image():
-    """It is kept, so that later runs reuse its layers."""
-    with Cluster(start=False) as c:
-        c.ctl("-C", str(c.infra), "db", "create", "postgres", "db", "-p", "shop", "--replicas", "1")
-        file = c.infra / "services/shop/db-image/Dockerfile"
-        file.write_text(file.read_text().replace("debian:13", debian_13_image()))
-        subprocess.run(["docker", "build", "-q", "--network", "host", "-t", "orca-test/member", file.parent], check=True, timeout=1200)
-    return "orca-test/member"
+    return member_image()
 
 
 @pytest.fixture

@@ -197,9 +197,16 @@ static const struct {
     {"GET /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, NULL},
     {"POST /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, "{}"},
     {"POST /api/v1/recovery/lost-path", 'a', CLUSTER, "/api/v1/recovery/lost-path", NULL, "{}"},
-    {"GET /api/v1/operations", 'a', CLUSTER, "/api/v1/operations", NULL, NULL},
-    {"GET /api/v1/operations/{name}", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1", NULL, NULL},
-    {"POST /api/v1/operations/{name}/cancel", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1/cancel", NULL, NULL},
+    {"GET /api/v1/operations", 'v', LIST, "/api/v1/operations", NULL, NULL},
+    {"GET /api/v1/operations/{name}", 'v', NAMED, "/api/v1/operations/db-upgrade-2", NULL, NULL},
+    {"POST /api/v1/operations/{name}/cancel", 'd', NAMED, "/api/v1/operations/db-upgrade-2/cancel", NULL, NULL},
+    {"POST /api/v1/services/{name}/database-upgrade", 'd', NAMED, "/api/v1/services/api/database-upgrade", NULL, "{\"to\":18}"},
+    {"POST /api/v1/services/{name}/database-import", 'd', NAMED, "/api/v1/services/api/database-import", NULL, "{\"from\":\"shop/api\"}"},
+    {"POST /api/v1/database-restore", 'd', MAKES, "/api/v1/database-restore", NULL,
+     "{\"from\":\"db\",\"service\":{\"name\":\"new\",\"project\":\"shop\",\"image\":\"y\"}}"},
+    {"POST /api/v1/backup-restore", 'a', NAMED, "/api/v1/backup-restore", NULL, "{\"backups\":[\"shop.api.1\"]}"},
+    {"POST /api/v1/backup-drill", 'a', LIST, "/api/v1/backup-drill", NULL, NULL},
+    {"POST /api/v1/cluster/nodes/{name}/drill", 'a', CLUSTER, "/api/v1/cluster/nodes/n1/drill", NULL, NULL},
     {"POST /api/v1/operations/{name}/retry", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1/retry", NULL, NULL},
     {"GET /api/v1/secrets", 'a', LIST, "/api/v1/secrets", NULL, NULL},
     {"POST /api/v1/secrets", 'a', NAMED, "/api/v1/secrets", "project=shop", "{\"secrets\":{\"A\":\"b\"}}"},
@@ -323,7 +330,13 @@ static void fill(struct world *w) {
   put(w, KEY_DEPLOYS "0a1b2c3d", &deploy.base);
   Model__Operation operation = MODEL__OPERATION__INIT;
   operation.id = TEXT("restore-cluster-1");
+  operation.kind = TEXT("restore-cluster");
   put(w, KEY_OPERATIONS "restore-cluster-1", &operation.base);
+  operation.id = TEXT("db-upgrade-2");
+  operation.kind = TEXT("db-upgrade");
+  operation.projects = (char *[]){TEXT("shop")};
+  operation.n_projects = 1;
+  put(w, KEY_OPERATIONS "db-upgrade-2", &operation.base);
   Model__Alert alert = MODEL__ALERT__INIT;
   alert.id = TEXT("service-down.shop.api");
   alert.project = TEXT("shop");

@@ -73,8 +73,12 @@ static const Model__Operation *advance(struct world *w, int64_t after_ms) {
   for (int i = 0; i < 4 && !operation_newest(cache, OPERATION_RESTORE_CLUSTER)->ended_ms; i++) {
     AUTO_PB Model__Operation *operation = api_copy_or_new(operation_newest(cache, OPERATION_RESTORE_CLUSTER), &model__operation__descriptor);
     struct storec_txn *txn = storec_txn_new();
-    restore_cluster_kind.advance(
-        &(struct operation_round){cache, &w->api.stats, &w->api.writer, operation->created_ms + after_ms, operation, txn, NULL});
+    restore_cluster_kind.advance(&(struct operation_round){.cache = cache,
+                                                           .stats = &w->api.stats,
+                                                           .writer = &w->api.writer,
+                                                           .now_ms = operation->created_ms + after_ms,
+                                                           .operation = operation,
+                                                           .txn = txn});
     operation_put(cache, operation, txn);
     commit(w, txn);
   }

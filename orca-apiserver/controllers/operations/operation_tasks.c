@@ -1,0 +1,244 @@
+#include "orca-apiserver/controllers/operations/operation_tasks.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/access/operation_access.h"
+#include "orca-apiserver/access/quoted_output.h"
+#include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/state/operations/operation.h"
+
+#define RETRY NS_PER_SEC
+#define COMMAND_TIMEOUT_S 120
+#define RESPONSE_MAX ((size_t)64 << 10)
+
+struct task {
+  struct controller *controller;
+  char *phase, *name;
+  enum task_state state;
+  char *output, *error;
+  uint64_t bytes;
+  int64_t started, not_before; /* by the loop's clock */
+
+  struct command_pipe *pipe;
+  struct own_request *request;
+  bool is_short; /* a command or deploy that is running now */
+};
+
+static void task_free(void *arg) {
+  struct task *task = arg;
+  if (!task)
+    return;
+
+  command_pipe_free(task->pipe);
+  own_request_free(task->request);
+  free(task->phase);
+  free(task->name);
+  free(task->output);
+  free(task->error);
+  free(task);
+}
+
+static int64_t now_of(const struct task *task) {
+  return loop_now(task->controller->ctx->loop);
+}
+
+static struct task *task_named(struct operation_tasks *all, const Model__Operation *operation, const char *name) {
+  void **slot = api_smap_slot(&all->by_operation, operation->id);
+  struct task *task = *slot;
+  if (task && strcmp(task->name, name) == 0 && strcmp(task->phase, PB_STR(operation->phase)) == 0)
+    return task;
+
+  task_free(task);
+  task = xmalloc(sizeof *task);
+  *task = (struct task){.controller = all->controller, .phase = xstrdup(PB_STR(operation->phase)), .name = xstrdup(name)};
+  *slot = task;
+  return task;
+}
+
+static struct task_result result_of(const struct task *task) {
+  return (struct task_result){task->state, PB_STR(task->output), PB_STR(task->error), task->bytes};
+}
+
+static void repeat_later(struct task *task) {
+  task->state = TASK_PENDING;
+  task->not_before = now_of(task) + RETRY;
+}
+
+char *task_quote(const struct operation_tasks *all, const char *project, const char *message, ProtobufCBinaryData output) {
+  const struct controller_context *ctx = all->controller->ctx;
+  return with_quoted_output(ctx->cache, ctx->keyring, project, message, output);
+}
+
+/* ---- commands ---- */
+
+static void start_pipe(struct task *task, const struct instance_command *producer, const struct instance_command *command) {
+  if (task->state != TASK_PENDING || task->pipe || now_of(task) < task->not_before)
+    return;
+
+  struct err err;
+  task->started = now_of(task);
+  task->pipe = command_pipe_start(task->controller, producer, command, &err);
+  task->is_short = task->pipe && !producer;
+  if (!task->pipe)
+    api_set_text(&task->error, err.msg);
+}
+
+static void drop_pipe(struct task *task) {
+  command_pipe_free(TAKE(task->pipe));
+  task->is_short = false;
+}
+
+static void take_result(struct operation_tasks *all, struct task *task, const char *project, const char *what) {
+  const struct command_pipe_status *status = command_pipe_status(task->pipe);
+  const struct command_output *output = status->output;
+
+  if (!output->has_exit_code) {
+    task->state = TASK_INTERRUPTED;
+    api_set_text(&task->error, status->interruption.msg);
+  } else if (output->exit_code) {
+    AUTO_FREE char *error = task_quote(all, project, what, (ProtobufCBinaryData){output->errors.len, PB_BORROW(output->errors.text)});
+    task->state = TASK_FAILED;
+    api_set_text(&task->error, error);
+  } else {
+    size_t len = output->out.len;
+    AUTO_FREE char *text = xstrndup(output->out.text, len - (len && output->out.text[len - 1] == '\n'));
+    task->state = TASK_SUCCEEDED;
+    api_set_text(&task->output, text);
+  }
+  drop_pipe(task);
+}
+
+static bool has_timed_out(const struct task *task) {
+  return now_of(task) - task->started > COMMAND_TIMEOUT_S * NS_PER_SEC;
+}
+
+struct task_result task_command(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *command,
+                                const char *what, bool until_success) {
+  const Model__Instance *instance = command->instance;
+  AUTO_FREE char *name = xasprintf("command %d %s/%s.%" PRIu64, (int)command->action, instance->project, instance->service, instance->number);
+  struct task *task = task_named(all, operation, name);
+
+  if (task->pipe && command_pipe_status(task->pipe)->ended) {
+    take_result(all, task, instance->project, what);
+  } else if (task->pipe && has_timed_out(task)) {
+    AUTO_FREE char *error = xasprintf("%s: timed out after %d s", what, COMMAND_TIMEOUT_S);
+    drop_pipe(task);
+    task->state = TASK_FAILED;
+    api_set_text(&task->error, error);
+  }
+
+  if (task->state == TASK_INTERRUPTED || (task->state == TASK_FAILED && until_success))
+    repeat_later(task);
+  start_pipe(task, NULL, command);
+  return result_of(task);
+}
+
+struct task_result task_pipe(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *dump,
+                             const struct instance_command *load) {
+  AUTO_FREE char *name = xasprintf("pipe %u", operation->database->attempts);
+  struct task *task = task_named(all, operation, name);
+  start_pipe(task, dump, load);
+  if (!task->pipe)
+    return result_of(task);
+
+  const struct command_pipe_status *status = command_pipe_status(task->pipe);
+  task->bytes = status->bytes;
+  api_set_text(&task->error, NULL);
+  if (status->ended) {
+    const Model__Instance *instance = status->of_producer ? dump->instance : load->instance;
+    AUTO_FREE char *what = xasprintf("%s %s/%s failed", status->of_producer ? "the dump of" : "loading into", instance->project, instance->service);
+    take_result(all, task, instance->project, what);
+  }
+  return result_of(task);
+}
+
+/* ---- deploys ---- */
+
+static void on_deployed(void *arg, int status, const json_t *answer) {
+  struct task *task = arg;
+  task->is_short = false;
+  controller_run_within(task->controller, 0);
+
+  if (status < 300) {
+    task->state = TASK_SUCCEEDED;
+    task->output = json_dumpb(answer, NULL, 0, JSON_COMPACT) <= RESPONSE_MAX ? json_dumps(answer, JSON_COMPACT) : NULL;
+    return;
+  }
+
+  char refusal[400];
+  own_request_refusal(answer, refusal);
+  api_set_text(&task->error, refusal);
+  task->state = status >= 500 ? TASK_INTERRUPTED : TASK_FAILED;
+}
+
+static void start_deploy(struct task *task, const Model__Operation *operation, json_t *service, bool replaces_source) {
+  const struct controller_context *ctx = task->controller->ctx;
+  struct api_principal who;
+  if (!operation_caller(ctx->cache, operation, controller_now_ms(ctx), &who))
+    return; /* the controller fails the operation */
+
+  const char *const query[] = {replaces_source ? NULL : "only_new", NULL};
+  const struct controller_request request = {.who = &who,
+                                             .method = "POST",
+                                             .path = "/api/v1/deploy",
+                                             .body = allocated(json_pack("{s:[O]}", "services", service)),
+                                             .query = query,
+                                             .stopped_service = replaces_source ? operation->database->source : NULL,
+                                             .stopped_ms = operation->database->stopped_ms,
+                                             .done = on_deployed,
+                                             .arg = task};
+  struct err err;
+  task->started = now_of(task);
+  task->request = ctx->requests->start(ctx->host, &request, &err);
+  task->is_short = task->request != NULL;
+  if (!task->request) {
+    task->state = TASK_FAILED;
+    api_set_text(&task->error, err.msg);
+  }
+}
+
+struct task_result task_deploy(struct operation_tasks *all, const Model__Operation *operation, json_t *service, bool replaces_source) {
+  struct task *task = task_named(all, operation, "deploy");
+
+  if (task->state == TASK_INTERRUPTED) {
+    own_request_free(TAKE(task->request));
+    repeat_later(task);
+  }
+  if (task->state == TASK_PENDING && !task->request && now_of(task) >= task->not_before)
+    start_deploy(task, operation, service, replaces_source);
+  return result_of(task);
+}
+
+const char *task_deploy_response(const struct operation_tasks *all, const Model__Operation *operation) {
+  const struct task *task = api_smap_get(&all->by_operation, operation->id);
+  return task && task->request ? task->output : NULL;
+}
+
+/* ---- all tasks ---- */
+
+bool tasks_must_wait(const struct operation_tasks *all, const Model__Operation *operation) {
+  const struct task *task = api_smap_get(&all->by_operation, operation->id);
+  if (!task || !task->is_short || has_timed_out(task))
+    return false;
+  return !task->pipe || !command_pipe_status(task->pipe)->ended;
+}
+
+void tasks_sweep(struct operation_tasks *all) {
+  for (size_t i = all->by_operation.count; i-- > 0;) {
+    const struct api_smap_entry *entry = &all->by_operation.list[i];
+    const struct task *task = entry->value;
+    const Model__Operation *operation = api_record(all->controller->ctx->cache, API_OPERATIONS, entry->key, NULL);
+    if (operation && operation->state == OPERATION(RUNNING) && strcmp(PB_STR(operation->phase), task->phase) == 0)
+      continue;
+
+    AUTO_FREE char *id = xstrdup(entry->key);
+    task_free(api_smap_take(&all->by_operation, id));
+  }
+}
+
+void tasks_clear(struct operation_tasks *all) {
+  api_smap_clear(&all->by_operation, task_free);
+}

@@ -1,0 +1,144 @@
+#include "orca-apiserver/views/operation_view.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/access/operation_access.h"
+#include "orca-apiserver/state/operations/database_work.h"
+#include "orca-apiserver/views/operation_adapters.h"
+
+#define CLEANUP_MS (INT64_C(5) * 60 * 1000) /* after which a cleanup counts as stuck */
+
+enum weight { RUNNING = 20, FAILED = 34, FAILED_WITH_REMAINS = 60, STUCK = 85, BLOCKS_CLIENTS = 90 };
+
+bool operation_is_cancellable(const Model__Operation *operation) {
+  if (operation->state == OPERATION(RUNNING))
+    return !operation->irreversible && !operation->cancel_requested && !operation->failing;
+  return operation->state == OPERATION(FAILED) && !operation_is_adapted(operation);
+}
+
+static const char *current_detail(const Model__Operation *operation) {
+  for (size_t i = 0; i < operation->n_steps; i++)
+    if (operation->steps[i]->state == OPERATION(RUNNING) && *PB_STR(operation->steps[i]->detail))
+      return operation->steps[i]->detail;
+  return "";
+}
+
+static void database_json(const Model__DatabaseWork *work, struct api_json *json) {
+  api_json_object(json, "database");
+  api_json_str(json, "source", PB_STR(work->source));
+  api_json_str(json, "target", PB_STR(work->target));
+  api_json_u64(json, "from", work->from_major);
+  api_json_u64(json, "to", work->to_major);
+  api_json_str(json, "image", PB_STR(work->image));
+  api_json_str(json, "data_directory", PB_STR(work->data_directory));
+  api_json_str(json, "old_volume", PB_STR(work->old_volume));
+  api_json_str(json, "new_volume", PB_STR(work->new_volume));
+  api_json_str(json, "restore_to", PB_STR(work->restore_to));
+  api_json_u64(json, "bytes", work->bytes);
+  api_json_str(json, "deploy", PB_STR(work->deploy));
+  if (work->plan)
+    api_json_raw(json, "plan", work->plan);
+  api_json_object_end(json);
+}
+
+static void drill_json(const Model__DrillWork *drill, struct api_json *json) {
+  api_json_object(json, "drill");
+  api_json_bool(json, "was_drained", drill->was_drained);
+  api_json_u64(json, "instances", drill->instances);
+  api_json_u64(json, "remaining", drill->remaining);
+  api_json_str(json, "from", PB_STR(drill->from));
+  api_json_str(json, "to", PB_STR(drill->to));
+  api_json_object_end(json);
+}
+
+void operation_json(const Model__Operation *operation, struct api_json *json) {
+  api_json_str(json, "id", PB_STR(operation->id));
+  api_json_str(json, "kind", PB_STR(operation->kind));
+  api_json_str(json, "subject", PB_STR(operation->subject));
+  api_json_strings(json, "projects", operation->projects, operation->n_projects);
+  api_json_str(json, "state", operation_state_name(operation->state));
+  api_json_str(json, "phase", PB_STR(operation->phase));
+  api_json_str(json, "error", PB_STR(operation->error));
+  api_json_bool(json, "cancel_requested", operation->cancel_requested);
+  api_json_bool(json, "cancellable", operation_is_cancellable(operation));
+  api_json_str(json, "by", PB_STR(operation->by));
+  api_json_time(json, "created", operation->created_ms);
+  api_json_time(json, "ended", operation->ended_ms);
+
+  api_json_object(json, "progress");
+  api_json_u64(json, "done", operation_count_steps(operation, OPERATION(SUCCEEDED)));
+  api_json_u64(json, "total", operation->n_steps);
+  api_json_str(json, "detail", current_detail(operation));
+  api_json_object_end(json);
+
+  if (operation->database)
+    database_json(operation->database, json);
+  if (operation->drill)
+    drill_json(operation->drill, json);
+
+  api_json_array(json, "steps");
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    const Model__OperationStep *step = operation->steps[i];
+    api_json_object(json, NULL);
+    api_json_str(json, "kind", PB_STR(step->kind));
+    api_json_str(json, "subject", PB_STR(step->subject));
+    api_json_str(json, "state", operation_state_name(step->state));
+    api_json_str(json, "detail", PB_STR(step->detail));
+    api_json_bool(json, "blocked", operation_step_is_blocked(step));
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
+
+/* ---- status ---- */
+
+static bool is_superseded(const struct api_cache *cache, const Model__Operation *operation) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+
+  for (const Model__Operation *other; (other = api_next(&all));) {
+    bool same_work = operation_is(other, operation->kind) && strcmp(PB_STR(other->subject), PB_STR(operation->subject)) == 0;
+    if (same_work && other->created_revision > operation->created_revision)
+      return true;
+  }
+  return false;
+}
+
+static bool has_remains(const Model__Operation *operation) {
+  const Model__OperationStep *cleanup = operation_find_step(operation, OPERATION_PHASE_CLEANUP, PB_STR(operation->subject));
+  return operation->database && (!cleanup || cleanup->state != OPERATION(SUCCEEDED));
+}
+
+static bool blocks_clients(const Model__Operation *operation) {
+  const Model__DatabaseWork *work = operation->database;
+  return work && (work->has_locked_instance || work->stopped_ms);
+}
+
+static void add_running(struct health_summary *summary, const Model__Operation *operation, int64_t now_ms) {
+  bool cleans_up = operation->failing || operation->cancel_requested;
+
+  if (cleans_up && now_ms - operation->phase_ms > CLEANUP_MS && operation->database)
+    health_summary_add(summary, STUCK, "operation %s is stuck in its cleanup: %s", operation->id, current_detail(operation));
+  else if (blocks_clients(operation))
+    health_summary_add(summary, BLOCKS_CLIENTS, "%s is unavailable while its data is copied: `orcactl operations follow %s`",
+                       operation->database->source, operation->id);
+  else
+    health_summary_add(summary, RUNNING, "operation %s is running: `orcactl operations follow %s`", operation->id, operation->id);
+}
+
+void operations_health_summary(struct health_summary *summary, const struct api_cache *cache, const struct api_principal *who, int64_t now_ms) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+
+  for (const Model__Operation *operation; (operation = api_next(&all));) {
+    if (operation_is(operation, OPERATION_RESTORE_CLUSTER) || !operation_is_visible(cache, operation, who))
+      continue;
+    if (summary->project && !names_contain(operation->projects, operation->n_projects, summary->project))
+      continue;
+
+    if (operation->state == OPERATION(RUNNING))
+      add_running(summary, operation, now_ms);
+    else if (operation->state == OPERATION(FAILED) && !is_superseded(cache, operation))
+      health_summary_add(summary, has_remains(operation) ? FAILED_WITH_REMAINS : FAILED,
+                         "operation %s failed: see `orcactl operations follow %s`, and close it with `cancel`", operation->id, operation->id);
+  }
+}

@@ -1,0 +1,197 @@
+"""Database operations complete or clean up after their client or the leading master is killed, in every phase."""
+import contextlib
+import itertools
+import os
+import shutil
+import subprocess
+import threading
+
+import pytest
+from backups import container
+from docker_images.postgres_majors import REPOSITORY, SERVICE, member_image, plain_images
+from interruptions import ON_WORKER, VICTIMS, in_phase, new_site
+from orca import docker, wait_for
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+READY = 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }\n'
+# Loading this table takes three seconds, so that the copy is interrupted halfway.
+TABLES = """create role clerk; create table orders (id int);
+create function slow(int) returns bool language sql as 'select pg_sleep(3 * (current_setting($$application_name$$) = $$orca-import$$)::int) is not null';
+create table waits (id int check (slow(id))); insert into waits values (1)"""
+FAILS = "create table fails (id int check (current_setting('server_version_num') < '16')); insert into fails values (1)"
+numbers = itertools.count(1)
+
+
+@pytest.fixture(scope="module")
+def site():
+    with plain_images(), new_site() as running:
+        yield running
+
+
+@pytest.fixture
+def project(site):
+    name = f"p{next(numbers)}"
+    yield name
+    site.c.api("DELETE", f"/api/v1/projects/{name}?purge=true")
+    shutil.rmtree(site.c.infra / "services" / name)
+
+
+def database(name, major):
+    return (SERVICE % f"{REPOSITORY}:{major}").replace('"db"', f'"{name}"').replace('"data:', f'"{name}-data:') + READY + ON_WORKER
+
+
+def sql(site, name, statement):
+    """It connects over TCP, like the clients that a copy blocks."""
+    return wait_for(lambda: psql(site, name, statement), 60, every=0.2, message=f"{name} accepts clients").stdout.strip()
+
+
+def psql(site, name, statement):
+    for one in site.c.running(name):
+        done = subprocess.run(["docker", "exec", one["Id"], "psql", "-XqAt", "-h", "127.0.0.1", "-U", "postgres", "-c", statement], capture_output=True, text=True, check=False)
+        return done if done.returncode == 0 else None
+    return None
+
+
+@contextlib.contextmanager
+def writing(site, name):
+    """Yields the rows whose insertion was acknowledged. The writer needs no master."""
+    acknowledged, done = set(), threading.Event()
+
+    def write():
+        for number in itertools.count():
+            if psql(site, name, f"insert into orders values ({number})"):
+                acknowledged.add(number)
+            if done.wait(0.2):
+                return
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        wait_for(lambda: acknowledged, message="the first write")
+        yield acknowledged
+    finally:
+        done.set()
+        writer.join()
+
+
+def orders(site, name):
+    return set(map(int, sql(site, name, "select id from orders").split()))
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+@pytest.mark.parametrize("phase", ["check", "prepare", "inspect", "lock", "copy", "verify", "stop", "switch"])
+def test_an_upgrade_completes(site, project, phase, victim):
+    c, db = site.c, f"{project}/db"
+    c.deploy(project, database("db", 15), db)
+    sql(site, db, TABLES)
+    upgrade = ["db", "upgrade", db, "--to", "17", "--yes"]
+    with writing(site, db) as acknowledged:
+        operation = site.interrupt(victim, "db-upgrade", upgrade, copying if phase == "copy" else in_phase(phase))
+
+    assert operation["state"] == "succeeded", operation
+    assert acknowledged <= orders(site, db)
+    assert sql(site, db, "select count(*), left(version(), 13) from waits") == "1|PostgreSQL 17"
+    assert site.services(project) == ["db"] and site.volumes(project) == ["db-data", "db-data-17"]
+
+    outdated = c.ctl("-C", str(c.infra), "deploy", db, check=False)
+    assert outdated.returncode == 1 and "without the data written since the upgrade" in outdated.stderr
+    c.ctl("-C", str(c.infra), *upgrade)
+    assert "Nothing to change" in c.ctl("-C", str(c.infra), "deploy", db).stdout
+
+
+def copying(operation):
+    return operation["phase"] == "copy" and operation["database"]["bytes"] > 0
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+def test_a_failed_upgrade_cleans_up(site, project, victim):
+    db = f"{project}/db"
+    site.c.deploy(project, database("db", 15), db)
+    sql(site, db, f"create table orders (id int); {FAILS}")
+    with writing(site, db) as acknowledged:
+        operation = site.interrupt(victim, "db-upgrade", ["db", "upgrade", db, "--to", "17", "--yes"], in_phase("cleanup"))
+
+    assert operation["state"] == "failed" and "violates check constraint" in operation["error"], operation
+    assert acknowledged <= orders(site, db)
+    assert site.services(project) == ["db"] and site.volumes(project) == ["db-data"]
+
+
+def test_an_upgrade_stops_when_its_token_is_deleted(site, project):
+    c, db = site.c, f"{project}/db"
+    c.deploy(project, database("db", 15), db)
+    sql(site, db, TABLES.replace("3 *", "600 *"))
+    token = c.api("POST", "/api/v1/tokens", {"name": project, "role": "deployer", "projects": [project]}).json()["value"]
+    started = [c.api("POST", f"/api/v1/services/db/database-upgrade?project={project}", {"to": 17}, token=token).json()["id"] for _ in range(2)]
+    assert started[0] == started[1], "the second request attaches"
+    wait_for(lambda: copying(site.operation(started[0])), 120, every=0.2)
+
+    c.ctl("token", "rm", project, "--yes")
+    assert f"token {project} was deleted" in site.ended(started[0])["error"]
+    assert sql(site, db, "select left(version(), 13)") == "PostgreSQL 15"
+    assert site.services(project) == ["db"] and site.volumes(project) == ["db-data"]
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+@pytest.mark.parametrize("phase", ["check", "inspect", "lock", "copy", "verify", "stop", "cleanup"])
+def test_an_import_completes_or_cleans_up(site, project, phase, victim):
+    old, new = f"{project}/old", f"{project}/new"
+    site.c.deploy(project, database("old", 15) + database("new", 17), old, new)
+    sql(site, old, f"create role clerk; create table orders (id int); {FAILS}" if phase == "cleanup" else TABLES)
+    with writing(site, old) as acknowledged:
+        operation = site.interrupt(victim, "db-import", ["db", "import", new, "--from", old, "--yes"], copying if phase == "copy" else in_phase(phase))
+
+    if phase == "cleanup":
+        assert operation["state"] == "failed", operation
+        assert acknowledged <= orders(site, old)
+        assert sql(site, new, "select to_regclass('orders') is null, to_regrole('clerk') is null") == "t|t"
+    else:
+        assert operation["state"] == "succeeded", operation
+        assert acknowledged <= orders(site, new) and sql(site, new, "select count(*) from waits") == "1"
+        assert not site.c.running(old)
+
+
+@pytest.fixture(scope="module")
+def archived(site, tmp_path_factory):
+    """shop/db is a member with an archive and one table."""
+    c, archive = site.c, tmp_path_factory.mktemp("archive")
+    os.chown(archive, 999, 999)
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_host_paths = ["{archive}"]\n')
+    c.ctl("-C", str(c.infra), "db", "create", "postgres", "db", "-p", "shop", "--replicas", "1", "--archive", str(archive))
+    folder = c.infra / "services/shop"
+    c.ctl("secrets", "import", "-f", str(folder / ".env"), "-p", "shop")
+    (folder / "db-image/Dockerfile").write_text(f"FROM {member_image()}\n")
+    c.deploy("shop", (folder / "service.toml").read_text().replace("identity = true\n", "identity = true\n" + ON_WORKER), timeout=300)
+
+    wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=2, message="the first backup")
+    docker("exec", container(c)["Id"], "psql", "-c", "create table orders as select 7 as id")
+    return site
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+@pytest.mark.parametrize("phase", ["archive", "start"])
+def test_a_point_in_time_restore_completes(archived, phase, victim):
+    c, name = archived.c, f"{phase}-{victim}"
+    restore = ["db", "restore", "shop/db", "--to", "latest", "--name", name]
+
+    def repeat(_):
+        again = c.ctl("-C", str(c.infra), *restore, timeout=300)
+        assert "is already restoring" in again.stderr and "volume rm" not in again.stderr
+    operation = archived.interrupt(victim, "db-restore", restore, in_phase(phase), repeat if victim == "client" else None)
+
+    assert operation["state"] == "succeeded", operation
+    assert docker("exec", container(c, name)["Id"], "psql", "-XqAtc", "select id from orders") == "7"
+    assert "Nothing to change" in c.ctl("-C", str(c.infra), "deploy", f"shop/{name}").stdout
+    c.ctl("stop", f"shop/{name}")
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+def test_a_cancelled_point_in_time_restore_cleans_up(archived, victim):
+    name = f"early-{victim}"
+
+    def cancel_then_clean_up(operation):
+        if operation["database"]["deploy"] and operation["cancellable"]:
+            archived.survivor.api("POST", f"/api/v1/operations/{operation['id']}/cancel")
+        return operation["phase"] == "cleanup"
+    operation = archived.interrupt(victim, "db-restore", ["db", "restore", "shop/db", "--to", "2020-01-01 00:00:00Z", "--name", name], cancel_then_clean_up)
+
+    assert operation["state"] == "cancelled", operation
+    assert name not in archived.services("shop") and f"{name}-data-17" not in archived.volumes("shop")
