@@ -52,6 +52,7 @@ export const ROUTES: readonly Route[] = [
 
   { address: "nodes", title: "Nodes", group: "Cluster", icon: "server", load: async () => (await import("./pages/cluster/nodes.js")).Nodes },
   { address: "node/:node", title: "Node", under: "nodes", load: async () => (await import("./pages/cluster/node.js")).NodePage },
+  { address: "operations/:id?", title: "Operations", group: "Cluster", icon: "clock", load: async () => (await import("./pages/cluster/operations.js")).Operations },
   { address: "alerts", title: "Alerts", group: "Cluster", icon: "bell", load: async () => (await import("./pages/cluster/alerts.js")).Alerts },
   { address: "certificates", title: "Certificates", group: "Cluster", icon: "shield", load: async () => (await import("./pages/cluster/certificates.js")).Certificates },
   { address: "certificate/:domain", title: "Certificate", under: "certificates", load: async () => (await import("./pages/cluster/certificates.js")).CertificatePage },

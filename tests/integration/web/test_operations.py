@@ -197,3 +197,20 @@ def test_the_assistants_answer_stays_text(b, c):
         b.fill("[name=question]", "And now?")
         b.click("Ask")
         wait_for(lambda: "400" in b.run("document.querySelector('main [role=alert]')?.innerText ?? ''"))
+
+
+def test_a_drill_is_started_followed_and_cancelled(b, c):
+    c.deploy("drill", service("stays", 'volumes = ["data:/data"]'))
+    log_in(b, c.token())
+    go(b, "node/n1")
+    b.click("Run drill")
+    b.click("Start drill")
+    b.sees("draining: ")
+    assert axe_findings(b) == []
+
+    name, = [one["id"] for one in listed(c, "operations") if one["kind"] == "drill-node"]
+    go(b, "operations")
+    b.click(f"Cancel {name}")
+    b.click("Cancel operation")
+    b.sees("cancelled")
+    assert [node["state"] for node in listed(c, "nodes") if node["name"] == "n1"] == ["ready"]

@@ -18,6 +18,7 @@ import { isClusterAdmin, volumeId, type VolumeRow } from "../data/volume.js";
 import { LastBackup, VolumeTable } from "../data/volume_table.js";
 import { NodeLoss } from "./node_loss.js";
 import { maintenanceOf, NodeState, Usage } from "./nodes.js";
+import { showOperation } from "./operations.js";
 
 type Node = Schema<"Node">;
 type Instance = Schema<"Top">["services"][number]["instances"][number] & { readonly service: string };
@@ -63,6 +64,8 @@ function Actions({ node: { name, state, role, instances }, hasVolumes, onRemove 
       {state === "draining"
         ? <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/undrain", { name })} done={`${name} accepts instances again.`}>Undrain</ActionButton>
         : <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/drain", { name })} done={`${name} is being drained.`} question={{ title: `Drain ${name}?`, text: moves, button: "Drain" }}>Drain</ActionButton>}
+      <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/drill", { name }).then(showOperation)}
+        question={{ title: `Run a drill on ${name}?`, text: "The node is drained for up to five minutes while orca checks service availability. It then returns to its current state.", button: "Start drill" }}>Run drill</ActionButton>
       {state !== "unreachable" && (
         <ActionButton role="admin" run={() => send("POST", "/cluster/nodes/{name}/reboot", { name })} done={`${name} will be drained and rebooted.`}
           question={{ title: `Reboot ${name}?`, text: `The node is drained first. Services that cannot move are down during the reboot${role === "master" ? ". The web UI may also be unavailable" : ""}.`, button: "Reboot", danger: true }}>Reboot</ActionButton>

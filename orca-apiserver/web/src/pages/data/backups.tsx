@@ -1,9 +1,9 @@
 /** All backups, their targets and the recovery key. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { errorText } from "../../api/client.js";
+import { errorText, send } from "../../api/client.js";
 import { may } from "../../api/session.js";
-import { notify } from "../../ui/action.js";
+import { ActionButton, notify } from "../../ui/action.js";
 import { Dialog } from "../../ui/dialog.js";
 import { Filter, Form, matches, SelectField } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
@@ -11,6 +11,7 @@ import { Icon } from "../../ui/icon.js";
 import { Card, Empty, Facts, PageHeader } from "../../ui/layout.js";
 import { Notice } from "../../ui/notice.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { showOperation } from "../cluster/operations.js";
 import { backUp, BackupTable, subjectOf } from "./backup_table.js";
 import { NewTargetDialog, targetName, type Section } from "./new_target.js";
 import { RecoveryKey } from "./recovery_key.js";
@@ -85,6 +86,7 @@ export function Backups(): VNode {
   return (
     <>
       <PageHeader title="Backups" description="Encrypted backups of volumes and cluster state.">
+        {Boolean(live.data?.backups.length) && <ActionButton role="admin" run={() => send("POST", "/backup-drill", {}).then(showOperation)}>Run restore drill</ActionButton>}
         {may("deployer") && live.data?.has_targets && <button type="button" class="primary" onClick={open("backup")}><Icon name="archive" />Back up now</button>}
       </PageHeader>
       {settings && <Settings section={settings.backup} hasKey={settings.has_key} onAdd={open("target")} onKey={open(settings.has_key ? "new key" : "key")} />}

@@ -14,6 +14,7 @@ import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
 import { runCommand } from "./run_command.js";
+import { UpgradeButton } from "./upgrade.js";
 
 type Service = Schema<"Service">;
 type Member = Service["members"][number];
@@ -128,6 +129,7 @@ function Plain({ services }: { readonly services: readonly Service[] }): VNode {
     { title: "Node", minor: true, cell: (s) => s.nodes.join(", ") },
     { title: "Memory", numeric: true, minor: true, cell: (s) => size(s.memory) },
     { title: "Last backup", cell: (s) => <LastBackup service={s} /> },
+    { title: "", cell: (s) => engineOf(s)?.startsWith("PostgreSQL") && <UpgradeButton project={s.project} name={s.name} /> },
   ];
   return <Table label="Databases" columns={columns} rows={services} rowKey={(s) => `${s.project}/${s.name}`} empty={null} />;
 }
