@@ -24,7 +24,7 @@ BUILD = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin")).parent
 PREVIOUS_RELEASE = "2da409d9"
 ROUNDS = {128: 21, 65536: 7}  # by the size of the response
 CONNECTIONS = 64
-START_SECONDS = 60  # enough for valgrind
+START_SECONDS = 180  # enough for valgrind on a busy machine
 
 HAPROXY = """global
   nbthread 1
@@ -150,6 +150,8 @@ class Bench:
     def nginx(self, port, config):
         require("nginx")
         path = self.dir / f"nginx-{port}.conf"
+        if self.wrapper:  # a worker process would run as another user, whom valgrind cannot reach
+            config = "master_process off;\n" + config
         path.write_text(config)
         return self.start_proxy(["nginx", "-c", path, "-e", self.dir / "error.log"], port)
 

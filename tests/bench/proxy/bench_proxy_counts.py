@@ -65,6 +65,8 @@ def workloads(plain, secure, only):
     for name, (port, process) in plain.peers(plain.origin(128), only).items():
         yield "128-byte request", name, process, h2load(secure, process, "--h1", f"-c{CONNECTIONS}", f"http://127.0.0.1:{port}/"), REQUESTS
     for name, (port, process) in secure.peers_of(secure.origin(128), secure.grpc_origin(), only).items():
+        with contextlib.suppress(RuntimeError):  # the first handshake may time out while valgrind translates OpenSSL
+            secure.h2load(process, "-n1", f"https://{NAME}:{port}/")
         yield "HTTPS request", name, process, h2load(secure, process, "--h1", "-c8", f"https://{NAME}:{port}/"), REQUESTS
         yield "HTTP/2 request", name, process, h2load(secure, process, *secure.requests(port)), REQUESTS
         yield "gRPC call", name, process, h2load(secure, process, *secure.calls(port)), REQUESTS
@@ -81,7 +83,7 @@ def count_all(tool, directory, only):
             load(short)  # warms up
 
             # The difference between a long and a short run leaves out the cost of opening the connections.
-            pid = family(process)[-1]  # nginx has a worker
+            pid = family(process)[-1]  # nginx may have a worker
             before = tool.count(pid, lambda: load(short), report)
             after = tool.count(pid, lambda: load(short + requests), report)
             counts.setdefault(workload, {})[name] = (after - before) / requests
@@ -92,7 +94,7 @@ def main(keep=None, only=None):
     require("valgrind", "vgdb", "strace")
     results = {}
     with tempfile.TemporaryDirectory() as directory:
-        for tool in Callgrind(directory), Strace():
+        for tool in Strace(), Callgrind(directory):
             counts = results[tool.key] = count_all(tool, keep or directory, only)
             names = list(counts["128-byte request"])
             table(tool.title, ["", *names], [[workload, *(f"{of[name]:,.{tool.digits}f}" if name in of else "-" for name in names)] for workload, of in counts.items()])
