@@ -16,8 +16,8 @@
 #include "orca-apiserver/rest/routes.h"
 
 #define BODY_MAX ((size_t)2 << 20)
-#define HASHED_MAX ((size_t)8 << 20) /* bytes for one unauthenticated delivery: its body is hashed once for each secret, */
-#define SECRETS_TRIED_MIN 64u        /* but at least so many are tried */
+#define HASHED_MAX ((size_t)4 << 20) /* bytes for one unauthenticated delivery: its body is hashed once for each secret, */
+#define SECRETS_TRIED_MIN 16u        /* but at least so many are tried */
 #define BATCH 32u                    /* webhooks in one transaction */
 #define REFUSALS_EVERY_MS 60000      /* anyone can cause them: at most one event in this time */
 #define ANSWER_MAX ((size_t)4 << 20)
@@ -125,6 +125,8 @@ static bool sender_knows(struct proving *p, const struct buf *secret) {
 
   memcpy(p->tried[p->tried_count].digest, digest, sizeof digest);
   p->tried[p->tried_count++].proven = proven;
+  if (proven) /* no other secret gives the same signature */
+    p->tried_max = p->tried_count;
   return proven;
 }
 

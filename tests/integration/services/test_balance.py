@@ -45,6 +45,7 @@ def test_services_without_reservations_are_spread_and_rebalanced():
         assert c.ctl("rebalance", "--max-moves", "32").stdout.count("is moving from n1 to n2") == 2
         assert "Nothing to move" in c.ctl("rebalance").stdout  # the moves that are under way count
         orca.wait_for(lambda: sorted(placement().values()) == [["n1"], ["n1"], ["n2"], ["n2"]], message="two have moved")
+        orca.wait_for(lambda: all(len(c.instances(name)) == 1 for name in "abcd"), 60, message="the old instances are gone")
         assert "Nothing to move" in c.ctl("rebalance").stdout
 
         c.deploy("blog", services("ef"))

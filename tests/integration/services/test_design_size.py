@@ -34,14 +34,15 @@ def test_500_services_with_webhooks_and_registry_credentials():
                 made = c.api("POST", "/api/v1/webhooks", {"repo": repo, "service_name": f"{project}/{name}", "branch": "main", "secret": secret})
                 assert made.status < 300, made.text
 
-        for name in ("s0", "s250", "s499"):  # with a body this large, only 64 secrets are tried
+        for name in ("s0", "s250", "s499"):  # with a body this large, only 16 secrets are tried
             status, reply = deliver(c, f"acme/{name}", f"the secret of {name} alone", padding=1 << 20)
             assert status == 200 and [one["result"] for one in reply["deliveries"]] == ["deployed"], reply
         assert deliver(c, "acme/s1", "a wrong secret", padding=1 << 20)[0] == 401
 
         status, reply = deliver(c, "acme/monorepo", SHARED)
-        assert status == 200 and sorted(one["service"] for one in reply["deliveries"] if one["result"] == "deployed") == sorted(map("/".join, SERVICES))
-        assert {one["revision"] for one in c.api("GET", "/api/v1/status").json()["services"]} == {2}
+        assert status == 200, reply
+        assert sorted(one["service"] for one in reply["deliveries"] if one["result"] == "deployed") == sorted(map("/".join, SERVICES))
+        assert sorted(one["revision"] for one in c.api("GET", "/api/v1/status").json()["services"]) == [2] * 497 + [3] * 3
 
         c.ctl("secrets", "rotate-key")
         assert len(c.api("GET", "/api/v1/whatif?node_down=n1").json()["impact"]) == 500
