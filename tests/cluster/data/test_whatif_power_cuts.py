@@ -71,13 +71,20 @@ def holds(prediction, seconds):
 
 
 class Site:
-    def __init__(self, machines):
-        self.machines, self.db = machines, three_members(machines)
+    def __init__(self, machines, with_postgres):
+        self.machines, self.lost = machines, None
+        self.db = three_members(machines) if with_postgres else None
+        if not self.db:
+            machines.add_masters()
         self.floating_ip = machines.n1.address.rpartition(".")[0] + ".77"
         self.affected = set()
 
+    def ctl(self, words, check=True):
+        node = next(node for node in self.machines.all if node is not self.lost)
+        return node.sh(f"orcactl -C /root/infra {words}", check=check, timeout=900)
+
     def json(self, words):
-        return json.loads(self.db.ctl(f"{words} -o json", check=False) or "null")
+        return json.loads(self.ctl(f"{words} -o json", check=False) or "null")
 
     def deploy(self):
         n1 = self.machines.n1
@@ -89,23 +96,25 @@ class Site:
         n1.write("/root/infra/app/Dockerfile", 'FROM scratch\nCOPY app /app\nENV TEXT=built\nENTRYPOINT ["/app"]\n')
         n1.copy(ROOT / "build/tests/image/app", "/root/infra/app/app")
         n1.sh("tar -C /root/infra/app -c app | docker import --change 'ENTRYPOINT [\"/app\"]' - kinds/pushed:1 && docker save -o /root/pushed.tar kinds/pushed:1 && docker rmi kinds/pushed:1")
-        self.db.ctl("image push kinds/pushed:1 -p kinds --archive /root/pushed.tar")
+        self.ctl("image push kinds/pushed:1 -p kinds --archive /root/pushed.tar")
 
         n1.write("/root/infra/cluster.toml", f'{CLUSTER}[[address]]\nip = "{self.floating_ip}"\n')
         n1.write("/root/infra/services/kinds/service.toml", spec())
-        self.db.ctl("node label n3 disk=ssd")
-        self.db.ctl("node label n2 front=yes")
-        self.db.ctl("deploy 2>&1")
-        self.db.ctl("node label n3 front=yes")  # `dependent` is on the node of `pinned`, and has another one to go to
+        self.ctl("node label n3 disk=ssd")
+        self.ctl("node label n2 front=yes")
+        self.ctl("deploy 2>&1")
+        self.ctl("node label n3 front=yes")  # `dependent` is on the node of `pinned`, and has another one to go to
         for node in self.machines.all:  # the other masters run the recovery commands
             node.write("/root/infra/cluster.toml", n1.sh("cat /root/infra/cluster.toml") + "\n")
 
     def wait_until_well(self):
         def is_well():
-            said[:] = [self.db.ctl("status 2>&1", check=False)]
+            said[:] = [self.ctl("status 2>&1", check=False)]
             return "Healthy:" in said[0] and "exists only on" not in said[0] and "standby copy" not in said[0]
         said = []
-        self.db.wait_until_well(seconds=300)
+        if self.db:
+            self.db.away = set()
+            self.db.wait_until_well(seconds=300)
         try:
             wait_for(is_well, 300, every=2)
         except AssertionError as error:
@@ -137,7 +146,7 @@ class Site:
 
         survivors = [node for node in self.machines.all if node is not lost]
         probes = self.probes(survivors)
-        self.db.away = {lost.name}
+        self.lost = lost
         cut_power(lost)
         since = time.time()
         with concurrent.futures.ThreadPoolExecutor(len(probes)) as pool:
@@ -146,11 +155,13 @@ class Site:
             halfway = {job: self.last_success(job) for job in JOBS}
         observed = {name: result.result() for name, result in results.items()}
         observed |= {f"job {job}": 0 if self.last_success(job) != halfway[job] else None for job in JOBS}
-        self.db.wait_for_writes(time.time())
-        begin, end = self.db.longest_pause(since)
-        observed["shop/db"] = end - begin
+        if self.db:
+            self.db.away = {lost.name}
+            self.db.wait_for_writes(time.time())
+            begin, end = self.db.longest_pause(since)
+            observed["shop/db"] = end - begin
 
-        print(lost.name, json.dumps({name: (predicted[name], observed[name]) for name in predicted}, indent=1))
+        print("".join(f"{lost.name}: {name}: {predicted[name]}: {observed[name]}\n" for name in predicted), flush=True)
         self.affected |= {name for name, prediction in predicted.items() if prediction != "no"}
         self.recover(impact["kinds/standby"], probes["kinds/standby"])
         return [f"{lost.name}: {name}: predicted '{prediction}', observed {observed[name]}" for name, prediction in predicted.items() if not holds(prediction, observed[name])]
@@ -159,22 +170,25 @@ class Site:
         if row["away"] == "no":
             return
         assert row["away"] == "until a failover" and re.fullmatch(r"the last \d+ (s|min) of kinds/copied", row["loses"]), row
-        self.db.ctl(row["command"].removeprefix("orcactl ") + " --yes 2>&1")
+        self.ctl(row["command"].removeprefix("orcactl ") + " --yes 2>&1")
         wait_for(probe, 60, every=0.5, message="the predicted command brings the service back")
 
 
 @pytest.mark.timeout(3000)
-def test_predictions_match_a_power_cut_of_each_node():
+@pytest.mark.parametrize("with_postgres", [False, True], ids=["plain", "postgres"])
+def test_predictions_match_a_power_cut_of_each_node(with_postgres):
     with Machines(keep_addresses=True, firewall="none") as machines:
-        site, wrong = Site(machines), []
+        site, wrong = Site(machines, with_postgres), []
         site.deploy()
         for lost in (machines.n2, machines.n3, machines.n1):
             site.wait_until_well()
             wrong += site.compare(lost)
             lost.power_on()
-            site.db.away = set()
+            site.lost = None
 
         site.wait_until_well()
-        site.db.check_rows()
+        if with_postgres:
+            site.db.check_rows()
+            assert "shop/db" in site.affected
         assert not wrong, "\n".join(wrong)
-        assert site.affected >= {*(f"kinds/{name}" for name in WEB), "kinds/members", "shop/db", "floating IP", "job bound"}
+        assert site.affected >= {*(f"kinds/{name}" for name in WEB), "kinds/members", "floating IP", "job bound"}
