@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <sys/signalfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,6 +28,7 @@ struct loop {
   int epoll_fd, wake_fd, signal_fd;
   struct loop_clock clock;
   int64_t now;
+  int64_t lag_total, lag_max;
   bool stop; /* atomic */
   struct loop_timer **heap;
   size_t heap_len, heap_size;
@@ -351,6 +353,27 @@ int64_t loop_wall(const struct loop *loop) {
   return loop->clock.wall(loop->clock.arg);
 }
 
+int64_t loop_lag_total(const struct loop *loop) {
+  return loop->lag_total;
+}
+
+int64_t loop_lag_take_max(struct loop *loop) {
+  int64_t max = loop->lag_max;
+  loop->lag_max = 0;
+  return max;
+}
+
+static void begin_round(struct loop *loop) {
+  int64_t before = loop->now;
+  loop->now = loop->clock.mono(loop->clock.arg);
+  if (!loop->heap_len || loop->heap[0]->at >= loop->now)
+    return;
+
+  int64_t lag = loop->now - MAX(loop->heap[0]->at, before);
+  loop->lag_total += lag;
+  loop->lag_max = MAX(loop->lag_max, lag);
+}
+
 static int64_t time_to_wait(struct loop *loop, int64_t max_wait) {
   int64_t wait = max_wait < 0 ? INT64_MAX : max_wait;
   if (loop->heap_len) {
@@ -383,7 +406,7 @@ static int wait_for_events(struct loop *loop, int64_t wait) {
 int loop_once(struct loop *loop, int64_t max_wait, struct err *err) {
   bool more = run_hooks(loop);
   int n = wait_for_events(loop, more ? 0 : time_to_wait(loop, max_wait));
-  loop->now = loop->clock.mono(loop->clock.arg);
+  begin_round(loop);
   if (n < 0 && errno != EINTR)
     return err_errno(err, errno, "epoll_wait");
   loop->ready_len = n > 0 ? n : 0;

@@ -41,6 +41,11 @@ void loop_stop(struct loop *loop);
 int64_t loop_now(const struct loop *loop);
 int64_t loop_wall(const struct loop *loop);
 
+/* Lag is the time for which a timer was due and the loop did not run it: because of a slow callback, a busy machine or a stopped process. It is
+ * updated before the callbacks of a round. */
+int64_t loop_lag_total(const struct loop *loop);
+int64_t loop_lag_take_max(struct loop *loop); /* of one round, since the last call */
+
 /* File descriptors. events: EPOLLIN | EPOLLOUT, level-triggered. The descriptor is the caller's: remove it here before closing it. */
 struct loop_io {
   void (*cb)(void *arg, uint32_t events);

@@ -280,7 +280,9 @@ void daemon_status(struct daemon *d, const char *status) {
 
 int daemon_run(struct daemon *d) {
   struct err err;
+  loop_lag_start(&d->lag, d->loop, d->name, d->config.run_dir);
   int rc = loop_run(d->loop, &err);
+  loop_lag_stop(&d->lag);
   loop_timer_cancel(d->loop, &d->key_check);
   systemd_notify("STOPPING=1", -1);
   d->exit_code = rc < 0 ? daemon_fail(d, &err) : 0;

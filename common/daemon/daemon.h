@@ -19,6 +19,7 @@
 #include <stdbool.h>
 
 #include "common/bus/bus.h"
+#include "common/daemon/loop_lag.h"
 #include "common/err.h"
 #include "common/loop.h"
 #include "common/spec/node_config.h"
@@ -38,6 +39,7 @@ struct daemon {
   int64_t watchdog_ns;
   char public_key[BUS_KEY_LEN + 1]; /* at the start; "": there was none */
   struct loop_timer key_check;
+  struct loop_lag lag;
   int lock_fd; /* -1: none is held */
 };
 

@@ -93,6 +93,14 @@ static void temperatures(const struct line *l, const Node__NodeFigures *f, unsig
   }
 }
 
+static void loops(const struct line *l, const Node__NodeFigures *f, unsigned which) {
+  for (size_t i = 0; i < f->n_loops; i++) {
+    begin(l);
+    metrics_label(l->out, "daemon", PB_STR(f->loops[i]->daemon), false);
+    end(l, (double)(which ? f->loops[i]->max_us : f->loops[i]->total_us) / 1e6);
+  }
+}
+
 static void nodes(const struct api *api, struct buf *out) {
   static const struct {
     const char *name, *type, *help;
@@ -124,7 +132,9 @@ static void nodes(const struct api *api, struct buf *out) {
              {"node_network_transmit_bytes_total", "counter", "Bytes sent.", networks, 3},
              {"node_network_transmit_packets_total", "counter", "Packets sent.", networks, 4},
              {"node_network_transmit_errs_total", "counter", "Errors while sending.", networks, 5},
-             {"node_hwmon_temp_celsius", "gauge", "Temperature.", temperatures, 0}};
+             {"node_hwmon_temp_celsius", "gauge", "Temperature.", temperatures, 0},
+             {"orca_loop_lag_seconds_total", "counter", "Time for which a daemon had work due and did not run it.", loops, 0},
+             {"orca_loop_lag_max_seconds", "gauge", "Longest such delay within the last one to two minutes.", loops, 1}};
   for (size_t m = 0; m < sizeof all / sizeof *all; m++) {
     metrics_head(out, all[m].name, all[m].type, all[m].help);
     for (size_t i = 0; i < api->stats.figures.count; i++) {

@@ -186,11 +186,35 @@ static void a_hook_that_has_more_keeps_the_loop_from_waiting(void **state) {
   loop_free(c.loop);
 }
 
+static void a_stall_counts_once_however_many_timers_it_delays(void **state) {
+  (void)state;
+  struct fake fake = {1000};
+  struct loop *loop = fake_loop(&fake);
+  struct noted timers[3];
+  fired_count = 0;
+  for (int i = 0; i < 3; i++) {
+    timers[i] = (struct noted){.timer = {.cb = note, .arg = &timers[i]}, .loop = loop};
+    loop_timer_in(loop, &timers[i].timer, (i + 1) * NS_PER_SEC);
+  }
+
+  assert_int_equal(loop_once(loop, -1, NULL), 0);
+  assert_int_equal(loop_lag_total(loop), 0);
+
+  fake.now += 10 * NS_PER_SEC;
+  assert_int_equal(loop_once(loop, -1, NULL), 0);
+  assert_int_equal(fired_count, 3);
+  assert_int_equal(loop_lag_total(loop), 9 * NS_PER_SEC);
+  assert_int_equal(loop_lag_take_max(loop), 9 * NS_PER_SEC);
+  assert_int_equal(loop_lag_take_max(loop), 0);
+  loop_free(loop);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(timers_fire_in_order_at_their_time),
       cmocka_unit_test(a_timer_set_for_now_does_not_starve_the_rest),
       cmocka_unit_test(what_was_removed_is_not_called_in_the_same_round),
+      cmocka_unit_test(a_stall_counts_once_however_many_timers_it_delays),
       cmocka_unit_test(posts_from_threads_all_arrive),
       cmocka_unit_test(cancelled_posts_do_not_run),
       cmocka_unit_test(a_hook_that_has_more_keeps_the_loop_from_waiting),
