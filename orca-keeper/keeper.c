@@ -10,6 +10,7 @@
 #include "orca-keeper/probe_attempt.h"
 
 #define ROLE_INTERVAL_NS (500 * NS_PER_MS)
+#define LAG_SAMPLE (100 * NS_PER_MS)
 #define AGAIN_IN_PAUSE (200 * NS_PER_MS)
 
 /* Whether the agent knows a target's verdict. A change while the verdict is IN_FLIGHT makes it PENDING again. */
@@ -25,6 +26,7 @@ struct probe_slot { /* one probe of one target; it may be queued or running */
   struct probe_attempt *attempt;
   bool queued;
   int64_t begun;           /* the running attempt */
+  int64_t lag_before;      /* loop_lag_total() at that time */
   struct loop_timer again; /* repeats an attempt that has failed in a pause */
   struct probe_slot *next;
 };
@@ -53,6 +55,7 @@ struct keeper {
   struct item *first;
   struct probe_slot *queue, **queue_end;
   unsigned running_attempts;
+  struct loop_timer lag_sample; /* the loop notices a stall only while a timer is due */
   uint64_t list_number;
   bool in_full_list; /* between keeper_full_begin() and keeper_full_end() */
 };
@@ -115,6 +118,18 @@ static void take_result(struct item *item, enum keeper_probe_kind kind, bool suc
   apply_step(item, &step);
 }
 
+static void skip_result(struct item *item, enum keeper_probe_kind kind, const char *reason) {
+  log_debug("probe did not run", "instance", item->wire->instance, "reason", reason);
+  struct keeper_target_step step = keeper_target_not_run(&item->target, kind, loop_now(item->keeper->loop));
+  apply_step(item, &step);
+}
+
+static void on_lag_sample(void *arg) {
+  struct keeper *k = arg;
+  if (k->running_attempts)
+    loop_timer_in(k->loop, &k->lag_sample, LAG_SAMPLE);
+}
+
 static void on_again(void *arg) {
   struct probe_slot *p = arg;
   enqueue(p->item->keeper, p);
@@ -126,10 +141,14 @@ static void on_result(void *arg, enum keeper_outcome outcome, const char *reason
   struct keeper *k = p->item->keeper;
   p->attempt = NULL;
   k->running_attempts--;
+  outcome = keeper_outcome_after_lag(outcome, loop_lag_total(k->loop) - p->lag_before, p->timeout);
+
   if (outcome != KEEPER_PASSED && p->item->paused_until && p->begun <= p->item->paused_until)
     loop_timer_in(k->loop, &p->again, AGAIN_IN_PAUSE);
   else if (p->item->named)
     take_named_result(p->item, outcome, reason);
+  else if (outcome == KEEPER_NOT_ASKED)
+    skip_result(p->item, p->kind, reason);
   else
     take_result(p->item, p->kind, outcome == KEEPER_PASSED, reason);
   run_queue(k);
@@ -140,9 +159,12 @@ static void start_attempt(struct keeper *k, struct probe_slot *p) {
   const Keeper__Target *wire = p->item->wire;
   const struct probe_attempt_params what = {p->probe, wire->instance, wire->container_id, PB_STR(wire->address), p->timeout, wire->check != NULL};
   p->begun = loop_now(k->loop);
+  p->lag_before = loop_lag_total(k->loop);
   p->again = (struct loop_timer){.cb = on_again, .arg = p};
   p->attempt = probe_attempt_start(&tools, &what, on_result, p);
   k->running_attempts++;
+  if (!loop_timer_is_set(&k->lag_sample))
+    on_lag_sample(k);
 }
 
 static void run_queue(struct keeper *k) {
@@ -414,6 +436,7 @@ void keeper_reports_lost(struct keeper *k) {
 struct keeper *keeper_new(struct loop *loop, const struct keeper_config *config) {
   struct keeper *k = xmalloc(sizeof *k);
   *k = (struct keeper){.loop = loop, .config = *config, .http = http_client_new(loop), .queue_end = &k->queue, .bucket_count = 64};
+  k->lag_sample = (struct loop_timer){.cb = on_lag_sample, .arg = k};
   k->buckets = xcalloc(k->bucket_count, sizeof(struct item *));
   return k;
 }
@@ -423,6 +446,7 @@ void keeper_free(struct keeper *k) {
     return;
   while (k->first)
     item_free(k->first);
+  loop_timer_cancel(k->loop, &k->lag_sample);
   http_client_free(k->http);
   free(k->buckets);
   free(k);

@@ -9,6 +9,10 @@ static const int64_t early_at[] = {20 * NS_PER_MS, 50 * NS_PER_MS, 100 * NS_PER_
 #define EVERY_SECOND 30u
 #define EVERY_OTHER_SECOND 285u /* until ten minutes */
 
+enum keeper_outcome keeper_outcome_after_lag(enum keeper_outcome outcome, int64_t lag, int64_t timeout) {
+  return outcome == KEEPER_NO_ANSWER && lag > timeout / 3 ? KEEPER_NOT_ASKED : outcome;
+}
+
 static bool waits_for_success(const struct keeper_probe *p) {
   if (p->kind == KEEPER_LIVENESS)
     return p->rules.start_limit && !p->has_passed; /* failures count only after the first success: find it early */
@@ -128,6 +132,12 @@ struct keeper_probe_step keeper_probe_step(struct keeper_probe *p, enum keeper_p
       return nothing;
     p->state = KEEPER_PROBE_WAITING;
     return event == KEEPER_PROBE_SUCCESS || now >= p->passes_at ? succeeded(p, now) : failed(p, now);
+  case KEEPER_PROBE_NOT_RUN:
+    if (p->state != KEEPER_PROBE_TRYING)
+      return nothing;
+    p->state = KEEPER_PROBE_WAITING;
+    schedule_next(p, now);
+    return nothing;
   }
   return nothing;
 }

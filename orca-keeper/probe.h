@@ -18,13 +18,16 @@
 
 enum keeper_probe_kind { KEEPER_STARTUP, KEEPER_READINESS, KEEPER_LIVENESS, KEEPER_PROBE_KINDS };
 
-/* How an attempt has ended. Only roles and checks tell the three failures apart. */
+/* How an attempt has ended. Only roles and checks tell KEEPER_REFUSED from KEEPER_NO_ANSWER. */
 enum keeper_outcome {
   KEEPER_PASSED,
   KEEPER_REFUSED,   /* a definite no: an error status, a refused connection, an exit code */
   KEEPER_NO_ANSWER, /* in time */
-  KEEPER_NOT_ASKED, /* a command that did not reach the container: the agent or Docker is away */
+  KEEPER_NOT_ASKED, /* the check did not run, because of the keeper, the agent or Docker: the last verdict stays */
 };
+
+/* Returns the outcome that counts. lag: how long the keeper itself was stalled during the attempt, which the container did not have to respond. */
+enum keeper_outcome keeper_outcome_after_lag(enum keeper_outcome outcome, int64_t lag, int64_t timeout);
 
 struct keeper_probe_rules {
   int64_t interval, timeout, initial_delay;      /* ns; interval and timeout above 0 */
@@ -54,7 +57,7 @@ struct keeper_probe {
   uint32_t failures, successes; /* in a row */
 };
 
-enum keeper_probe_event { KEEPER_PROBE_TIME, KEEPER_PROBE_SUCCESS, KEEPER_PROBE_FAILURE };
+enum keeper_probe_event { KEEPER_PROBE_TIME, KEEPER_PROBE_SUCCESS, KEEPER_PROBE_FAILURE, KEEPER_PROBE_NOT_RUN };
 
 /* started: when its container started (may be long ago, or slightly ahead). seed: a hash of the instance. */
 void keeper_probe_begin(struct keeper_probe *p, enum keeper_probe_kind kind, const struct keeper_probe_rules *rules, int64_t started, uint64_t seed,

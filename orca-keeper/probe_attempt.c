@@ -19,7 +19,7 @@
 #include "proto/keeper.pb-c.h"
 
 #define MAX_BODY ((size_t)4096)
-#define EXEC_GRACE_NS NS_PER_SEC /* the agent enforces the command's timeout; this extra time is for an agent that hangs */
+#define EXEC_GRACE_NS (40 * NS_PER_SEC) /* the agent enforces the command's timeout from its start; this is for a slow Docker or agent */
 #define REASON 256
 #define MAX_PORTS ((size_t)32)
 #define OWN_HEADERS ((size_t)2)
@@ -325,6 +325,7 @@ static void exec_done(void *arg, const uint8_t *body, size_t len) {
   Keeper__Reply *reply = (Keeper__Reply *)pb_unpack(&keeper__reply__descriptor, body, len, &err);
   enum keeper_outcome outcome = KEEPER_NO_ANSWER;
   if (!reply || reply->body_case != KEEPER__REPLY__BODY_EXEC) {
+    outcome = KEEPER_NOT_ASKED;
     snprintf(reason, sizeof reason, "exec: invalid response from the agent");
   } else {
     const Keeper__ExecResult *result = reply->exec;
@@ -344,9 +345,7 @@ static void exec_failed(void *arg, const struct err *why) {
   char reason[REASON];
   t->call = NULL;
   snprintf(reason, sizeof reason, "exec: %.200s", why->msg);
-  /* An agent that has just started does not know the container or its probes yet. */
-  bool away = !bus_conn_is_up(t->context.agent) || why->code == ERR_UNAVAILABLE || why->code == ERR_NOT_FOUND || why->code == ERR_DENIED;
-  finish(t, away ? KEEPER_NOT_ASKED : KEEPER_NO_ANSWER, reason);
+  finish(t, why->code == ERR_UNPROCESSABLE ? KEEPER_NO_ANSWER : KEEPER_NOT_ASKED, reason);
 }
 
 static void start_exec(struct probe_attempt *t, const struct probe_attempt_params *params) {

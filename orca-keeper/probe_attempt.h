@@ -1,5 +1,5 @@
 /* One attempt of a probe: an HTTP GET, a TCP connection, a question of the gRPC health protocol, or a command run by the agent. Calls `done` exactly
- * once, at the latest after its timeout.
+ * once, at the latest after its timeout. A command's timeout counts from its start.
  *
  * The container is not trusted: only the status of an HTTP response counts (2xx and 3xx pass, redirects are not followed), at most 4 KiB are read,
  * and each attempt uses a new connection. Threads: the loop's. */

@@ -80,6 +80,12 @@ struct keeper_target_step keeper_target_time(struct keeper_target *t, int64_t no
   return make_step(t, false, tries);
 }
 
+struct keeper_target_step keeper_target_not_run(struct keeper_target *t, enum keeper_probe_kind kind, int64_t now) {
+  if (t->active[kind] && t->verdict.live)
+    keeper_probe_step(&t->probes[kind], KEEPER_PROBE_NOT_RUN, now);
+  return make_step(t, false, 0);
+}
+
 struct keeper_target_step keeper_target_result(struct keeper_target *t, enum keeper_probe_kind kind, bool success, const char *reason, int64_t now) {
   if (!t->active[kind] || !t->verdict.live)
     return make_step(t, false, 0);

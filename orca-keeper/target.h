@@ -45,5 +45,7 @@ struct keeper_target_step keeper_target_begin(struct keeper_target *t, const str
 struct keeper_target_step keeper_target_time(struct keeper_target *t, int64_t now);
 /* The result of an attempt. reason: why it failed, "http 503 from /healthz". */
 struct keeper_target_step keeper_target_result(struct keeper_target *t, enum keeper_probe_kind kind, bool success, const char *reason, int64_t now);
+/* The attempt says nothing about the container, so the verdict stays. */
+struct keeper_target_step keeper_target_not_run(struct keeper_target *t, enum keeper_probe_kind kind, int64_t now);
 
 #endif

@@ -402,8 +402,31 @@ static void test_random_sequences(void **state) {
     one_sequence(seed);
 }
 
+static void a_check_that_did_not_run_changes_no_verdict(void **state) {
+  (void)state;
+  const struct keeper_probe_rules strict = {.interval = 1000, .timeout = 900, .failure_threshold = 1, .success_threshold = 1};
+  const struct keeper_probe_rules *const given[KEEPER_PROBE_KINDS] = {[KEEPER_LIVENESS] = &strict};
+  struct keeper_target t;
+  int64_t at = keeper_target_begin(&t, given, 0, true, 1, 0).next_at;
+
+  for (int i = 0; i < 10; i++) {
+    assert_int_equal(keeper_target_time(&t, at).tries, 1u << KEEPER_LIVENESS);
+    at = keeper_target_not_run(&t, KEEPER_LIVENESS, at).next_at;
+    assert_true(t.verdict.live);
+  }
+
+  keeper_target_time(&t, at);
+  keeper_target_result(&t, KEEPER_LIVENESS, false, "timed out", at);
+  assert_false(t.verdict.live);
+
+  assert_int_equal(keeper_outcome_after_lag(KEEPER_NO_ANSWER, 300, strict.timeout), KEEPER_NO_ANSWER);
+  assert_int_equal(keeper_outcome_after_lag(KEEPER_NO_ANSWER, 301, strict.timeout), KEEPER_NOT_ASKED);
+  assert_int_equal(keeper_outcome_after_lag(KEEPER_REFUSED, 5000, strict.timeout), KEEPER_REFUSED);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_check_that_did_not_run_changes_no_verdict),
       cmocka_unit_test(test_ready_at_once),
       cmocka_unit_test(test_a_slow_start_is_no_liveness_failure),
       cmocka_unit_test(test_early_attempts),
