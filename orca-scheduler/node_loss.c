@@ -1,5 +1,7 @@
 #include "orca-scheduler/node_loss.h"
 
+#include <string.h>
+
 #include "common/bus/pb.h"
 #include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
@@ -25,7 +27,9 @@ static bool fits_elsewhere(const struct sched_state *state, const struct sched_s
 bool node_loss_evacuates(const struct sched_state *state, struct sched_instance *instance, const struct sched_revision *revision, int64_t now,
                          int64_t *look_again_ms) {
   const struct place_node *node = instance->counted;
-  if (!node || !node->fault || !revision || !node_loss_may_move(revision) || instance->record->desired != MODEL__DESIRED__DESIRED_RUN) {
+  /* Without Docker's chains, running containers still serve through the proxy. */
+  bool is_affected = node && node->fault && node->fault->kind != MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL;
+  if (!is_affected || !revision || !node_loss_may_move(revision) || instance->record->desired != MODEL__DESIRED__DESIRED_RUN) {
     instance->evacuated = false;
   } else if (now < node->fault_since_ms + NODE_LOSS_FAULT_MS) {
     *look_again_ms = node->fault_since_ms + NODE_LOSS_FAULT_MS;
@@ -34,6 +38,13 @@ bool node_loss_evacuates(const struct sched_state *state, struct sched_instance 
     instance->service->pending += !instance->evacuated;
   }
   return instance->evacuated;
+}
+
+bool node_loss_blocks_restart(const struct place_node *node, const struct sched_revision *revision) {
+  if (!node || !node->fault || !revision || !revision->spec || !node_lacks_docker_chains(node->status))
+    return false;
+
+  return strcmp(PB_STR(revision->spec->network), "host") != 0 && spec_node_port(revision->spec, 0, &(Model__PortMap){0});
 }
 
 bool node_loss_is_suspicious(const struct place_table *nodes) {

@@ -29,6 +29,9 @@ int64_t node_loss_docker_at(const struct place_node *node);
 bool node_loss_evacuates(const struct sched_state *state, struct sched_instance *instance, const struct sched_revision *revision, int64_t now,
                          int64_t *look_again_ms);
 
+/* Whether the node could not publish the ports of a new instance of this revision. Both may be NULL. */
+bool node_loss_blocks_restart(const struct place_node *node, const struct sched_revision *revision);
+
 /* Whether an instance of this revision may run on another node. revision NULL: it was deleted, and its instances are replaced anyway. */
 bool node_loss_may_move(const struct sched_revision *revision);
 

@@ -9,6 +9,8 @@
 #include "common/text_elide.h"
 #include "orca-scheduler/member_rollout.h"
 
+#define NODE_WAIT "Docker's firewall chains are missing on its node: run `systemctl restart docker` there"
+
 struct step {
   const struct rollout_input *in;
   struct rollout *rollout;
@@ -66,6 +68,17 @@ static bool is_draining(const struct rollout_instance *i) {
 
 static bool is_wanted(const struct step *s, const struct rollout_instance *i) {
   return i->revision == s->revision && i->generation == s->generation && !i->leaving;
+}
+
+/* Whether the rollout would have to stop a ready instance whose node cannot start the successor. */
+static bool waits_for_node(const struct step *s) {
+  bool stops_first = s->policy->stop_first || s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
+  for (size_t k = 0; stops_first && !s->policy->members && k < s->count; k++) {
+    const struct rollout_instance *i = &s->list[k];
+    if (i->cannot_restart && i->ready && !i->leaving && keeps_running(i) && !is_wanted(s, i))
+      return true;
+  }
+  return false;
 }
 
 void rollout_terminate(struct rollout_instance *i, const char *why) {
@@ -344,7 +357,9 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     return false;
   }
   const struct rollout_instance *i = first_unavailable(s);
-  if (s->in->waiting)
+  if (waits_for_node(s))
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, NODE_WAIT);
+  else if (s->in->waiting)
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->in->waiting);
   else if (i && i->detail && *i->detail)
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 ": %s", s->in->policy.timeout_ms / 1000, i->number,
@@ -558,6 +573,8 @@ static void replace_instances(struct step *s) {
   if (!keep && surge)
     keep = 1;
   scale_down(s, recreate ? 0 : keep);
+  if (waits_for_node(s))
+    return;
   if (recreate) {
     terminate_all(s, false, describe_replacement(s));
     struct counts t = count_instances(s);
@@ -697,6 +714,8 @@ static void update_state(struct step *s) {
     record_event(s, ROLLOUT_COMPLETED);
   } else if (s->in->stopped) {
     set_phase(s, "%s", stopped_phase);
+  } else if (waits_for_node(s)) {
+    set_phase(s, "%s", NODE_WAIT);
   } else if (s->in->waiting && t.current_unavailable + s->out->create > 0) {
     set_phase(s, "%s", s->in->waiting);
   } else {

@@ -77,6 +77,7 @@ struct rollout_instance {
   const char *leaving_why; /* a literal; NULL: its node is being drained */
   bool leaving;            /* its node is being drained, and it may run elsewhere: replaced like one of an old revision */
   bool held;               /* waits for a missing secret: the rollout does not time out until the secret is set */
+  bool cannot_restart;     /* its node could not start it again, so it must not stop before its successor is available */
   uint32_t restarts;
   uint32_t excused_restarts; /* so many were while what it may need was starting: it fails only by a later run */
   int64_t ready_since_ms;    /* of the present readiness; when ready */

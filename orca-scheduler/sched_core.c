@@ -217,6 +217,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       .detail = status && *PB_STR(status->reason) ? status->reason : PB_STR(record->reason),
   };
   describe_node(core, instance, node, revision, now, ret);
+  ret->cannot_restart = node_loss_blocks_restart(node, revision);
   ret->evicted = volumes_evict(&core->state, instance);
   bool by_anchor = false;
   if (ret->member) {

@@ -66,7 +66,13 @@ const Model__NodeFault *node_fault_to_avoid(const Model__NodeStatus *status, con
     fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_NAMES, NULL);
   if (!fault)
     fault = find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_BALANCING, NULL);
-  return fault ? fault : cut_off(status, all);
+  if (!fault)
+    fault = cut_off(status, all);
+  return fault ? fault : find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL, NULL);
+}
+
+bool node_lacks_docker_chains(const Model__NodeStatus *status) {
+  return status && find_fault(status, MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL, NULL);
 }
 
 bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all) {

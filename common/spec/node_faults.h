@@ -16,6 +16,8 @@ struct node_statuses {
  * have fewer broken paths themselves: of two nodes, or where no path works, none is to blame. */
 const Model__NodeFault *node_fault_to_avoid(const Model__NodeStatus *status, const struct node_statuses *all);
 
+bool node_lacks_docker_chains(const Model__NodeStatus *status); /* status may be NULL */
+
 /* Whether people are told of this fault of the node: not of a path to a node that is unreachable or to blame for it. */
 bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all);
 

@@ -19,7 +19,8 @@ static const struct {
 } checks[] = {{MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, "address"},     {MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, "overlay"},
               {MODEL__NODE_FAULT_KIND__FAULT_DISK, "disk"},           {MODEL__NODE_FAULT_KIND__FAULT_NAMES, "names"},
               {MODEL__NODE_FAULT_KIND__FAULT_PATH, "path"},           {MODEL__NODE_FAULT_KIND__FAULT_PROBES, "probes"},
-              {MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "balancing"}, {MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN, "other"}};
+              {MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "balancing"}, {MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL, "firewall"},
+              {MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN, "other"}};
 #define CHECKS (sizeof checks / sizeof *checks)
 _Static_assert(CHECKS + 1 <= NODE_PROBLEMS_MAX, "one problem for each check, and Docker");
 
@@ -37,7 +38,7 @@ static bool problem_of_check(const Model__NodeStatus *status, const struct node_
   for (size_t i = 0; i < status->n_faults; i++) {
     if (check_of(status->faults[i]) != check || !node_fault_is_shown(status, status->faults[i], all))
       continue;
-    more += first != NULL;
+    more += first && first->kind == MODEL__NODE_FAULT_KIND__FAULT_PATH;
     first = first ? first : status->faults[i];
   }
   if (!first)

@@ -5,11 +5,11 @@
 #include "orca-apiserver/state/cache.h"
 
 struct node_problem {
-  const char *check;  /* "docker", "disk", "names", "path", "overlay", "address", "probes", "balancing"; "other" for a fault of a later version */
+  const char *check;  /* "docker", or a name from the table in node_health.c */
   char text[400];     /* continues "node NAME: " */
   const char *remedy; /* borrowed from the cache */
 };
-#define NODE_PROBLEMS_MAX 9
+#define NODE_PROBLEMS_MAX 10
 
 /* Returns how many there are, causes before their effects. All broken paths are one problem. status may be NULL. */
 size_t node_problems(const struct api_cache *cache, const Model__NodeStatus *status, struct node_problem ret[NODE_PROBLEMS_MAX]);
