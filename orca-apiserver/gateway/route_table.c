@@ -19,6 +19,7 @@
 #include "orca-apiserver/gateway/route_rules.h"
 #include "orca-apiserver/state/further_names.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/role_holders.h"
 #include "orca-apiserver/state/service_address.h"
@@ -240,6 +241,35 @@ static void list_unreachable(const struct api_cache *cache, Node__Route *route) 
   }
 }
 
+static void add_replaced(Node__Route *route, const char *address) {
+  for (size_t i = 0; i < route->n_replaced; i++)
+    if (strcmp(route->replaced[i], address) == 0)
+      return;
+
+  route->replaced = xreallocarray(route->replaced, route->n_replaced + 1, sizeof *route->replaced);
+  route->replaced[route->n_replaced++] = xstrdup(address);
+}
+
+/* A suspected node, or one whose instances the scheduler still waits for, keeps its connections. */
+static void list_replaced(const struct api_cache *cache, const Node__Route *before, Node__Route *route) {
+  struct api_records all = api_records_of(cache, API_INSTANCES, route->project, route->service);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    if (instance->job || instance->desired != MODEL__DESIRED__DESIRED_STOP || !instance_is_lost(cache, instance))
+      continue;
+
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (status && *PB_STR(status->address))
+      add_replaced(route, status->address);
+  }
+
+  /* The instances of a removed node lose their records before they have successors. */
+  for (size_t i = 0; before && i < before->n_endpoints; i++)
+    if (!api_cache_node(cache, PB_STR(before->endpoints[i]->node), NULL))
+      add_replaced(route, PB_STR(before->endpoints[i]->address));
+  for (size_t i = 0; before && !before->n_endpoints && i < before->n_replaced; i++)
+    add_replaced(route, before->replaced[i]);
+}
+
 /* Whether an instance that is wanted may be expected to become ready soon. */
 static bool is_starting(const struct api_cache *cache, const Model__Instance *instance, const Model__InstanceStatus *status) {
   if (!*PB_STR(instance->node))
@@ -423,6 +453,8 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     add_further_names(cache, service, spec->port, t->local_dns, r);
   if (serves_http || node_port || r->n_node_ports)
     list_unreachable(cache, r);
+  if (r->address || r->n_further_names)
+    list_replaced(cache, before, r);
   if (!r->by_role && (serves_http || node_port || r->n_node_ports || r->address))
     set_replacement(cache, service, spec, before, r);
   if (serves_http)
@@ -584,6 +616,8 @@ Node__ServiceTargets *route_table_targets_since(const struct route_table *t, str
     target->n_endpoints = early ? h->route->n_starting : h->route->n_endpoints;
     PB_SET(target, replacing, h->route->replacing);
     target->has_by_role = target->by_role = h->route->by_role;
+    target->replaced = h->route->replaced;
+    target->n_replaced = h->route->n_replaced;
     target->further_names = h->route->further_names;
     target->n_further_names = h->route->n_further_names;
   }

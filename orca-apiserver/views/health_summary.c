@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/node_faults.h"
 #include "common/spec/roles.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
@@ -138,12 +139,29 @@ static void of_proxies(struct health_summary *h, const struct api_cache *cache, 
   }
 }
 
+/* A node whose agent is away keeps its floating IPs while its proxy serves. */
+static bool is_held(const struct api_cache *cache, const char *ip) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  for (const Model__NodeStatus *status; (status = api_next(&all));)
+    if (!node_machine_is_lost(status) && names_contain(status->shared_addresses, status->n_shared_addresses, ip))
+      return true;
+  return false;
+}
+
+static void of_floating_ips(struct health_summary *h, const struct api_cache *cache) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
+  for (size_t i = 0; cluster && i < cluster->n_addresses; i++)
+    if (!is_held(cache, PB_STR(cluster->addresses[i]->ip)))
+      health_summary_add(h, 91, "no node holds the floating IP %s: see `orcactl events --kind address`", PB_STR(cluster->addresses[i]->ip));
+}
+
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
   struct api_records nodes = api_records(cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));)
     of_node(h, cache, PB_STR(node->name));
   if (!api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER))
     health_summary_add(h, 92, "no scheduler is active: new instances cannot be scheduled");
+  of_floating_ips(h, cache);
   if (table)
     of_proxies(h, cache, table);
 }

@@ -89,7 +89,7 @@ static bool has_same_shape(const Node__Route *a, const Node__Route *b) {
   Node__Route x = *a, *shapes[] = {&x, NULL}, y = *b;
   shapes[1] = &y;
   for (int i = 0; i < 2; i++) {
-    shapes[i]->n_endpoints = shapes[i]->n_starting = shapes[i]->n_unreachable = 0;
+    shapes[i]->n_endpoints = shapes[i]->n_starting = shapes[i]->n_unreachable = shapes[i]->n_replaced = 0;
     shapes[i]->has_replacing = shapes[i]->has_stop_first = shapes[i]->has_replicas = 0;
     shapes[i]->has_canary_weight = shapes[i]->has_watched = shapes[i]->has_wake = shapes[i]->has_overload_status = 0;
   }
