@@ -7,7 +7,6 @@
 
 #include "common/alloc.h"
 #include "common/log.h"
-#include "orca-agent/balancer/balancer.h"
 #include "orca-agent/containers/agent_docker.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/subpath_hold.h"
@@ -127,7 +126,7 @@ void agent_notify_peers(struct agent *a) {
 /* At the end of each round, once for all that happened in it. */
 static bool on_round(void *arg) {
   struct agent *a = arg;
-  balancer_follow(a->subsystems.balancer);
+  subsystems_end_round(&a->subsystems);
   agent_notify_peers(a);
   return false;
 }

@@ -17,6 +17,7 @@
 #include "common/daemon/daemon.h"
 #include "common/file.h"
 #include "orca-agent/host_path.h"
+#include "orca-agent/trash.h"
 
 #define MAX_FILES 10000u
 
@@ -225,7 +226,7 @@ int files_scratch(const struct files *f, const char *container, const char *name
   if (path_join(out, err, "%s/mounts/%s", f->dir, container) < 0 || make_dir(out, 0711, err) < 0 ||
       path_join(out, err, "%s/mounts/%s/%s", f->dir, container, name) < 0)
     return -1;
-  file_remove_tree(out);
+  trash_put(f->dir, out);
   return 0;
 }
 
@@ -270,7 +271,7 @@ int files_compiled(struct files *f, const char *container, const char *project, 
 void files_drop(struct files *f, const char *container) {
   char path[PATH_MAX];
   if (*container && !strchr(container, '/') && container[0] != '.' && path_join(path, NULL, "%s/mounts/%s", f->dir, container) == 0)
-    file_remove_tree(path);
+    trash_put(f->dir, path);
 }
 
 static void sweep_mounts(struct files *f, bool (*known)(void *arg, const char *container), void *arg) {
@@ -310,7 +311,7 @@ static void sweep_compiled(struct files *f, int64_t now_s) {
   for (struct dirent *e; (e = readdir(dir));)
     if (e->d_name[0] != '.' && fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_mtim.tv_sec < now_s - FILES_COMPILED_UNUSED_S &&
         path_join(path, NULL, "%s/compiled/%s", f->dir, e->d_name) == 0)
-      file_remove_tree(path);
+      trash_put(f->dir, path);
   closedir(dir);
 }
 

@@ -12,6 +12,7 @@
 #include "orca-agent/logs/rotate.h"
 #include "orca-agent/network/resolve_tool.h"
 #include "orca-agent/snapshots/snapshot_tool.h"
+#include "orca-agent/trash.h"
 #include "orca-agent/volumes/volume_tool.h"
 
 int main(int argc, char **argv) {
@@ -29,6 +30,8 @@ int main(int argc, char **argv) {
     return write_tool_main(argv[2]);
   if (argc == 3 && strcmp(argv[1], "resolve") == 0)
     return resolve_tool_main(argv[2]);
+  if (argc == 3 && strcmp(argv[1], "empty-trash") == 0)
+    return trash_main(argv[2]);
   struct daemon d;
   if (!daemon_start(&d, argc, argv, "agent"))
     return d.exit_code;

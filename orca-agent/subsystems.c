@@ -23,6 +23,7 @@
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/logs/log_tail.h"
 #include "orca-agent/network/addresses.h"
+#include "orca-agent/network/docker_chains.h"
 #include "orca-agent/network/egress.h"
 #include "orca-agent/network/hairpin.h"
 #include "orca-agent/network/network.h"
@@ -31,6 +32,7 @@
 #include "orca-agent/node/node_status.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/node/usage.h"
+#include "orca-agent/trash.h"
 #include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/seed_sync.h"
 #include "orca-agent/volumes/seed_upload.h"
@@ -52,6 +54,7 @@ static int open_node(struct subsystems *all, struct err *err) {
   all->usage = usage_open(all->agent);
   all->checks = node_checks_open(all->agent, has_keeper, all);
   all->packages = packages_open(all->agent);
+  all->trash = trash_open(all->agent->loop, files_dir(all->agent->files));
   return 0;
 }
 
@@ -66,6 +69,7 @@ static void stop_node(struct subsystems *all) {
 static void close_node(struct subsystems *all) {
   packages_close(all->packages);
   usage_close(all->usage);
+  trash_close(all->trash);
 }
 
 static void release_node(struct subsystems *all) {
@@ -87,6 +91,7 @@ static void update_keeper(struct subsystems *all) {
   /* Without the saved verdicts, a report would call running containers not ready. */
   verdicts_restore(all->keeper_context.verdicts);
   keeper_flush(all->keeper);
+  unchecked_follow(&all->keeper_context.unchecked, all->agent);
 }
 
 static void close_keeper(struct subsystems *all) {
@@ -95,6 +100,7 @@ static void close_keeper(struct subsystems *all) {
 
 static void release_keeper(struct subsystems *all) {
   verdicts_close(all->keeper_context.verdicts);
+  unchecked_fini(&all->keeper_context.unchecked);
 }
 
 /* ---- network ---- */
@@ -115,6 +121,7 @@ static int open_network(struct subsystems *all, struct err *err) {
 
   all->network = network_open(agent, all->addresses, all->wireguard);
   all->egress = egress_open(agent);
+  all->docker_chains = docker_chains_open(agent);
   all->hairpin = hairpin_open(agent->loop, agent->core, node_listen_address(&agent->daemon->config));
   return 0;
 }
@@ -124,10 +131,15 @@ static void update_network(struct subsystems *all) {
   hairpin_follow(all->hairpin);
 }
 
+static void stop_network(struct subsystems *all) {
+  egress_stop(all->egress);
+}
+
 static void close_network(struct subsystems *all) {
   network_close(all->network);
   hairpin_close(all->hairpin);
   egress_close(all->egress);
+  docker_chains_close(all->docker_chains);
   addresses_close(all->addresses);
   gossip_close(all->gossip);
   wireguard_close(all->wireguard);
@@ -329,8 +341,6 @@ static int open_containers(struct subsystems *all, struct err *err) {
   containers->image_volumes = all->volumes.image_volumes;
   containers->assets = assets_open(agent);
   secret_files_open(&containers->secret_files, agent->daemon->config.run_dir, agent->core->cluster8, agent->core->node);
-
-  agent_docker_start(containers);
   return 0;
 }
 
@@ -361,7 +371,7 @@ static const struct subsystem {
 } table[] = {
     {open_node, {update_node, stop_node, close_node, release_node}},
     {open_keeper, {update_keeper, NULL, close_keeper, release_keeper}},
-    {open_network, {update_network, NULL, close_network, NULL}},
+    {open_network, {update_network, stop_network, close_network, NULL}},
     {open_balancer, {NULL, NULL, close_balancer, NULL}},
     {open_gateway, {NULL, NULL, close_gateway, NULL}},
     {open_backups, {NULL, NULL, close_backups, NULL}},
@@ -401,6 +411,17 @@ void subsystems_changed(struct subsystems *all) {
   for (size_t i = 0; i < SUBSYSTEMS; i++)
     if (table[i].steps[STEP_CHANGED])
       table[i].steps[STEP_CHANGED](all);
+}
+
+void subsystems_end_round(struct subsystems *all) {
+  balancer_follow(all->balancer);
+  if (all->uses_docker)
+    return;
+
+  /* After a reboot, no container may start before the firewall is in place. */
+  all->uses_docker = !network_is_pending(all->network) && !egress_is_pending(all->egress) && !balancer_is_pending(all->balancer);
+  if (all->uses_docker)
+    agent_docker_start(&all->containers);
 }
 
 static void shut_down(struct subsystems *all, enum step step) {

@@ -17,10 +17,12 @@ struct subsystems {
   struct agent_context *agent;
   const struct gateway_ops *gateway_ops; /* they get agent->host */
   size_t opened;                         /* lines of the table, including one that has failed */
+  bool uses_docker;
 
   struct usage *usage;
   struct node_checks *checks;
   struct packages *packages;
+  struct trash *trash;
 
   struct keeper_context keeper_context;
   struct keeper_link *keeper;
@@ -30,6 +32,7 @@ struct subsystems {
   struct wireguard *wireguard;
   struct network *network;
   struct egress *egress;
+  struct docker_chains *docker_chains;
   struct hairpin *hairpin;
   struct balancer *balancer;
 
@@ -60,6 +63,8 @@ int subsystems_open(struct subsystems *all, struct err *err);
 
 /* The status of an instance has changed. */
 void subsystems_changed(struct subsystems *all);
+/* Call it at the end of each round of the loop. */
+void subsystems_end_round(struct subsystems *all);
 
 /* The three steps of the shutdown, each in the reverse order of the table. */
 void subsystems_stop(struct subsystems *all);    /* before Docker's calls end */

@@ -63,8 +63,6 @@ struct bus *bus_new(struct loop *loop, const struct bus_config *config, struct e
 void bus_free(struct bus *bus); /* fails open calls and closes all connections; does not call `up` any more */
 /* Whether connectors use the longer heartbeat that a listener offers. Without this they notice its loss after three of their own. */
 void bus_accept_long_heartbeat(struct bus *bus, bool accept);
-/* Sends the connectors' heartbeats now. For a step that blocks the loop several times, each for less than three heartbeats. Calls nothing back. */
-void bus_keep_alive(struct bus *bus);
 
 struct bus_counters {
   uint64_t sent, received, refused_malformed, refused_too_large, refused_unauthorized, cut_slow, reconnects;

@@ -193,12 +193,6 @@ void bus_accept_long_heartbeat(struct bus *bus, bool accept) {
   bus->accepts_long_heartbeat = accept;
 }
 
-void bus_keep_alive(struct bus *bus) {
-  for (struct bus_conn *c = bus->connectors; c; c = c->next)
-    if (bus_conn_is_up(c))
-      send_ping(c);
-}
-
 static bool key_is_valid(const char *key) {
   uint8_t raw[32];
   return bus_key_decode(key, raw);

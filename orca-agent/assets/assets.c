@@ -21,6 +21,7 @@
 #include "common/text_elide.h"
 #include "orca-agent/assets/asset_room.h"
 #include "orca-agent/network/device_names.h"
+#include "orca-agent/trash.h"
 
 #define PROGRAM "orca-fetch"
 #define FETCH_TIMEOUT (3600 * NS_PER_SEC)
@@ -403,7 +404,7 @@ static void sweep(const struct assets *all, int64_t now_s) {
     if (strlen(e->d_name) >= 32 && !is_used(all, e->d_name) && fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
         now_s - st.st_mtim.tv_sec > UNUSED_S) {
       snprintf(path, sizeof path, "%.3000s/assets/%s", all->dir, e->d_name);
-      file_remove_tree(path);
+      trash_put(all->dir, path);
     }
   if (dir)
     closedir(dir);

@@ -122,6 +122,19 @@ static void drop_repeated(struct balanced *b) {
   b->count = kept;
 }
 
+static void list_replaced(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *to) {
+  size_t size = 0;
+  for (size_t i = 0; i < targets->n_services; i++)
+    for (size_t k = 0; k < targets->services[i]->n_replaced; k++) {
+      uint32_t address;
+      if (parse_within(targets->services[i]->replaced[k], view->subnet, &address))
+        ARRAY_PUSH(to->replaced, to->replaced_count, size) = address;
+    }
+
+  if (to->replaced_count)
+    qsort(to->replaced, to->replaced_count, sizeof *to->replaced, by_address);
+}
+
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret) {
   size_t addresses = 0, endpoints = 0;
   *ret = (struct balanced){.range = range_of(targets)};
@@ -153,11 +166,13 @@ void balanced_make(const Node__ServiceTargets *targets, const struct balanced_vi
   }
   qsort(ret->list, ret->count, sizeof *ret->list, by_address);
   drop_repeated(ret);
+  list_replaced(targets, view, ret);
 }
 
 void balanced_fini(struct balanced *b) {
   free(b->list);
   free(b->endpoints);
+  free(b->replaced);
   *b = (struct balanced){0};
 }
 
@@ -191,9 +206,27 @@ bool balanced_roles_moved(const struct balanced *before, const struct balanced *
   return false;
 }
 
+static bool is_replaced(const struct balanced *b, uint32_t endpoint) {
+  return b->replaced_count && bsearch(&endpoint, b->replaced, b->replaced_count, sizeof endpoint, by_address);
+}
+
+bool balanced_replaces(const struct balanced *before, const struct balanced *now) {
+  for (size_t i = 0; i < now->replaced_count; i++)
+    if (!is_replaced(before, now->replaced[i]))
+      return true;
+
+  return now->replaced_count && balanced_has_lost(now, before); /* an endpoint was added */
+}
+
 bool balanced_ends(const struct balanced *before, const struct balanced *now, uint32_t address, uint32_t endpoint) {
+  if (endpoint == address || balanced_leads(now, address, endpoint))
+    return false;
+
   const struct balanced_service *s = balanced_find(now, address);
+  if (s && s->count && is_replaced(now, endpoint))
+    return true;
+
   if (!s)
     s = balanced_find(before, address);
-  return s && s->by_role && endpoint != address && !balanced_leads(now, address, endpoint);
+  return s && s->by_role;
 }

@@ -24,7 +24,9 @@ struct balanced {
   struct balanced_service *list; /* sorted by address */
   size_t count;
   uint32_t *endpoints; /* of all */
-  bool has_doubts;     /* the masters do not reach an endpoint of a further name: is_gone() may change its mind without them */
+  uint32_t *replaced;  /* sorted: instances that were given up with their node, and will never close their connections */
+  size_t replaced_count;
+  bool has_doubts; /* the masters do not reach an endpoint of a further name: is_gone() may change its mind without them */
 };
 
 struct balanced_view {
@@ -44,6 +46,8 @@ bool balanced_leads(const struct balanced *b, uint32_t address, uint32_t endpoin
 bool balanced_has_lost(const struct balanced *before, const struct balanced *now);
 /* Whether a role of `before` has lost an endpoint, or `now` has a new role: connections may then have to be ended. */
 bool balanced_roles_moved(const struct balanced *before, const struct balanced *now);
+/* Whether connections to a replaced instance may have to be ended that could not be with `before`. */
+bool balanced_replaces(const struct balanced *before, const struct balanced *now);
 /* Whether a connection to the address, which the kernel leads to the endpoint, is to be ended. */
 bool balanced_ends(const struct balanced *before, const struct balanced *now, uint32_t address, uint32_t endpoint);
 

@@ -9,7 +9,9 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/background_file.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/log.h"
@@ -33,6 +35,13 @@
 #define FAULT_AFTER (10 * NS_PER_SEC)
 #define PORTS_APART (100 * NS_PER_MS) /* a container's start alone makes dozens of changes */
 
+struct update { /* of the kernel's rules */
+  struct balancer_table table;
+  struct balanced wanted;
+  uint64_t version; /* of the targets */
+  bool replaces;    /* the whole table */
+};
+
 struct balancer {
   struct agent_context *agent;
   struct gossip *gossip;
@@ -42,6 +51,10 @@ struct balancer {
   bool changed;                  /* since the last comparison */
   uint32_t broken_paths;         /* at the last one */
   bool ack_is_due;
+  struct nftables_call nft;
+  struct update update; /* while nft runs */
+  bool is_starting;     /* the kernel has no table for the saved targets yet */
+  struct background_file saved;
   struct balancer_table table;        /* as in the kernel */
   struct balanced applied;            /* likewise */
   int64_t replaced_at;                /* 0: what the kernel has is not known */
@@ -62,17 +75,19 @@ static void saved_path(const struct balancer *b, char out[PATH_MAX]) {
   snprintf(out, PATH_MAX, "%.4000s/targets", files_dir(b->agent->files));
 }
 
+static void on_not_saved(void *arg, const struct err *err) {
+  struct balancer *b = arg;
+  log_warn("failed to save service addresses: after a reboot they are unavailable until a master is reachable", "error", err->msg);
+  loop_timer_in(b->agent->loop, &b->save, REPLACE_EVERY);
+}
+
 static void save(void *arg) {
   struct balancer *b = arg;
-  struct buf packed = BUF_INIT(RULES_MAX);
-  struct err err = {.msg = "too many service addresses"};
-  char path[PATH_MAX];
-  saved_path(b, path);
-  if (pb_pack(&b->targets->base, &packed) < 0 || file_write(path, packed.data, packed.len, 0600, &err) < 0) {
-    log_warn("failed to save service addresses: after a reboot they are unavailable until a master is reachable", "error", err.msg);
-    loop_timer_in(b->agent->loop, &b->save, REPLACE_EVERY);
-  }
-  buf_free(&packed);
+  AUTO_BUF struct buf packed = BUF_INIT(RULES_MAX);
+  if (pb_pack(&b->targets->base, &packed) < 0)
+    on_not_saved(b, &(struct err){.msg = "too many service addresses"});
+  else
+    background_file_write(&b->saved, packed.data, packed.len);
 }
 
 static void load(struct balancer *b) {
@@ -80,6 +95,7 @@ static void load(struct balancer *b) {
   struct err err = {0};
   char path[PATH_MAX];
   saved_path(b, path);
+  background_file_init(&b->saved, b->agent->loop, path, on_not_saved, b);
   if (file_read(path, FILE_NO_LINK, &packed, &err) == 0)
     b->targets = (Node__ServiceTargets *)pb_unpack(&node__service_targets__descriptor, packed.data, packed.len, &err);
   if (err.code != ERR_NONE && err.sys_errno != ENOENT)
@@ -113,6 +129,9 @@ static void on_ports(void *arg) {
 
 static void on_kernel_change(void *arg) {
   struct balancer *b = arg;
+  if (nftables_is_busy(&b->nft)) /* on_loaded() calls this again */
+    return;
+
   if (b->watch.rules_changed && nftables_lacks_chain(b->table.name, BALANCER_CHAIN)) {
     b->replaced_at = 0;
     b->changed |= !b->failing_since;
@@ -204,25 +223,6 @@ static bool lacks_role(void *arg, const Model__Endpoint *endpoint, const char *r
   return i && agent_lacks_role(i, role);
 }
 
-static int change_kernel(struct balancer *b, const struct balancer_table *table, const struct balanced *wanted, struct err *err) {
-  struct buf commands = BUF_INIT(RULES_MAX);
-  int64_t now = loop_now(b->agent->loop);
-  bool replaces = !b->replaced_at || now - b->replaced_at >= REPLACE_EVERY || strcmp(table->bridges, b->table.bridges) != 0 ||
-                  wanted->range.address != b->applied.range.address || wanted->range.prefix != b->applied.range.prefix;
-  if (!replaces)
-    balancer_write_changes(table, &b->applied, wanted, &commands);
-  else if (wanted->range.prefix || !nftables_lacks_chain(table->name, BALANCER_CHAIN))
-    balancer_write_all(table, wanted, &commands);
-  int rc = buf_failed(&commands) ? err_set(err, ERR_MEMORY, "out of memory for firewall rules")
-           : commands.len        ? nftables_run(b->agent->bus, buf_str(&commands), err)
-                                 : 0;
-  buf_free(&commands);
-  b->replaced_at = rc < 0 ? 0 : replaces ? now : b->replaced_at;
-  if (rc == 0 && replaces && wanted->range.prefix)
-    loop_timer_in(b->agent->loop, &b->ports, 0);
-  return rc;
-}
-
 struct change {
   const struct balanced *before, *now;
 };
@@ -236,26 +236,12 @@ static bool has_left(void *arg, const struct flow *flow) {
 
 static int end_flows(struct balancer *b, const struct balanced *wanted, struct err *err) {
   struct err why;
-  b->sweep_is_due |= balanced_roles_moved(&b->applied, wanted);
+  b->sweep_is_due |= balanced_roles_moved(&b->applied, wanted) || balanced_replaces(&b->applied, wanted);
   bool sweeps = b->sweep_is_due && loop_now(b->agent->loop) >= b->sweeps_from;
   int rc = sweeps ? resets_sweep(b->resets, &b->applied, wanted, err) : 0;
   b->sweep_is_due &= !sweeps || rc < 0;
   if ((sweeps || balanced_has_lost(&b->applied, wanted)) && flows_forget(IPPROTO_UDP, has_left, &(struct change){&b->applied, wanted}, &why) < 0)
     log_warn("UDP traffic may still be routed to removed instances", "error", why.msg);
-  return rc;
-}
-
-static int compare(struct balancer *b, const struct balancer_table *table, struct err *err) {
-  struct agent_context *agent = b->agent;
-  struct balanced wanted;
-  balanced_make(*table->bridges ? b->targets : NULL, &(struct balanced_view){agent->core->overlay.subnet, is_down, b, is_gone, lacks_role}, &wanted);
-  if (watch_kernel(b, wanted.range.prefix != 0, err) < 0 || change_kernel(b, table, &wanted, err) < 0) {
-    balanced_fini(&wanted);
-    return -1;
-  }
-  int rc = end_flows(b, &wanted, err);
-  balanced_fini(&b->applied);
-  b->applied = wanted;
   return rc;
 }
 
@@ -277,26 +263,112 @@ static void report(struct balancer *b, const struct err *error) {
   }
 }
 
-void balancer_follow(struct balancer *b) {
-  struct err err;
-  if (!b->targets || (!b->targets->range && !b->changed && !b->ack_is_due))
-    return;
-  struct balancer_table table = table_of(b->agent);
-  uint32_t paths = broken_paths(&b->agent->node);
-  if (b->changed || b->roles_seq != b->agent->core->roles_seq || paths != b->broken_paths || strcmp(table.bridges, b->table.bridges) != 0) {
-    b->changed = false;
-    b->broken_paths = paths;
-    b->roles_seq = b->agent->core->roles_seq;
-    report(b, compare(b, &table, &err) < 0 ? &err : NULL);
-    b->table = table;
-    if (b->failing_since || b->applied.range.prefix)
-      loop_timer_in(b->agent->loop, &b->again, b->failing_since || b->alone_since || b->applied.has_doubts ? AGAIN : REPLACE_EVERY);
-  }
+/* Masters stop an instance once every node has acknowledged a version without it, so the version must be in the kernel. */
+static void acknowledge(struct balancer *b, uint64_t version) {
   if (!b->ack_is_due)
     return;
-  b->ack_is_due = !b->ack(b->ack_arg, b->failing_since || !b->targets->range ? 0 : b->targets->version);
-  if (b->ack_is_due)
+
+  bool sent = b->ack(b->ack_arg, b->failing_since || !b->targets->range ? 0 : version);
+  b->ack_is_due = !sent || version != b->targets->version;
+  if (!sent)
     loop_timer_in(b->agent->loop, &b->again, AGAIN);
+}
+
+static int finish_update(struct balancer *b, struct err *err) {
+  struct update *update = &b->update;
+  if (update->replaces)
+    b->replaced_at = loop_now(b->agent->loop);
+  if (update->replaces && update->wanted.range.prefix)
+    loop_timer_in(b->agent->loop, &b->ports, 0);
+
+  int rc = end_flows(b, &update->wanted, err);
+  balanced_fini(&b->applied);
+  b->applied = update->wanted;
+  update->wanted = (struct balanced){0};
+  return rc;
+}
+
+/* why: NULL when the kernel has the update's rules. */
+static void end_update(struct balancer *b, const struct err *why) {
+  struct err err;
+  if (why)
+    b->replaced_at = 0;
+  else if (finish_update(b, &err) < 0)
+    why = &err;
+
+  report(b, why);
+  balanced_fini(&b->update.wanted);
+  b->table = b->update.table;
+  b->is_starting = false;
+
+  if (b->failing_since || b->applied.range.prefix)
+    loop_timer_in(b->agent->loop, &b->again, b->failing_since || b->alone_since || b->applied.has_doubts ? AGAIN : REPLACE_EVERY);
+  acknowledge(b, b->update.version);
+}
+
+static void on_loaded(void *arg, const char *output, const struct err *err) {
+  struct balancer *b = arg;
+  (void)output;
+  end_update(b, err);
+  on_kernel_change(b);
+}
+
+static bool must_replace(const struct balancer *b, const struct update *update) {
+  if (!b->replaced_at || loop_now(b->agent->loop) - b->replaced_at >= REPLACE_EVERY)
+    return true;
+
+  struct overlay_range range = update->wanted.range;
+  return strcmp(update->table.bridges, b->table.bridges) != 0 || range.address != b->applied.range.address || range.prefix != b->applied.range.prefix;
+}
+
+static void begin_update(struct balancer *b, const struct balancer_table *table) {
+  struct update *update = &b->update;
+  const struct balanced_view view = {b->agent->core->overlay.subnet, is_down, b, is_gone, lacks_role};
+  *update = (struct update){.table = *table, .version = b->targets->version};
+  balanced_make(*table->bridges ? b->targets : NULL, &view, &update->wanted);
+  update->replaces = must_replace(b, update);
+
+  struct err err;
+  if (watch_kernel(b, update->wanted.range.prefix != 0, &err) < 0) {
+    end_update(b, &err);
+    return;
+  }
+
+  AUTO_BUF struct buf commands = BUF_INIT(RULES_MAX);
+  if (!update->replaces)
+    balancer_write_changes(table, &b->applied, &update->wanted, &commands);
+  else if (update->wanted.range.prefix || !nftables_lacks_chain(table->name, BALANCER_CHAIN))
+    balancer_write_all(table, &update->wanted, &commands);
+
+  if (buf_failed(&commands))
+    end_update(b, &(struct err){.code = ERR_MEMORY, .msg = "out of memory for firewall rules"});
+  else if (commands.len)
+    nftables_run(&b->nft, b->agent->loop, buf_str(&commands), on_loaded, b);
+  else
+    end_update(b, NULL);
+}
+
+void balancer_follow(struct balancer *b) {
+  if (!b->targets || (!b->targets->range && !b->changed && !b->ack_is_due))
+    return;
+  if (nftables_is_busy(&b->nft) || b->agent->core->overlay.pending)
+    return;
+
+  struct balancer_table table = table_of(b->agent);
+  uint32_t paths = broken_paths(&b->agent->node);
+  if (!b->changed && b->roles_seq == b->agent->core->roles_seq && paths == b->broken_paths && strcmp(table.bridges, b->table.bridges) == 0) {
+    acknowledge(b, b->targets->version);
+    return;
+  }
+
+  b->changed = false;
+  b->broken_paths = paths;
+  b->roles_seq = b->agent->core->roles_seq;
+  begin_update(b, &table);
+}
+
+bool balancer_is_pending(const struct balancer *b) {
+  return b->is_starting;
 }
 
 static void on_again(void *arg) {
@@ -339,7 +411,9 @@ struct balancer *balancer_open(struct agent_context *agent, struct gossip *gossi
   b->sweeps_from = loop_now(agent->loop) + ALONE_AFTER;
   load(b);
   balancer_set_alone(b, true);
-  balancer_follow(b); /* before containers start */
+
+  b->is_starting = b->targets && b->targets->range && !nftables_has_chain(table_of(agent).name, BALANCER_CHAIN);
+  balancer_follow(b);
   return b;
 }
 
@@ -348,6 +422,9 @@ void balancer_close(struct balancer *b) {
     return;
   if (loop_timer_is_set(&b->save))
     save(b);
+  background_file_fini(&b->saved);
+  nftables_cancel(&b->nft);
+  balanced_fini(&b->update.wanted);
   loop_timer_cancel(b->agent->loop, &b->save);
   loop_timer_cancel(b->agent->loop, &b->again);
   loop_timer_cancel(b->agent->loop, &b->ports);

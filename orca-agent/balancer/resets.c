@@ -22,7 +22,7 @@ struct ended {
 
 struct resets {
   struct loop *loop;
-  int fd; /* -1 until the first role */
+  int fd; /* -1 until the first sweep */
   struct ended *list;
   size_t count, size;
   struct loop_timer again;
@@ -93,7 +93,7 @@ int resets_sweep(struct resets *r, const struct balanced *before, const struct b
     rc = -1;
   r->before = r->now = NULL;
   if (r->count > earlier) {
-    log_info("resetting connections to instances that lost a role", "count", log_u64(r->count - earlier));
+    log_info("resetting connections to instances that lost a role or were replaced", "count", log_u64(r->count - earlier));
     send_round(r);
   }
   return rc;

@@ -1,7 +1,9 @@
-/* Ends the TCP connections of this node's containers to instances that have lost a role, without needing anything from those instances.
+/* Ends the TCP connections of this node's containers to instances that have lost a role, or were replaced after the loss of their node. It needs
+ * nothing from those instances.
  *
  * The kernel forgets the translation, and the client gets a packet that makes it speak (tickle.h). The rules of a role's address answer that with a
- * reset (balancer_rules.h). The instance gets such a packet too, if it can be reached; the client's kernel refuses its answer.
+ * reset (balancer_rules.h); for other addresses, the successor's kernel does. The instance gets such a packet too, if it can be reached; the client's
+ * kernel refuses its answer.
  * Threads: the loop's; needs CAP_NET_ADMIN and CAP_NET_RAW. */
 #ifndef ORCA_AGENT_BALANCER_RESETS_H
 #define ORCA_AGENT_BALANCER_RESETS_H

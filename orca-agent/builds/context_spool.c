@@ -12,6 +12,7 @@
 
 #include "common/alloc.h"
 #include "common/file.h"
+#include "orca-agent/trash.h"
 
 #define ARCHIVE_MAX ((size_t)1 << 30) /* masters send less */
 #define GZIP_ONLY (16 + MAX_WBITS)
@@ -29,7 +30,7 @@ struct context_spool {
 struct context_spool *context_spool_new(const char *folder, struct err *err) {
   struct context_spool *spool = xcalloc(1, sizeof *spool);
   char *own = xasprintf("%s/build", folder);
-  file_remove_tree(own);                             /* what can't be removed does not disturb this build */
+  trash_put(folder, own);                            /* what can't be removed does not disturb this build */
   spool->path = xasprintf("%s/context-XXXXXX", own); /* a late container of the build before must not find this one's files */
   spool->fd = mkdir(own, 0700) < 0 && errno != EEXIST ? -1 : mkostemp(spool->path, O_CLOEXEC);
   free(own);

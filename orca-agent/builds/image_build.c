@@ -71,13 +71,13 @@ static void stop(struct image_build *b) {
   loop_timer_cancel(b->ctx->agent->loop, &b->deadline);
   build_limiter_stop(b->limiter);
   b->limiter = NULL;
+  if (!b->ctx->agent->closing)
+    network_release_builds(b->ctx->network);
 }
 
 static void build_free(struct image_build *b) {
   struct build_context *ctx = b->ctx;
   stop(b);
-  if (!ctx->agent->closing)
-    network_release_builds(ctx->network);
   context_spool_free(b->spool);
   if (b->order) {
     for (size_t i = 0; i < b->order->n_secrets; i++)
@@ -330,28 +330,40 @@ static void on_not_limited(void *arg, const char *text) {
   flush(b);
 }
 
-/* Steps run on Docker's default network, since BuildKit takes no other. An engine without that network gives them none. */
-static void on_network(void *arg, const struct docker_reply *reply) {
-  struct image_build *b = arg;
+static void on_guarded(void *arg, const struct err *why) {
   static const struct build_limiter_ops ops = {.ready = on_limited, .warn = on_not_limited};
-  Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
-  struct err err;
-  int rc = 0;
-  b->docker = NULL;
-  if (reply->code == ERR_NONE)
-    rc = network_guard_builds(b->ctx->network, json_text(json_object_get(reply->json, "Options"), "com.docker.network.bridge.name"),
-                              json_is_true(json_object_get(reply->json, "EnableIPv6")), &err);
-  else if (reply->code != ERR_NOT_FOUND)
-    rc = err_set(&err, reply->code, "%s", reply->message);
-  if (rc < 0) {
+  struct image_build *b = arg;
+
+  if (why) {
+    struct err err = *why;
     err_context(&err, "failed to apply the firewall to build steps on node %s", b->ctx->agent->core->node);
     fail(b, err.msg);
     return;
   }
+
   const struct build_limits limits = {.memory = b->memory, .cpu_milli = b->cpu_milli, .timeout_ms = b->timeout_ms};
   b->limiter = build_limiter_start(b->ctx->agent, &limits, &ops, b);
+
+  Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   PB_SET(&out, started, true);                      /* the master sends the files now */
   bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)); /* the first item: there is credit */
+}
+
+/* Steps run on Docker's default network, since BuildKit takes no other. An engine without that network gives them none. */
+static void on_network(void *arg, const struct docker_reply *reply) {
+  struct image_build *b = arg;
+  struct err err;
+  int rc = 0;
+  b->docker = NULL;
+
+  if (reply->code == ERR_NONE)
+    rc = network_guard_builds(b->ctx->network, json_text(json_object_get(reply->json, "Options"), "com.docker.network.bridge.name"),
+                              json_is_true(json_object_get(reply->json, "EnableIPv6")), on_guarded, b, &err);
+  else if (reply->code != ERR_NOT_FOUND)
+    rc = err_set(&err, reply->code, "%s", reply->message);
+
+  if (rc <= 0)
+    on_guarded(b, rc < 0 ? &err : NULL);
 }
 
 static void on_tags(void *arg, json_t *names, const char *error) {

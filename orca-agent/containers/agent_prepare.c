@@ -156,11 +156,19 @@ static void check_paths(void *arg, enum err_code code, const char *why) {
   json_t *paths = json_array();
   if (code != ERR_NONE)
     finish(p, code, why);
-  else if (egress_prepare(p->ctx->egress, p->spec, &err) < 0 || list_host_paths(p, paths, &err) < 0)
+  else if (list_host_paths(p, paths, &err) < 0)
     finish(p, err.code, err.msg);
   else
     link_check(p->ctx->agent, p->container, json_incref(paths), on_step, p);
   json_decref(paths);
+}
+
+static void prepare_egress(void *arg, enum err_code code, const char *why) {
+  struct prepare *p = arg;
+  if (code != ERR_NONE)
+    finish(p, code, why);
+  else
+    egress_prepare(p->ctx->egress, p->spec, check_paths, p);
 }
 
 void agent_prepare(struct container_context *ctx, const struct agent_action *act) {
@@ -174,5 +182,5 @@ void agent_prepare(struct container_context *ctx, const struct agent_action *act
   *p = (struct prepare){.ctx = ctx, .act = *act, .assigned = (Node__Assignment *)pb_clone(&i->assigned->base)};
   p->spec = p->assigned->revision->spec;
   agent_container_name(ctx->agent->core, i, p->container);
-  host_folders_make(ctx->agent, p->container, p->assigned, check_paths, p);
+  host_folders_make(ctx->agent, p->container, p->assigned, prepare_egress, p);
 }

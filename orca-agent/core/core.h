@@ -181,6 +181,7 @@ struct agent_overlay {
   uint32_t node;                /* this node's index */
   unsigned mtu;                 /* of containers' interfaces */
   bool v6;                      /* containers have IPv6 addresses, too */
+  bool pending;                 /* it is being set up for the first time, and has no subnet yet */
   const Node__Overlay *message; /* has the indexes of networks; borrowed until the next AGENT_EV_OVERLAY */
   char error[256];              /* why there is none although the masters want one; "" otherwise */
 };

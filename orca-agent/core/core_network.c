@@ -76,7 +76,7 @@ bool agent_network_further(const struct agent_core *core, const Model__ServiceSp
 bool agent_network_awaits_subnet(const struct agent_core *core, const Model__ServiceSpec *spec) {
   char in_cluster[SPEC_NETWORK_MAX];
   spec_network_name(spec, core->cluster, in_cluster);
-  return core->overlay.subnet.prefix && *in_cluster && !network_index(&core->overlay, in_cluster);
+  return (core->overlay.subnet.prefix || core->overlay.pending) && *in_cluster && !network_index(&core->overlay, in_cluster);
 }
 
 /* Finds the address and the name in the cluster in the name of a network that has a subnet of the private one. */

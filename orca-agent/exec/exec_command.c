@@ -15,6 +15,8 @@
 
 #define TAIL EXEC_COMMAND_TAIL
 #define QUICK (10 * NS_PER_SEC)
+#define START_TIMEOUT (20 * NS_PER_SEC) /* for Docker to start a command, or to report its end */
+#define LOOK_FOR_START (250 * NS_PER_MS)
 #define LOOK_AGAIN (50 * NS_PER_MS) /* for the process of a command whose time ended while Docker started it */
 
 struct exec_command {
@@ -28,6 +30,7 @@ struct exec_command {
   char tail[TAIL];
   size_t tail_len, total;
   int64_t give_up_at; /* the wait for a process to end */
+  int64_t seen_at;    /* when its process was first seen to run; 0: never */
   bool timed_out, bad_frames;
   bool finished; /* no process of it is known to run */
 };
@@ -133,6 +136,50 @@ static void on_ended(void *arg, const struct docker_reply *reply) {
   inspect(e);
 }
 
+/* Returns how long the command's process has run, or -1 if there is none: it has not started yet, or has ended. */
+static int64_t run_time(struct exec_command *e, const json_t *exec) {
+  pid_t pid = exec_process_pid(exec);
+  if (!pid || !json_flag(exec, "Running"))
+    return -1;
+
+  int64_t now = loop_now(e->ctx->agent->loop), age = exec_process_age(e->container, pid);
+  if (!e->seen_at)
+    e->seen_at = now;
+  if (age == EXEC_PROCESS_UNKNOWN)
+    return now - e->seen_at;
+  return age;
+}
+
+static void on_progress(void *arg, const struct docker_reply *reply) {
+  struct exec_command *e = arg;
+  struct loop *loop = e->ctx->agent->loop;
+  e->inspection = NULL;
+  if (reply->code != ERR_NONE) {
+    e->finished = reply->code == ERR_NOT_FOUND;
+    fail(e, reply->code, reply->message);
+    return;
+  }
+
+  int64_t ran = run_time(e, reply->json);
+  if (ran >= e->options.timeout_ns) {
+    e->timed_out = true;
+    on_inspected(e, reply);
+  } else if (ran >= 0) {
+    loop_timer_in(loop, &e->timer, e->options.timeout_ns - ran);
+  } else if (!json_flag(reply->json, "Running") && json_is_integer(json_object_get(reply->json, "ExitCode"))) {
+    on_inspected(e, reply); /* it has ended, while a child of it keeps the output open */
+  } else if (loop_now(loop) < e->give_up_at) {
+    loop_timer_in(loop, &e->timer, LOOK_FOR_START);
+  } else {
+    fail(e, ERR_TIMEOUT, "Docker did not start the command, or did not report its end");
+  }
+}
+
+static void on_maybe_overdue(void *arg) {
+  struct exec_command *e = arg;
+  e->inspection = docker_ask(e->ctx->agent->docker, on_progress, e, QUICK, NULL, "GET", "/exec/%s/json", e->id);
+}
+
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
   const char *id = json_text_or_null(reply->json, "Id");
@@ -145,6 +192,11 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   char path[AGENT_CONTAINER_ID + 32];
   snprintf(path, sizeof path, "/exec/%s/start", e->id);
   json_t *body = json_pack("{s:b, s:b}", "Detach", 0, "Tty", 0);
+  if (e->options.counts_from_start && !loop_timer_is_set(&e->timer)) {
+    e->timer.cb = on_maybe_overdue;
+    e->give_up_at = loop_now(e->ctx->agent->loop) + e->options.timeout_ns + START_TIMEOUT;
+    loop_timer_in(e->ctx->agent->loop, &e->timer, e->options.timeout_ns);
+  }
   e->docker = docker_call(e->ctx->agent->docker,
                           &(struct docker_options){.method = "POST", .path = path, .body = body, .data = on_stream, .done = on_ended, .arg = e});
 }
@@ -161,6 +213,7 @@ static void on_timeout(void *arg) {
 }
 
 void exec_command_end(struct exec_command *e) {
+  e->timer.cb = on_timeout;
   loop_timer_in(e->ctx->agent->loop, &e->timer, 0);
 }
 
@@ -178,7 +231,8 @@ struct exec_command *exec_command_start(struct exec_context *ctx, const struct e
   e->options = *options;
   snprintf(e->container, sizeof e->container, "%s", options->container);
   e->timer = (struct loop_timer){.cb = on_timeout, .arg = e};
-  loop_timer_in(ctx->agent->loop, &e->timer, options->timeout_ns);
+  if (!options->counts_from_start)
+    loop_timer_in(ctx->agent->loop, &e->timer, options->timeout_ns);
   e->creation = exec_create_start(ctx, e->container, request(options), on_created, e);
   return e;
 }

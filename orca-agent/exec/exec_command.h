@@ -28,8 +28,9 @@ struct exec_command_options {
   size_t argc;
   const char *const *env; /* "NAME=value", ends with NULL; NULL: only the container's */
   int64_t timeout_ns;
-  bool errors_only;                                                       /* exec_result.output: only of stderr */
-  size_t max_output;                                                      /* a command that writes more is ended; 0: no limit */
+  bool counts_from_start; /* of its process: time that Docker takes is added, and only a process that is seen to run can time out */
+  bool errors_only;       /* exec_result.output: only of stderr */
+  size_t max_output;      /* a command that writes more is ended; 0: no limit */
   void (*output)(void *arg, int stream, const uint8_t *data, size_t len); /* 1: stdout, 2: stderr; may be NULL */
   void (*done)(void *arg, const struct exec_result *result);
   void *arg;

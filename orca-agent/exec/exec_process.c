@@ -6,9 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/loop.h"
 #include "orca-agent/node/cgroup.h"
+#include "orca-agent/node/process_stat.h"
 
 pid_t exec_process_pid(const json_t *exec) {
   json_int_t pid = json_int(exec, "Pid");
@@ -23,6 +26,19 @@ static bool is_of_container(const char *container, pid_t pid) {
   bool is = strstr(paths.cpu, container) || strstr(paths.memory, container) || strstr(paths.pids, container);
   cgroup_paths_free(&paths);
   return is;
+}
+
+int64_t exec_process_age(const char *container, pid_t pid) {
+  struct process_stat stat;
+  if (!process_stat_read(pid, &stat))
+    return kill(pid, 0) < 0 && errno == ESRCH ? EXEC_PROCESS_ENDED : EXEC_PROCESS_UNKNOWN;
+  if (stat.is_zombie)
+    return EXEC_PROCESS_ENDED;
+  if (!is_of_container(container, pid))
+    return EXEC_PROCESS_UNKNOWN;
+
+  int64_t age = clock_ns(CLOCK_BOOTTIME) - (int64_t)stat.start_ticks * (NS_PER_SEC / sysconf(_SC_CLK_TCK));
+  return age > 0 ? age : 0;
 }
 
 /* An exec's process leads its own session and process group. On a terminal the kernel sends SIGHUP to the foreground group when it ends. */

@@ -4,10 +4,16 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /* Returns the pid in Docker's response about an exec; 0: it has none. */
 pid_t exec_process_pid(const json_t *exec);
+
+#define EXEC_PROCESS_ENDED INT64_C(-1)
+#define EXEC_PROCESS_UNKNOWN INT64_C(-2) /* the agent cannot see that it is a process of the container */
+/* Returns the ns since the process was started, or one of the above. */
+int64_t exec_process_age(const char *container, pid_t pid);
 
 /* Signals the process and its process group. Returns false when the process has ended, or cannot be verified to belong to the container (which is
  * logged). */

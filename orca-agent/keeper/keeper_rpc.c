@@ -311,7 +311,7 @@ static void exec(struct keeper_link *k, struct bus_conn *conn, struct bus_call *
     err_set(&err, ERR_DENIED, "the command does not match any probe of %s", i->id);
     bus_conn_refused(conn, err.msg);
   } else {
-    exec_run(k->ctx->exec, call, m, of_spec);
+    exec_run(k->ctx, call, m, of_spec);
     return;
   }
   bus_fail(call, &err);

@@ -4,6 +4,7 @@
 #define ORCA_AGENT_KEEPER_KEEPER_RPC_H
 
 #include "orca-agent/context.h"
+#include "orca-agent/keeper/unchecked.h"
 #include "proto/keeper.pb-c.h"
 
 struct keeper_context {
@@ -12,6 +13,7 @@ struct keeper_context {
   struct exec_context *exec;
   struct backup_context *backups;
   struct verdicts *verdicts;
+  struct unchecked unchecked;
 };
 
 struct keeper_link *keeper_open(struct keeper_context *ctx, struct err *err);
@@ -21,6 +23,6 @@ bool keeper_is_connected(const struct keeper_link *k); /* and has asked for its 
 void keeper_flush(struct keeper_link *k);
 
 /* probe_command.c: runs the command in its container and answers the call. of_spec: it is not the image's, so ${secrets.X} and $${ mean something. */
-void exec_run(struct exec_context *ctx, struct bus_call *call, const Keeper__Exec *request, bool of_spec);
+void exec_run(struct keeper_context *ctx, struct bus_call *call, const Keeper__Exec *request, bool of_spec);
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-agent/exec/exec_context.h"
 #include "orca-agent/exec/exec_command.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/replies.h"
@@ -18,7 +17,7 @@
 #define QUICK (10 * NS_PER_SEC)
 
 struct probe {
-  struct exec_context *ctx;
+  struct keeper_context *ctx;
   struct bus_call *call; /* NULL: the keeper has disconnected */
   Keeper__Exec *request;
   json_t *env; /* of the container, where the command has references; else NULL */
@@ -39,18 +38,28 @@ static void answer(struct probe *p, const struct exec_result *result) {
   bus_reply(p->call, &reply.base);
 }
 
-static void on_done(void *arg, const struct exec_result *result) {
-  struct probe *p = arg;
-  if (p->call && result->err) {
-    struct err err = *result->err;
-    probe_secrets_hide(p->env, err.msg);
+/* The keeper counts only ERR_UNPROCESSABLE against the container: see keeper.proto. */
+static void finish(struct probe *p, const struct exec_result *result, bool was_checked) {
+  struct err err = result->err ? *result->err : (struct err){0};
+  probe_secrets_hide(p->env, err.msg);
+  err.code = was_checked ? ERR_UNPROCESSABLE : ERR_UNAVAILABLE;
+
+  if (!p->ctx->agent->closing)
+    unchecked_note(&p->ctx->unchecked, p->ctx->agent, p->request->container_id, was_checked ? NULL : err.msg);
+
+  if (p->call && result->err)
     bus_fail(p->call, &err);
-  } else if (p->call) {
+  else if (p->call)
     answer(p, result);
-  }
+
   json_decref(p->env);
   pb_free(p->request);
   free(p);
+}
+
+/* Docker refuses a command for a container that is paused or has stopped, which is a result too. */
+static void on_done(void *arg, const struct exec_result *result) {
+  finish(arg, result, !result->err || result->err->code == ERR_CONFLICT);
 }
 
 static void start(struct probe *p, char *const *argv) {
@@ -61,10 +70,11 @@ static void start(struct probe *p, char *const *argv) {
                                          .argv = argv,
                                          .argc = p->request->n_argv,
                                          .timeout_ns = (int64_t)timeout_ms * NS_PER_MS,
+                                         .counts_from_start = true,
                                          .max_output = MAX_OUTPUT,
                                          .done = on_done,
                                          .arg = p};
-  exec_command_start(p->ctx, &options);
+  exec_command_start(p->ctx->exec, &options);
 }
 
 static void on_inspected(void *arg, const struct docker_reply *reply) {
@@ -78,14 +88,14 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     argv = probe_secrets_fill(p->request->argv, p->request->n_argv, p->env, &err);
   }
   if (!argv) {
-    on_done(p, &(struct exec_result){.err = &err});
+    finish(p, &(struct exec_result){.err = &err}, reply->code == ERR_NONE);
     return;
   }
   start(p, argv);
   probe_secrets_free(argv, p->request->n_argv);
 }
 
-void exec_run(struct exec_context *ctx, struct bus_call *call, const Keeper__Exec *request, bool of_spec) {
+void exec_run(struct keeper_context *ctx, struct bus_call *call, const Keeper__Exec *request, bool of_spec) {
   struct probe *p = xcalloc(1, sizeof *p);
   bool has_references = false;
   *p = (struct probe){.ctx = ctx, .request = (Keeper__Exec *)pb_clone(&request->base)};

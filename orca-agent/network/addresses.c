@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
@@ -40,6 +41,10 @@ struct shared {
   int64_t unable_until;
   unsigned announce; /* how many are left */
   int link;          /* where it is; 0: nowhere */
+  uint64_t generation;
+  bool hook_succeeded;             /* since it was taken */
+  struct proxy_check holder_proxy; /* while the holder is silent */
+  bool is_served;                  /* its result */
 };
 
 /* A running address-hook process. It is separate from struct shared, which is freed when the settings or the nodes change. */
@@ -63,6 +68,7 @@ struct addresses {
   struct loop_timer beat, heard;
   struct proxy_check proxy;
   bool proxy_answers;
+  int64_t beat_at; /* when the next beat is due */
 };
 
 /* ---- events ---- */
@@ -79,13 +85,13 @@ static void __attribute__((format(printf, 4, 5))) report(struct addresses *all, 
   report_event(&all->agent->report, &event, all->agent->core->node, loop_wall(all->agent->loop) / NS_PER_MS);
 }
 
-/* The node's status lists what it has. */
+/* The node's status lists the IPs whose clients come to it. */
 static void update_status(struct addresses *all) {
   Model__NodeStatus *status = &all->agent->node;
   char **list = xcalloc(all->count + 1, sizeof *list);
   size_t count = 0;
   for (size_t i = 0; i < all->count; i++)
-    if (all->list[i]->election.holds)
+    if (all->list[i]->election.holds && (!all->list[i]->by_hook || all->list[i]->hook_succeeded))
       list[count++] = all->list[i]->ip;
   free(status->shared_addresses);
   status->shared_addresses = list;
@@ -113,6 +119,13 @@ static void end_hook(struct addresses *all, const char *ip) {
   free(hook);
 }
 
+static bool hook_is_running(const struct shared *s) {
+  const struct hook *hook = s->all->hooks;
+  while (hook && strcmp(hook->ip, s->ip) != 0)
+    hook = hook->next;
+  return hook != NULL;
+}
+
 static void on_hook_end(void *arg, const struct child_result *result) {
   const struct hook *hook = arg;
   struct addresses *all = hook->all;
@@ -120,13 +133,21 @@ static void on_hook_end(void *arg, const struct child_result *result) {
   const char *why = result->late ? "timed out after 30 seconds" : result->len ? result->output : "the command failed";
   if (failed)
     report(all, "address.hook_failed", "error", "%s %s %s: %.*s", HOOK, hook->takes ? "take" : "release", hook->ip, (int)strcspn(why, "\n"), why);
-  for (size_t i = 0; failed && hook->takes && i < all->count; i++) {
+  for (size_t i = 0; i < all->count; i++) {
     struct shared *s = all->list[i];
-    if (s->by_hook && strcmp(s->ip, hook->ip) == 0) { /* another node shall try */
+    if (strcmp(s->ip, hook->ip) != 0)
+      continue;
+
+    s->generation++;
+    if (!hook->takes || !s->by_hook)
+      continue;
+
+    s->hook_succeeded = !failed;
+    if (failed) { /* another node shall try */
       s->election.holds = false;
       s->unable_until = loop_now(all->agent->loop) + AGAIN;
-      update_status(all);
     }
+    update_status(all);
   }
   end_hook(all, hook->ip);
 }
@@ -210,6 +231,23 @@ static int add_address(struct shared *s, struct err *err) {
   return rtnetlink_add(s->all->rtnetlink, &entry, 0, err);
 }
 
+/* Makes clients come to this node. */
+static void claim(struct shared *s) {
+  election_claimed(&s->election, loop_now(s->all->agent->loop));
+  s->generation++;
+  s->announce = s->by_hook ? 0 : ANNOUNCEMENTS;
+  announce(s);
+  run_hook(s, true);
+}
+
+static void reclaim(struct shared *s) {
+  if (hook_is_running(s)) /* its request may have been sent before the other node's */
+    return;
+
+  log_info("claiming a floating IP again, because another node may have held it", "ip", s->ip);
+  claim(s);
+}
+
 static void take(struct shared *s) {
   struct err err;
   if (!s->by_hook && add_address(s, &err) < 0) {
@@ -217,10 +255,7 @@ static void take(struct shared *s) {
     s->unable_until = loop_now(s->all->agent->loop) + AGAIN;
     return;
   }
-  s->election.holds = true;
-  s->announce = s->by_hook ? 0 : ANNOUNCEMENTS;
-  announce(s);
-  run_hook(s, true);
+  claim(s);
   update_status(s->all);
   report(s->all, "address.taken", "info", "acquired floating IP %s", s->ip);
 }
@@ -231,6 +266,8 @@ static void release(struct shared *s) {
   if (s->link && (s->all->rtnetlink || (s->all->rtnetlink = rtnetlink_open(&err))) && rtnetlink_remove(s->all->rtnetlink, &entry, &err) < 0)
     report(s->all, "address.failed", "error", "failed to release floating IP %s: %.300s", s->ip, err.msg);
   s->election.holds = false;
+  s->generation++;
+  s->hook_succeeded = false;
   s->link = 0;
   run_hook(s, false);
   update_status(s->all);
@@ -276,6 +313,7 @@ static void send_beat(struct addresses *all, uint32_t peer) {
     states[i].ip = s->ip;
     PB_SET(&states[i], able, is_able(s));
     PB_SET(&states[i], holds, s->election.holds);
+    PB_SET(&states[i], generation, s->generation);
     list[beat.n_states++] = &states[i];
   }
   beat.states = list;
@@ -304,11 +342,14 @@ static void send_beats(struct addresses *all) {
 
 static void decide(struct shared *s) {
   int64_t now = loop_now(s->all->agent->loop);
-  switch (election_decide(&s->election, is_able(s), now)) {
+  switch (election_decide(&s->election, is_able(s), s->is_served, now)) {
   case ELECTION_KEEP:
     break;
   case ELECTION_TAKE:
     take(s);
+    break;
+  case ELECTION_RECLAIM:
+    reclaim(s);
     break;
   case ELECTION_RELEASE:
     release(s);
@@ -325,7 +366,8 @@ static void on_beat(struct addresses *all, const Node__AddressBeat *beat, uint32
       struct shared *s = all->list[k];
       for (unsigned n = 0; strcmp(PB_STR(beat->states[i]->ip), s->ip) == 0 && n < s->election.count; n++)
         if (s->peers[n] == from && strcmp(PB_STR(beat->node), s->nodes[n]) == 0)
-          election_hear(&s->election, n, PB_GET(beat->states[i], able, false), PB_GET(beat->states[i], holds, false), loop_now(all->agent->loop));
+          election_hear(&s->election, n, &(struct election_beat){beat->states[i]->able, beat->states[i]->holds, beat->states[i]->generation},
+                        loop_now(all->agent->loop));
     }
 }
 
@@ -339,32 +381,61 @@ static void on_message(void *arg, const uint8_t *data, size_t len, uint32_t from
   loop_timer_in(all->agent->loop, &all->heard, 0); /* decides when all beats that wait are read */
 }
 
+/* After a stall of its own, this node cannot tell whether the others were silent: it listens again before it takes anything. */
+static void listen_after_stall(struct addresses *all) {
+  int64_t now = loop_now(all->agent->loop);
+  for (size_t i = 0; now - all->beat_at >= ELECTION_DOUBT && i < all->count; i++)
+    all->list[i]->election.began = MAX(all->list[i]->election.began, now - ELECTION_DEAD + 2 * ELECTION_DOUBT);
+}
+
 static void decide_all(void *arg) {
   struct addresses *all = arg;
+  listen_after_stall(all);
   for (size_t i = 0; i < all->count; i++)
     decide(all->list[i]);
 }
 
-static void check_proxy(struct addresses *all) {
-  const struct node_config *config = &all->agent->daemon->config;
+static uint16_t proxy_port(const struct addresses *all) {
   const Model__ClusterSpec *cluster = all->agent->core->cluster;
+  return cluster && cluster->has_http_port ? (uint16_t)cluster->http_port : all->agent->daemon->config.port_http;
+}
+
+static void check_own_proxy(struct addresses *all) {
   struct in_addr own;
-  uint16_t port = cluster && cluster->has_http_port ? (uint16_t)cluster->http_port : config->port_http;
   bool before = all->proxy_answers;
+
   all->proxy_answers =
-      inet_pton(AF_INET, config->address, &own) == 1 && proxy_check_run(&all->proxy, ntohl(own.s_addr), port, loop_now(all->agent->loop));
+      inet_pton(AF_INET, all->agent->daemon->config.address, &own) == 1 && proxy_check_run(&all->proxy, ntohl(own.s_addr), proxy_port(all));
   if (before && !all->proxy_answers)
-    report(all, "address.proxy_silent", "warning", "the proxy is not accepting connections on port %u: moving floating IPs to other nodes", port);
+    report(all, "address.proxy_silent", "warning", "the proxy is not responding on port %u: moving floating IPs to other nodes", proxy_port(all));
+}
+
+/* Moving the IP breaks open connections, so it stays with a node whose proxy serves although its agent is stalled or stopped. */
+static void check_holder_proxy(struct shared *s) {
+  unsigned holder = election_silent_holder(&s->election, loop_now(s->all->agent->loop));
+  if (holder == s->election.count) {
+    proxy_check_stop(&s->holder_proxy);
+    s->is_served = false;
+    return;
+  }
+
+  /* A reboot removes an IP from its interface. One that a hook has assigned stays, and may be unreachable from here. */
+  s->is_served = proxy_check_run(&s->holder_proxy, s->by_hook ? s->peers[holder] : s->address, proxy_port(s->all));
 }
 
 static void on_time(void *arg) {
   struct addresses *all = arg;
-  check_proxy(all);
-  for (size_t i = 0; i < all->count; i++)
+
+  check_own_proxy(all);
+  for (size_t i = 0; i < all->count; i++) {
+    check_holder_proxy(all->list[i]);
     announce(all->list[i]);
+  }
   decide_all(all);
   send_beats(all);
-  loop_timer_in(all->agent->loop, &all->beat, ELECTION_BEAT);
+
+  all->beat_at = loop_now(all->agent->loop) + ELECTION_BEAT;
+  loop_timer_at(all->agent->loop, &all->beat, all->beat_at);
 }
 
 /* ---- the settings ---- */
@@ -397,6 +468,8 @@ static struct shared *new_shared(struct addresses *all, const Node__Overlay *ove
     return NULL;
   }
   s->all = all;
+  s->generation = (uint64_t)loop_wall(all->agent->loop); /* differs from those of the last process */
+  s->holder_proxy = PROXY_CHECK_INIT;
   s->address = ntohl(in.s_addr);
   s->by_hook = strcmp(PB_STR(from->method), "hook") == 0;
   snprintf(s->ip, sizeof s->ip, "%s", from->ip);
@@ -412,6 +485,11 @@ static struct shared *new_shared(struct addresses *all, const Node__Overlay *ove
   return NULL;
 }
 
+static void shared_free(struct shared *s) {
+  proxy_check_stop(&s->holder_proxy);
+  free(s);
+}
+
 static void adopt(struct shared *s, struct shared *before) {
   if (!before) {
     find_taken(s);
@@ -419,6 +497,13 @@ static void adopt(struct shared *s, struct shared *before) {
   }
   s->election.holds = before->election.holds;
   s->election.began = before->election.began;
+  s->election.is_contested = before->election.is_contested;
+  s->election.claimed_at = before->election.claimed_at;
+  s->generation = before->generation;
+  s->hook_succeeded = before->hook_succeeded;
+  s->holder_proxy = before->holder_proxy;
+  before->holder_proxy = PROXY_CHECK_INIT;
+  s->is_served = before->is_served;
   s->link = before->link;
   s->announce = before->announce;
   s->unable_until = before->unable_until;
@@ -459,7 +544,7 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   for (size_t k = 0; k < all->count; k++) {
     if (all->list[k]->election.holds)
       release(all->list[k]);
-    free(all->list[k]);
+    shared_free(all->list[k]);
   }
   free(all->list);
   all->list = list;
@@ -496,7 +581,7 @@ void addresses_close(struct addresses *all) {
   if (!all)
     return;
   for (size_t i = 0; i < all->count; i++)
-    free(all->list[i]);
+    shared_free(all->list[i]);
   while (all->hooks)
     end_hook(all, all->hooks->ip);
   loop_timer_cancel(all->agent->loop, &all->beat);

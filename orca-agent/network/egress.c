@@ -13,6 +13,7 @@
 #include "common/alloc.h"
 #include "common/child.h"
 #include "common/cidr.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
@@ -26,6 +27,7 @@
 #define RULES_MAX ((size_t)8 << 20)
 #define COMPARE_EVERY (10 * NS_PER_SEC)
 #define COMPARE_SOON (100 * NS_PER_MS)
+#define RETRY_AFTER NS_PER_SEC
 #define LOOKUP_LIMIT (10 * NS_PER_SEC)
 #define WARN_EVERY (60 * NS_PER_SEC)
 #define TARGETS_MAX 1024 /* of a container */
@@ -37,10 +39,22 @@ struct limited { /* a container, with the memory that its rules borrow */
   char bridge[IF_NAMESIZE];
 };
 
+struct waiter { /* a container that is to be created */
+  egress_ready_fn *ready;
+  void *arg;
+  struct waiter *next;
+};
+
 struct egress {
   struct agent_context *agent;
-  bool armed;               /* the table is there */
-  struct buf rules, listed; /* the commands that made the table, and as nft lists it since then */
+  bool armed;   /* the table is there */
+  char *rules;  /* the commands that made the table, or that nft is running; NULL: unknown */
+  char *listed; /* the table as nft lists it since then; NULL: it is being replaced */
+  struct nftables_call nft;
+  bool is_checking; /* nft only compares the table */
+  bool is_starting; /* the table that the last process had is missing */
+  bool is_stale;    /* containers have changed while nft was running */
+  struct waiter *waiters;
   struct loop_timer compare;
   struct change_watch watch;
   bool watching;
@@ -224,10 +238,10 @@ static int write_rules(struct egress *e, struct buf *to, bool *ret_needed, struc
 
 /* ---- the table ---- */
 
-static int list_table(const struct egress *e, struct buf *to, struct err *err) {
-  char what[EGRESS_TABLE_SIZE + 16] = "table ip ";
-  egress_table(e->agent->core->cluster_id, what + strlen(what));
-  return nftables_list(e->agent->bus, what, to, err);
+static void list_table(struct egress *e, nftables_fn *done) {
+  char command[EGRESS_TABLE_SIZE + 16] = "list table ip ";
+  egress_table(e->agent->core->cluster_id, command + strlen(command));
+  nftables_list(&e->nft, e->agent->loop, command, done, e);
 }
 
 /* A file says that the node needs the table: after a reboot it is made before any container starts. */
@@ -249,16 +263,6 @@ static bool remembered(const struct egress *e) {
   return access(path, F_OK) == 0;
 }
 
-static int replace(struct egress *e, struct buf *rules, struct err *err) {
-  if (nftables_run(e->agent->bus, buf_str(rules), err) < 0)
-    return -1;
-  buf_free(&e->rules);
-  e->rules = *rules;
-  *rules = BUF_INIT(RULES_MAX);
-  buf_reset(&e->listed);
-  return list_table(e, &e->listed, err) < 0 ? -1 : 0;
-}
-
 static void on_change(void *arg) {
   struct egress *e = arg;
   if (e->watch.rules_changed && (!loop_timer_is_set(&e->compare) || e->compare.at > loop_now(e->agent->loop) + COMPARE_SOON))
@@ -278,90 +282,196 @@ static void arm(struct egress *e) {
     loop_timer_in(e->agent->loop, &e->compare, COMPARE_EVERY);
 }
 
-/* needed: by a container that is to be created. */
-static int apply(struct egress *e, bool needed, struct err *err) {
-  struct buf rules = BUF_INIT(RULES_MAX);
-  bool used;
-  int rc = write_rules(e, &rules, &used, err);
-  if (rc == 0 && !used && !needed && e->armed) { /* the last one is gone */
-    char table[EGRESS_TABLE_SIZE];
-    buf_reset(&rules);
-    egress_table(e->agent->core->cluster_id, table);
-    buf_printf(&rules, "add table ip %s\ndelete table ip %s\n", table, table);
-    rc = nftables_run(e->agent->bus, buf_str(&rules), err);
-    if (rc == 0) {
-      remember(e, false);
-      e->armed = false;
-      buf_reset(&e->rules);
-      loop_timer_cancel(e->agent->loop, &e->compare);
-    }
-  } else if (rc == 0 && (used || needed)) {
-    if (!e->rules.len || strcmp(buf_str(&rules), buf_str(&e->rules)) != 0)
-      rc = replace(e, &rules, err);
-    if (rc == 0)
-      arm(e);
+static void wake_waiters(struct egress *e, const struct err *why) {
+  struct err err = why ? *why : (struct err){0};
+  if (why)
+    err_context(&err, "[service.egress]");
+
+  for (struct waiter *w = TAKE(e->waiters), *next; w; w = next) {
+    next = w->next;
+    w->ready(w->arg, err.code, err.msg);
+    free(w);
   }
-  buf_free(&rules);
-  return rc;
 }
 
-void egress_follow(struct egress *e) {
-  struct err err;
-  if (!e->agent->core->have_desired) /* the specs are not known yet: the table stays as it is */
+static void apply(struct egress *e);
+
+static void apply_if_stale(struct egress *e) {
+  if (e->is_stale)
+    apply(e);
+}
+
+static void report_failure(struct egress *e, const struct err *err) {
+  log_error(e->armed ? "failed to update [service.egress] rules: allowed traffic may be blocked" : "[service.egress] is not enforced", "error",
+            err->msg);
+  free(TAKE(e->rules));
+  loop_timer_in(e->agent->loop, &e->compare, RETRY_AFTER);
+  wake_waiters(e, err);
+}
+
+static void on_listed(void *arg, const char *output, const struct err *err) {
+  struct egress *e = arg;
+  if (err) {
+    report_failure(e, err);
     return;
-  if (apply(e, false, &err) < 0)
-    log_error("failed to update [service.egress] rules: allowed traffic may be blocked", "error", err.msg);
+  }
+
+  e->listed = xstrdup(output);
+  apply_if_stale(e);
+}
+
+static void on_loaded(void *arg, const char *output, const struct err *err) {
+  struct egress *e = arg;
+  (void)output;
+  e->is_starting = false;
+  if (err) {
+    report_failure(e, err);
+    return;
+  }
+
+  arm(e);
+  list_table(e, on_listed);
+  wake_waiters(e, NULL);
   look_up_next(e);
 }
 
-int egress_prepare(struct egress *e, const Model__ServiceSpec *spec, struct err *err) {
-  if (!spec_egress(spec, e->agent->core->cluster) || e->armed)
-    return 0;
-  return apply(e, true, err) < 0 ? err_context(err, "[service.egress]") : 0;
+static void load(struct egress *e, const char *rules) {
+  char *copy = xstrdup(rules);
+  free(e->rules);
+  e->rules = copy;
+  free(TAKE(e->listed));
+  nftables_run(&e->nft, e->agent->loop, e->rules, on_loaded, e);
+}
+
+static void on_removed(void *arg, const char *output, const struct err *err) {
+  struct egress *e = arg;
+  (void)output;
+  if (err)
+    log_warn("failed to remove unused [service.egress] rules", "error", err->msg);
+  else
+    remember(e, false);
+
+  apply_if_stale(e);
+}
+
+static void remove_table(struct egress *e) {
+  char table[EGRESS_TABLE_SIZE];
+  egress_table(e->agent->core->cluster_id, table);
+  AUTO_FREE char *commands = xasprintf("add table ip %s\ndelete table ip %s\n", table, table);
+
+  e->armed = false;
+  free(TAKE(e->rules));
+  loop_timer_cancel(e->agent->loop, &e->compare);
+  nftables_run(&e->nft, e->agent->loop, commands, on_removed, e);
+}
+
+static void apply(struct egress *e) {
+  e->is_stale = nftables_is_busy(&e->nft) && !e->is_checking;
+  if (e->is_stale)
+    return;
+
+  AUTO_BUF struct buf rules = BUF_INIT(RULES_MAX);
+  struct err err;
+  bool used;
+  if (write_rules(e, &rules, &used, &err) < 0) {
+    report_failure(e, &err);
+    return;
+  }
+
+  bool needed = used || e->waiters;
+  bool is_right = needed ? e->rules && strcmp(buf_str(&rules), e->rules) == 0 : !e->armed;
+  if (is_right)
+    return;
+
+  nftables_cancel(&e->nft);
+  e->is_checking = false;
+  if (needed)
+    load(e, buf_str(&rules));
+  else
+    remove_table(e);
+}
+
+void egress_follow(struct egress *e) {
+  if (!e->agent->core->have_desired) /* the specs are not known yet: the table stays as it is */
+    return;
+
+  apply(e);
+  look_up_next(e);
+}
+
+void egress_prepare(struct egress *e, const Model__ServiceSpec *spec, egress_ready_fn *ready, void *arg) {
+  if (!spec_egress(spec, e->agent->core->cluster) || e->armed) {
+    ready(arg, ERR_NONE, "");
+    return;
+  }
+
+  e->waiters = xmemdup(&(struct waiter){ready, arg, e->waiters}, sizeof(struct waiter));
+  apply(e);
+}
+
+static void on_checked(void *arg, const char *output, const struct err *err) {
+  struct egress *e = arg;
+  e->is_checking = false;
+  if (!e->rules || (!err && strcmp(output, e->listed) == 0))
+    return;
+
+  log_info("repairing [service.egress] rules");
+  load(e, e->rules);
 }
 
 static void on_compare(void *arg) {
   struct egress *e = arg;
-  struct buf now = BUF_INIT(RULES_MAX);
-  struct err err;
+  bool is_busy = nftables_is_busy(&e->nft);
+  loop_timer_in(e->agent->loop, &e->compare, is_busy ? COMPARE_SOON : COMPARE_EVERY);
+  if (is_busy)
+    return;
+
   e->watch.rules_changed = false;
-  if (list_table(e, &now, &err) < 0) {
-    log_warn("failed to read [service.egress] rules", "error", err.msg);
-  } else if (e->rules.len && strcmp(buf_str(&now), buf_str(&e->listed)) != 0) {
-    struct buf again = BUF_INIT(RULES_MAX);
-    buf_add(&again, e->rules.data, e->rules.len);
-    log_info("repairing [service.egress] rules");
-    if (replace(e, &again, &err) < 0)
-      log_error("failed to repair [service.egress] rules", "error", err.msg);
-    buf_free(&again);
+  if (!e->rules) { /* the last attempt has failed */
+    egress_follow(e);
+    return;
   }
-  buf_free(&now);
-  e->watch.rules_changed = false;
+
+  e->is_checking = true;
+  list_table(e, on_checked);
   look_up_next(e);
-  loop_timer_in(e->agent->loop, &e->compare, COMPARE_EVERY);
 }
 
 /* ---- life ---- */
 
+/* Until the specs are known, limited containers reach nothing new, and what the last process allowed. */
+static void resume(struct egress *e) {
+  char table[EGRESS_TABLE_SIZE];
+  egress_table(e->agent->core->cluster_id, table);
+  e->armed = nftables_has_chain(table, EGRESS_CHAIN);
+  if (e->armed)
+    return;
+
+  AUTO_BUF struct buf rules = BUF_INIT(RULES_MAX);
+  egress_write(e->agent->core->cluster_id, NULL, 0, &rules);
+  e->is_starting = true;
+  load(e, buf_str(&rules));
+}
+
 struct egress *egress_open(struct agent_context *agent) {
   struct egress *e = xcalloc(1, sizeof *e);
-  struct buf listed = BUF_INIT(RULES_MAX), rules = BUF_INIT(RULES_MAX);
-  struct err err;
   e->names = xcalloc(1, sizeof *e->names);
   e->agent = agent;
-  e->rules = e->listed = BUF_INIT(RULES_MAX);
   e->next_lookup = (struct loop_timer){.cb = look_up_next, .arg = e};
   e->compare = (struct loop_timer){.cb = on_compare, .arg = e};
-  if (remembered(e)) { /* until the specs are known, limited containers reach nothing new, and what the last process allowed */
-    int there = list_table(e, &listed, &err);
-    egress_write(agent->core->cluster_id, NULL, 0, &rules);
-    if (there < 0 || (there == 0 && nftables_run(e->agent->bus, buf_str(&rules), &err) < 0))
-      log_error("[service.egress] is not enforced", "error", err.msg);
-    e->armed = there >= 0;
-  }
-  buf_free(&listed);
-  buf_free(&rules);
+
+  if (remembered(e))
+    resume(e);
   return e;
+}
+
+bool egress_is_pending(const struct egress *e) {
+  return e->is_starting;
+}
+
+void egress_stop(struct egress *e) {
+  if (e)
+    wake_waiters(e, &(struct err){.code = ERR_CANCELLED, .msg = "the agent was stopped"});
 }
 
 void egress_close(struct egress *e) {
@@ -369,11 +479,12 @@ void egress_close(struct egress *e) {
     return;
   loop_timer_cancel(e->agent->loop, &e->next_lookup);
   child_cancel(&e->lookup);
+  nftables_cancel(&e->nft);
   loop_timer_cancel(e->agent->loop, &e->compare);
   if (e->watching)
     change_watch_close(&e->watch);
-  buf_free(&e->rules);
-  buf_free(&e->listed);
+  free(e->rules);
+  free(e->listed);
   free(e->names);
   free(e);
 }

@@ -10,8 +10,14 @@
 
 struct egress *egress_open(struct agent_context *agent);
 void egress_close(struct egress *egress); /* takes NULL; the rules stay */
-/* Call it before a container of the service is created. -1: it must not be, since nothing would limit it. */
-int egress_prepare(struct egress *egress, const Model__ServiceSpec *spec, struct err *err);
+void egress_stop(struct egress *egress);  /* takes NULL; fails the calls of egress_prepare() that wait */
+/* Returns whether the rules of the last process are still being restored. No container may start until then. */
+bool egress_is_pending(const struct egress *egress);
+
+/* Call it before a container of the service is created. Calls back once, possibly before it returns. After an error the container must not be
+ * created, since nothing would limit it. */
+typedef void egress_ready_fn(void *arg, enum err_code code, const char *why);
+void egress_prepare(struct egress *egress, const Model__ServiceSpec *spec, egress_ready_fn *ready, void *arg);
 /* Call it when containers or assignments may have changed. */
 void egress_follow(struct egress *egress);
 

@@ -103,7 +103,7 @@ void egress_write(const char *cluster_id, const struct egress_container *list, s
   }
   /* A container that has just started has no chain yet. TCP retransmits a dropped packet, but fails on a rejected one. */
   buf_add_str(to, "    drop\n  }\n");
-  write_hook(cluster_id, "forward", to);
+  write_hook(cluster_id, EGRESS_CHAIN, to);
   write_hook(cluster_id, "input", to);
   buf_add_str(to, "}\n");
 }

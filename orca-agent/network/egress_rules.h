@@ -14,6 +14,7 @@
 
 #define EGRESS_MAC_SIZE 18
 #define EGRESS_TABLE_SIZE 24
+#define EGRESS_CHAIN "forward" /* every version of the table has it */
 
 struct egress_target {
   struct overlay_range range;

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/child.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
@@ -14,7 +13,6 @@
 
 #define CHAIN "input"
 #define RULES_MAX ((size_t)4 << 20)
-#define NFT_TIMEOUT (10 * NS_PER_SEC)
 #define CHECK_EVERY (5 * NS_PER_SEC)
 
 struct hairpin {
@@ -23,7 +21,7 @@ struct hairpin {
   const char *address;
   char table[32];
   char *rules; /* in the kernel, or being loaded; NULL: unknown */
-  struct child nft;
+  struct nftables_call nft;
   struct loop_timer check;
 };
 
@@ -61,15 +59,15 @@ static void report_failure(struct hairpin *h, const char *error) {
   free(TAKE(h->rules));
 }
 
-static void on_loaded(void *arg, const struct child_result *result) {
-  if (result->status == 0 && !result->late)
-    hairpin_follow(arg);
+static void on_loaded(void *arg, const char *output, const struct err *err) {
+  (void)output;
+  if (err)
+    report_failure(arg, err->msg);
   else
-    report_failure(arg, result->late ? "nft timed out" : result->output);
+    hairpin_follow(arg);
 }
 
 static void load_table(struct hairpin *h) {
-  static const char *const argv[] = {"nft", "-f", "-", NULL};
   char bridges[NETWORK_DEVICE_SIZE], subnet[20];
   network_bridge_pattern(overlay_node_slice(h->core->overlay.subnet, h->core->overlay.node), bridges);
   overlay_print(h->core->overlay.subnet, subnet);
@@ -82,14 +80,11 @@ static void load_table(struct hairpin *h) {
                                     h->table, h->rules, bridges, bridges, subnet);
   AUTO_FREE char *commands = xasprintf("add table ip %s\ndelete table ip %s\n%s", h->table, h->table, *h->rules ? table : "");
 
-  const struct subprocess_options options = {.argv = argv, .input = commands, .output_max = 4096, .errors_too = true};
-  struct err err;
-  if (child_start(&h->nft, h->loop, &options, NFT_TIMEOUT, on_loaded, h, &err) < 0)
-    report_failure(h, err.msg);
+  nftables_run(&h->nft, h->loop, commands, on_loaded, h);
 }
 
 void hairpin_follow(struct hairpin *h) {
-  if (!h || h->nft.running || !h->core->have_desired || !h->core->overlay.subnet.prefix)
+  if (!h || nftables_is_busy(&h->nft) || !h->core->have_desired || !h->core->overlay.subnet.prefix)
     return;
 
   AUTO_BUF struct buf rules = BUF_INIT(RULES_MAX);
@@ -110,7 +105,7 @@ void hairpin_follow(struct hairpin *h) {
 /* Retries after a failure, and restores the table after `nft flush ruleset`. */
 static void on_check(void *arg) {
   struct hairpin *h = arg;
-  if (h->rules && *h->rules && !h->nft.running && nftables_lacks_chain(h->table, CHAIN))
+  if (h->rules && *h->rules && !nftables_is_busy(&h->nft) && nftables_lacks_chain(h->table, CHAIN))
     free(TAKE(h->rules));
 
   hairpin_follow(h);
@@ -131,7 +126,7 @@ void hairpin_close(struct hairpin *h) {
     return;
 
   loop_timer_cancel(h->loop, &h->check);
-  child_cancel(&h->nft);
+  nftables_cancel(&h->nft);
   free(h->rules);
   free(h);
 }

@@ -115,9 +115,8 @@ static unsigned read_listing(const struct host_chains *chains, const char *liste
   return existing;
 }
 
-struct host_chains host_chains_find(const struct network_plan *plan, const char *names) {
+struct host_chains host_chains_of(const struct network_plan *plan) {
   struct host_chains chains = {.v6 = plan->v6, .has_sets = plan->has_sets};
-  unsigned found[CHAINS] = {0};
   memcpy(chains.vxlan, plan->link.name, sizeof chains.vxlan);
   if (plan->encrypted)
     memcpy(chains.tunnel, plan->tunnel.name, sizeof chains.tunnel);
@@ -125,8 +124,12 @@ struct host_chains host_chains_find(const struct network_plan *plan, const char 
   overlay_print_address(overlay_node_address(plan->subnet, plan->node), chains.own);
   overlay_print(overlay_node_slice(plan->subnet, plan->node), chains.slice);
   memcpy(chains.slice6, plan->slice6, sizeof chains.slice6);
-  chains.existing = read_listing(&chains, names, found);
   return chains;
+}
+
+void host_chains_note_existing(struct host_chains *chains, const char *names) {
+  unsigned found[CHAINS] = {0};
+  chains->existing = read_listing(chains, names, found);
 }
 
 void host_chains_write_lists(const struct host_chains *chains, struct buf *to) {

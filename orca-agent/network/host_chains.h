@@ -21,8 +21,9 @@ struct host_chains {
   unsigned existing; /* a bit for each chain that the machine has */
 };
 
+struct host_chains host_chains_of(const struct network_plan *plan);
 /* names: what nft printed for HOST_CHAINS_LIST. */
-struct host_chains host_chains_find(const struct network_plan *plan, const char *names);
+void host_chains_note_existing(struct host_chains *chains, const char *names);
 /* Appends the commands that list the names of all chains, and the rules of those that were found. */
 void host_chains_write_lists(const struct host_chains *chains, struct buf *to);
 /* listed: what nft printed for them. Appends the commands that insert what is missing; all rules of a chain that has appeared since. */

@@ -18,9 +18,14 @@ void network_close(struct network *network); /* takes NULL */
 /* Takes in what a desired state says about the private network. Call it before the core gets the state, which may have instances for it. */
 void network_desired(struct network *network, const Node__DesiredState *desired);
 
-/* Puts the bridge of a build's steps under the containers' rules, before it returns, and until some time after network_release_builds(). Not for
- * good: other programs' containers are on that bridge too. Does nothing in a cluster without a private network. */
-int network_guard_builds(struct network *network, const char *bridge, bool v6, struct err *err);
+/* Returns whether the first setup is still running. Until it has ended, containers on the private network would have no firewall. */
+bool network_is_pending(const struct network *network);
+
+/* Puts the bridge of a build's steps under the containers' rules, until some time after network_release_builds(). Not for good: other programs'
+ * containers are on that bridge too. Does nothing in a cluster without a private network. Returns 0 when the rules apply, and 1 when `guarded` is
+ * called later. network_release_builds() cancels that call. */
+typedef void network_guard_fn(void *arg, const struct err *err); /* err: NULL when the rules apply */
+int network_guard_builds(struct network *network, const char *bridge, bool v6, network_guard_fn *guarded, void *arg, struct err *err);
 void network_release_builds(struct network *network);
 
 #endif

@@ -1,5 +1,6 @@
 #include "orca-agent/network/nftables.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/netfilter.h>
@@ -8,61 +9,79 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "common/bus/bus.h"
-#include "common/subprocess.h"
+#define TIMEOUT_S 30
+#define OUTPUT_MAX ((size_t)8 << 20)
 
-#define DEADLINE_MS 2000
-#define OUTPUT_MAX ((size_t)1 << 20)
-
-/* Returns the exit code. */
-static int run(struct bus *bus, const char *const *argv, const char *input, struct buf *output, struct err *err) {
-  struct subprocess nft;
-  if (bus)
-    bus_keep_alive(bus);
-  if (subprocess_start(&nft, &(struct subprocess_options){.argv = argv, .input = input, .output_max = OUTPUT_MAX, .errors_too = true}, err) < 0)
-    return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "nft not found on this node: install the package nftables") : -1;
-  int status = subprocess_wait(&nft, DEADLINE_MS, output);
-  if (status < 0)
-    return err_set(err, ERR_TIMEOUT, "nft timed out after %d s and was killed", DEADLINE_MS / 1000);
-  if (buf_failed(output))
-    return err_set(err, ERR_TOO_LARGE, "nft printed more than %zu bytes", output->cap);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : err_set(err, ERR_INTERNAL, "nft was killed by signal %d", WTERMSIG(status));
+static void deliver(struct nftables_call *call, const char *output, const struct err *err) {
+  nftables_fn *done = call->done;
+  call->done = NULL;
+  done(call->arg, err ? "" : output, err);
 }
 
-static int refused(struct buf *output, struct err *err) {
-  const char *said = buf_str(output);
-  return err_set(err, ERR_INTERNAL, "nft: %.*s", (int)strcspn(said, "\n"), said);
+static int check_result(const struct child_result *result, bool has_errors, struct err *err) {
+  if (result->late)
+    return err_set(err, ERR_TIMEOUT, "nft timed out after %d s and was killed", TIMEOUT_S);
+  if (!WIFEXITED(result->status))
+    return err_set(err, ERR_INTERNAL, "nft was killed by signal %d", WTERMSIG(result->status));
+  if (result->status && !has_errors)
+    return err_set(err, ERR_INTERNAL, "nft failed to list the firewall rules");
+  if (result->status)
+    return err_set(err, ERR_INTERNAL, "nft: %.*s", (int)strcspn(result->output, "\n"), result->output);
+  if (result->len + 1 >= OUTPUT_MAX)
+    return err_set(err, ERR_TOO_LARGE, "nft printed more than %zu bytes", OUTPUT_MAX);
+  return 0;
 }
 
-int nftables_run(struct bus *bus, const char *commands, struct err *err) {
-  static const char *const argv[] = {"nft", "-f", "-", NULL};
-  struct buf output = BUF_INIT(OUTPUT_MAX);
-  int code = run(bus, argv, commands, &output, err);
-  if (code > 0)
-    code = refused(&output, err);
-  buf_free(&output);
-  return code;
+static void on_ended(void *arg, const struct child_result *result) {
+  struct nftables_call *call = arg;
+  struct err err;
+  deliver(call, result->output, check_result(result, call->has_errors, &err) < 0 ? &err : NULL);
 }
 
-int nftables_list(struct bus *bus, const char *what, struct buf *rules, struct err *err) {
-  const char *const argv[] = {"nft", "--stateless", "list", what, NULL};
-  int code = run(bus, argv, "", rules, err);
-  if (code == 0)
-    return 1;
-  bool missing = code > 0 && strstr(buf_str(rules), strerror(ENOENT));
-  if (code > 0 && !missing)
-    code = refused(rules, err);
-  buf_reset(rules);
-  return missing ? 0 : code;
+static void on_not_started(void *arg) {
+  struct nftables_call *call = arg;
+  const struct err err = call->error;
+  deliver(call, "", &err);
 }
 
-int nftables_read(struct bus *bus, const char *commands, struct buf *listed, struct err *err) {
+static void start(struct nftables_call *call, struct loop *loop, const char *commands, bool with_errors, nftables_fn *done, void *arg) {
   static const char *const argv[] = {"nft", "--stateless", "-f", "-", NULL};
-  int code = run(bus, argv, commands, listed, err);
-  return code > 0 ? refused(listed, err) : code;
+  const struct subprocess_options options = {.argv = argv, .input = commands, .output_max = OUTPUT_MAX, .errors_too = with_errors};
+
+  assert(!nftables_is_busy(call));
+  *call =
+      (struct nftables_call){.loop = loop, .done = done, .arg = arg, .has_errors = with_errors, .not_started = {.cb = on_not_started, .arg = call}};
+  if (child_start(&call->nft, loop, &options, TIMEOUT_S * NS_PER_SEC, on_ended, call, &call->error) == 0)
+    return;
+
+  if (call->error.sys_errno == ENOENT)
+    err_set(&call->error, ERR_UNSUPPORTED, "nft not found on this node: install the package nftables");
+  loop_timer_in(loop, &call->not_started, 0);
 }
 
-bool nftables_lacks_chain(const char *table, const char *chain) {
+void nftables_run(struct nftables_call *call, struct loop *loop, const char *commands, nftables_fn *done, void *arg) {
+  start(call, loop, commands, true, done, arg);
+}
+
+void nftables_list(struct nftables_call *call, struct loop *loop, const char *commands, nftables_fn *done, void *arg) {
+  start(call, loop, commands, false, done, arg);
+}
+
+bool nftables_is_busy(const struct nftables_call *call) {
+  return call->done != NULL;
+}
+
+void nftables_cancel(struct nftables_call *call) {
+  if (!nftables_is_busy(call))
+    return;
+
+  child_cancel(&call->nft);
+  loop_timer_cancel(call->loop, &call->not_started);
+  call->done = NULL;
+}
+
+/* Returns 0, or -1 with errno. */
+static int get_chain(const char *table, const char *chain) {
   char space[8192] = "";
   struct nlmsghdr *message = mnl_nlmsg_put_header(space);
   message->nlmsg_type = NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETCHAIN;
@@ -73,9 +92,20 @@ bool nftables_lacks_chain(const char *table, const char *chain) {
   mnl_attr_put_strz(message, NFTA_CHAIN_NAME, chain);
   struct mnl_socket *socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
   if (!socket)
-    return false;
+    return -1;
+
   ssize_t len = mnl_socket_sendto(socket, message, message->nlmsg_len) < 0 ? -1 : mnl_socket_recvfrom(socket, space, sizeof space);
-  bool lacks = len > 0 && mnl_cb_run(space, (size_t)len, 0, 0, NULL, NULL) < 0 && errno == ENOENT;
+  int rc = len < 0 || mnl_cb_run(space, (size_t)len, 0, 0, NULL, NULL) < 0 ? -1 : 0;
+  int why = errno;
   mnl_socket_close(socket);
-  return lacks;
+  errno = why;
+  return rc;
+}
+
+bool nftables_has_chain(const char *table, const char *chain) {
+  return get_chain(table, chain) == 0;
+}
+
+bool nftables_lacks_chain(const char *table, const char *chain) {
+  return get_chain(table, chain) < 0 && errno == ENOENT;
 }

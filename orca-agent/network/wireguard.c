@@ -13,23 +13,28 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/child.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/log.h"
-#include "common/subprocess.h"
 
 #define KEY_TEXT 45 /* base64 and a NUL */
 #define KEY_DAYS 30
 #define CONFIG_MAX ((size_t)64 << 10)
-#define DEADLINE_MS 2000
+#define TIMEOUT (30 * NS_PER_SEC)
 #define FALLBACK "wireguard-go" /* a file of RUN_DIR, which orca-wireguard.path looks for */
 
 struct wireguard {
   struct agent_context *agent;
   char private_key[KEY_TEXT], public_key[KEY_TEXT];
   char next_public[KEY_TEXT]; /* of the next key; "": there is none */
-  struct buf applied;         /* configuration of the device */
+  struct buf applied;         /* configuration of the device, or the one that `wg` is loading */
   int index;                  /* of the device that has it */
+  struct child wg;
+  struct err error; /* of `wg`, until wireguard_set_up() has returned it */
+  void (*configured)(void *arg);
+  void *arg;
 };
 
 /* ---- keys ---- */
@@ -128,18 +133,36 @@ static int ask_for_fallback(const struct wireguard *w, const char *device, struc
   return err_set(err, ERR_UNAVAILABLE, "the kernel does not support WireGuard: install the package wireguard-go, which orca-wireguard.service runs");
 }
 
-static int configure(const char *device, struct buf *config, struct err *err) {
-  const char *const argv[] = {"wg", "syncconf", device, "/dev/stdin", NULL};
-  struct subprocess wg;
-  struct buf output = BUF_INIT(4097);
-  if (subprocess_start(&wg, &(struct subprocess_options){.argv = argv, .input = buf_str(config), .output_max = 4096, .errors_too = true}, err) < 0)
+static void on_configured(void *arg, const struct child_result *result) {
+  struct wireguard *w = arg;
+  const char *said = result->late ? "timed out" : result->output;
+
+  if (result->late || result->status) {
+    err_set(&w->error, ERR_INTERNAL, "wg: %.*s", (int)strcspn(said, "\n"), said);
+    buf_reset(&w->applied);
+  }
+  w->configured(w->arg);
+}
+
+/* Returns 1 when `wg` was started, and 0 when the device has the configuration. */
+static int configure(struct wireguard *w, const Node__Overlay *overlay, const struct network_plan *plan, int index, struct err *err) {
+  AUTO(buf_wipe) struct buf config = BUF_INIT(CONFIG_MAX);
+  wireguard_config(overlay, plan, w->private_key, &config);
+  if (buf_failed(&config))
+    return err_set(err, ERR_MEMORY, "out of memory for WireGuard");
+  if (index == w->index && strcmp(buf_str(&config), buf_str(&w->applied)) == 0)
+    return 0;
+
+  const char *const argv[] = {"wg", "syncconf", plan->tunnel.name, "/dev/stdin", NULL};
+  const struct subprocess_options options = {.argv = argv, .input = buf_str(&config), .output_max = 4096, .errors_too = true};
+  if (child_start(&w->wg, w->agent->loop, &options, TIMEOUT, on_configured, w, err) < 0)
     return err->sys_errno == ENOENT ? err_set(err, ERR_UNSUPPORTED, "wg not found on this node: install the package wireguard-tools") : -1;
-  bool ok = subprocess_wait(&wg, DEADLINE_MS, &output) == 0;
-  const char *said = buf_str(&output);
-  if (!ok)
-    err_set(err, ERR_INTERNAL, "wg: %.*s", (int)strcspn(said, "\n"), *said ? said : "timed out");
-  buf_free(&output);
-  return ok ? 0 : -1;
+
+  struct buf before = w->applied;
+  w->applied = config;
+  w->index = index;
+  config = before;
+  return 1;
 }
 
 static int remove_device(struct wireguard *w, const struct network_plan *plan, struct rtnetlink *rtnetlink, const struct kernel_state *has,
@@ -170,29 +193,39 @@ static int complete_device(const struct network_plan *plan, struct rtnetlink *rt
 int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const struct network_plan *plan, struct rtnetlink *rtnetlink,
                      const struct kernel_state *has, struct err *err) {
   const char *device = plan->tunnel.name;
+  if (wireguard_is_busy(w))
+    return 0;
+  if (w->error.code != ERR_NONE) {
+    *err = w->error;
+    w->error = (struct err){0};
+    return -1;
+  }
+
   if (!plan->encrypted)
     return remove_device(w, plan, rtnetlink, has, err);
   rotate(w, overlay);
-  int index = (int)if_nametoindex(device), changed = 0;
+  int index = (int)if_nametoindex(device);
   if (!index) {
     if (rtnetlink_create_wireguard(rtnetlink, device, err) < 0)
       return err->sys_errno == EOPNOTSUPP ? ask_for_fallback(w, device, err) : -1;
     index = (int)if_nametoindex(device);
   }
-  struct buf config = BUF_INIT(CONFIG_MAX);
-  wireguard_config(overlay, plan, w->private_key, &config);
-  if (index != w->index || strcmp(buf_str(&config), buf_str(&w->applied)) != 0) {
-    changed = buf_failed(&config) ? err_set(err, ERR_MEMORY, "out of memory for WireGuard") : configure(device, &config, err) < 0 ? -1 : 1;
-    if (changed > 0) {
-      struct buf before = w->applied;
-      w->applied = config;
-      w->index = index;
-      config = before;
-    }
-  }
-  buf_wipe(&config);
-  int completed = changed < 0 ? -1 : complete_device(plan, rtnetlink, has, index, err);
+
+  int changed = configure(w, overlay, plan, index, err);
+  if (changed < 0)
+    return -1;
+
+  int completed = complete_device(plan, rtnetlink, has, index, err);
   return completed < 0 ? -1 : changed || completed;
+}
+
+bool wireguard_is_busy(const struct wireguard *w) {
+  return w->wg.running;
+}
+
+void wireguard_on_configured(struct wireguard *w, void (*configured)(void *arg), void *arg) {
+  w->configured = configured;
+  w->arg = arg;
 }
 
 /* ---- life ---- */
@@ -217,6 +250,7 @@ struct wireguard *wireguard_open(struct agent_context *agent, struct err *err) {
 void wireguard_close(struct wireguard *w) {
   if (!w)
     return;
+  child_cancel(&w->wg);
   buf_wipe(&w->applied);
   crypto_wipe(w->private_key, sizeof w->private_key);
   w->agent->node.wireguard_key = NULL;

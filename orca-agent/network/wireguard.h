@@ -16,9 +16,12 @@ struct wireguard;
 /* Makes the key when there is none, and puts the public one into the node's status. */
 struct wireguard *wireguard_open(struct agent_context *agent, struct err *err);
 void wireguard_close(struct wireguard *wireguard); /* takes NULL; the device stays */
-/* Makes the device as the plan wants it, or removes it. Returns 1 when something was changed, 0 when all was right, -1 when it can't be had yet. */
+/* Makes the device as the plan wants it, or removes it. Returns 1 when something was changed, 0 when all was right, -1 when it can't be had yet.
+ * Its configuration is loaded in the background: if wireguard_is_busy(), call this again from `configured`. */
 int wireguard_set_up(struct wireguard *wireguard, const Node__Overlay *overlay, const struct network_plan *plan, struct rtnetlink *rtnetlink,
                      const struct kernel_state *has, struct err *err);
+bool wireguard_is_busy(const struct wireguard *wireguard);
+void wireguard_on_configured(struct wireguard *wireguard, void (*configured)(void *arg), void *arg);
 
 /* Appends what `wg syncconf` reads. private_key: base64. Nodes without a key are left out. */
 void wireguard_config(const Node__Overlay *overlay, const struct network_plan *plan, const char *private_key, struct buf *to);

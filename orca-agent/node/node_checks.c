@@ -120,7 +120,7 @@ static void check_docker(struct node_checks *c) {
 static void check_keeper(struct node_checks *c) {
   c->keeper_failures = c->keeper_probes(c->arg) ? 0 : c->keeper_failures + 1;
   if (!c->keeper_failures)
-    node_fault_clear(c->agent, MODEL__NODE_FAULT_KIND__FAULT_PROBES, NULL);
+    node_fault_clear(c->agent, MODEL__NODE_FAULT_KIND__FAULT_PROBES, "");
   else if (c->keeper_failures > FAILURES)
     node_fault_set(c->agent, MODEL__NODE_FAULT_KIND__FAULT_PROBES, "", "the keeper is not connected, so health checks and backups are not running",
                    "run `systemctl restart orca-keeper` on the node; see `journalctl -u orca-keeper` for the cause");

@@ -12,6 +12,7 @@
 #include "common/spec/feature_level.h"
 #include "orca-agent/node/faults.h"
 #include "orca-agent/node/rejected_logins.h"
+#include "orca-agent/node/process_stat.h"
 
 static uint32_t pid_max(void) {
   char text[32];
@@ -21,12 +22,10 @@ static uint32_t pid_max(void) {
 
 /* A container with systemd, as tests use them, shares the kernel's boot_id with its host: there the start of process 1 differs. */
 static char *boot_of(void) {
-  char id[DAEMON_BOOT_MAX], text[1024] = "";
-  const char *at = file_read_start("/proc/1/stat", text, sizeof text) > 0 ? strrchr(text, ')') : NULL;
-  for (unsigned field = 2; at && field < 22; field++)
-    at = strchr(at + 1, ' ');
+  char id[DAEMON_BOOT_MAX];
+  struct process_stat init;
   daemon_boot(id);
-  return xasprintf("%s.%llu", id, at ? strtoull(at, NULL, 10) : 0ULL);
+  return xasprintf("%s.%llu", id, process_stat_read(1, &init) ? init.start_ticks : 0ULL);
 }
 
 void agent_node_status_init(struct agent_context *agent) {

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-agent/node/cgroup.h"
+#include "orca-agent/node/daemon_lags.h"
 #include "orca-agent/node/figures.h"
 #include "orca-agent/node/net_stats.h"
 #include "orca-agent/node/node_status.h"
@@ -35,6 +36,7 @@ struct sample {
 
 struct usage {
   struct agent_context *agent;
+  struct daemon_lags *lags;
   struct loop_timer timer;
   struct sample *samples; /* one per running container, in the core's order */
   size_t count;
@@ -148,6 +150,7 @@ struct usage *usage_open(struct agent_context *agent) {
   u->agent = agent;
   u->timer = (struct loop_timer){.cb = on_timer, .arg = u};
   loop_timer_in(u->agent->loop, &u->timer, FIRST);
+  u->lags = daemon_lags_open(agent->loop, agent->daemon->config.run_dir);
   return u;
 }
 
@@ -156,6 +159,7 @@ void usage_close(struct usage *u) {
     return;
   loop_timer_cancel(u->agent->loop, &u->timer);
   free_samples(u);
+  daemon_lags_close(u->lags);
   free(u);
 }
 
@@ -198,6 +202,7 @@ void usage_add(struct usage *u, Node__StatusReport *m) {
   PB_SET(m, cpu_ns, u->node_cpu_ns);
   PB_SET(m, memory_used, u->node_memory);
   m->figures = figures_read("/proc", "/sys");
+  daemon_lags_add(u->lags, m->figures);
   m->usage = xcalloc(u->count + 1, sizeof *m->usage);
   for (size_t n = 0; n < u->count; n++) {
     const struct sample *s = &u->samples[n];

@@ -18,6 +18,7 @@
 #include "common/list.h"
 #include "common/spec/formats/read_file.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/trash.h"
 #include "orca-agent/volumes/volume_seed.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/volumes/volume_docker.h"
@@ -50,7 +51,7 @@ static void sync_free(struct seed_sync *sync) {
   cleanup_fd(&sync->request);
   cleanup_fd(&sync->report);
   if (sync->directory)
-    file_remove_tree(sync->directory); /* create_files() retries */
+    trash_put(files_dir(sync->ctx->agent->files), sync->directory); /* create_files() retries */
   free(sync->directory);
   free(sync);
 }
@@ -138,7 +139,7 @@ static int create_file(const struct seed_sync *sync, const char *name, mode_t mo
 static int create_files(struct seed_sync *sync, struct err *err) {
   AUTO_FREE char *parent = xasprintf("%s/seed-sync", files_dir(sync->ctx->agent->files));
   if (!sync->next)
-    file_remove_tree(parent); /* leftovers of a killed agent, which do no harm if they stay */
+    trash_put(files_dir(sync->ctx->agent->files), parent); /* leftovers of a killed agent, which do no harm if they stay */
   if (file_mkdir_p(parent, 0711, err) < 0)
     return -1;
 

@@ -18,6 +18,7 @@
 #include "common/text_elide.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/tools/tool_answer.h"
+#include "orca-agent/trash.h"
 #include "orca-agent/volumes/seed_apply.h"
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_tool.h"
@@ -50,7 +51,7 @@ static void finish(struct seeding *s, enum err_code code, const char *why) {
   char text[500];
   text_format_elided(text, sizeof text, "syncing volume %.64s: %s", PB_STR(s->volume->source), why);
   if (*s->folder)
-    file_remove_tree(s->folder);
+    trash_put(files_dir(s->ctx->agent->files), s->folder);
   s->done(s->arg, code, code == ERR_NONE ? "" : text);
   free(s);
 }

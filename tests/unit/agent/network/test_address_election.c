@@ -13,6 +13,9 @@
 
 static struct address_election nodes[NODES];
 static bool runs[NODES], able[NODES], cut[NODES]; /* cut: hears nobody, and nobody hears it */
+static bool stalled[NODES];                       /* only its agent: its proxy serves */
+static uint64_t generation[NODES];
+static unsigned claims, pointed_at; /* where the last claim has sent the clients */
 static int64_t now;
 
 static void begin(void) {
@@ -20,7 +23,24 @@ static void begin(void) {
   for (unsigned i = 0; i < NODES; i++) {
     nodes[i] = (struct address_election){.self = i, .count = NODES, .began = now};
     runs[i] = able[i] = true;
-    cut[i] = false;
+    cut[i] = stalled[i] = false;
+    generation[i] = 1;
+  }
+  claims = 0;
+}
+
+static void decide(unsigned i) {
+  unsigned silent = election_silent_holder(&nodes[i], now);
+  bool is_served = silent < NODES && runs[silent] && able[silent] && !cut[silent] && !cut[i];
+  enum election_step step = election_decide(&nodes[i], able[i], is_served, now);
+  generation[i] += step != ELECTION_KEEP;
+
+  if (step == ELECTION_RELEASE)
+    nodes[i].holds = false;
+  if (step == ELECTION_TAKE || step == ELECTION_RECLAIM) {
+    election_claimed(&nodes[i], now);
+    pointed_at = i;
+    claims++;
   }
 }
 
@@ -31,11 +51,12 @@ static unsigned pass(int64_t beats) {
     unsigned have = 0;
     now += ELECTION_BEAT;
     for (unsigned i = 0; i < NODES; i++) {
-      enum election_step step = runs[i] ? election_decide(&nodes[i], able[i], now) : ELECTION_KEEP;
-      nodes[i].holds = step == ELECTION_KEEP ? nodes[i].holds : step == ELECTION_TAKE;
+      if (!runs[i] || stalled[i])
+        continue;
+      decide(i);
       for (unsigned k = 0; k < NODES; k++)
-        if (runs[i] && runs[k] && !cut[i] && !cut[k])
-          election_hear(&nodes[k], i, able[i], nodes[i].holds, now);
+        if (runs[k] && !cut[i] && !cut[k])
+          election_hear(&nodes[k], i, &(struct election_beat){able[i], nodes[i].holds, generation[i]}, now);
     }
     for (unsigned i = 0; i < NODES; i++)
       have += runs[i] && !cut[i] && nodes[i].holds;
@@ -48,6 +69,7 @@ static void assert_only(unsigned who) {
   for (unsigned i = 0; i < NODES; i++)
     if (runs[i] && !cut[i])
       assert_int_equal(nodes[i].holds, i == who);
+  assert_int_equal(pointed_at, who);
 }
 
 static void the_next_one_takes_it_and_gives_it_back(void **state) {
@@ -102,9 +124,70 @@ static void a_cut_off_node_has_it_on_its_side(void **state) {
   assert_only(0);
 }
 
+static void a_stalled_agent_moves_nothing_while_its_proxy_serves(void **state) {
+  (void)state;
+  begin();
+  pass(3 * SECONDS);
+
+  stalled[0] = true;
+  assert_int_equal(pass(30 * SECONDS), 1);
+  assert_int_equal(claims, 1);
+
+  able[0] = false;
+  pass(SECONDS);
+  assert_int_equal(pointed_at, 1);
+}
+
+static void a_node_that_fails_during_a_split_does_not_keep_the_clients(void **state) {
+  (void)state;
+  begin();
+  pass(3 * SECONDS);
+  cut[1] = true;
+  pass(3 * SECONDS);
+  assert_int_equal(pointed_at, 1);
+
+  runs[1] = false;
+  pass(61 * SECONDS);
+  assert_only(0);
+}
+
+static unsigned next_random(uint64_t *seed, unsigned bound) {
+  *seed = *seed * UINT64_C(6364136223846793005) + 1;
+  return (unsigned)(*seed >> 33) % bound;
+}
+
+static void any_history_converges_and_then_stays_quiet(void **state) {
+  (void)state;
+  for (uint64_t history = 1; history <= 2000; history++) {
+    uint64_t seed = history;
+    bool *const faults[] = {cut, stalled, able};
+    begin();
+    for (int i = 0; i < 12; i++) {
+      bool *fault = &faults[next_random(&seed, 3)][next_random(&seed, NODES)];
+      *fault = !*fault;
+      pass(1 + next_random(&seed, 4 * SECONDS));
+    }
+
+    for (unsigned i = 0; i < NODES; i++) {
+      cut[i] = stalled[i] = false;
+      able[i] = true;
+    }
+    pass(3 * SECONDS);
+    assert_only(0);
+
+    unsigned before = claims;
+    pass(120 * SECONDS);
+    assert_int_equal(claims, before);
+  }
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(the_next_one_takes_it_and_gives_it_back), cmocka_unit_test(a_short_restart_moves_nothing),
+  const struct CMUnitTest tests[] = {cmocka_unit_test(the_next_one_takes_it_and_gives_it_back),
+                                     cmocka_unit_test(a_short_restart_moves_nothing),
                                      cmocka_unit_test(who_is_unable_gives_it_away_without_a_gap),
-                                     cmocka_unit_test(a_cut_off_node_has_it_on_its_side)};
+                                     cmocka_unit_test(a_cut_off_node_has_it_on_its_side),
+                                     cmocka_unit_test(a_stalled_agent_moves_nothing_while_its_proxy_serves),
+                                     cmocka_unit_test(a_node_that_fails_during_a_split_does_not_keep_the_clients),
+                                     cmocka_unit_test(any_history_converges_and_then_stays_quiet)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -124,6 +124,25 @@ static void test_only_connections_by_a_role_are_ended(void **state) {
   assert_false(balanced_ends(&before, &now, OLD, OLD));
 }
 
+static void test_connections_to_a_lost_instance_end_once_it_has_a_successor(void **state) {
+  (void)state;
+  enum { SERVICE = 1, LOST = 10, DRAINING, NEXT };
+  uint32_t lost = LOST;
+  const uint32_t next = NEXT;
+  struct balanced_service without = {.address = SERVICE}, with = {.address = SERVICE, .endpoints = &next, .count = 1};
+  const struct balanced waiting = {.list = &without, .count = 1, .replaced = &lost, .replaced_count = 1};
+  const struct balanced replaced = {.list = &with, .count = 1, .replaced = &lost, .replaced_count = 1}, suspected = {.list = &with, .count = 1};
+
+  assert_false(balanced_ends(&waiting, &waiting, SERVICE, LOST));
+  assert_false(balanced_ends(&waiting, &suspected, SERVICE, LOST));
+  assert_true(balanced_ends(&waiting, &replaced, SERVICE, LOST));
+  assert_false(balanced_ends(&waiting, &replaced, SERVICE, DRAINING));
+
+  assert_true(balanced_replaces(&waiting, &replaced));
+  assert_true(balanced_replaces(&suspected, &replaced));
+  assert_false(balanced_replaces(&replaced, &replaced));
+}
+
 static void test_a_tickle(void **state) {
   (void)state;
   static const uint8_t tcp[] = {0x15, 0x38, 0x9c, 0x40, 0x80, 0, 0, 0, 0, 0, 0, 0, 0x50, 0x10, 0, 0, 0xe7, 0xdb, 0, 0};
@@ -151,6 +170,7 @@ int main(void) {
       cmocka_unit_test_teardown(test_addresses_outside_of_their_ranges_are_left_out, end),
       cmocka_unit_test_teardown(test_endpoints_that_are_down_are_left_out_unless_all_are, end),
       cmocka_unit_test(test_only_connections_by_a_role_are_ended),
+      cmocka_unit_test(test_connections_to_a_lost_instance_end_once_it_has_a_successor),
       cmocka_unit_test(test_a_tickle),
       cmocka_unit_test(test_only_clients_delay_a_stop),
   };

@@ -16,7 +16,7 @@ static struct network_plan plan = {.subnet = {0x0a400000, 11}, .node = 2, .link 
 
 static void lacks(const char *listed, const char *commands) {
   struct buf missing = BUF_INIT(8192);
-  struct host_chains chains = host_chains_find(&plan, "");
+  struct host_chains chains = host_chains_of(&plan);
   host_chains_write_missing(&chains, listed, &missing);
   assert_string_equal(buf_str(&missing), commands);
   buf_free(&missing);
@@ -25,9 +25,9 @@ static void lacks(const char *listed, const char *commands) {
 static void test_only_known_chains_that_exist_are_listed(void **state) {
   (void)state;
   struct buf lists = BUF_INIT(8192);
-  struct host_chains chains =
-      host_chains_find(&plan, CHAIN("ip filter", "INPUT", "") CHAIN("ip filter", "INPUT_direct", "") CHAIN("ip filter2", "OUTPUT", "")
-                                  CHAIN("ip nat", "PREROUTING", "") CHAIN("ip6 filter", "DOCKER-USER", "") CHAIN("ip raw", "PREROUTING", ""));
+  struct host_chains chains = host_chains_of(&plan);
+  host_chains_note_existing(&chains, CHAIN("ip filter", "INPUT", "") CHAIN("ip filter", "INPUT_direct", "") CHAIN("ip filter2", "OUTPUT", "")
+                                         CHAIN("ip nat", "PREROUTING", "") CHAIN("ip6 filter", "DOCKER-USER", "") CHAIN("ip raw", "PREROUTING", ""));
   host_chains_write_lists(&chains, &lists);
   assert_string_equal(buf_str(&lists), "list chains\nlist chain ip raw PREROUTING\nlist chain ip filter INPUT\n");
   buf_free(&lists);

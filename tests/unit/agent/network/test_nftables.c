@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 
 #include "orca-agent/network/nftables.h"
-#include "orca-agent/network/rules_reader.h"
 #include "tests/lib/folder.h"
 
 struct place {
@@ -41,78 +40,77 @@ static int end(void **state) {
   return 0;
 }
 
+struct outcome {
+  bool has_ended;
+  char output[100];
+  struct err err;
+};
+
+static void on_ended(void *arg, const char *output, const struct err *err) {
+  struct outcome *outcome = arg;
+  outcome->has_ended = true;
+  snprintf(outcome->output, sizeof outcome->output, "%s", output);
+  if (err)
+    outcome->err = *err;
+}
+
+static struct outcome call_nft(__typeof__(nftables_run) *start, const char *commands) {
+  struct loop *loop = loop_new(NULL, NULL);
+  struct nftables_call call = {0};
+  struct outcome outcome = {0};
+
+  start(&call, loop, commands, on_ended, &outcome);
+  assert_true(nftables_is_busy(&call));
+  assert_false(outcome.has_ended);
+
+  while (!outcome.has_ended)
+    assert_int_equal(loop_once(loop, -1, NULL), 0);
+  assert_false(nftables_is_busy(&call));
+  loop_free(loop);
+  return outcome;
+}
+
 static void test_run(void **state) {
-  struct err err = {0};
-  assert_int_equal(nftables_run(NULL, "add table ip x\n", &err), -1);
-  assert_string_equal(err.msg, "nft not found on this node: install the package nftables");
-  put_nft(*state, "#!/bin/sh\nread -r line && [ \"$*$line\" = '-f -add table ip x' ]\n");
-  assert_int_equal(nftables_run(NULL, "add table ip x\n", &err), 0);
+  assert_string_equal(call_nft(nftables_run, "add table ip x\n").err.msg, "nft not found on this node: install the package nftables");
+
+  put_nft(*state, "#!/bin/sh\nread -r line && [ \"$*$line\" = '--stateless -f -add table ip x' ]\n");
+  assert_int_equal(call_nft(nftables_run, "add table ip x\n").err.code, ERR_NONE);
+
   put_nft(*state, "#!/bin/sh\necho '/dev/stdin:1:1-3: Error: syntax error' >&2\necho 'ad table' >&2\nexit 1\n");
-  assert_int_equal(nftables_run(NULL, "ad table ip x\n", &err), -1);
-  assert_string_equal(err.msg, "nft: /dev/stdin:1:1-3: Error: syntax error");
+  assert_string_equal(call_nft(nftables_run, "ad table ip x\n").err.msg, "nft: /dev/stdin:1:1-3: Error: syntax error");
 }
 
 static void test_list(void **state) {
-  struct err err = {0};
-  struct buf rules = BUF_INIT(1 << 20);
-  put_nft(*state, "#!/bin/sh\necho \"$*\"\n");
-  assert_int_equal(nftables_list(NULL, "table ip x", &rules, &err), 1);
-  assert_string_equal(buf_str(&rules), "--stateless list table ip x\n");
-  buf_reset(&rules);
-  put_nft(*state, "#!/bin/sh\necho 'Error: No such file or directory' >&2\nexit 1\n");
-  assert_int_equal(nftables_list(NULL, "table ip x", &rules, &err), 0);
-  put_nft(*state, "#!/bin/sh\necho 'Operation not permitted (you must be root)' >&2\nexit 1\n");
-  assert_int_equal(nftables_list(NULL, "table ip x", &rules, &err), -1);
-  assert_string_equal(err.msg, "nft: Operation not permitted (you must be root)");
-  buf_free(&rules);
-}
+  put_nft(*state, "#!/bin/sh\necho '# Warning' >&2\nread -r line && echo \"$line\"\n");
+  assert_string_equal(call_nft(nftables_list, "list table ip x\n").output, "list table ip x\n");
 
-struct heard {
-  struct loop *loop;
-  char text[100];
-};
-
-static void on_rules(void *arg, const char *rules) {
-  struct heard *heard = arg;
-  snprintf(heard->text, sizeof heard->text, "%s", rules);
-  loop_stop(heard->loop);
-}
-
-static void test_reader(void **state) {
-  struct err err;
-  struct heard heard = {.loop = loop_new(NULL, &err), .text = "nothing"};
-  struct rules_reader reader = {.loop = heard.loop, .done = on_rules, .arg = &heard};
-  assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), -1);
-  put_nft(*state, "#!/bin/sh\nwhile :; do :; done\n");
-  assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), 0);
-  assert_true(reader.nft.running);
-  rules_reader_cancel(&reader);
-  assert_string_equal(heard.text, "nothing");
-  put_nft(*state, "#!/bin/sh\nread -r line && echo \"$line\"\n");
-  assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), 0);
-  assert_int_equal(loop_run(heard.loop, &err), 0);
-  assert_string_equal(heard.text, "list table ip x\n");
-  assert_false(reader.nft.running);
-  loop_free(heard.loop);
-}
-
-static void test_reader_fails(void **state) {
-  struct err err;
-  struct heard heard = {.loop = loop_new(NULL, &err), .text = "nothing"};
-  struct rules_reader reader = {.loop = heard.loop, .done = on_rules, .arg = &heard};
   put_nft(*state, "#!/bin/sh\necho half\nexit 1\n");
-  assert_int_equal(rules_reader_start(&reader, "list table ip x\n", &err), 0);
-  assert_int_equal(loop_run(heard.loop, &err), 0);
-  assert_string_equal(heard.text, "");
-  loop_free(heard.loop);
+  struct outcome failed = call_nft(nftables_list, "list table ip x\n");
+  assert_string_equal(failed.output, "");
+  assert_int_equal(failed.err.code, ERR_INTERNAL);
+}
+
+static void test_a_hung_nft_holds_nothing_up(void **state) {
+  struct loop *loop = loop_new(NULL, NULL);
+  struct nftables_call call = {0};
+  struct outcome outcome = {0};
+  put_nft(*state, "#!/bin/sh\nwhile :; do :; done\n");
+
+  nftables_run(&call, loop, "add table ip x\n", on_ended, &outcome);
+  assert_int_equal(loop_once(loop, 0, NULL), 0);
+  assert_true(nftables_is_busy(&call));
+
+  nftables_cancel(&call);
+  assert_int_equal(loop_once(loop, 0, NULL), 0);
+  assert_false(nftables_is_busy(&call) || outcome.has_ended);
+  loop_free(loop);
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_run, begin, end),
       cmocka_unit_test_setup_teardown(test_list, begin, end),
-      cmocka_unit_test_setup_teardown(test_reader, begin, end),
-      cmocka_unit_test_setup_teardown(test_reader_fails, begin, end),
+      cmocka_unit_test_setup_teardown(test_a_hung_nft_holds_nothing_up, begin, end),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
