@@ -156,13 +156,13 @@ static const struct { const char *name, *json; } schemas[] = {
       F("created", TIME) "," F("ended", TIME) "," F("progress", OBJECT(F("done", INT) "," F("total", INT) "," F("detail", STR))) ","
       F("subject", STR) "," F("projects", LIST(STR)) "," F("cancellable", BOOL) ","
       F("database", OBJECT(F("source", STR) "," F("target", STR) "," F("from", INT) "," F("to", INT) "," F("image", STR) "," F("data_directory", STR) "," F("old_volume", STR) ","
-        F("new_volume", STR) "," F("restore_to", STR) "," F("bytes", INT) "," F("deploy", STR) "," F("plan", "{\"type\":\"object\"}"))) ","
+        F("new_volume", STR) "," F("restore_to", STR) "," F("bytes", INT) "," F("deploy", STR) "," F("plan", REF("Plan")))) ","
       F("drill", OBJECT(F("was_drained", BOOL) "," F("instances", INT) "," F("remaining", INT) "," F("from", STR) "," F("to", STR))) ","
       F("steps", LIST(OBJECT(F("kind", STR) "," F("subject", STR) "," F("state", STR) "," F("blocked", BOOL) "," F("detail", STR)))))},
   {"Operations", OBJECT(F("operations", LIST(REF("Operation"))))},
   {"DatabaseUpgrade", "{\"type\":\"object\",\"required\":[\"to\"],\"additionalProperties\":false,\"properties\":{" F("to", INT) "," F("image", STR) "}}"},
   {"DatabaseImport", "{\"type\":\"object\",\"required\":[\"from\"],\"additionalProperties\":false,\"properties\":{" F("from", STR) "}}"},
-  {"DatabaseRestore", "{\"type\":\"object\",\"required\":[\"from\",\"service\"],\"additionalProperties\":false,\"properties\":{" F("from", STR) "," F("service", "{\"type\":\"object\"}") "}}"},
+  {"DatabaseRestore", "{\"type\":\"object\",\"required\":[\"from\",\"service\"],\"additionalProperties\":false,\"properties\":{" F("from", STR) "," F("service", REF("ServiceSpec")) "}}"},
   {"BackupsRestore", "{\"type\":\"object\",\"required\":[\"backups\"],\"additionalProperties\":false,\"properties\":{" F("backups", LIST(STR)) "}}"},
   {"LostPath", OBJECT(F("volume", STR))},
   {"RecoveryOrder", "{\"type\":\"object\",\"additionalProperties\":false,\"properties\":{" F("restores", LIST(STR)) "}}"},
