@@ -171,3 +171,19 @@ def test_a_replica_catches_up_from_the_archive(members):
     assert query("select count(*) from orders", members[2]) == "10"
     assert query("select active, wal_status from pg_replication_slots where slot_name = 'db_3'") == "t|reserved"
     wait_for(lambda: "catch-up" not in docker("exec", members[2], "ls", "/tmp/orca-postgres"), every=1, message="a failover does not read the archive")
+
+
+def test_members_are_imported_and_a_failed_import_is_undone(cluster, image):
+    c = cluster
+    text = create(c, image)
+    c.deploy("shop", text + text.replace('name = "db"', 'name = "new"').replace("db-data-17", "new-data-17").replace('"db-read"', '"new-read"'), timeout=300)
+    sql(c, "create role clerk; create table orders as select 7 as id; create table fails (id int check (current_setting('application_name') <> 'orca-import'))")
+    sql(c, "insert into fails values (1)")
+
+    failed = c.ctl("db", "import", "shop/new", "--from", "shop/db", "--yes", check=False, timeout=300)
+    assert failed.returncode == 1 and "nothing was imported" in failed.stderr, failed.stderr
+    inside(c, "sh", "-c", "PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -c 'drop table fails'")
+
+    c.ctl("db", "import", "shop/new", "--from", "shop/db", "--yes", timeout=300)
+    assert inside(c, "psql", "-XqAtc", "select id, to_regrole('clerk') from orders", name="new") == "7|clerk"
+    c.ctl("db", "status", "shop/new")
