@@ -160,7 +160,7 @@ static void note_only_image_copy(const struct question *q, const Model__Service 
     i->away = "until its image is built or pushed again";
 }
 
-/* The scheduler knows about capacity, constraints and dependencies. Without its complete plan, a replacement is assumed. */
+/* The scheduler knows about capacity and constraints. Without its complete plan, a replacement is assumed. */
 static bool gets_replacement(const struct question *q, const Model__Service *service) {
   char prefix[INSTANCE_ID_MAX];
   int len = snprintf(prefix, sizeof prefix, "%.63s/%.63s.", service->project, service->name);
