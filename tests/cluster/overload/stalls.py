@@ -12,7 +12,7 @@ SLOW_NFT = f'#!/bin/sh\n[ ! -e {NFT_DELAY} ] || sleep "$(cat {NFT_DELAY})"\nexec
 def stopped(machine: Machine, unit: str) -> Iterator[None]:
     """Stops the main process of a systemd unit with SIGSTOP."""
     pid = int(machine.sh(f"systemctl show -p MainPID --value {unit}"))
-    assert pid, f"{unit} does not run on {machine.name}"
+    assert pid, f"{unit} is not running"
     machine.sh(f"kill -STOP {pid}")
     try:
         yield
