@@ -1,5 +1,6 @@
 """A preview gets neither production's archive nor its external servers, and only the secrets that the project allows."""
 import http.server
+import ipaddress
 import os
 import socket
 import threading
@@ -128,7 +129,8 @@ class Recorder(http.server.BaseHTTPRequestHandler):
 @pytest.fixture
 def servers():
     """Three HTTP servers outside the cluster."""
-    address = docker("network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Gateway}}")
+    # Docker lists no gateway after its first start on a machine.
+    address = str(ipaddress.ip_network(docker("network", "inspect", "bridge", "-f", "{{(index .IPAM.Config 0).Subnet}}"))[1])
     started = [http.server.HTTPServer((address, 0), Recorder) for _ in range(3)]
     for server in started:
         server.paths = []
