@@ -1,10 +1,12 @@
 #include "orca-keeper/target.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 
+#define REASONS_MAX 4u /* reports of a new reason while it is not ready */
 #define SPREAD_NS INT64_C(500000000)
 
 static const char *keeper_probe_name(enum keeper_probe_kind kind) {
@@ -89,7 +91,8 @@ struct keeper_target_step keeper_target_not_run(struct keeper_target *t, enum ke
 struct keeper_target_step keeper_target_result(struct keeper_target *t, enum keeper_probe_kind kind, bool success, const char *reason, int64_t now) {
   if (!t->active[kind] || !t->verdict.live)
     return make_step(t, false, 0);
-  bool had_reason = t->verdict.reason[0] != 0;
+  char reason_before[sizeof t->verdict.reason];
+  memcpy(reason_before, t->verdict.reason, sizeof reason_before);
   struct keeper_probe_step step = keeper_probe_step(&t->probes[kind], success ? KEEPER_PROBE_SUCCESS : KEEPER_PROBE_FAILURE, now);
   /* Do not report the first failure of a new container: it is often not ready yet. */
   bool worth_reporting = step.counted && (step.changed || t->probes[kind].failures > 1);
@@ -98,8 +101,14 @@ struct keeper_target_step keeper_target_result(struct keeper_target *t, enum kee
     pb_make_utf8(t->verdict.reason);
   }
   bool changed = update_verdict(t, now);
-  /* Report once why it is not ready yet. */
-  if (!success && worth_reporting && !had_reason && t->verdict.known && !t->verdict.ready)
+
+  /* A slow starter first refuses connections, and only later shows why it is not ready. A reason that keeps changing must not flood the store. */
+  bool has_new_reason = !success && t->verdict.known && !t->verdict.ready && strcmp(reason_before, t->verdict.reason) != 0;
+  if (t->verdict.ready)
+    t->reasons_reported = 0;
+  if (has_new_reason && t->reasons_reported < REASONS_MAX) {
+    t->reasons_reported++;
     changed = true;
+  }
   return make_step(t, changed, 0);
 }

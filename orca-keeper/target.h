@@ -29,6 +29,7 @@ struct keeper_target {
   int64_t started;
   uint64_t seed;
   bool fresh;
+  unsigned reasons_reported;
   struct keeper_verdict verdict;
 };
 
