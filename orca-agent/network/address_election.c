@@ -35,7 +35,7 @@ static enum election_step decide_as_holder(const struct address_election *e, boo
     if (i == e->self)
       continue;
     if (!is_alive(e, i, now)) {
-      other_is_silent |= beat->able && e->claimed_at - e->others[i].heard < ELECTION_RECLAIM_FOR;
+      other_is_silent |= beat->able && now - e->claimed_at >= e->claimed_at - e->others[i].heard;
       continue;
     }
 
@@ -44,7 +44,7 @@ static enum election_step decide_as_holder(const struct address_election *e, boo
     other_holds |= beat->holds;
   }
 
-  bool is_due = e->is_contested || (other_is_silent && now - e->claimed_at >= ELECTION_RECLAIM_EVERY);
+  bool is_due = e->is_contested || (other_is_silent && now - e->claimed_at >= ELECTION_RECLAIM_AFTER);
   return is_due && able && !other_holds ? ELECTION_RECLAIM : ELECTION_KEEP;
 }
 

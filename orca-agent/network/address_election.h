@@ -16,9 +16,9 @@
 #define ELECTION_BEAT INT64_C(250000000)   /* ns, from one message to the next */
 #define ELECTION_DEAD INT64_C(1500000000)  /* longer than an agent needs to start again */
 #define ELECTION_DOUBT (2 * ELECTION_BEAT) /* after this silence, the holder's proxy is checked directly */
-/* A silent node may have taken the IP before it failed, so the holder repeats its claim for a while. */
-#define ELECTION_RECLAIM_EVERY INT64_C(60000000000)
-#define ELECTION_RECLAIM_FOR (60 * ELECTION_RECLAIM_EVERY)
+/* A silent node may have taken the IP before it failed, so the holder repeats its claim. The interval doubles, because two
+ * holders in a lasting partition take the IP from each other. */
+#define ELECTION_RECLAIM_AFTER INT64_C(60000000000)
 
 struct election_beat {
   bool able, holds;

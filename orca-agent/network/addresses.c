@@ -28,6 +28,7 @@
 #define ANNOUNCEMENTS 9
 #define HOOK "address-hook"
 #define HOOK_LIMIT (30 * NS_PER_SEC)
+#define HOOK_RETRIES 3u        /* of a repeated `take`, before the holder gives up an IP that may still be routed to it */
 #define AGAIN (5 * NS_PER_SEC) /* after a failure */
 
 struct shared {
@@ -42,6 +43,8 @@ struct shared {
   unsigned announce; /* how many are left */
   int link;          /* where it is; 0: nowhere */
   uint64_t generation;
+  unsigned hook_failures;
+  int64_t reclaim_after;
   bool hook_succeeded;             /* since it was taken */
   struct proxy_check holder_proxy; /* while the holder is silent */
   bool is_served;                  /* its result */
@@ -68,7 +71,8 @@ struct addresses {
   struct loop_timer beat, heard;
   struct proxy_check proxy;
   bool proxy_answers;
-  int64_t beat_at; /* when the next beat is due */
+  unsigned first_checks; /* of the proxy, up to PROXY_CHECK_DEAD or its first response */
+  int64_t beat_at;       /* when the next beat is due */
 };
 
 /* ---- events ---- */
@@ -85,12 +89,12 @@ static void __attribute__((format(printf, 4, 5))) report(struct addresses *all, 
   report_event(&all->agent->report, &event, all->agent->core->node, loop_wall(all->agent->loop) / NS_PER_MS);
 }
 
-/* The node's status lists the IPs whose clients come to it. */
+/* The node's status lists the IPs that are routed to it, while its proxy serves them. */
 static void update_status(struct addresses *all) {
   Model__NodeStatus *status = &all->agent->node;
   char **list = xcalloc(all->count + 1, sizeof *list);
   size_t count = 0;
-  for (size_t i = 0; i < all->count; i++)
+  for (size_t i = 0; all->proxy_answers && i < all->count; i++)
     if (all->list[i]->election.holds && (!all->list[i]->by_hook || all->list[i]->hook_succeeded))
       list[count++] = all->list[i]->ip;
   free(status->shared_addresses);
@@ -126,6 +130,24 @@ static bool hook_is_running(const struct shared *s) {
   return hook != NULL;
 }
 
+static void after_take_hook(struct shared *s, bool failed) {
+  int64_t again = loop_now(s->all->agent->loop) + AGAIN;
+  s->hook_failures = failed ? s->hook_failures + 1 : 0;
+
+  if (failed && s->hook_succeeded && s->hook_failures <= HOOK_RETRIES) {
+    s->election.is_contested = true;
+    s->reclaim_after = again;
+    return;
+  }
+
+  s->hook_succeeded = !failed;
+  if (failed) { /* another node shall try */
+    s->election.holds = false;
+    s->unable_until = again;
+  }
+  update_status(s->all);
+}
+
 static void on_hook_end(void *arg, const struct child_result *result) {
   const struct hook *hook = arg;
   struct addresses *all = hook->all;
@@ -139,15 +161,8 @@ static void on_hook_end(void *arg, const struct child_result *result) {
       continue;
 
     s->generation++;
-    if (!hook->takes || !s->by_hook)
-      continue;
-
-    s->hook_succeeded = !failed;
-    if (failed) { /* another node shall try */
-      s->election.holds = false;
-      s->unable_until = loop_now(all->agent->loop) + AGAIN;
-    }
-    update_status(all);
+    if (hook->takes && s->by_hook)
+      after_take_hook(s, failed);
   }
   end_hook(all, hook->ip);
 }
@@ -231,7 +246,7 @@ static int add_address(struct shared *s, struct err *err) {
   return rtnetlink_add(s->all->rtnetlink, &entry, 0, err);
 }
 
-/* Makes clients come to this node. */
+/* Routes the IP to this node. */
 static void claim(struct shared *s) {
   election_claimed(&s->election, loop_now(s->all->agent->loop));
   s->generation++;
@@ -241,7 +256,8 @@ static void claim(struct shared *s) {
 }
 
 static void reclaim(struct shared *s) {
-  if (hook_is_running(s)) /* its request may have been sent before the other node's */
+  /* A running hook may have sent its request before the other node's. */
+  if (hook_is_running(s) || loop_now(s->all->agent->loop) < s->reclaim_after)
     return;
 
   log_info("claiming a floating IP again, because another node may have held it", "ip", s->ip);
@@ -406,6 +422,9 @@ static void check_own_proxy(struct addresses *all) {
 
   all->proxy_answers =
       inet_pton(AF_INET, all->agent->daemon->config.address, &own) == 1 && proxy_check_run(&all->proxy, ntohl(own.s_addr), proxy_port(all));
+  all->first_checks = all->proxy_answers ? PROXY_CHECK_DEAD : MIN(all->first_checks + 1, PROXY_CHECK_DEAD);
+  if (before != all->proxy_answers)
+    update_status(all);
   if (before && !all->proxy_answers)
     report(all, "address.proxy_silent", "warning", "the proxy is not responding on port %u: moving floating IPs to other nodes", proxy_port(all));
 }
@@ -432,7 +451,10 @@ static void on_time(void *arg) {
     announce(all->list[i]);
   }
   decide_all(all);
-  send_beats(all);
+
+  /* A restarted agent that called itself unable before its first check had ended would make the next node take over. */
+  if (all->first_checks == PROXY_CHECK_DEAD)
+    send_beats(all);
 
   all->beat_at = loop_now(all->agent->loop) + ELECTION_BEAT;
   loop_timer_at(all->agent->loop, &all->beat, all->beat_at);
@@ -555,6 +577,8 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   if (!count) {
     loop_timer_cancel(all->agent->loop, &all->beat);
     proxy_check_stop(&all->proxy);
+    all->first_checks = 0;
+    all->proxy_answers = false;
   } else if (!loop_timer_is_set(&all->beat))
     on_time(all);
 }

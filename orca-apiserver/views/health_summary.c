@@ -139,7 +139,7 @@ static void of_proxies(struct health_summary *h, const struct api_cache *cache, 
   }
 }
 
-/* A node whose agent is away keeps its floating IPs while its proxy serves. */
+/* A node whose agent is unavailable keeps its floating IPs while its proxy serves. */
 static bool is_held(const struct api_cache *cache, const char *ip) {
   struct api_records all = api_records(cache, API_NODE_STATUS);
   for (const Model__NodeStatus *status; (status = api_next(&all));)

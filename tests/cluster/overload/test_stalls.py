@@ -82,6 +82,16 @@ def test_a_stalled_agent_keeps_the_floating_ip(machines):
     assert holders(machines) == ["n2"]
 
 
+def test_a_restarted_agent_keeps_the_floating_ip(machines):
+    before = hook_calls(machines).count("take n3")
+    for _ in range(2):
+        machines.n2.sh("systemctl restart orca-agent")
+        time.sleep(2.5)
+
+    assert hook_calls(machines).count("take n3") == before
+    assert holders(machines) == ["n2"]
+
+
 def test_every_daemon_exports_its_loop_lag(machines):
     with stopped(machines.n1, "orca-keeper"):
         time.sleep(3.5)
