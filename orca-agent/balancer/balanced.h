@@ -24,7 +24,7 @@ struct balanced {
   struct balanced_service *list; /* sorted by address */
   size_t count;
   uint32_t *endpoints; /* of all */
-  uint32_t *replaced;  /* sorted: instances that were given up with their node, and will never close their connections */
+  uint32_t *replaced;  /* sorted: instances that were replaced after their node was lost, and will never close their connections */
   size_t replaced_count;
   bool has_doubts; /* the masters do not reach an endpoint of a further name: is_gone() may change its mind without them */
 };

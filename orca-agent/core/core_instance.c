@@ -305,7 +305,7 @@ static void start(struct agent_step *s, struct agent_instance *i) {
   if (agent_network_is_unguarded(s->core, i->c.network)) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "its network is not set up on this node%s%s", *s->core->overlay.error ? ": " : "",
                              s->core->overlay.error);
-    if (i->want == AGENT_WANT_RUN && !i->log_tail_ns) /* it is created again, on the network that there is now */
+    if (i->want == AGENT_WANT_RUN && !i->log_tail_ns && !s->core->overlay.pending) /* it is created again, on the network that there is now */
       begin_op(s, i, AGENT_OP_REMOVE);
     return;
   }

@@ -331,7 +331,8 @@ static void on_loaded(void *arg, const char *output, const struct err *err) {
 
   arm(e);
   list_table(e, on_listed);
-  wake_waiters(e, NULL);
+  if (!e->is_stale)
+    wake_waiters(e, NULL);
   look_up_next(e);
 }
 
@@ -380,8 +381,10 @@ static void apply(struct egress *e) {
 
   bool needed = used || e->waiters;
   bool is_right = needed ? e->rules && strcmp(buf_str(&rules), e->rules) == 0 : !e->armed;
-  if (is_right)
+  if (is_right) {
+    wake_waiters(e, NULL);
     return;
+  }
 
   nftables_cancel(&e->nft);
   e->is_checking = false;
@@ -400,11 +403,12 @@ void egress_follow(struct egress *e) {
 }
 
 void egress_prepare(struct egress *e, const Model__ServiceSpec *spec, egress_ready_fn *ready, void *arg) {
-  if (!spec_egress(spec, e->agent->core->cluster) || e->armed) {
+  if (!spec_egress(spec, e->agent->core->cluster)) {
     ready(arg, ERR_NONE, "");
     return;
   }
 
+  /* It may get the address of a removed container, whose rules must be gone by then. */
   e->waiters = xmemdup(&(struct waiter){ready, arg, e->waiters}, sizeof(struct waiter));
   apply(e);
 }
