@@ -10,6 +10,7 @@
 #include "orca-keeper/probe_attempt.h"
 
 #define ROLE_INTERVAL_NS (500 * NS_PER_MS)
+#define DISCARDS_MAX 3u /* in a row: a keeper that always lags must still find a hung container */
 #define LAG_SAMPLE (100 * NS_PER_MS)
 #define AGAIN_IN_PAUSE (200 * NS_PER_MS)
 
@@ -25,7 +26,8 @@ struct probe_slot { /* one probe of one target; it may be queued or running */
   int64_t timeout;
   struct probe_attempt *attempt;
   bool queued;
-  int64_t begun;           /* the running attempt */
+  int64_t begun; /* the running attempt */
+  unsigned discards;
   int64_t lag_before;      /* loop_lag_total() at that time */
   struct loop_timer again; /* repeats an attempt that has failed in a pause */
   struct probe_slot *next;
@@ -136,12 +138,25 @@ static void on_again(void *arg) {
   run_queue(p->item->keeper);
 }
 
+/* The agent times a command, so the keeper's lag has no effect on it. */
+static enum keeper_outcome discount_lag(struct probe_slot *p, enum keeper_outcome outcome) {
+  int64_t lag = loop_lag_total(p->item->keeper->loop) - p->lag_before;
+  bool may_discard = !p->probe->n_exec && p->discards < DISCARDS_MAX;
+  enum keeper_outcome counted = may_discard ? keeper_outcome_after_lag(outcome, lag, p->timeout) : outcome;
+
+  if (counted != outcome)
+    p->discards++;
+  else if (outcome != KEEPER_NO_ANSWER)
+    p->discards = 0;
+  return counted;
+}
+
 static void on_result(void *arg, enum keeper_outcome outcome, const char *reason) {
   struct probe_slot *p = arg;
   struct keeper *k = p->item->keeper;
   p->attempt = NULL;
   k->running_attempts--;
-  outcome = keeper_outcome_after_lag(outcome, loop_lag_total(k->loop) - p->lag_before, p->timeout);
+  outcome = discount_lag(p, outcome);
 
   if (outcome != KEEPER_PASSED && p->item->paused_until && p->begun <= p->item->paused_until)
     loop_timer_in(k->loop, &p->again, AGAIN_IN_PAUSE);

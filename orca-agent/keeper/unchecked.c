@@ -32,8 +32,8 @@ void unchecked_note(struct unchecked *unchecked, struct agent_context *agent, co
     return;
 
   /* Tokens of every project can read a node's faults, so only the log has the instance. */
-  log_warn("Docker does not run the health check, so the instance keeps its last result", "instance", instance->id, "error", why);
-  node_fault_set(agent, FAULT, container, "Docker does not run exec health checks, so their last results may be outdated",
+  log_warn("Docker is not running the health check, so the instance keeps its last result", "instance", instance->id, "error", why);
+  node_fault_set(agent, FAULT, container, "Docker is not running exec health checks, so their last results may be outdated",
                  "see `journalctl -u orca-agent -u docker` on that node; reduce its load, or run `systemctl restart docker`");
 }
 
