@@ -27,9 +27,7 @@ static bool fits_elsewhere(const struct sched_state *state, const struct sched_s
 bool node_loss_evacuates(const struct sched_state *state, struct sched_instance *instance, const struct sched_revision *revision, int64_t now,
                          int64_t *look_again_ms) {
   const struct place_node *node = instance->counted;
-  /* Without Docker's chains, running containers still serve through the proxy. */
-  bool is_affected = node && node->fault && node->fault->kind != MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL;
-  if (!is_affected || !revision || !node_loss_may_move(revision) || instance->record->desired != MODEL__DESIRED__DESIRED_RUN) {
+  if (!node || !node->fault_evacuates || !revision || !node_loss_may_move(revision) || instance->record->desired != MODEL__DESIRED__DESIRED_RUN) {
     instance->evacuated = false;
   } else if (now < node->fault_since_ms + NODE_LOSS_FAULT_MS) {
     *look_again_ms = node->fault_since_ms + NODE_LOSS_FAULT_MS;

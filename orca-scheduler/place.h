@@ -49,7 +49,8 @@ struct place_node {
   int64_t lost_since_ms;           /* when the scheduler learned that no daemon of the node is connected; valid only while that holds */
   int64_t docker_down_since_ms;    /* when it learned that Docker does not answer there; valid only while that holds */
   const Model__NodeFault *fault;   /* of `status`: why instances are better off elsewhere; NULL: they are not */
-  int64_t fault_since_ms;          /* when it learned of one; valid only while there is one */
+  bool fault_evacuates;
+  int64_t fault_since_ms; /* when it learned of one; valid only while there is one */
   uint64_t memory_used;
   uint64_t cpu_used, pids_used;
   uint32_t gpus_used[PLACE_GPU_GROUPS];

@@ -9,7 +9,7 @@
 #include "common/text_elide.h"
 #include "orca-scheduler/member_rollout.h"
 
-#define NODE_WAIT "Docker's firewall chains are missing on its node: run `systemctl restart docker` there"
+#define NODE_WAIT "Docker's firewall chains are missing on an instance's node: see `orcactl status`"
 
 struct step {
   const struct rollout_input *in;
@@ -573,7 +573,8 @@ static void replace_instances(struct step *s) {
   if (!keep && surge)
     keep = 1;
   scale_down(s, recreate ? 0 : keep);
-  if (waits_for_node(s))
+  bool waits = waits_for_node(s);
+  if (waits && recreate)
     return;
   if (recreate) {
     terminate_all(s, false, describe_replacement(s));
@@ -586,7 +587,8 @@ static void replace_instances(struct step *s) {
     return;
   }
   uint32_t at_once = unavailable > surge ? unavailable : surge;
-  remove_old(s, keep, at_once ? at_once : 1);
+  if (!waits)
+    remove_old(s, keep, at_once ? at_once : 1);
   struct counts t = count_instances(s);
   uint64_t room = (uint64_t)s->wanted + surge;
   uint64_t taken = one_by_one ? t.existing : (uint64_t)t.running + t.draining;

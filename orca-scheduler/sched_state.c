@@ -558,10 +558,13 @@ static void judge_faults(struct sched_state *state, int64_t now) {
   state->nodes.faults = 0;
   for (size_t i = 0; i < state->nodes.count; i++) {
     struct place_node *node = state->nodes.nodes[i];
-    bool had = node->fault;
+    bool had = node->fault, evacuated = node->fault_evacuates;
     node->fault = node->record ? node_fault_to_avoid(node->status, &all) : NULL;
     state->nodes.faults += node->fault != NULL;
-    if (had == (node->fault != NULL))
+
+    /* Without Docker's chains, running containers still serve through the proxy. */
+    node->fault_evacuates = node->fault && node->fault->kind != MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL;
+    if (had == (node->fault != NULL) && evacuated == node->fault_evacuates)
       continue;
     node->fault_since_ms = now;
     node_changed(state, node, false);
