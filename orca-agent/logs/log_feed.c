@@ -6,17 +6,14 @@
 #include "common/bus/pb.h"
 
 #define INTERVAL_PER_VIEWER (8 * NS_PER_MS)
+#define RETRY_AFTER (100 * NS_PER_MS)
 #define JOIN_TIMEOUT (2 * LOG_AGAIN_MAX)
 /* A log that grows faster than this many lines per read exhausts a viewer's credit, and only a read of its own can pause. */
 #define SHARED_LINES_MAX 4096u
 
-static void read_in(struct log_stream *s, int64_t delay) {
-  loop_timer_in(s->all->agent->loop, &s->again, delay);
-}
-
-static void dismiss(struct log_stream *viewer) {
+static void dismiss(struct log_stream *viewer, int64_t delay) {
   log_feed_unsubscribe(viewer);
-  read_in(viewer, 0);
+  log_stream_read_in(viewer, delay);
 }
 
 /* ---- forwarding lines ---- */
@@ -62,16 +59,19 @@ static int on_chunk(void *arg, const Node__LogChunk *chunk) {
       continue;
 
     if (PB_GET(chunk, lost, false) || strcmp(s->container, feed->container) != 0)
-      dismiss(s);
+      dismiss(s, 0);
     else
       forward(s, chunk);
   }
   return 0;
 }
 
+/* After an error the viewers wait, or they would open a new feed at once and fail again. */
 static void on_end(void *arg, const struct err *why) {
-  (void)why;
-  log_feed_dismiss(arg);
+  const struct log_stream *feed = arg;
+  for (struct log_stream *s = feed->all->streams; s; s = s->next)
+    if (s->feed == feed)
+      dismiss(s, why ? RETRY_AFTER : 0);
 }
 
 /* ---- subscriptions ---- */
@@ -119,7 +119,7 @@ bool log_feed_subscribe(struct log_stream *viewer) {
   if (viewer->joined)
     loop_timer_cancel(viewer->all->agent->loop, &viewer->again);
   else
-    read_in(viewer, JOIN_TIMEOUT); /* the feed may have passed its line: timestamps of stdout and stderr are not in one order */
+    log_stream_read_in(viewer, JOIN_TIMEOUT); /* the feed may have passed its line: timestamps of stdout and stderr are not in one order */
   return true;
 }
 
@@ -130,13 +130,7 @@ void log_feed_unsubscribe(struct log_stream *viewer) {
 
   viewer->feed = NULL;
   if (--feed->viewers == 0)
-    read_in(feed, 0); /* which frees it: it may be on the stack now */
-}
-
-void log_feed_dismiss(struct log_stream *feed) {
-  for (struct log_stream *s = feed->all->streams; s; s = s->next)
-    if (s->feed == feed)
-      dismiss(s);
+    log_stream_read_in(feed, 0); /* which frees it: it may be on the stack now */
 }
 
 int64_t log_feed_interval(const struct log_stream *feed) {

@@ -12,8 +12,6 @@
 bool log_feed_subscribe(struct log_stream *viewer);
 /* Does nothing unless it has subscribed. The caller schedules the viewer's next read. */
 void log_feed_unsubscribe(struct log_stream *viewer);
-/* Unsubscribes all viewers, and schedules their reads. */
-void log_feed_dismiss(struct log_stream *feed);
 /* The least time between two reads. It grows with the number of viewers, because each read costs one message for each. */
 int64_t log_feed_interval(const struct log_stream *feed);
 

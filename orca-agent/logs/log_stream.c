@@ -98,7 +98,7 @@ int log_stream_push(const struct log_stream *s, Node__LogChunk *chunk) {
   return s->call ? bus_push(s->call, NODE_ITEM(LOG, .log = chunk)) : s->sink->push(s->sink_arg, chunk);
 }
 
-static void again_in(struct log_stream *s, int64_t delay) {
+void log_stream_read_in(struct log_stream *s, int64_t delay) {
   loop_timer_in(s->all->agent->loop, &s->again, delay);
 }
 
@@ -157,7 +157,7 @@ static void widen(struct log_stream *s) {
     s->after_ns = s->mark.ns;
     s->lost = true;
   }
-  again_in(s, 0);
+  log_stream_read_in(s, 0);
 }
 
 /* Sends one chunk. Returns 1 when there may be more lines, 0 when all were sent, -1 without credit or after the stream has ended. */
@@ -196,7 +196,7 @@ static int push_some(struct log_stream *s) {
     stop_reading(s);
     leave_file(s);
     s->no_file = true;
-    again_in(s, 0);
+    log_stream_read_in(s, 0);
     return -1;
   }
   if (rc < 0) {
@@ -264,7 +264,7 @@ static bool on_wake_readable(void *arg, struct docker_logs *logs) {
   if (l->at == l->have)
     return true;
   stop_waking(s);
-  again_in(s, 0);
+  log_stream_read_in(s, 0);
   return false;
 }
 
@@ -273,7 +273,7 @@ static void on_wake_done(void *arg, struct docker_logs *logs, const struct err *
   (void)why;
   struct log_stream *s = arg;
   stop_waking(s);
-  again_in(s, CHECK_SOON);
+  log_stream_read_in(s, CHECK_SOON);
 }
 
 static void sleep_until_written(struct log_stream *s) {
@@ -287,9 +287,9 @@ static void sleep_until_written(struct log_stream *s) {
   }
   /* Lines written before Docker began to follow do not wake the stream: read once more. */
   if (!s->wake)
-    again_in(s, RETRY);
+    log_stream_read_in(s, RETRY);
   else if (s->checks < 2)
-    again_in(s, s->checks++ ? CHECK_LATE : CHECK_SOON);
+    log_stream_read_in(s, s->checks++ ? CHECK_LATE : CHECK_SOON);
 }
 
 static bool tell_live(struct log_stream *s) {
@@ -327,9 +327,9 @@ static void after_reading(struct log_stream *s) {
     stop_waking(s);
   } else if (s->fresh) {
     stop_waking(s);
-    again_in(s, next_read_delay(s));
+    log_stream_read_in(s, next_read_delay(s));
   } else if (i && ended_for_good(i) && i->c.state != s->seen_state) {
-    again_in(s, 0); /* the read may predate the last lines */
+    log_stream_read_in(s, 0); /* the read may predate the last lines */
   } else if (ended_for_good(i)) {
     end_stream(s, NULL);
   } else if (is_running(s, i)) {
@@ -337,7 +337,7 @@ static void after_reading(struct log_stream *s) {
   } else {
     stop_waking(s); /* log_streams_changed() continues */
     if (i->c.state != s->seen_state || i->phase != s->seen_phase || (i->c.id[0] && strcmp(i->c.id, s->container) != 0))
-      again_in(s, 0);
+      log_stream_read_in(s, 0);
   }
 }
 
@@ -348,7 +348,7 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
   stop_reading(s);
   if (err.code != ERR_NONE && s->file.fd >= 0) { /* files were rotated away: their lines are missed when the mark is looked for */
     leave_file(s);
-    again_in(s, 0);
+    log_stream_read_in(s, 0);
     return;
   }
   if (err.code != ERR_NONE && s->is_feed) {
@@ -363,7 +363,7 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
     if (!s->follow || ++s->failures > RETRIES)
       end_stream(s, &err);
     else
-      again_in(s, RETRY);
+      log_stream_read_in(s, RETRY);
     return;
   }
   s->failures = 0;
@@ -465,7 +465,7 @@ static void read_again(struct log_stream *s) {
   struct err err;
   s->read = docker_logs_open(agent->loop, &o, &err);
   if (!s->read && s->follow)
-    again_in(s, RETRY);
+    log_stream_read_in(s, RETRY);
   else if (!s->read)
     end_stream(s, &err);
 }
@@ -575,7 +575,7 @@ void log_streams_changed(struct log_streams *all) {
     bool same = i && i->c.state == s->seen_state && i->phase == s->seen_phase && strcmp(i->c.id, s->container) == 0;
     if (s->follow && !s->read && !same) {
       log_feed_unsubscribe(s);
-      again_in(s, 0);
+      log_stream_read_in(s, 0);
     }
   }
 }

@@ -53,6 +53,7 @@ struct log_streams {
   size_t count;
 };
 
+void log_stream_read_in(struct log_stream *s, int64_t delay);
 /* Returns 0 when the chunk was taken. */
 int log_stream_push(const struct log_stream *s, Node__LogChunk *chunk);
 /* Moves the stream's mark past a line that it has sent. */
