@@ -19,7 +19,7 @@ struct h2_call {
   int32_t id; /* 0: its head was not submitted yet */
   struct h2_call *next, *prev;
   bool closed;  /* for nghttp2 */
-  bool due;     /* part of the answer has come since its exchange last ran */
+  bool due;     /* part of the response has arrived since its exchange last ran */
   bool chunked; /* the answer's body has no length: it is given in chunks */
   struct h2_body request;
   /* The answer: heads as text, then the body, then trailers. */
@@ -56,6 +56,7 @@ static void call_free(struct h2_call *c) {
   c->next->prev = c->prev;
   c->link->count--;
   c->link->due_count -= c->due;
+  c->due = false;
   if (c->in)
     block_put(w, c->in);
   h2_body_fini(w, &c->request);
@@ -75,7 +76,7 @@ static void run(struct h2_call *c) {
     exchange_run(c->link->wire.w, c->up.exchange);
 }
 
-/* The head, body and trailers of a short answer usually arrive together, and are cheaper to forward at once. */
+/* The head, body and trailers of a short response usually arrive together, and are cheaper to forward at once. */
 static void run_after_read(struct h2_call *c) {
   c->link->due_count += !c->due;
   c->due = true;
