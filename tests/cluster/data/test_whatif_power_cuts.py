@@ -180,7 +180,7 @@ def test_predictions_match_a_power_cut_of_each_node(with_postgres):
     with Machines(keep_addresses=True, firewall="none") as machines:
         site, wrong = Site(machines, with_postgres), []
         site.deploy()
-        for lost in (machines.n2, machines.n3, machines.n1):
+        for lost in (machines.n1, machines.n3, machines.n2):
             site.wait_until_well()
             wrong += site.compare(lost)
             lost.power_on()
