@@ -15,6 +15,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/child.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/text_elide.h"
 #include "orca-agent/gossip/gossip.h"
@@ -36,6 +37,7 @@ struct shared {
   char ip[16], device[IF_NAMESIZE]; /* device: as it was configured */
   uint32_t address;
   bool by_hook;
+  bool is_new; /* the previous settings did not have it */
   char nodes[ELECTION_NODES][64];
   uint32_t peers[ELECTION_NODES]; /* their addresses */
   struct address_election election;
@@ -306,6 +308,22 @@ static void find_taken(struct shared *s) {
   freeifaddrs(list);
 }
 
+/* Network managers remove addresses that they do not know, such as when they are restarted. */
+static void restore_if_removed(struct shared *s) {
+  if (!s->election.holds || !s->link)
+    return;
+
+  const struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(s->address)};
+  AUTO_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0 || bind(fd, (const struct sockaddr *)&own, sizeof own) == 0 || errno != EADDRNOTAVAIL)
+    return;
+
+  log_warn("another program has removed a floating IP from its interface", "ip", s->ip);
+  s->election.holds = false;
+  update_status(s->all);
+  take(s);
+}
+
 /* ---- the other nodes ---- */
 
 static bool is_able(const struct shared *s) {
@@ -447,6 +465,7 @@ static void on_time(void *arg) {
 
   check_own_proxy(all);
   for (size_t i = 0; i < all->count; i++) {
+    restore_if_removed(all->list[i]);
     check_holder_proxy(all->list[i]);
     announce(all->list[i]);
   }
@@ -513,10 +532,9 @@ static void shared_free(struct shared *s) {
 }
 
 static void adopt(struct shared *s, struct shared *before) {
-  if (!before) {
-    find_taken(s);
+  s->is_new = !before;
+  if (!before)
     return;
-  }
   s->election.holds = before->election.holds;
   s->election.began = before->election.began;
   s->election.is_contested = before->election.is_contested;
@@ -571,6 +589,11 @@ void addresses_follow(struct addresses *all, const Node__Overlay *overlay) {
   free(all->list);
   all->list = list;
   all->count = count;
+
+  /* Only now: an IP whose `device` has changed was still on the old one. */
+  for (size_t i = 0; i < count; i++)
+    if (list[i]->is_new)
+      find_taken(list[i]);
   update_status(all);
   if (count && gossip_share_port(all->gossip, on_message, all, &err) < 0)
     log_error("floating IP failover is unavailable: this node cannot communicate with the others", "error", err.msg);

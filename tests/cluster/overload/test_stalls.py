@@ -92,6 +92,11 @@ def test_a_restarted_agent_keeps_the_floating_ip(machines):
     assert holders(machines) == ["n2"]
 
 
+def test_a_removed_floating_ip_is_restored(machines):
+    machines.n2.sh(f"ip addr del {machines.ip}/32 dev eth0")
+    wait_for(lambda: holders(machines) == ["n2"] and serves(machines), 10, every=0.2, message="n2 has the IP again")
+
+
 def test_every_daemon_exports_its_loop_lag(machines):
     with stopped(machines.n1, "orca-keeper"):
         time.sleep(3.5)
