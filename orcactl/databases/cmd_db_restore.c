@@ -117,12 +117,14 @@ static int write_service(struct ctl *ctl, const Model__ServiceSpec *source, json
 struct addition {
   char *path;
   struct buf before, after;
+  json_t *secret_replies; /* of encrypted_files_send(); NULL: none were sent */
 };
 
 static void addition_free(struct addition *addition) {
   free(addition->path);
   buf_free(&addition->before);
   buf_free(&addition->after);
+  json_decref(addition->secret_replies);
 }
 
 /* An interrupted command may have added the same service already. */
@@ -165,18 +167,17 @@ static void remove_addition(const struct addition *addition) {
 }
 
 /* The source may never have been deployed on this cluster, so its secrets may be missing. Returns an exit code. */
-static int send_secrets(struct ctl *ctl, const struct database_file *file) {
+static int send_secrets(struct ctl *ctl, const struct database_file *file, json_t *replies) {
   struct err err;
   AUTO_JSON json_t *files = encrypted_files_read(ctl, &file->set, &err);
   if (!files)
     return ctl_fail(ctl, &err);
 
-  AUTO_JSON json_t *replies = allocated(json_object());
   return encrypted_files_send(ctl, files, replies);
 }
 
 /* Returns an exit code. */
-static int start(struct ctl *ctl, const char *source, const char *id, json_t **ret) {
+static int start(struct ctl *ctl, const char *source, const char *id, json_t *secret_replies, json_t **ret) {
   AUTO(database_file_free) struct database_file file = {0};
   int code = database_file_load(&file, ctl, id);
   if (code != CTL_OK)
@@ -185,13 +186,22 @@ static int start(struct ctl *ctl, const char *source, const char *id, json_t **r
   AUTO_JSON json_t *service = database_file_json(&file);
   code = database_file_prepare(&file, ctl, service);
   if (code == CTL_OK)
-    code = send_secrets(ctl, &file);
+    code = database_file_upload(&file, ctl, service);
+  if (code == CTL_OK)
+    code = send_secrets(ctl, &file, secret_replies);
   if (code != CTL_OK)
     return code;
 
   struct err err;
   AUTO_JSON json_t *body = allocated(json_pack("{s:s, s:O}", "from", source, "service", service));
   return operation_start(ctl, "/api/v1/database-restore", body, ret, &err) < 0 ? ctl_fail(ctl, &err) : CTL_OK;
+}
+
+/* The restore has left nothing in the cluster. */
+static void undo(struct ctl *ctl, const struct addition *addition) {
+  if (addition->secret_replies)
+    encrypted_files_revert(ctl, addition->secret_replies);
+  remove_addition(addition);
 }
 
 static bool has_cleaned_up(const json_t *operation) {
@@ -206,7 +216,7 @@ static int follow(struct ctl *ctl, const json_t *started, const struct addition 
   AUTO_JSON json_t *ended = NULL;
   int code = database_operation_follow(ctl, started, &ended);
   if (has_cleaned_up(ended))
-    remove_addition(addition);
+    undo(ctl, addition);
   if (code != CTL_OK)
     return code;
 
@@ -256,7 +266,10 @@ static int restore(struct ctl *ctl, const struct database_file *source, unsigned
   if (describe(service, &wish, moment, &err) < 0 || add_service(ctl, spec, service, moment, &addition, &err) < 0)
     return ctl_fail(ctl, &err);
 
-  int code = start(ctl, spec->name, id, &operation);
+  addition.secret_replies = allocated(json_object());
+  int code = start(ctl, spec->name, id, addition.secret_replies, &operation);
+  if (code != CTL_OK && code != CTL_UNREACHABLE)
+    encrypted_files_revert(ctl, addition.secret_replies);
   return code == CTL_OK ? follow(ctl, operation, &addition) : code;
 }
 

@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/infra/infra.h"
+#include "orcactl/infra/module_upload.h"
 
 int database_file_load(struct database_file *file, struct ctl *ctl, const char *name) {
   char *names[] = {xstrdup(name)}, **argv = ctl->argv;
@@ -35,17 +36,40 @@ json_t *database_file_json(const struct database_file *file) {
   return allocated(spec_service_to_json(file->spec));
 }
 
-int database_file_prepare(const struct database_file *file, struct ctl *ctl, json_t *service) {
-  AUTO(spec_set_free) struct spec_set set = {0};
+/* Returns an exit code. */
+static int make_deploy(const struct database_file *file, struct ctl *ctl, json_t *service, struct spec_set *ret_set, json_t **ret_body) {
   AUTO(spec_faults_free) struct spec_faults faults = {0};
   AUTO_JSON json_t *body = allocated(json_copy(file->body));
   json_object_set_new(body, "services", json_pack("[O]", service));
 
   struct err err;
-  if (spec_set_from_json(body, &set, &faults) < 0) {
+  if (spec_set_from_json(body, ret_set, &faults) < 0) {
     spec_faults_err(&faults, &err);
     return ctl_fail(ctl, &err);
   }
+
+  *ret_body = TAKE(body);
+  return CTL_OK;
+}
+
+int database_file_upload(const struct database_file *file, struct ctl *ctl, json_t *service) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO_JSON json_t *body = NULL;
+  int code = make_deploy(file, ctl, service, &set, &body);
+  if (code != CTL_OK)
+    return code;
+
+  json_object_del(body, "files");
+  json_object_set_new(body, "files_ahead", json_true());
+  return module_upload(ctl, &set, body);
+}
+
+int database_file_prepare(const struct database_file *file, struct ctl *ctl, json_t *service) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO_JSON json_t *body = NULL;
+  int code = make_deploy(file, ctl, service, &set, &body);
+  if (code != CTL_OK)
+    return code;
 
   if (file->set.place_count && file->set.places[0].build_folder && set.place_count)
     set.places[0].build_folder = xstrdup(file->set.places[0].build_folder);

@@ -17,5 +17,7 @@ void database_file_free(struct database_file *file);
 json_t *database_file_json(const struct database_file *file); /* a copy of the service; the caller decrefs */
 /* Builds the image of `service`, a changed form of the database, and writes its name into `service`. Returns an exit code. */
 int database_file_prepare(const struct database_file *file, struct ctl *ctl, json_t *service);
+/* Uploads the service's mounted files, which an operation does not carry. Returns an exit code. */
+int database_file_upload(const struct database_file *file, struct ctl *ctl, json_t *service);
 
 #endif
