@@ -18,6 +18,11 @@ static const Model__ServiceSpec *spec_in_use(const struct api_cache *cache, cons
              : stable->spec;
 }
 
+/* `orcactl stop` is the documented way to go back to the old data. A pause says nothing about that. */
+static bool may_go_back(const Model__Service *service) {
+  return service->stopped && !service->paused;
+}
+
 static int check_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Service *service = postgres_major(spec) ? api_cache_service(cache, spec->project, spec->name, NULL) : NULL;
   const Model__ServiceSpec *old = service ? spec_in_use(cache, service) : NULL;
@@ -33,7 +38,7 @@ static int check_versions(const struct api_cache *cache, const Model__ServiceSpe
     return err_set(err, ERR_UNPROCESSABLE,
                    "PostgreSQL %u cannot open the version %u data in %.64s, and `orcactl db upgrade` cannot downgrade: keep version %u", to, from,
                    data, from);
-  if (to < from && !service->stopped)
+  if (to < from && !may_go_back(service))
     return err_set(err, ERR_UNPROCESSABLE,
                    "PostgreSQL %u would use another volume, without the data written since the upgrade to %u. If this is intended, run `orcactl stop "
                    "%s/%s` first",
@@ -52,7 +57,7 @@ static bool drops_volume(const Model__ServiceSpec *current, const Model__Service
 static int check_outdated_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Service *service = api_cache_service(cache, spec->project, spec->name, NULL);
   const Model__ServiceSpec *current = api_service_spec(cache, service);
-  if (!current || !service->outdated_volume || service->stopped)
+  if (!current || !service->outdated_volume || may_go_back(service))
     return 0;
   if (!spec_uses_volume(spec, service->outdated_volume) || spec_uses_volume(current, service->outdated_volume) || !drops_volume(current, spec))
     return 0;

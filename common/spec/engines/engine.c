@@ -304,7 +304,6 @@ struct engine_command engine_command(const struct engine *engine, enum engine_ac
       [ENGINE_UNLOCK] = "unlock_clients",
       [ENGINE_EXPORT] = "export_dump",
       [ENGINE_IMPORT] = "import_dump",
-      [ENGINE_UNDO_IMPORT] = "undo_import",
       [ENGINE_ARCHIVE_WAL] = "archive_wal",
   };
   assert(engine || action == ENGINE_CHECK_DUMPS);

@@ -104,8 +104,11 @@ json_t *copy_describe_target(const struct operation_round *round) {
 
 /* ---- the copy ---- */
 
+/* Another attempt empties the target first, which is safe only for an upgrade's own temporary service. */
 static void start_again(const struct operation_round *round, const char *reason) {
-  if (round->operation->database->attempts >= ATTEMPTS_MAX)
+  if (strcmp(round->operation->kind, OPERATION_DB_UPGRADE) != 0)
+    operation_fail(round->operation, "the copy was interrupted because %s", reason);
+  else if (round->operation->database->attempts >= ATTEMPTS_MAX)
     operation_fail(round->operation, "the copy was interrupted %u times, most recently because %s", ATTEMPTS_MAX, reason);
   else
     phase_repeat_from(round, DB_PHASE_LOCK, reason);

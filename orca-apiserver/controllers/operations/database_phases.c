@@ -55,6 +55,9 @@ void phase_report(const struct operation_round *round, const char *detail) {
 
 void phase_wait(const struct operation_round *round, const char *reason) {
   phase_report(round, reason);
+  if (round->took_over) /* nothing could progress without a leader */
+    PB_SET(round->operation, phase_ms, round->now_ms);
+
   if (round->now_ms - round->operation->phase_ms > WAIT_MS)
     operation_fail(round->operation, "timed out in phase %s: %s", round->operation->phase, reason);
 }

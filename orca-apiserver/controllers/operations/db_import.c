@@ -1,9 +1,9 @@
-/* db-import: copies a database into an empty one, and stops the source. After a failure, the source accepts clients and the target is empty. */
+/* db-import: copies a database into an empty one, and stops the source. After a failure, the source accepts clients. Nothing is ever
+ * deleted in the target, because its clients are not blocked and may have written to it. */
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "orca-apiserver/controllers/operations/database_copy.h"
-
-#define UNDO_TIMEOUT_MS (INT64_C(10) * 60 * 1000)
 
 static bool has_members(const struct operation_round *round, const char *id) {
   return database_has_members(api_service_spec(round->cache, database_service(round->cache, id)));
@@ -43,42 +43,17 @@ static void advance(const struct operation_round *round) {
     phase_complete(round, "stopped");
 }
 
-/* Returns whether the target needs no further attempt. */
-static bool empty_target(const struct operation_round *round) {
-  Model__Operation *operation = round->operation;
-  Model__DatabaseWork *work = operation->database;
-  const Model__Service *target = database_service(round->cache, work->target);
-  if (!work->target_written || !target)
-    return true;
-  if (target->stopped || round->now_ms - operation->phase_ms > UNDO_TIMEOUT_MS)
-    return true;
-
-  struct err err;
-  const struct instance_command command = {database_primary(round->cache, target, &err), ENGINE_UNDO_IMPORT, work->last_role};
-  if (!command.instance) {
-    phase_report(round, err.msg);
-    return false;
-  }
-
-  struct task_result task = task_command(round->tasks, operation, &command, "failed to remove the partial copy", true);
-  if (task.state != TASK_SUCCEEDED) {
-    phase_report(round, *task.error ? task.error : "removing the partial copy");
-    return false;
-  }
-
-  PB_SET(work, target_written, false);
-  return true;
-}
-
 static void cancel(const struct operation_round *round) {
   const Model__DatabaseWork *work = round->operation->database;
-  if (!phase_begin_cleanup(round) || !copy_release_source(round) || !empty_target(round))
+  if (!phase_begin_cleanup(round) || !copy_release_source(round))
     return;
 
-  if (work->target_written && database_service(round->cache, work->target))
-    phase_end_cleanup(round, "the source accepts clients, but the destination keeps a partial copy: give it a new volume before you retry", false);
-  else
-    phase_end_cleanup(round, "the source accepts clients, and nothing was imported", true);
+  bool keeps_data = work->target_written && database_service(round->cache, work->target);
+  const char *source = database_service(round->cache, work->source) ? "the source accepts clients" : "the source was removed";
+  const char *target = keeps_data ? "the destination keeps whatever was copied: give it a new volume before you retry" : "nothing was imported";
+
+  AUTO_FREE char *result = xasprintf("%s, and %s", source, target);
+  phase_end_cleanup(round, result, !keeps_data);
 }
 
 const struct operation_kind db_import_kind = {.name = OPERATION_DB_IMPORT, .advance = advance, .cancel = cancel};

@@ -243,10 +243,14 @@ static void roll_back(const struct operation_round *round, const Model__Service 
 
 static void cancel(const struct operation_round *round) {
   Model__DatabaseWork *work = round->operation->database;
+  const Model__Service *source = database_service(round->cache, work->source);
+
+  /* The new version may have become ready since the failure, such as during a master failover. */
+  if (has_switched(round, source))
+    service_note_writes(round, source);
   if (!phase_begin_cleanup(round))
     return;
 
-  const Model__Service *source = database_service(round->cache, work->source);
   if (work->was_ready) {
     AUTO_FREE char *result = xasprintf("the new version may have accepted writes, so the volumes %s and %s are both kept: see `orcactl explain %s`",
                                        work->old_volume, work->new_volume, work->source);

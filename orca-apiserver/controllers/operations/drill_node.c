@@ -101,11 +101,13 @@ static void conclude(const struct operation_round *round) {
                      drill->instances > drill->remaining ? drill->instances - drill->remaining : 0, drill->instances, operation->subject,
                      (double)(round->now_ms - operation->phase_ms) / 1000);
 
-  AUTO_FREE char *error = xasprintf("%u instances could not move, and %zu services were unavailable", drill->remaining, unavailable);
+  AUTO_FREE char *error = NULL;
   if (drill->remaining || unavailable)
-    operation_end(operation, OPERATION(FAILED), error, round->now_ms);
-  else
-    operation_end(operation, OPERATION(SUCCEEDED), NULL, round->now_ms);
+    error = xasprintf("%u instances could not move, and %zu services were unavailable", drill->remaining, unavailable);
+  else if (operation_find_step(operation, "master", operation->subject))
+    error = xstrdup("the leading master changed, so service availability was not observed throughout: repeat the drill");
+
+  operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);
 }
 
 static void advance(const struct operation_round *round) {

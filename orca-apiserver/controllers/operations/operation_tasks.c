@@ -177,8 +177,11 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
 static void start_deploy(struct task *task, const Model__Operation *operation, json_t *service, bool replaces_source) {
   const struct controller_context *ctx = task->controller->ctx;
   struct api_principal who;
-  if (!operation_caller(ctx->cache, operation, controller_now_ms(ctx), &who))
-    return; /* the controller fails the operation */
+  if (!operation_caller(ctx->cache, operation, controller_now_ms(ctx), &who)) {
+    api_set_text(&task->error, "the operation's token was deleted, has expired or no longer has the required permissions");
+    task->state = TASK_FAILED;
+    return;
+  }
 
   const char *const query[] = {replaces_source ? NULL : "only_new", NULL};
   const struct controller_request request = {.who = &who,

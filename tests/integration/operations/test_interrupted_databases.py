@@ -139,10 +139,11 @@ def test_an_import_completes_or_cleans_up(site, project, phase, victim):
     with writing(site, old) as acknowledged:
         operation = site.interrupt(victim, "db-import", ["db", "import", new, "--from", old, "--yes"], copying if phase == "copy" else in_phase(phase))
 
-    if phase == "cleanup":
-        assert operation["state"] == "failed", operation
+    # A new leader does not repeat the copy, because that would delete what clients have written to the destination.
+    was_interrupted = victim != "client" and phase in ("lock", "copy") and "leading master has changed" in (operation["error"] or "")
+    if phase == "cleanup" or was_interrupted:
+        assert operation["state"] == "failed" and "give it a new volume" in str(operation["steps"]), operation
         assert acknowledged <= orders(site, old)
-        assert sql(site, new, "select to_regclass('orders') is null, to_regrole('clerk') is null") == "t|t"
     else:
         assert operation["state"] == "succeeded", operation
         assert acknowledged <= orders(site, new) and sql(site, new, "select count(*) from waits") == "1"
@@ -181,6 +182,20 @@ def test_a_point_in_time_restore_completes(archived, phase, victim):
     assert docker("exec", container(c, name)["Id"], "psql", "-XqAtc", "select id from orders") == "7"
     assert "Nothing to change" in c.ctl("-C", str(c.infra), "deploy", f"shop/{name}").stdout
     c.ctl("stop", f"shop/{name}")
+
+
+def test_a_restore_uploads_mounted_files_that_were_never_deployed(archived):
+    c = archived.c
+    file = c.infra / "services/shop/service.toml"
+    before = file.read_text()
+    file.with_name("note.txt").write_text("new")
+    file.write_text(before.replace("identity = true\n", 'identity = true\nmounts = ["./note.txt:/note.txt:ro"]\n', 1))
+    try:
+        c.ctl("-C", str(c.infra), "db", "restore", "shop/db", "--to", "latest", "--name", "mounted", timeout=300)
+        assert docker("exec", container(c, "mounted")["Id"], "cat", "/note.txt") == "new"
+        c.ctl("stop", "shop/mounted")
+    finally:
+        file.write_text(before)
 
 
 @pytest.mark.parametrize("victim", VICTIMS)

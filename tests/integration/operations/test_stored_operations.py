@@ -169,5 +169,6 @@ def test_an_interrupted_node_drill_undrains_the_node(site, victim):
         wait_for(lambda: site.survivor.api("DELETE", "/api/v1/projects/shop", timeout=20).status == 200, 60, every=0.5)
     operation = site.interrupt(victim, "drill-node", ["drill", "node", "w1"], lambda found: found["phase"] == "drain", remove_the_immovable)
 
-    assert operation["state"] == "succeeded" and not is_drained(site.c, "w1"), operation
+    assert not is_drained(site.c, "w1"), operation
+    assert operation["state"] == "succeeded" if victim == "client" else "was not observed" in operation["error"], operation
     site.c.ctl("-C", str(site.c.infra), "deploy")
