@@ -188,8 +188,8 @@ def test_a_restore_uploads_mounted_files_that_were_never_deployed(archived):
     c = archived.c
     file = c.infra / "services/shop/service.toml"
     before = file.read_text()
-    file.with_name("note.txt").write_text("new")
-    file.write_text(before.replace("identity = true\n", 'identity = true\nmounts = ["./note.txt:/note.txt:ro"]\n', 1))
+    (c.infra / "note.txt").write_text("new")
+    file.write_text(before.replace("[[service.mounts]]\n", '[[service.mounts]]\nsource = "./note.txt"\ntarget = "/note.txt"\n[[service.mounts]]\n', 1))
     try:
         c.ctl("-C", str(c.infra), "db", "restore", "shop/db", "--to", "latest", "--name", "mounted", timeout=300)
         assert docker("exec", container(c, "mounted")["Id"], "cat", "/note.txt") == "new"
