@@ -19,7 +19,7 @@ struct operations {
   struct controller controller;
   struct database_checks checks;
   struct operation_tasks tasks;
-  unsigned term; /* counts how often this process has given up its tasks */
+  unsigned term;       /* counts how often this process has given up its tasks */
   int64_t next_expiry; /* by the loop's clock. Searching for old records is too slow for every round */
   bool any_running;
 };
