@@ -1,4 +1,5 @@
 """Logs, from a container's mouth to orcactl's: nothing missing, nothing twice, whatever happens on the way."""
+import calendar
 import contextlib
 import http.client
 import json
@@ -100,11 +101,12 @@ def test_history_tail_since_and_instances_in_order(cluster):
             assert numbers == sorted(numbers)
         assert len(own) == 202
     # In the order of time but for the two streams of one instance, whose order is the log's own.
-    newest = 0
+    # A busy Docker writes one stream's line late, so each line counts with the newest time that its instance has reached.
+    reached = {}
     for line in lines:
-        seconds = float(line["time"][17:29]) + 60 * int(line["time"][14:16])
-        assert seconds > newest - 0.02
-        newest = max(newest, seconds)
+        seconds = calendar.timegm(time.strptime(line["time"][:16], "%Y-%m-%dT%H:%M")) + float(line["time"][17:29])
+        reached[line["instance"]] = max(seconds, reached.get(line["instance"], 0))
+        assert reached[line["instance"]] > max(reached.values()) - 0.02
     # --tail is of each instance; --instance takes a number or a name.
     assert len(cluster.ctl("logs", "shop/web", "--tail", "4").stdout.splitlines()) == 12
     assert cluster.ctl("logs", "web", "--instance", "2").stdout.count("\n") == 202
