@@ -77,6 +77,12 @@ def test_a_daemon_is_killed_in_mid_update(cluster, daemon):
     wait_for(lambda: answers(cluster), 20, every=0.2, message="all nodes answer")
 
 
+def test_an_update_to_the_installed_version_says_that_it_installs_nothing(cluster):
+    (version,) = versions(cluster)
+    said = cluster.n1.sh(f"orcactl update --to {version} 2>&1", timeout=300)
+    assert "Nothing to install" in said and "needs a higher version number" in said, said
+
+
 def test_a_version_that_does_not_work_is_taken_back(cluster, tmp_path):
     def without_keeper(root):
         if (root / "usr/libexec/orca/orca-keeper").exists():

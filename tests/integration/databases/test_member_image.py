@@ -1,13 +1,14 @@
 """The PostgreSQL member image with the real Patroni and pgBackRest: full volumes, absent replicas, and the recovery from its archive."""
 import json
 import os
+import re
 import shutil
 import subprocess
 
 import pytest
 from backups import inside, local, settings
 from docker_images.postgres_majors import member_image
-from orca import BIN, docker, wait_for
+from orca import BIN, ROOT, busybox_image, docker, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
@@ -34,6 +35,23 @@ def create(c, image, *options):
 
 def sql(c, statement):
     return inside(c, "psql", "-XqAtc", statement)
+
+
+def test_a_new_value_of_built_installs_the_packages_again(tmp_path):
+    """The Dockerfile up to its apt step, on a small base, with steps that only record that they ran."""
+    def installation(built):
+        docker("build", "-q", "-t", name, "--build-arg", f"BUILT={built}", str(tmp_path))
+        return docker("run", "--rm", name, "/bin/busybox", "cat", "/ran")
+
+    base, name = f"orca-test/built-base:{os.getpid()}", f"orca-test/built:{os.getpid()}"
+    text = (ROOT / "orcactl/templates/postgres/image/Dockerfile").read_text().replace("\\\n", "").partition("\nCOPY")[0]
+    text = re.sub(r"(?m)^RUN .*", "RUN /bin/busybox cat /proc/sys/kernel/random/uuid >/ran", text)
+    (tmp_path / "Dockerfile").write_text(re.sub(r"(?m)^FROM .*", f"FROM {base}", text))
+    busybox_image(base, "sh")
+    try:
+        assert installation("2026-01") == installation("2026-01") != installation("2026-02")
+    finally:
+        docker("rmi", "-f", name, base)
 
 
 def test_a_nearly_full_volume_is_reported_while_writes_still_work(cluster, image):

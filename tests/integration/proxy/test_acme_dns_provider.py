@@ -74,3 +74,13 @@ def test_with_an_account_of_the_authority():
         c.ctl("secrets", "set", "EAB", key, "--cluster")
         c.deploy("shop", service("web", "shop.test"))
         assert wait_for(lambda: served(c, acme, "shop.test"), 60, every=0.2, message="a certificate")["subjectAltName"] == (("DNS", "shop.test"),)
+
+
+def test_a_resolver_that_has_not_seen_the_record_delays_no_order():
+    """Run it with lego 5 in PATH too, which by default waits for the resolver."""
+    with Cluster() as c, Knot(c.address, "shop.test") as dns, Knot(c.address, "shop.test", port=8057) as stale, Pebble(c, dns_server=dns.server) as acme:
+        settings = acme.settings(dns.settings(), "dns_propagation_check = false")
+        (c.infra / "cluster.toml").write_text(settings.replace(f'resolver = "{dns.server}"', f'resolver = "{stale.server}"'))
+        c.ctl("secrets", "set", "TSIG", dns.secret, "--cluster")
+        c.deploy("shop", service("web", WILDCARD))
+        assert wait_for(lambda: served(c, acme, "any.shop.test"), 45, every=0.2, message="a certificate")["subjectAltName"] == (("DNS", WILDCARD),)

@@ -1,4 +1,5 @@
 /* Which image a revision runs, where an engine's image store gives local images digests too. */
+#include "common/loop.h"
 #include "tests/unit/agent/core/core_rig.h"
 
 #define HASH "sha256:00000000000000000000000000000000000000000000000000000000000000a1"
@@ -147,6 +148,28 @@ static void test_a_long_pull_error_keeps_its_remedy(void **state) {
   end();
 }
 
+/* Returns the seconds until the next attempt. */
+static int64_t fail_pull(void) {
+  not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  uint64_t op = not_found(HASH, AGENT_ACT_IMAGE_PULL, "app@" HASH);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op, .code = ERR_IO, .text = "toomanyrequests"});
+  return (rig.core.images[0]->next_try - rig_now().mono_ns) / NS_PER_SEC;
+}
+
+static void test_a_pull_that_keeps_failing_is_retried_every_five_minutes(void **state) {
+  (void)state;
+  want("app@" HASH, "app@" HASH);
+
+  for (int attempt = 1; attempt <= 12; attempt++) {
+    int64_t seconds = fail_pull();
+    assert_in_range(seconds, attempt < 10 ? 0 : 300, attempt < 10 ? 60 : 300);
+
+    rig.core.images[0]->next_try = rig_now().mono_ns;
+    answer((struct agent_event){.kind = AGENT_EV_TICK});
+  }
+  end();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_local_latest_stands_in_for_a_failed_pull),
@@ -155,6 +178,7 @@ int main(void) {
       cmocka_unit_test(test_a_digest_in_the_spec_comes_from_its_registry_only),
       cmocka_unit_test(test_an_image_runs_by_its_local_id_and_is_reported_by_the_clusters),
       cmocka_unit_test(test_a_long_pull_error_keeps_its_remedy),
+      cmocka_unit_test(test_a_pull_that_keeps_failing_is_retried_every_five_minutes),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
