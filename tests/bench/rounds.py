@@ -1,22 +1,67 @@
-"""Comparisons on a noisy machine: many short interleaved rounds, the ratio within each round, and the targets that the ratios must meet."""
+"""Comparisons on a noisy machine: rounds in which the contestants take short turns, the ratio within each round, and the targets that the ratios must meet."""
 import collections
+import contextlib
 import math
+import os
+import signal
 import statistics
+import subprocess
+import time
 
 from figures import table
 
 CONFIDENCE = 0.95
+TURN_SECONDS = 0.04
+ROUND_SECONDS_MAX = 120
+
+
+def take_turns(commands):
+    """Runs {name: argv} to completion, and returns {name: output}. Only one command runs at a time, for TURN_SECONDS, while the others are stopped.
+    The speed of a shared machine changes from second to second, and such short turns expose all commands to the same changes."""
+    processes, outputs = {}, {}
+    waiting = collections.deque(commands)
+    deadline = time.monotonic() + ROUND_SECONDS_MAX
+    with contextlib.ExitStack() as cleanup:
+        while waiting:
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"the load of {', '.join(waiting)} did not finish within {ROUND_SECONDS_MAX} s")
+
+            name = waiting.popleft()
+            if name in processes:
+                os.killpg(processes[name].pid, signal.SIGCONT)
+            else:
+                processes[name] = cleanup.enter_context(_process_group(commands[name]))
+
+            process = processes[name]
+            try:
+                outputs[name], _ = process.communicate(timeout=TURN_SECONDS)
+            except subprocess.TimeoutExpired:
+                os.killpg(process.pid, signal.SIGSTOP)
+                waiting.append(name)
+            if process.returncode:
+                raise RuntimeError(f"the load of {name} exited with status {process.returncode}: {outputs[name]}")
+    return outputs
+
+
+@contextlib.contextmanager
+def _process_group(argv):
+    with subprocess.Popen(list(map(str, argv)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, process_group=0) as process:
+        try:
+            yield process
+        finally:
+            if process.returncode is None:
+                os.killpg(process.pid, signal.SIGKILL)
 
 
 def interleave(contestants, rounds, measure):
-    """Returns {name: [measure(contestant), ...]}. The order rotates, so that no contestant always runs first. A first round warms up and is dropped."""
-    samples = {name: [] for name in contestants}
+    """Returns {name: [figures, ...]}. measure(contestants) runs one round and returns {name: figures}. The order rotates, so that no contestant always
+    runs first. A first round warms up and is dropped."""
     order = collections.deque(contestants)
+    results = []
     for _ in range(rounds + 1):
-        for name in order:
-            samples[name].append(measure(contestants[name]))
+        results.append(measure({name: contestants[name] for name in order}))
         order.rotate()
-    return {name: runs[1:] for name, runs in samples.items()}
+    return {name: [result[name] for result in results[1:]] for name in contestants}
 
 
 def spread(values):

@@ -5,7 +5,7 @@ import pathlib
 import time
 
 from bench_proxy import BUILD, command_line, free_port
-from bench_tls import NAME, PEERS, Tls, duration
+from bench_tls import NAME, PEERS, Tls, duration, h2load, succeeded
 from figures import median, require, run_seconds, table
 from rounds import interleave, medians, ratio, ratio_to_best, target, text
 
@@ -52,12 +52,13 @@ class H2(Tls):
         message.write_bytes(MESSAGE)
         return ["-c2", "-m128", "-d", message, "-H", "content-type: application/grpc", "-H", "te: trailers", f"https://{NAME}:{port}/bench.Echo/Say"]
 
-    def measure(self, port, process, seconds):
+    def measure(self, peers, seconds):
         def cpu_us(args):
-            cpu, requests = self.h2load(process, *duration(seconds), *args)
-            return cpu / requests * 1e6
+            costs = self.costs(peers, lambda port: h2load(*duration(seconds * len(peers)), *args(port)))
+            return {name: cpu / succeeded(out) * 1e6 for name, (cpu, _, out) in costs.items()}
 
-        return {"request_us": cpu_us(self.requests(port)), "grpc_us": cpu_us(self.calls(port))}
+        requests, calls = cpu_us(self.requests), cpu_us(self.calls)
+        return {name: {"request_us": requests[name], "grpc_us": calls[name]} for name in peers}
 
 
 def change_route(bench, process, origin, routes=10000):
@@ -78,11 +79,11 @@ def change_route(bench, process, origin, routes=10000):
     return median(cpu), median(wall)
 
 
-def main(build=BUILD, rounds=13, seconds=0.5, only=None):
+def main(build=BUILD, rounds=21, seconds=0.6, only=None):
     with contextlib.closing(H2(pathlib.Path(build))) as bench:
         origin = bench.origin(128)
         peers = bench.peers_of(origin, bench.grpc_origin(), only)
-        samples = interleave(peers, rounds, lambda peer: bench.measure(*peer, seconds))
+        samples = interleave(peers, rounds, lambda ordered: bench.measure(ordered, seconds))
         change = change_route(bench, peers["orca"][1], origin) if "orca" in peers else None
 
     results = {name: {**medians(runs), "orca_request_of_it": ratio(samples, "orca", name, "request_us"), "orca_grpc_of_it": ratio(samples, "orca", name, "grpc_us")}

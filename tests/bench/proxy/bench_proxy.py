@@ -18,7 +18,7 @@ sys.path[:0] = [str(ROOT / "tests/bench"), str(ROOT / "tests/lib")]
 
 from earlier_release import program_of  # noqa: E402
 from figures import require, run_seconds, sleeps, table  # noqa: E402
-from rounds import interleave, medians, print_targets, ratio, target, text  # noqa: E402
+from rounds import interleave, medians, print_targets, ratio, take_turns, target, text  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin")).parent
 PREVIOUS_RELEASE = "2da409d9"
@@ -176,14 +176,15 @@ class Bench:
         out = subprocess.run(["taskset", "-c", self.load_core, *map(str, command)], capture_output=True, text=True, check=True, timeout=120).stdout
         return sum(map(run_seconds, pids)) - before, out
 
-    def wrk(self, process, url, seconds):
-        """Returns (seconds on a core, requests, sleeps). wrk's own duration is in whole seconds, but it also reports when it is interrupted."""
-        slept = sum(map(sleeps, family(process)))
-        cpu, out = self.cost(process, ["timeout", "--foreground", "--preserve-status", "--signal=INT", seconds, "wrk", "-t1", f"-c{CONNECTIONS}", "-d60s", url])
-        requests = int(re.search(r"(\d+) requests in", out).group(1))
-        if "Non-2xx" in out or "Socket errors" in out or not requests:
-            raise RuntimeError(out)
-        return cpu, requests, sum(map(sleeps, family(process))) - slept
+    def costs(self, peers, command):
+        """Runs command(port) against all peers, in turns. Returns {name: (the server's seconds on a core, its sleeps, the command's output)}."""
+        def total(counter):
+            return {name: sum(map(counter, family(process))) for name, (_, process) in peers.items()}
+
+        cpu_before, sleeps_before = total(run_seconds), total(sleeps)
+        outputs = take_turns({name: ["taskset", "-c", self.load_core, *command(port)] for name, (port, _) in peers.items()})
+        cpu_after, sleeps_after = total(run_seconds), total(sleeps)
+        return {name: (cpu_after[name] - cpu_before[name], sleeps_after[name] - sleeps_before[name], outputs[name]) for name in peers}
 
     def close(self):
         for p in self.processes:
@@ -196,17 +197,28 @@ class Bench:
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
+def wrk(port, seconds):
+    """wrk's own duration is in whole seconds, but it also reports when it is interrupted."""
+    return ["timeout", "--foreground", "--preserve-status", "--signal=INT", seconds, "wrk", "-t1", f"-c{CONNECTIONS}", "-d60s", f"http://127.0.0.1:{port}/"]
+
+
+def wrk_figures(cpu, slept, out):
+    requests = int(re.search(r"(\d+) requests in", out).group(1))
+    if "Non-2xx" in out or "Socket errors" in out or not requests:
+        raise RuntimeError(out)
+    return {"cpu_us": cpu / requests * 1e6, "sleeps": slept / requests}
+
+
 def measure(build, size, rounds, seconds, only):
-    def one_round(peer):
-        port, process = peer
-        cpu, requests, slept = bench.wrk(process, f"http://127.0.0.1:{port}/", seconds)
-        return {"cpu_us": cpu / requests * 1e6, "sleeps": slept / requests}
+    def one_round(peers):
+        costs = bench.costs(peers, lambda port: wrk(port, seconds * len(peers)))
+        return {name: wrk_figures(*cost) for name, cost in costs.items()}
 
     with contextlib.closing(Bench(pathlib.Path(build))) as bench:
         return interleave(bench.peers(bench.origin(size), only), rounds, one_round)
 
 
-def main(build=BUILD, rounds=None, seconds=0.4, only=None, sizes=None):
+def main(build=BUILD, rounds=None, seconds=0.6, only=None, sizes=None):
     results = {"targets": []}
     for size in sizes or ROUNDS:
         samples = measure(build, size, rounds or ROUNDS.get(size, 7), seconds, only)

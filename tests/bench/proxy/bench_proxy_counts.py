@@ -13,7 +13,7 @@ import tempfile
 
 from bench_h2 import H2
 from bench_proxy import BUILD, CONNECTIONS, Bench, family
-from bench_tls import NAME
+from bench_tls import NAME, h2load, succeeded
 from figures import require, table
 
 REQUESTS = 4000
@@ -56,20 +56,20 @@ class Strace:
         return int(re.search(r"(\d+) total", report.read_text()).group(1))
 
 
-def h2load(bench, process, *args):
-    return lambda count: bench.h2load(process, f"-n{count}", *args)
+def requester(bench, process, *args):
+    return lambda count: succeeded(bench.cost(process, h2load(f"-n{count}", *args))[1])
 
 
 def workloads(plain, secure, only):
     """Yields (workload, contestant, process, load(count), count)."""
     for name, (port, process) in plain.peers(plain.origin(128), only).items():
-        yield "128-byte request", name, process, h2load(secure, process, "--h1", f"-c{CONNECTIONS}", f"http://127.0.0.1:{port}/"), REQUESTS
+        yield "128-byte request", name, process, requester(secure, process, "--h1", f"-c{CONNECTIONS}", f"http://127.0.0.1:{port}/"), REQUESTS
     for name, (port, process) in secure.peers_of(secure.origin(128), secure.grpc_origin(), only).items():
         with contextlib.suppress(RuntimeError):  # the first handshake may time out while valgrind translates OpenSSL
-            secure.h2load(process, "-n1", f"https://{NAME}:{port}/")
-        yield "HTTPS request", name, process, h2load(secure, process, "--h1", "-c8", f"https://{NAME}:{port}/"), REQUESTS
-        yield "HTTP/2 request", name, process, h2load(secure, process, *secure.requests(port)), REQUESTS
-        yield "gRPC call", name, process, h2load(secure, process, *secure.calls(port)), REQUESTS
+            requester(secure, process, f"https://{NAME}:{port}/")(1)
+        yield "HTTPS request", name, process, requester(secure, process, "--h1", "-c8", f"https://{NAME}:{port}/"), REQUESTS
+        yield "HTTP/2 request", name, process, requester(secure, process, *secure.requests(port)), REQUESTS
+        yield "gRPC call", name, process, requester(secure, process, *secure.calls(port)), REQUESTS
         yield "TLS handshake", name, process, lambda count, process=process, port=port: secure.cost(process, secure.clients("shake", port, count)), HANDSHAKES
 
 

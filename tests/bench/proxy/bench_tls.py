@@ -11,7 +11,7 @@ import time
 
 from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, command_line, family, free_port
 from certificates import Authority
-from figures import median, pss_bytes, require, run_seconds, sleeps, table
+from figures import median, pss_bytes, require, run_seconds, table
 from rounds import interleave, medians, ratio, ratio_to_best, spread, target, text
 
 NAME = "localhost"  # h2load finds it, and asks for it by SNI
@@ -44,9 +44,22 @@ gateway = {gateway}
 """
 
 
+def h2load(*args):
+    require("h2load")
+    return ["h2load", "--groups=X25519", *args]
+
+
 def duration(seconds):
     """h2load's arguments"""
     return ["-D", f"{seconds * 1000:.0f}ms", "--warm-up-time=0"]
+
+
+def succeeded(out):
+    """The number of requests in h2load's output."""
+    done = int(re.search(r"(\d+) succeeded", out).group(1))
+    if not done or re.search(r" ([1-9]\d*) failed", out):
+        raise RuntimeError(out)
+    return done
 
 
 class Tls(Bench):
@@ -105,22 +118,15 @@ class Tls(Bench):
     def clients(self, what, port, count):
         return [self.build / "tests/bench/programs/tls-clients", what, port, NAME, count]
 
-    def h2load(self, process, *args):
-        """Returns the server's seconds on a core, and the number of requests."""
-        require("h2load")
-        cpu, out = self.cost(process, ["h2load", "--groups=X25519", *args])
-        done = int(re.search(r"(\d+) succeeded", out).group(1))
-        if not done or re.search(r" ([1-9]\d*) failed", out):
-            raise RuntimeError(out)
-        return cpu, done
+    def round(self, peers, seconds):
+        shakes = self.costs(peers, lambda port: self.clients("shake", port, HANDSHAKES))
+        kept = self.costs(peers, lambda port: h2load("--h1", f"-c{CONNECTIONS}", *duration(seconds * len(peers)), f"https://{NAME}:{port}/"))
 
-    def round(self, port, process, seconds):
-        shake, _ = self.cost(process, self.clients("shake", port, HANDSHAKES))
-        slept = sum(map(sleeps, family(process)))
-        kept, requests = self.h2load(process, "--h1", f"-c{CONNECTIONS}", *duration(seconds), f"https://{NAME}:{port}/")
-        slept = sum(map(sleeps, family(process))) - slept
-        kept -= shake / HANDSHAKES * CONNECTIONS
-        return {"handshake_us": shake / HANDSHAKES * 1e6, "request_us": kept / requests * 1e6, "sleeps": slept / requests}
+        figures = {}
+        for name, (cpu, slept, out) in kept.items():
+            handshake, requests = shakes[name][0] / HANDSHAKES, succeeded(out)
+            figures[name] = {"handshake_us": handshake * 1e6, "request_us": (cpu - handshake * CONNECTIONS) / requests * 1e6, "sleeps": slept / requests}
+        return figures
 
     def idle(self, port, process):
         """Bytes of an idle connection that had one request."""
@@ -156,7 +162,7 @@ def main(build=BUILD, rounds=15, seconds=0.8, only=None):
     with contextlib.closing(Tls(pathlib.Path(build))) as bench:
         peers = bench.peers(bench.origin(128), only)
         idle = {name: bench.idle(*peer) for name, peer in peers.items()}
-        samples = interleave(peers, rounds, lambda peer: bench.round(*peer, seconds))
+        samples = interleave(peers, rounds, lambda ordered: bench.round(ordered, seconds))
         change = bench.change(peers["orca"][1]) if "orca" in peers else None
 
     results = {name: {**medians(runs), "idle_bytes": idle[name], "orca_handshake_of_it": ratio(samples, "orca", name, "handshake_us"),
