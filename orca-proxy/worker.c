@@ -409,13 +409,7 @@ static void dispatch(struct worker *w, struct sock *s, uint32_t events) {
       accept_clients(w, (struct listener *)s);
     return;
   }
-  if (s->kind == SOCK_WAKE) {
-    uint64_t n;
-    ssize_t got_ = read(s->fd, &n, sizeof n);
-    (void)got_;
-    return;
-  }
-  if (s->closed)
+  if (s->kind == SOCK_WAKE || s->closed)
     return;
   if (events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR))
     s->readable = true;
@@ -530,7 +524,7 @@ struct worker *worker_new(struct worker_shared *shared, unsigned index, const st
   w->accepting = true;
   w->wake = (struct sock){.kind = SOCK_WAKE, .fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)};
   w->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-  struct epoll_event ev = {.events = EPOLLIN, .data.ptr = &w->wake};
+  struct epoll_event ev = {.events = EPOLLIN | EPOLLET, .data.ptr = &w->wake}; /* each write is an edge, so the counter is never read */
   if (w->epoll_fd < 0 || w->wake.fd < 0 || epoll_ctl(w->epoll_fd, EPOLL_CTL_ADD, w->wake.fd, &ev) < 0) {
     err_errno(err, errno, "worker %u", index);
     goto fail;
@@ -586,7 +580,7 @@ void worker_sites(struct worker *w, struct sites *sites) {
 void worker_wake(struct worker *w) {
   uint64_t one = 1;
   ssize_t n = write(w->wake.fd, &one, sizeof one);
-  (void)n; /* EAGAIN: it is already awake */
+  (void)n; /* it fails only after 2^64 writes */
 }
 
 void worker_join(struct worker *w) {

@@ -68,8 +68,8 @@ void handshakes_add(struct handshakes *h, struct client *c) {
   else
     h->first = c;
   h->last = c;
-  pthread_cond_signal(&h->more);
   pthread_mutex_unlock(&h->lock);
+  pthread_cond_signal(&h->more); /* after the unlock, or the thread would wake up only to wait for the lock */
 }
 
 struct client *handshakes_take(struct handshakes *h) {
