@@ -13,6 +13,7 @@ struct block *block_get(struct worker *w) {
   if (b) {
     w->free_blocks = b->next;
     w->free_block_count--;
+    __builtin_prefetch(b->next, 1);
     return b;
   }
   if (w->block_count < BLOCKS_MAX && (b = malloc(sizeof *b))) {

@@ -25,6 +25,7 @@ void *recycler_get(struct recycler *r, size_t size) {
     return malloc(bin * RECYCLER_STEP);
 
   r->kept[bin] = first->next;
+  __builtin_prefetch(first->next, 1);
   r->bytes -= bin * RECYCLER_STEP;
   return first;
 }

@@ -198,7 +198,7 @@ static ssize_t take_head(struct h2_call *c, const uint8_t *data, size_t len) {
   struct head *h = &w->h2_head;
   nghttp2_nv nv[HEAD_FIELDS_MAX + 5];
   size_t n = 0;
-  if (head_parse_request(h, data, len) != HEAD_OK || h->upgrade_websocket)
+  if (!head_split_own_request(h, data, len) || span_is(head_value(h, FIELD_UPGRADE), "websocket"))
     return -1;
   h2_body_begin(&c->request, h->body, h->length);
   nv[n++] = h2_field(SPAN(":method"), h->method);

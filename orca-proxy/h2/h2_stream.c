@@ -226,7 +226,7 @@ static int submit_head(struct h2_stream *st, const struct head *head, bool ended
 /* Heads come in one piece. Returns the bytes that were taken. */
 static ssize_t take_head(struct h2_stream *st, const uint8_t *data, size_t len) {
   struct head *head = &st->h2->wire.w->h2_head;
-  if (head_parse_answer(head, data, len, st->to_head) != HEAD_OK)
+  if (!head_split_own_answer(head, data, len, st->to_head))
     return -1;
   bool tunnel = head->status == 101;
   if (head->status >= 200 || tunnel)

@@ -238,13 +238,24 @@ static bool has_low_byte(const uint8_t *at) {
 
 /* Most values are too short for memchr() to pay off. */
 static bool has_line_break_or_nul(const uint8_t *at, size_t len) {
+  const uint8_t *last = len >= 8 ? at + len - 8 : NULL;
   for (; len >= 8 && !has_low_byte(at); len -= 8)
     at += 8;
+  if (last && len < 8 && !has_low_byte(last))
+    return false;
 
   for (; len; at++, len--)
     if (*at <= '\r' && (*at == '\r' || *at == '\n' || *at == 0))
       return true;
   return false;
+}
+
+static void identify_field(struct head *h, unsigned i) {
+  struct head_field *f = &h->fields[i];
+  f->id = field_id_of(f->name);
+  f->named_by_connection = false;
+  if (f->id != FIELD_OTHER && h->first[f->id] < 0)
+    h->first[f->id] = (int16_t)i;
 }
 
 /* Everything between the start line and the blank line must be exactly NAME ":" VALUE CRLF: this refuses obs-fold, bare line feeds and white space
@@ -265,10 +276,7 @@ static enum head_result walk_fields(struct head *h, const uint8_t *data, const u
     if (has_line_break_or_nul(value, raw))
       return bad(h, 400, "header fields may not be folded");
     f->value = trim(value, next - 2);
-    f->id = field_id_of(f->name);
-    f->named_by_connection = false;
-    if (f->id != FIELD_OTHER && h->first[f->id] < 0)
-      h->first[f->id] = (int16_t)i;
+    identify_field(h, i);
     line = next;
   }
   if (line != end)
@@ -319,29 +327,28 @@ struct counts {
 };
 
 static void count_fields(const struct head *h, struct counts *n) {
-  for (unsigned i = 0; i < h->count; i++) {
-    n->host += h->fields[i].id == FIELD_HOST;
-    n->length += h->fields[i].id == FIELD_CONTENT_LENGTH;
-    n->transfer += h->fields[i].id == FIELD_TRANSFER_ENCODING;
-    n->expect += h->fields[i].id == FIELD_EXPECT;
-    n->upgrade += h->fields[i].id == FIELD_UPGRADE;
-  }
+  uint8_t of[FIELD_ID_COUNT] = {0};
+  _Static_assert(HEAD_FIELDS_MAX <= UINT8_MAX, "a count must fit");
+  for (unsigned i = 0; i < h->count; i++)
+    of[h->fields[i].id]++;
+
+  *n = (struct counts){.host = of[FIELD_HOST],
+                       .length = of[FIELD_CONTENT_LENGTH],
+                       .transfer = of[FIELD_TRANSFER_ENCODING],
+                       .expect = of[FIELD_EXPECT],
+                       .upgrade = of[FIELD_UPGRADE]};
 }
 
-/* Returns whether an interpreted field is written with '_' instead of '-': some servers would treat it as the same field. */
-static bool has_disguised_field(const struct head *h) {
-  for (unsigned i = 0; i < h->count; i++) {
-    enum field_id id = h->fields[i].id;
-    if ((id == FIELD_CONTENT_LENGTH || id == FIELD_TRANSFER_ENCODING) && memchr(h->fields[i].name.at, '_', h->fields[i].name.len))
-      return true;
-  }
-  return false;
+/* Returns whether the first field with that id is written with '_' instead of '-': some servers would treat it as the same field. */
+static bool is_disguised(const struct head *h, enum field_id id) {
+  return h->first[id] >= 0 && memchr(h->fields[h->first[id]].name.at, '_', h->fields[h->first[id]].name.len);
 }
 
 /* Determines the framing of the body, for requests and answers. Returns -1 when it is invalid. */
 static int read_framing(struct head *h, const struct counts *n) {
   h->body = BODY_NONE;
-  if (n->length > 1 || n->transfer > 1 || (n->length && n->transfer) || has_disguised_field(h))
+  if (n->length > 1 || n->transfer > 1 || (n->length && n->transfer) || is_disguised(h, FIELD_CONTENT_LENGTH) ||
+      is_disguised(h, FIELD_TRANSFER_ENCODING))
     return -1;
   if (n->length) {
     if (!parse_length(head_value(h, FIELD_CONTENT_LENGTH), &h->length))
@@ -455,6 +462,13 @@ enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t 
   return HEAD_OK;
 }
 
+/* RFC 9112 section 6.3, points 1 and 8. Call it after read_framing(). */
+static enum body_kind answer_body(const struct head *h, bool to_head) {
+  if (to_head || h->status < 200 || h->status == 204 || h->status == 304)
+    return BODY_NONE;
+  return h->body == BODY_NONE && h->first[FIELD_CONTENT_LENGTH] < 0 ? BODY_UNTIL_CLOSE : h->body;
+}
+
 enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t len, bool to_head) {
   llhttp_t p;
   enum head_result r = run(h, &p, HTTP_RESPONSE, data, len < HEAD_MAX ? len : HEAD_MAX);
@@ -489,14 +503,83 @@ enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t l
   struct connection_options o = {0};
   read_connection(h, &o);
   h->keep_alive = h->minor == 1 ? !o.close : o.keep_alive && !o.close;
-  /* RFC 9112 section 6.3, points 1 and 8. */
-  if (to_head || h->status < 200 || h->status == 204 || h->status == 304)
-    h->body = BODY_NONE;
-  else if (h->body == BODY_NONE && !n.length) {
-    h->body = BODY_UNTIL_CLOSE;
+  h->body = answer_body(h, to_head);
+  if (h->body == BODY_UNTIL_CLOSE)
     h->keep_alive = false;
-  }
   h->upgrade = h->status == 101 && o.upgrade && n.upgrade == 1 && are_other_protocols(head_value(h, FIELD_UPGRADE));
   h->upgrade_websocket = h->upgrade && span_is_nocase(head_value(h, FIELD_UPGRADE), "websocket");
   return HEAD_OK;
+}
+
+/* ---- heads that the proxy has written ---- */
+
+/* Removes the next line from *rest, and stores it without its CRLF. Returns false if there is no such line, or it has a bare LF or a NUL. */
+static bool next_line(struct span *rest, struct span *line) {
+  const uint8_t *cr = memchr(rest->at, '\r', rest->len);
+  size_t len = cr ? (size_t)(cr - rest->at) : rest->len;
+  if (len + 2 > rest->len || rest->at[len + 1] != '\n' || has_line_break_or_nul(rest->at, len))
+    return false;
+
+  *line = (struct span){rest->at, len};
+  *rest = (struct span){rest->at + len + 2, rest->len - len - 2};
+  return true;
+}
+
+static bool split_own(struct head *h, const uint8_t *data, size_t len, struct span *start_line) {
+  struct span rest = {data, len < HEAD_MAX ? len : HEAD_MAX}, line;
+  if (!next_line(&rest, start_line))
+    return false;
+
+  memset(h->first, 0xff, sizeof h->first);
+  for (h->count = 0;; h->count++) {
+    if (!next_line(&rest, &line))
+      return false;
+    if (!line.len)
+      break;
+
+    const uint8_t *colon = memchr(line.at, ':', line.len);
+    if (!colon || colon == line.at || h->count == HEAD_FIELDS_MAX)
+      return false;
+    h->fields[h->count].name = (struct span){line.at, (size_t)(colon - line.at)};
+    h->fields[h->count].value = trim(colon + 1, line.at + line.len);
+    identify_field(h, h->count);
+  }
+
+  struct counts n;
+  count_fields(h, &n);
+  h->size = (size_t)(rest.at - data);
+  h->minor = 1;
+  h->length = 0;
+  h->host = head_value(h, FIELD_HOST);
+  return read_framing(h, &n) == 0;
+}
+
+bool head_split_own_request(struct head *h, const uint8_t *data, size_t len) {
+  const struct span version = SPAN(" HTTP/1.1");
+  struct span line;
+  if (!split_own(h, data, len, &line) || line.len < version.len)
+    return false;
+
+  const uint8_t *end = line.at + line.len - version.len;
+  const uint8_t *space = memchr(line.at, ' ', line.len - version.len);
+  if (!space || memcmp(end, version.at, version.len) != 0)
+    return false;
+
+  h->method = (struct span){line.at, (size_t)(space - line.at)};
+  h->target = (struct span){space + 1, (size_t)(end - space - 1)};
+  return true;
+}
+
+bool head_split_own_answer(struct head *h, const uint8_t *data, size_t len, bool to_head) {
+  const struct span version = SPAN("HTTP/1.1 ");
+  struct span line;
+  uint64_t status;
+  if (!split_own(h, data, len, &line) || line.len < version.len + 3 || memcmp(line.at, version.at, version.len) != 0)
+    return false;
+  if (!parse_length((struct span){line.at + version.len, 3}, &status) || status < 100 || status > 599)
+    return false;
+
+  h->status = (unsigned)status;
+  h->body = answer_body(h, to_head);
+  return true;
 }

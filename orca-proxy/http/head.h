@@ -111,6 +111,12 @@ enum head_result head_parse_request(struct head *h, const uint8_t *data, size_t 
 /* An answer to `method` (HEAD has no body). */
 enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t len, bool to_head);
 
+/* Cheaper variants for a whole head that the proxy has written itself from validated parts, when it is converted to HTTP/2. They check lines, limits
+ * and framing, but not the character sets, so never use them on input. They set only size, minor, the method and target or the status, the fields,
+ * host, body and length. */
+bool head_split_own_request(struct head *h, const uint8_t *data, size_t len);
+bool head_split_own_answer(struct head *h, const uint8_t *data, size_t len, bool to_head);
+
 /* The value of the first field with that id, or a span with NULL. */
 struct span head_value(const struct head *h, enum field_id id);
 struct span head_content_type(const struct head *h); /* likewise */

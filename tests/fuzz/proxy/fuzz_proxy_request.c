@@ -10,6 +10,7 @@
 #include "orca-proxy/http/serial.h"
 #include "orca-proxy/http/target.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/proxy/same_head.h"
 
 static void check(bool ok) {
   if (!ok)
@@ -48,8 +49,10 @@ static void check_body(const uint8_t *body, size_t len) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-  static struct head h, again;
+  static struct head h, again, own;
   static uint8_t room[HEAD_MAX], out[SERIAL_MAX];
+  if (head_split_own_request(&own, data, size))
+    check(own.size <= size);
   if (head_parse_request(&h, data, size) != HEAD_OK)
     return 0;
   check(h.size <= size && head_may_be_complete(data, size, 0));
@@ -73,6 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   if (n > HEAD_MAX || h.count > HEAD_FIELDS_MAX - 10 || (h.minor == 0 && !t.authority.len))
     return 0;
   check(head_parse_request(&again, out, n) == HEAD_OK && again.size == n);
+  check(head_split_own_request(&own, out, n) && same_head(&again, &own));
   check(again.body == h.body && again.length == h.length && again.method_id == h.method_id && again.upgrade_websocket == h.upgrade_websocket);
   check(t.authority.len == 0 || (again.host.len == t.authority.len && memcmp(again.host.at, t.authority.at, t.authority.len) == 0));
   check(again.keep_alive && again.upgrade == h.upgrade);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "orca-proxy/http/head.h"
+#include "tests/fuzz/proxy/same_head.h"
 
 static struct head h;
 
@@ -141,6 +142,77 @@ static void test_too_much(void **state) {
   assert_int_equal(h.bad_status, 431);
 }
 
+static void test_own_heads_are_split_as_they_are_parsed(void **state) {
+  (void)state;
+  static const char *const requests[] = {"GET / HTTP/1.1\r\nHost: \r\n\r\n", "OPTIONS * HTTP/1.1\r\nHost: x\r\nA:\r\nB: \tc: d \r\n\r\n",
+                                         "PUT /a?b HTTP/1.1\r\nHost: x:1\r\nContent-Length: 12\r\nUser_Agent: u\r\n\r\nbody",
+                                         "POST /a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"};
+  static const char *const answers[] = {"HTTP/1.1 100 Continue\r\n\r\n",
+                                        "HTTP/1.1 200 \r\nA: b\r\n\r\nuntil the close",
+                                        "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
+                                        "HTTP/1.1 304 Not Modified\r\nContent-Length: 5\r\n\r\n",
+                                        "HTTP/1.1 404 Not Found\r\nContent-Length: 5\r\n\r\n12345",
+                                        "HTTP/1.1 599 X\r\nTransfer-Encoding: chunked\r\n\r\n"};
+  static struct head own;
+
+  for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+    const uint8_t *text = (const uint8_t *)requests[i];
+    assert_int_equal(request(requests[i]), HEAD_OK);
+    assert_true(head_split_own_request(&own, text, strlen(requests[i])));
+    assert_true(same_head(&h, &own));
+    for (size_t cut = 0; cut < h.size; cut++)
+      assert_false(head_split_own_request(&own, text, cut));
+  }
+
+  for (size_t i = 0; i < sizeof answers / sizeof *answers; i++)
+    for (int to_head = 0; to_head < 2; to_head++) {
+      const uint8_t *text = (const uint8_t *)answers[i];
+      assert_int_equal(head_parse_answer(&h, text, strlen(answers[i]), to_head), HEAD_OK);
+      assert_true(head_split_own_answer(&own, text, strlen(answers[i]), to_head));
+      assert_true(same_head(&h, &own));
+    }
+}
+
+static void test_malformed_own_heads_are_refused(void **state) {
+  (void)state;
+  static const char *const texts[] = {"\r\n\r\n",
+                                      "HTTP/1.1 20\r\n\r\n",
+                                      "HTTP/1.1 600 X\r\n\r\n",
+                                      "GET HTTP/1.1\r\n\r\n",
+                                      "HTTP/1.1 200 OK\r\nA\r\n\r\n",
+                                      "HTTP/1.1 200 OK\r\n:status: 500\r\n\r\n",
+                                      "HTTP/1.1 200 OK\r\nA: b\nC: d\r\n\r\n",
+                                      "HTTP/1.1 200 OK\r\nA: b\rC: d\r\n\r\n",
+                                      "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n"};
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    assert_false(head_split_own_request(&h, (const uint8_t *)texts[i], strlen(texts[i])));
+    assert_false(head_split_own_answer(&h, (const uint8_t *)texts[i], strlen(texts[i]), false));
+  }
+
+  char text[2048];
+  char *end = stpcpy(text, "HTTP/1.1 200 OK\r\n");
+  for (unsigned count = 1; count <= HEAD_FIELDS_MAX + 1; count++) {
+    end = stpcpy(end, "A: b\r\n\r\n") - 2;
+    assert_int_equal(head_split_own_answer(&h, (const uint8_t *)text, strlen(text), false), count <= HEAD_FIELDS_MAX);
+  }
+}
+
+/* Lines are checked eight bytes at a time. */
+static void test_a_line_break_is_found_at_every_position(void **state) {
+  (void)state;
+  static const char start[] = "HTTP/1.1 200 OK\r\nA:", bytes[] = {'\n', 0, '\t'};
+  for (int len = 1; len < 40; len++)
+    for (size_t at = 0; at < (size_t)len; at++)
+      for (size_t i = 0; i < sizeof bytes; i++) {
+        char text[128];
+        size_t size = (size_t)snprintf(text, sizeof text, "%s%0*d\r\n\r\n", start, len, 0);
+        text[strlen(start) + at] = bytes[i];
+
+        assert_int_equal(head_split_own_answer(&h, (const uint8_t *)text, size, false), bytes[i] == '\t');
+        assert_int_equal(head_parse_answer(&h, (const uint8_t *)text, size, false) == HEAD_OK, bytes[i] == '\t');
+      }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_every_known_name_is_found),
@@ -151,6 +223,9 @@ int main(void) {
       cmocka_unit_test(test_websocket_handshake),
       cmocka_unit_test(test_answers),
       cmocka_unit_test(test_too_much),
+      cmocka_unit_test(test_own_heads_are_split_as_they_are_parsed),
+      cmocka_unit_test(test_malformed_own_heads_are_refused),
+      cmocka_unit_test(test_a_line_break_is_found_at_every_position),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
