@@ -46,10 +46,13 @@ static bool is_token_char(uint8_t c) {
   return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c && c < 0x80 && strchr("!#$%&'*+-.^_`|~", c));
 }
 
+static bool is_line_char(uint8_t c) {
+  return (c >= 0x20 || c == '\t') && c != 0x7f;
+}
+
 /* A trailer must not change the meaning of the head (RFC 9110 section 6.5.1): drop fields that the proxy interprets. */
-static int keep_trailer(struct chunk_decoder *d) {
-  const uint8_t *line = d->line.data;
-  size_t len = d->line.len, name = 0;
+static int keep_trailer(struct chunk_decoder *d, const uint8_t *line, size_t len) {
+  size_t name = 0;
   while (name < len && is_token_char(line[name]))
     name++;
   if (name == 0 || name == len || line[name] != ':')
@@ -154,7 +157,7 @@ static enum chunk_result step(struct chunk_decoder *d, uint8_t c) {
       return CHUNK_BAD;
     if (c == '\r')
       d->state = TRAILER_LF;
-    else if ((c < 0x20 && c != '\t') || c == 0x7f || buf_add_byte(&d->line, c) < 0)
+    else if (!is_line_char(c) || buf_add_byte(&d->line, c) < 0)
       return CHUNK_BAD;
     return CHUNK_MORE;
   case TRAILER_LF:
@@ -164,7 +167,7 @@ static enum chunk_result step(struct chunk_decoder *d, uint8_t c) {
       d->state = DONE;
       return CHUNK_DONE;
     }
-    if (keep_trailer(d) < 0)
+    if (keep_trailer(d, d->line.data, d->line.len) < 0)
       return CHUNK_BAD;
     buf_reset(&d->line);
     d->state = TRAILER;
@@ -174,10 +177,29 @@ static enum chunk_result step(struct chunk_decoder *d, uint8_t c) {
   }
 }
 
+/* Returns the length, without its CRLF, of a valid trailer line that lies wholly at the start of the data, or 0. Such a line need not be collected
+ * byte by byte, and every gRPC response has one. */
+static size_t whole_trailer(const struct chunk_decoder *d, const uint8_t *data, size_t len) {
+  size_t n = 0;
+  if (d->state != TRAILER || d->line.len)
+    return 0;
+
+  while (n < len && is_line_char(data[n]))
+    n++;
+  return len - n >= 2 && data[n] == '\r' && data[n + 1] == '\n' && d->trailer_bytes + n < CHUNK_TRAILERS_MAX ? n : 0;
+}
+
 enum chunk_result chunk_decode(struct chunk_decoder *d, uint8_t *data, size_t len, size_t *used, uint8_t **ret_at, size_t *ret_len) {
   size_t i = 0, out = 0, gathered = 0;
   enum chunk_result r = CHUNK_MORE;
   while (i < len && r == CHUNK_MORE) {
+    size_t trailer = whole_trailer(d, data + i, len - i);
+    if (trailer) {
+      r = keep_trailer(d, data + i, trailer) < 0 ? CHUNK_BAD : CHUNK_MORE;
+      d->trailer_bytes += trailer + 1; /* as step() counts them */
+      i += trailer + 2;
+      continue;
+    }
     if (d->state != DATA) {
       r = step(d, data[i++]);
       continue;

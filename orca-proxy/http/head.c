@@ -5,11 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-bool span_is(struct span s, const char *text) {
-  size_t len = strlen(text);
-  return s.len == len && memcmp(s.at, text, len) == 0;
-}
-
 bool span_is_nocase(struct span s, const char *text) {
   size_t len = strlen(text);
   return s.len == len && strncasecmp((const char *)s.at, text, len) == 0;

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #define HEAD_MAX ((size_t)65536) /* bytes of a head, both directions */
 #define HEAD_FIELDS_MAX 128
@@ -18,7 +19,12 @@ struct span {
   size_t len;
 };
 #define SPAN(literal) ((struct span){(const uint8_t *)(literal), sizeof(literal) - 1})
-bool span_is(struct span s, const char *text);        /* byte for byte */
+
+/* Byte for byte. It is inline so that the length of a literal is a constant. */
+static inline bool span_is(struct span s, const char *text) {
+  return s.len == strlen(text) && memcmp(s.at, text, strlen(text)) == 0;
+}
+
 bool span_is_nocase(struct span s, const char *text); /* ASCII case-insensitive; text is lower case */
 bool span_begins_nocase(struct span s, const char *text);
 bool span_same_nocase(struct span a, struct span b);
