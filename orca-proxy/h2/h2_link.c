@@ -27,7 +27,9 @@ struct h2_call {
   struct block *in;
   size_t in_at, in_len;
   bool has_head, has_length, ended, last_given;
+  bool expects_trailers; /* the head announces them, or is gRPC's */
   char status[4];
+  uint8_t length_len, length[20]; /* the value of content-length, until end_head() */
 };
 
 struct h2_link {
@@ -244,6 +246,19 @@ ssize_t h2_call_write(struct sock *s, const struct iovec *iov, int count) {
 
 /* ---- frames that arrive ---- */
 
+static void add_field(struct h2_call *c, struct span name, struct span value) {
+  bool is_length = span_is(name, "content-length");
+  if (is_length && value.len <= sizeof c->length) {
+    memcpy(c->length, value.at, value.len);
+    c->length_len = (uint8_t)value.len;
+    return;
+  }
+
+  c->has_length |= is_length; /* too long for a number: the exchange refuses it */
+  c->expects_trailers |= span_is(name, "trailer") || (span_is(name, "content-type") && page_is_for_grpc(value));
+  h2_add_field_line(&c->text, name.at, name.len, value.at, value.len);
+}
+
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_len, const uint8_t *value,
                      size_t value_len, uint8_t flags, void *arg) {
   struct h2_call *c = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
@@ -257,22 +272,31 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
   }
   if (name_len == 7 && memcmp(name, ":status", 7) == 0 && value_len == 3) {
     memcpy(c->status, value, 3);
-    c->has_length = false;
+    c->has_length = c->expects_trailers = false;
+    c->length_len = 0;
     char line[] = "HTTP/1.1 000 \r\n";
     memcpy(line + strlen("HTTP/1.1 "), value, 3);
     buf_reserve(&c->text, USUAL_HEAD);
     buf_add(&c->text, line, sizeof line - 1);
   } else if (name_len && name[0] != ':') {
-    c->has_length |= name_len == 14 && memcmp(name, "content-length", 14) == 0;
-    h2_add_field_line(&c->text, name, name_len, value, value_len);
+    add_field(c, (struct span){name, name_len}, (struct span){value, value_len});
   }
   return 0;
 }
 
 static void end_head(struct h2_call *c, bool ended) {
   bool no_body = c->status[0] == '1' || strcmp(c->status, "204") == 0 || strcmp(c->status, "304") == 0;
+  bool to_head = c->up.exchange && c->up.exchange->to_head;
   if (c->status[0] != '1')
     c->has_head = true;
+
+  /* In HTTP/1.1, only a chunked body can have trailers. nghttp2 still checks the body against the length that is dropped here. */
+  bool needs_chunks = c->expects_trailers && !ended && !no_body && !to_head;
+  if (c->length_len && !needs_chunks) {
+    h2_add_field_line(&c->text, (const uint8_t *)"content-length", strlen("content-length"), c->length, c->length_len);
+    c->has_length = true;
+  }
+
   if (!no_body && !c->has_length)
     buf_add_str(&c->text, ended ? "content-length: 0\r\n" : "transfer-encoding: chunked\r\n");
   c->chunked = c->has_head && !no_body && !c->has_length && !ended;

@@ -155,14 +155,16 @@ def test_large_answers_and_early_ones():
         assert last[1] & 1, "trailers end the stream"
 
 
+def literal(name, value):
+    """HPACK of a field without indexing."""
+    return b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
+
+
 def shake_hands(wire, origin):
     tunnel(wire, wire.head())
 
 
 def test_a_websocket_is_a_stream():
-    def literal(name, value):
-        return b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
-
     with served(shake_hands) as (p, _):
         raw = Raw(p)
         raw.send(HEADERS, 4, 1, raw.head(method=b"\x02\x07CONNECT") + literal(b":protocol", b"websocket") + literal(b"sec-websocket-version", b"13"))
@@ -312,6 +314,52 @@ def test_grpc_through_the_proxy():
             channel.close()
     finally:
         server.stop(0)
+
+
+def with_length_and_trailers(fields, body):
+    """An HTTP/2 instance whose responses have these fields, this body and a trailer."""
+    def handler(wire, origin):
+        wire.exact(len(PREFACE))
+        wire.send(Raw.frame(SETTINGS, 0, 0))
+        while True:
+            size, kind, flags, stream = struct.unpack(">3sBBI", wire.exact(9))
+            payload = wire.exact(int.from_bytes(size, "big"))
+            if kind not in (HEADERS, DATA) or not flags & 1:
+                continue
+            head = b"\x88" + b"".join(literal(*field) for field in fields)
+            if kind == HEADERS and b"HEAD" in payload:
+                wire.send(Raw.frame(HEADERS, 5, stream, head))
+            else:
+                wire.send(Raw.frame(HEADERS, 4, stream, head) + Raw.frame(DATA, 0, stream, body) + Raw.frame(HEADERS, 5, stream, literal(b"grpc-status", b"0")))
+    return handler
+
+
+def test_a_grpc_response_with_a_length_keeps_its_status():
+    fields = [(b"content-length", b"8"), (b"content-type", b"application/grpc")]
+    rules = Rules('protocol = "grpc"')
+    with served(with_length_and_trailers(fields, b"\0\0\0\0\3abc"), options=rules) as (p, _):
+        credentials = grpc.ssl_channel_credentials(p.ca.path.read_bytes())
+        with grpc.secure_channel(f"127.0.0.1:{p.https_port}", credentials, [("grpc.ssl_target_name_override", HOST)]) as channel:
+            assert channel.unary_unary("/shop.Stock/Get")(b"x", timeout=10) == b"abc"
+
+
+@pytest.mark.parametrize("announced", [True, False])
+def test_a_response_loses_its_length_only_for_announced_trailers(announced):
+    fields = [(b"content-length", b"3")] + [(b"trailer", b"grpc-status")] * announced
+    rules = Rules('protocol = "h2c"')
+    with served(with_length_and_trailers(fields, b"abc"), options=rules) as (p, _):
+        done = curl(p, "/", "--http1.1", "-i", "--raw")
+        head, body = done.stdout.split(b"\r\n\r\n", 1)
+        assert body == (b"3\r\nabc\r\n0\r\ngrpc-status: 0\r\n\r\n" if announced else b"abc")
+        assert (b"Content-Length: 3" in head) != announced
+        assert b"content-length: 3" in curl(p, "/", "-I").stdout
+
+
+def test_a_response_with_trailers_is_cut_off_if_it_is_shorter_than_its_length():
+    fields = [(b"content-length", b"4"), (b"trailer", b"grpc-status")]
+    rules = Rules('protocol = "h2c"')
+    with served(with_length_and_trailers(fields, b"abc"), options=rules) as (p, _):
+        assert curl(p, "/", "--http1.1", "--fail").returncode in (18, 22), "an incomplete body, or an error page"
 
 
 def test_frames_for_closed_streams_are_refused():
