@@ -381,6 +381,9 @@ void raft_step(struct raft *r, const struct raft_event *ev, int64_t now, struct 
     break;
   }
 
+  bool lost_leader = leader != 0 && (r->leader != leader || r->hard.term != term);
+  raft_adapt_timeout(r, lost_leader || (role == RAFT_CANDIDATE && r->role == RAFT_PRECANDIDATE));
+
   /* After a failed write, write the hard state with the next event: an immediate retry would fail as well. */
   if (r->hard_dirty && ev->type != RAFT_EV_WRITE_FAILED) {
     a->hard_changed = !MUTANT(UNSAVED_TERM) || r->hard.vote == r->id;
@@ -413,7 +416,7 @@ struct raft *raft_new(const struct raft_options *o, struct err *err) {
   raft_shape_init(&r->shape, o->snapshot.index, o->snapshot.term, &o->snapshot.members);
   r->id = o->id;
   r->random = o->seed;
-  r->election_timeout = o->election_timeout > 0 ? o->election_timeout : 150 * MS;
+  r->base_timeout = r->election_timeout = o->election_timeout > 0 ? o->election_timeout : 150 * MS;
   r->heartbeat = o->heartbeat > 0 ? o->heartbeat : r->election_timeout / 5;
   r->max_entries = o->max_append_entries ? o->max_append_entries : 1024;
   r->max_bytes = o->max_append_bytes ? o->max_append_bytes : 1u << 20;

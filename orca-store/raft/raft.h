@@ -200,7 +200,7 @@ void raft_actions_fini(struct raft_actions *a);
 struct raft_options {
   uint64_t id;
   uint64_t seed;                 /* of the generator that spreads election timeouts: from the system's randomness */
-  int64_t election_timeout;      /* ns, the least; drawn from [1, 2) of it. 0: 150 ms */
+  int64_t election_timeout;      /* ns, the least; drawn from [1, 2) of it, and up to 8 times longer after repeated elections. 0: 150 ms */
   int64_t heartbeat;             /* 0: a fifth of the election timeout */
   uint64_t max_append_entries;   /* in one message; 0: 1,024 */
   uint64_t max_append_bytes;     /* payload in one message, but always one entry; 0: 1 MiB */

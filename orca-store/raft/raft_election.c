@@ -1,6 +1,25 @@
 /* Elections: pre-vote (§9.6), votes (§3.4, §3.6.1), the leader's protection against disturbance (§4.2.3, §6.2). */
 #include "orca-store/raft/raft_internal.h"
 
+#define FREE_SETBACKS 2u /* a crash followed by a split vote is no sign of overload */
+#define DOUBLINGS_MAX 3u
+#define SETBACK_LASTS INT64_C(60000000000)
+
+/* Overloaded servers would depose one leader after another, so the timeout doubles with each setback, and halves with each calm minute. */
+void raft_adapt_timeout(struct raft *r, bool setback) {
+  while (r->setbacks && r->now >= r->setback_expiry) {
+    r->setbacks--;
+    r->setback_expiry += SETBACK_LASTS;
+  }
+
+  if (setback) {
+    r->setbacks += r->setbacks < FREE_SETBACKS + DOUBLINGS_MAX;
+    r->setback_expiry = r->now + SETBACK_LASTS;
+  }
+
+  r->election_timeout = r->base_timeout << (r->setbacks > FREE_SETBACKS ? r->setbacks - FREE_SETBACKS : 0);
+}
+
 static void ask_for_votes(struct raft *r, bool pre, bool transfer) {
   for (size_t i = 0; i < r->members.n; i++) {
     if (!r->members.m[i].voter || r->members.m[i].id == r->id)

@@ -58,6 +58,9 @@ struct raft_waiting_read {
 struct raft {
   uint64_t id, random;
   int64_t election_timeout, heartbeat;
+  int64_t base_timeout;   /* election_timeout is a multiple of it while elections are frequent */
+  unsigned setbacks;      /* lost leaders and elections that timed out */
+  int64_t setback_expiry; /* when one of them stops counting */
   uint64_t max_entries, max_bytes, max_inflight;
 
   struct raft_hard hard, stable_hard;
@@ -114,6 +117,7 @@ void raft_use_members(struct raft *r);
 /* raft_election.c */
 void raft_campaign(struct raft *r, bool transfer);
 void raft_election_timeout(struct raft *r);
+void raft_adapt_timeout(struct raft *r, bool setback);
 void raft_count_votes(struct raft *r);
 void raft_on_vote(struct raft *r, const struct raft_msg *m);
 void raft_on_vote_reply(struct raft *r, const struct raft_msg *m);

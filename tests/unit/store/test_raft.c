@@ -436,6 +436,49 @@ static void memberships_as_bytes(void **state) {
   assert_int_equal(raft_members_decode("\xff\xff", 2, &back, &err), -1);
 }
 
+/* Returns how long the follower would wait for the leader of this term. */
+static int64_t hear_leader(struct rig *g, uint64_t term) {
+  message(g, (struct raft_msg){.type = RAFT_MSG_APPEND, .from = 2, .term = term});
+  return (g->a.deadline - g->now) / MS;
+}
+
+static void repeated_elections_lengthen_the_timeout_for_a_while(void **state) {
+  (void)state;
+  static const int64_t timeouts[] = {150, 150, 150, 300, 600, 1200, 1200};
+  struct rig g;
+  rig_new(&g, 1, 3, 1, NULL, 0);
+  step(&g, (struct raft_event){.type = RAFT_EV_START});
+
+  uint64_t term = 1;
+  for (size_t i = 0; i < sizeof timeouts / sizeof *timeouts; i++) {
+    int64_t wait = hear_leader(&g, term++);
+    assert_in_range(wait, timeouts[i], 2 * timeouts[i] - 1);
+    tick_after(&g, wait + 1);
+    assert_int_equal(raft_role(g.raft), RAFT_PRECANDIDATE);
+  }
+
+  /* Each calm minute halves it. */
+  for (int64_t timeout = 600; timeout >= 150; timeout /= 2) {
+    g.now += 60000 * MS;
+    hear_leader(&g, term);
+    assert_in_range(hear_leader(&g, term), timeout, 2 * timeout - 1);
+  }
+  rig_end(&g);
+}
+
+static void a_member_that_is_cut_off_keeps_its_timeout(void **state) {
+  (void)state;
+  struct rig g;
+  rig_new(&g, 1, 3, 1, NULL, 0);
+  step(&g, (struct raft_event){.type = RAFT_EV_START});
+  hear_leader(&g, 1);
+
+  for (int i = 0; i < 20; i++)
+    tick_after(&g, 300);
+  assert_in_range(hear_leader(&g, 1), 150, 299);
+  rig_end(&g);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(alone_from_nothing_to_a_commit),
@@ -444,6 +487,8 @@ int main(void) {
       cmocka_unit_test(a_refusal_names_where_to_go_on),
       cmocka_unit_test(one_vote_in_a_term),
       cmocka_unit_test(a_living_leader_is_not_disturbed),
+      cmocka_unit_test(repeated_elections_lengthen_the_timeout_for_a_while),
+      cmocka_unit_test(a_member_that_is_cut_off_keeps_its_timeout),
       cmocka_unit_test(reads_ask_a_quorum_that_answers_after_them),
       cmocka_unit_test(membership_one_at_a_time),
       cmocka_unit_test(a_full_disk_is_a_crash_that_nobody_saw),
