@@ -59,10 +59,10 @@ static void check_token(const struct search *s, const Model__Token *token) {
     return;
 
   struct expiry expiry = {EXPIRY_OF_TOKEN, .project = "", .name = PB_STR(token->name)};
-  bool temporary = token->expires_ms - token->created_ms <= DAY_MS;
-  if (temporary && left_ms <= 0)
+  expiry.temporary = token->expires_ms - token->created_ms <= DAY_MS;
+  if (expiry.temporary && left_ms <= 0)
     return;
-  if (!temporary && renewal_is_due(s, token->created_ms, token->expires_ms))
+  if (!expiry.temporary && renewal_is_due(s, token->created_ms, token->expires_ms))
     expiry.kind = "token-expires";
 
   AUTO_FREE char *subject = xasprintf("API token %.63s", expiry.name);
@@ -139,7 +139,7 @@ static void add_to_status(void *arg, const struct expiry *expiry) {
     return;
 
   health_summary_add(status->summary, expiry->critical ? CRITICAL : EXPIRING, "%s", expiry->text);
-  if (!expiry->kind)
+  if (expiry->temporary)
     return;
 
   AUTO_FREE char *text = xasprintf("%s: %s", expiry->text, expiry->remedy);

@@ -14,6 +14,7 @@ struct expiry {
   enum expiry_subject subject;
   const char *kind;           /* of its alert; NULL: it is not worth one */
   const char *project, *name; /* borrowed; project "": of the cluster */
+  bool temporary;             /* a token for at most a day */
   bool critical;              /* the API is about to become unreachable */
   char text[300], remedy[400];
 };

@@ -47,6 +47,7 @@ def test_tokens_in_use_and_registry_credentials_are_reported():
         used, other = create("used", "shop"), create("unused", "blog")
         summary(used)
         wait_for(lambda: "API token used expires on " in summary(), 90, every=0.2, message="the token's use is stored")
+        assert "orcactl token rm used" in c.ctl("status").stdout, "it is listed below the summary, which has room for few findings"
         assert "unused" not in summary() and "API token used" in summary(used) and "API token used" not in summary(other)
 
         assert "temporary passwords" in login("123456789012.dkr.ecr.eu-west-1.amazonaws.com").stderr
