@@ -182,6 +182,14 @@ static bool wait_for_instance(struct worker *w, struct exchange *x, const struct
   return exchange_send_page(w, x, 503, "%s is starting, and its request queue is full", s->name);
 }
 
+static bool refuse_api_request(struct worker *w, struct exchange *x) {
+  if (x->attempts == 1) /* the API server has not seen it */
+    x->page_fields = "Retry-After: 1\r\nOrca-Try-Another-Master: true\r\n";
+
+  return exchange_send_page(w, x, 503, "the API server on %s is not accepting connections: retry, or check `systemctl status orca-apiserver` there",
+                            w->shared->node);
+}
+
 bool exchange_connect(struct worker *w, struct exchange *x) {
   const struct table_service *s = table_service(w->table, x->service);
   if (s && s == w->table->api && s->count == 0)
@@ -209,6 +217,8 @@ bool exchange_connect(struct worker *w, struct exchange *x) {
   x->up = upstream_get(w, e, x, x->idempotent && x->attempts == 1, &sys_errno);
   if (!x->up && (sys_errno == EMFILE || sys_errno == ENFILE || sys_errno == ENOMEM)) /* a local error: other instances would fail as well */
     return exchange_send_page(w, x, 503, "%s", strerrordesc_np(sys_errno));
+  if (!x->up && s == w->table->api)
+    return refuse_api_request(w, x);
   if (!x->up)
     return attempt_failed(w, x, FAILED_TO_CONNECT, 502, strerrordesc_np(sys_errno));
   x->up->exchange = x;

@@ -77,13 +77,14 @@ static int load_context(struct ctl *ctl, struct err *err) {
 
 int api_refused(struct ctl *ctl, long status, struct buf *body, struct err *err) {
   json_t *json = json_loadb(buf_str(body), body->len, 0, NULL);
-  const char *text = json_text(json, "error");
+  bool from_proxy = strcmp(json_text(json, "by"), "orca-proxy") == 0;
+  const char *text = json_text(json, from_proxy ? "message" : "error");
   enum err_code code = *json_text(json, "code") ? err_code_from_text(json_text(json, "code")) : ERR_INTERNAL;
   if (status == 401)
     code = ERR_UNAUTHENTICATED;
   else if (status == 403)
     code = ERR_DENIED;
-  else if (status == 503 && !json)
+  else if ((status == 503 && !json) || (from_proxy && status >= 502))
     code = ERR_UNAVAILABLE;
   if (*text)
     err_set(err, code, "%s", text);
@@ -248,7 +249,7 @@ static bool is_unconnected(CURL *curl, CURLcode rc) {
   return rc == CURLE_COULDNT_CONNECT || (rc == CURLE_OPERATION_TIMEDOUT && !connected);
 }
 
-/* Whether the master has done nothing, because its store is away. */
+/* Whether the master has done nothing, because its store or its API server is unavailable. */
 static bool is_sent_on(CURL *curl, long status) {
   struct curl_header *header;
   return status == 503 && curl_easy_header(curl, "Orca-Try-Another-Master", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
