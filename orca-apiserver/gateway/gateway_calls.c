@@ -116,8 +116,7 @@ static void open_peer(struct gateway *g, struct gw_peer *p, struct bus_call *cal
   gw_peer_open(p, call, hello, version);
   gw_links_changed(&g->links, p->node);
   const Model__NodeStatus *status = api_cache_node_status(&g->api->cache, p->node);
-  if (p->role == GW_PROXY && status &&
-      status->state != MODEL__NODE_STATE__NODE_READY) /* stores that the machine answers again, if its agent does not follow */
+  if (p->role == GW_PROXY && status && status->state != MODEL__NODE_STATE__NODE_READY) /* updates the reason, if its agent does not follow */
     gw_schedule_check(g, gw_node_timeouts_start(&g->lost, p->node));
   gw_suspects_recheck(&g->suspects, p->node);
   if (g->peers.behind)

@@ -444,7 +444,9 @@ void api_report_batch_set_unreachable(struct api_report_batch *r, const char *no
   Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
   if (before)
     status = *before;
-  PB_SET(&status, machine_answers, machine_answers);
+
+  /* A lost node may have rebooted, so its last reports prove nothing. If they counted again, its instances would displace their replacements. */
+  PB_SET(&status, machine_answers, machine_answers && !node_machine_is_lost(before));
   put_node(r, node, &status, MODEL__NODE_STATE__NODE_UNREACHABLE,
            machine_answers ? "its agent is disconnected, but its other daemons are connected" : "none of its daemons is connected", now_ms);
 }

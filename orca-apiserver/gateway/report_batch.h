@@ -49,7 +49,7 @@ void api_report_batch_committed(struct api_report_batch *r);
 void api_report_batch_failed(struct api_report_batch *r);
 
 void api_report_batch_add(struct api_report_batch *r, const char *node, const Node__StatusReport *report, int64_t now_ms);
-/* The node is unreachable. machine_answers: other daemons of it are connected. */
+/* The node is unreachable. machine_answers: other daemons of it are connected. A lost node stays lost until its agent reports. */
 void api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms);
 void api_report_batch_set_suspected(struct api_report_batch *r, const char *node, bool suspected, int64_t now_ms);
 void api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance);

@@ -1,6 +1,8 @@
 /* Reports of nodes: only assigned instances are accepted, unchanged values aren't written, refusals are counted. And the status of services that
  * results. */
 #include "orca-apiserver/gateway/report_batch.h"
+
+#include "common/spec/node_faults.h"
 #include "orca-apiserver/views/status_view.h"
 #include "tests/unit/apiserver/world.h"
 
@@ -298,6 +300,15 @@ static void a_node_is_ready_while_it_reports(void **state) {
   s = api_cache_node_status(&w->api.cache, "n1");
   assert_int_equal(s->memory, 1000); /* what is known of it stays */
   assert_string_equal(s->reason, "none of its daemons is connected");
+
+  /* After a reboot, its proxy connects long before its agent. */
+  api_report_batch_init(&r, &w->api.cache);
+  api_report_batch_set_unreachable(&r, "n1", true, T0);
+  put(w, r.writes.list[0].key, r.writes.list[0].value);
+  api_report_batch_fini(&r);
+  s = api_cache_node_status(&w->api.cache, "n1");
+  assert_true(node_machine_is_lost(s));
+  assert_non_null(strstr(s->reason, "its other daemons are connected"));
 }
 
 /* ---- the word for a service ---- */
