@@ -203,11 +203,11 @@ static ssize_t take_head(struct h2_call *c, const uint8_t *data, size_t len) {
   if (!head_split_own_request(h, data, len) || span_is(head_value(h, FIELD_UPGRADE), "websocket"))
     return -1;
   h2_body_begin(&c->request, h->body, h->length);
-  nv[n++] = h2_field(SPAN(":method"), h->method);
-  nv[n++] = h2_field(SPAN(":scheme"), SPAN("http"));
-  nv[n++] = h2_field(SPAN(":authority"), h->host);
-  nv[n++] = h2_field(SPAN(":path"), h->target);
-  nv[n++] = h2_field(SPAN("te"), SPAN("trailers"));
+  nv[n++] = h2_static_field(SPAN(":method"), h->method);
+  nv[n++] = h2_static_field(SPAN(":scheme"), SPAN("http"));
+  nv[n++] = h2_static_field(SPAN(":authority"), h->host);
+  nv[n++] = h2_static_field(SPAN(":path"), h->target);
+  nv[n++] = h2_static_field(SPAN("te"), SPAN("trailers"));
   for (unsigned i = 0; i < h->count; i++)
     if (!h2_is_hop_by_hop(h->fields[i].id) && h->fields[i].id != FIELD_HOST && h->fields[i].id != FIELD_TE)
       nv[n++] = h2_field(h->fields[i].name, h->fields[i].value);

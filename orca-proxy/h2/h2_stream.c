@@ -213,7 +213,7 @@ static int submit_head(struct h2_stream *st, const struct head *head, bool ended
   size_t n = 0;
   unsigned code = head->status == 101 ? 200 : head->status; /* RFC 8441 section 5 */
   const uint8_t status[] = {(uint8_t)('0' + code / 100), (uint8_t)('0' + code / 10 % 10), (uint8_t)('0' + code % 10)};
-  nv[n++] = h2_field(SPAN(":status"), (struct span){status, sizeof status});
+  nv[n++] = h2_static_field(SPAN(":status"), (struct span){status, sizeof status});
   for (unsigned i = 0; i < head->count; i++)
     if (!h2_is_hop_by_hop(head->fields[i].id))
       nv[n++] = h2_field(head->fields[i].name, head->fields[i].value);

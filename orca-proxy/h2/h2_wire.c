@@ -210,10 +210,6 @@ void h2_body_fini(struct worker *w, struct h2_body *b) {
   chunk_fini(&b->chunks);
 }
 
-nghttp2_nv h2_field(struct span name, struct span value) {
-  return (nghttp2_nv){.name = (uint8_t *)(uintptr_t)name.at, .value = (uint8_t *)(uintptr_t)value.at, .namelen = name.len, .valuelen = value.len};
-}
-
 bool h2_is_hop_by_hop(enum field_id id) {
   return id == FIELD_CONNECTION || id == FIELD_TRANSFER_ENCODING || id == FIELD_KEEP_ALIVE || id == FIELD_UPGRADE || id == FIELD_WS_ACCEPT;
 }

@@ -46,7 +46,17 @@ ssize_t h2_body_take(struct worker *w, struct h2_body *b, uint8_t *data, size_t 
 ssize_t h2_body_next(struct h2_wire *wire, struct h2_body *b, int32_t id, uint8_t *buf, size_t length, uint32_t *flags);
 void h2_body_fini(struct worker *w, struct h2_body *b);
 
-nghttp2_nv h2_field(struct span name, struct span value);
+static inline nghttp2_nv h2_field(struct span name, struct span value) {
+  return (nghttp2_nv){.name = (uint8_t *)(uintptr_t)name.at, .value = (uint8_t *)(uintptr_t)value.at, .namelen = name.len, .valuelen = value.len};
+}
+
+/* name: a literal in lower case, which nghttp2 neither copies nor converts. */
+static inline nghttp2_nv h2_static_field(struct span name, struct span value) {
+  nghttp2_nv field = h2_field(name, value);
+  field.flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
+  return field;
+}
+
 bool h2_is_hop_by_hop(enum field_id id);
 
 #endif

@@ -1,6 +1,7 @@
 #include "orca-proxy/http/head.h"
 
 #include <ctype.h>
+#include <endian.h>
 #include <llhttp.h>
 #include <string.h>
 #include <strings.h>
@@ -223,26 +224,25 @@ static enum head_result run(struct head *h, llhttp_t *p, llhttp_type_t type, con
   }
 }
 
-/* Whether any of the 8 bytes is at most CR. */
-static bool has_low_byte(const uint8_t *at) {
+/* Returns the index of the first of 8 bytes that is at most CR, or 8. */
+static size_t find_low_byte(const uint8_t *at) {
   const uint64_t each = UINT64_C(0x0101010101010101);
   uint64_t word;
   memcpy(&word, at, sizeof word);
-  return ((word - each * ('\r' + 1)) & ~word & each * 0x80) != 0;
+  word = le64toh(word);
+
+  uint64_t low = (word - each * ('\r' + 1)) & ~word & each * 0x80;
+  return low ? (size_t)__builtin_ctzll(low) / 8 : 8;
 }
 
-/* Most values are too short for memchr() to pay off. */
-static bool has_line_break_or_nul(const uint8_t *at, size_t len) {
-  const uint8_t *last = len >= 8 ? at + len - 8 : NULL;
-  for (; len >= 8 && !has_low_byte(at); len -= 8)
-    at += 8;
-  if (last && len < 8 && !has_low_byte(last))
-    return false;
+/* Returns the position of the first CR, LF or NUL, or `end`. Most lines are too short for memchr() to pay off. */
+static inline const uint8_t *find_line_break_or_nul(const uint8_t *at, const uint8_t *end) {
+  for (size_t skipped = 8; skipped == 8 && end - at >= 8; at += skipped)
+    skipped = find_low_byte(at);
 
-  for (; len; at++, len--)
-    if (*at <= '\r' && (*at == '\r' || *at == '\n' || *at == 0))
-      return true;
-  return false;
+  while (at < end && *at != '\r' && *at != '\n' && *at != 0)
+    at++;
+  return at;
 }
 
 static void identify_field(struct head *h, unsigned i) {
@@ -267,8 +267,7 @@ static enum head_result walk_fields(struct head *h, const uint8_t *data, const u
     const uint8_t *value = line + f->name.len + 1;
     if (next - value < 2 || next[-2] != '\r' || next[-1] != '\n')
       return bad(h, 400, "malformed header field");
-    size_t raw = (size_t)(next - 2 - value);
-    if (has_line_break_or_nul(value, raw))
+    if (find_line_break_or_nul(value, data + h->size) != next - 2)
       return bad(h, 400, "header fields may not be folded");
     f->value = trim(value, next - 2);
     identify_field(h, i);
@@ -510,9 +509,8 @@ enum head_result head_parse_answer(struct head *h, const uint8_t *data, size_t l
 
 /* Removes the next line from *rest, and stores it without its CRLF. Returns false if there is no such line, or it has a bare LF or a NUL. */
 static bool next_line(struct span *rest, struct span *line) {
-  const uint8_t *cr = memchr(rest->at, '\r', rest->len);
-  size_t len = cr ? (size_t)(cr - rest->at) : rest->len;
-  if (len + 2 > rest->len || rest->at[len + 1] != '\n' || has_line_break_or_nul(rest->at, len))
+  size_t len = (size_t)(find_line_break_or_nul(rest->at, rest->at + rest->len) - rest->at);
+  if (len + 2 > rest->len || memcmp(rest->at + len, "\r\n", 2) != 0)
     return false;
 
   *line = (struct span){rest->at, len};
