@@ -2,6 +2,7 @@
 an HTTP/1.1 origin; then gRPC, 128 streams on each of two connections, to an origin that speaks HTTP/2."""
 import contextlib
 import pathlib
+import subprocess
 import time
 
 from bench_proxy import BUILD, command_line, free_port
@@ -47,10 +48,21 @@ class H2(Tls):
         """h2load's arguments"""
         return ["-c8", "-m8", f"https://{NAME}:{port}/"]
 
-    def calls(self, port):
+    def call(self, port):
+        """The arguments of nghttp or h2load for one call."""
         message = self.dir / "message"
         message.write_bytes(MESSAGE)
-        return ["-c2", "-m128", "-d", message, "-H", "content-type: application/grpc", "-H", "te: trailers", f"https://{NAME}:{port}/bench.Echo/Say"]
+        return ["-d", message, "-H", "content-type: application/grpc", "-H", "te: trailers", f"https://{NAME}:{port}/bench.Echo/Say"]
+
+    def calls(self, port):
+        return ["-c2", "-m128", *self.call(port)]
+
+    def check_call(self, name, port):
+        """h2load ignores trailers, so it would not notice a proxy that saves work by dropping them."""
+        require("nghttp")
+        out = subprocess.run(["nghttp", "-v", *self.call(port)], capture_output=True, check=True, timeout=60).stdout
+        if MESSAGE not in out or b"grpc-status: 0" not in out:
+            raise RuntimeError(f"{name} did not relay the message and the status of a gRPC call: {out!r}")
 
     def measure(self, peers, seconds):
         def cpu_us(args):
@@ -83,6 +95,9 @@ def main(build=BUILD, rounds=21, seconds=0.6, only=None):
     with contextlib.closing(H2(pathlib.Path(build))) as bench:
         origin = bench.origin(128)
         peers = bench.peers_of(origin, bench.grpc_origin(), only)
+        for name, (port, _) in peers.items():
+            if name != "previous":  # release 2da409d9 drops the status
+                bench.check_call(name, port)
         samples = interleave(peers, rounds, lambda ordered: bench.measure(ordered, seconds))
         change = change_route(bench, peers["orca"][1], origin) if "orca" in peers else None
 

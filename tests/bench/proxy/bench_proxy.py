@@ -2,6 +2,7 @@
 one core, and the origin and wrk share the other. CPU per request is the process's own time on a core, and is compared within each round."""
 import argparse
 import contextlib
+import math
 import os
 import pathlib
 import re
@@ -198,8 +199,8 @@ class Bench:
 
 
 def wrk(port, seconds):
-    """wrk's own duration is in whole seconds, but it also reports when it is interrupted."""
-    return ["timeout", "--foreground", "--preserve-status", "--signal=INT", seconds, "wrk", "-t1", f"-c{CONNECTIONS}", "-d60s", f"http://127.0.0.1:{port}/"]
+    """wrk accepts only whole seconds."""
+    return ["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{math.ceil(seconds)}s", f"http://127.0.0.1:{port}/"]
 
 
 def wrk_figures(cpu, slept, out):
