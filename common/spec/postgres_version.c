@@ -36,8 +36,12 @@ unsigned postgres_image_major(const char *image, size_t *ret_at, size_t *ret_len
   return version ? major_at(version) : 0;
 }
 
+bool postgres_runs_patroni(const Model__ServiceSpec *spec) {
+  return spec && pairs_value(spec->env, spec->n_env, "POSTGRES_MEMBERS");
+}
+
 bool postgres_has_members(const Model__ServiceSpec *spec) {
-  return spec->build && pairs_value(spec->env, spec->n_env, "POSTGRES_MEMBERS") && pairs_value(spec->build->args, spec->build->n_args, "MAJOR");
+  return postgres_runs_patroni(spec) && spec->build && pairs_value(spec->build->args, spec->build->n_args, "MAJOR");
 }
 
 const char *postgres_archive_stanza(const Model__ServiceSpec *spec) {

@@ -12,7 +12,9 @@
 /* Of Docker's image and those that are named like it, or have "pg17" in their tag. 0: it is none, or its tag does not say.
  * *ret_at, *ret_len: where the whole version stands in the name; both may be NULL. */
 unsigned postgres_image_major(const char *image, size_t *ret_at, size_t *ret_len);
-/* Whether `orcactl db create --replicas` has written it. */
+/* Returns whether it runs orca's member image, however that image was built. False for NULL. */
+bool postgres_runs_patroni(const Model__ServiceSpec *spec);
+/* Returns whether it also builds that image for a major version, as `orcactl db create --replicas` declares it. */
 bool postgres_has_members(const Model__ServiceSpec *spec);
 /* Returns the pgBackRest stanza that such a database archives to. NULL: it has no archive, or spec is NULL. */
 const char *postgres_archive_stanza(const Model__ServiceSpec *spec);

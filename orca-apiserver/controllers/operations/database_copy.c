@@ -12,7 +12,7 @@
 #define PROGRESS_MS 2000 /* between two writes of the progress */
 
 static const Model__Instance *instance_of(const struct operation_round *round, const char *id, uint64_t number) {
-  AUTO_FREE char *project = xstrndup(id, strcspn(id, "/"));
+  AUTO_FREE char *project = database_project(id);
   return api_cache_instance(round->cache, project, id + strlen(project) + 1, number);
 }
 

@@ -116,7 +116,7 @@ void service_put(const struct operation_round *round, Model__Service *changed, c
 }
 
 bool service_has_instances(const struct api_cache *cache, const char *id) {
-  AUTO_FREE char *project = xstrndup(id, strcspn(id, "/"));
+  AUTO_FREE char *project = database_project(id);
   return api_records_of(cache, API_INSTANCES, project, id + strlen(project) + 1).count > 0;
 }
 
@@ -161,7 +161,7 @@ static int remove_volume(const struct operation_round *round, const Model__Volum
 
 bool new_volume_remove(const struct operation_round *round) {
   const Model__DatabaseWork *work = round->operation->database;
-  AUTO_FREE char *project = xstrndup(work->target, strcspn(work->target, "/"));
+  AUTO_FREE char *project = database_project(work->target);
   struct api_records all = volumes_of_project(round->cache, project);
 
   for (const Model__VolumeRecord *volume; work->owns_volume && (volume = api_next(&all));) {

@@ -3,10 +3,11 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/postgres_version.h"
 #include "orca-apiserver/controllers/operations/database_copy.h"
 
 static bool has_members(const struct operation_round *round, const char *id) {
-  return database_has_members(api_service_spec(round->cache, database_service(round->cache, id)));
+  return postgres_runs_patroni(api_service_spec(round->cache, database_service(round->cache, id)));
 }
 
 static void check(const struct operation_round *round) {

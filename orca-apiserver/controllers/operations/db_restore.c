@@ -43,7 +43,7 @@ static void archive(const struct operation_round *round) {
 
 static void create(const struct operation_round *round) {
   const Model__DatabaseWork *work = round->operation->database;
-  AUTO_FREE char *project = xstrndup(work->target, strcspn(work->target, "/"));
+  AUTO_FREE char *project = database_project(work->target);
   struct err err;
 
   if (work->owns_volume) {

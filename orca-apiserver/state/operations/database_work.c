@@ -4,7 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/spec/pairs.h"
+#include "common/spec/postgres_version.h"
 #include "orca-apiserver/state/role_holders.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
@@ -19,8 +19,12 @@ static const char *const *phases_of(const Model__Operation *operation) {
   return operation_is(operation, OPERATION_DB_IMPORT) ? import : restore;
 }
 
+char *database_project(const char *id) {
+  return xstrndup(id, strcspn(id, "/"));
+}
+
 static void add_project_of(Model__Operation *operation, const char *id) {
-  AUTO_FREE char *project = xstrndup(id, strcspn(id, "/"));
+  AUTO_FREE char *project = database_project(id);
   operation_add_project(operation, project);
 }
 
@@ -59,13 +63,9 @@ const Model__Operation *database_operation_on(const struct api_cache *cache, con
   return NULL;
 }
 
-bool database_has_members(const Model__ServiceSpec *spec) {
-  return spec && pairs_value(spec->env, spec->n_env, "POSTGRES_MEMBERS");
-}
-
 const Model__Instance *database_primary(const struct api_cache *cache, const Model__Service *service, struct err *err) {
   const Model__ServiceSpec *spec = api_service_spec(cache, service);
-  bool by_role = database_has_members(spec) && spec->n_roles;
+  bool by_role = postgres_runs_patroni(spec) && spec->n_roles;
   bool any_running = false;
 
   struct api_records all = api_records_of(cache, API_INSTANCES, service->project, service->name);

@@ -18,10 +18,10 @@
 
 /* Gives a new operation its subject, projects and steps. source and target: PROJECT/NAME. */
 Model__DatabaseWork *database_work_init(Model__Operation *operation, const char *source, const char *target);
+char *database_project(const char *id); /* of PROJECT/NAME; the caller frees it */
 const Model__Service *database_service(const struct api_cache *cache, const char *id);
 /* Returns the running operation that changes the service, or NULL. */
 const Model__Operation *database_operation_on(const struct api_cache *cache, const char *id);
-bool database_has_members(const Model__ServiceSpec *spec); /* it runs orca's image; false for NULL */
 /* Returns the instance that accepts writes, or NULL. */
 const Model__Instance *database_primary(const struct api_cache *cache, const Model__Service *service, struct err *err);
 /* Fails if the volume exists, also as a member's. An old volume would be mistaken for the new database. */
