@@ -109,19 +109,24 @@ static bool has_remains(const Model__Operation *operation) {
   return operation->database && (!cleanup || cleanup->state != OPERATION(SUCCEEDED));
 }
 
-static bool blocks_clients(const Model__Operation *operation) {
+/* Returns a database whose clients the operation may be blocking, or NULL. */
+static const char *blocked_database(const Model__Operation *operation) {
   const Model__DatabaseWork *work = operation->database;
-  return work && (work->has_locked_instance || work->stopped_ms);
+  if (!work)
+    return NULL;
+  if (work->has_target_instance && operation_is(operation, OPERATION_DB_IMPORT) && (!work->has_locked_instance || operation->irreversible))
+    return work->target;
+  return work->has_locked_instance || work->stopped_ms ? work->source : NULL;
 }
 
 static void add_running(struct health_summary *summary, const Model__Operation *operation, int64_t now_ms) {
   bool cleans_up = operation->failing || operation->cancel_requested;
+  const char *blocked = blocked_database(operation);
 
   if (cleans_up && now_ms - operation->phase_ms > CLEANUP_MS && operation->database)
     health_summary_add(summary, STUCK, "operation %s is stuck in its cleanup: %s", operation->id, current_detail(operation));
-  else if (blocks_clients(operation))
-    health_summary_add(summary, BLOCKS_CLIENTS, "%s is unavailable while its data is copied: `orcactl operations follow %s`",
-                       operation->database->source, operation->id);
+  else if (blocked)
+    health_summary_add(summary, BLOCKS_CLIENTS, "%s is unavailable while its data is copied: `orcactl operations follow %s`", blocked, operation->id);
   else
     health_summary_add(summary, RUNNING, "operation %s is running: `orcactl operations follow %s`", operation->id, operation->id);
 }
@@ -139,6 +144,7 @@ void operations_health_summary(struct health_summary *summary, const struct api_
       add_running(summary, operation, now_ms);
     else if (operation->state == OPERATION(FAILED) && !is_superseded(cache, operation))
       health_summary_add(summary, has_remains(operation) ? FAILED_WITH_REMAINS : FAILED,
-                         "operation %s failed: see `orcactl operations follow %s`, and close it with `cancel`", operation->id, operation->id);
+                         "operation %s failed: see `orcactl operations follow %s`, then dismiss it with `orcactl operations cancel %s`",
+                         operation->id, operation->id, operation->id);
   }
 }

@@ -50,7 +50,8 @@ connect() {
   export PGOPTIONS='-c statement_timeout=0 -c default_transaction_read_only=off -c client_min_messages=error'
 
   for PGUSER in "$PGUSER" postgres; do
-    for PGDATABASE in postgres template1; do
+    # An interrupted reset_server leaves only the last one.
+    for PGDATABASE in postgres template1 orca_reset; do
       export PGDATABASE
       if reply=$(sql -c 'show is_superuser' 2>&1) && [ "${reply##*[!a-z]}" = on ]; then return; fi
       case $reply in *'invalid page'* | *'could not read'* | *'could not open'* | *corrupt*) fail "$reply" ;; esac
@@ -61,6 +62,10 @@ connect() {
 
 data_directory() {
   sql -c 'show data_directory'
+}
+
+reload() {
+  sql -c 'select pg_reload_conf()' >/dev/null
 }
 
 major_version() {
@@ -144,12 +149,14 @@ write_dump() {
   done
 }
 
-# reset_server OID: removes all databases and roles, except for the roles up to that OID. It can be repeated after an interruption.
+# reset_server OID [GUARD]: removes all databases and roles, except for the roles up to that OID. It can be repeated after an interruption.
+# GUARD is a statement that runs once a database has no clients left. If it fails, that database is kept.
 reset_server() {
   sql -d orca_reset -c 'select' >/dev/null 2>&1 || sql -c 'create database orca_reset template template0'
-  sql -d orca_reset -v last_kept="$1" >/dev/null <<'SQL'
-select format('alter database %I is_template false allow_connections false', datname),
+  sql -d orca_reset -v last_kept="$1" -v guard="${2:-select}" >/dev/null <<'SQL'
+select case when datconnlimit <> -2 then format('alter database %I is_template false allow_connections false', datname) end,
        format('select pg_terminate_backend(pid) from pg_stat_activity where datname = %L', datname),
+       :'guard',
        format('drop database %I', datname)
   from pg_database where datname not in ('template0', 'orca_reset') \gexec
 create temporary view generated_roles as select rolname from pg_roles where oid > :last_kept and rolname <> current_user;
@@ -159,10 +166,12 @@ alter role current_user reset all;
 create database template1 template template0 is_template true;
 create database postgres template template0;
 SQL
+  export PGDATABASE=postgres
   sql -c 'drop database orca_reset'
 }
 
 # Versions before 14 hash passwords with MD5, which the method scram-sha-256 rejects. The method md5 accepts both kinds of hash.
+# The change takes effect with the next reload.
 accept_md5() {
   connect
   rules=$(sql -c "select current_setting('hba_file') where exists (select from pg_authid where rolcanlogin and rolpassword like 'md5%')")
@@ -173,7 +182,6 @@ accept_md5() {
   sed '/^#/!s/scram-sha-256/md5/' "$rules" >"$rules.orca"
   sync "$rules.orca"
   mv "$rules.orca" "$rules"
-  sql -c 'select pg_reload_conf()' >/dev/null
   echo "Some users have MD5 passwords, so pg_hba.conf uses the method md5, which also accepts SCRAM." >&2
 }
 
@@ -197,7 +205,10 @@ read_dump() {
   [ "$last_line" = loaded ] || fail "PostgreSQL did not load the dump"
 
   # Another major version may reject the settings.
-  if [ ! -d "$configuration" ]; then accept_md5; fi
+  if [ ! -d "$configuration" ]; then
+    accept_md5
+    reload
+  fi
   for file in "$configuration"/*; do
     if [ -e "$file" ]; then cp -a "$file" "$directory"; fi
   done

@@ -2,7 +2,8 @@
 # Copies one PostgreSQL server into another, for upgrades and imports. It follows postgres.sh in the script.
 # shellcheck disable=SC2154 # postgres.sh defines any_grantor
 
-reject_rule='host all all all reject # orca-copy'
+mark='# orca-copy' # ends every line that a lock adds to a configuration file
+is_reserved="current_setting('orca.reserved', true) = 'on' and not pg_is_in_recovery()"
 
 # Prints a JSON object.
 describe_server() {
@@ -25,8 +26,8 @@ lock_time() {
   sql -c 'select extract(epoch from pg_conf_load_time()) where not pg_is_in_recovery()'
 }
 
-# write_rules FILE LINE...: replaces the file atomically, and keeps its owner and mode.
-write_rules() {
+# write_file FILE LINE...: replaces the file atomically, and keeps its owner and mode.
+write_file() {
   file=$1
   shift
   cp -p "$file" "$file.orca"
@@ -34,39 +35,107 @@ write_rules() {
   mv "$file.orca" "$file"
 }
 
-# Rejects network clients until the server reloads its configuration, and prints lock_time. The server keeps the rule in memory, so the file is
-# restored immediately. The rule does not apply to replication.
-lock_clients() {
-  connect
+find_lock_files() {
   rules_file=$(sql -c 'show hba_file')
-  rules=$(grep -vxF "$reject_rule" "$rules_file")
-  before=$(lock_time)
-  [ -n "$before" ] || fail "this server is not the primary"
+  settings_file=$(data_directory)/postgresql.auto.conf
+}
 
-  trap 'write_rules "$rules_file" "$rules"' EXIT
-  trap 'exit 1' HUP INT TERM PIPE
-  write_rules "$rules_file" "$reject_rule" "$rules"
-  sql -c 'select pg_reload_conf()' >/dev/null
-  while [ "$(lock_time)" = "$before" ]; do sleep 0.1; done
-  locked=$(lock_time)
-  write_rules "$rules_file" "$rules"
-  trap - EXIT
+remove_lock_lines() {
+  for file in "$settings_file" "$rules_file"; do
+    if grep -qs "$mark\$" "$file"; then write_file "$file" "$(sed "/$mark\$/d" "$file")"; fi
+  done
+}
 
+# Local sessions that began before the lock could still write. Those of Patroni and pgBackRest never do.
+disconnect_clients() {
   # Connections that were accepted before the reload appear with a delay.
   sleep 1
+  now=$(sql -c 'select extract(epoch from now())')
+
   while :; do
-    clients=$(sql -c "select count(pg_terminate_backend(pid)) from pg_stat_activity where backend_type = 'client backend' and client_addr is not null")
+    clients=$(sql -c "select count(pg_terminate_backend(pid)) from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()
+      and (client_addr is not null or (backend_start < to_timestamp($now) and application_name !~ '^(Patroni|pgBackRest)'))")
     [ "$clients" != 0 ] || break
     sleep 0.1
   done
+}
+
+# lock_clients [SETTING]: rejects network clients and makes local sessions read-only, until the server reloads its configuration or restarts. Prints
+# lock_time. The server keeps the lock in memory, so the files are restored immediately. The lock does not apply to replication.
+lock_clients() {
+  connect
+  find_lock_files
+  remove_lock_lines
+  before=$(lock_time)
+  [ -n "$before" ] || fail "this server is not the primary"
+
+  touch "$settings_file"
+  rules=$(cat "$rules_file")
+  settings=$(cat "$settings_file")
+  trap remove_lock_lines EXIT
+  trap 'exit 1' HUP INT TERM PIPE
+  write_file "$rules_file" "host all all all reject $mark" "$rules"
+  write_file "$settings_file" "$settings" "default_transaction_read_only = on $mark" "${1:-} $mark"
+
+  reload
+  while [ "$(lock_time)" = "$before" ]; do sleep 0.1; done
+  locked=$(lock_time)
+  remove_lock_lines
+  trap - EXIT
+
+  disconnect_clients
   printf '%s\n' "$locked"
 }
 
 unlock_clients() {
   connect
-  rules_file=$(sql -c 'show hba_file')
-  if grep -qxF "$reject_rule" "$rules_file"; then write_rules "$rules_file" "$(grep -vxF "$reject_rule" "$rules_file")"; fi
-  sql -c 'select pg_reload_conf()' >/dev/null
+  find_lock_files
+  remove_lock_lines
+  reload
+}
+
+# describe_server overlooks these objects, because a dump can be loaded beside them.
+has_own_objects() {
+  for database in postgres template1; do
+    found=$(sql -d "$database" -c "select exists (select from pg_depend where objid >= 16384) or exists (select from pg_largeobject_metadata)
+      or exists (select from pg_namespace where oid >= 16384 and nspname !~ '^pg_') or exists (select from pg_db_role_setting)") || found=t
+    [ "$found" = f ] || return 0
+  done
+  return 1
+}
+
+# Locks the destination of an import, and prints describe_server. The setting orca.reserved is lost together with the lock. While the server has it,
+# everything in the server comes from the dump.
+reserve_server() {
+  lock_clients 'orca.reserved = on' >/dev/null
+  if has_own_objects; then lock_clients >/dev/null; fi
+  describe_server
+}
+
+# empty_reserved_server LAST_ROLE: prints "emptied" after it has removed an import, or "kept" if the server may have other data.
+empty_reserved_server() {
+  connect
+  reserved=$(sql -c "select $is_reserved")
+  if [ "$reserved" = t ]; then
+    undo_import "$1" "do \$\$ begin if ($is_reserved) is not true then raise 'the lock was lost'; end if; end \$\$"
+    echo emptied
+    return
+  fi
+
+  # The lock may have been lost during a reset.
+  sql >/dev/null <<'SQL'
+select format('alter database %I allow_connections true', datname) from pg_database
+  where not datallowconn and datname <> 'template0' and datconnlimit <> -2
+    and exists (select from pg_database where datname = 'orca_reset') and not pg_is_in_recovery() \gexec
+SQL
+  echo kept
+}
+
+# A dump replaces the passwords of the members' own roles. The lock would keep orca-postgres from setting them.
+release_server() {
+  unlock_clients
+  primary=$(lock_time)
+  if [ -n "${POSTGRES_MEMBERS:-}" ] && [ -n "$primary" ]; then orca-postgres apply-settings; fi
 }
 
 export_dump() {
@@ -74,27 +143,19 @@ export_dump() {
   exec pg_dumpall -w
 }
 
-# Members must keep the passwords of their own roles.
-apply_member_settings() {
-  [ -z "${POSTGRES_MEMBERS:-}" ] || orca-postgres apply-settings
-}
-
-# undo_import LAST_ROLE: removes what import_dump has loaded. LAST_ROLE is from describe_server.
+# undo_import LAST_ROLE [GUARD]: removes what import_dump has loaded. LAST_ROLE is from describe_server, and GUARD is for reset_server.
 undo_import() {
-  find_credentials
-  # An interrupted reset may have dropped the database postgres, which `connect` needs.
-  if sql -d orca_reset -c 'select' >/dev/null 2>&1; then PGDATABASE=postgres reset_server "$1"; fi
-
+  export PGAPPNAME=orca-import
   connect
-  sql -c "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'orca-import'" >/dev/null
-  reset_server "$1"
+  sql -c "select pg_terminate_backend(pid) from pg_stat_activity where application_name = '$PGAPPNAME' and pid <> pg_backend_pid()" >/dev/null
+
+  reset_server "$@"
   if [ -n "$PGPASSWORD" ]; then
     sql <<'SQL'
 \set password `printf %s "$PGPASSWORD"`
 alter role current_user password :'password';
 SQL
   fi
-  apply_member_settings
 }
 
 # import_dump [LAST_ROLE]: loads the output of pg_dumpall from standard input into a new server, which has some roles already. With an argument, it
@@ -106,7 +167,6 @@ import_dump() {
   edits="s/^CREATE ROLE .*;\$/DO \$do\$ BEGIN & EXCEPTION WHEN duplicate_object THEN NULL; END \$do\$;/;"
   LC_ALL=C sed "1,/^\\\\connect/{ $edits $any_grantor }" | PGAPPNAME=orca-import sql -d postgres >/dev/null
 
-  apply_member_settings
   vacuumdb -q --all --analyze-only
   sql -d postgres -c checkpoint
   [ -n "${POSTGRES_MEMBERS:-}" ] || accept_md5

@@ -21,13 +21,22 @@ static const Model__Instance *locked_instance(const struct operation_round *roun
   return work->has_locked_instance ? instance_of(round, work->source, work->locked_instance) : NULL;
 }
 
+const Model__Instance *copy_target_instance(const struct operation_round *round) {
+  const Model__DatabaseWork *work = round->operation->database;
+  return work->has_target_instance ? instance_of(round, work->target, work->target_instance) : NULL;
+}
+
+bool copy_instance_runs(const struct operation_round *round, const Model__Instance *instance) {
+  const Model__InstanceStatus *status = instance ? api_cache_instance_status(round->cache, instance) : NULL;
+  return status && status->phase == MODEL__PHASE__PHASE_RUNNING;
+}
+
 static uint64_t restarts_of(const struct operation_round *round, const Model__Instance *instance) {
   const Model__InstanceStatus *status = api_cache_instance_status(round->cache, instance);
   return status ? status->restarts : 0;
 }
 
-/* Returns NULL while there is none. */
-static const Model__Instance *await_primary(const struct operation_round *round, const char *id) {
+const Model__Instance *copy_await_primary(const struct operation_round *round, const char *id) {
   const Model__Service *service = database_service(round->cache, id);
   if (!service || service->stopped) {
     operation_fail(round->operation, "%s was stopped or removed", id);
@@ -55,14 +64,14 @@ const Model__Service *copy_source(const struct operation_round *round) {
 
 /* ---- checks ---- */
 
-static json_t *describe(const struct operation_round *round, const char *id) {
-  const struct instance_command command = {await_primary(round, id), ENGINE_DESCRIBE, NULL};
-  if (!command.instance)
+static json_t *describe(const struct operation_round *round, const char *id, const struct instance_command *command) {
+  if (!command->instance)
     return NULL;
 
-  AUTO_FREE char *what = xasprintf("%s: a query failed", id);
-  struct task_result task = task_command(round->tasks, round->operation, &command, what, false);
-  if (!phase_await(round, &task, "querying the server"))
+  bool locks = command->action == ENGINE_RESERVE;
+  AUTO_FREE char *what = xasprintf("%s: %s", id, locks ? "failed to block client connections" : "a query failed");
+  struct task_result task = task_command(round->tasks, round->operation, command, what, false);
+  if (!phase_await(round, &task, locks ? "blocking client connections" : "querying the server"))
     return NULL;
 
   AUTO_JSON json_t *server = json_loads(task.output, 0, NULL);
@@ -75,7 +84,8 @@ static json_t *describe(const struct operation_round *round, const char *id) {
 
 json_t *copy_describe_source(const struct operation_round *round) {
   const char *id = round->operation->database->source;
-  AUTO_JSON json_t *server = describe(round, id);
+  const struct instance_command command = {copy_await_primary(round, id), ENGINE_DESCRIBE, NULL};
+  AUTO_JSON json_t *server = describe(round, id, &command);
   if (!json_flag(server, "timescaledb"))
     return TAKE(server);
 
@@ -83,9 +93,9 @@ json_t *copy_describe_source(const struct operation_round *round) {
   return NULL;
 }
 
-json_t *copy_describe_target(const struct operation_round *round) {
+static json_t *describe_empty_target(const struct operation_round *round, const struct instance_command *command) {
   Model__DatabaseWork *work = round->operation->database;
-  AUTO_JSON json_t *server = describe(round, work->target);
+  AUTO_JSON json_t *server = describe(round, work->target, command);
   if (!server)
     return NULL;
 
@@ -102,25 +112,36 @@ json_t *copy_describe_target(const struct operation_round *round) {
   return TAKE(server);
 }
 
+json_t *copy_describe_target(const struct operation_round *round) {
+  const struct instance_command command = {copy_await_primary(round, round->operation->database->target), ENGINE_DESCRIBE, NULL};
+  return describe_empty_target(round, &command);
+}
+
+json_t *copy_reserve_target(const struct operation_round *round) {
+  const struct instance_command command = {copy_target_instance(round), ENGINE_RESERVE, NULL};
+  return describe_empty_target(round, &command);
+}
+
 /* ---- the copy ---- */
 
-/* Another attempt empties the target first, which is safe only for an upgrade's own temporary service. */
+static bool is_upgrade(const struct operation_round *round) {
+  return operation_is(round->operation, OPERATION_DB_UPGRADE);
+}
+
+/* An upgrade empties its temporary service as part of the next load. An import must first check that no client has written to its target. */
 static void start_again(const struct operation_round *round, const char *reason) {
-  if (strcmp(round->operation->kind, OPERATION_DB_UPGRADE) != 0)
-    operation_fail(round->operation, "the copy was interrupted because %s", reason);
-  else if (round->operation->database->attempts >= ATTEMPTS_MAX)
+  if (round->operation->database->attempts >= ATTEMPTS_MAX)
     operation_fail(round->operation, "the copy was interrupted %u times, most recently because %s", ATTEMPTS_MAX, reason);
   else
-    phase_repeat_from(round, DB_PHASE_LOCK, reason);
+    phase_repeat_from(round, is_upgrade(round) ? DB_PHASE_LOCK : DB_PHASE_RESERVE, reason);
 }
 
 /* Returns whether no instance rejects clients any more. A server that is not running has forgotten the rule. */
 static bool unlock(const struct operation_round *round) {
   Model__DatabaseWork *work = round->operation->database;
   const struct instance_command command = {locked_instance(round), ENGINE_UNLOCK, NULL};
-  const Model__InstanceStatus *status = command.instance ? api_cache_instance_status(round->cache, command.instance) : NULL;
 
-  if (status && status->phase == MODEL__PHASE__PHASE_RUNNING) {
+  if (copy_instance_runs(round, command.instance)) {
     struct task_result task = task_command(round->tasks, round->operation, &command, "failed to unblock client connections", true);
     if (task.state != TASK_SUCCEEDED) {
       phase_report(round, *task.error ? task.error : "unblocking client connections");
@@ -153,9 +174,12 @@ static const Model__Instance *choose_source(const struct operation_round *round,
 
 static void lock(const struct operation_round *round, const Model__Service *source) {
   Model__DatabaseWork *work = round->operation->database;
-  const Model__Instance *target = await_primary(round, work->target);
-  if (!target)
-    return;
+  if (is_upgrade(round)) {
+    const Model__Instance *target = copy_await_primary(round, work->target);
+    if (!target)
+      return;
+    PB_SET(work, target_instance, target->number);
+  }
 
   const struct instance_command command = {choose_source(round, source), ENGINE_LOCK, NULL};
   if (!command.instance)
@@ -168,7 +192,6 @@ static void lock(const struct operation_round *round, const Model__Service *sour
 
   api_set_text(&work->lock_time, task.output);
   PB_SET(work, locked_restarts, restarts_of(round, command.instance));
-  PB_SET(work, target_instance, target->number);
   PB_SET(work, target_written, true);
   PB_SET(work, attempts, work->attempts + 1);
   PB_SET(work, bytes, 0);
@@ -188,8 +211,7 @@ static void report_progress(const struct operation_round *round, uint64_t bytes)
 static void copy(const struct operation_round *round) {
   Model__DatabaseWork *work = round->operation->database;
   const struct instance_command dump = {locked_instance(round), ENGINE_EXPORT, NULL};
-  const struct instance_command load = {instance_of(round, work->target, work->target_instance), ENGINE_IMPORT,
-                                        work->attempts > 1 ? work->last_role : NULL};
+  const struct instance_command load = {copy_target_instance(round), ENGINE_IMPORT, is_upgrade(round) && work->attempts > 1 ? work->last_role : NULL};
   if (round->took_over || !dump.instance || !load.instance) {
     start_again(round, round->took_over ? "the leading master has changed" : "an instance was replaced");
     return;

@@ -8,6 +8,12 @@
 /* These return the output of describe_server in postgres_copy.sh once that database is suitable, and NULL until then. The caller decrefs it. */
 json_t *copy_describe_source(const struct operation_round *round);
 json_t *copy_describe_target(const struct operation_round *round);
+json_t *copy_reserve_target(const struct operation_round *round); /* first blocks the clients of the recorded instance, if that exists */
+
+/* Returns NULL while the service has no primary. Fails the operation if the service was stopped or removed. */
+const Model__Instance *copy_await_primary(const struct operation_round *round, const char *id);
+const Model__Instance *copy_target_instance(const struct operation_round *round);              /* NULL: none is recorded, or it is gone */
+bool copy_instance_runs(const struct operation_round *round, const Model__Instance *instance); /* false for NULL */
 
 /* Returns the source, or fails the operation and returns NULL if somebody has changed, stopped or started it. */
 const Model__Service *copy_source(const struct operation_round *round);

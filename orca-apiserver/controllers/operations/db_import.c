@@ -1,10 +1,16 @@
-/* db-import: copies a database into an empty one, and stops the source. After a failure, the source accepts clients. Nothing is ever
- * deleted in the target, because its clients are not blocked and may have written to it. */
+/* db-import: copies a database into an empty one, and stops the source. After a failure, the source accepts clients.
+ *
+ * The target's clients are blocked from the phase `reserve` until `release` or the cleanup, while target_instance is set. The target is emptied only
+ * if that lock has held throughout, so no client's write is ever deleted. */
+#include <string.h>
+
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/controllers/operations/database_copy.h"
+
+#define EMPTY_MS (INT64_C(5) * 60 * 1000) /* after which the partial copy is kept */
 
 static bool has_members(const struct operation_round *round, const char *id) {
   return postgres_runs_patroni(api_service_spec(round->cache, database_service(round->cache, id)));
@@ -33,15 +39,109 @@ static void inspect(const struct operation_round *round) {
     phase_complete(round, "is empty");
 }
 
+/* ---- the target ---- */
+
+/* Returns whether the attempt is over. It has succeeded if target_written is cleared. Without last_role, the target is never emptied. */
+static bool empty_target(const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+  Model__DatabaseWork *work = operation->database;
+  if (!work->target_written || !work->last_role)
+    return true;
+
+  if (round->took_over) /* nothing could progress without a leader */
+    PB_SET(operation, phase_ms, round->now_ms);
+
+  const struct instance_command command = {copy_target_instance(round), ENGINE_EMPTY_RESERVED, work->last_role};
+  if (copy_instance_runs(round, command.instance)) {
+    struct task_result task = task_command(round->tasks, operation, &command, "failed to remove the partial copy", true);
+    if (task.state != TASK_SUCCEEDED && round->now_ms - operation->phase_ms <= EMPTY_MS) {
+      phase_report(round, *task.error ? task.error : "removing the partial copy");
+      return false;
+    }
+    PB_SET(work, target_written, strcmp(task.output, "emptied") != 0);
+  }
+
+  api_set_text(&work->last_role, NULL);
+  return true;
+}
+
+/* Returns whether the target accepts clients. A server that is not running has forgotten its lock. */
+static bool release_target(const struct operation_round *round) {
+  const struct instance_command command = {copy_target_instance(round), ENGINE_RELEASE, NULL};
+
+  if (copy_instance_runs(round, command.instance)) {
+    struct task_result task = task_command(round->tasks, round->operation, &command, "failed to unblock client connections", true);
+    if (task.state != TASK_SUCCEEDED) {
+      phase_report(round, *task.error ? task.error : "unblocking client connections");
+      return false;
+    }
+  }
+
+  round->operation->database->has_target_instance = false;
+  return true;
+}
+
+/* The instance is recorded before it is locked, so that every leader can unlock it. */
+static void choose_target(const struct operation_round *round) {
+  Model__DatabaseWork *work = round->operation->database;
+  const Model__Instance *primary = copy_await_primary(round, work->target);
+  if (primary)
+    PB_SET(work, target_instance, primary->number);
+}
+
+/* A client may have written since the phase `inspect`, so the target is inspected again once it is locked. */
+static void reserve(const struct operation_round *round) {
+  Model__DatabaseWork *work = round->operation->database;
+
+  if (work->target_written) {
+    if (empty_target(round) && work->target_written)
+      operation_fail(round->operation, "the copy was interrupted, and %s could not be emptied safely for another attempt", work->target);
+    return;
+  }
+
+  if (!copy_instance_runs(round, copy_target_instance(round))) {
+    choose_target(round);
+    return;
+  }
+
+  AUTO_JSON json_t *server = copy_reserve_target(round);
+  if (server)
+    phase_complete(round, "client connections are blocked");
+}
+
+/* ---- the operation ---- */
+
+static void stop(const struct operation_round *round) {
+  const Model__DatabaseWork *work = round->operation->database;
+  if (!copy_target_instance(round)) {
+    operation_fail(round->operation, "%s was replaced, stopped or removed after the copy", work->target);
+    return;
+  }
+  if (!copy_source_has_stopped(round))
+    return;
+
+  PB_SET(round->operation, irreversible, true);
+  phase_complete(round, "stopped");
+}
+
+static void release(const struct operation_round *round) {
+  if (release_target(round))
+    phase_complete(round, "accepts clients");
+}
+
 static void advance(const struct operation_round *round) {
   if (phase_is(round, DB_PHASE_CHECK))
     check(round);
   else if (phase_is(round, DB_PHASE_INSPECT))
     inspect(round);
-  else if (!phase_is(round, DB_PHASE_STOP))
+  else if (phase_is(round, DB_PHASE_RESERVE))
+    reserve(round);
+  else if (phase_is(round, DB_PHASE_STOP))
+    stop(round);
+  else if (phase_is(round, DB_PHASE_RELEASE))
+    release(round);
+  else
     copy_advance(round);
-  else if (copy_source_has_stopped(round))
-    phase_complete(round, "stopped");
 }
 
 static void cancel(const struct operation_round *round) {
@@ -49,9 +149,19 @@ static void cancel(const struct operation_round *round) {
   if (!phase_begin_cleanup(round) || !copy_release_source(round))
     return;
 
+  /* The result is stored before the target is unlocked, because the server cannot report it again afterward. */
+  if (work->target_written && work->last_role) {
+    empty_target(round);
+    return;
+  }
+  if (!release_target(round))
+    return;
+
   bool keeps_data = work->target_written && database_service(round->cache, work->target);
   const char *source = database_service(round->cache, work->source) ? "the source accepts clients" : "the source was removed";
-  const char *target = keeps_data ? "the destination keeps whatever was copied: give it a new volume before you retry" : "nothing was imported";
+  const char *target = keeps_data
+                           ? "the destination keeps what was copied, because it may also have other data: give it a new volume before you retry"
+                           : "nothing was imported";
 
   AUTO_FREE char *result = xasprintf("%s, and %s", source, target);
   phase_end_cleanup(round, result, !keeps_data);

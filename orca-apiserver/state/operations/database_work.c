@@ -11,12 +11,22 @@
 static const char *const *phases_of(const Model__Operation *operation) {
   static const char *const upgrade[] = {DB_PHASE_CHECK,  DB_PHASE_PREPARE, DB_PHASE_INSPECT, DB_PHASE_LOCK, DB_PHASE_COPY,
                                         DB_PHASE_VERIFY, DB_PHASE_STOP,    DB_PHASE_SWITCH,  NULL};
-  static const char *const import[] = {DB_PHASE_CHECK, DB_PHASE_INSPECT, DB_PHASE_LOCK, DB_PHASE_COPY, DB_PHASE_VERIFY, DB_PHASE_STOP, NULL};
+  static const char *const import[] = {DB_PHASE_CHECK,  DB_PHASE_INSPECT, DB_PHASE_RESERVE, DB_PHASE_LOCK, DB_PHASE_COPY,
+                                       DB_PHASE_VERIFY, DB_PHASE_STOP,    DB_PHASE_RELEASE, NULL};
   static const char *const restore[] = {DB_PHASE_ARCHIVE, DB_PHASE_START, NULL};
 
   if (operation_is(operation, OPERATION_DB_UPGRADE))
     return upgrade;
   return operation_is(operation, OPERATION_DB_IMPORT) ? import : restore;
+}
+
+static bool works_on_target(const char *phase) {
+  static const char *const phases[] = {DB_PHASE_PREPARE, DB_PHASE_INSPECT, DB_PHASE_RESERVE, DB_PHASE_RELEASE, DB_PHASE_START};
+
+  for (size_t i = 0; i < sizeof phases / sizeof *phases; i++)
+    if (strcmp(phases[i], phase) == 0)
+      return true;
+  return false;
 }
 
 char *database_project(const char *id) {
@@ -36,10 +46,9 @@ Model__DatabaseWork *database_work_init(Model__Operation *operation, const char 
   add_project_of(operation, source);
   add_project_of(operation, target);
 
-  for (const char *const *phase = phases_of(operation); *phase; phase++) {
-    bool on_target = strcmp(*phase, DB_PHASE_PREPARE) == 0 || strcmp(*phase, DB_PHASE_INSPECT) == 0 || strcmp(*phase, DB_PHASE_START) == 0;
-    operation_add_step(operation, *phase, on_target ? target : source);
-  }
+  for (const char *const *phase = phases_of(operation); *phase; phase++)
+    operation_add_step(operation, *phase, works_on_target(*phase) ? target : source);
+
   operation_set_phase(operation, operation->steps[0]->kind, operation->created_ms);
   return operation->database;
 }

@@ -8,11 +8,13 @@
 #define DB_PHASE_CHECK "check"
 #define DB_PHASE_PREPARE "prepare"
 #define DB_PHASE_INSPECT "inspect"
+#define DB_PHASE_RESERVE "reserve"
 #define DB_PHASE_LOCK "lock"
 #define DB_PHASE_COPY "copy"
 #define DB_PHASE_VERIFY "verify"
 #define DB_PHASE_STOP "stop"
 #define DB_PHASE_SWITCH "switch"
+#define DB_PHASE_RELEASE "release"
 #define DB_PHASE_ARCHIVE "archive"
 #define DB_PHASE_START "start"
 

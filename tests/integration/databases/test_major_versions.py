@@ -116,15 +116,15 @@ def test_an_upgrade_returns_to_the_old_version_if_the_new_one_never_becomes_read
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
-def test_a_failed_import_deletes_nothing_and_can_be_repeated_on_a_new_volume(official_images, cluster):
+def test_a_failed_import_leaves_an_empty_destination_and_can_be_repeated(official_images, cluster):
     cluster.deploy("shop", official_service("17-plain") + official_service("15-plain", "old").replace('"word"', '"other"'))
     old = ["db", "shell", "shop/old", "--", "-c"]
     cluster.ctl(*old, "create role clerk; create table fails (id int check (current_setting('server_version_num') < '16')); insert into fails values (1)")
 
     failed = cluster.ctl("db", "import", "shop/db", "--from", "shop/old", "--yes", check=False, timeout=300)
-    assert failed.returncode == 1 and "violates check constraint" in failed.stderr and "give it a new volume" in failed.stderr, failed.stderr
-    assert sql(cluster, "select to_regclass('fails'), to_regrole('clerk')") == "fails|clerk"
-    cluster.deploy("shop", official_service("17-plain").replace(":/var/lib/postgresql", "-2:/var/lib/postgresql"), "shop/db")
+    assert failed.returncode == 1 and "violates check constraint" in failed.stderr and "nothing was imported" in failed.stderr, failed.stderr
+    assert sql(cluster, "select to_regclass('fails') is null, to_regrole('clerk') is null") == "t|t"
+    cluster.ctl("exec", "shop/db", "--", "sh", "-c", "PGPASSWORD=word psql -h $(hostname) -U postgres -c 'select 1'")
     cluster.ctl("exec", "shop/old", "--", "psql", "-h", "127.0.0.1", "-U", "postgres", "-c", "drop table fails")
 
     cluster.ctl("db", "import", "shop/db", "--from", "shop/old", "--yes", timeout=300)

@@ -191,7 +191,7 @@ def test_a_replica_catches_up_from_the_archive(members):
     wait_for(lambda: "catch-up" not in docker("exec", members[2], "ls", "/tmp/orca-postgres"), every=1, message="a failover does not read the archive")
 
 
-def test_members_are_imported_on_a_new_volume_after_a_failure(cluster, image):
+def test_members_are_imported_and_a_failed_import_is_undone(cluster, image):
     c = cluster
     text = create(c, image)
     c.deploy("shop", text + text.replace('name = "db"', 'name = "new"').replace("db-data-17", "new-data-17").replace('"db-read"', '"new-read"'), timeout=300)
@@ -199,9 +199,7 @@ def test_members_are_imported_on_a_new_volume_after_a_failure(cluster, image):
     sql(c, "insert into fails values (1)")
 
     failed = c.ctl("db", "import", "shop/new", "--from", "shop/db", "--yes", check=False, timeout=300)
-    assert failed.returncode == 1 and "give it a new volume" in failed.stderr, failed.stderr
-    file = c.infra / "services/shop/service.toml"
-    c.deploy("shop", file.read_text().replace("new-data-17", "newer-data-17"), "shop/new", timeout=300)
+    assert failed.returncode == 1 and "nothing was imported" in failed.stderr, failed.stderr
     inside(c, "sh", "-c", "PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -c 'drop table fails'")
 
     c.ctl("db", "import", "shop/new", "--from", "shop/db", "--yes", timeout=300)

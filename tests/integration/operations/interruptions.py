@@ -34,12 +34,26 @@ class Site:
     def ended(self, name, timeout=300):
         return wait_for(lambda: (found := self.operation(name))["ended"] and found, timeout, every=0.2, message=f"{name} ends")
 
+    def choose_survivor(self):
+        """Returns the leading master. Operations are read from another one."""
+        leader = wait_for(self.leader, 60, every=0.2, message="a leading master")
+        self.survivor = next(master for master in self.masters.values() if master is not leader)
+        return leader
+
+    @contextlib.contextmanager
+    def without_leader(self, leader=None):
+        leader = leader or self.choose_survivor()
+        leader.kill()
+        try:
+            yield
+        finally:
+            self.revive(leader)
+
     def interrupt(self, victim, kind, words, reached, meanwhile=None):
         """Runs orcactl, kills the victim as soon as reached(operation) holds, and returns the operation once it has ended.
 
         The client is killed in both cases, so that only the cluster can finish the work. A killed master stays down until then."""
-        leader = wait_for(self.leader, 60, every=0.2, message="a leading master")
-        self.survivor = next(master for master in self.masters.values() if master is not leader)
+        leader = self.choose_survivor()
         earlier = {one["id"] for one in self.operations(kind)}
 
         with in_background(self.c, "-C", str(self.c.infra), *words) as client:
@@ -55,10 +69,7 @@ class Site:
                 client.kill()
         assert not seen["ended"], seen
 
-        with contextlib.ExitStack() as stack:
-            if victim == "master":
-                leader.kill()
-                stack.callback(self.revive, leader)
+        with self.without_leader(leader) if victim == "master" else contextlib.nullcontext():
             if meanwhile:
                 meanwhile(name)
             return self.ended(name)

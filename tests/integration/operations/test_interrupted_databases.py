@@ -53,12 +53,12 @@ def psql(site, name, statement):
 
 
 @contextlib.contextmanager
-def writing(site, name):
-    """Yields the rows whose insertion was acknowledged. The writer needs no master."""
+def writing(site, name, step=1):
+    """Yields the rows whose insertion was acknowledged. The writer needs no master. With a negative step, the table need not exist yet."""
     acknowledged, done = set(), threading.Event()
 
     def write():
-        for number in itertools.count():
+        for number in itertools.count(step, step):
             if psql(site, name, f"insert into orders values ({number})"):
                 acknowledged.add(number)
             if done.wait(0.2):
@@ -66,7 +66,7 @@ def writing(site, name):
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        wait_for(lambda: acknowledged, message="the first write")
+        wait_for(lambda: acknowledged or step < 0, message="the first write")
         yield acknowledged
     finally:
         done.set()
@@ -130,24 +130,93 @@ def test_an_upgrade_stops_when_its_token_is_deleted(site, project):
     assert site.services(project) == ["db"] and site.volumes(project) == ["db-data"]
 
 
-@pytest.mark.parametrize("victim", VICTIMS)
-@pytest.mark.parametrize("phase", ["check", "inspect", "lock", "copy", "verify", "stop", "cleanup"])
-def test_an_import_completes_or_cleans_up(site, project, phase, victim):
+@pytest.fixture
+def pair(site, project):
+    """The source and the destination of an import."""
     old, new = f"{project}/old", f"{project}/new"
     site.c.deploy(project, database("old", 15) + database("new", 17), old, new)
-    sql(site, old, f"create role clerk; create table orders (id int); {FAILS}" if phase == "cleanup" else TABLES)
-    with writing(site, old) as acknowledged:
-        operation = site.interrupt(victim, "db-import", ["db", "import", new, "--from", old, "--yes"], copying if phase == "copy" else in_phase(phase))
+    return old, new
 
-    # A new leader does not repeat the copy, because that would delete what clients have written to the destination.
-    was_interrupted = victim != "client" and phase in ("lock", "copy") and "leading master has changed" in (operation["error"] or "")
-    if phase == "cleanup" or was_interrupted:
-        assert operation["state"] == "failed" and "give it a new volume" in str(operation["steps"]), operation
-        assert acknowledged <= orders(site, old)
+
+def is_empty(site, name):
+    return sql(site, name, "select to_regclass('orders') is null and to_regrole('clerk') is null") == "t"
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+@pytest.mark.parametrize("phase", ["check", "inspect", "reserve", "lock", "copy", "verify", "stop", "release", "cleanup"])
+def test_an_import_completes_or_cleans_up(site, pair, phase, victim):
+    old, new = pair
+    sql(site, old, f"create role clerk; create table orders (id int); {FAILS}" if phase == "cleanup" else TABLES)
+    reached = copying if phase == "copy" else in_phase(phase)
+
+    # The second writer succeeds as soon as the destination lets it into the copied table.
+    with writing(site, old) as acknowledged, writing(site, new, -1) as early:
+        operation = site.interrupt(victim, "db-import", ["db", "import", new, "--from", old, "--yes"], reached)
+
+    if phase == "cleanup":
+        assert operation["state"] == "failed" and "nothing was imported" in operation["steps"][-1]["detail"], operation
+        assert acknowledged <= orders(site, old) and not early and is_empty(site, new)
     else:
         assert operation["state"] == "succeeded", operation
-        assert acknowledged <= orders(site, new) and sql(site, new, "select count(*) from waits") == "1"
+        assert acknowledged | early <= orders(site, new) and sql(site, new, "select count(*) from waits") == "1"
         assert not site.c.running(old)
+    sql(site, new, "create table writable ()")
+
+
+def start_slow_import(site, old, new):
+    """Returns the operation once the destination has the table orders, and is busy with the last table."""
+    sql(site, old, TABLES.replace("3 *", "600 *"))
+    project, name = new.split("/")
+    started = site.c.api("POST", f"/api/v1/services/{name}/database-import?project={project}", {"from": old}).json()["id"]
+    wait_for(lambda: locally(site, new, "select count(*) from pg_stat_activity where wait_event = 'PgSleep'").stdout == "1\n", 120, every=0.2)
+    return started
+
+
+def locally(site, name, statement):
+    return site.c.ctl("db", "shell", name, "--", "-XqAt", "-c", statement, check=False)
+
+
+def cancel(site, name):
+    site.c.ctl("operations", "cancel", name)
+    return site.ended(name)
+
+
+def test_a_cancelled_import_empties_its_destination_and_can_be_repeated(site, pair):
+    old, new = pair
+    name = start_slow_import(site, old, new)
+    for one in pair:
+        assert not psql(site, one, "select 1")
+        assert "read-only transaction" in locally(site, one, "insert into orders values (1)").stderr
+
+    assert cancel(site, name)["state"] == "cancelled" and is_empty(site, new)
+    assert locally(site, old, "drop table waits; insert into orders values (2)").returncode == 0
+    site.c.ctl("db", "import", new, "--from", old, "--yes", timeout=300)
+    assert locally(site, new, "insert into orders values (3)").returncode == 0 and orders(site, new) == {2, 3}
+
+
+@pytest.mark.parametrize("end", ["cancel", "failover"])
+def test_an_import_keeps_a_destination_whose_lock_was_lost(site, pair, end):
+    old, new = pair
+    name = start_slow_import(site, old, new)
+    locally(site, new, "select pg_reload_conf()")
+    sql(site, new, "insert into orders values (7)")
+
+    if end == "cancel":
+        operation = cancel(site, name)
+    else:
+        with site.without_leader():
+            operation = site.ended(name)
+
+    assert operation["state"] == "failed" and "give it a new volume" in operation["steps"][-1]["detail"], operation
+    assert orders(site, new) == {7}
+    sql(site, old, "insert into orders values (8)")
+
+
+def test_an_import_keeps_the_earlier_objects_of_its_destination(site, pair):
+    old, new = pair
+    sql(site, new, "create function mine() returns int language sql as 'select 7'")
+    assert cancel(site, start_slow_import(site, old, new))["state"] == "failed"
+    assert sql(site, new, "select mine()") == "7"
 
 
 @pytest.fixture(scope="module")
