@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
+#include "orca-apiserver/views/deploy_view.h"
 
 struct visitor {
   const struct operation_sources *sources;
@@ -30,7 +31,7 @@ static bool is_wanted(const struct visitor *visitor, int64_t ended_ms) {
 static Model__OperationState final_state(const char *error) {
   if (!*error)
     return OPERATION(SUCCEEDED);
-  return strncmp(error, OPERATION_CANCELLED_BY, strlen(OPERATION_CANCELLED_BY)) == 0 ? OPERATION(CANCELLED) : OPERATION(FAILED);
+  return operation_error_is_cancellation(error) ? OPERATION(CANCELLED) : OPERATION(FAILED);
 }
 
 static void present(const struct visitor *visitor, const struct adapted *from) {
@@ -114,17 +115,27 @@ static void present_backup_work(const struct visitor *visitor, const Model__Back
   present(visitor, work);
 }
 
-/* A cancelled restore or verification would be recorded as a defect of the backup. */
+/* Until the restored copies replace the current ones, a restore has changed nothing. */
+static bool can_cancel_restore(const struct api_cache *cache, const Model__Backup *backup) {
+  struct volume_group group;
+  if (backup->restore->n_lost_volumes || !volume_group_find(cache, backup->project, PB_STR(backup->restore->operation), &group))
+    return false;
+  return group.operation->phase != MODEL__VOLUME_PHASE__VOLUME_PHASE_WRITE_BACK;
+}
+
 static void present_use(const struct visitor *visitor, const Model__Backup *backup, const char *kind, const Model__BackupUse *use) {
-  if (use)
-    present_backup_work(visitor, backup,
-                        &(struct adapted){.kind = kind,
-                                          .by = use->by,
-                                          .phase = use->files_ms ? "start" : "files",
-                                          .error = use->start_error ? use->start_error : use->error,
-                                          .created_ms = use->requested_ms,
-                                          .ended_ms = use->ended_ms,
-                                          .irreversible = true});
+  if (!use)
+    return;
+
+  bool can_cancel = use == backup->restore && !use->ended_ms && can_cancel_restore(visitor->sources->cache, backup);
+  present_backup_work(visitor, backup,
+                      &(struct adapted){.kind = kind,
+                                        .by = use->by,
+                                        .phase = use->files_ms ? "start" : "files",
+                                        .error = use->start_error ? use->start_error : use->error,
+                                        .created_ms = use->requested_ms,
+                                        .ended_ms = use->ended_ms,
+                                        .irreversible = !can_cancel});
 }
 
 static void present_backup(const struct visitor *visitor, const Model__Backup *backup) {
@@ -185,8 +196,8 @@ static void present_move(const struct visitor *visitor, const Model__VolumeRecor
                                      .irreversible = !filling});
 }
 
-static void cancel_move(struct record_writer *writer, const char *project, const char *id, const char *by, const char *error,
-                        struct storec_txn *txn) {
+static void fail_volume_operation(struct record_writer *writer, const char *project, const char *id, const char *by, const char *error,
+                                  struct storec_txn *txn) {
   struct volume_group group;
   if (!volume_group_find(writer->cache, project, id, &group))
     return;
@@ -194,6 +205,49 @@ static void cancel_move(struct record_writer *writer, const char *project, const
   struct volume_edit edit = volume_edit_begin(writer, txn, by);
   volume_operation_fail(&edit, &group, error);
   volume_edit_end(&edit);
+}
+
+/* The backup controller then stops the work, and ends the restore with this error. */
+static void cancel_restore(struct record_writer *writer, const char *id, const char *by, const char *error, struct storec_txn *txn) {
+  const Model__Backup *backup = backup_by_id(writer->cache, id, NULL);
+  assert(backup && backup->restore);
+  fail_volume_operation(writer, backup->project, backup->restore->operation, by, error, txn);
+}
+
+/* ---- deploys ---- */
+
+static void add_deploy_step(Model__Operation *operation, const Model__DeployedService *entry) {
+  AUTO_FREE char *id = xasprintf("%s/%s", PB_STR(entry->project), PB_STR(entry->name));
+  Model__OperationStep *step = operation_add_step(operation, OPERATION_DEPLOY, id);
+  operation_add_project(operation, PB_STR(entry->project));
+
+  if (!entry->has_result)
+    operation_set_step(step, OPERATION(RUNNING), "rolling out %s", id);
+  else if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED)
+    operation_set_step(step, OPERATION(SUCCEEDED), "succeeded");
+  else
+    operation_set_step(step, OPERATION(FAILED), "%s", deploy_result_text(entry->result));
+}
+
+static void present_deploy(const struct visitor *visitor, const Model__Deploy *deploy) {
+  AUTO_PB Model__Operation *operation = pb_new(&model__operation__descriptor);
+  operation->id = xasprintf(OPERATION_DEPLOY ".%s", PB_STR(deploy->id));
+  operation->kind = xstrdup(OPERATION_DEPLOY);
+  operation->by = xstrdup(deploy->by);
+  operation->phase = xstrdup(deploy->returning ? "rollback" : "rollout");
+  PB_SET(operation, created_ms, deploy->started_ms);
+  PB_SET(operation, irreversible, true);
+
+  for (size_t i = 0; i < deploy->n_services; i++)
+    add_deploy_step(operation, deploy->services[i]);
+  operation->subject = xstrdup(operation->n_steps == 1 ? operation->steps[0]->subject : operation_project(operation));
+
+  if (!deploy_is_open(deploy)) {
+    bool succeeded = !deploy->partial && operation_count_steps(operation, OPERATION(SUCCEEDED)) == operation->n_steps;
+    AUTO_FREE char *error = succeeded ? NULL : xasprintf("see `orcactl deploys %s`", PB_STR(deploy->id));
+    operation_end(operation, succeeded ? OPERATION(SUCCEEDED) : OPERATION(FAILED), error, deploy->ended_ms);
+  }
+  visitor->visit(visitor->arg, operation);
 }
 
 /* ---- all of them ---- */
@@ -220,6 +274,12 @@ void adapted_operations_visit(const struct operation_sources *sources, int64_t e
   struct api_records backups = api_records(sources->cache, API_BACKUPS);
   for (const Model__Backup *backup; (backup = api_next(&backups));)
     present_backup(&visitor, backup);
+
+  /* Finished deploys would crowd out everything else. */
+  struct api_records deploys = api_records(sources->cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; (deploy = api_next(&deploys));)
+    if (deploy_is_open(deploy))
+      present_deploy(&visitor, deploy);
 }
 
 struct search {
@@ -245,6 +305,11 @@ Model__Operation *operation_find(const struct operation_sources *sources, const 
   const Model__Backup *backup = backup_by_id(sources->cache, dot + 1, NULL);
   if (backup)
     present_backup(&(struct visitor){sources, 0, keep_match, &search}, backup);
+
+  const Model__Deploy *deploy = api_record(sources->cache, API_DEPLOYS, dot + 1, NULL);
+  if (deploy)
+    present_deploy(&(struct visitor){sources, 0, keep_match, &search}, deploy);
+
   if (!search.found)
     visit_builds_and_moves(&(struct visitor){sources, 0, keep_match, &search});
   return search.found;
@@ -263,6 +328,8 @@ void adapted_operation_cancel(struct record_writer *writer, const Model__Operati
     cancel_build(writer, record, error, txn);
   else if (operation_is(operation, OPERATION_BACKUP))
     cancel_backup(writer, record, error, txn);
+  else if (operation_is(operation, OPERATION_RESTORE))
+    cancel_restore(writer, record, by, error, txn);
   else
-    cancel_move(writer, operation_project(operation), strchr(record, '.') + 1, by, error, txn);
+    fail_volume_operation(writer, operation_project(operation), strchr(record, '.') + 1, by, error, txn);
 }

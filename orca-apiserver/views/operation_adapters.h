@@ -1,4 +1,4 @@
-/* Presents builds, backups, restores, verifications and volume moves as operations. They keep their own records.
+/* Presents builds, backups, restores, verifications, volume moves and deploys as operations. They keep their own records.
  *
  * The ID is the kind followed by the record's name, such as "build.shop.api.3". Threads: pure functions of the cache. */
 #ifndef ORCA_APISERVER_VIEWS_OPERATION_ADAPTERS_H
@@ -14,7 +14,8 @@ struct operation_sources {
   void *arg;
 };
 
-/* Calls `visit` for those that are running, or that ended after ended_after_ms. The operation is valid during the call. */
+/* Calls `visit` for those that are running, or that ended after ended_after_ms. Only running deploys are visited. The operation is valid during the
+ * call. */
 void adapted_operations_visit(const struct operation_sources *sources, int64_t ended_after_ms,
                               void (*visit)(void *arg, const Model__Operation *operation), void *arg);
 /* Returns a stored or adapted operation, which the caller frees, or NULL. */

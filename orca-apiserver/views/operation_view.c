@@ -17,6 +17,26 @@ bool operation_is_cancellable(const Model__Operation *operation) {
   return operation->state == OPERATION(FAILED) && !operation_is_adapted(operation);
 }
 
+const char *operation_why_irreversible(const Model__Operation *operation) {
+  static const struct {
+    const char *kind, *reason;
+  } reasons[] = {
+      {OPERATION_DB_UPGRADE, "the new version may already have accepted writes"},
+      {OPERATION_DB_IMPORT, "the copy is complete, and the destination may already have accepted writes"},
+      {OPERATION_DRILL_ADDRESS, "the floating IP has already been released"},
+      {OPERATION_RESTORE,
+       "it is no longer preparing new copies of the volumes, or is part of a cluster recovery. `orcactl volume revert` undoes a finished restore"},
+      {OPERATION_VERIFY, "it has replaced the backup's previous result, and a damaged backup must not go unreported. It changes no data"},
+      {OPERATION_MOVE, "it has stopped the services, and is switching to the new copy"},
+      {OPERATION_DEPLOY, "its services have already been changed. `orcactl rollback` or another deploy replaces it"},
+  };
+
+  for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+    if (operation_is(operation, reasons[i].kind))
+      return reasons[i].reason;
+  return "its current phase cannot be undone";
+}
+
 static const char *current_detail(const Model__Operation *operation) {
   for (size_t i = 0; i < operation->n_steps; i++)
     if (operation->steps[i]->state == OPERATION(RUNNING) && *PB_STR(operation->steps[i]->detail))

@@ -337,7 +337,7 @@ const struct ctl_command ctl_commands[] = {
    "Operations run in the cluster and continue if orcactl exits or a master restarts.",
    NULL, {{0}}},
   {"operations list", "", 0, 0, cmd_operations_list, "list active operations and those from the last 7 days",
-   "Also lists builds, backups and volume moves that are active or finished in the last hour.", "orcactl operations list", {{0}}},
+   "Also lists running deploys, and builds, backups and volume moves that are active or finished in the last hour.", "orcactl operations list", {{0}}},
   {"operations follow", "ID", 1, 1, cmd_operations_follow, "stream an operation's progress until it finishes",
    "Exits with 0 only if the operation succeeds.",
    "orcactl operations follow restore-cluster-812", {{0}}},

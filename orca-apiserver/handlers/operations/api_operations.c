@@ -109,8 +109,8 @@ static int build_cancel(struct api_write *w, struct storec_txn *txn, struct err 
   if (is_running && (operation->cancel_requested || operation->failing))
     return 1;
   if (is_running && operation->irreversible)
-    return err_set(err, ERR_CONFLICT, "operation %s cannot be cancelled in phase %s: wait for it with `orcactl operations follow %s`", operation->id,
-                   PB_STR(operation->phase), operation->id);
+    return err_set(err, ERR_CONFLICT, "operation %s cannot be cancelled, because %s. Wait for it with `orcactl operations follow %s`", operation->id,
+                   operation_why_irreversible(operation), operation->id);
   if (!operation_is_cancellable(operation))
     return err_set(err, ERR_CONFLICT, "operation %s has already ended (%s)", operation->id, operation_state_name(operation->state));
 

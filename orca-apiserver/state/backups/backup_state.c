@@ -12,6 +12,7 @@
 #include "common/spec/backup_method.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/state/operations/operation.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define RETRY_MS (INT64_C(10) * 60 * 1000)
@@ -274,7 +275,7 @@ void backup_summary(const struct api_cache *cache, const char *project, const ch
 }
 
 static bool failed_to_read_after(const Model__BackupUse *use, int64_t since_ms) {
-  return use && is_failed(use->error) && !use->files_ms && use->ended_ms >= since_ms;
+  return use && is_failed(use->error) && !operation_error_is_cancellation(use->error) && !use->files_ms && use->ended_ms >= since_ms;
 }
 
 bool backup_repository_is_suspect(const struct api_cache *cache, const char *project, const char *service) {

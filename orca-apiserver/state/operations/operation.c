@@ -80,6 +80,10 @@ const char *operation_project(const Model__Operation *operation) {
   return operation->n_projects == 1 ? operation->projects[0] : "";
 }
 
+bool operation_error_is_cancellation(const char *error) {
+  return strncmp(PB_STR(error), OPERATION_CANCELLED_BY, strlen(OPERATION_CANCELLED_BY)) == 0;
+}
+
 const char *operation_state_name(Model__OperationState state) {
   static const char *const names[] = {"running", "succeeded", "failed", "cancelled"};
   return (size_t)state < sizeof names / sizeof *names ? names[state] : "unknown";

@@ -29,6 +29,7 @@
 #define OPERATION_RESTORE "restore"
 #define OPERATION_VERIFY "verify"
 #define OPERATION_MOVE "move"
+#define OPERATION_DEPLOY "deploy"
 #define OPERATION_CANCELLED_BY "cancelled by " /* starts the error of such a record */
 
 #define OPERATION_PHASE_CLEANUP "cleanup"
@@ -46,6 +47,7 @@ const Model__Operation *operation_running(const struct api_cache *cache, const c
 bool operation_has_expired(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms);
 void operation_add_project(Model__Operation *operation, const char *project);
 const char *operation_project(const Model__Operation *operation); /* "" unless it has exactly one */
+bool operation_error_is_cancellation(const char *error);          /* of a record that is presented as an operation; may be NULL */
 const char *operation_state_name(Model__OperationState state);
 
 void operation_set_phase(Model__Operation *operation, const char *phase, int64_t now_ms);

@@ -1,4 +1,5 @@
 """Drills and restores of all backups run in the cluster, and `orcactl operations` shows them alongside builds, backups and moves."""
+import contextlib
 import json
 import os
 
@@ -111,6 +112,51 @@ def test_a_backup_is_cancelled(cluster):
     assert listed(c, "backup")[0]["state"] == "cancelled"
     write(c, "yes", "/data/quick")
     c.ctl("backup", "create", "shop/db", timeout=120)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("phase", ["fill", "load"])
+def test_a_restore_is_cancelled_and_changes_nothing(cluster, phase):
+    c = cluster
+    worker = c.join("w1")
+    hook = '[service.backup]\nrestore_hook = ["sh", "-c", "echo loaded >/data/words; sleep 600"]' if phase == "load" else ""
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=ON_WORKER + 'deploy = { min_ready = "0s" }\n' + hook))
+    write(c, "old")
+    c.ctl("backup", "create", "shop/db")
+    write(c, "new")
+
+    def is_loading():
+        return any("sleep 600" in docker("top", one["Id"], check=False) for one in c.running("shop/db"))
+
+    with worker.frozen("agent") if phase == "fill" else contextlib.nullcontext(), in_background(c, "backup", "restore", "shop.db.1", "--yes") as client:
+        name = running(c, "restore")
+        wait_for(lambda: phase == "fill" or is_loading(), 60, every=0.2)
+        c.ctl("operations", "cancel", name)
+        assert client.wait(30) == 1 and "cancelled by admin" in client.stdout.read()
+
+    assert listed(c, "restore")[0]["state"] == "cancelled"
+    wait_for(lambda: not is_loading() and any(one["ready"] for one in c.instances("db")), 60, every=0.2, message="the service runs again")
+    assert read(c) == "new"
+
+
+def test_a_move_is_cancelled_and_a_deploy_is_followed(cluster):
+    c = cluster
+    deploy(c, "", service(IMAGE, more='deploy = { min_ready = "0s" }\nreadiness = { exec = ["sh", "-c", "test ! -e /data/wait"], interval_secs = 1 }'))
+    write(c, "precious")
+    with c.join("w1").frozen("agent"), in_background(c, "volume", "move", "shop/data", "w1") as client:
+        c.ctl("operations", "cancel", running(c, "move"))
+        assert client.wait(30) == 1 and "cancelled by admin" in client.stdout.read()
+
+    assert listed(c, "move")[0]["state"] == "cancelled"
+    wait_for(lambda: [copy["node"] for copy in c.api("GET", "/api/v1/volumes/data?project=shop").json()["copies"]] == ["n1"], message="one copy is left")
+    assert read(c) == "precious"
+
+    write(c, "yes", "/data/wait")
+    c.ctl("restart", "shop/db")
+    name = running(c, "deploy")
+    assert "`orcactl rollback`" in c.ctl("operations", "cancel", name, check=False).stderr
+    c.ctl("stop", "shop/db")
+    assert "superseded" in c.ctl("operations", "follow", name, check=False).stdout and not listed(c, "deploy")
 
 
 @pytest.mark.long

@@ -59,7 +59,7 @@ function OperationList(): VNode {
   const empty = <Empty icon="clock" title="No recent operations">They continue in the cluster when you close this page.</Empty>;
   return (
     <>
-      <PageHeader title="Operations" description="Builds, backups, restores, volume moves, database upgrades and drills." />
+      <PageHeader title="Operations" description="Running deploys, builds, backups, restores, volume moves, database upgrades and drills." />
       <Loaded of={live}>{({ operations }) => <Table label="Operations" columns={columns} rows={[...operations].sort(newestFirst)} rowKey={(one) => one.id} empty={empty} />}</Loaded>
     </>
   );
