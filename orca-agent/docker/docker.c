@@ -79,27 +79,6 @@ static void call_free(struct docker_call *call) {
   free(call);
 }
 
-static enum err_code code_of(int status) {
-  switch (status) {
-  case 304:
-    return ERR_NONE;
-  case 400:
-    return ERR_INVALID;
-  case 401:
-    return ERR_UNAUTHENTICATED;
-  case 403:
-    return ERR_DENIED;
-  case 404:
-    return ERR_NOT_FOUND;
-  case 409:
-    return ERR_CONFLICT;
-  case 503:
-    return ERR_UNAVAILABLE;
-  default:
-    return status >= 200 && status < 300 ? ERR_NONE : ERR_INTERNAL;
-  }
-}
-
 static void on_done(void *arg, const struct http_answer *answer, const struct err *err) {
   struct docker_call *call = arg;
   call->request = NULL;
@@ -109,7 +88,8 @@ static void on_done(void *arg, const struct http_answer *answer, const struct er
     reply.code = err->code == ERR_NONE ? ERR_INTERNAL : err->code;
     reply.message = err->msg;
   } else {
-    reply.code = code_of(answer->status);
+    bool succeeded = (answer->status >= 200 && answer->status < 300) || answer->status == 304;
+    reply.code = succeeded ? ERR_NONE : docker_error_code(answer->status, ERR_INTERNAL);
     if (answer->len && strncmp(answer->content_type, "application/json", 16) == 0)
       json = docker_parse_json((const char *)answer->body, answer->len);
     reply.json = json;

@@ -335,3 +335,22 @@ void docker_pull_text(const struct docker_pull *pull, char out[64]) {
   else
     snprintf(out, 64, "%zu of %zu layers", done, pull->count);
 }
+
+enum err_code docker_error_code(int status, enum err_code otherwise) {
+  switch (status) {
+  case 400:
+    return ERR_INVALID;
+  case 401:
+    return ERR_UNAUTHENTICATED;
+  case 403:
+    return ERR_DENIED;
+  case 404:
+    return ERR_NOT_FOUND;
+  case 409:
+    return ERR_CONFLICT;
+  case 503:
+    return ERR_UNAVAILABLE;
+  default:
+    return otherwise;
+  }
+}

@@ -13,6 +13,8 @@ struct docker_self { /* identifies this agent's containers */
   const char *cluster_id, *node;
 };
 
+/* Returns the error for the HTTP status of a failed request, or `otherwise` if the status has no specific meaning. */
+enum err_code docker_error_code(int status, enum err_code otherwise);
 /* Parses Docker's JSON. NUL characters are accepted (the output of a health check may contain them); control bytes become spaces, invalid UTF-8
  * becomes '?'. Returns NULL when it is not JSON. */
 json_t *docker_parse_json(const char *text, size_t len);

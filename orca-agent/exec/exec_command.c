@@ -91,14 +91,22 @@ static bool on_stream(void *arg, const uint8_t *data, size_t len) {
   return !e->bad_frames;
 }
 
+/* Returns false after it has ended and freed the command. */
+static bool accept_inspection(struct exec_command *e, const struct docker_reply *reply) {
+  e->inspection = NULL;
+  if (reply->code == ERR_NONE)
+    return true;
+
+  e->finished = reply->code == ERR_NOT_FOUND;
+  fail(e, reply->code, reply->message);
+  return false;
+}
+
 static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
-  e->inspection = NULL;
-  if (reply->code != ERR_NONE) {
-    e->finished = reply->code == ERR_NOT_FOUND;
-    fail(e, reply->code, reply->message);
+  if (!accept_inspection(e, reply))
     return;
-  }
+
   bool running = json_flag(reply->json, "Running");
   json_int_t code = json_int(reply->json, "ExitCode");
   if (e->timed_out && e->docker && !exec_process_pid(reply->json) && loop_now(e->ctx->agent->loop) < e->give_up_at) {
@@ -153,12 +161,8 @@ static int64_t run_time(struct exec_command *e, const json_t *exec) {
 static void on_progress(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
   struct loop *loop = e->ctx->agent->loop;
-  e->inspection = NULL;
-  if (reply->code != ERR_NONE) {
-    e->finished = reply->code == ERR_NOT_FOUND;
-    fail(e, reply->code, reply->message);
+  if (!accept_inspection(e, reply))
     return;
-  }
 
   int64_t ran = run_time(e, reply->json);
   if (ran >= e->options.timeout_ns) {
@@ -182,11 +186,17 @@ static void on_maybe_overdue(void *arg) {
 
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
-  const char *id = json_text_or_null(reply->json, "Id");
-  if (reply->code != ERR_NONE || !id || strlen(id) >= sizeof e->id || strspn(id, "0123456789abcdef") != strlen(id)) {
-    fail(e, reply->code != ERR_NONE ? reply->code : ERR_INVALID, reply->code != ERR_NONE ? reply->message : "Docker's response has no exec ID");
+  if (reply->code != ERR_NONE) {
+    fail(e, reply->code, reply->message);
     return;
   }
+
+  const char *id = json_text_or_null(reply->json, "Id");
+  if (!id || strlen(id) >= sizeof e->id || strspn(id, "0123456789abcdef") != strlen(id)) {
+    fail(e, ERR_INVALID, "Docker's response has no exec ID");
+    return;
+  }
+
   snprintf(e->id, sizeof e->id, "%s", id);
   exec_mark(e->ctx->marks, e->id, e->container);
   char path[AGENT_CONTAINER_ID + 32];

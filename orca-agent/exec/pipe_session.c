@@ -16,6 +16,7 @@
 #include "common/list.h"
 #include "common/log.h"
 #include "common/socket_address.h"
+#include "orca-agent/docker/docker_parse.h"
 #include "orca-agent/docker/image_copies.h"
 #include "orca-agent/exec/exec_request.h"
 #include "orca-agent/replies.h"
@@ -125,23 +126,10 @@ static void send_on(struct pipe_session *s, const uint8_t *data, size_t len) {
 
 /* ---- Docker's answer ---- */
 
-static enum err_code code_of(int status) {
-  switch (status) {
-  case 400:
-    return ERR_INVALID;
-  case 403:
-    return ERR_DENIED;
-  case 404:
-    return ERR_NOT_FOUND;
-  default:
-    return ERR_CONFLICT;
-  }
-}
-
 static void fail_with_refusal(struct pipe_session *s) {
   json_t *json = docker_parse_json(buf_str(&s->refusal), s->refusal.len);
   const char *message = json_text_or_null(json, "message");
-  fail(s, code_of(s->response.status), message ? message : "Docker rejected the request and gave no reason");
+  fail(s, docker_error_code(s->response.status, ERR_CONFLICT), message ? message : "Docker rejected the request and gave no reason");
   json_decref(json);
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "orca-agent/docker/docker_parse.h"
 
 #define CONNECT_RETRY (20 * NS_PER_MS)
 #define HEAD_TIMEOUT (30 * NS_PER_SEC)
@@ -44,10 +45,6 @@ static void fail(struct docker_logs *d, enum err_code code, const char *what) {
 
 /* ---- the response's head ---- */
 
-static enum err_code code_of(int status) {
-  return status == 404 ? ERR_NOT_FOUND : status == 409 ? ERR_CONFLICT : ERR_INTERNAL;
-}
-
 /* Returns whether the head is complete and announces a log. Any other status ends the read. */
 static bool accept_head(struct docker_logs *d) {
   const struct http_response *response = &d->lines.response;
@@ -57,7 +54,7 @@ static bool accept_head(struct docker_logs *d) {
   if (response->status != 200) {
     char text[64];
     snprintf(text, sizeof text, "status %d", response->status);
-    fail(d, code_of(response->status), text);
+    fail(d, docker_error_code(response->status, ERR_INTERNAL), text);
     return false;
   }
 
