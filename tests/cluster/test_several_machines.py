@@ -101,7 +101,7 @@ def test_an_address_leaves_a_node_without_a_proxy(machines, shared_address):
 def test_drills(machines, shared_address):
     said = machines.n1.sh("orcactl drill address")
     assert f"{shared_address} moved from n3 to n2 and back" in said and int(said.split()[-2]) < 1000, said
-    assert "of 1 instances left n2" in machines.n1.sh("orcactl drill node n2")
+    assert "of 1 instance left n2" in machines.n1.sh("orcactl drill node n2")
 
 
 @pytest.mark.long

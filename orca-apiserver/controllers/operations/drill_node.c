@@ -91,19 +91,24 @@ static void watch_services(const struct operation_round *round) {
       operation_set_step(operation_add_step(round->operation, STEP_SERVICE, id), OPERATION(FAILED), "was unavailable during the drill");
 }
 
+static const char *plural(size_t count) {
+  return count == 1 ? "" : "s";
+}
+
 static void conclude(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
   const Model__DrillWork *drill = operation->drill;
   size_t unavailable = operation_count_steps(operation, OPERATION(FAILED));
 
   restore_node(round);
-  operation_set_step(node_step(round), drill->remaining ? OPERATION(FAILED) : OPERATION(SUCCEEDED), "%u of %u instances left %s in %.0f s",
-                     drill->instances > drill->remaining ? drill->instances - drill->remaining : 0, drill->instances, operation->subject,
-                     (double)(round->now_ms - operation->phase_ms) / 1000);
+  operation_set_step(node_step(round), drill->remaining ? OPERATION(FAILED) : OPERATION(SUCCEEDED), "%u of %u instance%s left %s in %.0f s",
+                     drill->instances > drill->remaining ? drill->instances - drill->remaining : 0, drill->instances, plural(drill->instances),
+                     operation->subject, (double)(round->now_ms - operation->phase_ms) / 1000);
 
   AUTO_FREE char *error = NULL;
   if (drill->remaining || unavailable)
-    error = xasprintf("%u instances could not move, and %zu services were unavailable", drill->remaining, unavailable);
+    error = xasprintf("%u instance%s could not move, and %zu service%s became unavailable", drill->remaining, plural(drill->remaining), unavailable,
+                      plural(unavailable));
   else if (operation_find_step(operation, "master", operation->subject))
     error = xstrdup("the leading master changed, so service availability was not observed throughout: repeat the drill");
 
