@@ -267,6 +267,21 @@ def test_a_restore_uploads_mounted_files_that_were_never_deployed(archived):
         file.write_text(before)
 
 
+def test_a_restore_that_has_cleaned_up_reverts_its_secrets(archived):
+    c = archived.c
+    key = c.ctl("git", "key").stdout.splitlines()[-1]
+    before, after = (subprocess.run(["age", "--armor", "-r", key], input=f'NOTE = "{value}"', text=True, check=True, capture_output=True).stdout for value in "ab")
+    assert c.api("POST", "/api/v1/secrets/encrypted?project=shop", {"file": before}).json()["changed"] == ["NOTE"]
+
+    file = c.infra / "services/shop/secrets.enc.toml"
+    file.write_text(after)
+    try:
+        failed = c.ctl("-C", str(c.infra), "db", "restore", "shop/db", "--to", "2020-01-01 00:00:00Z", "--name", "never", check=False, timeout=600)
+    finally:
+        file.unlink()
+    assert failed.returncode == 1 and "secret shop/NOTE is restored to its previous value" in failed.stderr, failed.stderr
+
+
 @pytest.mark.parametrize("victim", VICTIMS)
 def test_a_cancelled_point_in_time_restore_cleans_up(archived, victim):
     name = f"early-{victim}"
