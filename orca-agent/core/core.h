@@ -71,8 +71,9 @@ struct agent_named {
   int64_t last_absence_ms; /* of the target that the verdict is about */
   int64_t confirmed_at;    /* mono; without a verdict: since when one is expected */
   char reason[256];
-  bool stale;  /* the verdict was not repeated in time */
-  bool listed; /* in the reported status: a role that it has, a check that fails */
+  bool stale;    /* the verdict was not repeated in time */
+  bool outdated; /* a role that was probed before the node's last absence */
+  bool listed;   /* in the reported status: a role that it has, a check that fails */
 };
 
 struct agent_instance {

@@ -74,10 +74,18 @@ static int64_t stale_at(const struct agent_instance *i, const struct agent_named
   return named->confirmed_at + (secs + (named->known ? 0 : probe->initial_delay_secs)) * NS_PER_SEC;
 }
 
-static bool belongs_in_status(const struct agent_instance *i, const struct agent_named *named) {
+static bool belongs_in_status(const struct agent_named *named) {
   if (!is_role(named))
     return named->stale || (named->known && !named->passes);
-  return named->passes && (!i->assigned || named->last_absence_ms == i->assigned->last_absence_ms);
+  return named->passes;
+}
+
+/* The status says when the role was probed, so the masters can tell that it is outdated. */
+static void note_absence(struct agent_step *s, struct agent_instance *i, struct agent_named *named) {
+  bool outdated = is_role(named) && named->listed && i->assigned && named->last_absence_ms != i->assigned->last_absence_ms;
+  if (outdated && !named->outdated)
+    agent_add_event(s, i, "instance.role_unconfirmed", "info", "the node was unreachable, so the role %s is being probed again", named->key + 1);
+  named->outdated = outdated;
 }
 
 /* The events of checks leave out the cause: it is the container's text, and the masters remove secrets from it in the status only. */
@@ -134,8 +142,8 @@ static void refresh(struct agent_step *s, struct agent_instance *i) {
     named->stale = stale;
     if (!stale && (!s->core->stale_at || at < s->core->stale_at))
       s->core->stale_at = at;
-    set_listed(s, i, named, belongs_in_status(i, named),
-               named->passes ? "the node was unreachable, so the role is being probed again" : named->reason);
+    set_listed(s, i, named, belongs_in_status(named), named->reason);
+    note_absence(s, i, named);
   }
 }
 
@@ -157,6 +165,8 @@ void agent_named_verdict(struct agent_step *s, const struct agent_event *ev) {
     return;
   if (!is_role(named) && named->listed && strcmp(named->reason, ev->text) != 0)
     i->status_seq = ++s->core->status_seq;
+  if (is_role(named) && named->listed && named->last_absence_ms != ev->named.last_absence_ms)
+    i->status_seq = ++s->core->status_seq;
   s->core->roles_seq += is_role(named) && !named->known;
   named->known = true;
   named->passes = ev->named.passes;
@@ -164,7 +174,7 @@ void agent_named_verdict(struct agent_step *s, const struct agent_event *ev) {
   named->confirmed_at = s->now.mono_ns - ev->named.age_ns;
   agent_copy(named->reason, sizeof named->reason, ev->text);
   if (ev->restored)
-    set_listed(s, i, named, belongs_in_status(i, named), NULL);
+    set_listed(s, i, named, belongs_in_status(named), NULL);
 }
 
 /* ---- what others ask ---- */
@@ -199,7 +209,8 @@ void agent_named_report(const struct agent_instance *i, Model__InstanceStatus *s
       continue;
     status->roles = xreallocarray(status->roles, status->n_roles + 1, sizeof *status->roles);
     status->roles[status->n_roles++] = xstrdup(named->key + 1);
-    PB_SET(status, roles_after_ms, named->last_absence_ms);
+    if (!status->has_roles_after_ms || named->last_absence_ms < status->roles_after_ms)
+      PB_SET(status, roles_after_ms, named->last_absence_ms);
     if (named->stale)
       PB_SET(status, roles_unsure, true);
   }

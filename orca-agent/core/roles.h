@@ -1,7 +1,7 @@
 /* The roles and checks of the instances on this node, as the keeper's verdicts say.
  *
- * They belong to one run of a container, and last while it stops. A role counts only if it was probed after the node's last absence, as the masters
- * know it. The keeper repeats its verdicts: one that it has not repeated in time makes a role unsure, and fails a check. Threads: pure. */
+ * They belong to one run of a container, and last while it stops. The masters trust a role only if it was probed after the node's last
+ * absence. The keeper repeats its verdicts: one that it has not repeated in time makes a role unsure, and fails a check. Threads: pure. */
 #ifndef ORCA_AGENT_CORE_ROLES_H
 #define ORCA_AGENT_CORE_ROLES_H
 

@@ -150,29 +150,63 @@ static void add_starting(const struct api_cache *cache, const Model__ServiceSpec
   }
 }
 
-/* Each has the port of its own revision. port: for those without one. */
-static Model__Endpoint **holders_of(const struct api_cache *cache, const Model__Service *service, const char *role, uint32_t port,
-                                    size_t *ret_count) {
+static bool lists_instance(Model__Endpoint *const *endpoints, size_t count, const char *instance) {
+  for (size_t i = 0; i < count; i++)
+    if (strcmp(endpoints[i]->instance, instance) == 0)
+      return true;
+  return false;
+}
+
+static bool held_role(const Node__Route *before, const char *role, const Model__Instance *instance) {
+  char id[INSTANCE_ID_MAX];
+  instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
+  if (before->by_role && strcmp(role, before->service) == 0)
+    return lists_instance(before->endpoints, before->n_endpoints, id);
+
+  for (size_t i = 0; i < before->n_further_names; i++) {
+    const Node__FurtherName *further = before->further_names[i];
+    if (further->by_role && strcmp(further->name, role) == 0)
+      return lists_instance(further->endpoints, further->n_endpoints, id);
+  }
+  return false;
+}
+
+/* It has the port of its own revision. port: for one without. */
+static Model__Endpoint *holder_endpoint(const struct api_cache *cache, const Model__Instance *instance, uint32_t port) {
+  const Model__ServiceSpec *spec = api_spec(cache, instance->project, instance->service, instance->revision);
+  return endpoint(instance, api_cache_instance_status(cache, instance), spec && spec->port ? spec->port : port);
+}
+
+static Model__Endpoint **holders_of(const struct api_cache *cache, const Model__Service *service, const Node__Route *before, const char *role,
+                                    uint32_t port, size_t *ret_count) {
   struct role_holders all = role_holders_of(cache, service->project, service->name, role);
   Model__Endpoint **list = NULL;
   size_t count = 0, size = 0;
-  for (const Model__Instance *instance; (instance = role_holders_next(&all));) {
-    const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, instance->revision);
-    ARRAY_PUSH(list, count, size) = endpoint(instance, api_cache_instance_status(cache, instance), spec && spec->port ? spec->port : port);
+  for (const Model__Instance *instance; (instance = role_holders_next(&all));)
+    ARRAY_PUSH(list, count, size) = holder_endpoint(cache, instance, port);
+
+  /* A slow node is suspected too. Its holder keeps its clients until the role is probed again, unless another instance claims it or the node is lost.
+   * An outdated report never adds an endpoint. */
+  struct api_records instances = api_records_of(cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; all.best == ROLE_NONE && before && (instance = api_next(&instances));) {
+    const Model__NodeStatus *node = api_cache_node_status(cache, PB_STR(instance->node));
+    if (role_is_reported(instance, api_cache_instance_status(cache, instance), node, role) && held_role(before, role, instance))
+      ARRAY_PUSH(list, count, size) = holder_endpoint(cache, instance, port);
   }
+
   *ret_count = count;
   return list;
 }
 
-static Node__FurtherName *derive_further_name(const struct api_cache *cache, const Model__Service *service, const struct further_name *name,
-                                              uint32_t port) {
+static Node__FurtherName *derive_further_name(const struct api_cache *cache, const Model__Service *service, const Node__Route *before,
+                                              const struct further_name *name, uint32_t port) {
   Node__FurtherName *further = pb_new(&node__further_name__descriptor);
   struct api_records all = api_records_of(cache, API_INSTANCES, service->project, service->name);
   size_t size = 0;
   further->name = xstrdup(name->name);
   if (!name->member) {
     PB_SET(further, by_role, true);
-    further->endpoints = holders_of(cache, service, name->name, port, &further->n_endpoints);
+    further->endpoints = holders_of(cache, service, before, name->name, port, &further->n_endpoints);
     return further;
   }
   for (const Model__Instance *instance; (instance = api_next(&all));) {
@@ -188,7 +222,8 @@ static Node__FurtherName *derive_further_name(const struct api_cache *cache, con
   return further;
 }
 
-static void add_further_names(const struct api_cache *cache, const Model__Service *service, uint32_t port, bool local_dns, Node__Route *route) {
+static void add_further_names(const struct api_cache *cache, const Model__Service *service, const Node__Route *before, uint32_t port, bool local_dns,
+                              Node__Route *route) {
   char id[KEY_MAX], address[16];
   struct further_name name;
   size_t size = 0;
@@ -196,7 +231,8 @@ static void add_further_names(const struct api_cache *cache, const Model__Servic
     bool is_own = strcmp(name.name, service->name) == 0;
     if (is_own && !route->by_role)
       continue;
-    Node__FurtherName *further = ARRAY_PUSH(route->further_names, route->n_further_names, size) = derive_further_name(cache, service, &name, port);
+    Node__FurtherName *further = ARRAY_PUSH(route->further_names, route->n_further_names, size) =
+        derive_further_name(cache, service, before, &name, port);
     further_name_id(service, &name, id);
     if (further_name_address(cache, local_dns, id, address))
       further->address = xstrdup(address);
@@ -206,10 +242,7 @@ static void add_further_names(const struct api_cache *cache, const Model__Servic
 }
 
 static bool has_endpoint(const Node__Route *route, const char *instance) {
-  for (size_t i = 0; route && i < route->n_endpoints; i++)
-    if (strcmp(route->endpoints[i]->instance, instance) == 0)
-      return true;
-  return false;
+  return route && lists_instance(route->endpoints, route->n_endpoints, instance);
 }
 
 /* Removes the endpoints on suspected and lost nodes, unless there are no others: the suspicion may be wrong. */
@@ -440,7 +473,8 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
     spec_unescape_rules(r->rules);
   if (service_follows_role(cache, service)) {
     PB_SET(r, by_role, true);
-    r->endpoints = holders_of(cache, service, name, spec->port || !r->n_node_ports ? spec->port : r->node_ports[0]->container_port, &r->n_endpoints);
+    r->endpoints =
+        holders_of(cache, service, before, name, spec->port || !r->n_node_ports ? spec->port : r->node_ports[0]->container_port, &r->n_endpoints);
   } else {
     add_endpoints(cache, service, r);
     omit_suspected(cache, r);
@@ -450,7 +484,7 @@ static Node__Route *derive(struct route_table *t, const struct api_cache *cache,
   if ((network || spec->compose) && !r->by_role)
     add_starting(cache, spec, t->local_dns, r);
   if (network)
-    add_further_names(cache, service, spec->port, t->local_dns, r);
+    add_further_names(cache, service, before, spec->port, t->local_dns, r);
   if (serves_http || node_port || r->n_node_ports)
     list_unreachable(cache, r);
   if (r->address || r->n_further_names)

@@ -173,6 +173,19 @@ def stays_with(shop, node, until):
     wait_for(check, 120)
 
 
+def test_a_short_stall_of_the_holders_node_resets_no_connection(shop):
+    def suspicions():
+        return shop.m.n1.sh("orcactl events").count("the node was unreachable, so the role")
+
+    shop.promote("n3")
+    sessions, before = shop.sessions(), suspicions()
+    shop.m.n3.sh("daemons=$(systemctl show -p MainPID --value orca-agent orca-proxy); kill -STOP $daemons; sleep 2.5; kill -CONT $daemons")
+    wait_for(lambda: suspicions() > before and shop.holders("db") == ["n3"], 30, every=0.2, message="the role was probed again")
+    assert all(session.works() for session in sessions)
+    for session in sessions:
+        session.sock.close()
+
+
 def test_a_partition(shop):
     m = shop.m
     shop.promote("n3")

@@ -45,6 +45,13 @@ static void assert_reported(const char *wanted) {
   pb_free(status);
 }
 
+static int64_t reported_absence(void) {
+  Model__InstanceStatus *status = report_instance(&rig.core, instance);
+  int64_t after_ms = status->roles_after_ms;
+  pb_free(status);
+  return after_ms;
+}
+
 static int begin(void **state) {
   (void)state;
   rig_begin(5, false);
@@ -89,11 +96,15 @@ static void test_a_check_that_never_has_a_verdict_fails(void **state) {
 static void test_after_an_absence_a_role_is_probed_anew(void **state) {
   (void)state;
   assign(7, false);
-  assert_reported("");
   verdict("shop/api.1#db", true, 0);
-  assert_reported("");
+  assert_reported("db");
+  assert_int_equal(reported_absence(), 0);
+
+  uint64_t seq = instance->status_seq;
   verdict("shop/api.1#db", true, 7);
   assert_reported("db");
+  assert_int_equal(reported_absence(), 7);
+  assert_true(instance->status_seq > seq);
 }
 
 static void test_a_role_lasts_while_its_container_stops(void **state) {

@@ -61,17 +61,21 @@ static void report(struct world *w, uint64_t number, struct said said) {
   store(w);
 }
 
-static void assert_leads_to(struct world *w, const char *instances) {
-  struct route_table table;
+static void assert_route(struct route_table *table, struct world *w, const char *instances) {
   struct buf text = BUF_INIT(256);
-  route_table_init(&table, 1, 0);
-  route_table_update(&table, &w->api.cache, "shop", "db");
-  const Node__Route *route = route_table_get(&table, "shop/db");
+  route_table_update(table, &w->api.cache, "shop", "db");
+  const Node__Route *route = route_table_get(table, "shop/db");
   for (size_t i = 0; i < route->n_endpoints; i++)
     buf_add_str(&text, strchr(route->endpoints[i]->instance, '.') + 1);
   assert_string_equal(buf_str(&text), instances);
   assert_false(route->replacing);
   buf_free(&text);
+}
+
+static void assert_leads_to(struct world *w, const char *instances) {
+  struct route_table table;
+  route_table_init(&table, 1, 0);
+  assert_route(&table, w, instances);
   route_table_fini(&table);
 }
 
@@ -136,6 +140,46 @@ static void a_report_from_before_an_absence_never_counts(void **state) {
   assert_leads_to(w, "");
 }
 
+/* Returns with a route that has kept instance 1 through a suspicion of its node. */
+static void suspect_the_holder(struct route_table *table, struct world *w) {
+  route_table_init(table, 1, 0);
+  assert_route(table, w, "1");
+  api_report_batch_set_suspected(&batch, "n1", true, T0);
+  store(w);
+  assert_route(table, w, "1");
+  report(w, 1, (struct said){.has_role = true});
+  assert_route(table, w, "1");
+}
+
+static void a_suspected_holder_keeps_its_clients_until_another_claims_the_role(void **state) {
+  struct route_table table;
+  suspect_the_holder(&table, *state);
+  report(*state, 2, (struct said){.has_role = true, .unsure = true});
+  assert_route(&table, *state, "2");
+  report(*state, 2, (struct said){0});
+  assert_route(&table, *state, "");
+  route_table_fini(&table);
+}
+
+static void a_suspected_holder_keeps_its_clients_until_its_probe_fails(void **state) {
+  struct route_table table;
+  suspect_the_holder(&table, *state);
+  report(*state, 1, (struct said){0});
+  assert_route(&table, *state, "");
+  route_table_fini(&table);
+}
+
+static void a_suspected_holder_keeps_its_clients_until_its_node_is_lost(void **state) {
+  struct route_table table;
+  suspect_the_holder(&table, *state);
+  api_report_batch_set_unreachable(&batch, "n1", false, T0);
+  store(*state);
+  assert_route(&table, *state, "");
+  report(*state, 1, (struct said){.has_role = true});
+  assert_route(&table, *state, "");
+  route_table_fini(&table);
+}
+
 static void a_new_role_waits_for_the_instances_that_are_not_probed(void **state) {
   struct world *w = *state;
   put_db(w, 1, false);
@@ -167,6 +211,9 @@ int main(void) {
       cmocka_unit_test_setup_teardown(one_that_leaves_yields_to_another, setup, teardown),
       cmocka_unit_test_setup_teardown(so_does_one_whose_agent_is_away, setup, teardown),
       cmocka_unit_test_setup_teardown(a_report_from_before_an_absence_never_counts, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_another_claims_the_role, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_its_probe_fails, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_its_node_is_lost, setup, teardown),
       cmocka_unit_test_setup_teardown(a_new_role_waits_for_the_instances_that_are_not_probed, setup, teardown),
       cmocka_unit_test_setup_teardown(a_vacant_role_is_not_healthy_after_a_while, setup, teardown),
   };
