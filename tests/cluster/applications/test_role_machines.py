@@ -92,6 +92,7 @@ def test_a_role_moves(shop, bridges_use_netfilter):
             shop.wait_for(new)
         assert replication.works()
         replication.sock.close()
+        wait_for(lambda new=new: who_answers(shop.members[new].socket(), shop.db, timeout=0.3), message="its own node, which may have no client, has the route")
         own = Session(shop.members[new].socket(), shop.db)
         assert own.server == shop.members[new].hostname
         own.sock.close()
