@@ -5,10 +5,10 @@
 
 #include "orca-scheduler/sched_state.h"
 
-/* Why the instance is replaced, a literal; NULL: it is not to move. */
-const char *move_replaces(const struct sched_instance *instance);
+/* Why the instance is replaced, a literal; NULL: it is not to move, or its new node is lost. */
+const char *move_replaces(const struct sched_state *state, const struct sched_instance *instance);
 
-/* While the instance that is to move exists, new ones of its service may run on its new node only. NULL: on any; borrowed. */
-const char *move_target(const struct sched_service *service);
+/* The only node on which the service may get a new instance; borrowed. NULL: any, because a move never delays a failover or a rollout. */
+const char *move_target(const struct sched_state *state, const struct sched_service *service);
 
 #endif

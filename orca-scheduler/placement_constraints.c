@@ -111,7 +111,7 @@ void placement_constraints_init(struct placement_constraints *constraints, const
   constraints->request.need = &revision->need;
   constraints->request.project = service->project;
   constraints->request.foreign = images_foreign(service, revision);
-  constraints->request.only = move_target(service);
+  constraints->request.only = move_target(state, service);
   constraints->request.one_per_node =
       service->record && PB_GET(service->record, replicas_mode, MODEL__REPLICAS_MODE__REPLICAS_FIXED) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
   constraints->own = xcalloc(state->nodes.count, sizeof *constraints->own);

@@ -228,7 +228,8 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     ret->leaving_why = anchor_replaces(&core->state, instance, now, &ret->look_again_ms);
     by_anchor = ret->leaving_why != NULL;
     if (!ret->leaving_why && ret->placed && ret->desired == MODEL__DESIRED__DESIRED_RUN)
-      ret->leaving_why = is_second_on_node(instance) ? "its node already has an instance of this per-node service" : move_replaces(instance);
+      ret->leaving_why =
+          is_second_on_node(instance) ? "its node already has an instance of this per-node service" : move_replaces(&core->state, instance);
     if (!ret->leaving_why)
       ret->leaving_why = images_replace(&core->state, instance);
     if (!ret->leaving_why && node_loss_evacuates(&core->state, instance, revision, now, &ret->look_again_ms))

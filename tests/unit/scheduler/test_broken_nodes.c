@@ -92,6 +92,49 @@ static void a_lost_instance_ends_when_its_replacement_is_available(void **state)
   assert_string_equal(runs_on(r, "web", 2), "n2");
 }
 
+/* Instance 2 of "web" is placed on n3, to take over from instance 1. */
+static void begin_move(struct rig *r) {
+  Model__Service service = MODEL__SERVICE__INIT;
+  Model__InstanceMove move = MODEL__INSTANCE_MOVE__INIT;
+  begin(r, NULL, "23");
+
+  move.from = text("n1");
+  move.to = text("n3");
+  service.move = &move;
+  PB_SET(&move, instance, 1);
+  PB_SET(&service, revision, 1);
+  PB_SET(&service, replicas, 1);
+  rig_put_service(r, "web", &service);
+  rig_run(r);
+  assert_string_equal(runs_on(r, "web", 2), "n3");
+}
+
+static void a_moved_instance_fails_over_while_the_original_stops(void **state) {
+  struct rig *r = *state;
+  begin_move(r);
+  rig_put_running(r, "web", 2, "n3");
+  pass(r, 0);
+  pass(r, 60000);
+  assert_null(runs_on(r, "web", 1));
+  assert_non_null(rig_instance(r, "web", 1));
+
+  rig_put_node_status(r, "n3", false, GIB, 0);
+  pass(r, 0);
+  pass(r, 2000);
+  assert_string_equal(runs_on(r, "web", 3), "n2");
+}
+
+static void a_move_to_a_lost_node_is_abandoned(void **state) {
+  struct rig *r = *state;
+  begin_move(r);
+  rig_put_node_status(r, "n3", false, GIB, 0);
+  pass(r, 0);
+  pass(r, 60000);
+  assert_string_equal(runs_on(r, "web", 1), "n1");
+  assert_null(runs_on(r, "web", 2));
+  assert_null(rig_instance(r, "web", 3));
+}
+
 static void instances_leave_a_node_without_docker(void **state) {
   struct rig *r = *state;
   begin(r, NULL, "2");
@@ -162,9 +205,14 @@ static void only_a_node_that_two_others_miss_is_cut_off(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      TEST(a_node_that_returns_in_time_keeps_its_instance), TEST(a_lost_instance_ends_when_its_replacement_is_available),
-      TEST(instances_leave_a_node_without_docker),          TEST(a_singleton_stays_where_nobody_can_stop_it),
-      TEST(a_fault_moves_instances_once_there_is_room),     TEST(a_node_with_a_fault_is_the_last_choice),
+      TEST(a_node_that_returns_in_time_keeps_its_instance),
+      TEST(a_lost_instance_ends_when_its_replacement_is_available),
+      TEST(instances_leave_a_node_without_docker),
+      TEST(a_singleton_stays_where_nobody_can_stop_it),
+      TEST(a_moved_instance_fails_over_while_the_original_stops),
+      TEST(a_move_to_a_lost_node_is_abandoned),
+      TEST(a_fault_moves_instances_once_there_is_room),
+      TEST(a_node_with_a_fault_is_the_last_choice),
       TEST(only_a_node_that_two_others_miss_is_cut_off),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
