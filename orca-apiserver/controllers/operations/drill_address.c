@@ -25,7 +25,9 @@ static void advance(const struct operation_round *round) {
     operation_fail(operation, "no node holds %s after the drill: see `orcactl status`", operation->subject);
   } else if (!drill->to) {
     operation_fail(operation, "no other node was seen holding %s%s", operation->subject,
-                   operation->failovers ? ", but the leading master changed: repeat the drill" : ": check [[address]] in cluster.toml");
+                   operation->failovers ? ", but the leading master changed: repeat the drill"
+                                        : ". If `orcactl events` shows address.taken, the nodes' reports were delayed: repeat the drill. Otherwise, "
+                                          "check [[address]] in cluster.toml");
   } else {
     operation_set_step(step, OPERATION(SUCCEEDED), "moved from %s to %s, and is now on %s", drill->from, drill->to, holder);
     operation_end(operation, OPERATION(SUCCEEDED), NULL, round->now_ms);

@@ -1,4 +1,6 @@
-/* drill-node: drains a node, watches the services, and returns the node to its earlier state. */
+/* drill-node: drains a node, watches the services, returns the node to its earlier state, and waits for the instances that were stopped. */
+#include <string.h>
+
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
@@ -6,9 +8,12 @@
 #include "orca-apiserver/views/status_view.h"
 
 #define PHASE_DRAIN "drain"
+#define PHASE_RECOVER "recover"
 #define STEP_NODE "node"
 #define STEP_SERVICE "service"
+#define STEP_RECOVER "recover"
 #define DRAIN_MS (INT64_C(300) * 1000)
+#define RECOVER_MS (INT64_C(300) * 1000)
 
 static uint32_t instances_on(const struct operation_round *round) {
   return (uint32_t)api_cache_with(round->cache, API_INSTANCES, round->operation->subject)->count;
@@ -31,6 +36,35 @@ static char *next_unavailable(const struct operation_round *round, struct api_re
       return xasprintf("%s/%s", service->project, service->name);
   }
   return NULL;
+}
+
+static bool is_fully_ready(const struct operation_round *round, const Model__Service *service) {
+  struct api_view view;
+  api_view(round->cache, round->stats, service, &view);
+  return view.ready + view.completed >= view.replicas;
+}
+
+/* Members and per-node instances do not move: a drain stops them, and they must start again afterward. */
+static void add_recovery_steps(const struct operation_round *round) {
+  const struct api_smap *on_node = api_cache_with(round->cache, API_INSTANCES, round->operation->subject);
+
+  for (size_t i = 0; i < on_node->count; i++) {
+    const Model__Instance *instance = API_MSG(&on_node->list[i], Model__Instance);
+    AUTO_FREE char *id = xasprintf("%s/%s", instance->project, instance->service);
+    const Model__Service *service = api_record(round->cache, API_SERVICES, id, NULL);
+    if (service && is_fully_ready(round, service))
+      operation_add_step(round->operation, STEP_RECOVER, id);
+  }
+}
+
+static bool awaits_recovery(const Model__OperationStep *step) {
+  return step->state == OPERATION(RUNNING) && strcmp(step->kind, STEP_RECOVER) == 0;
+}
+
+static void skip_recovery(Model__Operation *operation) {
+  for (size_t i = 0; i < operation->n_steps; i++)
+    if (awaits_recovery(operation->steps[i]))
+      PB_SET(operation->steps[i], state, OPERATION(CANCELLED));
 }
 
 static void put_node(const struct operation_round *round, const Model__Node *changed) {
@@ -64,6 +98,7 @@ static void begin(const struct operation_round *round, const Model__Node *node) 
   PB_SET(&drained, drain, true);
   put_node(round, &drained);
   operation_set_step(node_step(round), OPERATION(RUNNING), "draining");
+  add_recovery_steps(round);
   operation_set_phase(operation, PHASE_DRAIN, round->now_ms);
 }
 
@@ -95,6 +130,37 @@ static const char *plural(size_t count) {
   return count == 1 ? "" : "s";
 }
 
+static void recover(const struct operation_round *round, const Model__Node *node) {
+  Model__Operation *operation = round->operation;
+  const char *waiting = NULL;
+  if (operation->drill->was_drained || is_in_maintenance(node))
+    skip_recovery(operation);
+
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    Model__OperationStep *step = operation->steps[i];
+    if (!awaits_recovery(step))
+      continue;
+
+    const Model__Service *service = api_record(round->cache, API_SERVICES, step->subject, NULL);
+    if (!service || is_fully_ready(round, service)) {
+      operation_set_step(step, OPERATION(SUCCEEDED), "%s", "");
+      continue;
+    }
+    operation_set_step(step, OPERATION(RUNNING), "not all instances are ready again");
+    waiting = step->subject;
+  }
+
+  if (round->took_over) /* the statuses may be outdated */
+    PB_SET(operation, phase_ms, round->now_ms);
+
+  if (!waiting) {
+    operation_end(operation, OPERATION(SUCCEEDED), NULL, round->now_ms);
+  } else if (round->now_ms - operation->phase_ms >= RECOVER_MS) {
+    AUTO_FREE char *error = xasprintf("%s has not regained all of its instances: see `orcactl explain %s`", waiting, waiting);
+    operation_end(operation, OPERATION(FAILED), error, round->now_ms);
+  }
+}
+
 static void conclude(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
   const Model__DrillWork *drill = operation->drill;
@@ -112,7 +178,13 @@ static void conclude(const struct operation_round *round) {
   else if (operation_find_step(operation, "master", operation->subject))
     error = xstrdup("the leading master changed, so service availability was not observed throughout: repeat the drill");
 
-  operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);
+  if (!error) {
+    operation_set_phase(operation, PHASE_RECOVER, round->now_ms);
+    return;
+  }
+
+  skip_recovery(operation);
+  operation_end(operation, OPERATION(FAILED), error, round->now_ms);
 }
 
 static void advance(const struct operation_round *round) {
@@ -124,6 +196,10 @@ static void advance(const struct operation_round *round) {
   }
   if (!operation->drill) {
     begin(round, node);
+    return;
+  }
+  if (strcmp(PB_STR(operation->phase), PHASE_RECOVER) == 0) {
+    recover(round, node);
     return;
   }
   if (!node->drain) {
@@ -144,6 +220,7 @@ static void advance(const struct operation_round *round) {
 
 static void cancel(const struct operation_round *round) {
   restore_node(round);
+  skip_recovery(round->operation);
   PB_SET(node_step(round), state, OPERATION(CANCELLED));
   operation_end_cleanup(round->operation, round->now_ms);
 }

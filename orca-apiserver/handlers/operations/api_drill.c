@@ -1,6 +1,7 @@
 /* GET /cluster/addresses, and the drills of a floating IP and of a node. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -10,6 +11,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/operations/drills.h"
 
 #define AGENT_TIMEOUT (5 * NS_PER_SEC)
@@ -124,6 +126,17 @@ void api_post_address_drill(struct api_request *r) {
 
 /* ---- node ---- */
 
+/* A drain stops members, which can run on no other node. */
+static int check_can_restart(const struct api_cache *cache, const char *node, struct err *err) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, node);
+  struct node_problem problems[NODE_PROBLEMS_MAX];
+  if (!status || !node_is_degraded(cache, status) || !node_problems(cache, status, problems))
+    return 0;
+
+  return err_set(err, ERR_CONFLICT, "node %s may be unable to restart the instances that a drill stops: %.250s. See `orcactl status`", node,
+                 problems[0].text);
+}
+
 static int plan_node_drill(struct api_request *r, const json_t *body, Model__Operation *operation, const Model__Operation **ret_running,
                            struct err *err) {
   (void)body;
@@ -131,8 +144,18 @@ static int plan_node_drill(struct api_request *r, const json_t *body, Model__Ope
     return err_set(err, ERR_NOT_FOUND, "node not found: %.64s", r->param);
 
   operation->subject = xstrdup(r->param);
-  *ret_running = operation_running(&r->api->cache, OPERATION_DRILL_NODE, r->param);
-  return 0;
+
+  struct api_records all = api_records(&r->api->cache, API_OPERATIONS);
+  for (const Model__Operation *other; (other = api_next(&all));) {
+    if (other->state != OPERATION(RUNNING) || !operation_is(other, OPERATION_DRILL_NODE))
+      continue;
+    if (strcmp(PB_STR(other->subject), r->param) != 0)
+      return err_set(err, ERR_CONFLICT,
+                     "only one node is drained for a drill at a time: wait for the drill of %s with `orcactl operations follow %s`",
+                     PB_STR(other->subject), other->id);
+    *ret_running = other;
+  }
+  return *ret_running ? 0 : check_can_restart(&r->api->cache, r->param, err);
 }
 
 void api_post_node_drill(struct api_request *r) {

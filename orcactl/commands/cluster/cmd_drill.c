@@ -1,4 +1,4 @@
-/* drill address, node, backup: tries in good times what happens in bad ones. */
+/* drill address, node, backup: rehearses a failover, a node drain or a restore. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -62,48 +63,99 @@ static const char *find_address(const json_t *list, const char *ip, const char *
   return NULL;
 }
 
-int cmd_drill_address(struct ctl *ctl) {
-  const char *node, *port = ctl_value(ctl, "port");
-  long number = port ? strtol(port, NULL, 10) : 80;
-  json_t *before = NULL, *reply = NULL, *after = NULL;
+/* The IP is released before the drill is stored, so a store failure does not mean that nothing has happened. */
+static int start_address_drill(struct ctl *ctl, const char *ip, json_t **ret, struct err *err) {
   char path[200];
-  struct in_addr in;
+  snprintf(path, sizeof path, "/api/v1/cluster/addresses/%.60s/drill", ip);
+  if (api_call(ctl, "POST", path, NULL, ret, err) == 0)
+    return 0;
+
+  if (err->code == ERR_NO_LEADER || err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT)
+    return err_context(err, "the drill may have started, and then ends by itself (see `orcactl operations list`)");
+  return -1;
+}
+
+/* The nodes' reports can lag behind the move, so the operation has the last word. Returns an exit code. The caller frees *ret. */
+static int find_new_holder(struct ctl *ctl, const json_t *started, const char *seen, char **ret) {
+  if (*seen && strcmp(seen, json_text(started, "node")) != 0) {
+    *ret = xstrdup(seen);
+    return CTL_OK;
+  }
+  if (!*json_text(started, "operation"))
+    return ctl_error(ctl, ERR_IO, "no other node was seen holding the floating IP: see `orcactl events`");
+
   struct err err;
+  AUTO_JSON json_t *operation = NULL;
+  if (operation_wait(ctl, json_text(started, "operation"), &(struct operation_watch){0}, &operation, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (!operation_has_state(operation, "succeeded"))
+    return operation_report_failure(ctl, operation);
+
+  *ret = xstrdup(json_text(json_object_get(operation, "drill"), "to"));
+  return CTL_OK;
+}
+
+/* Returns an exit code. */
+static int measure_address_drill(struct ctl *ctl, const char *ip, struct in_addr in, uint16_t port) {
+  struct err err;
+  AUTO_JSON json_t *started = NULL;
+  if (start_address_drill(ctl, ip, &started, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  int64_t half_ms = json_int(started, "seconds") * 500;
+  int64_t leaving = watch(in, port, half_ms);
+  AUTO_JSON json_t *during = NULL;
+  if (api_call(ctl, "GET", "/api/v1/cluster/addresses", NULL, &during, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  const char *seen = "";
+  find_address(json_object_get(during, "addresses"), ip, &seen);
+  int64_t returning = watch(in, port, half_ms + 3000);
+
+  AUTO_FREE char *to = NULL;
+  int code = find_new_holder(ctl, started, seen, &to);
+  if (code != CTL_OK)
+    return code;
+
+  const char *from = json_text(started, "node");
+  json_int_t longest = leaving > returning ? leaving : returning;
+  if (ctl->output == CTL_JSON)
+    ctl_print_done(ctl, "drill", json_pack("{s:s, s:s, s:s, s:I}", "ip", ip, "from", from, "to", to, "longest_ms", longest));
+  else
+    view_say(stdout, "%s moved from %s to %s and back. The longest outage was %lld ms.", ip, from, to, longest);
+  return CTL_OK;
+}
+
+int cmd_drill_address(struct ctl *ctl) {
+  const char *port = ctl_value(ctl, "port");
+  long number = port ? strtol(port, NULL, 10) : 80;
   if (number < 1 || number > 65535)
     return ctl_usage(ctl, "--port %s: expected a number from 1 to 65535", port);
+
+  struct err err;
+  AUTO_JSON json_t *before = NULL;
   if (api_call(ctl, "GET", "/api/v1/cluster/addresses", NULL, &before, &err) < 0)
     return ctl_fail(ctl, &err);
+
+  const char *node;
   const char *ip = find_address(json_object_get(before, "addresses"), ctl->argc ? ctl->argv[0] : NULL, &node);
-  int rc = -1;
+  if (!ip) {
+    err_set(&err, ERR_NOT_FOUND, "floating IP not found: check [[address]] in cluster.toml");
+    return ctl_fail(ctl, &err);
+  }
+
   AUTO_JSON json_t *running = NULL;
-  if (ip && operation_find_running(ctl, "drill-address", ip, &running, &err) == 0 && running) {
-    json_decref(before);
+  if (operation_find_running(ctl, "drill-address", ip, &running, &err) == 0 && running) {
     operation_say_attached(running);
     return operation_follow(ctl, json_text(running, "id"));
   }
-  if (!ip)
-    err_set(&err, ERR_NOT_FOUND, "floating IP not found: check [[address]] in cluster.toml");
-  else if (inet_pton(AF_INET, ip, &in) != 1 || !connects(in, (uint16_t)number))
+
+  struct in_addr in;
+  if (inet_pton(AF_INET, ip, &in) != 1 || !connects(in, (uint16_t)number)) {
     err_set(&err, ERR_UNAVAILABLE, "%.60s is unreachable on port %ld from this machine, so the drill was not started", ip, number);
-  else
-    rc = snprintf(path, sizeof path, "/api/v1/cluster/addresses/%.60s/drill", ip) > 0 ? api_call(ctl, "POST", path, NULL, &reply, &err) : -1;
-  if (rc == 0) {
-    int64_t half = json_int(reply, "seconds") * 500, worst = watch(in, (uint16_t)number, half);
-    const char *there = "";
-    rc = api_call(ctl, "GET", "/api/v1/cluster/addresses", NULL, &after, &err);
-    find_address(json_object_get(after, "addresses"), ip, &there);
-    int64_t back = watch(in, (uint16_t)number, half + 3000);
-    worst = back > worst ? back : worst;
-    if (rc == 0 && ctl->output == CTL_JSON)
-      ctl_print_done(ctl, "drill",
-                     json_pack("{s:s, s:s, s:s, s:I}", "ip", ip, "from", json_text(reply, "node"), "to", there, "longest_ms", (json_int_t)worst));
-    else if (rc == 0)
-      view_say(stdout, "%s moved from %s to %s and back. The longest outage was %lld ms.", ip, json_text(reply, "node"), there, (long long)worst);
+    return ctl_fail(ctl, &err);
   }
-  json_decref(before);
-  json_decref(reply);
-  json_decref(after);
-  return rc < 0 ? ctl_fail(ctl, &err) : CTL_OK;
+  return measure_address_drill(ctl, ip, in, (uint16_t)number);
 }
 
 /* ---- node ---- */
@@ -119,7 +171,7 @@ static void print_node_result(const json_t *operation) {
                json_flag(drill, "was_drained") ? "The node stays drained." : "The node is schedulable again.");
     else if (strcmp(json_text(step, "kind"), "service") == 0)
       view_say(stdout, "%s %s", json_text(step, "subject"), json_text(step, "detail"));
-    else
+    else if (strcmp(json_text(step, "kind"), "master") == 0)
       view_say(stderr, "Warning: %s", json_text(step, "detail"));
   }
 
@@ -148,12 +200,14 @@ int cmd_drill_node(struct ctl *ctl) {
     return operation_follow(ctl, json_text(started, "id"));
 
   AUTO_JSON json_t *operation = NULL;
-  if (operation_wait(ctl, json_text(started, "id"), &(struct operation_watch){0}, &operation, &err) < 0)
+  if (operation_wait(ctl, json_text(started, "id"), &(struct operation_watch){.progress = stderr}, &operation, &err) < 0)
     return ctl_fail(ctl, &err);
   if (!has_node_result(operation))
     return operation_report_failure(ctl, operation);
 
   print_node_result(operation);
+  if (strcmp(json_text(operation, "phase"), "recover") == 0 && !operation_has_state(operation, "succeeded"))
+    return operation_report_failure(ctl, operation);
   return operation_has_state(operation, "succeeded") ? CTL_OK : CTL_FAILED;
 }
 

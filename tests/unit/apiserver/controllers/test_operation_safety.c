@@ -211,20 +211,54 @@ static void time_without_a_leader_does_not_count(void **state) {
   assert_true(operation->failing);
 }
 
-static void a_node_drill_that_was_not_observed_fails(void **state) {
-  struct world *w = *state;
+static void put_n1(struct world *w, bool drained) {
   Model__Node node = MODEL__NODE__INIT;
   node.name = TEXT("n1");
-  PB_SET(&node, drain, true);
+  PB_SET(&node, drain, drained);
   put(w, KEY_NODES "n1", &node.base);
+}
 
-  for (int took_over = 0; took_over < 2; took_over++) {
-    AUTO_PB Model__Operation *operation = operation_new(&w->api.cache, OPERATION_DRILL_NODE, "admin", T0);
-    operation->subject = xstrdup("n1");
-    run(w, drill_node_kind.advance, operation, 0, false);
-    run(w, drill_node_kind.advance, operation, 1000, took_over);
-    assert_int_equal(operation->state, took_over ? OPERATION(FAILED) : OPERATION(SUCCEEDED));
-  }
+static Model__Operation *begin_drill(struct world *w) {
+  Model__Operation *operation = operation_new(&w->api.cache, OPERATION_DRILL_NODE, "admin", T0);
+  operation->subject = xstrdup("n1");
+
+  put_n1(w, false);
+  run(w, drill_node_kind.advance, operation, 0, false);
+  put_n1(w, true);
+  return operation;
+}
+
+static void a_node_drill_that_was_not_observed_fails(void **state) {
+  AUTO_PB Model__Operation *operation = begin_drill(*state);
+  run(*state, drill_node_kind.advance, operation, 1000, true);
+  assert_int_equal(operation->state, OPERATION(FAILED));
+}
+
+static void a_node_drill_succeeds_only_once_its_services_have_recovered(void **state) {
+  struct world *w = *state;
+  put_node(w, "n1", true, NULL);
+  put_node(w, "n2", true, NULL);
+  put_database(w, 1, "data", "");
+  put_service(w, "shop", "db", 1, 2);
+  put_running(w, "db", 1, true);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", "db", 2, "n2", MODEL__PHASE__PHASE_RUNNING, true);
+
+  AUTO_PB Model__Operation *operation = begin_drill(w);
+  put_instance(w, "shop", "db", 1, 1, "", MODEL__DESIRED__DESIRED_RUN); /* it has left the node */
+  run(w, drill_node_kind.advance, operation, 1000, false);
+  put_n1(w, false);
+  put_running(w, "db", 1, false);
+  run(w, drill_node_kind.advance, operation, 2000, false);
+  assert_int_equal(operation->state, OPERATION(RUNNING));
+
+  AUTO_PB Model__Operation *late = api_copy_or_new(operation, &model__operation__descriptor);
+  run(w, drill_node_kind.advance, late, 6 * MINUTE, false);
+  assert_int_equal(late->state, OPERATION(FAILED));
+
+  put_running(w, "db", 1, true);
+  run(w, drill_node_kind.advance, operation, 3000, false);
+  assert_int_equal(operation->state, OPERATION(SUCCEEDED));
 }
 
 /* ---- restores of backups ---- */
@@ -297,6 +331,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(an_import_runs_until_its_destination_is_unlocked, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(time_without_a_leader_does_not_count, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_node_drill_that_was_not_observed_fails, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_node_drill_succeeds_only_once_its_services_have_recovered, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_restore_is_cancellable_until_it_replaces_data, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_cancelled_restore_says_nothing_about_its_repository, world_setup, world_teardown),
   };

@@ -59,6 +59,22 @@ static void an_earlier_master_prevents_new_operations(void **state) {
   assert_int_equal(api_records(&w->api.cache, API_OPERATIONS).count, 1);
 }
 
+static void one_sound_node_is_drilled_at_a_time(void **state) {
+  struct world *w = *state;
+  put_token(w, "root", "secret-root", "admin", NULL, 0);
+  put_node(w, "n1", true, NULL);
+  put_node(w, "n2", true, NULL);
+
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n2");
+  PB_SET(&status, docker_ok, false);
+  put(w, KEY_NODE_STATUS "n2", &status.base);
+  assert_int_equal(status_of(w, "POST", "/api/v1/cluster/nodes/n2/drill", "secret-root"), 409);
+
+  put_node(w, "n2", true, NULL);
+  assert_int_equal(status_of(w, "POST", "/api/v1/cluster/nodes/n1/drill", "secret-root"), 202);
+  assert_int_equal(status_of(w, "POST", "/api/v1/cluster/nodes/n2/drill", "secret-root"), 409);
+}
+
 static void expect_access(struct world *w, const Model__Operation *operation, const char *token, int to_read, int to_cancel) {
   AUTO_FREE char *path = xasprintf("/api/v1/operations/%s", operation->id);
   AUTO_FREE char *cancel = xasprintf("%s/cancel", path);
@@ -196,6 +212,7 @@ static void an_address_drill_succeeds_only_after_a_takeover(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(an_earlier_master_prevents_new_operations, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(one_sound_node_is_drilled_at_a_time, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(access_follows_the_kind_and_all_projects, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(old_records_expire_for_each_project, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_stuck_cleanup_is_not_healthy, world_setup, world_teardown),
