@@ -53,7 +53,8 @@ static void follow(const struct operation_round *round, const Model__Backup *bac
   } else if (*PB_STR(use->error)) {
     operation_set_step(step, OPERATION(FAILED), "%s", use->error);
   } else if (restores(round)) {
-    operation_set_step(step, OPERATION(SUCCEEDED), "restored on %s", PB_STR(use->done_on));
+    operation_set_step(step, OPERATION(SUCCEEDED), "restored on %s%s%s", PB_STR(use->done_on), *PB_STR(use->note) ? ", with a warning: " : "",
+                       PB_STR(use->note));
   } else {
     AUTO_FREE char *summary = verification_summary(backup);
     operation_set_step(step, OPERATION(SUCCEEDED), "%s", PB_STR(summary));

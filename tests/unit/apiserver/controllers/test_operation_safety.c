@@ -318,6 +318,23 @@ static void a_cancelled_restore_says_nothing_about_its_repository(void **state) 
   assert_false(backup_repository_is_suspect(&w->api.cache, "shop", "db"));
 }
 
+static void a_restore_of_all_backups_shows_each_warning(void **state) {
+  struct world *w = *state;
+  Model__Backup *backup = new_backup(1, T0, "11111111");
+  backup->restore = pb_new(&model__backup_use__descriptor);
+  backup->restore->done_on = xstrdup("n1");
+  backup->restore->note = xstrdup("the password is stale");
+  PB_SET(backup->restore, ended_ms, T0);
+  put_backup(w, backup);
+
+  AUTO_PB Model__Operation *operation = operation_new(&w->api.cache, OPERATION_RESTORE_BACKUPS, "admin", T0);
+  Model__OperationStep *step = operation_add_step(operation, "backup", "shop.db.1");
+  PB_SET(step, started_ms, T0);
+
+  run(w, restore_backups_kind.advance, operation, 0, false);
+  assert_string_equal(step->detail, "restored on n1, with a warning: the password is stale");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(an_upgrade_that_never_became_ready_is_rolled_back, world_setup, world_teardown),
@@ -334,6 +351,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_node_drill_succeeds_only_once_its_services_have_recovered, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_restore_is_cancellable_until_it_replaces_data, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_cancelled_restore_says_nothing_about_its_repository, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_restore_of_all_backups_shows_each_warning, world_setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
