@@ -1,8 +1,8 @@
 #include "orca-proxy/batch.h"
 
-#include <errno.h>
-
 #include "orca-proxy/conn.h"
+
+_Static_assert(BATCH_READ_BYTES >= FIRST_READ, "an early read fits into its buffer");
 
 /* Returns whether the socket's event leads to a read of a new head, whatever other events of the round do first, unless they close it. */
 static bool expects_head(const struct sock *s) {
@@ -22,24 +22,22 @@ static bool expects_head(const struct sock *s) {
 
 void batch_begin(struct worker *w, const struct epoll_event *events, int count) {
   struct batch *b = &w->batch;
-  size_t used = 0;
+  unsigned reads = 0;
 
   b->write_count = 0;
   b->open = count >= BATCH_EVENTS_MIN && !blocks_are_scarce(w);
   if (!b->open)
     return;
 
-  for (int i = 0; i < count && i < BATCH_SOCKETS_MAX && used + FIRST_READ <= sizeof b->data; i++) {
+  for (int i = 0; i < count && reads < READ_RING_ENTRIES; i++) {
     struct sock *s = events[i].data.ptr;
     if ((events[i].events & ~(uint32_t)EPOLLOUT) != EPOLLIN || !expects_head(s))
       continue;
 
-    ssize_t n = sock_recv(s->fd, b->data + used, FIRST_READ);
-    b->reads[i] = (struct early_read){.data = b->data + used, .len = n, .sys_errno = n < 0 ? errno : 0};
-    s->early = &b->reads[i];
-    if (n > 0)
-      used += (size_t)n;
+    b->reads[reads] = (struct ring_read){.fd = s->fd, .data = b->data[reads]};
+    s->early = &b->reads[reads++];
   }
+  read_ring_read(&b->ring, b->reads, reads, FIRST_READ);
 }
 
 void batch_defer_write(struct worker *w, struct sock *s) {

@@ -12,26 +12,22 @@
 #include <sys/epoll.h>
 #include <sys/types.h>
 
+#include "orca-proxy/read_ring.h"
+
 #define BATCH_EVENTS_MIN 4
 #define BATCH_SOCKETS_MAX 256
-#define BATCH_BYTES ((size_t)128 << 10)
+#define BATCH_READ_BYTES (16384 + 320) /* more than FIRST_READ, so that the buffers use different cache sets */
 
 struct sock;
 struct worker;
-
-/* The result of a recv() of FIRST_READ bytes that sock_read() has yet to return. */
-struct early_read {
-  const uint8_t *data;
-  ssize_t len;
-  int sys_errno;
-};
 
 struct batch {
   bool open;
   unsigned write_count;
   struct sock *writers[BATCH_SOCKETS_MAX];
-  struct early_read reads[BATCH_SOCKETS_MAX];
-  uint8_t data[BATCH_BYTES];
+  struct read_ring ring;
+  struct ring_read reads[READ_RING_ENTRIES]; /* which sock_read() has yet to return */
+  uint8_t data[READ_RING_ENTRIES][BATCH_READ_BYTES];
 };
 
 /* Call it before the events are dispatched, which reads from or closes each socket that gets an early read. */

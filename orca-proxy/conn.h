@@ -103,7 +103,7 @@ struct sock {
   bool closed;                    /* waits in deferred_free */
   bool layered;                   /* not plain TCP: TLS, or a stream of HTTP/2 */
   struct tls_stream *tls;         /* NULL: none */
-  const struct early_read *early; /* NULL: none. See batch.h */
+  const struct ring_read *early; /* NULL: none. See batch.h */
   struct wheel_timer timer;
   struct sock *next; /* in deferred_free */
 };
@@ -360,7 +360,6 @@ ssize_t sock_write(struct sock *s, const struct iovec *iov, int count, bool more
 /* Nothing more is sent; what was is let arrive. */
 void sock_end(struct sock *s);
 /* Plain sockets only. */
-ssize_t sock_recv(int fd, void *data, size_t len); /* as recv(2) */
 ssize_t sock_splice_in(struct sock *s, int pipe, size_t len);
 ssize_t sock_splice_out(struct sock *s, int pipe, size_t len, bool more);
 struct service_counters *counters_of(struct worker *w, uint32_t service);

@@ -57,7 +57,7 @@ static ssize_t read_result(struct sock *s, ssize_t n, bool all) {
 
 /* Use syscall(): libc's wrappers are cancellation points, which cost two atomic operations per call in a process with threads, about 15 % of a
  * request's time. */
-ssize_t sock_recv(int fd, void *data, size_t len) {
+static ssize_t plain_recv(int fd, void *data, size_t len) {
   return syscall(SYS_recvfrom, fd, data, len, 0, NULL, NULL);
 }
 
@@ -81,7 +81,7 @@ static ssize_t sock_tls_read(struct sock *s, void *data, size_t len) {
 }
 
 static ssize_t take_early_read(struct sock *s, void *data, size_t len) {
-  const struct early_read *early = s->early;
+  const struct ring_read *early = s->early;
   assert(len >= FIRST_READ);
 
   s->early = NULL;
@@ -100,7 +100,7 @@ ssize_t sock_read(struct sock *s, void *data, size_t len) {
                                   : body_buffer_read(s, data, len);
   if (s->early)
     return take_early_read(s, data, len);
-  ssize_t n = sock_recv(s->fd, data, len);
+  ssize_t n = plain_recv(s->fd, data, len);
   return read_result(s, n, n == (ssize_t)len);
 }
 

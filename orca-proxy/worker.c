@@ -457,8 +457,7 @@ static void run_timers(struct worker *w, struct wheel_timer *t) {
     upstream_timeout(w, (struct upstream *)s);
 }
 
-static void *run(void *arg) {
-  struct worker *w = arg;
+static void run_rounds(struct worker *w) {
   struct epoll_event events[EVENTS];
   for (;;) {
     const struct table *t = atomic_load_explicit(&w->shared->table, memory_order_acquire);
@@ -471,13 +470,13 @@ static void *run(void *arg) {
     if (atomic_load_explicit(&w->next_sites, memory_order_relaxed))
       take_sites(w);
     if (atomic_load_explicit(&w->shared->pausing, memory_order_acquire))
-      return NULL;
+      return;
     if (!w->stopping && atomic_load_explicit(&w->shared->stopping, memory_order_acquire))
       begin_stop(w);
     if (!w->stopping && atomic_load_explicit(&w->shared->draining, memory_order_acquire))
       begin_drain(w);
     if (w->stopping && (worker_connections(w) == 0 || w->now_ms >= w->stop_by_ms))
-      return NULL;
+      return;
     int wait = w->again_count || w->h2_dirty || w->deferred_free ? 0 : wheel_wait(&w->wheel, w->now_ms);
     if (!w->accepting && !w->stopping && (wait < 0 || wait > ACCEPT_PAUSE_MS))
       wait = ACCEPT_PAUSE_MS;
@@ -504,6 +503,14 @@ static void *run(void *arg) {
     if (w->deferred_free)
       free_deferred(w, end);
   }
+}
+
+static void *run(void *arg) {
+  struct worker *w = arg;
+  read_ring_open(&w->batch.ring); /* a paused worker continues on a new thread */
+  run_rounds(w);
+  read_ring_close(&w->batch.ring);
+  return NULL;
 }
 
 /* ---- life ---- */
