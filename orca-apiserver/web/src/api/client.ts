@@ -35,8 +35,9 @@ export function urlOf<M extends Method, P extends Path<M>>(_method: M, path: P, 
 }
 
 async function failure(response: Response): Promise<ApiError> {
-  const body = (await response.json().catch(() => ({}))) as Partial<Schema<"Error">>;
-  return new ApiError(response.status, body.error ?? `The API returned status ${response.status}.`, body.details);
+  const body = (await response.json().catch(() => ({}))) as Partial<Schema<"Error">> & { by?: string; message?: string };
+  const cause = body.by === "orca-proxy" ? body.message : body.error;
+  return new ApiError(response.status, cause ?? `The API returned status ${response.status}.`, body.details);
 }
 
 /** The response if it is a success; throws an ApiError otherwise. For answers and bodies that are not JSON. */
