@@ -191,6 +191,34 @@ def test_a_replica_catches_up_from_the_archive(members):
     wait_for(lambda: "catch-up" not in docker("exec", members[2], "ls", "/tmp/orca-postgres"), every=1, message="a failover does not read the archive")
 
 
+def test_three_members_keep_their_lock_while_an_import_is_undone(members):
+    script = "".join((ROOT / "common/spec/engines" / name).read_text() for name in ("common.sh", "postgres.sh", "postgres_copy.sh")) + '"$@"'
+    dump = "ALTER ROLE replicator PASSWORD 'other';\nCREATE ROLE clerk;\n\\connect postgres\ncreate table orders as select 7 as id;\n"
+
+    def run(*words, text=""):
+        command = ["docker", "exec", "-i", members[0], "sh", "-c", script, "sh", *words]
+        return subprocess.run(command, input=text, stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout.strip()
+
+    def is_well():
+        status = json.loads(docker("exec", members[0], "orca-postgres", "status", check=False))
+        quorum = docker("exec", members[0], "psql", "-XqAtc", "select count(*) from pg_stat_replication where sync_state = 'quorum'", check=False)
+        return all(one["ready"] for one in status["members"]) and quorum == "2"
+
+    wait_for(is_well, 300, every=3)
+    last_role = str(json.loads(run("reserve_server"))["last_role"])
+    run("import_dump", text=dump)
+    assert run("empty_reserved_server", last_role) == "emptied"
+
+    assert json.loads(run("reserve_server"))["empty"]
+    run("import_dump", text=dump)
+    run("release_server")
+    assert run("empty_reserved_server", last_role) == "kept"
+
+    docker("restart", members[2])
+    wait_for(is_well, 150, every=3, message="the replica logs in again")
+    assert docker("exec", members[2], "psql", "-XqAtc", "select id from orders") == "7"
+
+
 def test_members_are_imported_and_a_failed_import_is_undone(cluster, image):
     c = cluster
     text = create(c, image)
