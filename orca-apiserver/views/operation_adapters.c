@@ -101,18 +101,20 @@ static char *progress_of(const struct operation_sources *sources, const Model__B
   return progress.percent ? xasprintf("%s, %u %%", progress.step, progress.percent) : xstrdup(progress.step);
 }
 
-static void present_backup_work(const struct visitor *visitor, const Model__Backup *backup, struct adapted *work) {
+static void present_backup_work(const struct visitor *visitor, const Model__Backup *backup, const struct adapted *work) {
   if (!is_wanted(visitor, work->ended_ms))
     return;
 
   char id[BACKUP_ID_MAX];
   backup_id(backup, id);
   AUTO_FREE char *detail = work->ended_ms ? NULL : progress_of(visitor->sources, backup);
-  work->record = id;
-  work->project = backup->project;
-  work->name = backup->service;
-  work->detail = detail;
-  present(visitor, work);
+
+  struct adapted whole = *work;
+  whole.record = id;
+  whole.project = backup->project;
+  whole.name = backup->service;
+  whole.detail = detail;
+  present(visitor, &whole);
 }
 
 /* Until the restored copies replace the current ones, a restore has changed nothing. */
