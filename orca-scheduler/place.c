@@ -590,7 +590,7 @@ static void add_chosen_verdict(struct place_answer *answer, const struct place_n
   verdict->node = answer->node->name;
   verdict->chosen = verdict->fits = true;
 
-  const char *rule = has_reservation(need) ? "best fit: " : "least loaded: ";
+  const char *rule = has_reservation(need) ? "best fit: " : "most headroom: ";
   fit_text(answer->node, need, preferred ? "ran here before: " : rule, verdict->reason);
 }
 

@@ -1,5 +1,6 @@
 #include "orca-agent/node/diagnose.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -130,7 +131,9 @@ static void check_gossip(const struct agent_context *agent, const struct gossip 
 
 static void check_tun(const struct agent_context *agent, struct doctor_report *r) {
   if (agent->core->overlay.subnet.prefix && access("/dev/net/tun", R_OK | W_OK) < 0)
-    doctor_add(r, DOCTOR_WARNING, "network", "run `modprobe tun` or pass the device through to this server, then run `systemctl restart orca-agent`",
+    doctor_add(r, DOCTOR_WARNING, "network",
+               errno == EACCES ? "run `chmod 666 /dev/net/tun`, then `systemctl restart orca-agent`"
+                               : "run `modprobe tun` or pass the device through to this server, then run `systemctl restart orca-agent`",
                "DNS and connectivity checks are disabled because /dev/net/tun is unavailable");
 }
 

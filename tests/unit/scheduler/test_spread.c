@@ -106,7 +106,7 @@ static void a_burst_is_spread_evenly_despite_small_differences(void **state) {
   deploy_plain(r, 0, SERVICES);
   rig_run(r);
   assert_counts(r, 10, 10, 10);
-  assert_string_equal(only_instance(r, "s00")->record->verdicts[0]->reason, "least loaded: 0 instances, 24% memory and 15% CPU in use");
+  assert_string_equal(only_instance(r, "s00")->record->verdicts[0]->reason, "most headroom: 0 instances, 24% memory and 15% CPU in use");
 }
 
 static void volumes_are_spread_when_every_third_service_has_one(void **state) {
