@@ -18,9 +18,12 @@ static const Model__ServiceSpec *spec_in_use(const struct api_cache *cache, cons
              : stable->spec;
 }
 
-#define GO_BACK "To go back deliberately, run `orcactl stop %s/%s` and `orcactl rollback %s/%s REVISION`"
+/* `orcactl stop` is the documented way to go back to the old data. A pause says nothing about that. */
+static bool may_go_back(const Model__Service *service) {
+  return service->stopped && !service->paused;
+}
 
-static int check_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, bool may_go_back, struct err *err) {
+static int check_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Service *service = postgres_major(spec) ? api_cache_service(cache, spec->project, spec->name, NULL) : NULL;
   const Model__ServiceSpec *old = service ? spec_in_use(cache, service) : NULL;
   if (!old || !postgres_majors_differ(old, spec))
@@ -35,9 +38,11 @@ static int check_versions(const struct api_cache *cache, const Model__ServiceSpe
     return err_set(err, ERR_UNPROCESSABLE,
                    "PostgreSQL %u cannot open the version %u data in %.64s, and `orcactl db upgrade` cannot downgrade: keep version %u", to, from,
                    data, from);
-  if (to < from && !may_go_back)
-    return err_set(err, ERR_UNPROCESSABLE, "PostgreSQL %u would use another volume, without the data written since the upgrade to %u. " GO_BACK, to,
-                   from, spec->project, spec->name, spec->project, spec->name);
+  if (to < from && !may_go_back(service))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "PostgreSQL %u would use another volume, without the data written since the upgrade to %u. If this is intended, run `orcactl stop "
+                   "%s/%s` first",
+                   to, from, spec->project, spec->name);
   return 0;
 }
 
@@ -52,28 +57,21 @@ static bool drops_volume(const Model__ServiceSpec *current, const Model__Service
 static int check_outdated_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Service *service = api_cache_service(cache, spec->project, spec->name, NULL);
   const Model__ServiceSpec *current = api_service_spec(cache, service);
-  if (!current || !service->outdated_volume)
+  if (!current || !service->outdated_volume || may_go_back(service))
     return 0;
   if (!spec_uses_volume(spec, service->outdated_volume) || spec_uses_volume(current, service->outdated_volume) || !drops_volume(current, spec))
     return 0;
 
   return err_set(err, ERR_UNPROCESSABLE,
                  "the database would use the old volume %.64s, without the data written since the upgrade. Update the file with `orcactl export "
-                 "%s/%s`. " GO_BACK,
-                 service->outdated_volume, spec->project, spec->name, spec->project, spec->name, spec->project, spec->name);
+                 "%s/%s`. To go back deliberately, run `orcactl stop %s/%s` first",
+                 service->outdated_volume, spec->project, spec->name, spec->project, spec->name);
 }
 
 int major_version_check(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   if (check_outdated_volume(cache, spec, err) < 0)
     return -1;
-  return check_versions(cache, spec, false, err);
-}
-
-/* A stop alone does not show that the user wants the old data, and a pause is no stop. */
-int major_version_check_rollback(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err) {
-  if (service->stopped && !service->paused)
-    return check_versions(cache, spec, true, err);
-  return major_version_check(cache, spec, err);
+  return check_versions(cache, spec, err);
 }
 
 void major_versions_check_set(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {

@@ -7,8 +7,6 @@
 
 /* Whether the service may change to `spec`. -1 with ERR_UNPROCESSABLE: what to do instead. */
 int major_version_check(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err);
-/* The same for a rollback, which may return a stopped database to its data from before an upgrade. */
-int major_version_check_rollback(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err);
 void major_versions_check_set(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults);
 
 #endif

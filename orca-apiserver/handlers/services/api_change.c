@@ -174,7 +174,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s never had an image: choose another from `orcactl history %s/%s`", to, p,
                      n, p, n);
     if (api_revision_allowed(&api->cache, old, to, err) < 0 ||
-        major_version_check_rollback(&api->cache, old, api_cache_revision(&api->cache, p, n, to)->spec, err) < 0)
+        major_version_check(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, err) < 0)
       return -1;
     if (image_volumes_check_service(&api->cache, old, api_spec(&api->cache, p, n, to), err) < 0)
       return -1;

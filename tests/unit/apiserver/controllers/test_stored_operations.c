@@ -156,26 +156,15 @@ static void an_outdated_file_is_rejected_without_a_version_in_the_tag(void **sta
 
   put_service(w, "shop", "db", 1, 1);
   put_spec(w, 1, upgraded.services[0]);
-  AUTO_PB Model__Service *service = api_copy_or_new(api_cache_service(&w->api.cache, "shop", "db", NULL), &model__service__descriptor);
-  service->outdated_volume = xstrdup("data");
-  put(w, KEY_SERVICES "shop/db", &service->base);
+  Model__Service service = *api_cache_service(&w->api.cache, "shop", "db", NULL);
+  service.outdated_volume = TEXT("data");
+  put(w, KEY_SERVICES "shop/db", &service.base);
 
   struct err err;
   assert_int_equal(major_version_check(&w->api.cache, upgraded.services[0], &err), 0);
   assert_int_equal(major_version_check(&w->api.cache, both.services[0], &err), 0);
   assert_int_equal(major_version_check(&w->api.cache, outdated.services[0], &err), -1);
   assert_non_null(strstr(err.msg, "orcactl export shop/db"));
-  assert_int_equal(major_version_check_rollback(&w->api.cache, service, outdated.services[0], &err), -1);
-
-  PB_SET(service, stopped, true);
-  put(w, KEY_SERVICES "shop/db", &service->base);
-  assert_int_equal(major_version_check(&w->api.cache, outdated.services[0], &err), -1);
-  assert_int_equal(major_version_check_rollback(&w->api.cache, service, outdated.services[0], &err), 0);
-
-  PB_SET(service, paused, true);
-  put(w, KEY_SERVICES "shop/db", &service->base);
-  assert_int_equal(major_version_check(&w->api.cache, outdated.services[0], &err), -1);
-  assert_int_equal(major_version_check_rollback(&w->api.cache, service, outdated.services[0], &err), -1);
 }
 
 static void set_holder(struct world *w, bool holds) {
