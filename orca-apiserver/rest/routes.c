@@ -152,7 +152,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/api/v1/recovery/lost-path", API_PERM_ADMIN, api_post_recovery_lost_path, "", "LostPath", "Recovery", "Mark a host path as missing so that the recovery plan restores it")
   ROUTE("GET", "/api/v1/operations", API_PERM_VIEW, api_get_operations, ONE, NULL, "Operations", "List operations of the last 7 days, running deploys, and builds, backups and volume moves of the last hour")
   ROUTE("GET", "/api/v1/operations/{name}", API_PERM_VIEW, api_get_operation, "", NULL, "Operation", "Get an operation and its steps")
-  ROUTE("POST", "/api/v1/operations/{name}/cancel", API_PERM_OPERATE, api_post_operation_cancel, "", NULL, "Operation", "Cancel a running operation, or close a failed one; requires the role that may start it (202)")
+  ROUTE("POST", "/api/v1/operations/{name}/cancel", API_PERM_OPERATE, api_post_operation_cancel, "", NULL, "Operation", "Cancel a running operation, or dismiss a failed one; requires the role that may start it (202)")
   ROUTE("POST", "/api/v1/operations/{name}/retry", API_PERM_ADMIN, api_post_operation_retry, "", NULL, "Operation", "Resume a failed or cancelled cluster recovery (202)")
   ROUTE("POST", "/api/v1/services/{name}/database-upgrade", API_PERM_DEPLOY, api_post_database_upgrade, ONE, "DatabaseUpgrade", "Operation", "Upgrade PostgreSQL to a newer major version, on a new volume (202)")
   ROUTE("POST", "/api/v1/services/{name}/database-import", API_PERM_OPERATE, api_post_database_import, ONE, "DatabaseImport", "Operation", "Copy another PostgreSQL service into this empty one, and stop the source (202)")

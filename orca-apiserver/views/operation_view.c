@@ -22,7 +22,7 @@ const char *operation_why_irreversible(const Model__Operation *operation) {
     const char *kind, *reason;
   } reasons[] = {
       {OPERATION_DB_UPGRADE, "the new version may already have accepted writes"},
-      {OPERATION_DB_IMPORT, "the copy is complete, and the destination may already have accepted writes"},
+      {OPERATION_DB_IMPORT, "the copy is complete, and the source has been stopped"},
       {OPERATION_DRILL_ADDRESS, "the floating IP has already been released"},
       {OPERATION_RESTORE,
        "it is no longer preparing new copies of the volumes, or is part of a cluster recovery. `orcactl volume revert` undoes a finished restore"},

@@ -341,7 +341,7 @@ const struct ctl_command ctl_commands[] = {
   {"operations follow", "ID", 1, 1, cmd_operations_follow, "stream an operation's progress until it finishes",
    "Exits with 0 only if the operation succeeds.",
    "orcactl operations follow restore-cluster-812", {{0}}},
-  {"operations cancel", "ID", 1, 1, cmd_operations_cancel, "cancel an operation's remaining steps, or close a failed operation",
+  {"operations cancel", "ID", 1, 1, cmd_operations_cancel, "cancel an operation's remaining steps, or dismiss a failed operation",
    "The operation removes its temporary services, volumes and drains before it ends.", "orcactl operations cancel restore-cluster-812", {{0}}},
   {"operations retry", "ID", 1, 1, cmd_operations_retry, "resume a failed or canceled cluster recovery",
    "Completed steps are not repeated.",

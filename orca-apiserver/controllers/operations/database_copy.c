@@ -136,20 +136,21 @@ static void start_again(const struct operation_round *round, const char *reason)
     phase_repeat_from(round, is_upgrade(round) ? DB_PHASE_LOCK : DB_PHASE_RESERVE, reason);
 }
 
-/* Returns whether no instance rejects clients any more. A server that is not running has forgotten the rule. */
+bool copy_unlock(const struct operation_round *round, const struct instance_command *command) {
+  if (!copy_instance_runs(round, command->instance))
+    return true;
+
+  struct task_result task = task_command(round->tasks, round->operation, command, "failed to unblock client connections", true);
+  if (task.state != TASK_SUCCEEDED)
+    phase_report(round, *task.error ? task.error : "unblocking client connections");
+  return task.state == TASK_SUCCEEDED;
+}
+
 static bool unlock(const struct operation_round *round) {
-  Model__DatabaseWork *work = round->operation->database;
-  const struct instance_command command = {locked_instance(round), ENGINE_UNLOCK, NULL};
+  if (!copy_unlock(round, &(struct instance_command){locked_instance(round), ENGINE_UNLOCK, NULL}))
+    return false;
 
-  if (copy_instance_runs(round, command.instance)) {
-    struct task_result task = task_command(round->tasks, round->operation, &command, "failed to unblock client connections", true);
-    if (task.state != TASK_SUCCEEDED) {
-      phase_report(round, *task.error ? task.error : "unblocking client connections");
-      return false;
-    }
-  }
-
-  work->has_locked_instance = false;
+  round->operation->database->has_locked_instance = false;
   return true;
 }
 

@@ -21,6 +21,8 @@ const Model__Service *copy_source(const struct operation_round *round);
 void copy_advance(const struct operation_round *round);
 /* For the phase `stop`. Returns whether the source has no instance left. */
 bool copy_source_has_stopped(const struct operation_round *round);
+/* Runs a command that unlocks a server, until it succeeds. Returns whether it has, or the server is not running and has forgotten its lock. */
+bool copy_unlock(const struct operation_round *round, const struct instance_command *command);
 /* For the cleanup: lets the source accept clients again. Returns whether that is done; otherwise it may have added to the transaction. */
 bool copy_release_source(const struct operation_round *round);
 

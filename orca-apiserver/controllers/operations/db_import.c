@@ -1,7 +1,7 @@
 /* db-import: copies a database into an empty one, and stops the source. After a failure, the source accepts clients.
  *
  * The target's clients are blocked from the phase `reserve` until `release` or the cleanup, while target_instance is set. The target is emptied only
- * if that lock has held throughout, so no client's write is ever deleted. */
+ * if that lock has held throughout and the source is running, so it has no data of its own. */
 #include <string.h>
 
 #include "common/alloc.h"
@@ -9,6 +9,7 @@
 #include "common/json.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/controllers/operations/database_copy.h"
+#include "orca-apiserver/state/node_health.h"
 
 #define EMPTY_MS (INT64_C(5) * 60 * 1000) /* after which the partial copy is kept */
 
@@ -41,6 +42,40 @@ static void inspect(const struct operation_round *round) {
 
 /* ---- the target ---- */
 
+static bool source_survives(const struct operation_round *round) {
+  const Model__Service *source = database_service(round->cache, round->operation->database->source);
+  if (!source)
+    return false;
+
+  struct api_records all = api_records_of(round->cache, API_INSTANCES, source->project, source->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));)
+    if (instance->desired == MODEL__DESIRED__DESIRED_RUN && copy_instance_runs(round, instance) && !instance_is_lost(round->cache, instance))
+      return true;
+  return false;
+}
+
+/* Returns whether the attempt is over. */
+static bool try_to_empty(const struct operation_round *round) {
+  Model__DatabaseWork *work = round->operation->database;
+  const struct instance_command command = {copy_target_instance(round), ENGINE_EMPTY_RESERVED, work->last_role};
+  if (!copy_instance_runs(round, command.instance) || !database_service(round->cache, work->source))
+    return true;
+
+  if (!source_survives(round)) { /* the copy may be the only one */
+    phase_report(round, "waiting for the source to run, before the copy is removed");
+    return false;
+  }
+
+  struct task_result task = task_command(round->tasks, round->operation, &command, "failed to remove the partial copy", true);
+  if (task.state != TASK_SUCCEEDED) {
+    phase_report(round, *task.error ? task.error : "removing the partial copy");
+    return false;
+  }
+
+  PB_SET(work, target_written, strcmp(task.output, "emptied") != 0);
+  return true;
+}
+
 /* Returns whether the attempt is over. It has succeeded if target_written is cleared. Without last_role, the target is never emptied. */
 static bool empty_target(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
@@ -50,32 +85,32 @@ static bool empty_target(const struct operation_round *round) {
 
   if (round->took_over) /* nothing could progress without a leader */
     PB_SET(operation, phase_ms, round->now_ms);
-
-  const struct instance_command command = {copy_target_instance(round), ENGINE_EMPTY_RESERVED, work->last_role};
-  if (copy_instance_runs(round, command.instance)) {
-    struct task_result task = task_command(round->tasks, operation, &command, "failed to remove the partial copy", true);
-    if (task.state != TASK_SUCCEEDED && round->now_ms - operation->phase_ms <= EMPTY_MS) {
-      phase_report(round, *task.error ? task.error : "removing the partial copy");
-      return false;
-    }
-    PB_SET(work, target_written, strcmp(task.output, "emptied") != 0);
-  }
+  if (round->now_ms - operation->phase_ms <= EMPTY_MS && !try_to_empty(round))
+    return false;
 
   api_set_text(&work->last_role, NULL);
   return true;
 }
 
-/* Returns whether the target accepts clients. A server that is not running has forgotten its lock. */
-static bool release_target(const struct operation_round *round) {
-  const struct instance_command command = {copy_target_instance(round), ENGINE_RELEASE, NULL};
+/* A member that has taken over from a lost one was never locked, but has the dump's passwords too. */
+static void follow_failover(const struct operation_round *round) {
+  Model__DatabaseWork *work = round->operation->database;
+  const Model__Instance *locked = copy_target_instance(round);
+  const Model__Service *target = database_service(round->cache, work->target);
+  if (!locked || !target || !instance_is_lost(round->cache, locked))
+    return;
 
-  if (copy_instance_runs(round, command.instance)) {
-    struct task_result task = task_command(round->tasks, round->operation, &command, "failed to unblock client connections", true);
-    if (task.state != TASK_SUCCEEDED) {
-      phase_report(round, *task.error ? task.error : "unblocking client connections");
-      return false;
-    }
-  }
+  struct err err;
+  const Model__Instance *primary = database_primary(round->cache, target, &err);
+  if (primary)
+    PB_SET(work, target_instance, primary->number);
+}
+
+/* Returns whether the target accepts clients. */
+static bool release_target(const struct operation_round *round) {
+  follow_failover(round);
+  if (!copy_unlock(round, &(struct instance_command){copy_target_instance(round), ENGINE_RELEASE, NULL}))
+    return false;
 
   round->operation->database->has_target_instance = false;
   return true;
@@ -144,9 +179,28 @@ static void advance(const struct operation_round *round) {
     copy_advance(round);
 }
 
+static const char *describe_source(const struct operation_round *round) {
+  if (!database_service(round->cache, round->operation->database->source))
+    return "the source was removed";
+  return source_survives(round) ? "the source accepts clients" : "the source is not running";
+}
+
+static const char *describe_target(const struct operation_round *round, bool keeps_data) {
+  if (!keeps_data)
+    return "nothing was imported";
+  if (!source_survives(round))
+    return "the destination keeps what was copied, which may be incomplete, but may be the only copy";
+  return "the destination keeps what was copied, because it may also have other data: give it a new volume before you retry";
+}
+
 static void cancel(const struct operation_round *round) {
   const Model__DatabaseWork *work = round->operation->database;
-  if (!phase_begin_cleanup(round) || !copy_release_source(round))
+  if (!phase_begin_cleanup(round))
+    return;
+
+  if (work->has_locked_instance) /* the time to empty the target begins once the source is released */
+    PB_SET(round->operation, phase_ms, round->now_ms);
+  if (!copy_release_source(round))
     return;
 
   /* The result is stored before the target is unlocked, because the server cannot report it again afterward. */
@@ -158,12 +212,7 @@ static void cancel(const struct operation_round *round) {
     return;
 
   bool keeps_data = work->target_written && database_service(round->cache, work->target);
-  const char *source = database_service(round->cache, work->source) ? "the source accepts clients" : "the source was removed";
-  const char *target = keeps_data
-                           ? "the destination keeps what was copied, because it may also have other data: give it a new volume before you retry"
-                           : "nothing was imported";
-
-  AUTO_FREE char *result = xasprintf("%s, and %s", source, target);
+  AUTO_FREE char *result = xasprintf("%s, and %s", describe_source(round), describe_target(round, keeps_data));
   phase_end_cleanup(round, result, !keeps_data);
 }
 

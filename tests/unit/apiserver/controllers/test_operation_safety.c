@@ -155,6 +155,7 @@ static Model__Operation *written_import(struct world *w, const char *phase) {
 static void an_import_keeps_the_data_of_a_replaced_destination(void **state) {
   struct world *w = *state;
   AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_COPY);
+  put_running(w, "old", 1, true);
 
   run(w, db_import_kind.advance, operation, 0, true);
   assert_string_equal(operation->phase, DB_PHASE_RESERVE);
@@ -164,6 +165,36 @@ static void an_import_keeps_the_data_of_a_replaced_destination(void **state) {
   for (int round = 0; round < 3 && !operation->ended_ms; round++)
     run(w, db_import_kind.cancel, operation, 0, false);
   expect_cleanup(operation, OPERATION(FAILED), "give it a new volume");
+}
+
+static void an_import_keeps_the_copy_while_its_source_is_not_running(void **state) {
+  struct world *w = *state;
+  AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_STOP);
+  put_running(w, "db", 1, true);
+  operation_fail(operation, "timed out");
+
+  for (int round = 0; round < 3; round++)
+    run(w, db_import_kind.cancel, operation, 0, false);
+  assert_non_null(strstr(operation_find_step(operation, OPERATION_PHASE_CLEANUP, operation->subject)->detail, "waiting for the source"));
+
+  run(w, db_import_kind.cancel, operation, 6 * MINUTE, false);
+  assert_true(operation->database->target_written && !operation->database->last_role);
+
+  operation->database->has_target_instance = false; /* it has been unlocked */
+  run(w, db_import_kind.cancel, operation, 6 * MINUTE, false);
+  expect_cleanup(operation, OPERATION(FAILED), "may be the only copy");
+}
+
+static void an_import_releases_the_successor_of_a_lost_destination(void **state) {
+  struct world *w = *state;
+  AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_RELEASE);
+  put_running(w, "db", 1, false);
+  put_node(w, "n1", false, NULL);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", "db", 2, "n2", MODEL__PHASE__PHASE_RUNNING, true);
+
+  run(w, db_import_kind.advance, operation, 0, false);
+  assert_int_equal(operation->database->target_instance, 2);
 }
 
 static void an_import_fails_if_its_destination_is_gone_after_the_copy(void **state) {
@@ -344,6 +375,8 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_restored_database_that_was_ready_is_kept, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_deploy_fails_once_its_token_is_gone, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_keeps_the_data_of_a_replaced_destination, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_import_keeps_the_copy_while_its_source_is_not_running, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_import_releases_the_successor_of_a_lost_destination, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_fails_if_its_destination_is_gone_after_the_copy, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_runs_until_its_destination_is_unlocked, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(time_without_a_leader_does_not_count, world_setup, world_teardown),
