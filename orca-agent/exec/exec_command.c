@@ -18,6 +18,7 @@
 #define START_TIMEOUT (20 * NS_PER_SEC) /* for Docker to start a command, or to report its end */
 #define LOOK_FOR_START (250 * NS_PER_MS)
 #define LOOK_AGAIN (50 * NS_PER_MS) /* for the process of a command whose time ended while Docker started it */
+#define KILL_ROUNDS 40u
 
 struct exec_command {
   struct exec_context *ctx;
@@ -31,6 +32,7 @@ struct exec_command {
   size_t tail_len, total;
   int64_t give_up_at; /* the wait for a process to end */
   int64_t seen_at;    /* when its process was first seen to run; 0: never */
+  unsigned kill_rounds;
   bool timed_out, bad_frames;
   bool finished; /* no process of it is known to run */
 };
@@ -102,6 +104,15 @@ static bool accept_inspection(struct exec_command *e, const struct docker_reply 
   return false;
 }
 
+/* Returns whether all of its processes have been killed. */
+static bool kill_command(struct exec_command *e, pid_t pid) {
+  if (e->kill_rounds++ < KILL_ROUNDS && exec_process_must_reap(pid))
+    return !exec_process_signal_leaves(e->container, pid, SIGKILL);
+
+  exec_process_signal(e->container, pid, SIGKILL);
+  return true;
+}
+
 static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct exec_command *e = arg;
   if (!accept_inspection(e, reply))
@@ -117,8 +128,10 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     fail(e, ERR_TIMEOUT, "Docker did not start the command");
     return;
   }
-  if (e->timed_out && running)
-    exec_process_signal(e->container, exec_process_pid(reply->json), SIGKILL);
+  if (e->timed_out && running && !kill_command(e, exec_process_pid(reply->json))) {
+    loop_timer_in(e->ctx->agent->loop, &e->timer, LOOK_AGAIN);
+    return;
+  }
   e->finished = !running || e->timed_out;
   if (!e->finished) {
     fail(e, ERR_IO, "the output stream closed before the command exited");
@@ -165,7 +178,7 @@ static void on_progress(void *arg, const struct docker_reply *reply) {
     return;
 
   int64_t ran = run_time(e, reply->json);
-  if (ran >= e->options.timeout_ns) {
+  if (e->kill_rounds || ran >= e->options.timeout_ns) {
     e->timed_out = true;
     on_inspected(e, reply);
   } else if (ran >= 0) {

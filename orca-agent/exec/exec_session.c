@@ -41,6 +41,7 @@
 #define HANGUP_EVERY (200 * NS_PER_MS)
 #define HANGUP_AGAIN NS_PER_SEC /* while Docker is down */
 #define HANGUP_KILL 25u         /* number of attempts: five seconds after SIGHUP */
+#define HANGUP_GROUP 45u        /* from here on, even parents that must reap are killed */
 #define HANGUP_MAX 50u
 #define HANGUP_NOT_STARTED 10u /* Docker may still start the command */
 
@@ -170,7 +171,10 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
     session_free(s);
     return;
   }
-  if (s->pid && (s->wait == 0 || try >= HANGUP_KILL)) {
+  if (s->pid && try < HANGUP_GROUP && exec_process_must_reap(s->pid)) {
+    exec_process_signal_leaves(s->container, s->pid, try < HANGUP_KILL ? SIGHUP : SIGKILL);
+    s->wait = 1;
+  } else if (s->pid && (s->wait == 0 || try >= HANGUP_KILL)) {
     if (!exec_process_signal(s->container, s->pid, s->wait == 0 ? SIGHUP : SIGKILL)) {
       s->over = true;
       session_free(s);
@@ -606,7 +610,11 @@ void exec_sessions_close(struct exec_sessions *execs) {
   while (execs->list) {
     struct session *s = execs->list;
     reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->ctx->agent->core->node);
-    exec_process_signal(s->container, s->pid, s->state == HANGUP ? SIGKILL : SIGHUP);
+    int signo = s->state == HANGUP ? SIGKILL : SIGHUP;
+    if (exec_process_must_reap(s->pid))
+      exec_process_signal_leaves(s->container, s->pid, signo); /* the next agent finds its mark */
+    else
+      exec_process_signal(s->container, s->pid, signo);
     session_free(s);
   }
   free(execs);

@@ -42,7 +42,10 @@ find_lock_files() {
 
 remove_lock_lines() {
   for file in "$settings_file" "$rules_file"; do
-    if grep -qs "$mark\$" "$file"; then write_file "$file" "$(sed "/$mark\$/d" "$file")"; fi
+    if grep -qs "$mark\$" "$file"; then
+      unlocked=$(sed "/$mark\$/d" "$file") # on its own line, so that a failure stops the script
+      write_file "$file" "$unlocked"
+    fi
   done
 }
 

@@ -244,3 +244,27 @@ def test_an_image_from_the_infra_directory_is_built_for_the_upgrade(images, clus
     assert result["ok"] and result["deployed"] == ["shop/db"] and result["services"][0]["service"] == "shop/db"
     assert sql(cluster, "select id, left(version(), 13) from orders") == "7|PostgreSQL 17"
     assert "Nothing to change" in cluster.ctl("-C", str(cluster.infra), "deploy").stdout
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_a_terminated_command_does_not_crash_postgresql(images):
+    """As PID 1, the server inherits orphans."""
+    def sleepers():
+        return docker("top", container, "-o", "pid,args").count("sleep 987")
+
+    script = "(sleep 987 | cat); true"
+    with Cluster() as c:
+        c.deploy("shop", SERVICE % f"{REPOSITORY}:15" + 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }\n'
+                 '[[service.checks]]\nname = "slow"\nexec = ["sh", "-c", "(sleep 654 | cat); false"]\ninterval_secs = 1\ntimeout_secs = 1\n')
+        container = c.containers("shop/db")[0]["Id"]
+        sql(c, "create unlogged table cache as select 1")
+
+        with subprocess.Popen([BIN / "orcactl", "exec", "shop/db", "--", "sh", "-c", script], env=c.env, stdin=subprocess.DEVNULL) as client:
+            wait_for(sleepers, 30, every=0.2, message="the command runs")
+            client.kill()
+        wait_for(lambda: not sleepers(), 30, every=0.2, message="the command is terminated")
+        wait_for(lambda: "slow" in c.ctl("status", check=False).stdout, 60, every=0.5, message="the check has timed out")
+
+        assert sql(c, "select count(*) from cache") == "1"
+        assert "terminated by signal" not in c.ctl("logs", "shop/db").stdout
