@@ -54,7 +54,7 @@ static bool ready_long_enough(const struct rollout_instance *i, int64_t now) {
 }
 
 bool rollout_available(const struct rollout_instance *i, int64_t now) {
-  return i->desired == MODEL__DESIRED__DESIRED_RUN && !i->lost && ready_long_enough(i, now);
+  return i->desired == MODEL__DESIRED__DESIRED_RUN && !i->lost && !i->suspected && ready_long_enough(i, now);
 }
 
 /* RUN, on a node that is there, and this step has not decided to terminate it. */
@@ -419,7 +419,7 @@ static struct counts count_instances(const struct step *s) {
 }
 
 /* The order of termination: instances without a node, then unavailable ones, then those of an interrupted rollout (neither the wanted nor the stable
- * revision), then those ready for the shortest time; ties go to the oldest of the old and to the newest of the wanted revision. */
+ * revision), then those furthest from being available; ties go to the oldest of the old and to the newest of the wanted revision. */
 static int keep_priority(const struct step *s, const struct rollout_instance *i) {
   int value = 0;
   if (i->placed || i->completed)
@@ -432,7 +432,7 @@ static int keep_priority(const struct step *s, const struct rollout_instance *i)
     value += 2;
 
   bool keeps_name = i->replica && i->replica <= s->wanted; /* breaks a tie, so that scaling down renumbers no replica */
-  return 2 * (value + i->placed) + keeps_name;
+  return 4 * (value + i->placed) + 2 * (i->running && !i->ready) + keeps_name;
 }
 
 static bool terminates_before(const struct step *s, const struct rollout_instance *i, const struct rollout_instance *than, bool of_wanted) {
@@ -441,6 +441,8 @@ static bool terminates_before(const struct step *s, const struct rollout_instanc
     return a < b;
   if (i->ready && !rollout_available(i, s->now) && i->ready_since_ms != than->ready_since_ms)
     return i->ready_since_ms > than->ready_since_ms;
+  if (i->running && !i->ready && i->started_ms != than->started_ms)
+    return i->started_ms > than->started_ms;
   return of_wanted; /* the list is sorted by number */
 }
 

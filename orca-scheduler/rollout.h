@@ -31,7 +31,7 @@
  *
  * A lost instance is not counted as running. It is stopped once another one is available for it, so that a node that returns before that keeps it;
  * one that was not ready, or is fenced, once another one is placed.
- * Available: RUN, ready, and ready for min_ready of its own revision; or completed.
+ * Available: RUN, on a node that is not suspected, and ready for min_ready of its own revision; or completed.
  * Times: Unix ms; durations ms. Threads: none. */
 #ifndef ORCA_SCHEDULER_ROLLOUT_H
 #define ORCA_SCHEDULER_ROLLOUT_H
@@ -70,7 +70,9 @@ struct rollout_instance {
   bool completed;          /* then it is `ready`, too, and may be without a node */
   bool leaves_node;        /* used by the caller alone: a completed one gives up its node */
   bool lost;               /* its node is gone, and it may run elsewhere */
+  bool suspected;          /* its node has stopped responding, and may be lost in a moment */
   bool fenced;             /* lost, and its agent has ended it (on_partition = "stop") */
+  int64_t started_ms;      /* of its running container */
   int64_t lost_from_ms;    /* it will be lost then; 0: no */
   int64_t look_again_ms;   /* used by the caller alone: when to describe it again */
   const char *evicted;     /* why it ends whatever the budget says: its volume is being replaced. A literal; NULL: it does not */

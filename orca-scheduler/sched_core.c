@@ -121,6 +121,7 @@ static void describe_node(const struct sched_core *core, const struct sched_inst
   const char *project = instance->service->project;
   if (!ret->placed)
     return;
+  ret->suspected = node && node->status && node->status->suspected;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
   bool is_singleton = revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
   bool is_replaceable = may_move && (!ret->member || is_singleton); /* a member that may still run gets no second instance */
@@ -202,6 +203,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       .placed = *PB_STR(record->node) != 0,
       .node_exists = node && node->record,
       .reported = status != NULL,
+      .started_ms = status ? status->started_ms : 0,
       .running = phase == MODEL__PHASE__PHASE_RUNNING,
       .cannot_start = phase == MODEL__PHASE__PHASE_FAILED,
       .held = sched_instance_is_held(instance),

@@ -135,6 +135,60 @@ static void a_move_to_a_lost_node_is_abandoned(void **state) {
   assert_null(rig_instance(r, "web", 3));
 }
 
+static void a_move_waits_while_its_target_is_suspected(void **state) {
+  struct rig *r = *state;
+  begin_move(r);
+  rig_put_running(r, "web", 2, "n3");
+  pass(r, 0);
+
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.name = text("n3");
+  PB_SET(&status, state, MODEL__NODE_STATE__NODE_READY);
+  PB_SET(&status, docker_ok, true);
+  PB_SET(&status, memory, GIB);
+  PB_SET(&status, suspected, true);
+  rig_put(r, KEY_NODE_STATUS "n3", &status.base);
+  pass(r, 0);
+  pass(r, 60000);
+  assert_string_equal(runs_on(r, "web", 1), "n1");
+
+  rig_put_node_status(r, "n3", true, GIB, 0);
+  pass(r, 0);
+  assert_null(runs_on(r, "web", 1));
+}
+
+static void put_unready(struct rig *r, uint64_t number, const char *node, Model__Phase phase) {
+  Model__InstanceStatus status = MODEL__INSTANCE_STATUS__INIT;
+  status.node = text(node);
+  PB_SET(&status, number, number);
+  PB_SET(&status, epoch, 1);
+  PB_SET(&status, phase, phase);
+  PB_SET(&status, started_ms, r->now);
+  rig_put_instance_status(r, "web", &status);
+}
+
+static void reboot_during_replacement(struct rig *r, Model__Phase of_original) {
+  begin(r, NULL, "2");
+  rig_put_node_status(r, "n1", false, GIB, 0);
+  pass(r, 0);
+  put_unready(r, 2, "n2", MODEL__PHASE__PHASE_RUNNING);
+  pass(r, 20000);
+
+  put_unready(r, 1, "n1", of_original);
+  rig_put_node_status(r, "n1", true, GIB, 0);
+  pass(r, 0);
+  assert_null(runs_on(r, "web", 1));
+  assert_string_equal(runs_on(r, "web", 2), "n2");
+}
+
+static void a_starting_replacement_outlasts_a_dead_original(void **state) {
+  reboot_during_replacement(*state, MODEL__PHASE__PHASE_BACKOFF);
+}
+
+static void a_starting_replacement_outlasts_an_original_that_started_later(void **state) {
+  reboot_during_replacement(*state, MODEL__PHASE__PHASE_RUNNING);
+}
+
 static void instances_leave_a_node_without_docker(void **state) {
   struct rig *r = *state;
   begin(r, NULL, "2");
@@ -209,6 +263,9 @@ int main(void) {
       TEST(a_lost_instance_ends_when_its_replacement_is_available),
       TEST(instances_leave_a_node_without_docker),
       TEST(a_singleton_stays_where_nobody_can_stop_it),
+      TEST(a_move_waits_while_its_target_is_suspected),
+      TEST(a_starting_replacement_outlasts_a_dead_original),
+      TEST(a_starting_replacement_outlasts_an_original_that_started_later),
       TEST(a_moved_instance_fails_over_while_the_original_stops),
       TEST(a_move_to_a_lost_node_is_abandoned),
       TEST(a_fault_moves_instances_once_there_is_room),
