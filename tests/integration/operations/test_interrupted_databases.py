@@ -195,6 +195,27 @@ def test_a_cancelled_import_empties_its_destination_and_can_be_repeated(site, pa
 
 
 @pytest.mark.parametrize("end", ["cancel", "failover"])
+def test_an_interrupted_dump_does_not_crash_the_source(site, pair, end):
+    """A crash would empty the unlogged table. Its size keeps pg_dump running while the destination is busy."""
+    def dumps():
+        return {line.split()[0] for line in docker("top", source, "-o", "pid,comm").splitlines() if "pg_dump" in line}
+
+    old, new = pair
+    source = site.c.running(old)[0]["Id"]
+    sql(site, old, "create unlogged table wide as select repeat('x', 1000) from generate_series(1, 100000)")
+    name = start_slow_import(site, old, new)
+    first = dumps()
+    assert len(first) == 2
+
+    with site.without_leader() if end == "failover" else contextlib.nullcontext():
+        if end == "failover":
+            wait_for(lambda: not first & dumps(), 120, every=0.2, message="the first dump is terminated")
+        assert cancel(site, name)["state"] == "cancelled"
+    wait_for(lambda: not dumps(), 30, every=0.2, message="no dump is left")
+    assert sql(site, old, "select count(*) from wide") == "100000"
+
+
+@pytest.mark.parametrize("end", ["cancel", "failover"])
 def test_an_import_keeps_a_destination_whose_lock_was_lost(site, pair, end):
     old, new = pair
     name = start_slow_import(site, old, new)
