@@ -98,11 +98,11 @@ struct sock {
   enum sock_kind kind;
   int fd;
   bool readable, writable;
-  bool hung_up;                   /* the peer has sent FIN: an end of data will be read */
-  bool failed;                    /* reset, or another error */
-  bool closed;                    /* waits in deferred_free */
-  bool layered;                   /* not plain TCP: TLS, or a stream of HTTP/2 */
-  struct tls_stream *tls;         /* NULL: none */
+  bool hung_up;                  /* the peer has sent FIN: an end of data will be read */
+  bool failed;                   /* reset, or another error */
+  bool closed;                   /* waits in deferred_free */
+  bool layered;                  /* not plain TCP: TLS, or a stream of HTTP/2 */
+  struct tls_stream *tls;        /* NULL: none */
   const struct ring_read *early; /* NULL: none. See batch.h */
   struct wheel_timer timer;
   struct sock *next; /* in deferred_free */
