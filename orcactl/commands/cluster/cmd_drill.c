@@ -235,12 +235,8 @@ static void print_verification(void *arg, const json_t *step) {
 int cmd_drill_backup(struct ctl *ctl) {
   struct err err;
   AUTO_JSON json_t *started = NULL;
-  if (operation_start(ctl, "/api/v1/backup-drill", NULL, &started, &err) < 0) {
-    if (err.code != ERR_UNPROCESSABLE)
-      return ctl_fail(ctl, &err);
-    puts("There are no complete backups.");
-    return CTL_OK;
-  }
+  if (operation_start(ctl, "/api/v1/backup-drill", NULL, &started, &err) < 0)
+    return ctl_fail(ctl, &err);
   if (ctl->output == CTL_JSON)
     return operation_follow(ctl, json_text(started, "id"));
 

@@ -218,3 +218,8 @@ def test_an_interrupted_node_drill_undrains_the_node(site, victim):
     assert not is_drained(site.c, "w1"), operation
     assert operation["state"] == "succeeded" if victim == "client" else "was not observed" in operation["error"], operation
     site.c.ctl("-C", str(site.c.infra), "deploy")
+
+
+def test_a_backup_drill_fails_if_it_has_verified_nothing(cluster):
+    drill = cluster.ctl("drill", "backup", check=False)
+    assert drill.returncode == 1 and "there are no complete backups" in drill.stderr
