@@ -18,6 +18,7 @@
 #define START_TIMEOUT (20 * NS_PER_SEC) /* for Docker to start a command, or to report its end */
 #define LOOK_FOR_START (250 * NS_PER_MS)
 #define LOOK_AGAIN (50 * NS_PER_MS) /* for the process of a command whose time ended while Docker started it */
+#define INTERRUPT_ROUNDS 5u
 #define KILL_ROUNDS 40u
 
 struct exec_command {
@@ -107,7 +108,7 @@ static bool accept_inspection(struct exec_command *e, const struct docker_reply 
 /* Returns whether all of its processes have been killed. */
 static bool kill_command(struct exec_command *e, pid_t pid) {
   if (e->kill_rounds++ < KILL_ROUNDS && exec_process_must_reap(pid))
-    return !exec_process_signal_leaves(e->container, pid, SIGKILL);
+    return !exec_process_signal_leaves(e->container, pid, e->kill_rounds <= INTERRUPT_ROUNDS ? SIGINT : SIGKILL);
 
   exec_process_signal(e->container, pid, SIGKILL);
   return true;

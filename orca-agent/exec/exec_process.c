@@ -98,6 +98,25 @@ bool exec_process_must_reap(pid_t pid) {
   return false;
 }
 
+/* A shell that gets SIGINT reaps its running command, and then exits instead of starting the next one. Other programs would exit at once. */
+static bool is_shell(pid_t pid) {
+  static const char *const shells[] = {"sh\n", "dash\n", "ash\n", "bash\n"};
+  char path[64], name[32];
+  snprintf(path, sizeof path, "/proc/%d/comm", (int)pid);
+  if (file_read_start(path, name, sizeof name) <= 0)
+    return false;
+
+  for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
+    if (strcmp(name, shells[i]) == 0)
+      return true;
+  return false;
+}
+
+static void send_signal(pid_t pid, int signo) {
+  if (kill(pid, signo) < 0 && errno != ESRCH)
+    log_warn("failed to terminate a process of an exec command", "pid", log_i64(pid), "error", strerror(errno));
+}
+
 /* Returns whether the process has no child in the session, so that it is a leaf itself. */
 static bool signal_leaves_below(pid_t pid, pid_t session, int signo, unsigned depth) {
   char path[64], children[PROC_TEXT];
@@ -111,9 +130,12 @@ static bool signal_leaves_below(pid_t pid, pid_t session, int signo, unsigned de
     if (getsid(child) != session)
       continue;
 
+    if (is_leaf && is_shell(pid))
+      send_signal(pid, SIGINT);
     is_leaf = false;
-    if (signal_leaves_below(child, session, signo, depth + 1) && kill(child, signo) < 0 && errno != ESRCH)
-      log_warn("failed to terminate a process of an exec command", "pid", log_i64(child), "error", strerror(errno));
+
+    if (signal_leaves_below(child, session, signo, depth + 1))
+      send_signal(child, signo);
   }
   return is_leaf;
 }

@@ -172,7 +172,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
     return;
   }
   if (s->pid && try < HANGUP_GROUP && exec_process_must_reap(s->pid)) {
-    exec_process_signal_leaves(s->container, s->pid, try < HANGUP_KILL ? SIGHUP : SIGKILL);
+    exec_process_signal_leaves(s->container, s->pid, try < HANGUP_KILL ? SIGINT : SIGKILL);
     s->wait = 1;
   } else if (s->pid && (s->wait == 0 || try >= HANGUP_KILL)) {
     if (!exec_process_signal(s->container, s->pid, s->wait == 0 ? SIGHUP : SIGKILL)) {
@@ -610,11 +610,10 @@ void exec_sessions_close(struct exec_sessions *execs) {
   while (execs->list) {
     struct session *s = execs->list;
     reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->ctx->agent->core->node);
-    int signo = s->state == HANGUP ? SIGKILL : SIGHUP;
     if (exec_process_must_reap(s->pid))
-      exec_process_signal_leaves(s->container, s->pid, signo); /* the next agent finds its mark */
+      exec_process_signal_leaves(s->container, s->pid, SIGINT); /* the next agent finds its mark */
     else
-      exec_process_signal(s->container, s->pid, signo);
+      exec_process_signal(s->container, s->pid, s->state == HANGUP ? SIGKILL : SIGHUP);
     session_free(s);
   }
   free(execs);

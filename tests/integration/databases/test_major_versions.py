@@ -109,6 +109,7 @@ def test_an_upgrade_returns_to_the_old_version_if_the_new_one_never_becomes_read
     failed = run_upgrade(cluster, check=False)
     assert failed.returncode == 1 and "shop/db did not become ready" in failed.stderr and "unchanged and in use" in failed.stderr, failed.stderr
     wait_for(lambda: by_network(cluster, "select 1").returncode == 0, 60, every=0.5, message="the old database serves")
+    wait_for(lambda: any(one["ready"] for one in cluster.instances("db")), 60, every=0.2, message="it is ready, as `db shell` requires")
     assert sql(cluster, "select id, left(version(), 13) from orders") == "7|PostgreSQL 15"
     assert "data-17" not in cluster.ctl("volume", "list").stdout
     cluster.ctl("-C", str(cluster.infra), "deploy")
@@ -248,23 +249,25 @@ def test_an_image_from_the_infra_directory_is_built_for_the_upgrade(images, clus
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-def test_a_terminated_command_does_not_crash_postgresql(images):
+@pytest.mark.parametrize("shell", ["sh", "bash"])
+def test_a_terminated_command_does_not_crash_postgresql(images, shell):
     """As PID 1, the server inherits orphans."""
     def sleepers():
         return docker("top", container, "-o", "pid,args").count("sleep 987")
 
-    script = "(sleep 987 | cat); true"
+    script = "while :; do (sleep 987 | cat); touch /continued; done"
     with Cluster() as c:
         c.deploy("shop", SERVICE % f"{REPOSITORY}:15" + 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }\n'
-                 '[[service.checks]]\nname = "slow"\nexec = ["sh", "-c", "(sleep 654 | cat); false"]\ninterval_secs = 1\ntimeout_secs = 1\n')
+                 f'[[service.checks]]\nname = "slow"\nexec = ["{shell}", "-c", "{script.replace("987", "654")}"]\ninterval_secs = 1\ntimeout_secs = 1\n')
         container = c.containers("shop/db")[0]["Id"]
         sql(c, "create unlogged table cache as select 1")
 
-        with subprocess.Popen([BIN / "orcactl", "exec", "shop/db", "--", "sh", "-c", script], env=c.env, stdin=subprocess.DEVNULL) as client:
+        with subprocess.Popen([BIN / "orcactl", "exec", "shop/db", "--", shell, "-c", script], env=c.env, stdin=subprocess.DEVNULL) as client:
             wait_for(sleepers, 30, every=0.2, message="the command runs")
             client.kill()
         wait_for(lambda: not sleepers(), 30, every=0.2, message="the command is terminated")
         wait_for(lambda: "slow" in c.ctl("status", check=False).stdout, 60, every=0.5, message="the check has timed out")
 
         assert sql(c, "select count(*) from cache") == "1"
+        assert "continued" not in docker("exec", container, "ls", "/")
         assert "terminated by signal" not in c.ctl("logs", "shop/db").stdout
