@@ -175,6 +175,7 @@ static bool is_second_on_node(const struct sched_instance *instance) {
 static void describe_completed(const struct sched_revision *revision, bool by_anchor, struct rollout_instance *ret) {
   ret->completed = ret->ready = true;
   ret->ended = false;
+  ret->suspected = false;
   ret->ready_since_ms = 0;
   ret->min_ready_ms = 0;
   if (ret->desired != MODEL__DESIRED__DESIRED_RUN || MUTANT(RUN_COMPLETED) ||
