@@ -3,6 +3,7 @@
  * The target's clients are blocked from the phase `reserve` until `release` or the cleanup, while target_instance is set. The target is emptied only
  * if that lock has held throughout and the source is running, so it has no data of its own. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -42,16 +43,28 @@ static void inspect(const struct operation_round *round) {
 
 /* ---- the target ---- */
 
-static bool source_survives(const struct operation_round *round) {
+enum source_state { SOURCE_DOWN, SOURCE_LOST, SOURCE_RUNNING, SOURCE_READY };
+
+/* Returns the state of its best instance. */
+static enum source_state source_state(const struct operation_round *round) {
   const Model__Service *source = database_service(round->cache, round->operation->database->source);
+  enum source_state best = SOURCE_DOWN;
   if (!source)
-    return false;
+    return best;
 
   struct api_records all = api_records_of(round->cache, API_INSTANCES, source->project, source->name);
-  for (const Model__Instance *instance; (instance = api_next(&all));)
-    if (instance->desired == MODEL__DESIRED__DESIRED_RUN && copy_instance_runs(round, instance) && !instance_is_lost(round->cache, instance))
-      return true;
-  return false;
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    if (instance_is_lost(round->cache, instance))
+      best = MAX(best, SOURCE_LOST);
+    else if (instance->desired == MODEL__DESIRED__DESIRED_RUN && copy_instance_runs(round, instance))
+      best = MAX(best, api_cache_instance_status(round->cache, instance)->ready ? SOURCE_READY : SOURCE_RUNNING);
+  }
+  return best;
+}
+
+/* A locked source may fail its readiness probe. */
+static bool source_survives(const struct operation_round *round) {
+  return source_state(round) >= (round->operation->database->has_locked_instance ? SOURCE_RUNNING : SOURCE_READY);
 }
 
 /* Returns whether the attempt is over. */
@@ -62,7 +75,7 @@ static bool try_to_empty(const struct operation_round *round) {
     return true;
 
   if (!source_survives(round)) { /* the copy may be the only one */
-    phase_report(round, "waiting for the source to run, before the copy is removed");
+    phase_report(round, "waiting for the source to be ready, before the copy is removed");
     return false;
   }
 
@@ -182,13 +195,13 @@ static void advance(const struct operation_round *round) {
 static const char *describe_source(const struct operation_round *round) {
   if (!database_service(round->cache, round->operation->database->source))
     return "the source was removed";
-  return source_survives(round) ? "the source accepts clients" : "the source is not running";
+  return source_state(round) >= SOURCE_RUNNING ? "the source accepts clients" : "the source is not running";
 }
 
 static const char *describe_target(const struct operation_round *round, bool keeps_data) {
   if (!keeps_data)
     return "nothing was imported";
-  if (!source_survives(round))
+  if (source_state(round) < SOURCE_RUNNING)
     return "the destination keeps what was copied, which may be incomplete, but may be the only copy";
   return "the destination keeps what was copied, because it may also have other data: give it a new volume before you retry";
 }
@@ -197,6 +210,13 @@ static void cancel(const struct operation_round *round) {
   const Model__DatabaseWork *work = round->operation->database;
   if (!phase_begin_cleanup(round))
     return;
+
+  /* A lost source cannot be unlocked, and the copy may be the only one. */
+  if (work->has_target_instance && source_state(round) == SOURCE_LOST) {
+    api_set_text(&round->operation->database->last_role, NULL);
+    release_target(round);
+    return;
+  }
 
   if (work->has_locked_instance) /* the time to empty the target begins once the source is released */
     PB_SET(round->operation, phase_ms, round->now_ms);

@@ -5,6 +5,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/node_maintenance.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define PHASE_DRAIN "drain"
@@ -41,7 +42,12 @@ static char *next_unavailable(const struct operation_round *round, struct api_re
 static bool is_fully_ready(const struct operation_round *round, const Model__Service *service) {
   struct api_view view;
   api_view(round->cache, round->stats, service, &view);
-  return view.ready + view.completed >= view.replicas;
+
+  /* After a drain, a per-node service regains its replica count with a delay. */
+  uint32_t wanted = view.replicas;
+  if (view.spec && !service->stopped && service->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
+    wanted = eligible_nodes(round->cache, view.spec, false);
+  return view.ready + view.completed >= wanted;
 }
 
 /* Members and per-node instances do not move: a drain stops them, and they must start again afterward. */

@@ -71,7 +71,7 @@ static int start_address_drill(struct ctl *ctl, const char *ip, json_t **ret, st
     return 0;
 
   if (err->code == ERR_NO_LEADER || err->code == ERR_UNAVAILABLE || err->code == ERR_TIMEOUT)
-    return err_context(err, "the drill may have started, and then ends by itself (see `orcactl operations list`)");
+    return err_context(err, "the drill may have started, and then stops automatically (see `orcactl operations list`)");
   return -1;
 }
 

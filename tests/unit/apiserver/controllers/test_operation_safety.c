@@ -171,6 +171,7 @@ static void an_import_keeps_the_copy_while_its_source_is_not_running(void **stat
   struct world *w = *state;
   AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_STOP);
   put_running(w, "db", 1, true);
+  put_running(w, "old", 1, false); /* it is crash-looping */
   operation_fail(operation, "timed out");
 
   for (int round = 0; round < 3; round++)
@@ -181,8 +182,23 @@ static void an_import_keeps_the_copy_while_its_source_is_not_running(void **stat
   assert_true(operation->database->target_written && !operation->database->last_role);
 
   operation->database->has_target_instance = false; /* it has been unlocked */
+  put_status(w, "shop", "old", 1, "n1", MODEL__PHASE__PHASE_BACKOFF, false);
   run(w, db_import_kind.cancel, operation, 6 * MINUTE, false);
   expect_cleanup(operation, OPERATION(FAILED), "may be the only copy");
+}
+
+static void an_import_releases_its_destination_if_the_locked_source_is_lost(void **state) {
+  struct world *w = *state;
+  AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_COPY);
+  PB_SET(operation->database, locked_instance, 1);
+  put_running(w, "old", 1, true);
+  put_node(w, "n1", false, NULL);
+  operation_fail(operation, "timed out");
+
+  for (int round = 0; round < 3; round++)
+    run(w, db_import_kind.cancel, operation, 0, false);
+  assert_true(operation->database->target_written && operation->database->has_locked_instance);
+  assert_false(operation->database->has_target_instance || operation->database->last_role);
 }
 
 static void an_import_releases_the_successor_of_a_lost_destination(void **state) {
@@ -376,6 +392,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_deploy_fails_once_its_token_is_gone, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_keeps_the_data_of_a_replaced_destination, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_keeps_the_copy_while_its_source_is_not_running, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_import_releases_its_destination_if_the_locked_source_is_lost, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_releases_the_successor_of_a_lost_destination, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_fails_if_its_destination_is_gone_after_the_copy, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_runs_until_its_destination_is_unlocked, world_setup, world_teardown),
