@@ -183,14 +183,15 @@ def test_orcactl_trusts_the_pinned_ca_and_no_other(c):
 
 def test_clients_are_sent_to_another_master_while_the_api_server_is_down(c):
     context(c, "down", ca=c.ca.read_text())
-    c.supervisor.send_signal(signal.SIGSTOP)  # it would restart the API server
+    restarter = int(subprocess.check_output(["ps", "-o", "ppid=", "-p", str(c.pid("apiserver"))]))
+    os.kill(restarter, signal.SIGSTOP)
     try:
         c.kill("apiserver")
         wait_for(lambda: (m := ask(c, "/api/v1/nodes")).status == 503 and m.get("Orca-Try-Another-Master"), message="the proxy has no connection left")
         done = ctl(c, "--context", "down", "nodes", check=False)
         assert done.returncode != 0 and "the API server on n1 is not accepting connections" in done.stderr
     finally:
-        c.supervisor.send_signal(signal.SIGCONT)
+        os.kill(restarter, signal.SIGCONT)
     wait_for(lambda: ctl(c, "--context", "down", "nodes", check=False).returncode == 0, 30, message="the API server is back")
 
 
