@@ -1,8 +1,9 @@
 /* Decides which instances are replaced because of their node: it is lost, has a fault, or is being drained. Pure functions.
  *
- * A node is lost when none of its daemons is connected, or an operator has removed it. If at least two nodes and half of all are lost at once, the
- * fault is more likely one of the network between the masters and them: nothing moves until some return, or an operator removes them. An instance
- * that is bound to its node, by a volume, a writable host path or `placement.node`, waits for it until it is removed.
+ * A node is lost when none of its daemons is connected, or an operator has removed it. A disconnected node stays lost until its agent reports. If at
+ * least two nodes and half of all are lost at once, the fault is more likely one of the network between the masters and them: nothing moves until
+ * some return, or an operator removes them. An instance that is bound to its node, by a volume, a writable host path or `placement.node`, waits for
+ * it until it is removed.
  *
  * A node whose Docker does not answer can neither start nor stop a container: its instances are treated as lost, apart from those that must never
  * run twice. From a node with another fault they move as in a drain, but only while a node without one has room. */

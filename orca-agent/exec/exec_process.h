@@ -22,8 +22,8 @@ bool exec_process_signal(const char *container, pid_t pid, int signo);
 /* Returns whether an exec's processes must be reaped by their own parents. PostgreSQL as PID 1 takes an orphan that has died of a signal for a
  * crashed backend, disconnects all clients and empties its unlogged tables. */
 bool exec_process_must_reap(pid_t pid);
-/* Like exec_process_signal(), but only for the processes without children, while shells get SIGINT. Begin with SIGINT, because bash continues
- * after a child has died of another signal. Repeat it until the command has exited. */
+/* Sends signo to the command's childless processes, and SIGINT to the shells above them. Returns false like exec_process_signal(). Callers repeat it
+ * until the command has exited, starting with SIGINT: bash continues a script after a child has died of another signal. */
 bool exec_process_signal_leaves(const char *container, pid_t pid, int signo);
 
 #endif

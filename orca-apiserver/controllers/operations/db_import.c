@@ -62,7 +62,7 @@ static enum source_state source_state(const struct operation_round *round) {
   return best;
 }
 
-/* A locked source may fail its readiness probe. */
+/* The source must be ready, unless its clients are blocked: that can make its readiness probe fail. */
 static bool source_survives(const struct operation_round *round) {
   return source_state(round) >= (round->operation->database->has_locked_instance ? SOURCE_RUNNING : SOURCE_READY);
 }
