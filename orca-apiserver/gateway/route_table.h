@@ -1,4 +1,4 @@
-/* The route table for proxies, derived from services and their ready instances.
+/* The route table for proxies, and its delivery to proxies and agents. route_derive.h derives each route.
  *
  * The table's version is the revision of the store that it was derived from, so that it means the same to all masters. Each route has the version of
  * its last change: a proxy that was sent version N receives all routes that changed after N, however slow it is, and no queue is needed.
@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "common/overlay/overlay.h"
+#include "orca-apiserver/gateway/route_derive.h"
 #include "orca-apiserver/state/cache.h"
 #include "proto/node.pb-c.h"
 
@@ -38,9 +39,8 @@ struct route_table {
   struct api_smap routes;    /* PROJECT/NAME → its route, or its removal */
   struct api_smap proxies;   /* node → struct api_proxy */
   struct api_smap agents;    /* node → the uint64_t version of the targets in its kernel */
-  struct api_smap asked;     /* PROJECT/NAME of services that rules of others name, as of route_table_begin(); filled when it is first needed */
-  bool asked_known;
-  bool local_dns; /* of node.toml; set by the owner */
+  struct route_asked asked;  /* as of route_table_begin() */
+  bool local_dns;            /* of node.toml; set by the owner */
   size_t removed_count;
   size_t with_further_names; /* routes */
   int64_t began;
