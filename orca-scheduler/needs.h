@@ -3,7 +3,7 @@
 #ifndef ORCA_SCHEDULER_NEEDS_H
 #define ORCA_SCHEDULER_NEEDS_H
 
-#include "orca-scheduler/place.h"
+#include "orca-scheduler/place/place.h"
 #include "proto/model.pb-c.h"
 
 uint32_t needs_count(const Model__Service *service); /* 0 while it is stopped */

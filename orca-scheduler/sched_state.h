@@ -13,7 +13,7 @@
 #include "common/err.h"
 #include "common/spec/architecture.h"
 #include "orca-scheduler/needs.h"
-#include "orca-scheduler/place.h"
+#include "orca-scheduler/place/place.h"
 #include "orca-scheduler/rollout.h"
 #include "orca-scheduler/sched_map.h"
 #include "orca-scheduler/sched_volumes.h"

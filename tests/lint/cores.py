@@ -16,7 +16,7 @@ CORES = {
     "orca-keeper": ["probe.o", "named_probe.o", "target.o", "backup_core.o", "backup_open.o", "backup_save.o", "backup_listing.o",
                     "retention.o", "restic_output.o", "snapshot_tags.o"],
     "orca-proxy": ["head.o", "chunk.o", "serial.o", "target.o", "balance.o", "drain.o", "routes.o", "table.o", "overload.o", "breaker.o", "rate.o", "rules.o", "path_rule.o", "proxy_header.o", "compress.o", "h2_request.o"],
-    "orca-scheduler": ["place.o", "place_index.o", "needs.o", "rollout.o", "member_rollout.o", "member_placement.o", "job_core.o", "sched_core.o", "sched_run.o", "sched_state.o", "sched_mirror.o", "sched_volumes.o", "volume_placement.o", "plan.o"],
+    "orca-scheduler": ["place.o", "place_filter.o", "place_index.o", "needs.o", "rollout.o", "member_rollout.o", "member_placement.o", "job_core.o", "sched_core.o", "sched_run.o", "sched_state.o", "sched_mirror.o", "sched_volumes.o", "volume_placement.o", "plan.o"],
     "orcactl/tui": ["form.o", "webhook_form.o", "backup_rows.o", "tui_keys.o"],
     "orca-store": ["raft.o", "raft_change.o", "raft_election.o", "raft_follower.o", "raft_leader.o", "kv_check.o"],
 }

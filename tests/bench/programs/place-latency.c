@@ -11,7 +11,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-scheduler/place.h"
+#include "orca-scheduler/place/place.h"
 
 #define ZONES 8
 #define COMPARE_EVERY 2000 /* decisions: the scan is slow, and evicts the index from the CPU's cache */

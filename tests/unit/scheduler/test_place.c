@@ -10,7 +10,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-scheduler/needs.h"
-#include "orca-scheduler/place.h"
+#include "orca-scheduler/place/place.h"
 #include "tests/unit/scheduler/xorshift.h"
 
 #define MIB (UINT64_C(1) << 20)

@@ -125,7 +125,7 @@ struct place_request {
   const bool *has_services;            /* nodes with the services of its labels orca.service/NAME; NULL: it has none */
   const char *only;                    /* the only node that it may run on now; NULL: any */
   uint32_t foreign;                    /* architectures on which its images do not run, as in architecture.h */
-  bool accepts_faults;                 /* used by place.c alone */
+  bool accepts_faults;                 /* set by place.c alone */
   const struct place_node **preferred; /* previous_nodes.h; the last one is tried first */
   size_t preferred_count;
   /* The node of the table's last decision, if that was for this request and the only change since is that instance; else NULL. */

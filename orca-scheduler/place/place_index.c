@@ -1,4 +1,4 @@
-#include "orca-scheduler/place_index.h"
+#include "orca-scheduler/place/place_index.h"
 
 #include <string.h>
 #include <sys/param.h>
