@@ -81,9 +81,7 @@ static int read_token(struct context *c, struct err *err) {
   return rc;
 }
 
-int context_load(const char *name, struct context *ret, struct err *err) {
-  if (!name && environment_context_is_set())
-    return environment_context_load(ret, err);
+static int load_without_token(const char *name, struct context *ret, struct err *err) {
   json_t *config = context_all(err);
   if (!config)
     return -1;
@@ -113,10 +111,23 @@ int context_load(const char *name, struct context *ret, struct err *err) {
     snprintf(ret->ca, sizeof ret->ca, "%s", ca ? ca : "");
     snprintf(ret->node, sizeof ret->node, "%s", node ? node : "");
     snprintf(ret->masters, sizeof ret->masters, "%s", masters ? masters : "");
-    rc = read_token(ret, err);
   }
   json_decref(config);
   return rc;
+}
+
+int context_load(const char *name, struct context *ret, struct err *err) {
+  if (!name && environment_context_is_set())
+    return environment_context_load(ret, err);
+  return load_without_token(name, ret, err) < 0 ? -1 : read_token(ret, err);
+}
+
+int context_load_effective(const char *name, struct context *ret, struct err *err) {
+  if (!environment_token_is_alone())
+    return context_load(name, ret, err);
+  if (load_without_token(name, ret, err) < 0)
+    return err_context(err, "ORCA_TOKEN requires ORCA_URL or a saved context");
+  return environment_token_load(ret, err);
 }
 
 void context_free(struct context *context) {

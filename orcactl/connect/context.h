@@ -23,12 +23,14 @@ struct context {
   char ca[4096];         /* PEM; "" for http */
   char masters[1024];    /* URLs with a space between them; "": there is one master */
   char node[PATH_MAX];   /* the node.toml of the cluster's master, if it was made on this machine; else "" */
-  bool from_environment; /* of ORCA_URL: nothing of it is in a file */
+  bool from_environment; /* the token is that of ORCA_TOKEN: nothing is saved */
 };
 
 /* Loads a context. name NULL: that of $ORCA_URL (environment_context.h), else $ORCA_CONTEXT, else the current one. -1: ERR_NOT_FOUND if there is
  * none. */
 int context_load(const char *name, struct context *ret, struct err *err);
+/* The same for a command's requests: $ORCA_TOKEN without $ORCA_URL replaces the saved token. */
+int context_load_effective(const char *name, struct context *ret, struct err *err);
 void context_free(struct context *context);
 
 /* Adds or replaces a context. It becomes the current one if `use` is set or it is the first. Files are replaced atomically. */

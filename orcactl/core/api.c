@@ -65,7 +65,7 @@ static size_t on_upload(char *to, size_t one, size_t len, void *arg) {
 static int load_context(struct ctl *ctl, struct err *err) {
   if (ctl->has_context)
     return 0;
-  if (context_load(ctl->context_name, &ctl->context, err) < 0) {
+  if (context_load_effective(ctl->context_name, &ctl->context, err) < 0) {
     ctl->unreachable = err->code == ERR_UNAVAILABLE;
     return -1;
   }

@@ -45,3 +45,13 @@ def test_the_token_needs_tls_away_from_loopback(c, ctl):
 def test_a_named_context_comes_first(c, ctl):
     assert ctl("nodes", ORCA_HOME=c.env["ORCA_HOME"], ORCA_TOKEN="wrong").returncode == 4
     assert ctl("--context", "default", "nodes", ORCA_HOME=c.env["ORCA_HOME"], ORCA_TOKEN="wrong").returncode == 0
+
+
+def test_a_token_without_a_url_replaces_the_saved_token(c, ctl) -> None:
+    saved = {"ORCA_HOME": c.env["ORCA_HOME"], "ORCA_URL": None, "ORCA_CA_HASH": None}
+    viewer = c.ctl("token", "create", "--name", "reader", "--role", "viewer").stdout.strip()
+    assert "viewer" in ctl("whoami", ORCA_TOKEN=viewer, **saved).stdout
+    assert ctl("token", "list", ORCA_TOKEN=viewer, **saved).returncode == 4
+
+    assert ctl("logout", ORCA_TOKEN=viewer, **saved).returncode == 2
+    assert "only admin token" in ctl("logout", "--context", "default", ORCA_TOKEN=viewer, **saved).stderr

@@ -92,10 +92,37 @@ static void interruptions_never_mix_token_and_url(void **state) {
   expect("one", "http://127.0.0.1:1", "token-1");
 }
 
+static void orca_token_replaces_the_saved_token(void **state) {
+  (void)state;
+  struct context c;
+  struct err err;
+  setenv("ORCA_TOKEN", "viewer\n", 1);
+  assert_int_equal(context_load_effective(NULL, &c, &err), -1);
+  assert_non_null(strstr(err.msg, "ORCA_TOKEN requires ORCA_URL"));
+
+  assert_int_equal(save("one", "http://127.0.0.1:1", "admin"), 0);
+  for (int named = 0; named < 2; named++) {
+    assert_int_equal(context_load_effective(named ? "one" : NULL, &c, &err), 0);
+    assert_string_equal(c.url, "http://127.0.0.1:1");
+    assert_string_equal(c.token, "viewer");
+    assert_true(c.from_environment);
+  }
+  expect("one", "http://127.0.0.1:1", "admin");
+
+  setenv("ORCA_TOKEN", "", 1);
+  assert_int_equal(context_load_effective(NULL, &c, &err), -1);
+  assert_non_null(strstr(err.msg, "ORCA_TOKEN is empty"));
+
+  unsetenv("ORCA_TOKEN");
+  assert_int_equal(context_load_effective(NULL, &c, &err), 0);
+  assert_string_equal(c.token, "admin");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(contexts_are_kept_and_replaced, setup, teardown),
       cmocka_unit_test_setup_teardown(interruptions_never_mix_token_and_url, setup, teardown),
+      cmocka_unit_test_setup_teardown(orca_token_replaces_the_saved_token, setup, teardown),
   };
   return cmocka_run_group_tests_name("context", tests, NULL, NULL);
 }
