@@ -21,7 +21,7 @@ struct gw_report { /* one that waits for its transaction */
 struct gw_batch { /* what one transaction acknowledges */
   struct gw_report *reports;
   size_t count;
-  Model__Event *events[API_TAKE_EVENTS]; /* of the transaction */
+  struct api_batch_event events[API_TAKE_EVENTS]; /* of the transaction */
   size_t event_count;
 };
 
@@ -79,7 +79,7 @@ static void answer_reports(struct gw_batch *batch, const struct err *err) {
     return;
   answer(batch, err);
   for (size_t i = 0; i < batch->event_count; i++)
-    model__event__free_unpacked(batch->events[i], NULL);
+    model__event__free_unpacked(batch->events[i].event, NULL);
   free(batch);
 }
 
@@ -148,11 +148,11 @@ static void drop_node_events(struct gw_reports *r) {
   struct gw_batch *batch = r->in_flight;
   size_t kept = 0;
   for (size_t i = 0; i < batch->event_count; i++) {
-    Model__Event *event = batch->events[i];
+    Model__Event *event = batch->events[i].event;
     if (api_report_batch_is_outdated(r->round, event))
       pb_free(event);
     else
-      batch->events[kept++] = event;
+      batch->events[kept++] = batch->events[i];
   }
   batch->event_count = kept;
 }
@@ -197,14 +197,14 @@ static void send_batch(struct gw_reports *r) {
       storec_delete(txn, write->key);
   }
   for (size_t i = 0; i < r->in_flight->event_count; i++)
-    api_event(r->api, txn, r->in_flight->events[i]);
+    writer_event_once(&r->api->writer, txn, r->in_flight->events[i].event, r->in_flight->events[i].id);
   r->rounds++;
   r->api->commit(r->api->commit_arg, txn, on_transaction_done, r);
 }
 
 static void commit_batch(struct gw_reports *r) {
   struct gw_batch *batch = xcalloc(1, sizeof *batch);
-  Model__Event *events[API_TAKE_EVENTS];
+  struct api_batch_event events[API_TAKE_EVENTS];
   size_t count;
   api_report_batch_take(r->round, events, &count);
   r->refused += r->round->refused;

@@ -7,6 +7,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/crypto/crypto.h"
 #include "common/spec/node_faults.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/node_claims.h"
@@ -32,7 +34,7 @@ void api_report_batch_fini(struct api_report_batch *r) {
   api_smap_clear(&r->bases, NULL);
   api_smap_clear(&r->flight_bases, NULL);
   for (size_t i = 0; i < r->event_count; i++)
-    model__event__free_unpacked(r->events[i], NULL);
+    model__event__free_unpacked(r->events[i].event, NULL);
   free(r->events);
   *r = (struct api_report_batch){0};
 }
@@ -46,7 +48,7 @@ bool api_report_batch_is_full(const struct api_report_batch *r) {
 }
 
 static void drop_events(struct api_report_batch *r, size_t count) {
-  memmove(r->events, r->events + count, (r->event_count - count) * sizeof(Model__Event *));
+  memmove(r->events, r->events + count, (r->event_count - count) * sizeof *r->events);
   r->event_count -= count;
 }
 
@@ -106,7 +108,7 @@ size_t api_report_batch_drop_conflicts(struct api_report_batch *r, bool *ret_rep
   return dropped;
 }
 
-void api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_TAKE_EVENTS], size_t *ret_count) {
+void api_report_batch_take(struct api_report_batch *r, struct api_batch_event events[API_TAKE_EVENTS], size_t *ret_count) {
   size_t bytes = 0;
   while (r->writes.count && r->in_flight.count < TAKE_WRITES && bytes < TAKE_BYTES) {
     const struct api_smap_entry *last = &r->writes.list[r->writes.count - 1]; /* the last entry: removal moves no other */
@@ -117,7 +119,7 @@ void api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_
   }
   *ret_count = r->event_count < API_TAKE_EVENTS ? r->event_count : API_TAKE_EVENTS;
   if (*ret_count) {
-    memcpy(events, r->events, *ret_count * sizeof(Model__Event *));
+    memcpy(events, r->events, *ret_count * sizeof *r->events);
     drop_events(r, *ret_count);
   }
 }
@@ -132,7 +134,7 @@ void api_report_batch_failed(struct api_report_batch *r) {
   api_smap_clear(&r->writes, pb_free);
   api_smap_clear(&r->bases, NULL);
   for (size_t i = 0; i < r->event_count; i++)
-    model__event__free_unpacked(r->events[i], NULL);
+    model__event__free_unpacked(r->events[i].event, NULL);
   r->event_count = 0;
 }
 
@@ -473,8 +475,12 @@ bool api_report_batch_is_outdated(const struct api_report_batch *r, const Model_
   return !api_smap_has(&r->in_flight, key) && !api_smap_has(&r->writes, key);
 }
 
+static void add_event(struct api_report_batch *r, const Model__Event *event, uint32_t id) {
+  ARRAY_PUSH(r->events, r->event_count, r->event_size) = (struct api_batch_event){(Model__Event *)(void *)pb_clone(&event->base), id};
+}
+
 void api_report_batch_add_event(struct api_report_batch *r, const Model__Event *event) {
-  ARRAY_PUSH(r->events, r->event_count, r->event_size) = (Model__Event *)(void *)pb_clone(&event->base);
+  add_event(r, event, 0);
 }
 
 static bool is_kind(const char *text) {
@@ -482,8 +488,20 @@ static bool is_kind(const char *text) {
   return len && len <= 64 && !text[len];
 }
 
+/* An agent repeats an unacknowledged event at the same position of its next report. The position also orders the events of one millisecond. */
+static uint32_t repeatable_id(const Model__Event *event, size_t position) {
+  _Static_assert(API_REPORT_EVENTS_MAX <= 64, "the position has 6 bits");
+  AUTO_BUF struct buf packed = BUF_INIT(4096);
+  uint8_t hash[32];
+  if (pb_pack(&event->base, &packed) < 0)
+    return 0;
+
+  crypto_sha256(packed.data, packed.len, hash);
+  return UINT32_C(1) << 31 | (uint32_t)position << 24 | (uint32_t)hash[0] << 16 | (uint32_t)hash[1] << 8 | hash[2];
+}
+
 /* Stores an agent's event with limited length and its own node's name. */
-static void take_event(struct api_report_batch *r, const char *node, const Model__Event *said, int64_t now_ms) {
+static void take_event(struct api_report_batch *r, const char *node, const Model__Event *said, size_t position, int64_t now_ms) {
   const char *project = PB_STR(said->project), *service = PB_STR(said->service), *severity = PB_STR(said->severity);
   if (!is_kind(PB_STR(said->kind)) || (*project && !spec_name_valid(project)) || (*service && !spec_name_valid(service)) ||
       ((*project || *service) && !node_runs_service(r->cache, node, project, service))) {
@@ -506,7 +524,7 @@ static void take_event(struct api_report_batch *r, const char *node, const Model
   /* An event with a wrong time would be deleted at once, or never. */
   if (said->ms < now_ms - 3600000 || said->ms > now_ms + 60000)
     PB_SET(&event, ms, now_ms);
-  api_report_batch_add_event(r, &event);
+  add_event(r, &event, event.ms == said->ms ? repeatable_id(&event, position) : 0);
 }
 
 static const Model__NodeStatus *sanitize_node(struct api_report_batch *r, const char *node, Model__NodeStatus *said) {
@@ -556,7 +574,7 @@ void api_report_batch_add(struct api_report_batch *r, const char *node, const No
     if (i >= API_REPORT_EVENTS_MAX)
       r->refused++;
     else
-      take_event(r, node, report->events[i], now_ms);
+      take_event(r, node, report->events[i], i, now_ms);
   }
   if (report->full)
     sweep(r, node, report);

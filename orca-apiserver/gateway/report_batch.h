@@ -20,13 +20,18 @@
 
 #define API_REPORT_EVENTS_MAX 64 /* of one report; more are dropped */
 
+struct api_batch_event {
+  Model__Event *event;
+  uint32_t id; /* for writer_event_once(); 0: none */
+};
+
 struct api_report_batch {
   const struct api_cache *cache; /* borrowed */
   struct api_smap writes;        /* key → message to put, or NULL to delete */
   struct api_smap in_flight;     /* writes that were taken and are not committed yet */
   struct api_smap bases;         /* key → revision of the stored record that the write was compared with, of writes */
   struct api_smap flight_bases;  /* the same of in_flight */
-  Model__Event **events;
+  struct api_batch_event *events;
   size_t event_count, event_size;
   uint64_t refused; /* instances, events … that were not the node's to report */
 };
@@ -39,7 +44,7 @@ bool api_report_batch_is_full(const struct api_report_batch *r); /* takes no mor
 /* Call it only when in_flight is empty. The caller stores r->in_flight and the events, at most API_TAKE_EVENTS, and frees the events with
  * model__event__free_unpacked(). */
 #define API_TAKE_EVENTS 60u /* as many as each transaction may trim away */
-void api_report_batch_take(struct api_report_batch *r, Model__Event *events[API_TAKE_EVENTS], size_t *ret_count);
+void api_report_batch_take(struct api_report_batch *r, struct api_batch_event events[API_TAKE_EVENTS], size_t *ret_count);
 /* Binds the transaction to the records that the writes in flight were compared with. */
 void api_report_batch_add_conditions(const struct api_report_batch *r, struct storec_txn *txn);
 /* Call it when the conditions did not hold, and the cache shows why. Returns the number of removed writes; *ret_reported: one was a status, which its

@@ -15,11 +15,18 @@ int64_t writer_now_ms(const struct record_writer *writer) {
 }
 
 void writer_event(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event) {
+  writer_event_once(writer, txn, event, 0);
+}
+
+void writer_event_once(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event, uint32_t id) {
   if (project_is_sandbox(event->project)) /* its owner reports the result */
     return;
 
   char key[KEY_MAX];
-  key_event(key, KEY_HISTORY_APISERVER, event->ms, writer->event_seq++);
+  key_event(key, KEY_HISTORY_APISERVER, event->ms, id ? id : writer->event_seq++);
+  if (id && api_cache_object(writer->cache, API_HISTORY_APISERVER, key))
+    return;
+
   storec_put_message(txn, key, &event->base, 0);
   size_t count;
   const struct api_smap_entry *old = api_cache_all(writer->cache, API_HISTORY_APISERVER, &count);

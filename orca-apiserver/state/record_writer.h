@@ -20,6 +20,8 @@ int64_t writer_now_ms(const struct record_writer *writer);
 
 /* Appends an event to the transaction, and trims this daemon's history to the newest API_HISTORY_MAX. */
 void writer_event(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event);
+/* The same for an event that may have been stored already. Its time and id are its key; id 0: a new key. */
+void writer_event_once(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event, uint32_t id);
 /* The same for an event of the severity "info". actor: a token's name; NULL: the apiserver itself. */
 void writer_service_event(struct record_writer *writer, struct storec_txn *txn, const char *actor, const char *kind, const char *project,
                           const char *service, const char *fmt, ...) __attribute__((format(printf, 7, 8)));

@@ -73,7 +73,7 @@ static void put_instance(struct api *api, uint64_t number, char *node) {
 
 /* What the round leaves goes into the cache, as the store would have it. */
 static void store(struct api *api, struct api_report_batch *round) {
-  Model__Event *events[API_TAKE_EVENTS];
+  struct api_batch_event events[API_TAKE_EVENTS];
   size_t count;
   while (!api_report_batch_is_empty(round)) {
     api_report_batch_take(round, events, &count);
@@ -89,11 +89,11 @@ static void store(struct api *api, struct api_report_batch *round) {
     api_report_batch_committed(round);
     for (size_t i = 0; i < count; i++) {
       char key[KEY_MAX];
-      if (strcmp(PB_STR(events[i]->node), nodes[0]) != 0 || protobuf_c_message_get_packed_size(&events[i]->base) > 4096)
+      if (strcmp(PB_STR(events[i].event->node), nodes[0]) != 0 || protobuf_c_message_get_packed_size(&events[i].event->base) > 4096)
         abort();
-      key_event(key, KEY_HISTORY_APISERVER, events[i]->ms, (uint32_t)i);
-      put(api, key, &events[i]->base);
-      model__event__free_unpacked(events[i], NULL);
+      key_event(key, KEY_HISTORY_APISERVER, events[i].event->ms, (uint32_t)i);
+      put(api, key, &events[i].event->base);
+      model__event__free_unpacked(events[i].event, NULL);
     }
   }
 }

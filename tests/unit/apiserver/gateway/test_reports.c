@@ -3,6 +3,7 @@
 #include "orca-apiserver/gateway/report_batch.h"
 
 #include "common/spec/node_faults.h"
+#include "orca-apiserver/gateway/gateway_reports.h"
 #include "orca-apiserver/views/status_view.h"
 #include "tests/unit/apiserver/world.h"
 
@@ -268,10 +269,10 @@ static void events_get_the_reporting_nodes_name(void **state) {
   api_report_batch_add(&r, "n1", &report, T0);
   assert_int_equal(r.event_count, API_REPORT_EVENTS_MAX + 1); /* and that the node is ready */
   assert_int_equal(r.refused, 5);
-  assert_string_equal(r.events[0]->node, "n1");
-  assert_string_equal(r.events[0]->actor, "agent@n1");
-  assert_string_equal(r.events[0]->severity, "info");
-  assert_true(r.events[0]->ms == T0);
+  assert_string_equal(r.events[0].event->node, "n1");
+  assert_string_equal(r.events[0].event->actor, "agent@n1");
+  assert_string_equal(r.events[0].event->severity, "info");
+  assert_true(r.events[0].event->ms == T0);
   report.n_events = 1;
   event.kind = TEXT("bad kind\n");
   api_report_batch_add(&r, "n1", &report, T0);
@@ -323,7 +324,7 @@ static void reports_are_compared_with_writes_in_flight(void **state) {
   struct world *w = *state;
   struct said s;
   struct api_report_batch r;
-  Model__Event *events[API_TAKE_EVENTS];
+  struct api_batch_event events[API_TAKE_EVENTS];
   size_t count;
   put_instance(w, "shop", "api", 1, 1, "n1", RUN);
   put_status(w, "shop", "api", 1, "n1", RUNNING, false);
@@ -332,7 +333,7 @@ static void reports_are_compared_with_writes_in_flight(void **state) {
   api_report_batch_add(&r, "n1", &s.report, T0);
   api_report_batch_take(&r, events, &count);
   for (size_t i = 0; i < count; i++)
-    model__event__free_unpacked(events[i], NULL);
+    model__event__free_unpacked(events[i].event, NULL);
   assert_true(api_report_batch_is_empty(&r));
   assert_int_equal(r.in_flight.count, 2); /* the instance, the node */
   /* The same again says nothing new; the opposite does, though the cache still has it. */
@@ -350,11 +351,11 @@ static void reports_are_compared_with_writes_in_flight(void **state) {
 }
 
 static void take_for_commit(struct api_report_batch *r) {
-  Model__Event *events[API_TAKE_EVENTS];
+  struct api_batch_event events[API_TAKE_EVENTS];
   size_t count;
   api_report_batch_take(r, events, &count);
   for (size_t i = 0; i < count; i++)
-    model__event__free_unpacked(events[i], NULL);
+    model__event__free_unpacked(events[i].event, NULL);
 }
 
 /* Whether the store would take the writes in flight. */
@@ -395,11 +396,59 @@ static void what_another_master_stored_is_not_overwritten(void **state) {
   api_report_batch_fini(&r);
 }
 
+static void ignore(void *arg) {
+  (void)arg;
+}
+
+/* The store applies the transaction, but its response is lost. */
+static void commit_with_unknown_outcome(void *arg, struct storec_txn *txn, storec_txn_fn *done, void *done_arg) {
+  struct err err;
+  world_commit(arg, txn, api_ignore_commit, NULL);
+  err_set(&err, ERR_UNAVAILABLE, "no response");
+  done(done_arg, false, 0, &err);
+}
+
+static void a_repeated_report_stores_its_events_once(void **state) {
+  static const struct gw_reports_ops ops = {.stored = ignore, .failed = ignore};
+  static const char *const kinds[] = {"node.c", "node.a", "node.a", "node.b"};
+  struct world *w = *state;
+  Model__Event events[4], *list[4];
+  Node__StatusReport report = NODE__STATUS_REPORT__INIT;
+  report.events = list;
+  for (size_t i = 0; i < 4; i++) {
+    model__event__init(list[i] = &events[i]);
+    events[i].kind = TEXT(kinds[i]);
+    PB_SET(&events[i], ms, T0 + 1);
+  }
+
+  struct api_report_batch round;
+  struct gw_reports reports;
+  api_report_batch_init(&round, &w->api.cache);
+  gw_reports_init(&reports, &w->api, &round, &ops, NULL);
+  w->api.commit = commit_with_unknown_outcome;
+  for (report.n_events = 3; report.n_events <= 4; report.n_events++) {
+    api_report_batch_add(&round, "n1", &report, T0);
+    gw_reports_end_round(&reports);
+  }
+  api_report_batch_fini(&round);
+
+  size_t count;
+  const struct api_smap_entry *stored = api_cache_all(&w->api.cache, API_HISTORY_APISERVER, &count);
+  assert_int_equal(count, 5); /* the first one is node.ready */
+  for (size_t i = 0; i < 4; i++) {
+    const struct api_object *object = stored[i + 1].value;
+    Model__Event *event = model__event__unpack(NULL, object->len, object->bytes);
+    assert_string_equal(event->kind, kinds[i]);
+    assert_int_equal(object->mod == w->revision, i == 3); /* followers do not see the others again */
+    pb_free(event);
+  }
+}
+
 static void large_batches_are_split(void **state) {
   struct world *w = *state;
   struct said s;
   struct api_report_batch r;
-  Model__Event *events[API_TAKE_EVENTS];
+  struct api_batch_event events[API_TAKE_EVENTS];
   api_report_batch_init(&r, &w->api.cache);
   for (uint64_t n = 1; n <= 1500; n++) {
     put_instance(w, "shop", "api", n, 1, "n1", RUN);
@@ -410,7 +459,7 @@ static void large_batches_are_split(void **state) {
     api_report_batch_take(&r, events, &count);
     assert_true(r.in_flight.count <= 900); /* the store takes 10,000 operations per transaction, events included */
     for (size_t i = 0; i < count; i++)
-      model__event__free_unpacked(events[i], NULL);
+      model__event__free_unpacked(events[i].event, NULL);
     all += r.in_flight.count;
     api_report_batch_committed(&r);
   }
@@ -543,6 +592,7 @@ int main(void) {
       T(a_node_is_ready_while_it_reports),
       T(reports_are_compared_with_writes_in_flight),
       T(what_another_master_stored_is_not_overwritten),
+      T(a_repeated_report_stores_its_events_once),
       T(large_batches_are_split),
       T(texts_are_cut_and_sanitized),
       T(status_words),
