@@ -22,6 +22,7 @@
 #include "orcactl/core/api_curl.h"
 
 #define ANSWER_MAX ((size_t)128 << 20) /* the largest is a module from a registry, in base64 */
+#define SLOW_RESPONSE_US 5000000
 
 struct transfer {
   struct ctl *ctl;
@@ -137,6 +138,23 @@ static bool is_cancelled(const struct ctl *ctl) {
 static int on_progress(void *arg, curl_off_t download, curl_off_t downloaded, curl_off_t upload, curl_off_t uploaded) {
   (void)download, (void)downloaded, (void)upload, (void)uploaded;
   return is_cancelled(arg);
+}
+
+/* Like on_progress(), for requests that are normally answered at once. Prints one notice per process. */
+static int on_waiting(void *arg, curl_off_t download, curl_off_t downloaded, curl_off_t upload, curl_off_t uploaded) {
+  (void)download, (void)downloaded, (void)upload, (void)uploaded;
+  static bool notified;
+  const struct ctl *ctl = arg;
+  curl_off_t elapsed_us = 0;
+  long status = 0;
+  curl_easy_getinfo(ctl->curl, CURLINFO_TOTAL_TIME_T, &elapsed_us);
+  curl_easy_getinfo(ctl->curl, CURLINFO_RESPONSE_CODE, &status);
+  if (notified || status || elapsed_us < SLOW_RESPONSE_US)
+    return 0;
+
+  notified = true;
+  fprintf(stderr, "Still waiting for a response from %s\n", CLEAN(ctl->context.url));
+  return 0;
 }
 
 int api_prepare(struct ctl *ctl, char why[CURL_ERROR_SIZE], struct err *err) {
@@ -297,6 +315,11 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, t->stream || t->upload ? 0L : 60000L);
+  if (!t->stream && !t->upload && !ctl->cancel_fd) { /* the TUI, which has a cancel_fd, must not write to stderr */
+    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_waiting);
+    curl_easy_setopt(curl, CURLOPT_XFERINFODATA, ctl);
+  }
   CURLcode rc = t->stream ? perform_stream(t) : curl_easy_perform(curl);
   long status = 0;
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);

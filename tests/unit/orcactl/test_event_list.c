@@ -23,10 +23,10 @@ struct api { /* one that answers what it is told to */
   int listener, connection;
   pid_t orcactl;
   int out; /* its stdout */
-  char asked[512];
+  char asked[512], url[256];
 };
 
-static void start(struct api *a, const char *const *argv) {
+static void start(struct api *a, bool with_stderr, const char *const *argv) {
   struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   socklen_t len = sizeof at;
   int pipes[2], argc = 0;
@@ -41,6 +41,7 @@ static void start(struct api *a, const char *const *argv) {
   struct context context = {.name = "here", .token = "none"};
   struct err err;
   snprintf(context.url, sizeof context.url, "http://127.0.0.1:%u", ntohs(at.sin_port));
+  memcpy(a->url, context.url, sizeof a->url);
   assert_int_equal(context_save(&context, true, &err), 0);
   assert_int_equal(pipe(pipes), 0);
   fflush(stdout);
@@ -48,6 +49,8 @@ static void start(struct api *a, const char *const *argv) {
   assert_true(a->orcactl >= 0);
   if (a->orcactl == 0) {
     dup2(pipes[1], STDOUT_FILENO);
+    if (with_stderr)
+      dup2(pipes[1], STDERR_FILENO);
     close(pipes[0]);
     close(pipes[1]);
     close(a->listener);
@@ -121,7 +124,8 @@ static void goes(struct api *a) {
   ends(a, CTL_OK);
 }
 
-#define START(a, ...) start((a), (const char *[]){"orcactl", __VA_ARGS__, NULL})
+#define START(a, ...) start((a), false, (const char *[]){"orcactl", __VA_ARGS__, NULL})
+#define START_WITH_STDERR(a, ...) start((a), true, (const char *[]){"orcactl", __VA_ARGS__, NULL})
 
 #define DEPLOYED                                                                                                                                     \
   "{\"revision\":7,\"time\":\"2026-11-21T10:00:00Z\",\"severity\":\"info\",\"kind\":\"deploy\",\"project\":\"shop\",\"service\":\"web\","            \
@@ -192,6 +196,27 @@ static void logs(void **state) {
   goes(&a);
 }
 
+static void a_frozen_server_is_reported_except_for_streams(void **state) {
+  (void)state;
+  struct api follower, a;
+  START_WITH_STDERR(&follower, "logs", "shop/web", "-f", "--since", "1h");
+  take(&follower, "GET /api/v1/services/web/logs?project=shop&events=true&follow=true&since=1h HTTP/1.1");
+
+  char notice[300];
+  START_WITH_STDERR(&a, "whoami");
+  take(&a, "GET /api/v1/session HTTP/1.1");
+  snprintf(notice, sizeof notice, "Still waiting for a response from %s\n", a.url);
+  reads(&a, notice);
+  answer(&a, "{}");
+  ends(&a, CTL_OK);
+  close(a.out);
+
+  stream(&follower,
+         "event: log\ndata: {\"instance\":\"shop/web.1\",\"stream\":\"stdout\",\"time\":\"2026-11-21T10:00:00.000000001Z\",\"text\":\"one\"}\n\n");
+  reads(&follower, "one\n");
+  goes(&follower);
+}
+
 static int make_home(void **state) {
   static char home[] = "/tmp/orca-entries-XXXXXX";
   setenv("TZ", "UTC", 1);
@@ -212,7 +237,11 @@ static int remove_home(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(events), cmocka_unit_test(audit), cmocka_unit_test(audit_for_people),
-                                     cmocka_unit_test(followers_end_without_an_apiserver), cmocka_unit_test(logs)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(events),
+                                     cmocka_unit_test(audit),
+                                     cmocka_unit_test(audit_for_people),
+                                     cmocka_unit_test(followers_end_without_an_apiserver),
+                                     cmocka_unit_test(logs),
+                                     cmocka_unit_test(a_frozen_server_is_reported_except_for_streams)};
   return cmocka_run_group_tests(tests, make_home, remove_home);
 }
