@@ -135,7 +135,7 @@ bool member_constrain(struct placement_constraints *constraints, const struct sc
     text_format_elided(why, VOLUME_TEXT, "its volume is on %.63s, which is not ready", home);
     return false;
   }
-  if (node->record->drain) {
+  if (node->record->drain) { /* the API server matches the advice in drill_amend_reason() */
     text_format_elided(why, VOLUME_TEXT, "its volume is on %.63s, which is drained: run `orcactl node undrain %.63s`", home, home);
     return false;
   }

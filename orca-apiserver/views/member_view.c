@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/operations/drills.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -60,8 +61,10 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
     return;
   }
   if (rollout && *PB_STR(rollout->member_wait)) {
-    health_summary_add(h, 22, "%s/%s: %s", project, name, rollout->member_wait);
-    text_format_elided(text, sizeof text, "%.63s/%.63s: %s", project, name, rollout->member_wait);
+    char amended[DRILL_REASON_MAX];
+    const char *wait = drill_amend_reason(cache, rollout->member_wait, amended);
+    health_summary_add(h, 22, "%s/%s: %s", project, name, wait);
+    text_format_elided(text, sizeof text, "%.63s/%.63s: %s", project, name, wait);
     api_json_str(problems, NULL, text);
   }
   for (uint32_t member = 1; member <= count; member++) {

@@ -13,6 +13,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/node_health.h"
+#include "orca-apiserver/state/operations/drills.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/member_view.h"
@@ -278,7 +279,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       continue;
     *said = instance_problem(instance, status);
     if (instance->member && **said && said == &error) {
-      text_format_elided(v->member_error, sizeof v->member_error, "member %u: %s", instance->member, error);
+      char amended[DRILL_REASON_MAX];
+      text_format_elided(v->member_error, sizeof v->member_error, "member %u: %s", instance->member, drill_amend_reason(cache, error, amended));
       pb_make_utf8(v->member_error);
       error = v->member_error;
     }
@@ -483,7 +485,7 @@ static void instance_json(const struct api_cache *cache, const struct one *one, 
                                                                                                                   : "";
   if (instance->release && !*reason)
     reason = "running the release command";
-  char why_lost[160];
+  char why_lost[160], amended[DRILL_REASON_MAX];
   bool wanted = instance->desired == MODEL__DESIRED__DESIRED_RUN, lost = api_instance_is_missed(cache, instance);
   if (lost) {
     instance_lost_reason(cache, instance, why_lost, sizeof why_lost);
@@ -495,7 +497,7 @@ static void instance_json(const struct api_cache *cache, const struct one *one, 
     api_json_u64(json, "member", instance->member);
   api_json_str(json, "state", lost ? "lost" : api_phase_text(instance, status));
   api_json_bool(json, "ready", status && status->ready && wanted && !lost);
-  api_json_str(json, "reason", reason);
+  api_json_str(json, "reason", drill_amend_reason(cache, reason, amended));
   api_json_u64(json, "restarts", status ? status->restarts : 0);
   if (status && status->has_exit_code)
     api_json_i64(json, "exit_code", status->exit_code);

@@ -1,6 +1,12 @@
 #include "orca-apiserver/state/operations/drills.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "common/cleanup.h"
+#include "common/text_elide.h"
+
+#define UNDRAIN_ADVICE ": run `orcactl node undrain " /* ends a reason of orca-scheduler/member_placement.c */
 
 const char *floating_ip_holder(const struct api_cache *cache, const char *ip) {
   struct api_records all = api_records(cache, API_NODE_STATUS);
@@ -20,4 +26,18 @@ bool drill_keep_drain(const struct api_cache *cache, const char *node, bool drai
   PB_SET(operation->drill, was_drained, drain);
   operation_put(cache, operation, txn);
   return true;
+}
+
+const char *drill_amend_reason(const struct api_cache *cache, const char *reason, char out[DRILL_REASON_MAX]) {
+  char node[64];
+  const char *advice = strstr(reason, UNDRAIN_ADVICE);
+  if (!advice || sscanf(advice, UNDRAIN_ADVICE "%63[^`]", node) != 1)
+    return reason;
+
+  const Model__Operation *operation = operation_running(cache, OPERATION_DRILL_NODE, node);
+  if (!operation || !operation->drill || operation->drill->was_drained)
+    return reason;
+
+  text_format_elided(out, DRILL_REASON_MAX, "%.*s for a drill: see `orcactl operations follow %s`", (int)(advice - reason), reason, operation->id);
+  return out;
 }

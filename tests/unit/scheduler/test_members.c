@@ -187,7 +187,7 @@ static void a_second_drain_waits_even_for_a_member_that_is_not_ready(void **stat
   three_run(r, 0);
   drain(r, "a", true);
   end(r, 1);
-  assert_has(member(r, 1)->reason, "its volume is on a, which is drained");
+  assert_has(member(r, 1)->reason, "its volume is on a, which is drained: run `orcactl node undrain a`");
   drain(r, "b", true);
   report(r, 2, false, false);
   pass(r, 2 * MEMBER_UNREADY_MS);

@@ -382,6 +382,49 @@ static void a_restore_of_all_backups_shows_each_warning(void **state) {
   assert_string_equal(step->detail, "restored on n1, with a warning: the password is stale");
 }
 
+/* ---- messages that name an operation ---- */
+
+static void store_operation(struct world *w, const Model__Operation *operation) {
+  struct storec_txn *txn = storec_txn_new();
+  operation_put(&w->api.cache, operation, txn);
+  world_commit(w, txn, api_ignore_commit, NULL);
+}
+
+static bool response_contains(struct world *w, const char *method, const char *path, const char *text) {
+  struct api_request *r = ask(w, method, path, "a", NULL, NULL, NULL);
+  assert_int_equal(r->status, 200);
+  bool found = strstr(buf_str(&r->out), text) != NULL;
+  api_request_unref(r);
+  return found;
+}
+
+static void status_names_the_drill_that_drained_a_node(void **state) {
+  struct world *w = *state;
+  put_token(w, "a", "a", "admin", NULL, 0);
+  put_database(w, 1, "data", "");
+  put_instance(w, "shop", "db", 1, 1, "", MODEL__DESIRED__DESIRED_RUN);
+  AUTO_PB Model__Instance *member = api_copy_or_new(api_cache_instance(&w->api.cache, "shop", "db", 1), &model__instance__descriptor);
+  PB_SET(member, member, 1);
+  api_set_text(&member->reason, "its volume is on n2, which is drained: run `orcactl node undrain n2`");
+  char key[KEY_MAX];
+  key_numbered(key, KEY_INSTANCES, "shop", "db", 1);
+  put(w, key, &member->base);
+  assert_true(response_contains(w, "GET", "/api/v1/status", "undrain n2"));
+
+  AUTO_PB Model__Operation *drill = operation_new(&w->api.cache, OPERATION_DRILL_NODE, "admin", T0);
+  drill->subject = xstrdup("n2");
+  drill->drill = pb_new(&model__drill_work__descriptor);
+  store_operation(w, drill);
+  AUTO_FREE char *advice = xasprintf("which is drained for a drill: see `orcactl operations follow %s`", drill->id);
+  assert_true(response_contains(w, "GET", "/api/v1/status", advice));
+  assert_false(response_contains(w, "GET", "/api/v1/status", "undrain"));
+  assert_false(response_contains(w, "GET", "/api/v1/services/db", "undrain"));
+
+  PB_SET(drill->drill, was_drained, true); /* the node stays drained after the drill */
+  store_operation(w, drill);
+  assert_true(response_contains(w, "GET", "/api/v1/status", "undrain n2"));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(an_upgrade_that_never_became_ready_is_rolled_back, world_setup, world_teardown),
@@ -402,6 +445,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_restore_is_cancellable_until_it_replaces_data, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_cancelled_restore_says_nothing_about_its_repository, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_restore_of_all_backups_shows_each_warning, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(status_names_the_drill_that_drained_a_node, world_setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
