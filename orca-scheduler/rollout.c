@@ -105,7 +105,7 @@ static void step_instance(struct step *s, struct rollout_instance *i) {
     else if (!i->reported || !i->running)
       set_action(i, ROLLOUT_STOP, "no longer running");
     else if (i->drained || MUTANT(STOP_UNDRAINED))
-      set_action(i, ROLLOUT_STOP, "drained");
+      set_action(i, ROLLOUT_STOP, i->drain_why ? i->drain_why : "drained");
     else if (limit <= s->now)
       set_action(i, ROLLOUT_STOP, "drain timed out with requests still in progress");
     else
@@ -481,14 +481,25 @@ static const char *describe_replacement(const struct step *s) {
   return s->out->termination_reason;
 }
 
+/* Each replacement that has become unnecessary explains one surplus instance. *next: the index at which the search continues. */
+static const char *explain_surplus(const struct step *s, size_t *next) {
+  while (*next < s->count) {
+    const struct rollout_instance *i = &s->list[(*next)++];
+    if (i->surplus_why && is_wanted(s, i))
+      return i->surplus_why;
+  }
+  return "scaled down";
+}
+
 /* Terminates surplus instances of the wanted revision. */
 static void scale_down(struct step *s, uint32_t keep_available) {
   struct counts t = count_instances(s);
+  size_t next = 0;
   for (struct rollout_instance *i = NULL; t.current > s->wanted; t.current--) {
     i = next_to_terminate(s, true, i);
     if (rollout_available(i, s->now) && t.available <= keep_available)
       return;
-    rollout_terminate(i, s->in->stopped ? "the service is stopped" : "scaled down");
+    rollout_terminate(i, explain_surplus(s, &next));
     t.available -= rollout_available(i, s->now);
   }
 }

@@ -80,6 +80,8 @@ struct rollout_instance {
   bool leaving;            /* its node is being drained, and it may run elsewhere: replaced like one of an old revision */
   bool held;               /* waits for a missing secret: the rollout does not time out until the secret is set */
   bool cannot_restart;     /* its node could not start it again, so it must not stop before its successor is available */
+  const char *surplus_why; /* a literal if its replacement has just become unnecessary; else NULL */
+  const char *drain_why;   /* why it was told to drain; borrowed; may be NULL */
   uint32_t restarts;
   uint32_t excused_restarts; /* so many were while what it may need was starting: it fails only by a later run */
   int64_t ready_since_ms;    /* of the present readiness; when ready */
@@ -98,7 +100,7 @@ struct rollout_instance {
   int64_t unready_since_ms; /* when it stopped being ready; 0: it is, or was not seen to be */
   /* Output. */
   enum rollout_action action;
-  const char *why; /* reason for the action: a literal, or the output's termination_reason */
+  const char *why; /* reason for the action: a literal, drain_why, or the output's termination_reason */
   bool aside;      /* used by rollout.c alone: not of the revision that is looked at */
 };
 

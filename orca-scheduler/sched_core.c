@@ -186,6 +186,18 @@ static void describe_completed(const struct sched_revision *revision, bool by_an
   ret->evicted = ret->leaving_why = NULL;
 }
 
+/* An instance that no longer needs its replacement leaves the service with one instance too many. */
+static void describe_surplus(struct sched_instance *instance, struct rollout_instance *ret) {
+  bool stays = ret->desired == MODEL__DESIRED__DESIRED_RUN && !ret->lost && !ret->leaving;
+  if (stays && instance->was_lost)
+    ret->surplus_why = "duplicate: a lost node has returned";
+  else if (stays && instance->was_leaving)
+    ret->surplus_why = "duplicate: a move or node drain was canceled";
+
+  instance->was_lost = ret->lost;
+  instance->was_leaving = ret->leaving;
+}
+
 static void describe_instance(const struct sched_core *core, int64_t now, struct sched_instance *instance, struct rollout_instance *ret) {
   const Model__Instance *record = instance->record;
   const Model__InstanceStatus *status = sched_instance_status(instance);
@@ -218,6 +230,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       .min_ready_ms = revision ? revision->min_ready_ms : GONE_MIN_READY_MS,
       .drain_limit_ms = revision ? revision->drain_limit_ms : GONE_DRAIN_MS,
       .detail = status && *PB_STR(status->reason) ? status->reason : PB_STR(record->reason),
+      .drain_why = *PB_STR(record->reason) ? record->reason : NULL,
   };
   describe_node(core, instance, node, revision, now, ret);
   ret->cannot_restart = node_loss_blocks_restart(node, revision);
@@ -261,7 +274,8 @@ static size_t describe_all(struct sched_core *core, const struct sched_service *
   for (size_t i = 0; i < service->instance_count; i++)
     if (service->instances[i]->record && !PB_GET(service->instances[i]->record, job, 0)) {
       core->scratch_of[count] = service->instances[i];
-      describe_instance(core, now, service->instances[i], &core->scratch[count++]);
+      describe_instance(core, now, service->instances[i], &core->scratch[count]);
+      describe_surplus(service->instances[i], &core->scratch[count++]);
     }
   return count;
 }

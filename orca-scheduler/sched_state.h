@@ -45,6 +45,7 @@ struct sched_instance {
   bool was_available;                     /* this scheduler has seen it ready for min_ready */
   uint32_t excused_restarts;              /* its restarts when another service that it may need was last seen starting */
   bool evacuated;                         /* its node has a fault, and another one had room for it */
+  bool was_lost, was_leaving;             /* in the service's previous step */
   bool orphan;                            /* its service was deleted: it does not belong to a later service of that name */
   struct place_node *counted;             /* the node that its resources are counted on; NULL: none */
   const struct sched_revision *counted_as;

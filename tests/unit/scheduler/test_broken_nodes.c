@@ -77,6 +77,7 @@ static void a_node_that_returns_in_time_keeps_its_instance(void **state) {
   pass(r, 0);
   assert_non_null(runs_on(r, "web", 1));
   assert_null(runs_on(r, "web", 2));
+  assert_string_equal(rig_instance(r, "web", 2)->record->reason, "duplicate: a lost node has returned");
 }
 
 static void a_lost_instance_ends_when_its_replacement_is_available(void **state) {
@@ -122,6 +123,34 @@ static void a_moved_instance_fails_over_while_the_original_stops(void **state) {
   pass(r, 0);
   pass(r, 2000);
   assert_string_equal(runs_on(r, "web", 3), "n2");
+}
+
+static void a_moved_instance_keeps_its_reason_after_it_has_drained(void **state) {
+  struct rig *r = *state;
+  begin_move(r);
+  rig_put_running(r, "web", 2, "n3");
+  pass(r, 0);
+  for (int i = 0; i < 60 && runs_on(r, "web", 1); i++)
+    pass(r, 1000);
+
+  char key[KEY_MAX];
+  Model__InstanceStatus *status = (void *)pb_clone(&rig_instance(r, "web", 1)->status->base);
+  PB_SET(status, drained, true);
+  key_numbered(key, KEY_INSTANCE_STATUS, rig_instance(r, "web", 1)->service->project, "web", 1);
+  rig_put(r, key, &status->base);
+  pb_free(status);
+  pass(r, 0);
+
+  const Model__Instance *moved = rig_instance(r, "web", 1)->record;
+  assert_int_equal(moved->desired, MODEL__DESIRED__DESIRED_STOP);
+  assert_string_equal(moved->reason, "moving to a less loaded node");
+}
+
+static void a_canceled_move_is_not_reported_as_scaling(void **state) {
+  struct rig *r = *state;
+  begin_move(r);
+  deploy(r, "web", &(Model__ServiceSpec)MODEL__SERVICE_SPEC__INIT);
+  assert_string_equal(rig_instance(r, "web", 2)->record->reason, "duplicate: a move or node drain was canceled");
 }
 
 static void a_move_to_a_lost_node_is_abandoned(void **state) {
@@ -267,6 +296,8 @@ int main(void) {
       TEST(a_starting_replacement_outlasts_a_dead_original),
       TEST(a_starting_replacement_outlasts_an_original_that_started_later),
       TEST(a_moved_instance_fails_over_while_the_original_stops),
+      TEST(a_moved_instance_keeps_its_reason_after_it_has_drained),
+      TEST(a_canceled_move_is_not_reported_as_scaling),
       TEST(a_move_to_a_lost_node_is_abandoned),
       TEST(a_fault_moves_instances_once_there_is_room),
       TEST(a_node_with_a_fault_is_the_last_choice),
