@@ -23,6 +23,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -39,7 +40,7 @@ struct change {
   char project[64], name[64];
   uint64_t revision;
   uint32_t now_replicas;
-  char note[1024];                  /* rollback: what happened to secrets and edits */
+  char note[1024];                  /* rollback: what happened to secrets and edits; stop, delete: the affected operation */
   char deploy[DEPLOY_ID_MAX];       /* "": the verb has no record */
   struct seed_findings directories; /* rollback */
 };
@@ -203,6 +204,17 @@ static void record_change(struct change *c, const Model__Service *s) {
   c->now_replicas = s->stopped ? 0 : s->replicas;
 }
 
+static void note_database_operation(const struct api_cache *cache, struct change *c) {
+  char id[130];
+  snprintf(id, sizeof id, "%s/%s", c->project, c->name);
+  const Model__Operation *operation = database_operation_on(cache, id);
+
+  c->note[0] = 0;
+  if (operation)
+    snprintf(c->note, sizeof c->note, "the running operation %s uses this service and may fail: see `orcactl operations follow %s`", operation->id,
+             operation->id);
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   uint64_t mod;
@@ -210,6 +222,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (!old)
     return -1;
   record_change(c, old);
+  if (c->verb == VERB_DELETE || c->verb == VERB_STOP)
+    note_database_operation(&w->api->cache, c);
   if (c->verb == VERB_DELETE && c->purge) {
     api_serialize_spec_change(w->api, txn);
     purge_service(w, old, mod, txn);

@@ -425,6 +425,18 @@ static void status_names_the_drill_that_drained_a_node(void **state) {
   assert_true(response_contains(w, "GET", "/api/v1/status", "undrain n2"));
 }
 
+static void removing_a_database_names_its_operation(void **state) {
+  struct world *w = *state;
+  put_token(w, "a", "a", "admin", NULL, 0);
+  put_database(w, 1, "data", "");
+  assert_false(response_contains(w, "DELETE", "/api/v1/services/db", "operation"));
+
+  AUTO_PB Model__Operation *import = new_operation(w, OPERATION_DB_IMPORT, "shop/db", "shop/new", DB_PHASE_COPY);
+  store_operation(w, import);
+  assert_true(response_contains(w, "DELETE", "/api/v1/services/db", import->id));
+  assert_true(response_contains(w, "DELETE", "/api/v1/services/db?purge=true", import->id));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(an_upgrade_that_never_became_ready_is_rolled_back, world_setup, world_teardown),
@@ -446,6 +458,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_cancelled_restore_says_nothing_about_its_repository, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_restore_of_all_backups_shows_each_warning, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(status_names_the_drill_that_drained_a_node, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(removing_a_database_names_its_operation, world_setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
