@@ -49,12 +49,28 @@ int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err)
 
 struct progress {
   char line[400];
+  char step[400]; /* the last one that was printed without a terminal */
   int64_t unchanged_ns;
   long interval_ns; /* since the previous request */
 };
 
+static bool is_wait(const char *step) {
+  return strncmp(step, "waiting: ", 9) == 0;
+}
+
+static void print_new_step(const char *id, const char *step, struct progress *shown) {
+  if (!*step || is_wait(step) || strncmp(step, shown->step, sizeof shown->step - 1) == 0)
+    return;
+
+  snprintf(shown->step, sizeof shown->step, "%s", step);
+  view_say(stderr, "%s: %s", id, step);
+}
+
 static void show_progress(const struct ctl *ctl, const json_t *b, struct progress *shown) {
   const json_t *progress = json_object_get(b, "progress");
+  if (!ctl->live && ctl->output != CTL_JSON)
+    print_new_step(json_text(b, "id"), json_text(progress, "step"), shown);
+
   char line[sizeof shown->line];
   text_format_elided(line, sizeof line, "%s", CLEAN(*json_text(progress, "step") ? json_text(progress, "step") : "in progress"));
   if (json_int(progress, "percent"))
@@ -65,7 +81,7 @@ static void show_progress(const struct ctl *ctl, const json_t *b, struct progres
   if (ctl->live && !shown->unchanged_ns) {
     printf("\r\033[K%.*s", ctl->width > 1 ? (int)ctl->width - 1 : 79, line);
     fflush(stdout);
-  } else if (!ctl->live && was_quiet && shown->unchanged_ns >= QUIET_NS && strncmp(line, "waiting: ", 9) == 0) {
+  } else if (!ctl->live && was_quiet && shown->unchanged_ns >= QUIET_NS && is_wait(line)) {
     view_say(stderr, "%s: %s", json_text(b, "id"), line);
   }
 }

@@ -1,4 +1,4 @@
-/* Requests and output of `events`, `audit` and `logs`; followers end when their reader closes stdout, even without new entries. */
+/* Requests and output of commands that follow or wait for the API server. Followers end when their reader closes stdout, even without new entries. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -217,6 +217,30 @@ static void a_frozen_server_is_reported_except_for_streams(void **state) {
   goes(&follower);
 }
 
+static void backup_steps_are_printed_without_a_terminal(void **state) {
+  (void)state;
+  static const char *const responses[] = {
+      "{\"id\":\"shop.db.1\",\"progress\":{\"step\":\"saving\",\"percent\":10}}",
+      "{\"id\":\"shop.db.1\",\"progress\":{\"step\":\"saving\",\"percent\":90}}",
+      "{\"id\":\"shop.db.1\",\"progress\":{\"step\":\"waiting: only for a moment\"}}",
+      "{\"id\":\"shop.db.1\",\"progress\":{\"step\":\"copying\"}}",
+      "{\"id\":\"shop.db.1\",\"ended\":\"2026-11-21T10:00:00Z\"}",
+  };
+  struct api a;
+  START_WITH_STDERR(&a, "backup", "create", "shop/db");
+  take(&a, "POST /api/v1/backups?project=shop HTTP/1.1");
+  answer(&a, "{\"id\":\"shop.db.1\"}");
+  for (size_t i = 0; i < sizeof responses / sizeof *responses; i++) {
+    take(&a, "GET /api/v1/backups/shop.db.1 HTTP/1.1");
+    answer(&a, responses[i]);
+  }
+
+  reads(&a, "shop.db.1: saving\n");
+  reads(&a, "shop.db.1: copying\n");
+  reads(&a, "shop.db.1: complete\n");
+  goes(&a);
+}
+
 static int make_home(void **state) {
   static char home[] = "/tmp/orca-entries-XXXXXX";
   setenv("TZ", "UTC", 1);
@@ -242,6 +266,7 @@ int main(void) {
                                      cmocka_unit_test(audit_for_people),
                                      cmocka_unit_test(followers_end_without_an_apiserver),
                                      cmocka_unit_test(logs),
+                                     cmocka_unit_test(backup_steps_are_printed_without_a_terminal),
                                      cmocka_unit_test(a_frozen_server_is_reported_except_for_streams)};
   return cmocka_run_group_tests(tests, make_home, remove_home);
 }
