@@ -107,9 +107,10 @@ static void update_status(struct addresses *all) {
 
 /* ---- the hook ---- */
 
-/* Beside the folder of keys: /etc/orca/address-hook. */
-static void hook_path(const struct addresses *all, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%.4000s/../" HOOK, all->agent->daemon->config.key_dir);
+void addresses_hook_path(const char *key_dir, char out[PATH_MAX]) {
+  char parent[PATH_MAX], resolved[PATH_MAX];
+  snprintf(parent, sizeof parent, "%.4000s/..", key_dir);
+  snprintf(out, PATH_MAX, "%.4003s/" HOOK, realpath(parent, resolved) ? resolved : parent);
 }
 
 /* Kills the address-hook process for this IP address if it is still running, and frees its record. */
@@ -173,7 +174,7 @@ static void run_hook(const struct shared *s, bool take) {
   struct addresses *all = s->all;
   char path[PATH_MAX];
   struct err err;
-  hook_path(all, path);
+  addresses_hook_path(all->agent->daemon->config.key_dir, path);
   end_hook(all, s->ip);
   if (!s->by_hook && access(path, X_OK) < 0)
     return;

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "orca-agent/network/address_election.h"
+#include "orca-agent/network/addresses.h"
 
 #define NODES 3u
 #define SECONDS (INT64_C(1000000000) / ELECTION_BEAT)
@@ -181,9 +182,17 @@ static void any_history_converges_and_then_stays_quiet(void **state) {
   }
 }
 
+static void the_hook_path_is_normalized(void **state) {
+  (void)state;
+  char path[PATH_MAX];
+  addresses_hook_path("/usr/share", path);
+  assert_string_equal(path, "/usr/address-hook");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(the_next_one_takes_it_and_gives_it_back),
                                      cmocka_unit_test(a_short_restart_moves_nothing),
+                                     cmocka_unit_test(the_hook_path_is_normalized),
                                      cmocka_unit_test(who_is_unable_gives_it_away_without_a_gap),
                                      cmocka_unit_test(a_cut_off_node_has_it_on_its_side),
                                      cmocka_unit_test(a_stalled_agent_moves_nothing_while_its_proxy_serves),
