@@ -107,6 +107,8 @@ void bus_conn_free(struct bus_conn *conn); /* frees a connection of bus_connect(
  * minute. */
 void bus_conn_refused(struct bus_conn *conn, const char *what);
 void bus_conn_cut(struct bus_conn *conn); /* disconnects the peer: `down` is called soon; a connector then reconnects */
+/* Tolerates a silent peer for this long, unless three heartbeats take longer. A closed connection is still noticed at once. */
+void bus_conn_set_timeout(struct bus_conn *conn, int64_t ns);
 
 bool bus_conn_is_up(const struct bus_conn *conn);
 const char *bus_peer_name(const struct bus_conn *conn);    /* `who` of the allow function; for a connector the endpoint */

@@ -39,10 +39,8 @@ static void on_tick(void *arg) {
   struct bus_conn *conn = arg;
   struct bus *bus = conn->bus;
   int64_t now = loop_now(bus->loop), almost = bus_conn_heartbeat(conn) - bus->heartbeat / 8;
-  if (bus_conn_silent(conn)) {
-    bus_conn_break(conn, ERR_UNAVAILABLE, "no heartbeat for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
+  if (bus_conn_break_if_silent(conn))
     return;
-  }
   /* Send pings also while calls are open: a slow answer must not look like a silent peer. */
   if (now - conn->last_sent >= almost || now - conn->last_received >= almost)
     send_ping(conn);

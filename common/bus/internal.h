@@ -105,6 +105,7 @@ struct bus_conn {
   uint32_t offered_ms;            /* the heartbeat in the last PONG; a connector keeps it while it reconnects */
   bool up, gone;
   int64_t last_sent, last_received, last_report;
+  int64_t timeout; /* of bus_conn_set_timeout() */
   struct loop_timer tick;
   /* Takes *body and returns 0, or returns an errno: EAGAIN, EHOSTUNREACH … */
   int (*transmit)(struct bus_conn *conn, const uint8_t *header, size_t header_len, zframe_t **body);
@@ -220,7 +221,7 @@ bool bus_conn_flush(struct bus_conn *conn); /* true: the queue is empty */
 void bus_call_fail(struct bus_call *call, const struct err *why);
 bool bus_calls_deliver_resumed(struct bus *bus);
 int64_t bus_conn_heartbeat(const struct bus_conn *conn);
-bool bus_conn_silent(struct bus_conn *conn); /* asked at its tick */
+bool bus_conn_break_if_silent(struct bus_conn *conn); /* called at its tick */
 
 /* zap.c */
 int bus_zap_open(struct bus *bus, struct err *err);

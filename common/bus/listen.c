@@ -62,11 +62,12 @@ static void refuse(struct bus_listener *listener, uint64_t routing, enum err_cod
 
 static void on_tick(void *arg) {
   struct bus_conn *conn = arg;
-  struct bus *bus = conn->bus;
-  if (bus_conn_silent(conn))
-    bus_conn_break(conn, ERR_UNAVAILABLE, "no heartbeat for %lld ms", (long long)(BUS_SILENT * bus_conn_heartbeat(conn) / NS_PER_MS));
-  else
-    loop_timer_at(bus->loop, &conn->tick, conn->last_received + BUS_SILENT * bus_conn_heartbeat(conn) + 1);
+  if (bus_conn_break_if_silent(conn))
+    return;
+
+  /* Only a connection with a longer timeout can be overdue. */
+  int64_t now = loop_now(conn->bus->loop), beat = bus_conn_heartbeat(conn), due = conn->last_received + BUS_SILENT * beat + 1;
+  loop_timer_at(conn->bus->loop, &conn->tick, due > now ? due : now + beat);
 }
 
 static struct bus_conn *new_peer(struct bus_listener *listener, uint64_t routing, const char *key, const uint8_t *header, size_t len,

@@ -703,11 +703,20 @@ int64_t bus_conn_heartbeat(const struct bus_conn *conn) {
 
 /* A process that was itself stopped for a while (SIGSTOP, a suspended machine, a long callback) finds its own tick late, and must
  * not take its own sleep for the peer's silence. */
-bool bus_conn_silent(struct bus_conn *conn) {
-  int64_t now = loop_now(conn->bus->loop), beat = bus_conn_heartbeat(conn), limit = BUS_SILENT * beat;
+bool bus_conn_break_if_silent(struct bus_conn *conn) {
+  int64_t now = loop_now(conn->bus->loop), beat = bus_conn_heartbeat(conn);
+  int64_t limit = conn->timeout > BUS_SILENT * beat ? conn->timeout : BUS_SILENT * beat;
   if (now - conn->tick.at > beat && now - conn->last_received > limit - beat)
     conn->last_received = now - (limit - beat);
-  return now - conn->last_received > limit;
+  if (now - conn->last_received <= limit)
+    return false;
+
+  bus_conn_break(conn, ERR_UNAVAILABLE, "no heartbeat for %lld ms", (long long)(limit / NS_PER_MS));
+  return true;
+}
+
+void bus_conn_set_timeout(struct bus_conn *conn, int64_t ns) {
+  conn->timeout = ns;
 }
 
 /* ---- properties ---- */

@@ -155,11 +155,35 @@ static void test_long_heartbeat(void **state) {
   stop_world(&w);
 }
 
+static void run_server_alone(struct world *w, int64_t ns) {
+  for (int64_t until = mono() + ns; mono() < until && !w->server.downs;)
+    assert_int_equal(loop_once(w->server.loop, NS_PER_MS, NULL), 0);
+}
+
+static void test_longer_timeout(void **state) {
+  (void)state;
+  struct world w;
+  start_world(&w, endpoint_of(0), true);
+  bus_conn_set_timeout(w.conn, 60 * NS_PER_SEC);
+  bus_conn_set_timeout(w.server.peer, 60 * NS_PER_SEC);
+
+  run_client_alone(&w, 5 * BEAT);
+  call(&w, "echo", NS_PER_SEC, &plain_ops);
+  RUN_UNTIL(&w, w.done == 1);
+  run_server_alone(&w, 5 * BEAT);
+  assert_int_equal(w.client.downs + w.server.downs, 0);
+
+  bus_conn_set_timeout(w.server.peer, 0);
+  run_server_alone(&w, 5 * NS_PER_SEC);
+  assert_int_equal(w.server.downs, 1);
+  stop_world(&w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_restart),          cmocka_unit_test(test_two_addresses), cmocka_unit_test(test_unauthorized),
-      cmocka_unit_test(test_wrong_server_key), cmocka_unit_test(test_frozen),        cmocka_unit_test(test_idle_stays_up),
-      cmocka_unit_test(test_long_heartbeat),
+      cmocka_unit_test(test_restart),          cmocka_unit_test(test_two_addresses),  cmocka_unit_test(test_unauthorized),
+      cmocka_unit_test(test_wrong_server_key), cmocka_unit_test(test_frozen),         cmocka_unit_test(test_idle_stays_up),
+      cmocka_unit_test(test_long_heartbeat),   cmocka_unit_test(test_longer_timeout),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
