@@ -55,6 +55,7 @@ static void on_desired(void *host, Node__DesiredState *desired) {
   if (desired->overlay || desired->cluster)
     egress_follow(all->egress);
   volume_tasks_follow(&all->volumes, desired);
+  backup_relay_follow(all->backups.relay);
   choose_heartbeat(all->agent);
   if (!desired->cluster)
     return;
@@ -88,6 +89,9 @@ static void on_call(void *host, struct bus_conn *conn, struct bus_call *call, co
       image_backup_serve(all->backups.image_backup, call, PB_STR(request->start_exec->image));
     else
       exec_sessions_start(all->exec_sessions, call, request->start_exec);
+    break;
+  case NODE__CALL__BODY_RESUME_EXEC:
+    exec_sessions_resume(all->exec_sessions, call, request->resume_exec);
     break;
   case NODE__CALL__BODY_EXEC_INPUT:
     if (!image_build_input(&all->builds, call, request->exec_input))

@@ -6,6 +6,9 @@
 
 #include "proto/model.pb-c.h"
 
+/* How long the agent and the keeper wait for each other during a restore, which would otherwise restart while its service is down. */
+#define RESTORE_SILENCE_MAX_S 30
+
 /* A finished dump does not change, but the volumes beside it do. */
 static inline bool backup_method_needs_snapshot(Model__BackupMethod method, size_t volumes) {
   return method == MODEL__BACKUP_METHOD__METHOD_SNAPSHOT || (method == MODEL__BACKUP_METHOD__METHOD_DUMP && volumes > 1);

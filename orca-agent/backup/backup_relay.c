@@ -6,8 +6,10 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
+#include "common/spec/backup_method.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/backup/backup_engine.h"
 #include "orca-agent/backup/backup_journal.h"
@@ -24,17 +26,19 @@
 #define PIECE_MAX ((size_t)256 << 10)
 #define DOCKER_WAIT (500 * NS_PER_MS)
 #define REMOVAL_WAIT (5 * NS_PER_SEC) /* before what could not be removed is tried again */
+#define DETACHED_MAX (120 * NS_PER_SEC)
 
 struct backup_relay {
   struct backup_context *ctx;
   struct bus_call *orders; /* the keeper's stream; NULL: no keeper takes backups */
-  struct loop_timer timer;
+  struct loop_timer timer, detached_timer;
 
   Node__BackupTask *task; /* NULL: there is none */
   uint64_t run;
-  bool ordered;             /* the keeper has the task, under the number `run` */
-  struct bus_call *master;  /* NULL: nobody waits for the task */
-  Node__BackupItem *result; /* waits for the master's credit */
+  bool ordered;               /* the keeper has the task, under the number `run` */
+  struct bus_call *master;    /* NULL: nobody waits for the task */
+  Node__BackupItem *result;   /* waits for the master's credit */
+  Node__BackupTask *detached; /* a restore that has lost its master, without secrets; it may already have its result */
   char container[AGENT_CONTAINER_ID];
   uint32_t repository; /* of that container */
   bool left_container, left_scratch, owes_hook;
@@ -100,11 +104,26 @@ static void drop_task(struct backup_relay *r) {
   r->task = NULL;
 }
 
+static bool is_restore(const Node__BackupTask *task) {
+  return task && task->work == WORK(RESTORE);
+}
+
+static void set_ordered(struct backup_relay *r, bool ordered) {
+  r->ordered = ordered;
+  if (r->orders)
+    bus_conn_set_timeout(bus_call_conn(r->orders), ordered && is_restore(r->task) ? RESTORE_SILENCE_MAX_S * NS_PER_SEC : 0);
+}
+
+static void forget_detached(struct backup_relay *r) {
+  loop_timer_cancel(r->ctx->agent->loop, &r->detached_timer);
+  pb_free(TAKE(r->detached));
+}
+
 static void order(struct backup_relay *r) {
   Keeper__BackupOrder message = KEEPER__BACKUP_ORDER__INIT;
   PB_SET(&message, run, ++r->run);
   message.task = without_secrets(r->task);
-  r->ordered = bus_push(r->orders, KEEPER_ITEM(ORDER, .order = &message)) == 0;
+  set_ordered(r, bus_push(r->orders, KEEPER_ITEM(ORDER, .order = &message)) == 0);
   pb_free(message.task);
 }
 
@@ -147,11 +166,13 @@ static void drop_step(struct backup_relay *r) {
 static void interrupt(struct backup_relay *r, const char *why) {
   if (r->ordered)
     log_warn("backup task interrupted", "project", PB_STR(r->task->project), "service", PB_STR(r->task->service), "reason", why);
-  if (!r->result)
+  if (!r->result) {
     reply_error(&r->master, ERR_UNAVAILABLE, "%s", why);
+    forget_detached(r);
+  }
   reply_error(&r->step, ERR_CANCELLED, "%s", why);
   drop_step(r);
-  r->ordered = false;
+  set_ordered(r, false);
   if (r->running && r->running_kind != STEP(POST_HOOK) && !r->ctx->agent->closing)
     backup_engine_abort(r->running);
   tidy_up(r);
@@ -163,19 +184,50 @@ void backup_relay_interrupt(struct backup_relay *r, const char *why) {
 
 /* ---- the master ---- */
 
-static void on_master_cancelled(void *arg) {
+static void abandon(void *arg) {
   struct backup_relay *r = arg;
   bool had_result = r->result;
-  r->master = NULL;
-  pb_free(r->result);
-  r->result = NULL;
+  forget_detached(r);
+  pb_free(TAKE(r->result));
+
   if (!had_result)
     interrupt(r, "the master canceled the task or disconnected");
 }
 
+/* A service may be down until its restore ends. Tasks that write to a repository or to a driver's storage must stop without a master, because it
+ * may repeat them on another node. */
+static bool may_run_detached(const struct backup_context *ctx, const Node__BackupTask *task) {
+  if (!is_restore(task))
+    return false;
+
+  for (size_t i = 0; i < task->n_volumes; i++) {
+    const Node__VolumeTask *permit = volume_tasks_permit(ctx->volumes, PB_STR(task->volumes[i]->copy), true);
+    if (!permit || permit->definition)
+      return false;
+  }
+  return true;
+}
+
+static void on_master_cancelled(void *arg) {
+  struct backup_relay *r = arg;
+  r->master = NULL;
+  if (!may_run_detached(r->ctx, r->task)) {
+    abandon(r);
+    return;
+  }
+
+  r->detached = without_secrets(r->task);
+  loop_timer_in(r->ctx->agent->loop, &r->detached_timer, DETACHED_MAX);
+}
+
+void backup_relay_follow(struct backup_relay *r) {
+  if (r && r->detached && !may_run_detached(r->ctx, r->detached))
+    abandon(r);
+}
+
 static void send_result(void *arg) {
   struct backup_relay *r = arg;
-  int rc = r->result ? bus_push(r->master, NODE_ITEM(BACKUP, .backup = r->result)) : 1;
+  int rc = r->result && r->master ? bus_push(r->master, NODE_ITEM(BACKUP, .backup = r->result)) : 1;
   if (rc == 1)
     return;
   pb_free(r->result);
@@ -220,8 +272,35 @@ static int check_assignment(const struct backup_relay *r, const Node__BackupTask
   return check_volumes(r->ctx, task, err);
 }
 
-void backup_relay_assign(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
+static void attach(struct backup_relay *r, struct bus_call *call) {
   static const struct bus_answer_ops ops = {.cancelled = on_master_cancelled, .ready = send_result};
+  r->master = call;
+  bus_answer_on(call, &ops, r);
+}
+
+/* Returns whether the call continues the detached restore. Any other task ends that restore. */
+static bool resume(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
+  AUTO_PB Node__BackupTask *plain = without_secrets(task);
+  if (!pb_equal(&plain->base, &r->detached->base)) {
+    abandon(r);
+    return false;
+  }
+
+  forget_detached(r);
+  attach(r, call);
+
+  Node__BackupItem item = NODE__BACKUP_ITEM__INIT;
+  item.step = PB_BORROW("restoring");
+  PB_SET(&item, resumed, true);
+  bus_push(call, NODE_ITEM(BACKUP, .backup = &item)); /* left out without credit, like other progress */
+  send_result(r);
+  return true;
+}
+
+void backup_relay_assign(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
+  if (r && r->detached && resume(r, call, task))
+    return;
+
   struct err err;
   if (check_assignment(r, task, &err) < 0 || write_journal(r, task, &err) < 0) {
     bus_fail(call, &err);
@@ -229,8 +308,7 @@ void backup_relay_assign(struct backup_relay *r, struct bus_call *call, const No
   }
   r->task = (Node__BackupTask *)(void *)pb_clone(&task->base);
   r->task->has_interrupted = r->task->interrupted = false;
-  r->master = call;
-  bus_answer_on(call, &ops, r);
+  attach(r, call);
   order(r);
   if (!r->ordered)
     interrupt(r, "the keeper is not accepting tasks");
@@ -394,8 +472,8 @@ static void take_report(struct backup_relay *r, const Keeper__BackupReport *repo
       bus_push(r->master, NODE_ITEM(BACKUP, .backup = report->item));
     return;
   }
-  r->ordered = false;
-  if (r->master && !r->result) {
+  set_ordered(r, false);
+  if ((r->master || r->detached) && !r->result) {
     r->result = (Node__BackupItem *)(void *)pb_clone(&report->item->base);
     send_result(r);
   }
@@ -439,6 +517,7 @@ struct backup_relay *backup_relay_open(struct backup_context *ctx) {
   struct backup_relay *r = xcalloc(1, sizeof *r);
   struct err err;
   *r = (struct backup_relay){.ctx = ctx, .timer = {.cb = tidy_up, .arg = r}, .out = BUF_INIT(UNSENT_MAX), .errors = BUF_INIT(UNSENT_MAX)};
+  r->detached_timer = (struct loop_timer){.cb = abandon, .arg = r};
   if (backup_journal_read(ctx->agent->daemon->config.state_dir, &r->task, &err) < 0 || (r->task && backup_task_check(r->task, &err) < 0)) {
     log_warn("failed to load the backup task journal", "error", err.msg);
     drop_task(r);
@@ -456,6 +535,7 @@ void backup_relay_close(struct backup_relay *r) {
   reply_error(&r->master, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->step, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->orders, ERR_UNAVAILABLE, "the agent was stopped");
+  forget_detached(r);
   drop_step(r);
   drop_task(r);
   pb_free(r->result);

@@ -1,5 +1,6 @@
 /* States of a session:
  *
+ *   WAITING   an earlier command of its operation is being ended
  *   CREATING  Docker makes the exec
  *   STARTING  the raw connection is open, its answer's head has not come
  *   RUNNING   bytes go both ways
@@ -18,6 +19,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/http/upgrade.h"
 #include "common/json.h"
 #include "common/list.h"
@@ -25,6 +27,7 @@
 #include "orca-agent/exec/exec_context.h"
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/exec/exec_fault.h"
+#include "orca-agent/exec/exec_history.h"
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
 #include "orca-agent/exec/exec_request.h"
@@ -44,8 +47,12 @@
 #define HANGUP_GROUP 45u        /* from here on, even parents that must reap are killed */
 #define HANGUP_MAX 50u
 #define HANGUP_NOT_STARTED 10u /* Docker may still start the command */
+#define WAITING_EVERY (50 * NS_PER_MS)
+#define DETACHED_MAX (600 * NS_PER_SEC)
+#define OUT_HISTORY (2 * PIECE * BUS_STREAM_CREDIT) /* covers the items in flight and the master's buffer */
+#define ERR_HISTORY ((size_t)4 << 10)
 
-enum state { CREATING, STARTING, RUNNING, ENDED, HANGUP };
+enum state { WAITING, CREATING, STARTING, RUNNING, ENDED, HANGUP };
 
 struct session {
   struct exec_sessions *execs;
@@ -76,6 +83,14 @@ struct session {
   struct buf unsent;    /* output that waits for credit: stream, length, bytes */
   struct buf item;      /* of one stream, while frames are decoded */
   int item_stream;
+  bool start_sent, exit_sent; /* on the current stream */
+
+  json_t *creation_request; /* while WAITING */
+  char *operation;          /* NULL: none */
+  uint32_t attempt;         /* 0: not resumable */
+  uint64_t input_offset;
+  struct exec_history history[2]; /* of stdout and stderr */
+  struct loop_timer detached;
 };
 
 struct exec_sessions {
@@ -99,6 +114,10 @@ static void close_stream(struct session *s) {
 static void on_io(void *arg, uint32_t events);
 static void on_timer(void *arg);
 
+static void on_detached_too_long(void *arg) {
+  hang_up(arg);
+}
+
 static struct session *session_new(struct exec_sessions *execs, const char *container) {
   struct session *s = xcalloc(1, sizeof *s);
   *s = (struct session){.execs = execs,
@@ -109,6 +128,7 @@ static struct session *session_new(struct exec_sessions *execs, const char *cont
                         .item = BUF_INIT(PIECE)};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
+  s->detached = (struct loop_timer){.cb = on_detached_too_long, .arg = s};
   http_upgrade_init(&s->head);
   snprintf(s->container, sizeof s->container, "%s", container);
   DLIST_PUSH(execs->list, s);
@@ -126,6 +146,11 @@ static void session_free(struct session *s) {
   exec_create_free(s->creation);
   close_stream(s);
   loop_timer_cancel(execs->ctx->agent->loop, &s->timer);
+  loop_timer_cancel(execs->ctx->agent->loop, &s->detached);
+  json_decref(s->creation_request);
+  free(s->operation);
+  exec_history_fini(&s->history[0]);
+  exec_history_fini(&s->history[1]);
   http_upgrade_fini(&s->head);
   buf_free(&s->request);
   buf_free(&s->to_docker);
@@ -197,7 +222,8 @@ static void hang_up(struct session *s) {
   s->state = HANGUP;
   close_stream(s);
   loop_timer_cancel(s->execs->ctx->agent->loop, &s->timer);
-  if (was == CREATING || (was == ENDED && s->have_exit)) {
+  loop_timer_cancel(s->execs->ctx->agent->loop, &s->detached);
+  if (was == WAITING || was == CREATING || (was == ENDED && s->have_exit)) {
     session_free(s); /* nothing runs */
     return;
   }
@@ -209,7 +235,12 @@ static void hang_up(struct session *s) {
 static void on_cancelled(void *arg) {
   struct session *s = arg;
   s->call = NULL;
-  hang_up(s);
+  s->conn = NULL;
+
+  if (s->attempt)
+    loop_timer_in(s->execs->ctx->agent->loop, &s->detached, DETACHED_MAX);
+  else
+    hang_up(s);
 }
 
 /* ---- output ---- */
@@ -221,19 +252,67 @@ static void update_events(struct session *s) {
     log_error("failed to add a Docker stream to epoll");
 }
 
-static int push(struct session *s, int stream, const uint8_t *data, size_t len) {
+/* Returns false if there is no stream or no credit. send_backlog() runs once that changes. */
+static bool send_item(struct session *s, Node__ExecOutput *out) {
+  return s->call && bus_push(s->call, NODE_ITEM(EXEC, .exec = out)) == 0;
+}
+
+static bool send_bytes(struct session *s, int stream, const uint8_t *data, size_t len) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   ProtobufCBinaryData bytes = {len, (uint8_t *)(uintptr_t)data};
   if (stream == 2)
     PB_SET(&out, err, bytes);
   else
     PB_SET(&out, out, bytes);
-  return bus_push(s->call, NODE_ITEM(EXEC, .exec = &out));
+  return send_item(s, &out);
+}
+
+static bool send_new_bytes(struct session *s, int stream, const uint8_t *data, size_t len) {
+  if (!send_bytes(s, stream, data, len))
+    return false;
+
+  exec_history_add(&s->history[stream == 2], data, len);
+  return true;
+}
+
+static bool send_start(struct session *s) {
+  Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
+  PB_SET(&out, started, true);
+  PB_SET(&out, input_offset, s->input_offset);
+  PB_SET(&out, input_closed, s->eof);
+
+  s->start_sent = s->start_sent || send_item(s, &out);
+  return s->start_sent;
+}
+
+static bool send_history(struct session *s, int stream) {
+  struct exec_history *history = &s->history[stream == 2];
+  const uint8_t *data;
+
+  for (size_t len; (len = exec_history_peek(history, PIECE, &data)); history->next += len)
+    if (!send_bytes(s, stream, data, len))
+      return false;
+  return true;
+}
+
+/* Sends what must precede new output. Returns whether all of it was sent. */
+static bool send_backlog(struct session *s) {
+  if (!send_start(s) || !send_history(s, 1) || !send_history(s, 2))
+    return false;
+
+  while (s->unsent.len) {
+    uint32_t size;
+    memcpy(&size, s->unsent.data + 1, sizeof size);
+    if (!send_new_bytes(s, s->unsent.data[0], s->unsent.data + 1 + sizeof size, size))
+      return false;
+    buf_consume(&s->unsent, 1 + sizeof size + size);
+  }
+  return true;
 }
 
 static void emit(struct session *s, int stream, const uint8_t *data, size_t len) {
   exec_fault_feed(&s->fault, data, len);
-  if (!len || (!s->unsent.len && push(s, stream, data, len) == 0))
+  if (!len || (send_backlog(s) && send_new_bytes(s, stream, data, len)))
     return;
   uint8_t which = (uint8_t)stream;
   uint32_t size = (uint32_t)len;
@@ -264,12 +343,17 @@ static void take_output(struct session *s, const uint8_t *data, size_t len) {
   }
 }
 
-/* The exit code is the last item; it waits for credit like the output. */
+/* The exit code is the last item; it waits for credit like the output. A resumable session stays, because the master may lose that item. */
 static void say_exit(struct session *s) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   PB_SET(&out, exit_code, s->exit_code);
-  if (s->unsent.len || bus_push(s->call, NODE_ITEM(EXEC, .exec = &out)) == 1)
+  if (s->exit_sent || !send_backlog(s) || !send_item(s, &out))
     return;
+
+  s->exit_sent = true;
+  if (s->attempt)
+    return;
+
   bus_reply(s->call, NULL);
   s->call = NULL;
   session_free(s);
@@ -277,16 +361,9 @@ static void say_exit(struct session *s) {
 
 static void on_ready(void *arg) {
   struct session *s = arg;
-  while (s->unsent.len) {
-    uint32_t size;
-    memcpy(&size, s->unsent.data + 1, sizeof size);
-    if (push(s, s->unsent.data[0], s->unsent.data + 1 + sizeof size, size) == 1)
-      return;
-    buf_consume(&s->unsent, 1 + sizeof size + size);
-  }
   if (s->have_exit)
     say_exit(s);
-  else
+  else if ((s->state == RUNNING || s->state == ENDED) && send_backlog(s))
     update_events(s);
 }
 
@@ -295,6 +372,10 @@ static void on_ready(void *arg) {
 static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->docker = NULL;
+  if (reply->code == ERR_TIMEOUT && s->attempt) { /* hours of work may depend on this result */
+    set_timer(s, EXIT_MAX);
+    return;
+  }
   if (reply->code != ERR_NONE) {
     give_up(s, reply->code, reply->message);
     return;
@@ -379,10 +460,8 @@ static bool write_out(struct session *s) {
 }
 
 static void on_started(struct session *s) {
-  Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
-  PB_SET(&out, started, true);
   s->state = RUNNING;
-  bus_push(s->call, NODE_ITEM(EXEC, .exec = &out)); /* the first item: there is credit, and losing it does no harm */
+  send_start(s);
   set_timer(s, PID_AFTER);
   resize(s);
   write_out(s);
@@ -481,9 +560,38 @@ static void on_pid_known(void *arg, const struct docker_reply *reply) {
     s->pid = exec_process_pid(reply->json);
 }
 
+/* ---- commands of operations ---- */
+
+static bool is_of_operation(const struct session *s, const char *operation, const char *container) {
+  return s->operation && strcmp(s->operation, operation) == 0 && strcmp(s->container, container) == 0;
+}
+
+static void end_earlier_commands(struct exec_sessions *execs, const char *operation, const char *container) {
+  for (struct session *s = execs->list, *next; s; s = next) {
+    next = s->next;
+    if (s->state != HANGUP && is_of_operation(s, operation, container))
+      give_up(s, ERR_CANCELLED, "the operation has started another command");
+  }
+}
+
+/* A cleanup must not run beside the load that it undoes. */
+static void create_when_alone(struct session *s) {
+  for (const struct session *other = s->execs->list; s->operation && other; other = other->next)
+    if (other != s && is_of_operation(other, s->operation, s->container)) {
+      set_timer(s, WAITING_EVERY);
+      return;
+    }
+
+  s->state = CREATING;
+  s->creation = exec_create_start(s->execs->ctx, s->container, TAKE(s->creation_request), on_created, s);
+}
+
 static void on_timer(void *arg) {
   struct session *s = arg;
   switch (s->state) {
+  case WAITING:
+    create_when_alone(s);
+    break;
   case CREATING: /* has no timer */
     break;
   case STARTING:
@@ -525,8 +633,18 @@ static struct session *by_id(const struct exec_sessions *execs, const struct bus
   return NULL;
 }
 
-static int start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
+static void attach(struct session *s, struct bus_call *call, uint64_t id) {
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
+  s->id = id;
+  s->conn = bus_call_conn(call);
+  s->call = call;
+  s->start_sent = s->exit_sent = false;
+
+  loop_timer_cancel(s->execs->ctx->agent->loop, &s->detached);
+  bus_answer_on(call, &ops, s);
+}
+
+static int start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
   struct exec_context *ctx = execs->ctx;
   if (!pipe_session_wanted(m) && exec_request_check(m, err) < 0)
     return -1;
@@ -540,17 +658,27 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
   }
   if (by_id(execs, bus_call_conn(call), m->session))
     return err_set(err, ERR_CONFLICT, "this session is already open");
+
+  const char *container = held ? held : i->c.id;
+  if (m->operation)
+    end_earlier_commands(execs, m->operation, container);
   if (execs->count >= EXEC_SESSIONS_MAX)
     return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", ctx->agent->core->node, EXEC_SESSIONS_MAX);
-  struct session *s = session_new(execs, held ? held : i->c.id);
-  s->id = m->session;
-  s->conn = bus_call_conn(call);
-  s->call = call;
+
+  struct session *s = session_new(execs, container);
   s->tty = PB_GET(m, tty, 0);
   s->stdin_open = PB_GET(m, stdin, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  s->creation = exec_create_start(s->execs->ctx, s->container, exec_request_json(m), on_created, s);
-  bus_answer_on(call, &ops, s);
+  s->creation_request = exec_request_json(m);
+  s->operation = m->operation ? xstrdup(m->operation) : NULL;
+  if (m->operation && PB_GET(m, attempt, 0)) {
+    s->attempt = m->attempt;
+    s->history[0].size = OUT_HISTORY;
+    s->history[1].size = ERR_HISTORY;
+  }
+
+  attach(s, call, m->session);
+  create_when_alone(s);
   return 0;
 }
 
@@ -559,6 +687,33 @@ void exec_sessions_start(struct exec_sessions *execs, struct bus_call *call, con
   if (m->image)
     pipe_session_start(execs->ctx->pipes, call, m, NULL);
   else if (start(execs, call, m, &err) < 0)
+    bus_fail(call, &err);
+}
+
+static int resume(struct exec_sessions *execs, struct bus_call *call, const Node__ResumeExec *m, struct err *err) {
+  const struct agent_instance *i = find(execs->ctx, PB_STR(m->instance), "", err);
+  if (!i)
+    return -1;
+
+  struct session *s = execs->list;
+  while (s && !(s->state != HANGUP && s->attempt && s->attempt == m->attempt && is_of_operation(s, PB_STR(m->operation), i->c.id)))
+    s = s->next;
+  if (!s)
+    return err_set(err, ERR_NOT_FOUND, "the command is no longer running");
+  if (!exec_history_rewind(&s->history[0], PB_GET(m, output_offset, exec_history_oldest(&s->history[0]))))
+    return err_set(err, ERR_CONFLICT, "the command's output is no longer available");
+
+  exec_history_rewind(&s->history[1], exec_history_oldest(&s->history[1]));
+  reply_error(&s->input, ERR_UNAVAILABLE, "the command was resumed on another stream");
+  reply_error(&s->call, ERR_UNAVAILABLE, "the command was resumed on another stream");
+  attach(s, call, m->session);
+  on_ready(s);
+  return 0;
+}
+
+void exec_sessions_resume(struct exec_sessions *execs, struct bus_call *call, const Node__ResumeExec *m) {
+  struct err err;
+  if (resume(execs, call, m, &err) < 0)
     bus_fail(call, &err);
 }
 
@@ -571,6 +726,7 @@ static int input(struct session *s, struct bus_call *call, const Node__ExecInput
     return err_set(err, ERR_CONFLICT, "the command's input is closed");
   if (m->data.len > EXEC_INPUT_MAX || buf_add(&s->to_docker, m->data.data, m->data.len) < 0)
     return err_set(err, ERR_TOO_LARGE, "the input chunk is too large");
+  s->input_offset += m->data.len;
   s->eof = s->eof || PB_GET(m, eof, 0);
   want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
   reply_later(&s->input, call);

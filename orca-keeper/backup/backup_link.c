@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "common/spec/backup_method.h"
 #include "orca-keeper/backup/backup_core.h"
 
 #define REPORT_TIMEOUT (30 * NS_PER_SEC)
@@ -29,6 +30,7 @@ static void drop_order(struct backup_link *l) {
   if (l->report)
     bus_call_cancel(l->report);
   l->step = l->report = NULL;
+  bus_conn_set_timeout(l->agent, 0);
   loop_timer_cancel(l->loop, &l->next);
   if (l->order)
     backup_core_fini(&l->core);
@@ -119,6 +121,7 @@ static void on_next(void *arg) {
   const char *error = l->core.result->error;
   report(l);
   if (l->core.over) {
+    bus_conn_set_timeout(l->agent, 0);
     log_at(error ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, l->order->task->interrupted ? "cleaned up an interrupted backup task" : "backup task finished",
            "project", PB_STR(l->order->task->project), "service", PB_STR(l->order->task->service), "error", error);
     return;
@@ -140,6 +143,8 @@ static void on_order(void *arg, const uint8_t *body, size_t len) {
     drop_order(l);
     l->order = (Keeper__BackupOrder *)pb_clone(&item->order->base);
     backup_core_init(&l->core, l->order->task, l->known_configs);
+    if (l->order->task->work == NODE__BACKUP_WORK__WORK_RESTORE)
+      bus_conn_set_timeout(l->agent, RESTORE_SILENCE_MAX_S * NS_PER_SEC);
     loop_timer_in(l->loop, &l->next, 0);
   }
   pb_free(item);

@@ -156,6 +156,8 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     api_message_copy(run->step, sizeof run->step, PB_STR(item->backup->step));
     run->percent = PB_GET(item->backup, percent, 0);
     run->waits_since_ms = 0;
+    if (item->backup->resumed && run->interruptions)
+      run->interruptions--;
     if (item->backup->result && !run->result) {
       run->result = item->backup->result;
       item->backup->result = NULL;

@@ -213,12 +213,12 @@ static void copy(const struct operation_round *round) {
   Model__DatabaseWork *work = round->operation->database;
   const struct instance_command dump = {locked_instance(round), ENGINE_EXPORT, NULL};
   const struct instance_command load = {copy_target_instance(round), ENGINE_IMPORT, is_upgrade(round) && work->attempts > 1 ? work->last_role : NULL};
-  if (round->took_over || !dump.instance || !load.instance) {
-    start_again(round, round->took_over ? "the leading master has changed" : "an instance was replaced");
+  if (!dump.instance || !load.instance) {
+    start_again(round, "an instance was replaced");
     return;
   }
 
-  struct task_result task = task_pipe(round->tasks, round->operation, &dump, &load);
+  struct task_result task = task_pipe(round->tasks, round->operation, &dump, &load, round->took_over);
   if (task.state == TASK_INTERRUPTED) {
     start_again(round, task.error);
   } else if (task.state == TASK_FAILED) {
@@ -227,7 +227,7 @@ static void copy(const struct operation_round *round) {
     PB_SET(work, bytes, task.bytes);
     phase_complete(round, "copied %.1f MiB", (double)task.bytes / (1 << 20));
   } else if (*task.error) {
-    phase_wait(round, task.error);
+    phase_report(round, task.error);
   } else {
     report_progress(round, task.bytes);
   }

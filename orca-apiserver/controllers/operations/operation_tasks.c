@@ -12,6 +12,7 @@
 
 #define RETRY NS_PER_SEC
 #define COMMAND_TIMEOUT_S 120
+#define DISCONNECTED_MAX_S 300 /* the agents keep a pipe's commands for longer */
 #define RESPONSE_MAX ((size_t)64 << 10)
 
 struct task {
@@ -20,11 +21,12 @@ struct task {
   enum task_state state;
   char *output, *error;
   uint64_t bytes;
-  int64_t started, not_before; /* by the loop's clock */
+  int64_t started, not_before, last_running; /* by the loop's clock */
 
   struct command_pipe *pipe;
   struct own_request *request;
   bool is_short; /* a command or deploy that is running now */
+  bool resumes;  /* the commands of a pipe may already be running */
 };
 
 static void task_free(void *arg) {
@@ -54,6 +56,7 @@ static struct task *task_named(struct operation_tasks *all, const Model__Operati
   task_free(task);
   task = xmalloc(sizeof *task);
   *task = (struct task){.controller = all->controller, .phase = xstrdup(PB_STR(operation->phase)), .name = xstrdup(name)};
+  task->last_running = now_of(task);
   *slot = task;
   return task;
 }
@@ -74,14 +77,14 @@ char *task_quote(const struct operation_tasks *all, const char *project, const c
 
 /* ---- commands ---- */
 
-static void start_pipe(struct task *task, const struct instance_command *producer, const struct instance_command *command) {
+static void start_pipe(struct task *task, const struct command_pipe_request *request) {
   if (task->state != TASK_PENDING || task->pipe || now_of(task) < task->not_before)
     return;
 
   struct err err;
   task->started = now_of(task);
-  task->pipe = command_pipe_start(task->controller, producer, command, &err);
-  task->is_short = task->pipe && !producer;
+  task->pipe = command_pipe_start(task->controller, request, &err);
+  task->is_short = task->pipe && !request->producer;
   if (!task->pipe)
     api_set_text(&task->error, err.msg);
 }
@@ -132,25 +135,48 @@ struct task_result task_command(struct operation_tasks *all, const Model__Operat
 
   if (task->state == TASK_INTERRUPTED || (task->state == TASK_FAILED && until_success))
     repeat_later(task);
-  start_pipe(task, NULL, command);
+  start_pipe(task, &(struct command_pipe_request){.operation = operation->id, .consumer = command});
   return result_of(task);
 }
 
-struct task_result task_pipe(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *dump,
-                             const struct instance_command *load) {
-  AUTO_FREE char *name = xasprintf("pipe %u", operation->database->attempts);
-  struct task *task = task_named(all, operation, name);
-  start_pipe(task, dump, load);
-  if (!task->pipe)
-    return result_of(task);
-
+static void follow_pipe(struct operation_tasks *all, struct task *task, const struct instance_command *dump, const struct instance_command *load) {
   const struct command_pipe_status *status = command_pipe_status(task->pipe);
-  task->bytes = status->bytes;
-  api_set_text(&task->error, NULL);
-  if (status->ended) {
-    const Model__Instance *instance = status->of_producer ? dump->instance : load->instance;
-    AUTO_FREE char *what = xasprintf("%s %s/%s failed", status->of_producer ? "the dump of" : "loading into", instance->project, instance->service);
-    take_result(all, task, instance->project, what);
+  if (status->running) {
+    task->last_running = now_of(task);
+    task->bytes = status->bytes;
+    api_set_text(&task->error, NULL);
+  }
+  if (!status->ended)
+    return;
+
+  const Model__Instance *instance = status->of_producer ? dump->instance : load->instance;
+  AUTO_FREE char *what = xasprintf("%s %s/%s failed", status->of_producer ? "the dump of" : "loading into", instance->project, instance->service);
+  bool is_disconnected = status->interruption.code == ERR_UNAVAILABLE;
+  take_result(all, task, instance->project, what);
+
+  if (is_disconnected) {
+    task->resumes = true;
+    repeat_later(task);
+  }
+}
+
+struct task_result task_pipe(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *dump,
+                             const struct instance_command *load, bool took_over) {
+  uint32_t attempt = operation->database->attempts;
+  AUTO_FREE char *name = xasprintf("pipe %u", attempt);
+  struct task *task = task_named(all, operation, name);
+  task->resumes |= took_over;
+
+  if (task->pipe)
+    follow_pipe(all, task, dump, load);
+  start_pipe(task, &(struct command_pipe_request){operation->id, dump, load, attempt, task->resumes});
+
+  if (task->state == TASK_PENDING && now_of(task) - task->last_running > DISCONNECTED_MAX_S * NS_PER_SEC) {
+    AUTO_FREE char *error =
+        xasprintf("the copy was stalled for %d s: %s", DISCONNECTED_MAX_S, task->error ? task->error : "its commands did not start");
+    drop_pipe(task);
+    task->state = TASK_FAILED;
+    api_set_text(&task->error, error);
   }
   return result_of(task);
 }

@@ -24,9 +24,10 @@ struct task_result { /* the texts are valid until the next request, and never NU
 /* Runs a command. It is repeated after an interruption, and with `until_success` also after a failure. what: starts the error. */
 struct task_result task_command(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *command,
                                 const char *what, bool until_success);
-/* Pipes a dump from one instance to another. Only this task can end as TASK_INTERRUPTED. */
+/* Pipes a dump from one instance to another, and resumes it after a lost connection. took_over: an earlier leader may have started it. Only this
+ * task can end as TASK_INTERRUPTED, when one of its commands is gone. */
 struct task_result task_pipe(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *dump,
-                             const struct instance_command *load);
+                             const struct instance_command *load, bool took_over);
 /* Deploys a service with the permissions of the operation's caller. replaces_source: the deploy requires that the source is unchanged since the
  * operation stopped it. Otherwise the service must be new. */
 struct task_result task_deploy(struct operation_tasks *all, const Model__Operation *operation, json_t *service, bool replaces_source);
@@ -36,7 +37,7 @@ char *task_quote(const struct operation_tasks *all, const char *project, const c
 
 /* Returns whether a command or deploy is running. The operation must not move on before its effects are known. */
 bool tasks_must_wait(const struct operation_tasks *all, const Model__Operation *operation);
-/* Terminates the tasks of operations that have ended or are in another phase. */
+/* Drops the tasks of operations that have ended or are in another phase. */
 void tasks_sweep(struct operation_tasks *all);
 void tasks_clear(struct operation_tasks *all);
 

@@ -1,10 +1,15 @@
 """The keeper runs backups: what is interrupted is begun again, and leaves neither a hook owed nor scratch volumes."""
+import contextlib
+import filecmp
 import json
 import os
+import pathlib
+import shutil
 import signal
+import time
 
 import pytest
-from backups import PROGRAMS, backups, container, deploy, in_background, inside, local, read, service, settings, write
+from backups import PROGRAMS, backups, container, deploy, folder_of, in_background, inside, local, read, service, settings, write
 from orca import busybox_image, docker, wait_for
 
 IMAGE = f"orca-test/interrupted-{os.getpid()}:1"
@@ -109,3 +114,71 @@ def test_an_interrupted_restore_hook_begins_again_on_fresh_copies(cluster):
         c.kill("keeper")
         assert "restored" in asked.communicate(timeout=120)[0]
     assert read(c).split() == ["saved", "loaded"]
+
+
+@contextlib.contextmanager
+def stopped(pid):
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGCONT)
+
+
+def restoring_process(c):
+    for name in leftovers(c):
+        for line in docker("top", name, "-o", "pid,args", check=False).splitlines():
+            if "restic" in line and " restore " in line:
+                return int(line.split()[0])
+    return None
+
+
+@pytest.fixture
+def large_backup(cluster):
+    """Returns a copy of the only file in the backup, which the volume no longer has."""
+    c, original = cluster, cluster.dir / "original"
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
+    original.write_bytes(os.urandom(300 << 20))
+
+    saved = shutil.copy(original, folder_of(c, "data"))
+    c.ctl("backup", "create", "shop/db", timeout=120)
+    os.unlink(saved)
+    return original
+
+
+@pytest.mark.long
+def test_a_restore_continues_through_stalls(cluster, large_backup):
+    c = cluster
+    with in_background(c, "backup", "restore", "shop/db", "--yes") as asked:
+        restic = wait_for(lambda: restoring_process(c), 60, every=0.01)
+        with stopped(restic):
+            for daemon in ("agent", "keeper", "apiserver", "scheduler", "store"):
+                with stopped(c.pid(daemon)):
+                    time.sleep(7)  # outlasts the heartbeats and the leader's lease
+                time.sleep(2)
+                assert restoring_process(c) == restic, daemon
+
+            master = c.kill("apiserver", signal.SIGSTOP)
+            time.sleep(5)
+        try:
+            wait_for(lambda: "backup task finished" in c.log("keeper").splitlines()[-1], 60, message="the restore finishes without a master")
+        finally:
+            os.kill(master, signal.SIGCONT)
+        assert "restored" in asked.communicate(timeout=120)[0]
+
+    assert c.log("keeper").count("backup task finished") == 2 and "backup task interrupted" not in c.log("agent")
+    mount, = (one["Source"] for one in container(c)["Mounts"] if one["Destination"] == "/data")
+    assert filecmp.cmp(large_backup, pathlib.Path(mount, "original"), shallow=False)
+
+
+@pytest.mark.long
+def test_a_cancelled_restore_stops_on_its_node(cluster, large_backup):
+    c = cluster
+    with in_background(c, "backup", "restore", "shop/db", "--yes") as asked:
+        with stopped(wait_for(lambda: restoring_process(c), 60, every=0.01)):
+            name, = (one["id"] for one in c.api("GET", "/api/v1/operations").json()["operations"] if one["kind"] == "restore")
+            c.ctl("operations", "cancel", name)
+            wait_for(lambda: not leftovers(c), 30, message="restic is terminated")
+        assert asked.wait(60) == 1
+    assert inside(c, "ls", "/data") == ""

@@ -1,6 +1,8 @@
 """Kills the client or the leading master in a chosen phase of an operation."""
 import contextlib
+import os
 import re
+import signal
 import subprocess
 
 from backups import in_background
@@ -12,13 +14,13 @@ ON_WORKER = 'placement = { node = "w1" }\n'
 
 
 class Site:
-    """Three masters, and a worker that no interruption affects."""
+    """Three masters, and a worker for the services."""
 
     def __init__(self, cluster):
         self.c = cluster
         self.masters = dict(zip(("n1", "m2", "m3"), three_masters(cluster)))
         self.survivor = self.masters["n1"]
-        cluster.join("w1")
+        self.worker = cluster.join("w1")
 
     def leader(self):
         key = subprocess.run([BIN / "orca-storectl", "-c", self.survivor.run / "node.toml", "range", "/leader/scheduler"], capture_output=True, timeout=20, check=False)
@@ -73,6 +75,10 @@ class Site:
             if meanwhile:
                 meanwhile(name)
             return self.ended(name)
+
+    def restart_agent(self):
+        """Kills the worker's agent, which its supervisor starts again."""
+        os.kill(int((self.worker.run / "run/agent.pid").read_text()), signal.SIGKILL)
 
     def revive(self, master):
         master.start()

@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import threading
+import time
 
 import pytest
 from backups import container
@@ -194,28 +195,60 @@ def test_a_cancelled_import_empties_its_destination_and_can_be_repeated(site, pa
     assert locally(site, new, "insert into orders values (3)").returncode == 0 and orders(site, new) == {2, 3}
 
 
-@pytest.mark.parametrize("end", ["cancel", "failover"])
-def test_an_interrupted_dump_does_not_crash_the_source(site, pair, end):
-    """A crash would empty the unlogged table. Its size keeps pg_dump running while the destination is busy."""
-    def dumps():
-        return {line.split()[0] for line in docker("top", source, "-o", "pid,comm").splitlines() if "pg_dump" in line}
+def dumps(site, name):
+    return {line.split()[0] for line in docker("top", site.c.running(name)[0]["Id"], "-o", "pid,comm").splitlines() if "pg_dump" in line}
+
+
+def test_a_copy_resumes_after_stalls_and_failovers(site, pair):
+    """Each row takes a millisecond to load while the file /tmp/slow exists, so every interruption loses data in transit."""
+    def advances():
+        before = site.operation(name)["database"]["bytes"]
+        wait_for(lambda: site.operation(name)["database"]["bytes"] > before, 90, every=0.2, message="the copy advances")
+        assert dumps(site, old) == first, site.operation(name)
 
     old, new = pair
-    source = site.c.running(old)[0]["Id"]
+    target = site.c.running(new)[0]["Id"]
+    docker("exec", target, "touch", "/tmp/slow")
+    sql(site, old, """create function slow() returns bool language sql as $$select pg_stat_file('/tmp/slow', true) is null or pg_sleep(0.001) is not null$$;
+        create table wide (id int, words text check (slow())); insert into wide select n, repeat(md5(n::text), 8) from generate_series(1, 400000) n""")
+    digest = "select count(*), md5(string_agg(id || words, '' order by id)) from wide"
+    expected = sql(site, old, digest)
+
+    project, service = new.split("/")
+    name = site.c.api("POST", f"/api/v1/services/{service}/database-import?project={project}", {"from": old}).json()["id"]
+    wait_for(lambda: site.operation(name)["database"]["bytes"] > 1 << 20, 120, every=0.2, message="the table is being copied")
+    first = dumps(site, old)
+
+    for daemon in ("agent", "apiserver", "scheduler", "store", "agent"):
+        leader = site.choose_survivor()
+        with (site.worker if daemon == "agent" else leader).frozen(daemon):
+            time.sleep(7)  # outlasts the heartbeats and the leader's lease
+        advances()
+    with site.without_leader():
+        advances()
+        docker("exec", target, "rm", "/tmp/slow")
+        assert site.ended(name)["state"] == "succeeded"
+    assert sql(site, new, digest) == expected
+
+
+@pytest.mark.parametrize("end", ["cancel", "agent"])
+def test_an_interrupted_dump_does_not_crash_the_source(site, pair, end):
+    """A crash would empty the unlogged table. Its size keeps pg_dump running while the destination is busy."""
+    old, new = pair
     sql(site, old, "create unlogged table wide as select repeat('x', 1000) from generate_series(1, 100000)")
     name = start_slow_import(site, old, new)
-    first = dumps()
+    first = dumps(site, old)
     assert len(first) == 2
 
-    with site.without_leader() if end == "failover" else contextlib.nullcontext():
-        if end == "failover":
-            wait_for(lambda: not first & dumps(), 120, every=0.2, message="the first dump is terminated")
-        assert cancel(site, name)["state"] == "cancelled"
-    wait_for(lambda: not dumps(), 30, every=0.2, message="no dump is left")
+    if end == "agent":
+        site.restart_agent()
+        wait_for(lambda: not first & dumps(site, old), 120, every=0.2, message="the first dump is terminated")
+    assert cancel(site, name)["state"] == "cancelled"
+    wait_for(lambda: not dumps(site, old), 30, every=0.2, message="no dump is left")
     assert sql(site, old, "select count(*) from wide") == "100000"
 
 
-@pytest.mark.parametrize("end", ["cancel", "failover"])
+@pytest.mark.parametrize("end", ["cancel", "agent"])
 def test_an_import_keeps_a_destination_whose_lock_was_lost(site, pair, end):
     old, new = pair
     name = start_slow_import(site, old, new)
@@ -225,8 +258,8 @@ def test_an_import_keeps_a_destination_whose_lock_was_lost(site, pair, end):
     if end == "cancel":
         operation = cancel(site, name)
     else:
-        with site.without_leader():
-            operation = site.ended(name)
+        site.restart_agent()
+        operation = site.ended(name)
 
     assert operation["state"] == "failed" and "give it a new volume" in operation["steps"][-1]["detail"], operation
     assert orders(site, new) == {7}
