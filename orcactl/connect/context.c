@@ -123,7 +123,7 @@ int context_load(const char *name, struct context *ret, struct err *err) {
 }
 
 int context_load_effective(const char *name, struct context *ret, struct err *err) {
-  if (!environment_token_is_alone())
+  if (name || !environment_token_is_alone())
     return context_load(name, ret, err);
   if (load_without_token(name, ret, err) < 0)
     return err_context(err, "ORCA_TOKEN requires ORCA_URL or a saved context");

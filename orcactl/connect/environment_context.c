@@ -66,14 +66,15 @@ int environment_context_load(struct context *ret, struct err *err) {
 }
 
 bool environment_token_is_alone(void) {
-  return getenv("ORCA_TOKEN") && !environment_context_is_set();
+  const char *token = getenv("ORCA_TOKEN");
+  return token && *token && !environment_context_is_set();
 }
 
 int environment_token_load(struct context *context, struct err *err) {
   if (read_variable("ORCA_TOKEN", context->token, sizeof context->token, err) < 0)
     return -1;
   if (!*context->token)
-    return err_set(err, ERR_INVALID, "ORCA_TOKEN is empty: set it to an API token, or unset it to use the token of context %s", context->name);
+    return err_set(err, ERR_INVALID, "ORCA_TOKEN is blank: set it to an API token, or unset it to use the token of context %s", context->name);
 
   context->from_environment = true;
   return 0;

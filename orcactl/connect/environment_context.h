@@ -9,7 +9,7 @@ bool environment_context_is_set(void);
 /* Connects to the server, to check its certificate before the token is used. */
 int environment_context_load(struct context *ret, struct err *err);
 
-/* Whether ORCA_TOKEN is set without ORCA_URL, so that it replaces the token of a saved context. An empty one counts, too. */
+/* Whether ORCA_TOKEN is set without ORCA_URL, so that it replaces the token of a saved context. */
 bool environment_token_is_alone(void);
 int environment_token_load(struct context *context, struct err *err);
 

@@ -315,7 +315,7 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, t->stream || t->upload ? 0L : 60000L);
-  if (!t->stream && !t->upload && !ctl->cancel_fd) { /* the TUI, which has a cancel_fd, must not write to stderr */
+  if (!t->stream && !t->upload && !ctl->cancel_fd && isatty(STDERR_FILENO)) { /* only the TUI has a cancel_fd */
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_waiting);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, ctl);

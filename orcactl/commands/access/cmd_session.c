@@ -80,15 +80,13 @@ int cmd_logout(struct ctl *ctl) {
   if (!ctl->context_name && (environment_context_is_set() || environment_token_is_alone()))
     return ctl_usage(ctl, "the credentials come from the environment: unset ORCA_URL and ORCA_TOKEN, or specify a saved context with --context");
 
-  /* The confirmation depends on the role of the saved token, so ORCA_TOKEN must not replace it. */
-  struct err err;
-  if (context_load(ctl->context_name, &ctl->context, &err) < 0)
-    return ctl_fail(ctl, &err);
-  ctl->has_context = true;
-
   AUTO_JSON json_t *session = NULL;
-  if (api_call(ctl, "GET", "/api/v1/session", NULL, &session, &err) < 0)
+  struct err err;
+  if (api_call(ctl, "GET", "/api/v1/session", NULL, &session, &err) < 0) {
+    if (!ctl->has_context)
+      return ctl_fail(ctl, &err);
     view_say(stderr, "warning: failed to check the token: %s", err.msg);
+  }
 
   int code = confirm_logout(ctl, session);
   if (code != CTL_OK)

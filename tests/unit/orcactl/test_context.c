@@ -101,17 +101,17 @@ static void orca_token_replaces_the_saved_token(void **state) {
   assert_non_null(strstr(err.msg, "ORCA_TOKEN requires ORCA_URL"));
 
   assert_int_equal(save("one", "http://127.0.0.1:1", "admin"), 0);
-  for (int named = 0; named < 2; named++) {
-    assert_int_equal(context_load_effective(named ? "one" : NULL, &c, &err), 0);
-    assert_string_equal(c.url, "http://127.0.0.1:1");
-    assert_string_equal(c.token, "viewer");
-    assert_true(c.from_environment);
-  }
-  expect("one", "http://127.0.0.1:1", "admin");
+  assert_int_equal(context_load_effective(NULL, &c, &err), 0);
+  assert_string_equal(c.url, "http://127.0.0.1:1");
+  assert_string_equal(c.token, "viewer");
+  assert_true(c.from_environment);
+
+  assert_int_equal(context_load_effective("one", &c, &err), 0);
+  assert_string_equal(c.token, "admin");
 
   setenv("ORCA_TOKEN", "", 1);
-  assert_int_equal(context_load_effective(NULL, &c, &err), -1);
-  assert_non_null(strstr(err.msg, "ORCA_TOKEN is empty"));
+  assert_int_equal(context_load_effective(NULL, &c, &err), 0);
+  assert_string_equal(c.token, "admin");
 
   unsetenv("ORCA_TOKEN");
   assert_int_equal(context_load_effective(NULL, &c, &err), 0);

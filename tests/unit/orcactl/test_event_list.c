@@ -1,4 +1,5 @@
 /* Requests and output of commands that follow or wait for the API server. Followers end when their reader closes stdout, even without new entries. */
+#include <pty.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -26,7 +27,9 @@ struct api { /* one that answers what it is told to */
   char asked[512], url[256];
 };
 
-static void start(struct api *a, bool with_stderr, const char *const *argv) {
+enum output { ONLY_STDOUT, WITH_STDERR, TERMINAL };
+
+static void start(struct api *a, enum output output, const char *const *argv) {
   struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
   socklen_t len = sizeof at;
   int pipes[2], argc = 0;
@@ -43,13 +46,15 @@ static void start(struct api *a, bool with_stderr, const char *const *argv) {
   snprintf(context.url, sizeof context.url, "http://127.0.0.1:%u", ntohs(at.sin_port));
   memcpy(a->url, context.url, sizeof a->url);
   assert_int_equal(context_save(&context, true, &err), 0);
-  assert_int_equal(pipe(pipes), 0);
+  struct termios raw = {0};
+  cfmakeraw(&raw);
+  assert_int_equal(output == TERMINAL ? openpty(&pipes[0], &pipes[1], NULL, &raw, NULL) : pipe(pipes), 0);
   fflush(stdout);
   a->orcactl = fork();
   assert_true(a->orcactl >= 0);
   if (a->orcactl == 0) {
     dup2(pipes[1], STDOUT_FILENO);
-    if (with_stderr)
+    if (output != ONLY_STDOUT)
       dup2(pipes[1], STDERR_FILENO);
     close(pipes[0]);
     close(pipes[1]);
@@ -124,8 +129,9 @@ static void goes(struct api *a) {
   ends(a, CTL_OK);
 }
 
-#define START(a, ...) start((a), false, (const char *[]){"orcactl", __VA_ARGS__, NULL})
-#define START_WITH_STDERR(a, ...) start((a), true, (const char *[]){"orcactl", __VA_ARGS__, NULL})
+#define START(a, ...) start((a), ONLY_STDOUT, (const char *[]){"orcactl", __VA_ARGS__, NULL})
+#define START_WITH_STDERR(a, ...) start((a), WITH_STDERR, (const char *[]){"orcactl", __VA_ARGS__, NULL})
+#define START_ON_TERMINAL(a, ...) start((a), TERMINAL, (const char *[]){"orcactl", __VA_ARGS__, NULL})
 
 #define DEPLOYED                                                                                                                                     \
   "{\"revision\":7,\"time\":\"2026-11-21T10:00:00Z\",\"severity\":\"info\",\"kind\":\"deploy\",\"project\":\"shop\",\"service\":\"web\","            \
@@ -199,11 +205,11 @@ static void logs(void **state) {
 static void a_frozen_server_is_reported_except_for_streams(void **state) {
   (void)state;
   struct api follower, a;
-  START_WITH_STDERR(&follower, "logs", "shop/web", "-f", "--since", "1h");
+  START_ON_TERMINAL(&follower, "logs", "shop/web", "-f", "--since", "1h");
   take(&follower, "GET /api/v1/services/web/logs?project=shop&events=true&follow=true&since=1h HTTP/1.1");
 
   char notice[300];
-  START_WITH_STDERR(&a, "whoami");
+  START_ON_TERMINAL(&a, "whoami");
   take(&a, "GET /api/v1/session HTTP/1.1");
   snprintf(notice, sizeof notice, "Still waiting for a response from %s\n", a.url);
   reads(&a, notice);
@@ -213,7 +219,7 @@ static void a_frozen_server_is_reported_except_for_streams(void **state) {
 
   stream(&follower,
          "event: log\ndata: {\"instance\":\"shop/web.1\",\"stream\":\"stdout\",\"time\":\"2026-11-21T10:00:00.000000001Z\",\"text\":\"one\"}\n\n");
-  reads(&follower, "one\n");
+  reads(&follower, "web.1 | one\n");
   goes(&follower);
 }
 
@@ -244,6 +250,7 @@ static void backup_steps_are_printed_without_a_terminal(void **state) {
 static int make_home(void **state) {
   static char home[] = "/tmp/orca-entries-XXXXXX";
   setenv("TZ", "UTC", 1);
+  setenv("NO_COLOR", "1", 1);
   alarm(60); /* a read that nobody answers */
   *state = home;
   return mkdtemp(home) && setenv("ORCA_HOME", home, 1) == 0 ? 0 : -1;
