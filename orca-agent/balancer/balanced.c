@@ -135,6 +135,29 @@ static void list_replaced(const Node__ServiceTargets *targets, const struct bala
     qsort(to->replaced, to->replaced_count, sizeof *to->replaced, by_address);
 }
 
+static void add_reachable(Model__Endpoint *const *endpoints, size_t count, const struct balanced_view *view, struct balanced *to) {
+  for (size_t i = 0; i < count; i++)
+    if (!endpoints[i]->unreachable && !view->is_down(view->arg, endpoints[i]))
+      to->reachable_count += parse_within(endpoints[i]->address, view->subnet, &to->reachable[to->reachable_count]);
+}
+
+static void list_reachable(const Node__ServiceTargets *targets, const struct balanced_view *view, size_t max, struct balanced *to) {
+  to->reachable = xcalloc(max + 1, sizeof *to->reachable);
+  for (size_t i = 0; i < targets->n_services; i++) {
+    const Node__ServiceTarget *target = targets->services[i];
+    add_reachable(target->endpoints, target->n_endpoints, view, to);
+    for (size_t k = 0; k < target->n_further_names; k++)
+      add_reachable(target->further_names[k]->endpoints, target->further_names[k]->n_endpoints, view, to);
+  }
+  qsort(to->reachable, to->reachable_count, sizeof *to->reachable, by_address);
+
+  size_t kept = 0;
+  for (size_t i = 0; i < to->reachable_count; i++)
+    if (!kept || to->reachable[kept - 1] != to->reachable[i])
+      to->reachable[kept++] = to->reachable[i];
+  to->reachable_count = kept;
+}
+
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret) {
   size_t addresses = 0, endpoints = 0;
   *ret = (struct balanced){.range = range_of(targets)};
@@ -167,12 +190,14 @@ void balanced_make(const Node__ServiceTargets *targets, const struct balanced_vi
   qsort(ret->list, ret->count, sizeof *ret->list, by_address);
   drop_repeated(ret);
   list_replaced(targets, view, ret);
+  list_reachable(targets, view, endpoints, ret);
 }
 
 void balanced_fini(struct balanced *b) {
   free(b->list);
   free(b->endpoints);
   free(b->replaced);
+  free(b->reachable);
   *b = (struct balanced){0};
 }
 
@@ -229,4 +254,12 @@ bool balanced_ends(const struct balanced *before, const struct balanced *now, ui
   if (!s)
     s = balanced_find(before, address);
   return s && s->by_role;
+}
+
+static bool is_reachable(const struct balanced *b, uint32_t endpoint) {
+  return b->reachable_count && bsearch(&endpoint, b->reachable, b->reachable_count, sizeof endpoint, by_address);
+}
+
+bool balanced_is_back(const struct balanced *before, const struct balanced *now, uint32_t endpoint) {
+  return is_reachable(now, endpoint) && !is_reachable(before, endpoint);
 }

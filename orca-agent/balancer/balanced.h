@@ -26,6 +26,8 @@ struct balanced {
   uint32_t *endpoints; /* of all */
   uint32_t *replaced;  /* sorted: instances that were replaced after their node was lost, and will never close their connections */
   size_t replaced_count;
+  uint32_t *reachable; /* sorted, each once: endpoints that neither this node nor the masters consider down */
+  size_t reachable_count;
   bool has_doubts; /* the masters do not reach an endpoint of a further name: is_gone() may change its mind without them */
 };
 
@@ -50,5 +52,8 @@ bool balanced_roles_moved(const struct balanced *before, const struct balanced *
 bool balanced_replaces(const struct balanced *before, const struct balanced *now);
 /* Whether a connection to the address, which the kernel leads to the endpoint, is to be ended. */
 bool balanced_ends(const struct balanced *before, const struct balanced *now, uint32_t address, uint32_t endpoint);
+
+/* Whether the endpoint has become reachable. Its container may have restarted meanwhile, without closing its connections. */
+bool balanced_is_back(const struct balanced *before, const struct balanced *now, uint32_t endpoint);
 
 #endif

@@ -245,6 +245,14 @@ static int end_flows(struct balancer *b, const struct balanced *wanted, struct e
   return rc;
 }
 
+/* The node's slice contains its containers and its proxy. Without a private network there are no other machines. */
+static void probe_flows(struct balancer *b, const struct balanced *wanted) {
+  const struct agent_overlay *overlay = &b->agent->core->overlay;
+  struct err err;
+  if (overlay->subnet.prefix && resets_probe(b->resets, &b->applied, wanted, overlay_node_slice(overlay->subnet, overlay->node), &err) < 0)
+    log_warn("idle connections to restarted instances may not be reset", "error", err.msg);
+}
+
 static void report(struct balancer *b, const struct err *error) {
   int64_t now = loop_now(b->agent->loop);
   char text[400];
@@ -282,6 +290,7 @@ static int finish_update(struct balancer *b, struct err *err) {
     loop_timer_in(b->agent->loop, &b->ports, 0);
 
   int rc = end_flows(b, &update->wanted, err);
+  probe_flows(b, &update->wanted);
   balanced_fini(&b->applied);
   b->applied = update->wanted;
   update->wanted = (struct balanced){0};

@@ -71,8 +71,14 @@ void balancer_write_all(const struct balancer_table *table, const struct balance
              "    reject\n"
              "  }\n",
              table->name, table->bridges, range, table->bridges);
-  /* The packets of resets.h would begin connections of their own. */
-  buf_printf(to, "  chain untracked {\n    type filter hook output priority raw; policy accept;\n    ip saddr %s notrack\n  }\n", range);
+  /* The packets of resets.h would begin connections of their own. Those with an instance's address would be invalid, which firewalls drop. */
+  buf_printf(to,
+             "  chain untracked {\n"
+             "    type filter hook output priority raw; policy accept;\n"
+             "    ip saddr %s notrack\n"
+             "    tcp ackseq 0 tcp window 0 tcp flags == ack notrack\n"
+             "  }\n",
+             range);
   if (table->masquerades) /* else the answer would cross the bridge without being translated back */
     buf_printf(to,
                "  chain postrouting {\n"

@@ -11,11 +11,14 @@
 #define MESSAGE_SIZE 512u
 #define ANSWER_SIZE 32768u
 #define TUPLE_MAX 256u
+#define FILTER_BY_SOURCE (1u << 0)   /* CTA_FILTER_F_CTA_IP_SRC */
 #define FILTER_BY_PROTOCOL (1u << 3) /* CTA_FILTER_F_CTA_PROTO_NUM, which the kernel's headers do not export */
 
 struct sweep {
   uint8_t protocol;
+  uint32_t endpoint; /* 0: any */
   bool (*ends)(void *arg, const struct flow *flow);
+  void (*each)(void *arg, const struct flow *flow); /* instead of `ends` */
   void *arg;
   struct mnl_socket *deleting; /* the other one is busy with the list */
 };
@@ -85,29 +88,54 @@ static int on_flow(const struct nlmsghdr *message, void *arg) {
                             .peer = end_in(reply, CTA_IP_V4_DST, CTA_PROTO_DST_PORT),
                             .endpoint = end_in(reply, CTA_IP_V4_SRC, CTA_PROTO_SRC_PORT),
                             .is_open = is_open(protocol_info)};
+  if (s->each) {
+    s->each(s->arg, &flow);
+    return MNL_CB_OK;
+  }
+
   return s->ends(s->arg, &flow) ? delete_flow(s, original) : MNL_CB_OK;
 }
 
-static void put_filter(struct nlmsghdr *message, uint8_t number) {
+static void put_reply_source(struct nlmsghdr *message, uint32_t address) {
+  struct nlattr *tuple = mnl_attr_nest_start(message, CTA_TUPLE_REPLY), *ip = mnl_attr_nest_start(message, CTA_TUPLE_IP);
+  mnl_attr_put_u32(message, CTA_IP_V4_SRC, htonl(address));
+  mnl_attr_nest_end(message, ip);
+  mnl_attr_nest_end(message, tuple);
+}
+
+static void put_filter(struct nlmsghdr *message, const struct sweep *s) {
   struct nlattr *tuple = mnl_attr_nest_start(message, CTA_TUPLE_ORIG), *protocol = mnl_attr_nest_start(message, CTA_TUPLE_PROTO);
-  mnl_attr_put_u8(message, CTA_PROTO_NUM, number);
+  mnl_attr_put_u8(message, CTA_PROTO_NUM, s->protocol);
   mnl_attr_nest_end(message, protocol);
   mnl_attr_nest_end(message, tuple);
+  if (s->endpoint)
+    put_reply_source(message, s->endpoint);
+
   struct nlattr *filter = mnl_attr_nest_start(message, CTA_FILTER);
   mnl_attr_put_u32(message, CTA_FILTER_ORIG_FLAGS, FILTER_BY_PROTOCOL);
+  if (s->endpoint)
+    mnl_attr_put_u32(message, CTA_FILTER_REPLY_FLAGS, FILTER_BY_SOURCE);
   mnl_attr_nest_end(message, filter);
 }
 
-int flows_forget(uint8_t protocol, bool (*ends)(void *arg, const struct flow *flow), void *arg, struct err *err) {
+static int run_sweep(struct sweep s, struct err *err) {
   char space[MESSAGE_SIZE];
   struct mnl_socket *listing = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-  struct sweep s = {protocol, ends, arg, listing ? mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC) : NULL};
+  s.deleting = listing ? mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC) : NULL;
   struct nlmsghdr *message = put_request(space, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
-  put_filter(message, protocol);
+  put_filter(message, &s);
   int rc = !s.deleting || exchange(listing, message, on_flow, &s) < 0 ? err_errno(err, errno, "reading the conntrack table") : 0;
   if (s.deleting)
     mnl_socket_close(s.deleting);
   if (listing)
     mnl_socket_close(listing);
   return rc;
+}
+
+int flows_forget(uint8_t protocol, bool (*ends)(void *arg, const struct flow *flow), void *arg, struct err *err) {
+  return run_sweep((struct sweep){.protocol = protocol, .ends = ends, .arg = arg}, err);
+}
+
+int flows_list_tcp(uint32_t endpoint, void (*each)(void *arg, const struct flow *flow), void *arg, struct err *err) {
+  return run_sweep((struct sweep){.protocol = IPPROTO_TCP, .endpoint = endpoint, .each = each, .arg = arg}, err);
 }

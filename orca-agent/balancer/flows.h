@@ -20,5 +20,7 @@ struct flow {
 
 /* Makes the kernel forget the flows of IPPROTO_TCP or IPPROTO_UDP for which `ends` returns true. */
 int flows_forget(uint8_t protocol, bool (*ends)(void *arg, const struct flow *flow), void *arg, struct err *err);
+/* Calls `each` for the TCP flows. endpoint: unless 0, the kernel may leave out those to other endpoints, which is much faster. */
+int flows_list_tcp(uint32_t endpoint, void (*each)(void *arg, const struct flow *flow), void *arg, struct err *err);
 
 #endif

@@ -12,21 +12,24 @@
 
 /* Linux answers such packets at most every 500 ms, and one may be lost. They do no harm to a new connection from the same port. */
 #define ROUNDS 4u
+#define PROBE_ROUNDS 16u /* 9 s: after a reboot without masters, a node answers gossip before its containers run */
 #define ROUND_EVERY (600 * NS_PER_MS)
 #define SEND_BUFFER (8 << 20) /* bytes: packets wait in it until the address of a silent client is resolved */
 
-struct ended {
+struct tickled {
   struct flow flow;
   unsigned rounds;
+  bool is_probe; /* the connection may be alive */
 };
 
 struct resets {
   struct loop *loop;
   int fd; /* -1 until the first sweep */
-  struct ended *list;
+  struct tickled *list;
   size_t count, size;
   struct loop_timer again;
   const struct balanced *before, *now; /* during a sweep */
+  struct overlay_range clients;        /* likewise, for probes */
 };
 
 static int send_packet(const struct resets *r, struct tickle packet) {
@@ -41,19 +44,24 @@ static int tickle_client(const struct resets *r, const struct flow *f) {
   return send_packet(r, tickle_make(f->service, f->client, TH_ACK, UINT32_C(1) << 31));
 }
 
+/* The interval between probes doubles. */
+static bool is_due(const struct tickled *t) {
+  return !t->is_probe || (t->rounds & (t->rounds + 1)) == 0;
+}
+
 static void send_round(void *arg) {
   struct resets *r = arg;
   size_t kept = 0;
   int client_error = 0, instance_error = 0;
   for (size_t n = 0; n < r->count; n++)
-    if (tickle_client(r, &r->list[n].flow) < 0)
+    if (is_due(&r->list[n]) && tickle_client(r, &r->list[n].flow) < 0)
       client_error = errno;
   for (size_t n = 0; n < r->count; n++) {
-    struct ended *e = &r->list[n];
+    struct tickled *e = &r->list[n];
     /* Firewalls on the way let a SYN pass, but not a number outside of the window. */
-    if (!e->rounds && send_packet(r, tickle_make(e->flow.peer, e->flow.endpoint, TH_SYN, 0)) < 0)
+    if (!e->is_probe && !e->rounds && send_packet(r, tickle_make(e->flow.peer, e->flow.endpoint, TH_SYN, 0)) < 0)
       instance_error = errno;
-    if (++e->rounds < ROUNDS)
+    if (++e->rounds < (e->is_probe ? PROBE_ROUNDS : ROUNDS))
       r->list[kept++] = *e;
   }
   r->count = kept;
@@ -70,7 +78,7 @@ static bool ends(void *arg, const struct flow *flow) {
   if (!balanced_ends(r->before, r->now, flow->service.address, flow->endpoint.address))
     return false;
   if (flow->is_open && r->fd >= 0)
-    ARRAY_PUSH(r->list, r->count, r->size) = (struct ended){.flow = *flow};
+    ARRAY_PUSH(r->list, r->count, r->size) = (struct tickled){.flow = *flow};
   return true;
 }
 
@@ -96,6 +104,41 @@ int resets_sweep(struct resets *r, const struct balanced *before, const struct b
     log_info("resetting connections to instances that lost a role or were replaced", "count", log_u64(r->count - earlier));
     send_round(r);
   }
+  return rc;
+}
+
+static void add_probe(void *arg, const struct flow *flow) {
+  struct resets *r = arg;
+  if (!flow->is_open || !overlay_range_has(r->clients, flow->client.address) || !balanced_is_back(r->before, r->now, flow->endpoint.address))
+    return;
+
+  bool is_published_port = flow->service.address != flow->endpoint.address && !balanced_find(r->now, flow->service.address);
+  if (!is_published_port)
+    ARRAY_PUSH(r->list, r->count, r->size) = (struct tickled){.flow = *flow, .is_probe = true};
+}
+
+int resets_probe(struct resets *r, const struct balanced *before, const struct balanced *now, struct overlay_range clients, struct err *err) {
+  size_t back = 0;
+  uint32_t endpoint = 0;
+  for (size_t i = 0; i < now->reachable_count; i++)
+    if (balanced_is_back(before, now, now->reachable[i])) {
+      endpoint = now->reachable[i];
+      back++;
+    }
+  if (!back)
+    return 0;
+
+  if (open_socket(r, err) < 0)
+    return -1;
+
+  r->before = before;
+  r->now = now;
+  r->clients = clients;
+  int rc = flows_list_tcp(back == 1 ? endpoint : 0, add_probe, r, err);
+  r->before = r->now = NULL;
+
+  if (r->count && !loop_timer_is_set(&r->again))
+    loop_timer_in(r->loop, &r->again, 0);
   return rc;
 }
 

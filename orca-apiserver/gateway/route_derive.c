@@ -206,12 +206,14 @@ bool route_has_endpoint(const Node__Route *route, const char *instance) {
   return route && lists_instance(route->endpoints, route->n_endpoints, instance);
 }
 
-/* Removes the endpoints on suspected and lost nodes, unless there are no others: the suspicion may be wrong. */
+/* Removes the endpoints on suspected and lost nodes, unless there are no others: the suspicion may be wrong. Those that stay are
+ * marked, so that agents notice their return and probe their connections. */
 static void omit_suspected(const struct api_cache *cache, Node__Route *route) {
   size_t kept = 0;
   for (size_t i = 0; i < route->n_endpoints; i++) {
     Model__Endpoint *e = route->endpoints[i];
-    if (is_unreachable(cache, e->node))
+    e->has_unreachable = e->unreachable = is_unreachable(cache, e->node);
+    if (e->unreachable)
       continue;
     route->endpoints[i] = route->endpoints[kept];
     route->endpoints[kept++] = e;

@@ -7,21 +7,11 @@ import pytest
 from container_probe import service
 from machines import Machines
 from orca import busybox_image, docker, wait_for
-from servers.role_service import APPLETS, Container, Session, address_in, database, timed, who_answers
-from systemd_node import host_docker
+from servers.role_service import APPLETS, Container, Session, address_in, container, database, process_of, timed, who_answers
 
 pytestmark = pytest.mark.long
 IMAGE = f"orca-test/roles:run-{os.getpid()}"
 NODE_PORT = 31432
-
-
-def process_of(node, pid=1):
-    return f"/proc/{host_docker('inspect', '-f', '{{.State.Pid}}', node.container)}/root/proc/{pid}"
-
-
-def container(node, name):
-    pid = wait_for(lambda: [found[2] for full, found in node.containers().items() if f".shop.{name}." in full], 60, every=0.2)[0]
-    return Container(process_of(node, pid))
 
 
 class Shop:

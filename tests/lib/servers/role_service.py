@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from typing import Optional
 
 from container_probe import service
+from orca import wait_for
+from systemd_node import SystemdNode, host_docker
 
 APPLETS = ("sh", "cat", "sleep", "hostname", "httpd", "nc", "mkdir", "test", "nslookup", "touch")
 PORT = 5432
@@ -64,6 +66,16 @@ class Container:
         """Established connections to its PORT."""
         lines = [line.split() for file in ("tcp", "tcp6") for line in (self.process / "net" / file).read_text().splitlines()[1:]]
         return sum(fields[1].endswith(f":{PORT:04X}") and fields[3] == "01" for fields in lines)
+
+
+def process_of(node: SystemdNode, pid: int = 1) -> str:
+    return f"/proc/{host_docker('inspect', '-f', '{{.State.Pid}}', node.container)}/root/proc/{pid}"
+
+
+def container(node: SystemdNode, name: str) -> Container:
+    """The container of the service shop/NAME on a machine."""
+    pid = wait_for(lambda: [found[2] for full, found in node.containers().items() if f".shop.{name}." in full], 60, every=0.2)[0]
+    return Container(process_of(node, pid))
 
 
 class Session:

@@ -24,11 +24,13 @@ static bool is_down(void *arg, const Model__Endpoint *endpoint) {
   return dead_node && strcmp(endpoint->node, dead_node) == 0;
 }
 
+static const struct balanced_view view = {.subnet = {0x0a400000, 11}, .is_down = is_down, .is_gone = is_down};
+
 /* Asserts the commands that follow from the present targets. Returns whether an endpoint has left. */
 static bool follows(const char *commands) {
   struct buf written = BUF_INIT(8192);
   struct balanced wanted;
-  balanced_make(targets, &(struct balanced_view){{0x0a400000, 11}, is_down, NULL, is_down, NULL}, &wanted);
+  balanced_make(targets, &view, &wanted);
   balancer_write_changes(&table, &applied, &wanted, &written);
   assert_string_equal(buf_str(&written), commands);
   bool lost = balanced_has_lost(&applied, &wanted);
@@ -143,6 +145,39 @@ static void test_connections_to_a_lost_instance_end_once_it_has_a_successor(void
   assert_false(balanced_replaces(&replaced, &replaced));
 }
 
+/* Returns whether the endpoint on n1 is back with the present targets. */
+static bool first_is_back(void) {
+  struct balanced before = applied;
+  balanced_make(targets, &view, &applied);
+  bool is_back = balanced_is_back(&before, &applied, 0x0a4101fe);
+  balanced_fini(&before);
+  return is_back;
+}
+
+static void test_an_endpoint_is_back_after_any_absence(void **state) {
+  (void)state;
+  apply_target("10.64.128.1", "10.65.1.254", NULL, false);
+  assert_true(first_is_back()); /* while the agent was away */
+  apply_target("10.64.128.1", "10.65.1.254", "10.66.1.254", false);
+  assert_false(first_is_back());
+
+  apply_target("10.64.128.1", NULL, NULL, false);
+  assert_false(first_is_back());
+  apply_target("10.64.128.1", "10.65.1.254", NULL, false);
+  assert_true(first_is_back());
+
+  /* The only endpoint stays in the rules during both of these absences. */
+  targets->services[0]->endpoints[0]->unreachable = true;
+  assert_false(first_is_back());
+  targets->services[0]->endpoints[0]->unreachable = false;
+  assert_true(first_is_back());
+
+  dead_node = "n1";
+  assert_false(first_is_back());
+  dead_node = NULL;
+  assert_true(first_is_back());
+}
+
 static void test_a_tickle(void **state) {
   (void)state;
   static const uint8_t tcp[] = {0x15, 0x38, 0x9c, 0x40, 0x80, 0, 0, 0, 0, 0, 0, 0, 0x50, 0x10, 0, 0, 0xe7, 0xdb, 0, 0};
@@ -171,6 +206,7 @@ int main(void) {
       cmocka_unit_test_teardown(test_endpoints_that_are_down_are_left_out_unless_all_are, end),
       cmocka_unit_test(test_only_connections_by_a_role_are_ended),
       cmocka_unit_test(test_connections_to_a_lost_instance_end_once_it_has_a_successor),
+      cmocka_unit_test_teardown(test_an_endpoint_is_back_after_any_absence, end),
       cmocka_unit_test(test_a_tickle),
       cmocka_unit_test(test_only_clients_delay_a_stop),
   };

@@ -310,9 +310,11 @@ static void instances_on_suspected_nodes_are_named_unreachable(void **state) {
   route_table_init(&t, w->revision - 1, 0);
   const Node__Route *r = route_of_web(w, &t);
   assert_true(r->n_endpoints == 1 && r->n_unreachable == 0); /* there is no other one */
+  assert_true(r->endpoints[0]->unreachable);
   put_status(w, "shop", "web", 2, "n2", RUNNING, true);
   r = route_of_web(w, &t);
   assert_true(r->n_endpoints == 1 && r->n_unreachable == 1);
+  assert_false(r->endpoints[0]->unreachable);
   assert_string_equal(r->unreachable[0], "shop/web.1");
   put_instance(w, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_DRAIN);
   assert_int_equal(route_of_web(w, &t)->n_unreachable, 1);
