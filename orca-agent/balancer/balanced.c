@@ -158,9 +158,19 @@ static void list_reachable(const Node__ServiceTargets *targets, const struct bal
   to->reachable_count = kept;
 }
 
+_Static_assert(OVERLAY_NODES <= 32, "each node needs a bit");
+
+uint32_t balanced_nodes(const Node__Overlay *overlay) {
+  uint32_t nodes = 0;
+  for (size_t i = 0; overlay && i < overlay->n_nodes; i++)
+    if (overlay->nodes[i]->index < OVERLAY_NODES)
+      nodes |= UINT32_C(1) << overlay->nodes[i]->index;
+  return nodes;
+}
+
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret) {
   size_t addresses = 0, endpoints = 0;
-  *ret = (struct balanced){.range = range_of(targets)};
+  *ret = (struct balanced){.subnet = view->subnet, .nodes = view->nodes, .range = range_of(targets)};
   if (!ret->range.prefix)
     return;
   for (size_t i = 0; i < targets->n_services; i++) {
@@ -235,7 +245,25 @@ static bool is_replaced(const struct balanced *b, uint32_t endpoint) {
   return b->replaced_count && bsearch(&endpoint, b->replaced, b->replaced_count, sizeof endpoint, by_address);
 }
 
+/* The records of a removed node's instances are deleted at once, so the masters can't list them as replaced. The address tells the node. */
+static bool is_on_removed_node(const struct balanced *b, uint32_t endpoint) {
+  uint32_t node, network;
+  return b->nodes && b->subnet.prefix && overlay_find(b->subnet, endpoint, &node, &network) && !(b->nodes & UINT32_C(1) << node);
+}
+
+/* The private network and the targets are separate messages, which arrive in either order. */
+static bool leaves_removed_node(const struct balanced *before, const struct balanced *now) {
+  for (size_t i = 0; i < before->count; i++)
+    for (size_t k = 0; k < before->list[i].count; k++)
+      if (is_on_removed_node(now, before->list[i].endpoints[k]) && !balanced_leads(now, before->list[i].address, before->list[i].endpoints[k]))
+        return true;
+  return false;
+}
+
 bool balanced_replaces(const struct balanced *before, const struct balanced *now) {
+  if (before->nodes != now->nodes || leaves_removed_node(before, now))
+    return true;
+
   for (size_t i = 0; i < now->replaced_count; i++)
     if (!is_replaced(before, now->replaced[i]))
       return true;
@@ -249,6 +277,8 @@ bool balanced_ends(const struct balanced *before, const struct balanced *now, ui
 
   const struct balanced_service *s = balanced_find(now, address);
   if (s && s->count && is_replaced(now, endpoint))
+    return true;
+  if (s && !s->waits && is_on_removed_node(now, endpoint)) /* a service that waits would drop the client's answer */
     return true;
 
   if (!s)

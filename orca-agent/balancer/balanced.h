@@ -20,6 +20,8 @@ struct balanced_service {
   bool by_role; /* connections to others than the endpoints are ended */
 };
 struct balanced {
+  struct overlay_range subnet;   /* of the private network; prefix 0: there is none */
+  uint32_t nodes;                /* as in balanced_view */
   struct overlay_range range;    /* prefix 0: services have no addresses */
   struct balanced_service *list; /* sorted by address */
   size_t count;
@@ -38,7 +40,10 @@ struct balanced_view {
   void *arg;
   bool (*is_gone)(void *arg, const Model__Endpoint *endpoint);                      /* the same for further names, which may be left without any */
   bool (*lacks_role)(void *arg, const Model__Endpoint *endpoint, const char *role); /* and for those that are roles */
+  uint32_t nodes;                                                                   /* from balanced_nodes() */
 };
+/* Returns a bit for the index of each node in the private network. overlay may be NULL. */
+uint32_t balanced_nodes(const Node__Overlay *overlay);
 void balanced_make(const Node__ServiceTargets *targets, const struct balanced_view *view, struct balanced *ret); /* targets may be NULL */
 void balanced_fini(struct balanced *b);
 
@@ -48,7 +53,7 @@ bool balanced_leads(const struct balanced *b, uint32_t address, uint32_t endpoin
 bool balanced_has_lost(const struct balanced *before, const struct balanced *now);
 /* Whether a role of `before` has lost an endpoint, or `now` has a new role: connections may then have to be ended. */
 bool balanced_roles_moved(const struct balanced *before, const struct balanced *now);
-/* Whether connections to a replaced instance may have to be ended that could not be with `before`. */
+/* Whether connections to a replaced instance or a removed node may have to be ended that could not be with `before`. */
 bool balanced_replaces(const struct balanced *before, const struct balanced *now);
 /* Whether a connection to the address, which the kernel leads to the endpoint, is to be ended. */
 bool balanced_ends(const struct balanced *before, const struct balanced *now, uint32_t address, uint32_t endpoint);

@@ -50,6 +50,7 @@ struct balancer {
   Node__ServiceTargets *targets; /* NULL: none were received */
   bool changed;                  /* since the last comparison */
   uint32_t broken_paths;         /* at the last one */
+  uint32_t nodes;                /* likewise: balanced_nodes() */
   bool ack_is_due;
   struct nftables_call nft;
   struct update update; /* while nft runs */
@@ -332,7 +333,7 @@ static bool must_replace(const struct balancer *b, const struct update *update) 
 
 static void begin_update(struct balancer *b, const struct balancer_table *table) {
   struct update *update = &b->update;
-  const struct balanced_view view = {b->agent->core->overlay.subnet, is_down, b, is_gone, lacks_role};
+  const struct balanced_view view = {b->agent->core->overlay.subnet, is_down, b, is_gone, lacks_role, b->nodes};
   *update = (struct update){.table = *table, .version = b->targets->version};
   balanced_make(*table->bridges ? b->targets : NULL, &view, &update->wanted);
   update->replaces = must_replace(b, update);
@@ -365,13 +366,16 @@ void balancer_follow(struct balancer *b) {
 
   struct balancer_table table = table_of(b->agent);
   uint32_t paths = broken_paths(&b->agent->node);
-  if (!b->changed && b->roles_seq == b->agent->core->roles_seq && paths == b->broken_paths && strcmp(table.bridges, b->table.bridges) == 0) {
+  uint32_t nodes = balanced_nodes(b->agent->core->overlay.message);
+  bool has_same_peers = paths == b->broken_paths && nodes == b->nodes;
+  if (!b->changed && b->roles_seq == b->agent->core->roles_seq && has_same_peers && strcmp(table.bridges, b->table.bridges) == 0) {
     acknowledge(b, b->targets->version);
     return;
   }
 
   b->changed = false;
   b->broken_paths = paths;
+  b->nodes = nodes;
   b->roles_seq = b->agent->core->roles_seq;
   begin_update(b, &table);
 }

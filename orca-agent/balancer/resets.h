@@ -1,5 +1,5 @@
-/* Ends the TCP connections of this node's containers to instances that have lost a role, or were replaced after the loss of their node. It needs
- * nothing from those instances.
+/* Ends the TCP connections of this node's containers to instances that have lost a role, were replaced after the loss of their node, or were on a
+ * removed node. It needs nothing from those instances.
  *
  * The kernel forgets the translation, and the client gets a packet that makes it speak (tickle.h). The rules of a role's address answer that with a
  * reset (balancer_rules.h); for other addresses, the successor's kernel does. The instance gets such a packet too, if it can be reached; the client's

@@ -110,3 +110,19 @@ def test_a_node_reboots_after_a_power_cut(m: Machines) -> None:
     m.n3.sh("systemctl start orca-worker.target")
 
     assert_ended_once_it_runs(m, sessions)
+
+
+def test_a_dead_node_is_removed_while_other_replicas_serve(m: Machines) -> None:
+    client, address, lost = container(m.n1, "client"), look_up(m, "members"), container(m.n3, "members").hostname
+    wait_for(lambda: who_answers(client.socket(), address, timeout=0.5) == lost, 30, every=0.2, message="the member on n3 has clients")
+    sessions = {session.server: session for session in (Session(client.socket(), address) for _ in range(3))}
+    assert len(sessions) == 3
+
+    cut_off_n3(m)
+    m.n3.cut_power()
+    m.n1.sh("orcactl node rm n3 2>&1")
+
+    sessions.pop(lost).wait_for_reset(10)
+    for session in sessions.values():
+        assert session.works()
+        session.sock.close()

@@ -145,6 +145,28 @@ static void test_connections_to_a_lost_instance_end_once_it_has_a_successor(void
   assert_false(balanced_replaces(&replaced, &replaced));
 }
 
+static void test_connections_to_a_removed_node_end(void **state) {
+  (void)state;
+  enum { SERVICE = 1, ON_N1 = 0x0a4101fe, DRAINING_ON_N1 = 0x0a4101fd, ON_N2 = 0x0a4201fe, N1 = 1 << 1, N2 = 1 << 2 };
+  const uint32_t endpoints[] = {ON_N1, ON_N2};
+  struct balanced_service other = {.address = SERVICE, .endpoints = endpoints, .count = 1};
+  struct balanced_service both = {.address = SERVICE, .endpoints = endpoints, .count = 2};
+  const struct balanced lost = {.subnet = view.subnet, .nodes = N1 | N2, .list = &other, .count = 1};
+  const struct balanced removed = {.subnet = view.subnet, .nodes = N1, .list = &other, .count = 1};
+  const struct balanced still_listed = {.subnet = view.subnet, .nodes = N1, .list = &both, .count = 1};
+
+  assert_false(balanced_ends(&lost, &lost, SERVICE, ON_N2));
+  assert_true(balanced_ends(&lost, &removed, SERVICE, ON_N2));
+  assert_false(balanced_ends(&lost, &removed, SERVICE, DRAINING_ON_N1));
+
+  assert_true(balanced_replaces(&lost, &removed));
+  assert_true(balanced_replaces(&still_listed, &removed));
+  assert_false(balanced_replaces(&removed, &removed));
+
+  other = (struct balanced_service){.address = SERVICE, .waits = true};
+  assert_false(balanced_ends(&lost, &removed, SERVICE, ON_N2));
+}
+
 /* Returns whether the endpoint on n1 is back with the present targets. */
 static bool first_is_back(void) {
   struct balanced before = applied;
@@ -206,6 +228,7 @@ int main(void) {
       cmocka_unit_test_teardown(test_endpoints_that_are_down_are_left_out_unless_all_are, end),
       cmocka_unit_test(test_only_connections_by_a_role_are_ended),
       cmocka_unit_test(test_connections_to_a_lost_instance_end_once_it_has_a_successor),
+      cmocka_unit_test(test_connections_to_a_removed_node_end),
       cmocka_unit_test_teardown(test_an_endpoint_is_back_after_any_absence, end),
       cmocka_unit_test(test_a_tickle),
       cmocka_unit_test(test_only_clients_delay_a_stop),
