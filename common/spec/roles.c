@@ -53,11 +53,14 @@ static bool reports(const Model__InstanceStatus *status, const char *role) {
 bool role_is_reported(const Model__Instance *instance, const Model__InstanceStatus *status, const Model__NodeStatus *node, const char *role) {
   if (!status || !node || instance->job || instance->loading || !*PB_STR(status->address) || !reports(status, role))
     return false;
-  return (status->phase == MODEL__PHASE__PHASE_RUNNING || status->phase == MODEL__PHASE__PHASE_STOPPING) && !node_machine_is_lost(node);
+  if (node_machine_is_lost(node) && status->roles_unsure)
+    return false;
+  return status->phase == MODEL__PHASE__PHASE_RUNNING || status->phase == MODEL__PHASE__PHASE_STOPPING;
 }
 
 enum role_claim role_claim(const Model__Instance *instance, const Model__InstanceStatus *status, const Model__NodeStatus *node, const char *role) {
-  if (!role_is_reported(instance, status, node, role) || node->suspected || status->roles_after_ms != node->last_absence_ms)
+  if (!role_is_reported(instance, status, node, role) || node->suspected || node_machine_is_lost(node) ||
+      status->roles_after_ms != node->last_absence_ms)
     return ROLE_NONE;
   if (status->roles_unsure)
     return ROLE_UNSURE;

@@ -27,7 +27,8 @@ enum role_claim {
 };
 /* What an instance's report of a role is worth. Nothing if its node is suspected or lost, or was so after the probe. status and node may be NULL. */
 enum role_claim role_claim(const Model__Instance *instance, const Model__InstanceStatus *status, const Model__NodeStatus *node, const char *role);
-/* Whether a running instance on a node that is not lost reports the role, however old the probe is. status and node may be NULL. */
+/* Whether a running instance reports the role, however old the probe is. On a lost node, that lasts until the masters mark its roles as unsure.
+ * status and node may be NULL. */
 bool role_is_reported(const Model__Instance *instance, const Model__InstanceStatus *status, const Model__NodeStatus *node, const char *role);
 
 #endif

@@ -616,7 +616,7 @@ int64_t api_report_batch_doubt_roles(struct api_report_batch *r, int64_t now_ms)
   int64_t next = 0;
   for (size_t i = 0; i < count; i++) {
     const Model__NodeStatus *node = (const Model__NodeStatus *)(const void *)seen(r, API_NODE_STATUS, nodes[i].key);
-    if (!node || node->state == MODEL__NODE_STATE__NODE_READY || !node->machine_answers)
+    if (!node || node->state == MODEL__NODE_STATE__NODE_READY)
       continue;
     int64_t left = node->since_ms + API_ROLES_UNSURE_MS - now_ms;
     if (doubt_roles_on(r, PB_STR(node->name), left <= 0) && left > 0 && (!next || left < next))

@@ -146,8 +146,8 @@ static Model__Endpoint **holders_of(const struct api_cache *cache, const Model__
   for (const Model__Instance *instance; (instance = role_holders_next(&all));)
     ARRAY_PUSH(list, count, size) = holder_endpoint(cache, instance, port);
 
-  /* A slow node is suspected too. Its holder keeps its clients until the role is probed again, unless another instance claims it or the node is lost.
-   * An outdated report never adds an endpoint. */
+  /* A stalled node is suspected, and then lost. Its holder keeps its clients until the role is probed again, unless another instance claims it or
+   * the node stays lost for API_ROLES_UNSURE_MS. An outdated report never adds an endpoint. */
   struct api_records instances = api_records_of(cache, API_INSTANCES, service->project, service->name);
   for (const Model__Instance *instance; all.best == ROLE_NONE && before && (instance = api_next(&instances));) {
     const Model__NodeStatus *node = api_cache_node_status(cache, PB_STR(instance->node));

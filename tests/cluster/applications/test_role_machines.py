@@ -177,6 +177,26 @@ def test_a_short_stall_of_the_holders_node_resets_no_connection(shop):
         session.sock.close()
 
 
+def test_a_stall_beyond_the_nodes_lease_refuses_no_connection(shop):
+    def losses():
+        return shop.m.n1.sh("orcactl events").count("none of its daemons is connected")
+
+    shop.promote("n3")
+    sessions, before = shop.sessions(), losses()
+    daemons = " ".join(str(shop.m.n3.pid(daemon)) for daemon in ("agent", "proxy", "keeper"))
+    shop.m.n3.sh(f"kill -STOP {daemons}")
+    try:
+        until = time.monotonic() + 6
+        stays_with(shop, "n3", lambda: time.monotonic() > until and losses() > before)
+    finally:
+        shop.m.n3.sh(f"kill -CONT {daemons}")
+
+    stays_with(shop, "n3", lambda: shop.holders("db") == ["n3"])
+    assert all(session.works() for session in sessions)
+    for session in sessions:
+        session.sock.close()
+
+
 def test_a_partition(shop):
     m = shop.m
     shop.promote("n3")

@@ -169,10 +169,36 @@ static void a_suspected_holder_keeps_its_clients_until_its_probe_fails(void **st
   route_table_fini(&table);
 }
 
-static void a_suspected_holder_keeps_its_clients_until_its_node_is_lost(void **state) {
-  struct route_table table;
-  suspect_the_holder(&table, *state);
+static void lose_the_holder(struct route_table *table, struct world *w) {
+  suspect_the_holder(table, w);
   api_report_batch_set_unreachable(&batch, "n1", false, T0);
+  assert_int_equal(api_report_batch_doubt_roles(&batch, T0), API_ROLES_UNSURE_MS);
+  store(w);
+  assert_route(table, w, "1");
+}
+
+static void a_lost_holder_keeps_its_clients_if_it_returns_soon(void **state) {
+  struct route_table table;
+  lose_the_holder(&table, *state);
+  report(*state, 1, (struct said){.has_role = true, .unsure = true});
+  assert_route(&table, *state, "1");
+  route_table_fini(&table);
+}
+
+static void a_lost_holder_yields_at_once_to_any_other_claim(void **state) {
+  struct route_table table;
+  lose_the_holder(&table, *state);
+  report(*state, 2, (struct said){.has_role = true, .unsure = true});
+  assert_route(&table, *state, "2");
+  report(*state, 2, (struct said){0});
+  assert_route(&table, *state, "");
+  route_table_fini(&table);
+}
+
+static void a_holder_that_stays_lost_loses_its_clients(void **state) {
+  struct route_table table;
+  lose_the_holder(&table, *state);
+  assert_int_equal(api_report_batch_doubt_roles(&batch, T0 + API_ROLES_UNSURE_MS), 0);
   store(*state);
   assert_route(&table, *state, "");
   report(*state, 1, (struct said){.has_role = true});
@@ -213,7 +239,9 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_report_from_before_an_absence_never_counts, setup, teardown),
       cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_another_claims_the_role, setup, teardown),
       cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_its_probe_fails, setup, teardown),
-      cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_its_node_is_lost, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_lost_holder_keeps_its_clients_if_it_returns_soon, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_lost_holder_yields_at_once_to_any_other_claim, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_holder_that_stays_lost_loses_its_clients, setup, teardown),
       cmocka_unit_test_setup_teardown(a_new_role_waits_for_the_instances_that_are_not_probed, setup, teardown),
       cmocka_unit_test_setup_teardown(a_vacant_role_is_not_healthy_after_a_while, setup, teardown),
   };
