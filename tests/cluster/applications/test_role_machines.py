@@ -229,6 +229,9 @@ def test_a_power_cut(shop):
     sessions = shop.sessions()
     with timed("a power cut, until all clients have a reset"):
         m.n3.cut_network()  # else the kernel, which the machines share, would close its connections in good order
+        # The container's files survive the reboot, so it would claim the role again. Its agent does not learn of the change.
+        m.n3.sh("systemctl stop orca-keeper")
+        shop.members["n3"].set("primary", False)
         m.n3.cut_power()
         for session in sessions:
             session.wait_for_reset()
