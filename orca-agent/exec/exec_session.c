@@ -47,6 +47,8 @@
 #define HANGUP_GROUP 45u        /* from here on, even parents that must reap are killed */
 #define HANGUP_MAX 50u
 #define HANGUP_NOT_STARTED 10u /* Docker may still start the command */
+#define BLOCKED_EVERY (200 * NS_PER_MS)
+#define DRAIN_MAX ((size_t)4 << 20) /* exceeds the buffers between a command and the agent */
 #define WAITING_EVERY (50 * NS_PER_MS)
 #define DETACHED_MAX (600 * NS_PER_SEC)
 #define OUT_HISTORY (2 * PIECE * BUS_STREAM_CREDIT) /* covers the items in flight and the master's buffer */
@@ -83,6 +85,7 @@ struct session {
   struct buf unsent;    /* output that waits for credit: stream, length, bytes */
   struct buf item;      /* of one stream, while frames are decoded */
   int item_stream;
+  bool draining;              /* the process has exited: reads without credit */
   bool start_sent, exit_sent; /* on the current stream */
 
   json_t *creation_request; /* while WAITING */
@@ -124,7 +127,7 @@ static struct session *session_new(struct exec_sessions *execs, const char *cont
                         .fd = -1,
                         .request = BUF_INIT(4096),
                         .to_docker = BUF_INIT(EXEC_INPUT_MAX),
-                        .unsent = BUF_INIT(4 * PIECE),
+                        .unsent = BUF_INIT(DRAIN_MAX + 4 * PIECE),
                         .item = BUF_INIT(PIECE)};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
@@ -245,9 +248,16 @@ static void on_cancelled(void *arg) {
 
 /* ---- output ---- */
 
+static bool may_read(const struct session *s) {
+  return !s->unsent.len || (s->draining && s->unsent.len < DRAIN_MAX);
+}
+
 static void update_events(struct session *s) {
+  if (s->state == RUNNING && s->unsent.len && !s->draining && !loop_timer_is_set(&s->timer))
+    set_timer(s, BLOCKED_EVERY);
+
   bool writes = s->state == STARTING ? s->request.len > 0 : s->to_docker.len > 0;
-  uint32_t events = (s->unsent.len ? 0u : (uint32_t)EPOLLIN) | (writes ? (uint32_t)EPOLLOUT : 0u);
+  uint32_t events = (may_read(s) ? (uint32_t)EPOLLIN : 0u) | (writes ? (uint32_t)EPOLLOUT : 0u);
   if (s->fd >= 0 && loop_io_set(s->execs->ctx->agent->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("failed to add a Docker stream to epoll");
 }
@@ -503,7 +513,7 @@ static void on_io(void *arg, uint32_t events) {
   static uint8_t piece[PIECE]; /* static: used only by the loop's thread */
   if ((events & EPOLLOUT) && !write_out(s))
     return;
-  if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) && !s->unsent.len) {
+  if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) && may_read(s)) {
     ssize_t n = recv(s->fd, piece, sizeof piece, 0);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
       n = -2;
@@ -558,6 +568,21 @@ static void on_pid_known(void *arg, const struct docker_reply *reply) {
   s->docker = NULL;
   if (reply->code == ERR_NONE)
     s->pid = exec_process_pid(reply->json);
+
+  s->draining = reply->code == ERR_NONE && !json_flag(reply->json, "Running");
+  update_events(s);
+}
+
+/* Two seconds after a command's exit, Docker discards the output that is left in its pipes, and reports no error. Until then, it also delays
+ * requests about that exec. */
+static void watch_process(struct session *s) {
+  if (s->pid)
+    s->draining = exec_process_age(s->container, s->pid) == EXEC_PROCESS_ENDED;
+  else if (s->docker)
+    s->draining = true;
+  else
+    inspect(s, on_pid_known);
+  update_events(s);
 }
 
 /* ---- commands of operations ---- */
@@ -574,10 +599,10 @@ static void end_earlier_commands(struct exec_sessions *execs, const char *operat
   }
 }
 
-/* A cleanup must not run beside the load that it undoes. */
+/* A cleanup must not run beside the load that it undoes. The commands of an earlier agent process have no known operation. */
 static void create_when_alone(struct session *s) {
   for (const struct session *other = s->execs->list; s->operation && other; other = other->next)
-    if (other != s && is_of_operation(other, s->operation, s->container)) {
+    if (other != s && other->state == HANGUP && strcmp(other->container, s->container) == 0) {
       set_timer(s, WAITING_EVERY);
       return;
     }
@@ -598,7 +623,7 @@ static void on_timer(void *arg) {
     give_up(s, ERR_TIMEOUT, "Docker did not start the command");
     break;
   case RUNNING:
-    inspect(s, on_pid_known);
+    watch_process(s);
     break;
   case ENDED:
     inspect(s, on_exit_inspected);

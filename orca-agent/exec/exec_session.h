@@ -1,9 +1,9 @@
 /* `orcactl exec`: runs commands in containers, with their input and output on a stream to the gateway (StartExec, ExecInput).
  *
- * Output has flow control: without credit Docker's socket is not read, which blocks the command. Input arrives one piece at a time, and each is
- * answered once Docker has taken it. When the stream is cancelled or the connection lost, the agent ends the command, because Docker would leave it
- * running: its process group gets SIGHUP, and SIGKILL five seconds later. If the agent itself ends, the next one does so (exec_marks.h). Processes
- * that have left the group (setsid) run until the container stops.
+ * Output has flow control: without credit Docker's socket is not read, which blocks the command. After its exit, the rest is buffered. Input arrives
+ * one piece at a time, and each is answered once Docker has taken it. When the stream is cancelled or the connection lost, the agent ends the
+ * command, because Docker would leave it running: its process group gets SIGHUP, and SIGKILL five seconds later. If the agent itself ends, the next
+ * one does so (exec_marks.h). Processes that have left the group (setsid) run until the container stops.
  *
  * A command with StartExec.attempt is resumable: without a stream it keeps running, blocked on its input or output, until ResumeExec attaches another
  * one. It is ended by its operation's next command in the container, or after ten minutes without a stream. Threads: the loop's. */

@@ -104,6 +104,20 @@ def test_ten_megabytes_through_cat(cluster):
     assert done.stdout.split()[0].decode() == hashlib.sha256(data).hexdigest()
 
 
+def test_a_slow_reader_gets_the_end_of_the_output(cluster):
+    """Docker discards what is still in a command's pipes two seconds after its exit. The writer counts its lines until all buffers are full."""
+    script = """line=$(yes | head -c 4000); while :; do echo "$line"; echo >>/tmp-count; done &
+        until sleep 0.5; [ "$(cat /tmp-count; echo .)" = "$count" ]; do count=$(cat /tmp-count; echo .); done; kill $!; : >/tmp-done"""
+    with start(cluster, "box", "--", "sh", "-c", script) as command:
+        orca.wait_for(lambda: run(cluster, "box", "--", "cat", "/tmp-done").returncode == 0, 60, every=0.3)
+        time.sleep(3)
+        received, errors = command.communicate(timeout=30)
+
+    written = 4000 * len(run(cluster, "box", "--", "cat", "/tmp-count").stdout)
+    assert command.returncode == 0, errors
+    assert len(received) >= written > 1 << 20
+
+
 def test_without_i_there_is_no_stdin(cluster):
     done = run(cluster, "box", "--", "cat", input=b"not for the command")
     assert (done.returncode, done.stdout) == (0, b"")
