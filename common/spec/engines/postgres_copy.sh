@@ -141,9 +141,11 @@ release_server() {
   if [ -n "${POSTGRES_MEMBERS:-}" ] && [ -n "$primary" ]; then orca-postgres apply-settings; fi
 }
 
+# The last statement proves to import_dump that nothing is missing. Docker can discard the end of a command's output and still report success.
 export_dump() {
   connect
-  exec pg_dumpall -w
+  pg_dumpall -w
+  echo "set orca.dump = 'complete';"
 }
 
 # undo_import LAST_ROLE [GUARD]: removes what import_dump has loaded. LAST_ROLE is from describe_server, and GUARD is for reset_server.
@@ -161,14 +163,16 @@ SQL
   fi
 }
 
-# import_dump [LAST_ROLE]: loads the output of pg_dumpall from standard input into a new server, which has some roles already. With an argument, it
+# import_dump [LAST_ROLE]: loads the output of export_dump from standard input into a new server, which has some roles already. With an argument, it
 # first removes an earlier attempt.
 import_dump() {
   if [ $# -gt 0 ]; then undo_import "$1" </dev/null; fi
 
   connect
   edits="s/^CREATE ROLE .*;\$/DO \$do\$ BEGIN & EXCEPTION WHEN duplicate_object THEN NULL; END \$do\$;/;"
-  LC_ALL=C sed "1,/^\\\\connect/{ $edits $any_grantor }" | PGAPPNAME=orca-import sql -d postgres >/dev/null
+  check="do \$\$ begin if current_setting('orca.dump', true) is distinct from 'complete' then
+    raise 'the dump is truncated: run the command again'; end if; end \$\$"
+  LC_ALL=C sed "1,/^\\\\connect/{ $edits $any_grantor }" | PGAPPNAME=orca-import sql -d postgres -f - -c "$check" >/dev/null
 
   vacuumdb -q --all --analyze-only
   sql -d postgres -c checkpoint

@@ -206,11 +206,13 @@ def test_three_members_keep_their_lock_while_an_import_is_undone(members):
 
     wait_for(is_well, 300, every=3)
     last_role = str(json.loads(run("reserve_server"))["last_role"])
-    run("import_dump", text=dump)
+    with pytest.raises(subprocess.CalledProcessError):  # the dump lacks its last statement
+        run("import_dump", text=dump)
+    assert docker("exec", members[0], "psql", "-XqAtc", "select id from orders") == "7"
     assert run("empty_reserved_server", last_role) == "emptied"
 
     assert json.loads(run("reserve_server"))["empty"]
-    run("import_dump", text=dump)
+    run("import_dump", text=dump + "set orca.dump = 'complete';\n")
     run("release_server")
     assert run("empty_reserved_server", last_role) == "kept"
 
