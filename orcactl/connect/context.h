@@ -29,7 +29,7 @@ struct context {
 /* Loads a context. name NULL: that of $ORCA_URL (environment_context.h), else $ORCA_CONTEXT, else the current one. -1: ERR_NOT_FOUND if there is
  * none. */
 int context_load(const char *name, struct context *ret, struct err *err);
-/* The same for a command's requests: without a name or $ORCA_URL, $ORCA_TOKEN replaces the saved token. */
+/* The same for a command's requests: $ORCA_TOKEN replaces the token of the current context. */
 int context_load_effective(const char *name, struct context *ret, struct err *err);
 void context_free(struct context *context);
 

@@ -66,8 +66,8 @@ int environment_context_load(struct context *ret, struct err *err) {
 }
 
 bool environment_token_is_alone(void) {
-  const char *token = getenv("ORCA_TOKEN");
-  return token && *token && !environment_context_is_set();
+  const char *token = getenv("ORCA_TOKEN"), *context = getenv("ORCA_CONTEXT");
+  return token && *token && !(context && *context) && !environment_context_is_set();
 }
 
 int environment_token_load(struct context *context, struct err *err) {

@@ -9,7 +9,7 @@ bool environment_context_is_set(void);
 /* Connects to the server, to check its certificate before the token is used. */
 int environment_context_load(struct context *ret, struct err *err);
 
-/* Whether ORCA_TOKEN is set without ORCA_URL, so that it replaces the token of a saved context. */
+/* Whether ORCA_TOKEN is set without ORCA_URL and ORCA_CONTEXT, so that it replaces the token of the current context. */
 bool environment_token_is_alone(void);
 int environment_token_load(struct context *context, struct err *err);
 

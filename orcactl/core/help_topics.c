@@ -38,7 +38,7 @@ const struct ctl_help_entry ctl_exit_codes[] = {
 const struct ctl_help_entry ctl_variables[] = {
     {"ORCA_CONTEXT", "context to use if --context is not specified"},
     {"ORCA_URL", "cluster URL to use instead of a saved context, for example in CI"},
-    {"ORCA_TOKEN", "API token for ORCA_URL; without ORCA_URL, it replaces the token of the context"},
+    {"ORCA_TOKEN", "API token for ORCA_URL; without ORCA_URL or a named context, it replaces the token of the current context"},
     {"ORCA_CA_HASH", "hash of the cluster CA, if ORCA_URL has no publicly trusted certificate"},
     {"ORCA_DIR", "infra directory to use if -C is not specified"},
     {"ORCA_HOME", "directory for contexts and tokens (default: `~/.orca`)"},

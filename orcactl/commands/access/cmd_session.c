@@ -77,8 +77,10 @@ static int report_logout(struct ctl *ctl, const json_t *session) {
 }
 
 int cmd_logout(struct ctl *ctl) {
-  if (!ctl->context_name && (environment_context_is_set() || environment_token_is_alone()))
+  if (!ctl->context_name && environment_context_is_set())
     return ctl_usage(ctl, "the credentials come from the environment: unset ORCA_URL and ORCA_TOKEN, or specify a saved context with --context");
+
+  unsetenv("ORCA_TOKEN"); /* the confirmation depends on the role of the saved token */
 
   AUTO_JSON json_t *session = NULL;
   struct err err;

@@ -53,5 +53,5 @@ def test_a_token_without_a_url_replaces_the_saved_token(c, ctl) -> None:
     assert "viewer" in ctl("whoami", ORCA_TOKEN=viewer, **saved).stdout
     assert ctl("token", "list", ORCA_TOKEN=viewer, **saved).returncode == 4
 
-    assert ctl("logout", ORCA_TOKEN=viewer, **saved).returncode == 2
-    assert "only admin token" in ctl("logout", "--context", "default", ORCA_TOKEN=viewer, **saved).stderr
+    assert "admin" in ctl("whoami", ORCA_TOKEN=viewer, ORCA_CONTEXT="default", **saved).stdout
+    assert "only admin token" in ctl("logout", ORCA_TOKEN=viewer, **saved).stderr
