@@ -8,8 +8,10 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
+#include "common/list.h"
 #include "common/log.h"
 #include "common/spec/backup_method.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-agent/backup/backup_commands.h"
 #include "orca-agent/backup/backup_engine.h"
 #include "orca-agent/backup/backup_journal.h"
@@ -28,17 +30,24 @@
 #define REMOVAL_WAIT (5 * NS_PER_SEC) /* before what could not be removed is tried again */
 #define DETACHED_MAX (120 * NS_PER_SEC)
 
+/* It has succeeded, and is kept until its volumes are released: the master may not have received the result. */
+struct finished_restore {
+  struct finished_restore *next;
+  Node__BackupTask *task; /* without secrets */
+  Node__BackupItem *result;
+};
+
 struct backup_relay {
   struct backup_context *ctx;
   struct bus_call *orders; /* the keeper's stream; NULL: no keeper takes backups */
   struct loop_timer timer, detached_timer;
+  struct finished_restore *finished;
 
   Node__BackupTask *task; /* NULL: there is none */
   uint64_t run;
-  bool ordered;               /* the keeper has the task, under the number `run` */
-  struct bus_call *master;    /* NULL: nobody waits for the task */
-  Node__BackupItem *result;   /* waits for the master's credit */
-  Node__BackupTask *detached; /* a restore that has lost its master, without secrets; it may already have its result */
+  bool ordered;             /* the keeper has the task, under the number `run` */
+  struct bus_call *master;  /* NULL: nobody waits for the task */
+  Node__BackupItem *result; /* waits for the master's credit */
   char container[AGENT_CONTAINER_ID];
   uint32_t repository; /* of that container */
   bool left_container, left_scratch, owes_hook;
@@ -110,13 +119,9 @@ static bool is_restore(const Node__BackupTask *task) {
 
 static void set_ordered(struct backup_relay *r, bool ordered) {
   r->ordered = ordered;
+  loop_timer_cancel(r->ctx->agent->loop, &r->detached_timer);
   if (r->orders)
     bus_conn_set_timeout(bus_call_conn(r->orders), ordered && is_restore(r->task) ? RESTORE_SILENCE_MAX_S * NS_PER_SEC : 0);
-}
-
-static void forget_detached(struct backup_relay *r) {
-  loop_timer_cancel(r->ctx->agent->loop, &r->detached_timer);
-  pb_free(TAKE(r->detached));
 }
 
 static void order(struct backup_relay *r) {
@@ -166,10 +171,8 @@ static void drop_step(struct backup_relay *r) {
 static void interrupt(struct backup_relay *r, const char *why) {
   if (r->ordered)
     log_warn("backup task interrupted", "project", PB_STR(r->task->project), "service", PB_STR(r->task->service), "reason", why);
-  if (!r->result) {
+  if (!r->result)
     reply_error(&r->master, ERR_UNAVAILABLE, "%s", why);
-    forget_detached(r);
-  }
   reply_error(&r->step, ERR_CANCELLED, "%s", why);
   drop_step(r);
   set_ordered(r, false);
@@ -185,13 +188,24 @@ void backup_relay_interrupt(struct backup_relay *r, const char *why) {
 /* ---- the master ---- */
 
 static void abandon(void *arg) {
-  struct backup_relay *r = arg;
-  bool had_result = r->result;
-  forget_detached(r);
-  pb_free(TAKE(r->result));
+  interrupt(arg, "the master canceled the task or disconnected");
+}
 
-  if (!had_result)
-    interrupt(r, "the master canceled the task or disconnected");
+static bool is_detached(const struct backup_relay *r) {
+  return loop_timer_is_set(&r->detached_timer);
+}
+
+static void remember_finished(struct backup_relay *r, const Node__BackupItem *result) {
+  struct finished_restore *f = xmalloc(sizeof *f);
+  *f = (struct finished_restore){r->finished, without_secrets(r->task), (Node__BackupItem *)(void *)pb_clone(&result->base)};
+  r->finished = f;
+}
+
+static void forget_finished(struct backup_relay *r, struct finished_restore *f) {
+  LIST_UNLINK(r->finished, f);
+  pb_free(f->task);
+  pb_free(f->result);
+  free(f);
 }
 
 /* A service may be down until its restore ends. Tasks that write to a repository or to a driver's storage must stop without a master, because it
@@ -211,23 +225,32 @@ static bool may_run_detached(const struct backup_context *ctx, const Node__Backu
 static void on_master_cancelled(void *arg) {
   struct backup_relay *r = arg;
   r->master = NULL;
-  if (!may_run_detached(r->ctx, r->task)) {
-    abandon(r);
-    return;
-  }
 
-  r->detached = without_secrets(r->task);
-  loop_timer_in(r->ctx->agent->loop, &r->detached_timer, DETACHED_MAX);
+  if (r->result)
+    pb_free(TAKE(r->result));
+  else if (may_run_detached(r->ctx, r->task))
+    loop_timer_in(r->ctx->agent->loop, &r->detached_timer, DETACHED_MAX);
+  else
+    abandon(r);
 }
 
 void backup_relay_follow(struct backup_relay *r) {
-  if (r && r->detached && !may_run_detached(r->ctx, r->detached))
+  if (!r)
+    return;
+
+  if (is_detached(r) && !may_run_detached(r->ctx, r->task))
     abandon(r);
+
+  for (struct finished_restore *f = r->finished, *next; f; f = next) {
+    next = f->next;
+    if (!may_run_detached(r->ctx, f->task))
+      forget_finished(r, f);
+  }
 }
 
 static void send_result(void *arg) {
   struct backup_relay *r = arg;
-  int rc = r->result && r->master ? bus_push(r->master, NODE_ITEM(BACKUP, .backup = r->result)) : 1;
+  int rc = r->result ? bus_push(r->master, NODE_ITEM(BACKUP, .backup = r->result)) : 1;
   if (rc == 1)
     return;
   pb_free(r->result);
@@ -268,7 +291,8 @@ static int check_assignment(const struct backup_relay *r, const Node__BackupTask
     return err_set(err, ERR_BUSY, "Docker is not responding");
   if (backup_relay_is_busy(r))
     return err_set(err, ERR_BUSY,
-                   r->master ? "another backup is in progress on the node" : "the node is cleaning up an interrupted backup: see the keeper's log");
+                   r->master || is_detached(r) ? "another backup is in progress on the node"
+                                               : "the node is cleaning up an interrupted backup: see the keeper's log");
   return check_volumes(r->ctx, task, err);
 }
 
@@ -278,28 +302,58 @@ static void attach(struct backup_relay *r, struct bus_call *call) {
   bus_answer_on(call, &ops, r);
 }
 
-/* Returns whether the call continues the detached restore. Any other task ends that restore. */
-static bool resume(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
-  AUTO_PB Node__BackupTask *plain = without_secrets(task);
-  if (!pb_equal(&plain->base, &r->detached->base)) {
-    abandon(r);
-    return false;
-  }
+static bool is_same_task(const Node__BackupTask *a, const Node__BackupTask *b) {
+  AUTO_PB Node__BackupTask *plain_a = without_secrets(a), *plain_b = without_secrets(b);
+  return pb_equal(&plain_a->base, &plain_b->base);
+}
 
-  forget_detached(r);
+static bool is_same_service(const Node__BackupTask *a, const Node__BackupTask *b) {
+  return strcmp(PB_STR(a->project), PB_STR(b->project)) == 0 && strcmp(PB_STR(a->service), PB_STR(b->service)) == 0;
+}
+
+/* Takes the call, and returns true, if the task is a finished or the detached restore. */
+static bool resume(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
+  const struct finished_restore *f = r->finished;
+  while (f && !is_same_task(task, f->task))
+    f = f->next;
+
+  if (f) {
+    if (bus_push(call, NODE_ITEM(BACKUP, .backup = f->result)) == 0)
+      bus_reply(call, NULL);
+    else
+      reply_error(&call, ERR_BUSY, "the connection to the master is congested");
+    return true;
+  }
+  if (!is_detached(r) || !is_same_task(task, r->task))
+    return false;
+
+  loop_timer_cancel(r->ctx->agent->loop, &r->detached_timer);
   attach(r, call);
 
   Node__BackupItem item = NODE__BACKUP_ITEM__INIT;
   item.step = PB_BORROW("restoring");
   PB_SET(&item, resumed, true);
   bus_push(call, NODE_ITEM(BACKUP, .backup = &item)); /* left out without credit, like other progress */
-  send_result(r);
   return true;
 }
 
+/* The tasks of other services wait for a detached restore, unless it only fills a sandbox. */
+static void supersede(struct backup_relay *r, const Node__BackupTask *task) {
+  if (is_detached(r) && (is_same_service(task, r->task) || project_is_sandbox(r->task->project)))
+    abandon(r);
+
+  for (struct finished_restore *f = r->finished, *next; f; f = next) {
+    next = f->next;
+    if (is_same_service(task, f->task))
+      forget_finished(r, f);
+  }
+}
+
 void backup_relay_assign(struct backup_relay *r, struct bus_call *call, const Node__BackupTask *task) {
-  if (r && r->detached && resume(r, call, task))
+  if (r && resume(r, call, task))
     return;
+  if (r)
+    supersede(r, task);
 
   struct err err;
   if (check_assignment(r, task, &err) < 0 || write_journal(r, task, &err) < 0) {
@@ -473,7 +527,10 @@ static void take_report(struct backup_relay *r, const Keeper__BackupReport *repo
     return;
   }
   set_ordered(r, false);
-  if ((r->master || r->detached) && !r->result) {
+  if (may_run_detached(r->ctx, r->task) && !r->task->interrupted && !*PB_STR(report->item->result->error))
+    remember_finished(r, report->item);
+
+  if (r->master && !r->result) {
     r->result = (Node__BackupItem *)(void *)pb_clone(&report->item->base);
     send_result(r);
   }
@@ -535,7 +592,9 @@ void backup_relay_close(struct backup_relay *r) {
   reply_error(&r->master, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->step, ERR_UNAVAILABLE, "the agent was stopped");
   reply_error(&r->orders, ERR_UNAVAILABLE, "the agent was stopped");
-  forget_detached(r);
+  loop_timer_cancel(r->ctx->agent->loop, &r->detached_timer);
+  while (r->finished)
+    forget_finished(r, r->finished);
   drop_step(r);
   drop_task(r);
   pb_free(r->result);

@@ -6,7 +6,7 @@
  * interrupted, until nothing is left; no other task is taken meanwhile.
  *
  * A restore continues without its master, until any master assigns the same task again. It is interrupted when its volumes are released, when
- * another task arrives, or after two minutes. Threads: the loop's. */
+ * another task of its service arrives, or after two minutes. Threads: the loop's. */
 #ifndef ORCA_AGENT_BACKUP_BACKUP_RELAY_H
 #define ORCA_AGENT_BACKUP_BACKUP_RELAY_H
 

@@ -138,7 +138,7 @@ def restoring_process(c):
 def large_backup(cluster):
     """Returns a copy of the only file in the backup, which the volume no longer has."""
     c, original = cluster, cluster.dir / "original"
-    deploy(c, settings(local(c.dir / "disk")), service(IMAGE))
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE) + service(IMAGE, "cache", ["small"]))
     original.write_bytes(os.urandom(300 << 20))
 
     saved = shutil.copy(original, folder_of(c, "data"))
@@ -149,10 +149,13 @@ def large_backup(cluster):
 
 @pytest.mark.long
 def test_a_restore_continues_through_stalls(cluster, large_backup):
+    """Another restore waits for the same node meanwhile."""
     c = cluster
+    c.ctl("backup", "create", "shop/cache")
     with in_background(c, "backup", "restore", "shop/db", "--yes") as asked:
         restic = wait_for(lambda: restoring_process(c), 60, every=0.01)
         with stopped(restic):
+            assert c.api("POST", "/api/v1/backups/shop.cache.1/restore", {"stop": True}).status == 202
             for daemon in ("agent", "keeper", "apiserver", "scheduler", "store"):
                 with stopped(c.pid(daemon)):
                     time.sleep(7)  # outlasts the heartbeats and the leader's lease
@@ -167,7 +170,8 @@ def test_a_restore_continues_through_stalls(cluster, large_backup):
             os.kill(master, signal.SIGCONT)
         assert "restored" in asked.communicate(timeout=120)[0]
 
-    assert c.log("keeper").count("backup task finished") == 2 and "backup task interrupted" not in c.log("agent")
+    assert c.log("keeper").count('"backup task finished" project=shop service=db') == 2, "one backup and one restore"
+    assert "backup task interrupted" not in c.log("agent")
     mount, = (one["Source"] for one in container(c)["Mounts"] if one["Destination"] == "/data")
     assert filecmp.cmp(large_backup, pathlib.Path(mount, "original"), shallow=False)
 
