@@ -135,7 +135,7 @@ static void resume_producer(struct command_pipe *pipe, const Node__ExecOutput *c
   if (pipe->input_closed)
     return;
 
-  /* The response to an empty input says that the agent has room again. */
+  /* The response to an empty input grants credit for the next one. */
   Node__ExecInput empty = NODE__EXEC_INPUT__INIT;
   send_input(pipe, &empty);
   resume_side(&pipe->producer);

@@ -172,8 +172,8 @@ struct task_result task_pipe(struct operation_tasks *all, const Model__Operation
   start_pipe(task, &(struct command_pipe_request){operation->id, dump, load, attempt, task->resumes});
 
   if (task->state == TASK_PENDING && now_of(task) - task->last_running > DISCONNECTED_MAX_S * NS_PER_SEC) {
-    AUTO_FREE char *error =
-        xasprintf("the copy was stalled for %d s: %s", DISCONNECTED_MAX_S, task->error ? task->error : "its commands did not start");
+    AUTO_FREE char *error = xasprintf("the copy made no progress for %d s (%s): check `orcactl nodes`, then run the command again",
+                                      DISCONNECTED_MAX_S, task->error ? task->error : "its commands did not start");
     drop_pipe(task);
     task->state = TASK_FAILED;
     api_set_text(&task->error, error);
