@@ -260,8 +260,19 @@ static bool leaves_removed_node(const struct balanced *before, const struct bala
   return false;
 }
 
+/* Its connections to a removed node were kept while it waited. */
+static bool stops_waiting(const struct balanced *before, const struct balanced *now) {
+  for (size_t i = 0; i < before->count; i++) {
+    const struct balanced_service *s = before->list[i].waits ? balanced_find(now, before->list[i].address) : NULL;
+    if (s && !s->waits)
+      return true;
+  }
+  return false;
+}
+
 bool balanced_replaces(const struct balanced *before, const struct balanced *now) {
-  if (before->nodes != now->nodes || leaves_removed_node(before, now))
+  bool may_have_lost_node = before->nodes ? (before->nodes & ~now->nodes) != 0 : now->nodes != 0;
+  if (may_have_lost_node || leaves_removed_node(before, now) || stops_waiting(before, now))
     return true;
 
   for (size_t i = 0; i < now->replaced_count; i++)

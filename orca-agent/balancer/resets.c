@@ -14,6 +14,7 @@
 #define ROUNDS 4u
 #define PROBE_ROUNDS 16u /* 9 s: after a reboot without masters, a node answers gossip before its containers run */
 #define ROUND_EVERY (600 * NS_PER_MS)
+#define BATCH 256u            /* flows in one callback, so that a long list does not block the loop */
 #define SEND_BUFFER (8 << 20) /* bytes: packets wait in it until the address of a silent client is resolved */
 
 struct tickled {
@@ -27,6 +28,7 @@ struct resets {
   int fd; /* -1 until the first sweep */
   struct tickled *list;
   size_t count, size;
+  size_t next; /* the first flow that the current round has not reached */
   struct loop_timer again;
   const struct balanced *before, *now; /* during a sweep */
   struct overlay_range clients;        /* likewise, for probes */
@@ -46,31 +48,49 @@ static int tickle_client(const struct resets *r, const struct flow *f) {
 
 /* The interval between probes doubles. */
 static bool is_due(const struct tickled *t) {
-  return !t->is_probe || (t->rounds & (t->rounds + 1)) == 0;
+  return !t->is_probe || (t->rounds < PROBE_ROUNDS && (t->rounds & (t->rounds + 1)) == 0);
 }
 
-static void send_round(void *arg) {
-  struct resets *r = arg;
-  size_t kept = 0;
+static void send_batch(const struct resets *r, struct tickled *batch, size_t count) {
   int client_error = 0, instance_error = 0;
-  for (size_t n = 0; n < r->count; n++)
-    if (is_due(&r->list[n]) && tickle_client(r, &r->list[n].flow) < 0)
+  for (size_t n = 0; n < count; n++)
+    if (is_due(&batch[n]) && tickle_client(r, &batch[n].flow) < 0)
       client_error = errno;
-  for (size_t n = 0; n < r->count; n++) {
-    struct tickled *e = &r->list[n];
+
+  for (size_t n = 0; n < count; n++) {
+    struct tickled *e = &batch[n];
     /* Firewalls on the way let a SYN pass, but not a number outside of the window. */
     if (!e->is_probe && !e->rounds && send_packet(r, tickle_make(e->flow.peer, e->flow.endpoint, TH_SYN, 0)) < 0)
       instance_error = errno;
-    if (++e->rounds < (e->is_probe ? PROBE_ROUNDS : ROUNDS))
-      r->list[kept++] = *e;
+    e->rounds++;
   }
-  r->count = kept;
+
   if (client_error)
     log_warn("an idle client may not notice that its connection was reset", "error", strerror(client_error));
   if (instance_error)
     log_debug("an instance may not notice that a connection has ended", "error", strerror(instance_error));
+}
+
+static void end_round(struct resets *r) {
+  size_t kept = 0;
+  for (size_t n = 0; n < r->count; n++)
+    if (r->list[n].rounds < (r->list[n].is_probe ? PROBE_ROUNDS : ROUNDS))
+      r->list[kept++] = r->list[n];
+
+  r->count = kept;
+  r->next = 0;
+}
+
+static void continue_round(void *arg) {
+  struct resets *r = arg;
+  size_t count = r->count - r->next < BATCH ? r->count - r->next : BATCH;
+  send_batch(r, r->list + r->next, count);
+
+  r->next += count;
+  if (r->next == r->count)
+    end_round(r);
   if (r->count)
-    loop_timer_in(r->loop, &r->again, ROUND_EVERY);
+    loop_timer_in(r->loop, &r->again, r->next ? NS_PER_MS : ROUND_EVERY);
 }
 
 static bool ends(void *arg, const struct flow *flow) {
@@ -101,8 +121,8 @@ int resets_sweep(struct resets *r, const struct balanced *before, const struct b
     rc = -1;
   r->before = r->now = NULL;
   if (r->count > earlier) {
-    log_info("resetting connections to instances that lost a role or were replaced", "count", log_u64(r->count - earlier));
-    send_round(r);
+    log_info("resetting connections to instances that lost a role, were replaced or were on a removed node", "count", log_u64(r->count - earlier));
+    continue_round(r);
   }
   return rc;
 }
@@ -131,6 +151,11 @@ int resets_probe(struct resets *r, const struct balanced *before, const struct b
   if (open_socket(r, err) < 0)
     return -1;
 
+  /* The new probes replace those that are still queued. */
+  for (size_t n = 0; n < r->count; n++)
+    if (r->list[n].is_probe && balanced_is_back(before, now, r->list[n].flow.endpoint.address))
+      r->list[n].rounds = PROBE_ROUNDS;
+
   r->before = before;
   r->now = now;
   r->clients = clients;
@@ -144,7 +169,7 @@ int resets_probe(struct resets *r, const struct balanced *before, const struct b
 
 struct resets *resets_new(struct loop *loop) {
   struct resets *r = xmalloc(sizeof *r);
-  *r = (struct resets){.loop = loop, .fd = -1, .again = {.cb = send_round, .arg = r}};
+  *r = (struct resets){.loop = loop, .fd = -1, .again = {.cb = continue_round, .arg = r}};
   return r;
 }
 

@@ -162,9 +162,12 @@ static void test_connections_to_a_removed_node_end(void **state) {
   assert_true(balanced_replaces(&lost, &removed));
   assert_true(balanced_replaces(&still_listed, &removed));
   assert_false(balanced_replaces(&removed, &removed));
+  assert_false(balanced_replaces(&removed, &lost)); /* a node has joined */
 
-  other = (struct balanced_service){.address = SERVICE, .waits = true};
-  assert_false(balanced_ends(&lost, &removed, SERVICE, ON_N2));
+  struct balanced_service empty = {.address = SERVICE, .waits = true};
+  const struct balanced waiting = {.subnet = view.subnet, .nodes = N1, .list = &empty, .count = 1};
+  assert_false(balanced_ends(&lost, &waiting, SERVICE, ON_N2));
+  assert_true(balanced_replaces(&waiting, &removed));
 }
 
 /* Returns whether the endpoint on n1 is back with the present targets. */
