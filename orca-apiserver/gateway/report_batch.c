@@ -619,6 +619,8 @@ int64_t api_report_batch_doubt_roles(struct api_report_batch *r, int64_t now_ms)
     if (!node || node->state == MODEL__NODE_STATE__NODE_READY)
       continue;
     int64_t left = node->since_ms + API_ROLES_UNSURE_MS - now_ms;
+    if (left > 2 * API_ROLES_UNSURE_MS) /* the clock was set back */
+      left = 0;
     if (doubt_roles_on(r, PB_STR(node->name), left <= 0) && left > 0 && (!next || left < next))
       next = left;
   }

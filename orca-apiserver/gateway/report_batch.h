@@ -58,8 +58,8 @@ void api_report_batch_add(struct api_report_batch *r, const char *node, const No
 void api_report_batch_set_unreachable(struct api_report_batch *r, const char *node, bool machine_answers, int64_t now_ms);
 void api_report_batch_set_suspected(struct api_report_batch *r, const char *node, bool suspected, int64_t now_ms);
 void api_report_batch_add_drained(struct api_report_batch *r, const Model__Instance *instance);
-/* Marks the roles on nodes as unsure whose agent has been unreachable for API_ROLES_UNSURE_MS, which is longer than its restart takes. Returns in how
- * many ms to call it again; 0: there is no need. */
+/* Marks the roles on nodes as unsure whose agent has been unreachable for API_ROLES_UNSURE_MS, which is longer than its restart takes. On a lost
+ * node, that also ends their routing. Returns in how many ms to call it again; 0: there is no need. */
 #define API_ROLES_UNSURE_MS 8000
 int64_t api_report_batch_doubt_roles(struct api_report_batch *r, int64_t now_ms);
 /* After api_report_batch_drop_conflicts(): whether the event tells of a node's state that is no longer written. */

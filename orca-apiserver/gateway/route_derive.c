@@ -135,7 +135,9 @@ static bool held_role(const Node__Route *before, const char *role, const Model__
 /* It has the port of its own revision. port: for one without. */
 static Model__Endpoint *holder_endpoint(const struct api_cache *cache, const Model__Instance *instance, uint32_t port) {
   const Model__ServiceSpec *spec = api_spec(cache, instance->project, instance->service, instance->revision);
-  return endpoint(instance, api_cache_instance_status(cache, instance), spec && spec->port ? spec->port : port);
+  Model__Endpoint *e = endpoint(instance, api_cache_instance_status(cache, instance), spec && spec->port ? spec->port : port);
+  e->has_unreachable = e->unreachable = is_unreachable(cache, e->node);
+  return e;
 }
 
 static Model__Endpoint **holders_of(const struct api_cache *cache, const Model__Service *service, const Node__Route *before, const char *role,

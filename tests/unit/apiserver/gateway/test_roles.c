@@ -175,6 +175,16 @@ static void lose_the_holder(struct route_table *table, struct world *w) {
   assert_int_equal(api_report_batch_doubt_roles(&batch, T0), API_ROLES_UNSURE_MS);
   store(w);
   assert_route(table, w, "1");
+  assert_true(route_table_get(table, "shop/db")->endpoints[0]->unreachable); /* so that agents probe its connections once it returns */
+}
+
+static void a_clock_step_does_not_keep_a_lost_holder(void **state) {
+  struct route_table table;
+  lose_the_holder(&table, *state);
+  assert_int_equal(api_report_batch_doubt_roles(&batch, T0 - 3600000), 0);
+  store(*state);
+  assert_route(&table, *state, "");
+  route_table_fini(&table);
 }
 
 static void a_lost_holder_keeps_its_clients_if_it_returns_soon(void **state) {
@@ -241,6 +251,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_suspected_holder_keeps_its_clients_until_its_probe_fails, setup, teardown),
       cmocka_unit_test_setup_teardown(a_lost_holder_keeps_its_clients_if_it_returns_soon, setup, teardown),
       cmocka_unit_test_setup_teardown(a_lost_holder_yields_at_once_to_any_other_claim, setup, teardown),
+      cmocka_unit_test_setup_teardown(a_clock_step_does_not_keep_a_lost_holder, setup, teardown),
       cmocka_unit_test_setup_teardown(a_holder_that_stays_lost_loses_its_clients, setup, teardown),
       cmocka_unit_test_setup_teardown(a_new_role_waits_for_the_instances_that_are_not_probed, setup, teardown),
       cmocka_unit_test_setup_teardown(a_vacant_role_is_not_healthy_after_a_while, setup, teardown),
