@@ -119,6 +119,9 @@ static bool is_in_the_way(struct backup_run *other, const struct backup_run *run
   if (same_node && (other->call || (is_production_restore(other) && !is_production_restore(run))))
     return true;
 
+  if (same_node && is_production_restore(other) && other->interrupted && !run->interrupted) /* the node may still be running it */
+    return true;
+
   bool active = other->call || other->ended || (other->interrupted && is_paused(other));
   return same_repository && active && (other->kind == WORK(BACKUP) || run->kind == WORK(BACKUP) || run->by_command);
 }
