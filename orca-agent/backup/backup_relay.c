@@ -30,7 +30,7 @@
 #define REMOVAL_WAIT (5 * NS_PER_SEC) /* before what could not be removed is tried again */
 #define DETACHED_MAX (120 * NS_PER_SEC)
 
-/* It has succeeded, and is kept until its volumes are released: the master may not have received the result. */
+/* A successful restore, kept until its volumes are released: the master may not have received the result. */
 struct finished_restore {
   struct finished_restore *next;
   Node__BackupTask *task; /* without secrets */

@@ -1,6 +1,6 @@
 /* States of a session:
  *
- *   WAITING   an earlier command of its operation is being ended
+ *   WAITING   a command of an operation waits until the container's abandoned commands have ended
  *   CREATING  Docker makes the exec
  *   STARTING  the raw connection is open, its answer's head has not come
  *   RUNNING   bytes go both ways
@@ -48,7 +48,7 @@
 #define HANGUP_MAX 50u
 #define HANGUP_NOT_STARTED 10u /* Docker may still start the command */
 #define BLOCKED_EVERY (200 * NS_PER_MS)
-#define DRAIN_MAX ((size_t)4 << 20) /* exceeds the buffers between a command and the agent */
+#define DRAIN_MAX ((size_t)8 << 20) /* half of it exceeds the buffers between a command and the agent */
 #define WAITING_EVERY (50 * NS_PER_MS)
 #define DETACHED_MAX (600 * NS_PER_SEC)
 #define OUT_HISTORY (2 * PIECE * BUS_STREAM_CREDIT) /* covers the items in flight and the master's buffer */
@@ -85,7 +85,7 @@ struct session {
   struct buf unsent;    /* output that waits for credit: stream, length, bytes */
   struct buf item;      /* of one stream, while frames are decoded */
   int item_stream;
-  bool draining;              /* the process has exited: reads without credit */
+  size_t drain_limit;         /* bytes to read without credit, because the process has exited or may have */
   bool start_sent, exit_sent; /* on the current stream */
 
   json_t *creation_request; /* while WAITING */
@@ -249,11 +249,11 @@ static void on_cancelled(void *arg) {
 /* ---- output ---- */
 
 static bool may_read(const struct session *s) {
-  return !s->unsent.len || (s->draining && s->unsent.len < DRAIN_MAX);
+  return !s->unsent.len || s->unsent.len < s->drain_limit;
 }
 
 static void update_events(struct session *s) {
-  if (s->state == RUNNING && s->unsent.len && !s->draining && !loop_timer_is_set(&s->timer))
+  if (s->state == RUNNING && s->unsent.len && !s->drain_limit && !loop_timer_is_set(&s->timer))
     set_timer(s, BLOCKED_EVERY);
 
   bool writes = s->state == STARTING ? s->request.len > 0 : s->to_docker.len > 0;
@@ -569,7 +569,7 @@ static void on_pid_known(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE)
     s->pid = exec_process_pid(reply->json);
 
-  s->draining = reply->code == ERR_NONE && !json_flag(reply->json, "Running");
+  s->drain_limit = reply->code == ERR_NONE && !json_flag(reply->json, "Running") ? DRAIN_MAX : 0;
   update_events(s);
 }
 
@@ -577,9 +577,9 @@ static void on_pid_known(void *arg, const struct docker_reply *reply) {
  * requests about that exec. */
 static void watch_process(struct session *s) {
   if (s->pid)
-    s->draining = exec_process_age(s->container, s->pid) == EXEC_PROCESS_ENDED;
+    s->drain_limit = exec_process_age(s->container, s->pid) == EXEC_PROCESS_ENDED ? DRAIN_MAX : 0;
   else if (s->docker)
-    s->draining = true;
+    s->drain_limit = DRAIN_MAX / 2; /* Docker may only be slow, so half is left for the real exit */
   else
     inspect(s, on_pid_known);
   update_events(s);

@@ -141,7 +141,7 @@ release_server() {
   if [ -n "${POSTGRES_MEMBERS:-}" ] && [ -n "$primary" ]; then orca-postgres apply-settings; fi
 }
 
-# The last statement proves to import_dump that nothing is missing. Docker can discard the end of a command's output and still report success.
+# The last statement lets import_dump verify that nothing is missing. Docker can discard the end of a command's output and still report success.
 export_dump() {
   connect
   pg_dumpall -w
