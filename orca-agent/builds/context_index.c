@@ -88,6 +88,10 @@ static int check_header(const uint8_t *block) {
   return read_octal(h->checksum, sizeof h->checksum, &stated) && stated == sum ? 1 : -1;
 }
 
+bool context_index_is_header(const uint8_t *block) {
+  return check_header(block) == 1;
+}
+
 static bool copy_path(char to[PATH_MAX], const void *from, size_t len) {
   len = strnlen(from, len);
   if (len >= PATH_MAX)

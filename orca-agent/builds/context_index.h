@@ -3,6 +3,7 @@
 #ifndef ORCA_AGENT_BUILDS_CONTEXT_INDEX_H
 #define ORCA_AGENT_BUILDS_CONTEXT_INDEX_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -28,5 +29,8 @@ struct context_index {
 int context_index_read(struct context_index *ret, const uint8_t *archive, size_t size, const char *dockerfile, struct err *err);
 void context_index_free(struct context_index *index);
 const struct context_file *context_index_find(const struct context_index *index, const char *path); /* NULL: there is none */
+
+/* Whether these 512 bytes are a tar header with a correct checksum. */
+bool context_index_is_header(const uint8_t *block);
 
 #endif

@@ -7,28 +7,26 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#define ZLIB_CONST
-#include <zlib.h>
 
 #include "common/alloc.h"
 #include "common/file.h"
+#include "orca-agent/builds/context_decoder.h"
 #include "orca-agent/trash.h"
 
 #define ARCHIVE_MAX ((size_t)1 << 30) /* masters send less */
-#define GZIP_ONLY (16 + MAX_WBITS)
 
 struct context_spool {
   char *path;
   int fd;
   size_t size;
-  bool is_gzip;
-  z_stream gzip;
+  struct context_decoder *decoder;
   void *map; /* NULL until the archive is complete */
   struct context_index index;
 };
 
 struct context_spool *context_spool_new(const char *folder, struct err *err) {
   struct context_spool *spool = xcalloc(1, sizeof *spool);
+  spool->decoder = context_decoder_new();
   char *own = xasprintf("%s/build", folder);
   trash_put(folder, own);                            /* what can't be removed does not disturb this build */
   spool->path = xasprintf("%s/context-XXXXXX", own); /* a late container of the build before must not find this one's files */
@@ -54,33 +52,16 @@ static int append(struct context_spool *spool, const void *data, size_t len, str
   return 0;
 }
 
-/* An archive that ends too early is noticed as a tar. */
-static int append_unpacked(struct context_spool *spool, const void *data, size_t len, struct err *err) {
-  uint8_t piece[32768];
-  z_stream *z = &spool->gzip;
-  z->next_in = data;
-  z->avail_in = (uInt)len;
-  do {
-    z->next_out = piece;
-    z->avail_out = sizeof piece;
-    int code = inflate(z, Z_NO_FLUSH);
-    if (code == Z_STREAM_END) /* another part may follow */
-      code = inflateReset(z);
-    if (code != Z_OK && code != Z_BUF_ERROR)
-      return err_set(err, ERR_INVALID, "the build context is a corrupt gzip archive");
-    if (append(spool, piece, sizeof piece - z->avail_out, err) < 0)
-      return -1;
-  } while (z->avail_in || !z->avail_out);
-  return 0;
+void context_spool_add(struct context_spool *spool, const void *data, size_t len, bool last) {
+  context_decoder_feed(spool->decoder, data, len, last);
 }
 
-int context_spool_add(struct context_spool *spool, const void *data, size_t len, struct err *err) {
-  if (!spool->size && !spool->is_gzip && len >= 2 && memcmp(data, "\x1f\x8b", 2) == 0) {
-    if (inflateInit2(&spool->gzip, GZIP_ONLY) != Z_OK)
-      return err_set(err, ERR_MEMORY, "out of memory while unpacking the build context");
-    spool->is_gzip = true;
-  }
-  return spool->is_gzip ? append_unpacked(spool, data, len, err) : append(spool, data, len, err);
+int context_spool_step(struct context_spool *spool, struct err *err) {
+  struct context_output out;
+  int more = context_decoder_step(spool->decoder, &out, err);
+  if (more < 0 || append(spool, out.data, out.len, err) < 0)
+    return -1;
+  return more;
 }
 
 static void unmap(struct context_spool *spool) {
@@ -107,8 +88,7 @@ void context_spool_free(struct context_spool *spool) {
   if (!spool)
     return;
   unmap(spool);
-  if (spool->is_gzip)
-    inflateEnd(&spool->gzip);
+  context_decoder_free(spool->decoder);
   if (spool->fd >= 0)
     close(spool->fd);
   unlink(spool->path); /* else the next build does it */

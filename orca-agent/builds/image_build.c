@@ -39,6 +39,8 @@ struct image_build {
   struct bus_conn *conn;
   struct docker_call *docker;
   struct context_spool *spool;
+  struct bus_call *input; /* acknowledged when its piece is unpacked */
+  bool unpacking, last_input;
   const struct context_index *context; /* NULL until all files are here */
   struct build_planner *planner;
   struct build_tags *tags;
@@ -59,7 +61,11 @@ struct image_build {
   bool over, left_out;
 };
 
+static void on_unpack(void *arg);
+
 static void stop(struct image_build *b) {
+  loop_post_cancel(b->ctx->agent->loop, on_unpack, b);
+  reply_error(&b->input, ERR_CONFLICT, "the build no longer accepts input");
   docker_cancel(b->docker); /* Docker ends a build whose client has gone */
   b->docker = NULL;
   build_session_close(b->grpc);
@@ -283,11 +289,7 @@ static void on_planned(void *arg, const char *error) {
     open_session(b);
 }
 
-static int take_input(struct image_build *b, const Node__ExecInput *m, struct err *err) {
-  if (context_spool_add(b->spool, m->data.data, m->data.len, err) < 0)
-    return -1;
-  if (!PB_GET(m, eof, false))
-    return 0;
+static int read_context(struct image_build *b, struct err *err) {
   const char *dockerfile = *PB_STR(b->order->dockerfile) ? b->order->dockerfile : DOCKERFILE;
   while (strncmp(dockerfile, "./", 2) == 0)
     dockerfile += 2;
@@ -297,21 +299,44 @@ static int take_input(struct image_build *b, const Node__ExecInput *m, struct er
   return b->context || b->planner ? 0 : -1;
 }
 
+/* One step per loop round, because a piece can expand to the whole size limit. It may free b. */
+static void on_unpack(void *arg) {
+  struct image_build *b = arg;
+  struct err err;
+
+  int more = context_spool_step(b->spool, &err);
+  if (more > 0) {
+    if (loop_post(b->ctx->agent->loop, on_unpack, b) < 0)
+      fail(b, "out of memory while unpacking the build context");
+    return;
+  }
+
+  b->unpacking = false;
+  if (more < 0 || (b->last_input && read_context(b, &err) < 0)) {
+    reply_error(&b->input, err.code, "%s", err.msg);
+    fail(b, err.msg);
+    return;
+  }
+
+  reply_done(&b->input);
+  open_session(b);
+}
+
 bool image_build_input(struct build_context *ctx, struct bus_call *call, const Node__ExecInput *m) {
   struct image_build *b = ctx->build;
-  struct err err;
   if (!b || b->session != PB_GET(m, session, 0) || b->conn != bus_call_conn(call))
     return false;
-  if (b->context || b->planner || b->over || m->data.len > EXEC_INPUT_MAX) {
-    err_set(&err, ERR_CONFLICT, "the build no longer accepts input");
-    bus_fail(call, &err);
-  } else if (take_input(b, m, &err) < 0) {
-    bus_fail(call, &err);
-    fail(b, err.msg);
-  } else {
-    bus_reply(call, NULL);
-    open_session(b);
+
+  if (b->unpacking || b->last_input || b->over || m->data.len > EXEC_INPUT_MAX) {
+    reply_error(&call, ERR_CONFLICT, "the build no longer accepts input");
+    return true;
   }
+
+  b->last_input = PB_GET(m, eof, false);
+  context_spool_add(b->spool, m->data.data, m->data.len, b->last_input);
+  reply_later(&b->input, call);
+  b->unpacking = true;
+  on_unpack(b);
   return true;
 }
 

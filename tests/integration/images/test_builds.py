@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import threading
 import time
+from typing import Any
 
 import pytest
 from servers.git_host import Checkout, GitHost
@@ -47,6 +48,14 @@ def notify(cluster, commit):
 
 def builds(cluster):
     return cluster.api("GET", "/api/v1/services/web/builds").json()["builds"]
+
+
+def build_files(cluster: Cluster, archive: bytes) -> dict[str, Any]:
+    """Uploads the archive, and returns its build when that has finished."""
+    response = cluster.api("POST", "/api/v1/services/web/build-files", archive)
+    assert response.status == 200, response.text
+    wait_for(lambda: builds(cluster)[0]["state"] in ("succeeded", "failed"), 30, message="the build of the archive")
+    return builds(cluster)[0]
 
 
 def ended(cluster, commit, timeout=30):
@@ -121,6 +130,12 @@ def test_a_working_directory_is_built(cluster, tmp_path):
     said = c.ctl("-C", str(c.infra), "deploy", "--build", str(work))
     assert "Successfully built" in said.stdout and c.get("shop.example.com").text == "working\n", said.stdout
     assert c.get("shop.example.com", "/file?/left-out/large").status == 404 and c.get("shop.example.com", "/file?/Dockerfile").status == 404
+    for option in ("-J", "-j"):
+        (work / "packed").write_text(option)
+        archive = subprocess.run(["tar", "-c", option, "-C", work, "."], capture_output=True, check=True, timeout=60).stdout
+        assert build_files(c, archive)["state"] == "succeeded"
+        wait_for(lambda: c.get("shop.example.com", "/file?/packed").text == option, 30, message=f"the files of tar {option}")
+    assert "truncated bzip2 archive" in build_files(c, archive[:-5])["error"]
     (work / "Dockerfile").rename(tmp_path / "made")
     c.env["PATH"] = "/usr/bin:/bin"
     missing = c.ctl("-C", str(c.infra), "deploy", "--build", str(work), check=False)

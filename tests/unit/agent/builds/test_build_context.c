@@ -7,12 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <cmocka.h>
-#include <zlib.h>
 
 #include "common/bus/pb.h"
-#include "common/file.h"
 #include "orca-agent/builds/build_output.h"
-#include "orca-agent/builds/context_spool.h"
+#include "orca-agent/builds/context_index.h"
 #include "orca-agent/builds/file_sync.h"
 #include "proto/buildkit.pb-c.h"
 
@@ -188,44 +186,11 @@ static void errors_get_their_causes(void **state) {
   assert_false(explains(44, "", "process \"x\" did not complete successfully: exit code: 1", "64 MiB"));
 }
 
-static void an_archive_with_gzip_is_unpacked(void **state) {
-  (void)state;
-  static char large[200000];
-  char folder[] = "/tmp/orca-spool-XXXXXX";
-  uint8_t packed[4096];
-  struct err err;
-  memset(large, 'x', sizeof large - 1);
-  pack(ITEMS({'0', "Dockerfile", "FROM"}, {'0', "large", large}));
-  z_stream z = {.next_in = archive.data, .avail_in = (uInt)archive.len, .next_out = packed, .avail_out = sizeof packed};
-  assert_int_equal(deflateInit2(&z, 6, Z_DEFLATED, 16 + MAX_WBITS, 8, Z_DEFAULT_STRATEGY), Z_OK);
-  assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
-  size_t len = z.total_out;
-  deflateEnd(&z);
-  assert_non_null(mkdtemp(folder));
-
-  struct context_spool *spool = context_spool_new(folder, &err);
-  assert_int_equal(context_spool_add(spool, packed, 100, &err), 0);
-  assert_int_equal(context_spool_add(spool, packed + 100, len - 100, &err), 0);
-  assert_int_equal(context_spool_add(spool, NULL, 0, &err), 0);
-  const struct context_index *index = context_spool_index(spool, "Dockerfile", &err);
-  assert_non_null(index);
-  assert_memory_equal(context_index_find(index, "large")->data, large, sizeof large - 1);
-  context_spool_free(spool);
-
-  packed[len - 6] ^= 1; /* in the checksum */
-  spool = context_spool_new(folder, &err);
-  assert_int_equal(context_spool_add(spool, packed, len, &err), -1);
-  assert_non_null(strstr(err.msg, "corrupt gzip"));
-  context_spool_free(spool);
-  file_remove_tree(folder);
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(files_are_listed_in_the_order_of_a_walk),
       cmocka_unit_test(the_dockerfile_is_read_even_when_it_is_ignored),
       cmocka_unit_test(bad_archives_are_refused),
-      cmocka_unit_test(an_archive_with_gzip_is_unpacked),
       cmocka_unit_test(requested_files_are_sent_in_pieces),
       cmocka_unit_test(errors_get_their_causes),
   };
