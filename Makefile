@@ -142,7 +142,7 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 
 # ---------------------------------------------------------------- entry points
 
-.PHONY: help up down test test-long bench clean deps-build docker-rights
+.PHONY: help up down check test test-long bench clean deps-build docker-rights
 help:
 	@printf '%s\n' \
 	  'make               build all programs into build/bin' \
@@ -150,6 +150,7 @@ help:
 	  'make down          stop and remove the local cluster (VOLUMES=1 also deletes its volumes)' \
 	  'make web           build the web UI (requires npm; included in up, test and deb)' \
 	  'make wasm          download wasmtime for WebAssembly services (included in up and test)' \
+	  'make check         run the unit tests and lints of one area, without Docker (for example, AREA=proxy)' \
 	  'make test          install dependencies and run the tests (test-unit, test-integration, test-cluster, test-sim, test-sanitize, test-fuzz)' \
 	  'make test-long     run the slow tests: coverage, sanitized daemons, more seeds, longer fuzzing and a soak test (MINUTES=30)' \
 	  'make test-cluster  test package installation, restarts and upgrades under load, in systemd containers' \
@@ -203,6 +204,10 @@ docs-site:
 	@deploy/local/deps docs
 	@/usr/bin/python3 -B -m mkdocs build --config-file docs/site/mkdocs.yml --site-dir $(abspath $(B))/docs-site
 	@echo 'To browse it: python3 -m http.server --bind 127.0.0.1 --directory $(B)/docs-site'
+
+check:
+	@deploy/local/deps build unit lint
+	@tests/check '$(AREA)'
 
 test:
 	@deploy/local/deps build run web unit
