@@ -41,17 +41,26 @@ def program_of(commit, name):
     return home / name
 
 
-def _build(commit, home, goal, product):
-    """Runs `make goal`, and moves the product to home/goal."""
+def unpack(commit, source):
+    """Replaces the directory `source` with the commit's files."""
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip(f"this clone lacks commit {commit}, whose packages the test needs: if it is shallow, `git fetch --unshallow`")
-    source = home / "source"
     shutil.rmtree(source, ignore_errors=True)
-    source.mkdir()
+    source.mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
+
+
+def make(source, *arguments):
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}  # not the options of a make that runs the tests
-    built = subprocess.run(["make", f"-j{os.cpu_count()}", goal], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
-    assert built.returncode == 0, f"`make {goal}` failed for {commit}:\n{built.stdout[-2000:]}{built.stderr[-2000:]}"
+    built = subprocess.run(["make", f"-j{os.cpu_count()}", *arguments], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
+    assert built.returncode == 0, f"`make {' '.join(arguments)}` failed in {source}:\n{built.stdout[-2000:]}{built.stderr[-2000:]}"
+
+
+def _build(commit, home, goal, product):
+    """Runs `make goal`, and moves the product to home/goal."""
+    source = home / "source"
+    unpack(commit, source)
+    make(source, goal)
     (source / product).rename(home / goal)
     shutil.rmtree(source)

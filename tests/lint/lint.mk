@@ -1,6 +1,6 @@
 # Formats and lints the sources; included by the Makefile at the top.
 
-.PHONY: fmt lint lint-quick lint-tidy lint-changed lint-shell lint-house lint-units lint-docs lint-links lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores lint-blocking
+.PHONY: fmt lint lint-quick lint-tidy lint-changed lint-shell lint-house lint-units lint-docs lint-links lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores lint-blocking lint-compatibility
 
 # This commit has passed clang-format and clang-tidy, so the quick checks take only what is new since.
 LINTED_COMMIT := 36669a36
@@ -15,7 +15,7 @@ lint-web: $(B)/openapi.json
 	@orca-apiserver/web/build --check $(abspath $<)
 lint-quick: $(B)/bin/orcactl
 	@deploy/local/deps lint
-	@$(MAKE) --no-print-directory -k -j$$(nproc) lint-house lint-shell lint-docs lint-links lint-units lint-format lint-python lint-comments lint-names lint-acl lint-cores lint-blocking lint-changed lint-web
+	@$(MAKE) --no-print-directory -k -j$$(nproc) lint-house lint-shell lint-docs lint-links lint-units lint-format lint-python lint-comments lint-names lint-acl lint-cores lint-blocking lint-compatibility lint-changed lint-web
 lint-units:
 	@tests/lint/units deploy/systemd
 lint-house:
@@ -32,14 +32,16 @@ lint-cores: all
 	@python3 tests/lint/cores.py $(B)
 lint-blocking: all
 	@python3 tests/lint/blocking.py $(B)
+lint-compatibility: $(B)/bin/orcactl $(B)/openapi.json $(B)/tests/spec-reference
+	@python3 -B tests/compatibility/interface.py check $(B)
 TYPED_PYTHON := tests/lint/blocking.py orcactl/templates/postgres/image/orca_postgres tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
 TYPED_PYTHON += tests/integration/data/file_trees.py docs/site/site_hooks.py examples/guestbook/app.py
 lint-python:
 	@flake8 tests orcactl/templates docs examples
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
 	@# These build on modules without annotations.
-	@MYPYPATH=tests/lib:tests/bench:tests/integration/web mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py tests/cluster/overload/stalls.py tests/cluster/applications/test_connection_resets.py tests/lib/docker_images/engine_images.py tests/lib/docker_images/application_images.py tests/bench/data/bench_backup.py \
-	  tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/bench/bench_rollout.py tests/bench/data/bench_sync.py tests/lib/web_page.py tests/integration/edits/writers.py tests/integration/web/web_demo.py
+	@MYPYPATH=tests/lib:tests/compatibility:tests/bench:tests/integration/web mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/virtual_machine.py tests/cluster/overload/stalls.py tests/cluster/applications/test_connection_resets.py tests/lib/docker_images/engine_images.py tests/lib/docker_images/application_images.py tests/bench/data/bench_backup.py \
+	  tests/compatibility tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/bench/bench_rollout.py tests/bench/data/bench_sync.py tests/lib/web_page.py tests/integration/edits/writers.py tests/integration/web/web_demo.py
 lint-format:
 	@{ git diff --name-only --diff-filter=d $(LINTED_COMMIT) -- '*.[ch]' 2>/dev/null || git ls-files '*.[ch]'; } | xargs -r clang-format --dry-run --Werror
 lint-shell:
