@@ -10,7 +10,7 @@
 # Tests, lints and packages have their rules in the files that are included at the end.
 #
 # Options: CC=clang, SAN=address,undefined (or thread) in a build folder of its own, COV=1 (counts lines; see make coverage), WERROR=1, V=1 (show commands),
-# B=FOLDER (build elsewhere than in build/).
+# B=FOLDER (build elsewhere than in build/), VERSION=1.2.3 (instead of the version of the commit).
 
 SHELL := /bin/bash
 .DELETE_ON_ERROR:
@@ -113,6 +113,19 @@ $(B)/libcommon.a: $(COMMON_O)
 
 # ---------------------------------------------------------------- programs
 
+# Only the programs link version.o, which takes precedence over the placeholder in libcommon.a. The stamp is rewritten when the version differs.
+VERSION := $(shell deploy/release/version)
+ifneq ($(VERSION),$(file <$(B)/version.stamp))
+.PHONY: $(B)/version.stamp
+endif
+$(B)/version.stamp:
+	@deploy/release/version --check '$(VERSION)'
+	@mkdir -p $(@D) && echo '$(VERSION)' >$@
+
+$(B)/version.o: common/packages/version.c common/packages/version.h $(B)/version.stamp
+	$(call say,CC)
+	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -DORCA_VERSION='"$(VERSION)"' -c -o $@ $<
+
 define PROGRAM # NAME,FOLDER
 $(1)_C := $$(filter-out $(2)/main.c $(2)/helpers/% orca-store/storectl/% common/%,$$(call below,$(2),*.c))
 $(1)_O := $$($(1)_C:%.c=$$(B)/%.o)
@@ -120,7 +133,7 @@ $$(B)/$(1).a: $$($(1)_O)
 	@mkdir -p $$(@D) && rm -f $$@
 	$$(call say,AR)
 	$$(Q)ar rcs $$@ $$^
-$$(B)/bin/$(1): $$(B)/$(2)/main.o $$(B)/$(1).a $$(B)/libcommon.a
+$$(B)/bin/$(1): $$(B)/$(2)/main.o $$(B)/version.o $$(B)/$(1).a $$(B)/libcommon.a
 	@mkdir -p $$(@D)
 	$$(call say,LD)
 	$$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$^ $$(LIBS)
@@ -132,7 +145,7 @@ $(foreach p,$(DAEMONS) orcactl,$(eval $(call PROGRAM,$(p),$(p))))
 $(foreach d,$(HELPER_FOLDERS),$(eval $(call PROGRAM,orca-$(notdir $(d)),$(d))))
 
 STORECTL_O := $(patsubst %.c,$(B)/%.o,$(wildcard orca-store/storectl/*.c))
-$(B)/bin/orca-storectl: $(STORECTL_O) $(B)/orca-store.a $(B)/libcommon.a
+$(B)/bin/orca-storectl: $(STORECTL_O) $(B)/version.o $(B)/orca-store.a $(B)/libcommon.a
 	@mkdir -p $(@D)
 	$(call say,LD)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBS)

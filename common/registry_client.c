@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "common/alloc.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/http/http.h"
 #include "common/json.h"
 
@@ -88,7 +88,7 @@ static int get(const char *url, const char *user, const char *password, const ch
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, want->ms);
-  curl_easy_setopt(curl, CURLOPT_USERAGENT, "orca/" ORCA_VERSION);
+  curl_easy_setopt(curl, CURLOPT_USERAGENT, orca_user_agent);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, a);
   curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);

@@ -10,7 +10,6 @@ DOCDIR ?= $(PREFIX)/share/doc/orca
 STRIP ?= strip
 UNITS := $(wildcard deploy/systemd/*.service deploy/systemd/*.target deploy/systemd/*.path deploy/systemd/*.socket deploy/systemd/*.d/*.conf)
 MANUALS := $(wildcard deploy/man/*.[1-8])
-VERSION := $(shell sed -n 's/^\#define ORCA_VERSION "\(.*\)"/\1/p' common/daemon/daemon.h)
 
 $(B)/orcactl/setup/systemd_units.o: $(UNITS) deploy/systemd/orca.sysusers deploy/systemd/orca.tmpfiles
 
@@ -76,6 +75,7 @@ apt-repo: deb
 	@deploy/release/apt-repo $(REPO) '$(URL)' '$(CHANNEL)' '$(KEY)' $(DEBDIR)/*.deb
 
 # What a release consists of, in build/release: packages for x86-64 and arm64, an archive for other distributions, changes, signed checksums.
+# SINCE=VERSION lists only the changes after that version or commit.
 RELEASE := $(B)/release
 ARCHIVE = $(RELEASE)/orca-$(VERSION)-linux-$(shell uname -m).tar.gz
 .PHONY: release
@@ -87,4 +87,4 @@ release: deb
 	@$(MAKE) --no-print-directory install B=$(B) DESTDIR=$(abspath $(RELEASE))/stage PREFIX=/usr/local >/dev/null
 	@deploy/release/archive $(RELEASE)/stage $(ARCHIVE)
 	@rm -rf $(RELEASE)/stage
-	@deploy/release/finish $(abspath $(RELEASE)) '$(VERSION)' '$(KEY)'
+	@deploy/release/finish $(abspath $(RELEASE)) '$(VERSION)' '$(KEY)' '$(SINCE)'

@@ -12,7 +12,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/err.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/socket_address.h"
 #include "orca-keeper/grpc_health.h"
 #include "orca-keeper/https_status.h"
@@ -184,9 +184,10 @@ static int start_https(struct probe_attempt *t, const struct probe_attempt_param
 }
 
 static void start_http(struct probe_attempt *t, const struct probe_attempt_params *params, uint32_t port) {
-  char agent[] = "User-Agent: orca-keeper/" ORCA_VERSION, accept[] = "Accept: */*", *headers[MAX_HEADERS + 1] = {agent, accept};
+  char agent[128], accept[] = "Accept: */*", *headers[MAX_HEADERS + 1] = {agent, accept};
   const char *path = params->probe->path;
   char url[1280];
+  snprintf(agent, sizeof agent, "User-Agent: orca-keeper/%s", orca_version);
   snprintf(t->subject, sizeof t->subject, "%.120s", path);
   if (!path_usable(path)) {
     finish_in_loop(t, false, "invalid probe path");

@@ -17,6 +17,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/spec/faults.h"
+#include "common/packages/version.h"
 
 #define LARGE_BLOCK (256 << 10)
 #define KEY_CHECK NS_PER_SEC
@@ -164,7 +165,7 @@ bool daemon_start(struct daemon *d, int argc, char **argv, const char *name) {
       verbose++;
       break;
     case 'V':
-      printf("orca-%s %s\n", name, ORCA_VERSION);
+      printf("orca-%s %s\n", name, orca_version);
       return false;
     case 'h':
       usage(stdout, name);
@@ -264,7 +265,7 @@ void daemon_boot(char out[DAEMON_BOOT_MAX]) {
 }
 
 void daemon_ready(struct daemon *d, const char *status) {
-  log_info("ready", "version", ORCA_VERSION, "status", status);
+  log_info("ready", "version", orca_version, "status", status);
   systemd_notify("READY=1", -1);
   daemon_status(d, status);
 }

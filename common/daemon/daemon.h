@@ -24,8 +24,6 @@
 #include "common/loop.h"
 #include "common/spec/node_config.h"
 
-#define ORCA_VERSION "0.1.0"
-
 struct daemon {
   const char *name; /* "agent" */
   struct node_config config;

@@ -10,6 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/helper/helper.h"
 #include "common/subprocess.h"
+#include "common/packages/version.h"
 
 static int run(const char *program, struct err *err) {
   char path[PATH_MAX];
@@ -34,6 +35,9 @@ static int run(const char *program, struct err *err) {
 }
 
 int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-helper", argc, argv))
+    return 0;
+
   struct err err;
   if (argc != 2) {
     fputs("orca-helper is started by systemd to run helper tasks for the orca daemons. See `man orca`.\n", stderr);

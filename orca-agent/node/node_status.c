@@ -10,6 +10,7 @@
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/feature_level.h"
+#include "common/packages/version.h"
 #include "orca-agent/node/faults.h"
 #include "orca-agent/node/rejected_logins.h"
 #include "orca-agent/node/process_stat.h"
@@ -39,7 +40,7 @@ void agent_node_status_init(struct agent_context *agent) {
   PB_SET(st, pids, pid_max());
   PB_SET(st, docker_ok, 0);
   PB_SET(st, cgroup, access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? 2 : 1);
-  st->version = xstrdup(ORCA_VERSION);
+  st->version = xstrdup(orca_version);
   PB_SET(st, takes_options, true);
   PB_SET(st, takes_roles, true);
   PB_SET(st, takes_members, true);

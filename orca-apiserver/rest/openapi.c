@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
@@ -478,7 +478,7 @@ json_t *api_openapi(void) {
   json_object_set_new(components, "ServiceSpec", spec_json_schema_service());
   json_object_set_new(components, "JobSpec", spec_json_schema_job());
   json_object_set_new(components, "ClusterSpec", spec_json_schema_cluster());
-  return json_pack("{s:s,s:{s:s,s:s},s:[{s:[]}],s:o,s:{s:{s:{s:s,s:s}},s:o}}", "openapi", "3.1.0", "info", "title", "orca", "version", ORCA_VERSION,
+  return json_pack("{s:s,s:{s:s,s:s},s:[{s:[]}],s:o,s:{s:{s:{s:s,s:s}},s:o}}", "openapi", "3.1.0", "info", "title", "orca", "version", orca_version,
                    "security", "token", "paths", paths(), "components", "securitySchemes", "token", "type", "http", "scheme", "bearer", "schemas",
                    components);
 }

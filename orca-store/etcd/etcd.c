@@ -8,7 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/log.h"
 #include "orca-store/etcd/convert.h"
 #include "orca-store/etcd/etcd_error.h"
@@ -306,7 +306,7 @@ static void reply_status(struct request *r, const Etcd__StatusResponse *a) {
   char fault[300] = "";
   const struct bus_counters *c = bus_counters(e->o.bus);
   status.node = status.leader_node = e->o.config->name; /* every store of etcd's takes writes */
-  status.version = (char *)(uintptr_t)ORCA_VERSION;
+  status.version = (char *)(uintptr_t)orca_version;
   status.backend = (char *)(uintptr_t) "etcd";
   PB_SET(&status, leader, a != NULL);
   PB_SET(&status, watchers, (uint32_t)etcd_watch_count(e->watches));

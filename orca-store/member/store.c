@@ -9,7 +9,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "orca-store/member/mark.h"
 #include "orca-store/member/reserve.h"
 
@@ -85,7 +85,7 @@ void store_status(struct store *s, Store__StatusReply *r) {
   uint64_t size, used;
   kv_sizes(s->kv, &size, &used);
   r->node = s->node;
-  r->version = (char *)(uintptr_t)ORCA_VERSION;
+  r->version = (char *)(uintptr_t)orca_version;
   store_leadership(s, r);
   PB_SET(r, commit_index, raft_commit(s->raft));
   PB_SET(r, applied_index, st->applied_index);

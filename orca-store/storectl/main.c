@@ -8,7 +8,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/daemon/masters.h"
 #include "common/spec/faults.h"
 #include "orca-store/storectl/storectl.h"
@@ -255,7 +255,7 @@ static int read_options(struct sctl *ctl, int argc, char **argv, const char **fi
       usage(stdout);
       return 0;
     case OPT_VERSION:
-      printf("orca-storectl %s\n", ORCA_VERSION);
+      printf("orca-storectl %s\n", orca_version);
       return 0;
     case OPT_PREFIX:
       ctl->prefix = true;

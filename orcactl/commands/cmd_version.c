@@ -1,7 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/json.h"
 #include "orcactl/connect/ca_pin.h"
 #include "orcactl/core/api.h"
@@ -15,12 +15,12 @@ int cmd_version(struct ctl *ctl) {
   char pin[65] = "";
   bool pinned = strncmp(ctl->context.url, "https:", 6) == 0 && *ctl->context.ca && ca_pin_of_pem(ctl->context.ca, pin) == 0;
   if (ctl->output == CTL_JSON) {
-    json_t *out = json_pack("{s:s,s:s?,s:s?}", "orcactl", ORCA_VERSION, "cluster", there ? json_text(health, "version") : NULL, "ca_sha256",
+    json_t *out = json_pack("{s:s,s:s?,s:s?}", "orcactl", orca_version, "cluster", there ? json_text(health, "version") : NULL, "ca_sha256",
                             pinned ? pin : NULL);
     ctl_print_json(ctl, out);
     json_decref(out);
   } else {
-    printf("orcactl  %s\ncluster  %s%s%s\n", ORCA_VERSION, CLEAN(there ? json_text(health, "version") : err.msg), there ? " at " : "",
+    printf("orcactl  %s\ncluster  %s%s%s\n", orca_version, CLEAN(there ? json_text(health, "version") : err.msg), there ? " at " : "",
            there ? ctl->context.url : "");
     if (pinned)
       printf("ca       sha256 %s\n", pin);

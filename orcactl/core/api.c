@@ -10,7 +10,7 @@
 
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/file.h"
 #include "common/http/http.h"
 #include "common/json.h"
@@ -311,7 +311,7 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, text);
   }
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-  curl_easy_setopt(curl, CURLOPT_USERAGENT, "orcactl/" ORCA_VERSION);
+  curl_easy_setopt(curl, CURLOPT_USERAGENT, orcactl_user_agent);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, t->stream || t->upload ? 0L : 60000L);

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/cleanup.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "orcactl/core/ctl_help.h"
 
 /* Prints text as roff: escapes requests and hyphens, and prints `this` in bold. */
@@ -92,8 +92,8 @@ static void print_entries(const char *title, const struct ctl_help_entry *entrie
 }
 
 int manual_print(void) {
+  printf(".TH ORCACTL 1 \"\" \"orca %s\" \"orca\"\n", orca_version);
   printf(
-      ".TH ORCACTL 1 \"\" \"orca " ORCA_VERSION "\" \"orca\"\n"
       ".SH NAME\norcactl \\- deploy and manage containers on an orca cluster\n"
       ".SH SYNOPSIS\n.B orcactl\n.I COMMAND\n.RI [ NAME \" ...] [options]\"\n"
       ".SH DESCRIPTION\norcactl is the command-line client for orca. It sets up clusters, deploys services and manages them through the REST API.\n"

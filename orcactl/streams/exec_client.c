@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/http/upgrade.h"
 #include "common/ws/exec_wire.h"
 #include "common/ws/ws.h"
@@ -102,9 +102,9 @@ static int send_request(struct client *c, const char *path, const char *key, str
   while (base_len && base[base_len - 1] == '/')
     base_len--;
   buf_printf(&b,
-             "GET %.*s%s HTTP/1.1\r\nHost: %.*s\r\nUser-Agent: orcactl/" ORCA_VERSION "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+             "GET %.*s%s HTTP/1.1\r\nHost: %.*s\r\nUser-Agent: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
              "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\nSec-WebSocket-Protocol: " EXEC_PROTOCOL "\r\nAuthorization: Bearer %s\r\n\r\n",
-             (int)base_len, base ? base : "", path, host_len, host, key, context->token);
+             (int)base_len, base ? base : "", path, host_len, host, orcactl_user_agent, key, context->token);
   int rc = buf_failed(&b) ? err_set(err, ERR_TOO_LARGE, "the command is too long") : 0;
   int64_t until = monotonic_ms() + HANDSHAKE_MS;
   for (size_t sent = 0; rc == 0 && sent < b.len;) {

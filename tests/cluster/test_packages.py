@@ -52,3 +52,15 @@ def test_programs_are_the_same_in_each_build(tmp_path):
         said("dpkg-deb", "-e", deb("orca-worker", folder), str(control))
         sums.append(sorted(line for line in (control / "md5sums").read_text().splitlines() if "changelog" not in line))
     assert sums[0] == sums[1]
+
+
+def test_every_program_reports_the_version_of_its_package(tmp_path):
+    for package in PACKAGES:
+        said("dpkg-deb", "-x", deb(package), str(tmp_path))
+    version = said("dpkg-deb", "-f", deb("orcactl"), "Version").rpartition("-")[0]
+
+    programs = [*tmp_path.glob("usr/libexec/orca/orca-*"), tmp_path / "usr/bin/orca-storectl"]
+    assert len(programs) > 10
+    for program in programs:
+        assert said(program, "--version").split()[:2] == [program.name, version]
+    assert f'"orca {version}"' in said(tmp_path / "usr/bin/orcactl", "--man")

@@ -6,7 +6,7 @@ import socket
 import time
 
 import pytest
-from machines import NEWER, SPEC, Machines
+from machines import DEBS, NEWER, SPEC, Machines, version_of
 from orca import wait_for
 from servers.package_repo import PackageRepo, dummy
 from systemd_node import Network, host_docker
@@ -169,7 +169,7 @@ def test_a_window_updates_packages_and_reboots_who_needs_it(machines, tmp_path):
             return {n["name"]: (n["state"], n["reboot"]["work"], n["reboot"]["state"]) for n in json.loads(n1.sh("orcactl nodes -o json", check=False) or "{}")["nodes"]}
         wait_for(lambda: set(works().values()) == {("ready", "packages", "done")}, 120, every=0.5, message="all nodes are done")
     for n in machines.all:
-        assert n.sh("dpkg-query -W -f '${Version}' orca-common other-tool") == "0.1.0-12", "orca's own packages change only by `orcactl update`"
+        assert n.sh("dpkg-query -W -f '${Version}' orca-common other-tool") == version_of(DEBS) + "2", "orca's own packages change only by `orcactl update`"
 
 
 def test_services_go_on_without_a_master(machines):

@@ -7,7 +7,7 @@ import time
 import pytest
 from load import Load
 from orca import wait_for
-from machines import NEWER, Machines
+from machines import DEBS, NEWER, Machines, version_of
 from servers.package_repo import PackageRepo
 
 
@@ -62,17 +62,20 @@ def versions(node):
 
 
 def test_an_update_fails_no_request(masters):
+    old, new = version_of(DEBS), version_of(NEWER)
+    assert old != new
     before = {name: facts for n in masters.all for name, facts in n.containers().items()}
     with PackageRepo(masters.n1.gateway()) as repo, contextlib.ExitStack() as stack:
         repo.publish(NEWER)
         for n in masters.all:
             repo.add_to(n)
-        assert set(versions(masters.n1).values()) == {"0.1.0-1"}
+        assert set(versions(masters.n1).values()) == {old}
         loads = [stack.enter_context(Load(n, 4, "shop.test", pause_ms=20)) for n in masters.all]
         said = masters.n1.sh("orcactl update 2>&1", timeout=120)
         stack.pop_all().close()
-    assert sorted(said.splitlines()) == sorted(["All nodes are running version 0.1.0-2.", *(f"{n.name}: {what}" for n in masters.all for what in ("installing", "running the new version"))])
-    assert versions(masters.n1) == {"n1": "0.1.0-2", "n2": "0.1.0-2", "n3": "0.1.0-2"}
+    assert sorted(said.splitlines()) == sorted([f"All nodes are running version {new}.", *(f"{n.name}: {what}" for n in masters.all for what in ("installing", "running the new version"))])
+    assert versions(masters.n1) == {"n1": new, "n2": new, "n3": new}
+    assert masters.n1.sh("orcactl nodes -o wide").count(f" {new.removesuffix('-2')} ") == 3
     assert {name: facts for n in masters.all for name, facts in n.containers().items()} == before
     for load in loads:
         assert load.answered > 100 and not load.failed, load.text

@@ -4,12 +4,16 @@ import threading
 import time
 
 import pytest
-from machines import DEBS, NEWER, Machines
+from machines import DEBS, NEWER, Machines, version_of
 from orca import DAEMONS, wait_for
 from servers.package_repo import PackageRepo, rebuild
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
-OLD, NEW, BROKEN = "0.1.0-1", "0.1.0-2", "0.1.0-3"
+
+
+def revision(number: int) -> str:
+    """This tree's version with a package revision. DEBS has revision 1, and NEWER has 2."""
+    return f"{version_of(DEBS).removesuffix('-1')}-{number}"
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +69,7 @@ class Killer(threading.Thread):
 
 @pytest.mark.parametrize("daemon", DAEMONS)
 def test_a_daemon_is_killed_in_mid_update(cluster, daemon):
-    before, version = containers(cluster), OLD if versions(cluster) == {NEW} else NEW
+    before, version = containers(cluster), revision(1) if versions(cluster) == {revision(2)} else revision(2)
     killer = Killer(cluster, daemon)
     killer.start()
     cluster.n1.sh(f"orcactl update --to {version} 2>&1", timeout=300)
@@ -89,9 +93,9 @@ def test_a_version_that_does_not_work_is_taken_back(cluster, tmp_path):
             (root / "usr/libexec/orca/orca-keeper").write_text("#!/bin/sh\nexit 1\n")
 
     before, version = containers(cluster), versions(cluster)
-    rebuild(DEBS, tmp_path / "broken", BROKEN, without_keeper)
+    rebuild(DEBS, tmp_path / "broken", revision(3), without_keeper)
     cluster.repo.publish(tmp_path / "broken")
-    said = cluster.n1.sh(f"orcactl update --to {BROKEN} 2>&1; echo exit $?", timeout=400)
+    said = cluster.n1.sh(f"orcactl update --to {revision(3)} 2>&1; echo exit $?", timeout=400)
     assert said.endswith("exit 1") and "a daemon failed to start" in said and "Rolled back to the previous version" in said, said
     assert said.count("not begun because the update of") == 2, said
     assert versions(cluster) == version
@@ -101,9 +105,9 @@ def test_a_version_that_does_not_work_is_taken_back(cluster, tmp_path):
 
 
 def test_a_window_for_versions_of_orca(cluster, tmp_path):
-    rebuild(DEBS, tmp_path / "newest", "0.1.0-4")
+    rebuild(DEBS, tmp_path / "newest", revision(4))
     cluster.repo.publish(tmp_path / "newest")
     cluster.n1.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n[update]\nwindow = "0 * * * * *"\n')
     cluster.n1.sh("orcactl -C /root/infra deploy 2>&1")
-    wait_for(lambda: versions(cluster) == {"0.1.0-4"}, 300, every=1, message="all nodes have the newest version")
+    wait_for(lambda: versions(cluster) == {revision(4)}, 300, every=1, message="all nodes have the newest version")
     assert "[update]" in {n["reboot"]["by"] for n in nodes(cluster).values()}

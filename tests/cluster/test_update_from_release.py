@@ -17,7 +17,7 @@ import pytest
 from docker_images.engine_images import engine_image
 from earlier_release import packages_of
 from load import Load
-from machines import NEWER, Machines
+from machines import NEWER, Machines, version_of
 from orca import APP, ROOT, busybox_image, docker, wait_for
 from servers.package_repo import PackageRepo
 from servers.pebble import Pebble
@@ -186,7 +186,7 @@ def update_under_load(c, repo, masters):
     repo.publish(NEWER)
     for node in c.all:
         repo.add_to(node, "orca-master" if node is c.n1 or masters == 3 else "orca-worker")
-    assert {n["packages"][-2:] for n in c.json("nodes")["nodes"]} == {"-1"}
+    assert {n["packages"] for n in c.json("nodes")["nodes"]} == {version_of(c.debs)}
     c.facts.containers = c.containers()
     c.facts.certificates = certificates(c)
     with contextlib.ExitStack() as clients:
@@ -218,7 +218,7 @@ def c(request):
 # ---- afterwards
 
 def test_all_nodes_have_the_new_version(c):
-    assert [n["packages"][-2:] for n in c.json("nodes")["nodes"]] == ["-2"] * 3, c.facts.said
+    assert [n["packages"] for n in c.json("nodes")["nodes"]] == [version_of(NEWER)] * 3, c.facts.said
 
 
 def test_no_request_has_failed(c):

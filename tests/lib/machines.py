@@ -20,6 +20,12 @@ min_ready = "100ms"
 """
 
 
+def version_of(debs: pathlib.Path) -> str:
+    """The version of the packages in a directory, including the package revision."""
+    package, = debs.glob("orca-common_*.deb")
+    return package.name.split("_")[1]
+
+
 class Machines:
     def __init__(self, volumes=(), keep_addresses=False, debs=DEBS, system=SYSTEM, firewall=FIREWALL):
         self.debs = debs

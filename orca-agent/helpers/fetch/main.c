@@ -19,6 +19,7 @@
 #include "common/curl_setup.h"
 #include "common/file.h"
 #include "common/helper/helper.h"
+#include "common/packages/version.h"
 #include "orca-agent/helpers/fetch/address_rule.h"
 
 #define NEW_FILE HELPER_FIRST_FILE
@@ -102,7 +103,10 @@ static void hash_old(char out[65]) {
     crypto_hex(sum, sizeof sum, out);
 }
 
-int main(void) {
+int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-fetch", argc, argv))
+    return 0;
+
   char url[2100], wanted[80], most[32], closed[512], found[65], old[65];
   uint8_t sum[32];
   struct target t = {.size = 0};

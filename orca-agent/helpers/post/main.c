@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/curl_setup.h"
+#include "common/packages/version.h"
 
 #define BODY_MAX ((size_t)16 << 20)
 #define ANSWER_SECONDS 30L
@@ -58,7 +59,10 @@ static void post(CURL *curl, const char *url, const char *why, const char *body,
   printf("%ld %s\n", status, rc == CURLE_OK ? answer.text : *why ? why : curl_easy_strerror(rc));
 }
 
-int main(void) {
+int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-post", argc, argv))
+    return 0;
+
   char base[1100], user[300], password[4200], line[100], url[1200], why[CURL_ERROR_SIZE];
   if (!read_line(base, sizeof base) || !read_line(user, sizeof user) || !read_line(password, sizeof password))
     return 2;

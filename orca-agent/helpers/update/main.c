@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/text_elide.h"
 #include "orca-agent/helpers/update/apt.h"
 #include "orca-agent/helpers/update/orca_version.h"
@@ -38,13 +38,15 @@ static int work(const struct package_order *order) {
 }
 
 int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-update", argc, argv))
+    return 0;
+
   char text[PACKAGE_TEXT_MAX];
   struct package_order order;
   struct err err;
   if (argc > 1) {
-    bool asked = strcmp(argv[1], "--version") == 0;
-    printf(asked ? "orca-update " ORCA_VERSION "\n" : "orca-update takes no arguments: orca-update.service starts it\n");
-    return asked ? 0 : 2;
+    puts("orca-update takes no arguments: orca-update.service starts it");
+    return 2;
   }
   if (geteuid() != 0 || chdir(PACKAGE_RESULT_DIR) < 0) {
     fprintf(stderr, "orca-update: requires root and the directory %s: %s\n", PACKAGE_RESULT_DIR, strerror(errno));

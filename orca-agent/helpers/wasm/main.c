@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orca-agent/helpers/wasm/cgi.h"
 #include "orca-agent/helpers/wasm/compile.h"
@@ -202,7 +202,7 @@ int main(int argc, char **argv) {
   struct err err;
   int rc;
   if (argc == 2 && strcmp(argv[1], "--version") == 0) {
-    printf("orca-wasm %s, wasmtime %s\n", ORCA_VERSION, WASMTIME_VERSION);
+    printf("orca-wasm %s, wasmtime %s\n", orca_version, WASMTIME_VERSION);
     return 0;
   }
   if (argc >= 2 && (strcmp(argv[1], "serve") == 0 || strcmp(argv[1], "call") == 0)) {

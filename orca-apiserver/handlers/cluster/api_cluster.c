@@ -1,7 +1,7 @@
 /* The cluster as a whole: health and info. */
 
 #include "common/bus/pb.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "orca-apiserver/assistant/conversation.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
@@ -16,7 +16,7 @@ void api_get_health(struct api_request *r) {
     api_json_str(&json, "error", "not connected to the store"); /* this route needs no token, so details are only in the log */
     api_json_str(&json, "code", err_code_text(ERR_UNAVAILABLE));
   }
-  api_json_str(&json, "version", ORCA_VERSION);
+  api_json_str(&json, "version", orca_version);
   if (api_settings(&api->cache)->oidc)
     api_json_bool(&json, "single_sign_on", true); /* for the page's login */
   api_reply_end(r);
@@ -42,7 +42,7 @@ static void info_json(struct api *api, struct api_request *r, const Store__Statu
   api_json_str(&json, "id", config->cluster_id);
   api_json_str(&json, "name", PB_STR(api_settings(&api->cache)->name));
   api_json_str(&json, "domain", PB_STR(api_settings(&api->cache)->domain));
-  api_json_str(&json, "version", ORCA_VERSION);
+  api_json_str(&json, "version", orca_version);
   api_json_str(&json, "node", config->name);
   api_json_time(&json, "started", api->started_ms);
   api_json_bool(&json, "assistant", conversation_settings(&api->cache) != NULL);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/alloc.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "orca-apiserver/assistant/tool_run.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
@@ -53,7 +53,7 @@ static void initialize(struct api_request *r, const json_t *id, const json_t *pa
     version = strcmp(known[i], asked) == 0 ? known[i] : version;
   reply(r, id, "result",
         json_pack("{s:s, s:{s:{}}, s:{s:s, s:s}, s:s}", "protocolVersion", version, "capabilities", "tools", "serverInfo", "name", "orca", "version",
-                  ORCA_VERSION, "instructions", instructions));
+                  orca_version, "instructions", instructions));
 }
 
 static void list_tools(struct api_request *r, const json_t *id) {

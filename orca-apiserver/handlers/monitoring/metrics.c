@@ -7,7 +7,7 @@
 
 #include "common/bus/bus.h"
 #include "common/bus/pb.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/controllers/triggers/triggers.h"
 #include "orca-apiserver/gateway/gateway.h"
@@ -401,7 +401,7 @@ void api_get_metrics(struct api_request *r) {
   struct buf *out = &r->out;
   metrics_head(out, "orca_build_info", "gauge", "Always 1, labeled with the version.");
   buf_add_str(out, "orca_build_info");
-  metrics_label(out, "version", ORCA_VERSION, true);
+  metrics_label(out, "version", orca_version, true);
   buf_add_str(out, "} 1\n");
   services(r, out);
   triggers(r, out);

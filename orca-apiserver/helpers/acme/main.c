@@ -22,7 +22,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/json.h"
 #include "common/tls/cert.h"
 #include "orca-apiserver/helpers/acme/dns.h"
@@ -94,7 +94,7 @@ static int fetch(void *arg, const char *method, const char *url, const char *bod
   curl_easy_setopt(c->curl, CURLOPT_PROTOCOLS_STR, "https");
   curl_easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, REQUEST_MS);
-  curl_easy_setopt(c->curl, CURLOPT_USERAGENT, "orca/" ORCA_VERSION);
+  curl_easy_setopt(c->curl, CURLOPT_USERAGENT, orca_user_agent);
   curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_body);
   curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, answer);
   curl_easy_setopt(c->curl, CURLOPT_HEADERFUNCTION, on_header);
@@ -280,10 +280,12 @@ static int look_up(const json_t *request) {
 }
 
 int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-acme", argc, argv))
+    return 0;
+
   if (argc > 1) {
-    bool version = strcmp(argv[1], "--version") == 0;
-    puts(version ? "orca-acme " ORCA_VERSION : "orca-acme is started by orca-apiserver to order a certificate: see man orca-acme");
-    return version ? 0 : 2;
+    puts("orca-acme is started by orca-apiserver to order a certificate: see man orca-acme");
+    return 2;
   }
   char *line = NULL;
   size_t size = 0;

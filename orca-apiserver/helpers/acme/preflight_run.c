@@ -4,7 +4,7 @@
 
 #include "common/cidr.h"
 #include "common/crypto/crypto.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/json.h"
 #include "orca-apiserver/helpers/acme/dns.h"
 #include "orca-apiserver/helpers/acme/jws.h"
@@ -69,7 +69,7 @@ static enum preflight_answer ask_http(CURL *curl, const char *name, const char *
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, REQUEST_MS);
-  curl_easy_setopt(curl, CURLOPT_USERAGENT, "orca/" ORCA_VERSION);
+  curl_easy_setopt(curl, CURLOPT_USERAGENT, orca_user_agent);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, compare_body);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, &expected);
   CURLcode rc = curl_easy_perform(curl);

@@ -8,6 +8,7 @@
 
 #include "common/curl_setup.h"
 #include "common/json.h"
+#include "common/packages/version.h"
 #include "orca-apiserver/helpers/chat/answer.h"
 
 struct transfer {
@@ -66,7 +67,10 @@ static json_t *send_request(const json_t *input, struct transfer *t) {
   return answer_end(&t->answer, status);
 }
 
-int main(void) {
+int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-chat", argc, argv))
+    return 0;
+
   json_error_t fault;
   json_t *input = json_loadf(stdin, 0, &fault);
   struct transfer t = {0};

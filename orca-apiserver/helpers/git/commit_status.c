@@ -7,7 +7,7 @@
 
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
-#include "common/daemon/daemon.h"
+#include "common/packages/version.h"
 #include "common/http/http.h"
 #include "common/json.h"
 #include "common/spec/git_address.h"
@@ -62,7 +62,7 @@ static int send_status(CURL *curl, const char *url, const char *body, struct cur
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, strncmp(url, "http://", 7) == 0 ? "http" : "https");
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, REQUEST_MS);
-  curl_easy_setopt(curl, CURLOPT_USERAGENT, "orca/" ORCA_VERSION);
+  curl_easy_setopt(curl, CURLOPT_USERAGENT, orca_user_agent);
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
   curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);

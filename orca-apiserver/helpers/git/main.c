@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/packages/version.h"
 #include "orca-apiserver/helpers/git/build_context.h"
 #include "orca-apiserver/helpers/git/commit_status.h"
 #include "orca-apiserver/helpers/git/encrypted_secrets.h"
@@ -68,6 +69,9 @@ static int run_ssh(int argc, char **argv) {
 }
 
 int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-git", argc, argv))
+    return 0;
+
   if (argc > 1)
     return run_ssh(argc, argv);
   struct buf input = BUF_INIT(REQUEST_MAX);

@@ -15,6 +15,7 @@
 #include "common/crypto/crypto.h"
 #include "common/curl_setup.h"
 #include "common/json.h"
+#include "common/packages/version.h"
 
 #define ANSWER_MAX ((size_t)1 << 20)
 #define SECONDS_MAX 15L
@@ -165,7 +166,10 @@ static json_t *answer(const json_t *input) {
   return result;
 }
 
-int main(void) {
+int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-login", argc, argv))
+    return 0;
+
   json_t *input = json_loadf(stdin, 0, NULL), *result = NULL;
   if (json_is_object(input) && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
     result = answer(input);

@@ -12,6 +12,7 @@
 #include "common/buf.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "common/packages/version.h"
 #include "orca-apiserver/helpers/notify/apprise.h"
 #include "orca-apiserver/helpers/notify/message.h"
 
@@ -134,7 +135,10 @@ static int carry_out(const json_t *request) {
   return 0;
 }
 
-int main(void) {
+int main(int argc, char **argv) {
+  if (version_print_if_requested("orca-notify", argc, argv))
+    return 0;
+
   crypto_private_process();
   json_t *request = json_loadf(stdin, 0, NULL);
   int rc = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? carry_out(request) : -1;

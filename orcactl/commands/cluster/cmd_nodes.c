@@ -42,7 +42,7 @@ const struct table_form nodes_table = {
     nodes_row,
     {"NODE", "STATE", "ROLE", "ADDRESS", ">INSTANCES", ">CPU", ">MEMORY", "+LABELS", "+ORCA", "+DOCKER", "+KERNEL", "+ARCH", "REASON"},
     .minor = "ARCH,KERNEL,DOCKER,LABELS,ROLE,ADDRESS",
-    .whole = "STATE,ADDRESS",
+    .whole = "STATE,ADDRESS,ORCA",
     .remark = "REASON"};
 
 int cmd_nodes(struct ctl *ctl) {
