@@ -76,8 +76,8 @@ PROTOS := $(wildcard proto/*.proto)
 GEN_H := $(PROTOS:%.proto=$(B)/gen/%.pb-c.h)
 GEN_O := $(PROTOS:%.proto=$(B)/gen/%.pb-c.o)
 
-# Asked once in a build folder: a missing header would be told in the middle, without its package.
-$(B)/packages-found:
+# Asked once in a build folder, and again when the list changes: a missing header would be told in the middle, without its package.
+$(B)/packages-found: deploy/local/check-build
 	@deploy/local/check-build $(CC) $(LLHTTP_CPPFLAGS)
 	@mkdir -p $(B) && touch $@
 
@@ -95,7 +95,7 @@ $(B)/llhttp/%.o: $(LLHTTP)/%.c | $(B)/packages-found
 	$(call say,CC)
 	$(Q)$(CC) -DLLHTTP_STRICT_MODE=1 $(LLHTTP_CPPFLAGS) -std=gnu17 -O2 -g $(HARDEN) -w -c -o $@ $<
 
-$(B)/%.o: %.c | $(GEN_H)
+$(B)/%.o: %.c | $(GEN_H) $(B)/packages-found
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CC) $(CPPFLAGS) $(LLHTTP_CPPFLAGS) $(CFLAGS) $(if $(filter $(SMALL),$(filter-out $(FAST),$<)),-Os) -MMD -MP -c -o $@ $<

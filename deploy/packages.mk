@@ -50,9 +50,9 @@ DEBDIR ?= $(B)/deb$(CROSS:%=-%)
 TRIPLET := $(patsubst arm64,aarch64-linux-gnu,$(CROSS))
 BUILT = $(B)$(CROSS:%=/%)
 .PHONY: deb cross
-deb: all manuals
-	@deploy/local/deps deb $(CROSS:%=cross-%)
-	@$(MAKE) --no-print-directory web
+deb:
+	@deploy/local/deps build deb $(CROSS:%=cross-%)
+	@$(MAKE) --no-print-directory all manuals web
 	@$(if $(CROSS),$(MAKE) --no-print-directory cross)
 	@rm -rf $(DEBDIR) && mkdir -p $(DEBDIR)
 	@$(MAKE) --no-print-directory install B=$(BUILT) $(if $(CROSS),$(CROSS_CC)) DESTDIR=$(abspath $(DEBDIR))/stage PREFIX=/usr UNITDIR=/lib/systemd/system ZSHDIR=/usr/share/zsh/vendor-completions DOCDIR=/usr/share/doc/orca-common >/dev/null
@@ -65,21 +65,25 @@ cross:
 	@$(MAKE) --no-print-directory B=$(BUILT) $(CROSS_CC) all
 	@rm -rf $(BUILT)/share && cp -r $(B)/share $(BUILT)/share
 
+.PHONY: publishable
+publishable:
+	@$(if $(filter file,$(origin VERSION)),deploy/release/version --check-tree)
+
 # A signed repository of these packages for any web server: make apt-repo URL=https://packages.example.com [CHANNEL=stable] [KEY=FINGERPRINT].
 # With ARCH=arm64 it adds those packages to the same repository.
 REPO ?= $(B)/apt
 CHANNEL ?= stable
 .PHONY: apt-repo
-apt-repo: deb
+apt-repo: publishable deb
 	@deploy/local/deps release
 	@deploy/release/apt-repo $(REPO) '$(URL)' '$(CHANNEL)' '$(KEY)' $(DEBDIR)/*.deb
 
 # What a release consists of, in build/release: packages for x86-64 and arm64, an archive for other distributions, changes, signed checksums.
-# SINCE=VERSION lists only the changes after that version or commit.
+# SINCE=VERSION lists only the changes after that commit, or after a version that ends in a commit hash.
 RELEASE := $(B)/release
 ARCHIVE = $(RELEASE)/orca-$(VERSION)-linux-$(shell uname -m).tar.gz
 .PHONY: release
-release: deb
+release: publishable deb
 	@deploy/local/deps release
 	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)
 	@[ "$$(dpkg --print-architecture)" = arm64 ] || $(MAKE) --no-print-directory deb ARCH=arm64

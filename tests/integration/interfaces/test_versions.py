@@ -154,3 +154,19 @@ def test_a_release_lists_its_changes_without_tags(tree: pathlib.Path, tmp_path: 
     assert changes(tree, "") == ["first", "second"]
     assert changes(tree, previous) == changes(tree, f"{previous}-1") == changes(tree, "HEAD~") == ["second"]
     assert changes(unpack_archive(tree, tree / "nested"), "") == []
+
+
+def test_only_a_committed_tree_is_published(tree: pathlib.Path, tmp_path: pathlib.Path) -> None:
+    def refusal(source: pathlib.Path) -> str:
+        done = subprocess.run([source / "deploy/release/version", "--check-tree"], env=ENV, capture_output=True, text=True, check=False, timeout=30)
+        assert bool(done.returncode) == bool(done.stderr)
+        return done.stderr
+
+    archive = unpack_archive(tree, tmp_path / "archive")
+    assert refusal(tree) == refusal(archive) == ""
+    assert run(archive, "deploy/release/version", "--epoch") == str(NOON)
+
+    (tree / "new.c").touch()
+    assert "uncommitted changes" in refusal(tree)
+    shutil.rmtree(tree / ".git")
+    assert "no Git information" in refusal(tree)
