@@ -260,7 +260,7 @@ static bool leaves_removed_node(const struct balanced *before, const struct bala
   return false;
 }
 
-/* Its connections to a removed node were kept while it waited. */
+/* A waiting service keeps its connections to a removed node. */
 static bool stops_waiting(const struct balanced *before, const struct balanced *now) {
   for (size_t i = 0; i < before->count; i++) {
     const struct balanced_service *s = before->list[i].waits ? balanced_find(now, before->list[i].address) : NULL;
