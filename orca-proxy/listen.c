@@ -118,7 +118,15 @@ void listen_name(const union table_addr *a, char out[LISTEN_NAME_MAX]) {
 
 /* ---- opening ---- */
 
-static int open_one(const union table_addr *a, bool share, bool dual) {
+/* Returns -1, and keeps errno. */
+static int close_failed(int fd) {
+  int e = errno;
+  close(fd);
+  errno = e;
+  return -1;
+}
+
+static int bind_one(const union table_addr *a, bool share, bool dual) {
   int on = 1, off = 0;
   int fd = socket(a->sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0)
@@ -127,14 +135,14 @@ static int open_one(const union table_addr *a, bool share, bool dual) {
   /* TCP_NODELAY is inherited by what is accepted: one call less for each client. */
   if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) < 0 || (share && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) < 0) ||
       setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) < 0 ||
-      (a->sa.sa_family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, dual ? &off : &on, sizeof on) < 0) || bind(fd, &a->sa, len) < 0 ||
-      listen(fd, BACKLOG) < 0) {
-    int e = errno;
-    close(fd);
-    errno = e;
-    return -1;
-  }
+      (a->sa.sa_family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, dual ? &off : &on, sizeof on) < 0) || bind(fd, &a->sa, len) < 0)
+    return close_failed(fd);
   return fd;
+}
+
+static int open_one(const union table_addr *a, bool share, bool dual) {
+  int fd = bind_one(a, share, dual);
+  return fd >= 0 && listen(fd, BACKLOG) < 0 ? close_failed(fd) : fd;
 }
 
 /* Returns whether the error means that the machine has no IPv6, which is not a failure if IPv4 works. */
@@ -142,12 +150,13 @@ static bool lacks_v6(int e) {
   return e == EAFNOSUPPORT || e == EADDRNOTAVAIL;
 }
 
-/* Binds without SO_REUSEPORT first, which fails when another process listens. With it two nodes on one machine could share a port unnoticed. */
+/* Binds without SO_REUSEPORT first, which fails when another process listens. With it two nodes on one machine could share a port unnoticed.
+ * The socket must not listen, because closing it would reset the clients that have connected. */
 static int probe(const union table_addr *a, bool dual, bool wait_if_taken) {
-  int fd = open_one(a, false, dual);
+  int fd = bind_one(a, false, dual);
   for (int tries = 0; fd < 0 && wait_if_taken && errno == EADDRINUSE && tries < TAKEN_TRIES; tries++) {
     usleep(TAKEN_PAUSE_US);
-    fd = open_one(a, false, dual);
+    fd = bind_one(a, false, dual);
   }
   if (fd < 0)
     return -1;
