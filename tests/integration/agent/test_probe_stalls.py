@@ -76,7 +76,12 @@ def test_stalls_fail_no_exec_probe_but_a_hung_command_does(engine, node):
 
 def test_a_paused_container_fails_its_exec_probe(engine, node):
     wait_for_probes(engine)
-    engine.docker("pause", engine.docker("ps", "-q"))
+    container = engine.docker("ps", "-q")
+
+    with stopped(node.pid("keeper")):  # runc hangs forever if a container is paused while an exec starts
+        in_container(engine, ":")  # gives a probe that was just requested time to reach Docker
+        wait_for(lambda: engine.docker("inspect", "-f", "{{len .ExecIDs}}", container) == "0", 30, message="no probe is running")
+        engine.docker("pause", container)
     wait_for(lambda: "liveness: exec" in node.log("agent"), 30, every=0.2)
 
 

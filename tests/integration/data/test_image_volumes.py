@@ -3,6 +3,7 @@ import os
 import pathlib
 import re
 import subprocess
+import time
 
 import pytest
 from backups import PROGRAMS, backups, container, inside, local, read, service, settings, write
@@ -109,7 +110,8 @@ def test_an_unwritten_volume_keeps_rolling_updates_and_leaves_nothing(c):
     compose(c, 2)
     settled(c)
 
-    events = docker("events", "--since", first["Created"], "--until", "0s", "--format", "{{.Action}}", "--filter", "event=start", "--filter", "event=die",
+    now = f"{time.time():.9f}"  # Docker rounds "0s" down to a whole second
+    events = docker("events", "--since", first["Created"], "--until", now, "--format", "{{.Action}}", "--filter", "event=start", "--filter", "event=die",
                     "--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.service=db")
     assert events.split()[-2:] == ["start", "die"]
     wait_for(lambda: not docker_get(f"/volumes/{unused}"))
