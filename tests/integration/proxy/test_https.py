@@ -21,7 +21,19 @@ def served():
                  f'[service.deploy]\nmin_ready = "0s"\n[[service]]\nname = "plain"\nimage = "{APP}"\nport = 8080\ndomain = "plain.test"\n'
                  '[service.proxy]\nredirect_https = false\n[service.deploy]\nmin_ready = "0s"\n')
         wait_for(lambda: sum(one["state"] == "valid" for one in certificates(c)) == 4, 30, message="four certificates")
+        wait_for(lambda: all(has_certificate(c, host) for host in ("shop.test", "www.shop.test", "any.shop.test", "plain.test")), 10, message="the proxy has them")
         yield c
+
+
+def has_certificate(cluster, host):
+    """The proxy receives a certificate shortly after it is stored."""
+    try:
+        secure(cluster, host)
+    except ssl.SSLError as error:
+        if error.reason != "TLSV1_UNRECOGNIZED_NAME":
+            raise
+        return False
+    return True
 
 
 def certificates(cluster):
