@@ -155,7 +155,7 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 
 # ---------------------------------------------------------------- entry points
 
-.PHONY: help up down check test test-long bench clean deps-build docker-rights
+.PHONY: help up down check test test-long test-long-status bench clean deps-build docker-rights
 help:
 	@printf '%s\n' \
 	  'make               build all programs into build/bin' \
@@ -227,9 +227,11 @@ test:
 	@tests/run all
 
 test-long:
-	@deploy/local/deps test long vm
-	@tests/run long
-	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
+	@deploy/local/deps test lint cluster long vm
+	@/usr/bin/python3 -B tests/tiers/long.py $(if $(AGAIN),--again) $(SHARD:%='%')
+
+test-long-status:
+	@/usr/bin/python3 -B tests/tiers/long.py --status
 
 bench:
 	@deploy/local/deps bench

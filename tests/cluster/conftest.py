@@ -1,9 +1,11 @@
 import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = map(str, [HERE.parent / "lib", HERE.parent / "tiers"])
 
 from interrupts import take_sigterm  # noqa: E402
+from selection import add_markers, keep_shard  # noqa: E402
 
 # The three slowest test files start first, so that none of them runs alone at the end.
 # pytest-xdist queues the fourth file behind the first, which is the slowest, so the fourth must be short.
@@ -12,8 +14,9 @@ FIRST = ("test_database_failover.py", "test_django.py", "test_three_masters.py",
 
 def pytest_configure(config):
     take_sigterm()
-    config.addinivalue_line("markers", "long: run by `make test-long`")
+    add_markers(config)
 
 
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
+    keep_shard(config, items, HERE)
     items.sort(key=lambda item: FIRST.index(item.path.name) if item.path.name in FIRST else len(FIRST))

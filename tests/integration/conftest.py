@@ -5,17 +5,22 @@ import sys
 import pytest
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = map(str, [HERE.parent / "lib", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
+sys.path[:0] = map(str, [HERE.parent / "lib", HERE.parent / "tiers", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
 
 from interrupts import take_sigterm  # noqa: E402
 from orca import Cluster, open_clusters  # noqa: E402
+from selection import add_markers, keep_shard  # noqa: E402
 
 
 def pytest_configure(config):
     take_sigterm()
-    config.addinivalue_line("markers", "long: takes long or repeats what another test has once; run by `make test-long`")
+    add_markers(config)
     config.addinivalue_line("markers", "measures_memory: limits or searches a daemon's memory, which a sanitizer multiplies")
     config.addinivalue_line("markers", "raft: is about the files or members of orca's own store")
+
+
+def pytest_collection_modifyitems(config, items):
+    keep_shard(config, items, HERE)
 
 
 def pytest_runtest_setup(item):

@@ -50,8 +50,9 @@ lint-docs: $(B)/tests/spec-reference $(B)/bin/orcactl
 	@$(B)/bin/orcactl --markdown | diff -u docs/reference/commands.md - || { echo 'docs/reference/commands.md is out of date: run make docs' >&2; false; }
 	@$< | diff -u docs/reference/configuration.md - || { echo 'docs/reference/configuration.md is not what the table of keys says: make docs' >&2; false; }
 TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu17' tidy
+TIDY_FILES = $(shell git ls-files '*.c')
 lint-tidy: $(GEN_H)
-	@set -o pipefail; git ls-files '*.c' | $(call TIDY)
+	@set -o pipefail; echo $(TIDY_FILES) | $(call TIDY)
 # Without the analyzer.
 lint-changed: $(GEN_H)
 	@set -o pipefail; python3 tests/lint/changed.py $(LINTED_COMMIT) | $(call TIDY,--checks=-clang-analyzer-*)

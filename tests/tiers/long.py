@@ -1,0 +1,166 @@
+"""`make test-long`: runs the shards that have not passed at this commit, and reports the state of all shards.
+
+Results are kept in build/test-long, with each shard's output. A tree with uncommitted changes runs every selected shard and records nothing."""
+import argparse
+import dataclasses
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import time
+
+from shards import Shard, load, matches
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+RESULTS = ROOT / "build/test-long"
+BUDGET_SECONDS = 20 * 60
+TIMEOUT_SECONDS = 3 * BUDGET_SECONDS  # a shard's first run may also build images and earlier releases
+CLEANUP_SECONDS = 180
+
+
+@dataclasses.dataclass(frozen=True)
+class Result:
+    """Of a shard's latest run."""
+    version: str
+    passed: bool
+    seconds: int
+    last_passed: str | None  # the version
+
+
+def has_passed(result: Result | None, version: str | None) -> bool:
+    return result is not None and result.passed and result.version == version
+
+
+def after_run(previous: Result | None, version: str, passed: bool, seconds: int) -> Result:
+    if passed:
+        return Result(version, True, seconds, version)
+    return Result(version, False, seconds, previous.last_passed if previous else None)
+
+
+def describe_run(passed: bool, seconds: int) -> str:
+    text = f"{'passed' if passed else 'FAILED'} in {seconds // 60}:{seconds % 60:02}"
+    if seconds > BUDGET_SECONDS:
+        return f"{text}, over the budget of {BUDGET_SECONDS // 60} minutes"
+    return text
+
+
+def describe(result: Result | None, version: str | None) -> str:
+    if result is None:
+        return "not run"
+
+    text = describe_run(result.passed, result.seconds) if result.version == version else "not run"
+    if has_passed(result, version) or not result.last_passed:
+        return text
+    return f"{text}; last passed at {result.last_passed}"
+
+
+def tree_version() -> str | None:
+    """None if no version identifies the tree's files."""
+    program = ROOT / "deploy/release/version"
+    if subprocess.run([program, "--check-tree"], capture_output=True, timeout=60, check=False).returncode:
+        return None
+    return subprocess.run([program], capture_output=True, text=True, timeout=60, check=True).stdout.strip()
+
+
+def read_result(shard: Shard) -> Result | None:
+    path = RESULTS / f"{shard.name}.json"
+    return Result(**json.loads(path.read_text())) if path.exists() else None
+
+
+def write_result(shard: Shard, result: Result) -> None:
+    draft = RESULTS / f"{shard.name}.new"
+    draft.write_text(json.dumps(dataclasses.asdict(result)) + "\n")
+    draft.replace(RESULTS / f"{shard.name}.json")
+
+
+def stop(process: subprocess.Popen[bytes]) -> None:
+    """Tests remove their containers on SIGTERM."""
+    os.killpg(process.pid, signal.SIGTERM)
+    try:
+        process.wait(CLEANUP_SECONDS)
+    except subprocess.TimeoutExpired:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait(CLEANUP_SECONDS)
+
+
+def execute(shard: Shard, log: pathlib.Path) -> bool:
+    # The caller's options could narrow a shard, or point it at other programs.
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ORCA_", "PYTEST_", "MAKEFLAGS"))}
+    with log.open("w") as output:
+        process = subprocess.Popen([ROOT / "tests/run", *shard.arguments], env=inherited | shard.env, stdin=subprocess.DEVNULL, stdout=output,
+                                   stderr=subprocess.STDOUT, start_new_session=True)
+
+    try:
+        return process.wait(TIMEOUT_SECONDS) == 0
+    except subprocess.TimeoutExpired:
+        print(f"{shard.name}: timeout after {TIMEOUT_SECONDS // 60} minutes")
+        return False
+    finally:
+        if process.poll() is None:
+            stop(process)
+
+
+def run(shard: Shard, version: str | None) -> bool:
+    log = RESULTS / f"{shard.name}.log"
+    print(f"{shard.name}: running, with output in {log.relative_to(ROOT)}", flush=True)
+    began = time.monotonic()
+    passed = execute(shard, log)
+    seconds = round(time.monotonic() - began)
+
+    summary = log.read_text(errors="replace").splitlines()[-(1 if passed else 12):]
+    print(f"{shard.name}: {describe_run(passed, seconds)}", *summary, sep="\n    ", flush=True)
+
+    if version and tree_version() == version:
+        write_result(shard, after_run(read_result(shard), version, passed, seconds))
+    else:
+        print(f"{shard.name}: not recorded, because the tree has uncommitted changes or changed during the run")
+    return passed
+
+
+def report(shards: list[Shard], version: str | None) -> bool:
+    """True if all shards have passed at this version."""
+    results = [read_result(shard) for shard in shards]
+    width = max(len(shard.name) for shard in shards)
+    for shard, result in zip(shards, results):
+        print(f"{shard.name:{width}}  {describe(result, version)}")
+
+    passed = sum(has_passed(result, version) for result in results)
+    print(f"{passed} of {len(shards)} shards have passed at {version or 'this tree, which has uncommitted changes'}")
+    return passed == len(shards)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--status", action="store_true", help="only report; exit with 0 if all shards have passed at this commit")
+    parser.add_argument("--again", action="store_true", help="also run the shards that have passed")
+    parser.add_argument("patterns", nargs="*", default=["*"], help="names of shards, with * as a wildcard")
+    options = parser.parse_args()
+
+    shards = load()
+    version = tree_version()
+    if options.status:
+        return 0 if report(shards, version) else 1
+
+    for pattern in options.patterns:
+        if not any(matches(shard.name, [pattern]) for shard in shards):
+            parser.error(f"no shard matches {pattern}: list the shards with `make test-long-status`")
+
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    selected = [shard for shard in shards if matches(shard.name, options.patterns)]
+    pending = [shard for shard in selected if options.again or not has_passed(read_result(shard), version)]
+    failed = sum(not run(shard, version) for shard in pending)
+
+    report(shards, version)
+    print(f"{len(selected) - failed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    for signal_number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signal_number, signal.default_int_handler)
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit("interrupted: run the same command again to resume")
