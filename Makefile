@@ -155,7 +155,7 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 
 # ---------------------------------------------------------------- entry points
 
-.PHONY: help up down check test test-long test-long-status bench clean deps-build docker-rights
+.PHONY: help up down check test test-risk test-long test-long-status bench clean deps-build docker-rights
 help:
 	@printf '%s\n' \
 	  'make               build all programs into build/bin' \
@@ -164,8 +164,10 @@ help:
 	  'make web           build the web UI (requires npm; included in up, test and deb)' \
 	  'make wasm          download wasmtime for WebAssembly services (included in up and test)' \
 	  'make check         run the unit tests and lints of one area, without Docker (for example, AREA=proxy)' \
-	  'make test          install dependencies and run the tests (test-unit, test-integration, test-cluster, test-sim, test-sanitize, test-fuzz)' \
-	  'make test-long     run the slow tests: coverage, sanitized daemons, more seeds, longer fuzzing and a soak test (MINUTES=30)' \
+	  'make test          install dependencies, then run the unit tests, simulations, lints and the main path of every feature' \
+	  'make test-risk     run the other system tests of CI: data, access, an upgrade and sanitized daemons' \
+	  'make test-long     run the shards of the slow tests that have not passed at this commit (options: SHARD=cluster-*, AGAIN=1)' \
+	  'make test-long-status  list the shards and their results' \
 	  'make test-cluster  test package installation, restarts and upgrades under load, in systemd containers' \
 	  'make bench         run the benchmarks and write the results to build/bench/' \
 	  'make fuzz          run each fuzzer for TIME seconds (for example, TIME=60)' \
@@ -224,7 +226,11 @@ check:
 
 test:
 	@deploy/local/deps build run web unit
-	@tests/run all
+	@tests/run main
+
+test-risk:
+	@deploy/local/deps build run web unit
+	@tests/run risk
 
 test-long:
 	@deploy/local/deps test lint cluster long vm

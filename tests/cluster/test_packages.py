@@ -6,6 +6,7 @@ import subprocess
 import pytest
 from orca import ROOT
 
+pytestmark = pytest.mark.main("cluster/packages")
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 NEWER = pathlib.Path(os.environ.get("ORCA_DEBS_NEXT", ROOT / "build/deb-next"))
 PACKAGES = ["orca-common", "orca-master", "orca-worker", "orcactl"]

@@ -11,6 +11,7 @@ from servers.dns import A, Dns
 from orca import APP, ROOT, wait_for
 from systemd_node import SystemdNode
 
+pytestmark = pytest.mark.main("cluster/network")
 DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 SERVICE = f"""[[service]]
 name = "web"

@@ -15,7 +15,7 @@ import types
 
 import pytest
 from docker_images.engine_images import engine_image
-from earlier_release import packages_of
+from earlier_release import LATEST, packages_of
 from load import Load
 from machines import NEWER, Machines, version_of
 from orca import APP, ROOT, busybox_image, docker, wait_for
@@ -23,8 +23,12 @@ from servers.package_repo import PackageRepo
 from servers.pebble import Pebble
 from writer import Writer, https_get
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
-CLUSTERS = [("e7d9312", 3), ("e7d9312", 1), ("2da409d9", 3)]  # release, masters
+pytestmark = pytest.mark.timeout(2400)
+CLUSTERS = [  # release, masters
+    pytest.param(("e7d9312", 3), id="e7d9312-3", marks=pytest.mark.long),
+    pytest.param(("e7d9312", 1), id="e7d9312-1", marks=pytest.mark.long),
+    pytest.param((LATEST, 3), id=f"{LATEST}-3"),
+]
 BOX = f"orca-test/update:run-{os.getpid()}"
 HOOK_SECRET = "0123456789abcdef-of-the-test"
 QUICK = 'deploy = { min_ready = "100ms" }\nstop_grace = "1s"\n'
@@ -197,7 +201,7 @@ def update_under_load(c, repo, masters):
         wait_for(lambda: len(c.facts.writer.stored) > enough or c.facts.writer.failed, 120, every=0.5, message="writes after the update")
 
 
-@pytest.fixture(scope="module", params=CLUSTERS, ids=[f"{release}-{masters}" for release, masters in CLUSTERS])
+@pytest.fixture(scope="module", params=CLUSTERS)
 def c(request):
     release, masters = request.param
     debs = packages_of(release)

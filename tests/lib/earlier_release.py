@@ -1,4 +1,5 @@
 """Debian packages and programs of an earlier commit of this repository. They are built once, and kept in build/releases/COMMIT."""
+import contextlib
 import fcntl
 import os
 import shutil
@@ -7,6 +8,7 @@ import subprocess
 import pytest
 from orca import ROOT
 
+LATEST = "2da409d9"  # CI tests the upgrade from this release
 BUILD_SECONDS = 1500
 
 
@@ -64,3 +66,8 @@ def _build(commit, home, goal, product):
     make(source, goal)
     (source / product).rename(home / goal)
     shutil.rmtree(source)
+
+
+if __name__ == "__main__":  # builds ahead of the tests
+    with contextlib.suppress(pytest.skip.Exception):
+        packages_of(LATEST)

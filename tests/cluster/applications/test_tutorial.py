@@ -71,6 +71,7 @@ def run_block(workstation, language, text):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.main("start/install", "start/tutorial")
 def test_tutorial(tmp_path):
     (tmp_path / "s3/my-backups").mkdir(parents=True)
 

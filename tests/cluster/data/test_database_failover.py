@@ -7,6 +7,7 @@ from machines import Machines
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.main("services/databases", "services/members")
 def test_a_power_cut_of_the_primary_loses_no_row():
     with Machines(keep_addresses=True) as machines:
         databases = three_members(machines)

@@ -118,6 +118,7 @@ def test_the_holder_claims_the_floating_ip_again_after_a_split(machines):
     wait_for(lambda: mac in machines.n1.sh(f"ip neigh show {machines.ip}"), 5, every=0.2, message="the client has learned n2's MAC address")
 
 
+@pytest.mark.main("cluster/floating-ip")
 def test_the_floating_ip_leaves_a_hung_proxy(machines):
     with stopped(machines.n2, "orca-proxy"):
         wait_for(lambda: holders(machines) == ["n3"] and serves(machines), 12, every=0.2, message="n3 serves, long before the watchdog ends the proxy")

@@ -7,6 +7,7 @@ import socket
 import subprocess
 import time
 
+import pytest
 from orca import APP, BIN, Cluster, ProxyConnection, wait_for
 
 QUIET = f'[[service]]\nname = "{{name}}"\nimage = "{APP}"\nport = 8080\n[service.deploy]\nmin_ready = "0s"\n'
@@ -37,6 +38,7 @@ def raw(cluster, head, timeout=5):
         return int(answer.split()[1]) if answer.startswith(b"HTTP/1.1 ") else 0
 
 
+@pytest.mark.main("cluster/access")
 def test_a_tokens_life(cluster):
     value = create(cluster, "ci", "deployer", "--project", "shop", "--project", "blog")
     assert value.startswith("orca_") and len(value) == 57
@@ -109,6 +111,7 @@ def test_tokens_of_cluster_toml_come_and_go_with_it(cluster):
     assert cluster.api("GET", "/api/v1/status", token=second).status == 401
 
 
+@pytest.mark.main("cluster/access")
 def test_what_a_token_may_not_see_is_not_there(cluster):
     cluster.deploy("shop", QUIET.format(name="web").replace("port = 8080", 'port = 8080\ndomain = "web.test"'))
     viewer, deployer = create(cluster, "v", "viewer", "--project", "other"), create(cluster, "d", "deployer", "--project", "other")

@@ -21,6 +21,7 @@ def has(cluster, value):
     return [c for c in cluster.running("shop/api") if f"DB_URL={value}" in c["Config"]["Env"]]
 
 
+@pytest.mark.main("services/secrets")
 def test_secrets_come_with_the_files(cluster, tmp_path):
     c = cluster
     c.write("shop", SERVICE)

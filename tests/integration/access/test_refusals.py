@@ -38,6 +38,7 @@ def test_placement_by_labels_of_cluster_toml(cluster):
     ('mounts = ["/var/run/docker.sock:/sock"]', "", "mounts"),
     ("", '[[service.volumes]]\nsource = "v"\ntarget = "/v"\ndriver = "local"\noptions = { type = "none", o = "bind", device = "/" }\n', "volumes"),
 ])
+@pytest.mark.main("cluster/security")
 def test_policy_refuses_by_default(cluster, extra, table, key):
     done = cluster.deploy("shop", service(extra, table), check=False)
     assert done.returncode == 1

@@ -68,6 +68,7 @@ def is_connected(c, node):
     return node.state() == "ready" and f"the proxy on {node.name} is not connected" not in c.ctl("doctor", check=False).stdout
 
 
+@pytest.mark.main("cluster/keys")
 def test_a_master_gets_new_keys_and_its_worker_follows(cluster):
     c = cluster
     n2 = c.join("n2")

@@ -52,6 +52,7 @@ def files_of(container):
     return pathlib.Path(source)
 
 
+@pytest.mark.main("services/secrets")
 def test_from_missing_to_forgotten(cluster):
     c = cluster
     c.deploy("shop", SERVICE, "--no-wait")

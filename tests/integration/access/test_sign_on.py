@@ -95,6 +95,7 @@ def log_in(cluster, user, change=lambda claims: claims, cookie=None):
     return visit(headers["Location"], own if cookie is None else cookie)
 
 
+@pytest.mark.main("cluster/web")
 def test_groups_decide_what_a_person_may(cluster):
     for user, role in (("ann", "admin"), ("bob", "deployer")):
         status, headers, text = log_in(cluster, user)

@@ -108,6 +108,7 @@ def test_a_redirect_does_not_lead_to_loopback(c, server):
         assert failed.returncode == 1 and "the URL points to a loopback address" in failed.stdout + failed.stderr
 
 
+@pytest.mark.main("services/assets")
 def test_orca_fetch_keeps_to_its_task(server, tmp_path):
     def fetch(url, room=1 << 20, closed="1"):
         return subprocess.run(["sh", "-c", 'exec "$0" 3>"$1"', BIN / "orca-fetch", tmp_path / "new"], input=f"{url}\n\n{room}\n{closed}\n", capture_output=True,

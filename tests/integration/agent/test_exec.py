@@ -71,6 +71,7 @@ def resident(c, daemon):
     return int(pathlib.Path(f"/proc/{c.pid(daemon)}/statm").read_text().split()[1]) * 4096
 
 
+@pytest.mark.main("services/exec")
 def test_the_commands_own_exit_code_and_both_streams_apart(cluster):
     done = run(cluster, "box", "--", "sh", "-c", "echo out; echo err >&2; exit 42")
     assert (done.returncode, done.stdout, done.stderr) == (42, b"out\n", b"err\n")

@@ -98,6 +98,7 @@ def busybox():
     docker("rmi", "orca-forward/busybox:1", check=False)
 
 
+@pytest.mark.main("services/logs")
 def test_each_line_arrives_once_over_restarts(busybox, tmp_path):
     with Cluster(start=False) as c:
         authority = Authority(tmp_path)

@@ -88,6 +88,7 @@ def descriptors(pid):
     return len(os.listdir(f"/proc/{pid}/fd"))
 
 
+@pytest.mark.main("services/logs")
 def test_history_tail_since_and_instances_in_order(cluster):
     cluster.deploy("shop", service(replicas=3, LOG_LINES=200, LOG_ERR=7, LOG_KBPS=40))
     wait_for(lambda: cluster.ctl("logs", "web").stdout.count(" end\n") == 3)

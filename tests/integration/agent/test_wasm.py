@@ -53,6 +53,7 @@ def post(cluster, host, path, body):
     return reply.status, reply.read().decode()
 
 
+@pytest.mark.main("services/wasm")
 def test_a_module_answers_through_the_proxy_within_its_limits(shared, module):
     shared.ctl("secrets", "set", "WORD", "secret-word", "--project", "fn")
     (shared.infra / "page.txt").write_text("a file\n")
@@ -252,6 +253,7 @@ def test_a_damaged_module_fails_its_rollout_with_the_reason(shared, module):
     assert done.returncode == 1 and "failed to compile the module" in done.stdout + done.stderr
 
 
+@pytest.mark.sanitized
 def test_schedules_events_and_messages_start_a_module(shared, module):
     folder = shared.infra / "modules"
     folder.mkdir(exist_ok=True)

@@ -118,6 +118,7 @@ def test_a_template_of_dokploy(run, tmp_path):
     assert json.loads(base64.urlsafe_b64decode(signed.split(".")[1] + "==")).items() >= {"role": "anon", "exp": 1893456000}.items()
 
 
+@pytest.mark.main("start/templates")
 def test_a_template_of_coolify(run, tmp_path):
     assert "Fix these errors" not in run("template", "add", "coolify/notes", "--domain", "notes.example.com", "-p", "mine")
     (web, db), secrets = written(tmp_path, "mine")

@@ -32,6 +32,7 @@ def project(folder, compose, **files):
     return folder
 
 
+@pytest.mark.main("start/compose")
 def test_a_file_is_deployed_and_its_passwords_become_secrets(c, tmp_path):
     shop = project(tmp_path / "shop", WEB, **{".env": "SHOP_TOKEN=First-value-1\n"})
     plan = c.ctl("plan", "-f", "compose.yaml", cwd=shop)

@@ -57,6 +57,8 @@ def is_sequence(text):
     return lines and lines == [str(n + 1) for n in range(len(lines))]
 
 
+@pytest.mark.main("services/backups")
+@pytest.mark.sanitized
 def test_a_service_that_writes_comes_back_whole_from_a_folder_and_from_s3():
     with Cluster() as c, S3Server(c.address, c.dir / "s3", "key", "secret word") as server:
         c.ctl("secrets", "set", "S3_KEY", "key", "--all-projects")

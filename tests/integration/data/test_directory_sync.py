@@ -113,6 +113,7 @@ def test_a_fresh_checkout_deletes_nothing_without_confirmation(c, extra):
     ("./app", BINARY, {}),
     pytest.param("./site", {}, {"manual.pdf": b"%PDF\0"}, marks=long),
     pytest.param(".", {".env": "A=1", ".git/index": b"\0"}, {}, marks=long)])
+@pytest.mark.main("services/directory-sync")
 def test_an_edit_arrives_whatever_lies_beside_it(c, source, before, added):
     p = Project(c, {"index.html": "one", **before}, source)
     p.write({"index.html": "two", **added})

@@ -45,6 +45,7 @@ def remove(c, volume):
     wait_for(lambda: c.ctl("volume", "rm", volume, "--yes", check=False).returncode == 0, every=0.2)
 
 
+@pytest.mark.main("cluster/disks")
 def test_stopped_and_old_copies_survive_a_prune_and_can_be_removed(cluster):
     c = cluster
     c.deploy("shop", service())

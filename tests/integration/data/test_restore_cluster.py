@@ -267,6 +267,7 @@ def test_a_database_that_runs_without_its_data_fails_the_recovery(cluster):
     c.ctl("operations", "retry", operation(c)["id"], timeout=200)
 
 
+@pytest.mark.main("cluster/recovery")
 def test_the_newest_dump_wins_over_an_older_snapshot_and_another_service_with_its_volume(cluster):
     c = cluster
     db = Database(c, "postgres")

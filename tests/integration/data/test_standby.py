@@ -82,6 +82,7 @@ def small_docker():
             subprocess.run(["umount", "--lazy", volumes], check=True)
 
 
+@pytest.mark.main("services/standby")
 def test_a_standby_copy_has_what_was_written():
     with orca.Cluster() as c:
         c.deploy("shop", service())

@@ -99,6 +99,7 @@ def move(size_mb, engine):
         return writer.longest
 
 
+@pytest.mark.main("services/volumes")
 def test_a_database_moves_without_losing_a_row(engine):
     move(20, engine)
 
@@ -108,6 +109,7 @@ def test_1_gb_moves_within_5_seconds_of_interruption(engine):
     assert move(1024, engine) < 5
 
 
+@pytest.mark.sanitized
 def test_a_volume_moves_between_nodes_with_one_docker():
     with orca.Cluster() as c:
         c.join("n2")

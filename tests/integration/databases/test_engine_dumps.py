@@ -95,6 +95,7 @@ def wait_until_ready(db):
 
 @pytest.mark.parametrize("engine, place", [("postgres", "in_place"), ("mariadb", "in_place"), long("mysql", "in_place"), long("mongodb", "in_place"),
                                            *(long(engine, "lost_volumes") for engine in STATEMENTS)])
+@pytest.mark.main("services/database-backups")
 def test_template_hooks_restore_exactly_the_whole_server(cluster, engine, place):
     db, statements = Database(cluster, engine), STATEMENTS[engine]
     deploy(cluster, with_init_script(db, db.service_with_template_hooks()))

@@ -37,6 +37,7 @@ def test_two_versions_of_keycloak_never_run_together(tmp_path):
     assert add(tmp_path, "keycloak")[0]["deploy"] == {"max_surge": 0, "max_unavailable": 1}
 
 
+@pytest.mark.main("start/templates")
 def test_db_create_refers_to_the_engine_and_prints_the_url(tmp_path):
     service, output = run(tmp_path, "db", "create", "mariadb", "host-db")
     assert service["backup"] == {"engine": "mariadb"}

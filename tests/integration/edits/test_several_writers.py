@@ -33,6 +33,7 @@ def create_in_ui(cluster, name, **keys):
     assert response.status == 200, response.text
 
 
+@pytest.mark.main("services/edits")
 def test_edits_survive_until_the_file_changes_the_same_field(cluster, files):
     text = service_text({"A": "1", "GONE": "1"}, 'domain = "a.test"')
     files.deploy(text)

@@ -65,6 +65,8 @@ def ended(cluster, commit, timeout=30):
     return wait_for(newest, timeout, message=f"a build of {commit}")
 
 
+@pytest.mark.main("services/builds")
+@pytest.mark.sanitized
 def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
     c = cluster
     with GitHost() as host:

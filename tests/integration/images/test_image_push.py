@@ -126,6 +126,7 @@ def test_projects_are_apart(c, tokens):
     wait_for(lambda: any("the image is not on this node" in i["reason"] for i in c.instances("web?project=other")))
 
 
+@pytest.mark.main("services/ci")
 def test_a_public_name_is_replaced_for_its_project_alone(c, tokens):
     public, own = docker("image", "inspect", "-f", "{{.Id}}", APP), Image()
     push(c, own, APP, token=tokens["owner"])

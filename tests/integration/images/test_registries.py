@@ -145,6 +145,8 @@ def test_a_login_is_tried_first(cluster):
     assert unreachable.returncode == 0 and "failed to verify the credentials" in unreachable.stderr and "shop" in c.ctl("registry", "list").stdout
 
 
+@pytest.mark.main("services/registries")
+@pytest.mark.sanitized
 def test_newer_versions_in_the_range_are_rolled_out(cluster):
     c = cluster
     with Registry() as registry:

@@ -67,6 +67,8 @@ class Mail(socketserver.StreamRequestHandler):
                 return
 
 
+@pytest.mark.main("cluster/alerts")
+@pytest.mark.sanitized
 def test_an_alert_is_told_once_and_so_is_its_end():
     with Cluster() as c, Hooks(c.address) as hooks, serving(Mails(c.address)) as mails, ModelServer(c.address) as model:
         refused = c.ctl("alerts", "test", check=False)

@@ -52,6 +52,7 @@ def use(cluster, name, token="", **arguments):
     return result["isError"], result["content"][0]["text"]
 
 
+@pytest.mark.main("cluster/assistant")
 def test_an_mcp_client_uses_every_tool(cluster):
     file = f'[[service]]\nname = "other"\nproject = "shop"\nimage = "{APP}"\nport = 8080\n'
     arguments = {"explain": {"service": "shop/api"}, "logs": {"service": "api", "tail": 5}, "history": {"service": "api"}, "metrics": {"service": "shop/api"},
@@ -99,6 +100,7 @@ def test_a_token_decides_what_a_client_may_do(cluster):
     assert use(cluster, "logs", service="shop/api", lines=3) == (True, "logs has no argument lines")
 
 
+@pytest.mark.sanitized
 def test_ask_looks_things_up_and_tells_no_secret(cluster, model):
     wait_for(lambda: INJECTED in cluster.ctl("logs", "shop/api").stdout)
     assert SECRET in cluster.ctl("logs", "shop/api").stdout

@@ -97,6 +97,7 @@ def test_a_collector_gets_metrics_and_spans(cluster):
     wait_for(lambda: ("/v1/metrics", "orca.node.cpu") in Collector.names)
 
 
+@pytest.mark.main("cluster/metrics")
 def test_prometheus_evaluates_every_query_of_the_dashboards(cluster):
     queries = [t["expr"] for board in sorted((ROOT / "deploy/grafana").glob("*.json")) for p in json.loads(board.read_text())["panels"] for t in p["targets"]]
     assert len(queries) > 15

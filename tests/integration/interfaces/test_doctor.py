@@ -3,6 +3,7 @@ import json
 import os
 import socket
 
+import pytest
 from orca import APP, wait_for
 from test_api_tls import machine_address
 
@@ -26,6 +27,7 @@ def texts(told, level=None):
     return [f["text"] for one in lists for f in one if level is None or f["level"] == level]
 
 
+@pytest.mark.main("cluster/failures")
 def test_what_is_well_and_what_is_not(cluster):
     wait_for(lambda: cluster.ctl("plan", "-C", str(cluster.infra), check=False).returncode in (0, 1))
     _, told = doctor(cluster)

@@ -2,6 +2,7 @@
 import os
 import signal
 
+import pytest
 from orca import APP, wait_for
 
 
@@ -55,6 +56,7 @@ def test_pending_for_memory(cluster):
     assert "does not fit" in cluster.ctl("explain", "web").stdout
 
 
+@pytest.mark.main("services/troubleshooting")
 def test_crash_loop_with_its_last_words(cluster):
     cluster.deploy("shop", spec(env='EXIT_AFTER_MS = "100"\nEXIT_CODE = "3"'), "--no-wait")
     wait_for(lambda: "crash loop" in headline(cluster) or "failed" in headline(cluster), 40)

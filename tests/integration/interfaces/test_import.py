@@ -63,6 +63,7 @@ def run(folder, *words):
     return subprocess.run([f"{BIN}/orcactl", *words], cwd=folder, capture_output=True, text=True, timeout=30, env={**os.environ, "ORCA_HOME": str(folder)})
 
 
+@pytest.mark.main("start/moving")
 def test_running_containers(engine, tmp_path):
     done = run(tmp_path, "import", "coolify", "--docker", engine)
     assert done.returncode == 0, done.stderr

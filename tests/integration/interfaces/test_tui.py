@@ -35,6 +35,7 @@ def shop(cluster):
     return cluster
 
 
+@pytest.mark.main("cluster/tui")
 def test_views_changes_and_a_shell(shop):
     with Terminal(shop, "tui") as t:
         t.sees("Healthy", "shop/web", "running", "2/2")

@@ -61,6 +61,7 @@ def tree(tmp_path: pathlib.Path) -> pathlib.Path:
     return tree
 
 
+@pytest.mark.main("cluster/versions")
 def test_the_version_has_the_utc_time_and_the_hash(tree: pathlib.Path) -> None:
     assert version(tree) == "0.2.20261229120000.0.g" + run(tree, "git", "rev-parse", "HEAD")[:8]
     assert_increasing("0.1.0-99", version(tree) + "-1", version(tree) + "-2", "0.9")

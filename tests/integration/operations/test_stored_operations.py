@@ -32,6 +32,7 @@ def is_drained(c, name):
     return next(node["state"] == "draining" for node in c.api("GET", "/api/v1/nodes").json()["nodes"] if node["name"] == name)
 
 
+@pytest.mark.main("cluster/operations")
 def test_a_node_drill_outlives_its_client_and_restores_the_earlier_state(cluster):
     c = cluster
     c.join("w1")

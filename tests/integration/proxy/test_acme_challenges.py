@@ -56,6 +56,7 @@ def test_what_would_fail_is_found_before_an_order():
         assert len(kinds) == 2, kinds  # one for each cause, not for each try
 
 
+@pytest.mark.sanitized
 def test_an_account_of_the_authority():
     key = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"
     with Cluster() as c, Pebble(c, account_keys={"kid-1": key}) as acme:

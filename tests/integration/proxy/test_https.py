@@ -52,6 +52,7 @@ def secure(cluster, host, path="/", version=None):
         return reply.status, reply.read().decode()
 
 
+@pytest.mark.main("services/https")
 def test_https_with_a_certificate_for_each_domain(served):
     for host in ("shop.test", "www.shop.test", "plain.test"):
         assert secure(served, host)[0] == 200

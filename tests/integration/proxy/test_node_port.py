@@ -6,6 +6,8 @@ import socket
 
 import orca
 
+import pytest
+
 IMAGE = f"orca-test/echo:run-{os.getpid()}"
 SPEC = """
 [[service]]
@@ -42,6 +44,7 @@ def connected(cluster, port):
         return None
 
 
+@pytest.mark.main("services/networking")
 def test_connections_through_the_port_of_a_node(cluster):
     with socket.create_server((cluster.address, 0)) as free:
         port = free.getsockname()[1]

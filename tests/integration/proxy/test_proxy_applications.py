@@ -270,7 +270,8 @@ def test_django_sees_a_buffered_body(tmp_path):
 from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse
 from django.urls import path
-settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="x")
+
+pytestmark = pytest.mark.sanitizedsettings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="x")
 urlpatterns = [path("x", lambda request: HttpResponse(str(len(request.body))))]
 application = get_wsgi_application()
 """)

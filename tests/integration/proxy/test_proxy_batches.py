@@ -10,6 +10,7 @@ import threading
 import pytest
 from proxy_util import HOST, Closed, Origin, Proxy, wait_for
 
+pytestmark = pytest.mark.sanitized
 CLIENTS = 48
 SIZES = [0, 1, 128, 8192, 16000, 16384, 16385, 50000]  # around the sizes of a first read
 

@@ -17,6 +17,7 @@ import pytest
 from certificates import Authority
 from proxy_util import HOST, Origin, Rules, tunnel, wait_for, with_gateway
 
+pytestmark = pytest.mark.sanitized
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST, SETTINGS, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
 

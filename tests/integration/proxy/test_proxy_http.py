@@ -9,6 +9,8 @@ import time
 import pytest
 from proxy_util import HOST, Closed, Origin, Proxy, answering, echo, tunnel, wait_for
 
+pytestmark = pytest.mark.sanitized
+
 
 @pytest.fixture(scope="module")
 def shop():

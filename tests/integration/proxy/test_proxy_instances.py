@@ -10,6 +10,8 @@ import time
 import pytest
 from proxy_util import HOST, PROXY, Closed, Origin, Proxy, answering, echo, free_port, wait_for, with_gateway
 
+pytestmark = pytest.mark.sanitized
+
 
 def named(n, handler=echo):
     return Origin(handler, name=f"shop/api.{n}")

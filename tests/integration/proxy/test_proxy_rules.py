@@ -6,6 +6,7 @@ import threading
 import time
 import zlib
 
+import pytest
 from orca import APP, BIN, wait_for
 from proxy_util import HOST, Origin, Proxy, Rules, answering
 
@@ -20,6 +21,7 @@ def login(name, password):
     return [("Authorization", "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode())]
 
 
+@pytest.mark.main("services/proxy")
 def test_rules_of_many_services():
     """One proxy with a service for each rule, told apart by host."""
     rules = {

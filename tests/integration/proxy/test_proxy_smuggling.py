@@ -6,6 +6,7 @@ import time
 import pytest
 from proxy_util import HOST, Closed, Origin, Proxy, answering, wait_for
 
+pytestmark = pytest.mark.sanitized
 HIDDEN = "GET /hidden HTTP/1.1\r\nHost: shop.test\r\n\r\n"
 
 

@@ -3,6 +3,8 @@ import re
 
 import orca
 
+import pytest
+
 PAGE = (orca.ROOT / "docs/services/placement.md").read_text()
 SERVICE, CLUSTER = (block for block in re.findall(r"```toml\n(.*?)```", PAGE, re.S) if "orca.service/" in block or "[rebalance]" in block)
 SERVICE = re.sub(r"registry.example.com/shop/\w+:1", orca.APP, SERVICE).replace("port = 8080", 'port = 8080\ndeploy = { min_ready = "0s" }')
@@ -15,6 +17,7 @@ def nodes(c, name):
 API = SERVICE.split("[[service]]")[1].replace('"db"', '"api"').replace("64Mi", "350Mi").replace("port = 8080", "port = 8080\nreplicas = 2")
 
 
+@pytest.mark.sanitized
 def test_a_new_node_gets_an_instance():
     with orca.Cluster() as c:
         (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n' + CLUSTER)

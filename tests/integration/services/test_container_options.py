@@ -73,6 +73,7 @@ def status(c, name, sidecar=None):
     return {key: value.split() for key, value in (line.split(":") for line in inside(c, name, "cat /proc/self/status", sidecar).splitlines())}
 
 
+@pytest.mark.main("services/containers")
 def test_plain_options_reach_the_program(c):
     (c.infra / "services/plain").mkdir(parents=True)
     (c.infra / "services/plain/conf").write_text("word=${secrets.WORD}")

@@ -22,6 +22,7 @@ def ids(cluster, service):
     return sorted(c["Id"] for c in cluster.containers(service))
 
 
+@pytest.mark.main("services/deploys")
 def test_a_deployed_service_answers_through_the_proxy(cluster):
     done = cluster.deploy("shop", HELLO)
     assert "web" in done.stdout
@@ -70,6 +71,7 @@ def test_every_fault_is_told_with_its_place_and_nothing_changes(cluster):
     assert cluster.api("GET", "/api/v1/status").json()["services"] == []
 
 
+@pytest.mark.main("services/scaling")
 def test_scale_stop_start_restart_and_rm(cluster):
     cluster.deploy("shop", HELLO)
     cluster.ctl("scale", "web", "3")
@@ -160,6 +162,7 @@ timeout = "10m"
     cluster.ctl("rm", "--purge", "--yes", "late/api", "late/db")
 
 
+@pytest.mark.main("services/networking")
 def test_instances_find_each_other_by_name_in_their_project(cluster):
     cluster.deploy("shop", HELLO.replace('domain = "web.test"', 'domain = "web.test"\naliases = ["backend"]'))
     networks = cluster.containers("shop/web")[0]["NetworkSettings"]["Networks"]

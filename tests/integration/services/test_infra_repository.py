@@ -5,6 +5,7 @@ import http.client
 import json
 import subprocess
 
+import pytest
 from servers.git_host import Checkout, GitHost, SshServer, git
 from orca import APP, wait_for
 
@@ -40,6 +41,8 @@ def notify(cluster, commit):
     connection.close()
 
 
+@pytest.mark.main("services/git")
+@pytest.mark.sanitized
 def test_a_push_is_the_deployment(cluster, tmp_path):
     c = cluster
     with GitHost() as host:

@@ -81,6 +81,7 @@ def test_a_job_runs_once_per_revision_and_its_exit_code_and_log_are_kept(shared)
     assert "job.started" in kinds and "job.succeeded" in kinds and "job.deployed" in kinds
 
 
+@pytest.mark.main("services/jobs")
 def test_job_run_waits_and_ends_with_the_commands_exit_code(shared):
     shared.deploy("demand", job("code", "echo before the end; exit 42"))
     wait_for(lambda: [r for r in runs(shared, "code", "demand") if r["state"] == "failed"], message="the first run")

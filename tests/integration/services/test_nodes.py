@@ -28,6 +28,7 @@ def nodes_of(cluster, name="web"):
     return sorted(i["node"] for i in cluster.instances(name) if i["state"] == "running")
 
 
+@pytest.mark.main("cluster/servers")
 def test_a_second_node_joins_and_runs_what_the_first_answers(cluster):
     cluster.join("n2")
     cluster.deploy("shop", WEB)
@@ -35,6 +36,7 @@ def test_a_second_node_joins_and_runs_what_the_first_answers(cluster):
     assert cluster.get("web.test").status == 200
 
 
+@pytest.mark.main("cluster/servers")
 def test_work_moves_when_a_machine_dies_and_stays_moved_when_it_returns(cluster):
     n2 = cluster.join("n2")
     cluster.deploy("shop", WEB)
@@ -64,6 +66,7 @@ def test_an_agent_that_is_down_moves_nothing(cluster):
     assert {c["Id"] for c in cluster.running("shop/web")} == before
 
 
+@pytest.mark.main("cluster/maintenance")
 def test_a_drained_node_is_emptied_without_a_failed_request(cluster):
     cluster.join("n2")
     cluster.deploy("shop", WEB)

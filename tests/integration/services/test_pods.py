@@ -36,6 +36,7 @@ def fetch(c, url):
     return c.ctl("exec", "web", "--container", "tools", "--", "wget", "-qO-", url, check=False).stdout
 
 
+@pytest.mark.main("services/sidecars")
 def test_a_pod_lives_longer_than_a_crash(pod):
     before = parts(pod)
     assert sorted(before) == ["", "metrics", "tools"]
@@ -62,6 +63,7 @@ def test_a_pod_lives_longer_than_a_crash(pod):
     orca.wait_for(lambda: not pod.containers("shop/web"), message="all containers are gone")
 
 
+@pytest.mark.main("services/exec")
 def test_files_are_copied_and_ports_forwarded(pod, tmp_path):
     """docs/services/exec.md"""
     pod.ctl("start", "web")

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 
+import pytest
 from servers.git_host import Checkout, GitHost, git
 from orca import APP, ROOT, docker, wait_for
 
@@ -34,6 +35,8 @@ def volumes(cluster):
     return docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={cluster.id}").split()
 
 
+@pytest.mark.main("services/previews")
+@pytest.mark.sanitized
 def test_a_preview_comes_and_goes(cluster, tmp_path):
     c = cluster
     with GitHost() as host:

@@ -36,6 +36,7 @@ min_ready = "200ms"
 """
 
 
+@pytest.mark.main("services/releases")
 def test_a_release_command_runs_before_the_new_revision(cluster):
     lines = "".join(f"step {n}; echo " for n in range(1, 31))
     done = cluster.deploy("shop", spec("one", f"echo migrates to $TEXT; echo {lines}end"))

@@ -29,6 +29,7 @@ interval_secs = 1
 """
 
 
+@pytest.mark.main("services/releases")
 def test_a_changed_deploy_rolls_without_a_failed_request(cluster):
     cluster.deploy("shop", spec("one"))
     with Loop(cluster, "web.test", "/slow?5") as loop:
@@ -70,6 +71,7 @@ def test_a_broken_version_is_rolled_back_and_said(cluster):
     assert cluster.get("web.test").text == "three\n"
 
 
+@pytest.mark.main("services/deploys")
 def test_rollback_to_an_earlier_revision(cluster):
     cluster.deploy("shop", spec("one", 1))
     cluster.deploy("shop", spec("two", 1))

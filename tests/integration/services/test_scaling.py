@@ -41,6 +41,7 @@ def test_one_on_every_node(cluster):
     wait_for(lambda: [i["node"] for i in cluster.instances("web")] == ["n1"], 60, message="a node that is drained has none")
 
 
+@pytest.mark.main("services/releases")
 def test_blue_green_switches_at_once_and_back(cluster):
     def blue_green(text):
         return spec(text, 'strategy = "blue-green"\nkeep = "3s"', "replicas = 2")
@@ -61,6 +62,8 @@ def test_blue_green_switches_at_once_and_back(cluster):
     assert cluster.get("web.test").text == "three\n"
 
 
+@pytest.mark.main("services/scaling")
+@pytest.mark.sanitized
 def test_the_number_of_instances_follows_the_requests(cluster):
     scale = '[service.scale]\nmin = 0\nmax = 4\nrps = 10\nwake = true\ncooldown = "2s"'
     cluster.deploy("shop", spec("one", scale, 'replicas = "auto"'))

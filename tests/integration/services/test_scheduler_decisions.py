@@ -1,6 +1,7 @@
 """What the scheduler decides, seen from outside: pending with reasons, dependencies, stop-first, its own death in the middle of a rollout."""
 import time
 
+import pytest
 from orca import APP, Loop, wait_for
 
 
@@ -26,6 +27,7 @@ interval_secs = 1
 """
 
 
+@pytest.mark.main("services/placement")
 def test_what_fits_nowhere_is_pending_with_a_reason_and_placed_when_it_fits(cluster):
     cluster.write("shop", spec(tables='[service.resources]\nmemory = "900Gi"\n'))
     cluster.ctl("-C", str(cluster.infra), "deploy", "--no-wait")

@@ -23,6 +23,7 @@ failure_threshold = 1
 """
 
 
+@pytest.mark.main("services/health")
 def test_a_crashed_container_is_started_again_at_once(cluster):
     cluster.deploy("shop", WEB)
     before = cluster.containers("shop/web")[0]
@@ -54,6 +55,7 @@ def test_restart_policies(cluster, policy, code, again):
     assert bool(cluster.instances("job")[0]["restarts"]) == again
 
 
+@pytest.mark.main("services/health")
 def test_failing_readiness_takes_it_out_of_the_routes_and_back(cluster):
     cluster.deploy("shop", WEB)
     before = cluster.containers("shop/web")[0]["State"]["Pid"]

@@ -24,6 +24,7 @@ def containers(cluster):
     return sorted(docker("ps", "-q", "--no-trunc", "--filter", f"label=orca.cluster={cluster.id}").split())
 
 
+@pytest.mark.main("cluster/masters")
 def test_any_master_can_be_killed(masters):
     cluster = masters[0].cluster
     cluster.deploy("shop", SERVICE)

@@ -53,6 +53,7 @@ def test_more_random_histories_have_the_same_answers(monkeypatch):
         compare(monkeypatch, seed, 600)
 
 
+@pytest.mark.main("cluster/etcd")
 def test_a_copy_of_the_state_on_etcd_is_restored_with_either_backend(monkeypatch, tmp_path):
     monkeypatch.setenv("ORCA_TEST_STORE", "etcd")
     store, copy = Member("n1"), tmp_path / "copy"

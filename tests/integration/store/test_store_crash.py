@@ -12,6 +12,7 @@ import time
 import pytest
 from orca import BIN, Cluster, wait_for
 
+pytestmark = pytest.mark.sanitized
 TOOLS = BIN.parent / "tests"
 WRITERS = 8
 

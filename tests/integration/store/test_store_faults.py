@@ -13,6 +13,8 @@ from orca import BIN, Cluster, wait_for
 from store_group import StoreGroup
 from test_store_crash import Store
 
+pytestmark = pytest.mark.sanitized
+
 
 @pytest.fixture
 def store():

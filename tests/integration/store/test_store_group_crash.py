@@ -13,6 +13,7 @@ from orca import BIN, wait_for
 from store_group import StoreGroup
 from test_store_crash import WRITERS, check_all
 
+pytestmark = pytest.mark.sanitized
 TOOLS = BIN.parent / "tests"
 
 

@@ -6,6 +6,8 @@ import pytest
 from orca import wait_for
 from store_group import StoreGroup
 
+pytestmark = pytest.mark.sanitized
+
 
 @pytest.mark.raft
 def test_three_stores_replicate_and_survive_the_loss_of_one():

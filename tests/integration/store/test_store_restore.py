@@ -4,6 +4,8 @@ import subprocess
 import pytest
 from orca import APP, BIN, wait_for
 
+pytestmark = pytest.mark.sanitized
+
 
 def service(name, text):
     return f'[[service]]\nname = "{name}"\nimage = "{APP}"\npull = "never"\nport = 8080\ndomain = "{name}.test"\n[service.env]\nTEXT = "{text}"\n[service.deploy]\nmin_ready = "100ms"\n'

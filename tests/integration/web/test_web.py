@@ -34,6 +34,7 @@ def c(c):
     docker("rmi", "-f", IMAGE, check=False)
 
 
+@pytest.mark.main("cluster/web")
 def test_an_admin_edits_a_service_and_reads_its_log(b, c):
     log_in(b, c.token())
     b.sees("shop/absent has failed")
