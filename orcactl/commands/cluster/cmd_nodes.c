@@ -30,7 +30,9 @@ static void nodes_row(struct table *t, const json_t *node) {
     labels(json_object_get(node, "labels"), &b);
     table_cell(t, TABLE_PLAIN, buf_str(&b));
     buf_free(&b);
-    table_cell(t, TABLE_PLAIN, json_text(node, "version"));
+  }
+  table_cell(t, TABLE_PLAIN, json_text(node, "version"));
+  if (t->wide) {
     table_cell(t, TABLE_PLAIN, json_text(node, "docker_version"));
     table_cell(t, TABLE_PLAIN, json_text(node, "kernel"));
     table_cell(t, TABLE_PLAIN, json_text(node, "arch"));
@@ -40,8 +42,8 @@ static void nodes_row(struct table *t, const json_t *node) {
 
 const struct table_form nodes_table = {
     nodes_row,
-    {"NODE", "STATE", "ROLE", "ADDRESS", ">INSTANCES", ">CPU", ">MEMORY", "+LABELS", "+ORCA", "+DOCKER", "+KERNEL", "+ARCH", "REASON"},
-    .minor = "ARCH,KERNEL,DOCKER,LABELS,ROLE,ADDRESS",
+    {"NODE", "STATE", "ROLE", "ADDRESS", ">INSTANCES", ">CPU", ">MEMORY", "+LABELS", "ORCA", "+DOCKER", "+KERNEL", "+ARCH", "REASON"},
+    .minor = "ARCH,KERNEL,DOCKER,LABELS,ORCA,ROLE,ADDRESS",
     .whole = "STATE,ADDRESS,ORCA",
     .remark = "REASON"};
 
