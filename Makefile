@@ -106,6 +106,7 @@ below = $(foreach d,$(1),$(wildcard $(d)/$(2)) $(call below,$(filter-out %/node_
 COMMON_C := $(filter-out %/main.c,$(call below,common,*.c))
 COMMON_O := $(COMMON_C:%.c=$(B)/%.o) $(GEN_O) $(addprefix $(B)/llhttp/,llhttp.o api.o http.o)
 $(B)/common/spec/engines/engine.o $(B)/fuzz/obj/common/spec/engines/engine.o: $(wildcard common/spec/engines/*.sh)
+$(B)/orca-apiserver/rest/openapi.o $(B)/fuzz/obj/orca-apiserver/rest/openapi.o: orca-apiserver/rest/schemas.yaml
 $(B)/libcommon.a: $(COMMON_O)
 	@rm -f $@
 	$(call say,AR)

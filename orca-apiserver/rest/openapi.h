@@ -1,9 +1,9 @@
-/* The OpenAPI 3.1 document, made from the route table and the table of keys. */
+/* The OpenAPI 3.1 document, built from the route table, schemas.yaml and the table of keys. */
 #ifndef ORCA_APISERVER_OPENAPI_H
 #define ORCA_APISERVER_OPENAPI_H
 
 #include <jansson.h>
 
-json_t *api_openapi(void); /* NULL when memory ends */
+json_t *api_openapi(void); /* built on each call; NULL if memory runs out, or after logging a syntax error in schemas.yaml */
 
 #endif

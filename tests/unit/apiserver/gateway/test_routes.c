@@ -120,7 +120,7 @@ static void the_openapi_document_is_complete(void **state) {
     char name[64];
     assert_int_equal(sscanf(p, "#/components/schemas/%63[A-Za-z]", name), 1);
     if (!json_object_get(schemas, name))
-      fail_msg("%s is referred to and not among the schemas of openapi.c", name);
+      fail_msg("%s is referred to and not in schemas.yaml", name);
   }
   free(text);
   json_decref(doc);

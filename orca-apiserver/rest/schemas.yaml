@@ -1,0 +1,2314 @@
+# The schemas of the REST API's bodies, in JSON Schema 2020-12. routes.c refers to them by name, and openapi.c publishes them.
+# ServiceSpec, JobSpec and ClusterSpec are generated from common/spec/keys/.
+
+# Only for YAML aliases; not published.
+shared:
+  time: &time {type: [string, "null"], format: date-time}
+  strings: &strings {type: array, items: {type: string}}
+  failed_checks: &failed_checks
+    type: array
+    items:
+      type: object
+      properties:
+        name: {type: string}
+        reason: {type: string}
+  last_end: &last_end
+    type: [object, "null"]
+    properties:
+      by: {type: string}
+      time: *time
+      exit_code: {type: [integer, "null"]}
+      oom_killed: {type: boolean}
+      lines: *strings
+  backup_health: &backup_health
+    type: [object, "null"]
+    properties:
+      last: *time
+      error: {type: string}
+      proven: *time
+      proven_depth: {type: string}
+      proof_error: {type: string}
+  last_backup: &last_backup
+    type: [object, "null"]
+    properties:
+      id: {type: string}
+      time: *time
+      by_command: {type: boolean}
+      only_on_node: {type: boolean}
+  standby: &standby
+    type: [object, "null"]
+    properties:
+      interval_ms: {type: integer}
+      node: {type: string}
+      time: *time
+      age_ms: {type: [integer, "null"]}
+      copying: {type: boolean}
+      error: {type: string}
+      problem: {type: string}
+      pause_ms: {type: integer}
+      bytes: {type: integer}
+      with: *strings
+      without: *strings
+  volume_operation: &volume_operation
+    type: [object, "null"]
+    properties:
+      id: {type: string}
+      kind: {type: string}
+      phase: {type: string}
+      node: {type: string}
+      by: {type: string}
+      backup: {type: string}
+      requested: *time
+      ended: *time
+      error: {type: string}
+  seed_paths: &seed_paths
+    type: object
+    properties:
+      count: {type: integer}
+      files:
+        type: array
+        items:
+          type: object
+          properties:
+            path: {type: string}
+            reason: {type: string}
+  node_keys: &node_keys
+    type: object
+    properties:
+      agent: {type: string}
+      proxy: {type: string}
+      keeper: {type: string}
+      scheduler: {type: string}
+      apiserver: {type: string}
+      store: {type: string}
+
+schemas:
+  Error:
+    type: object
+    properties:
+      error: {type: string}
+      code: {type: string}
+      details:
+        type: array
+        items:
+          type: object
+          properties:
+            path: {type: string}
+            message: {type: string}
+
+  Health:
+    type: object
+    properties:
+      status: {type: string, enum: [ok, unavailable]}
+      version: {type: string}
+      single_sign_on: {type: boolean}
+      error: {type: string}
+
+  Session:
+    type: object
+    properties:
+      name: {type: string}
+      role: {type: string, enum: [admin, deployer, viewer]}
+      projects: *strings
+
+  SessionLink:
+    type: object
+    properties:
+      code: {type: string}
+      url: {type: string}
+      expires: *time
+
+  SessionEnd:
+    type: object
+    properties:
+      ended: {type: boolean}
+
+  Document: {type: object}
+
+  Deploy:
+    type: object
+    properties:
+      services: {type: array, items: {$ref: "#/components/schemas/ServiceSpec"}}
+      jobs: {type: array, items: {$ref: "#/components/schemas/JobSpec"}}
+      cluster: {$ref: "#/components/schemas/ClusterSpec"}
+      files_ahead: {type: boolean}
+      inactive: {type: object, additionalProperties: *strings}
+      compose: {$ref: "#/components/schemas/ComposeProject"}
+      secrets: {type: object, additionalProperties: {type: object, additionalProperties: {type: string}}}
+      initial_secrets: {type: object, additionalProperties: {type: object, additionalProperties: {type: string}}}
+      files: {type: object, additionalProperties: {type: string, contentEncoding: base64}}
+
+  ComposeProject:
+    type: object
+    properties:
+      project: {type: string}
+      files:
+        type: object
+        additionalProperties:
+          oneOf:
+            - {type: string}
+            - type: object
+              properties:
+                base64: {type: string}
+                executable: {type: boolean}
+      compose_files: *strings
+      environment: {type: object, additionalProperties: {type: string}}
+      profiles: *strings
+
+  Plan:
+    type: object
+    properties:
+      deployed: *strings
+      unchanged: *strings
+      removed: *strings
+      errors: *strings
+      warnings: *strings
+      dry_run: {type: boolean}
+      cluster_changed: {type: boolean}
+      cluster_diff: {type: string}
+      kept_builds: {type: object, additionalProperties: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {$ref: "#/components/schemas/JobSpec"}]}}
+      cluster_kept: *strings
+      changes: {type: array, items: {$ref: "#/components/schemas/PlannedChange"}}
+      steps: {type: [array, "null"], items: {$ref: "#/components/schemas/Step"}}
+      steps_missing: {type: string}
+      deploy: {type: string}
+      outdated: *strings
+
+  PlannedChange:
+    type: object
+    properties:
+      service: {type: string}
+      job: {type: boolean}
+      runs: {type: boolean}
+      action: {type: string, enum: [create, update, retry, scale, start, remove]}
+      revision: {type: integer}
+      replicas: {type: integer}
+      stop_first: {type: boolean}
+      release: {type: boolean}
+      diff: {type: string}
+
+  Step:
+    type: object
+    properties:
+      action: {type: string, enum: [create, stop, move, wait, blocked, more]}
+      instance: {type: string}
+      node: {type: string}
+      from: {type: string}
+      reason: {type: string}
+      revision: {type: integer}
+      verdicts: {type: array, items: {$ref: "#/components/schemas/Verdict"}}
+
+  Steps:
+    type: object
+    properties:
+      steps: {type: [array, "null"], items: {$ref: "#/components/schemas/Step"}}
+      steps_missing: {type: string}
+
+  WhatIf:
+    type: object
+    properties:
+      steps: {type: [array, "null"], items: {$ref: "#/components/schemas/Step"}}
+      steps_missing: {type: string}
+      impact:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            kind: {type: string}
+            away: {type: string}
+            loses: {type: string}
+            loses_ms: {type: [integer, "null"]}
+            command: {type: string}
+      impact_note: {type: string}
+
+  DeployRecord:
+    type: object
+    properties:
+      id: {type: string}
+      kind: {type: string}
+      by: {type: string}
+      commit: {type: string}
+      subject: {type: string}
+      atomic: {type: boolean}
+      cluster_changed: {type: boolean}
+      state: {type: string, enum: [running, returning, ended]}
+      result: {$ref: "#/components/schemas/DeployResult"}
+      reason: {type: string}
+      started: *time
+      ended: *time
+      services:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            job: {type: boolean}
+            action: {type: string}
+            revision: {type: integer}
+            changes: {type: string}
+            result: {$ref: "#/components/schemas/DeployResult"}
+            state: {type: string}
+            reason: {type: string}
+            returned: {type: boolean}
+            notes: *strings
+            requests: {type: integer}
+            failed_requests: {type: integer}
+      requests: {type: integer}
+      failed_requests: {type: integer}
+
+  DeployResult: {type: [string, "null"], enum: [succeeded, failed, blocked, superseded, returned, null]}
+
+  DeployRecords:
+    type: object
+    properties:
+      deploys: {type: array, items: {$ref: "#/components/schemas/DeployRecord"}}
+      kept_per_project: {type: integer}
+      kept_days: {type: integer}
+
+  Verdict:
+    type: object
+    properties:
+      node: {type: string}
+      chosen: {type: boolean}
+      fits: {type: boolean}
+      reason: {type: string}
+
+  Service:
+    type: object
+    properties:
+      project: {type: string}
+      name: {type: string}
+      status:
+        type: string
+        enum: [running, deploying, pending, degraded, crashing, failed, rolling_back, rolled_back, canary, stopping, stopped, paused, asleep,
+               completed]
+      completed_replicas: {type: integer}
+      replicas: {type: integer}
+      running_replicas: {type: integer}
+      ready_replicas: {type: integer}
+      image: {type: string}
+      domain: {type: string}
+      revision: {type: integer}
+      members:
+        type: array
+        items:
+          type: object
+          properties:
+            member: {type: integer}
+            name: {type: string}
+            node: {type: string}
+            state: {type: string}
+            ready: {type: boolean}
+      nodes: *strings
+      cpu: {type: number}
+      memory: {type: integer}
+      last_error: {type: string}
+      secrets_newer: {type: boolean}
+      urls: *strings
+      depends_on: *strings
+      wanted_revision: {type: integer}
+      generation: {type: integer}
+      stopped: {type: boolean}
+      created: *time
+      updated: *time
+      backup: *backup_health
+
+  Status:
+    type: object
+    properties:
+      services: {type: array, items: {$ref: "#/components/schemas/Service"}}
+      jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
+      problems: *strings
+      backup: *backup_health
+      well: {type: boolean}
+      summary: {type: string}
+      reasons: *strings
+
+  Revision:
+    type: object
+    properties:
+      number: {type: integer}
+      created: *time
+      created_by: {type: string}
+      source: {type: string}
+      image: {type: string}
+      resolved: {type: string}
+      rollout:
+        type: [object, "null"]
+        properties:
+          requests: {type: integer}
+          failed: {type: integer}
+      current: {type: boolean}
+      stable: {type: boolean}
+      state: {type: string}
+      changes: {type: string}
+
+  History:
+    type: object
+    properties:
+      revisions: {type: array, items: {$ref: "#/components/schemas/Revision"}}
+      revision:
+        type: object
+        properties:
+          compared_with: {type: integer}
+          diff: {type: string}
+          output: *strings
+          spec: {$ref: "#/components/schemas/ServiceSpec"}
+
+  Sidecar:
+    type: object
+    properties:
+      name: {type: string}
+      state: {type: string}
+      restarts: {type: integer}
+      reason: {type: string}
+      last_end: {type: string}
+
+  Instance:
+    type: object
+    properties:
+      member: {type: integer}
+      roles: *strings
+      failed_checks: *failed_checks
+      containers: {type: array, items: {$ref: "#/components/schemas/Sidecar"}}
+      id: {type: string}
+      state: {type: string}
+      ready: {type: boolean}
+      reason: {type: string}
+      restarts: {type: integer}
+      exit_code: {type: [integer, "null"]}
+      oom_killed: {type: boolean}
+      node: {type: string}
+      address: {type: string}
+      container_id: {type: string}
+      revision: {type: integer}
+      epoch: {type: integer}
+      created: *time
+      started: *time
+      next_try: *time
+      progress: {type: string}
+      cpu: {type: number}
+      memory: {type: integer}
+
+  ServiceDetail:
+    type: object
+    properties:
+      etag: {type: string}
+      service: {$ref: "#/components/schemas/Service"}
+      engine: {type: string}
+      spec: {$ref: "#/components/schemas/ServiceSpec"}
+      revisions: {type: array, items: {$ref: "#/components/schemas/Revision"}}
+      instances: {type: array, items: {$ref: "#/components/schemas/Instance"}}
+      addresses: *strings
+      rollout:
+        type: [object, "null"]
+        properties:
+          state: {type: string}
+          revision: {type: integer}
+          stable_revision: {type: integer}
+          phase: {type: string}
+          reason: {type: string}
+          member_wait: {type: string}
+          started: *time
+          updated: *time
+
+  Explanation:
+    type: object
+    properties:
+      service: {type: string}
+      status: {type: string}
+      replicas: {type: integer}
+      ready_replicas: {type: integer}
+      last_error: {type: string}
+      rollout:
+        type: [object, "null"]
+        properties:
+          state: {type: string}
+          revision: {type: integer}
+          stable_revision: {type: integer}
+          phase: {type: string}
+          member_wait: {type: string}
+          reason: {type: string}
+          output: *strings
+      scaling:
+        type: [object, "null"]
+        properties:
+          mode: {type: string}
+          min: {type: integer}
+          max: {type: integer}
+          reason: {type: string}
+          changed: *time
+      depends_on:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            until: {type: string}
+            satisfied: {type: boolean}
+            reason: {type: string}
+      route:
+        type: [object, "null"]
+        properties:
+          domains: *strings
+          paths: *strings
+          endpoints: {type: integer}
+          version: {type: integer}
+          node_port: {type: integer}
+          node_ports: *strings
+          order: *strings
+          proxies:
+            type: array
+            items:
+              type: object
+              properties:
+                node: {type: string}
+                connected: {type: boolean}
+                up_to_date: {type: boolean}
+                fault: {type: string}
+      no_route: {type: string}
+      instances:
+        type: array
+        items:
+          type: object
+          properties:
+            id: {type: string}
+            node: {type: string}
+            state: {type: string}
+            ready: {type: boolean}
+            reason: {type: string}
+            receives: {type: boolean}
+            receives_not: {type: string}
+            last_resort: {type: boolean}
+            member: {type: integer}
+            roles: *strings
+            failed_checks: *failed_checks
+            revision: {type: integer}
+            restarts: {type: integer}
+            since: *time
+            next_try: *time
+            progress: {type: string}
+            last_end: *last_end
+            containers: {type: array, items: {$ref: "#/components/schemas/Sidecar"}}
+            verdicts: {type: array, items: {$ref: "#/components/schemas/Verdict"}}
+
+  Top:
+    type: object
+    properties:
+      time: *time
+      services:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            instances:
+              type: array
+              items:
+                type: object
+                properties:
+                  id: {type: string}
+                  node: {type: string}
+                  state: {type: string}
+                  cpu: {type: number}
+                  cpu_limit: {type: number}
+                  memory: {type: integer}
+                  memory_limit: {type: integer}
+                  pids: {type: integer}
+                  net_rx_rate: {type: [integer, "null"]}
+                  net_tx_rate: {type: [integer, "null"]}
+            cpu: {type: number}
+            cpu_limit: {type: number}
+            memory: {type: integer}
+            memory_limit: {type: integer}
+            net_rx_rate: {type: [integer, "null"]}
+            net_tx_rate: {type: [integer, "null"]}
+            requests_rate: {type: [number, "null"]}
+            errors_rate: {type: [number, "null"]}
+            errors_4xx_rate: {type: [number, "null"]}
+            p50_ms: {type: [number, "null"]}
+            p99_ms: {type: [number, "null"]}
+            proposal:
+              type: [object, "null"]
+              properties:
+                since: *time
+                memory_peak: {type: integer}
+                memory: {type: integer}
+                cpu_peak: {type: number}
+                cpu: {type: number}
+      nodes:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            cpu: {type: number}
+            cpu_limit: {type: number}
+            memory: {type: integer}
+            memory_limit: {type: integer}
+
+  Finding:
+    type: object
+    properties:
+      check: {type: string}
+      level: {type: string, enum: [well, warning, wrong]}
+      text: {type: string}
+      advice: {type: string}
+
+  Doctor:
+    type: object
+    properties:
+      master: {type: string}
+      findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
+      nodes:
+        type: array
+        items:
+          type: object
+          properties:
+            node: {type: string}
+            findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
+      well: {type: integer}
+      warnings: {type: integer}
+      wrong: {type: integer}
+
+  Scale:
+    type: object
+    required: [replicas]
+    additionalProperties: false
+    properties:
+      replicas: {type: integer, minimum: 0, maximum: 10000}
+
+  Done:
+    type: object
+    properties:
+      service: {type: string}
+      changed: {type: boolean}
+      revision: {type: integer}
+      replicas: {type: integer}
+      note: {type: string}
+      deploy: {type: string}
+
+  Stopped:
+    type: object
+    properties:
+      stopped: *strings
+      removed: *strings
+
+  Event:
+    type: object
+    properties:
+      revision: {type: integer}
+      time: *time
+      kind: {type: string}
+      project: {type: string}
+      service: {type: string}
+      instance: {type: string}
+      node: {type: string}
+      message: {type: string}
+      severity: {type: string}
+      actor: {type: string}
+
+  Events:
+    type: object
+    properties:
+      events: {type: array, items: {$ref: "#/components/schemas/Event"}}
+      revision: {type: integer}
+      trimmed: {type: boolean}
+      oldest: {type: [integer, "null"]}
+      oldest_time: *time
+
+  Cluster:
+    type: object
+    properties:
+      id: {type: string}
+      name: {type: string}
+      domain: {type: string}
+      version: {type: string}
+      node: {type: string}
+      started: *time
+      masters:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            address: {type: string}
+      scheduler:
+        type: [object, "null"]
+        properties:
+          node: {type: string}
+          since: *time
+      store:
+        type: object
+        properties:
+          reachable: {type: boolean}
+          seen_revision: {type: integer}
+          node: {type: string}
+          version: {type: string}
+          backend: {type: string}
+          leader: {type: string}
+          term: {type: integer}
+          revision: {type: integer}
+          commit_index: {type: integer}
+          applied_index: {type: integer}
+          compact_revision: {type: integer}
+          keys: {type: integer}
+          db_size: {type: integer}
+          db_used: {type: integer}
+          log_size: {type: integer}
+          watchers: {type: integer}
+          fault: {type: string}
+      nodes: {type: integer}
+      services: {type: integer}
+      instances: {type: integer}
+      assistant: {type: boolean}
+
+  Node:
+    type: object
+    properties:
+      name: {type: string}
+      address: {type: string}
+      role: {type: string}
+      state: {type: string, enum: [ready, degraded, draining, unreachable]}
+      reason: {type: string}
+      since: *time
+      problems:
+        type: array
+        items:
+          type: object
+          properties:
+            check: {type: string}
+            text: {type: string}
+            remedy: {type: string}
+      labels: {type: object, additionalProperties: {type: string}}
+      capacity:
+        type: object
+        properties:
+          cpu: {type: number}
+          memory: {type: integer}
+          pids: {type: integer}
+      used:
+        type: object
+        properties:
+          cpu: {type: number}
+          memory: {type: integer}
+      instances: {type: integer}
+      version: {type: string}
+      docker_version: {type: string}
+      kernel: {type: string}
+      suspected: {type: boolean}
+      needs_reboot: {type: boolean}
+      packages: {type: string}
+      reboot:
+        type: object
+        properties:
+          state: {type: string}
+          work: {type: string}
+          version: {type: string}
+          requested: *time
+          by: {type: string}
+          waits_for: {type: string}
+          error: {type: string}
+      arch: {type: string}
+
+  FieldOrigin:
+    type: object
+    properties:
+      field: {type: string}
+      value: {type: string}
+      replaced: *strings
+      by: {type: string}
+      source: {type: string}
+      edit: {type: boolean}
+
+  Export:
+    type: object
+    properties:
+      services:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            job: {type: boolean}
+            rolled_back: {type: boolean}
+            stopped: {type: boolean}
+            scaled: {type: boolean}
+            spec: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {$ref: "#/components/schemas/JobSpec"}]}
+            origins: {type: array, items: {$ref: "#/components/schemas/FieldOrigin"}}
+
+  RemovedServices:
+    type: object
+    properties:
+      removed:
+        type: array
+        items:
+          type: object
+          properties:
+            project: {type: string}
+            name: {type: string}
+            removed: *time
+            spec: {$ref: "#/components/schemas/ServiceSpec"}
+
+  Image:
+    type: object
+    properties:
+      project: {type: string}
+      name: {type: string}
+      id: {type: string}
+      architecture: {type: string}
+      node: {type: string}
+      size: {type: integer}
+      pushed: *time
+      pushed_by: {type: string}
+      nodes: {type: [array, "null"], items: {type: string}}
+      in_backup: {type: boolean}
+      in_use: {type: boolean}
+
+  Images:
+    type: object
+    properties:
+      images: {type: array, items: {$ref: "#/components/schemas/Image"}}
+
+  OneImage:
+    type: object
+    properties:
+      image: {$ref: "#/components/schemas/Image"}
+
+  NewImage:
+    type: object
+    required: [name, config]
+    additionalProperties: false
+    properties:
+      name: {type: string}
+      config: {type: string}
+
+  MissingLayers:
+    type: object
+    properties:
+      node: {type: string}
+      missing: *strings
+
+  ReceivedLayer:
+    type: object
+    properties:
+      received: {type: integer}
+
+  Alerts:
+    type: object
+    properties:
+      alerts:
+        type: array
+        items:
+          type: object
+          properties:
+            id: {type: string}
+            project: {type: string}
+            text: {type: string}
+            since: *time
+            told: *time
+            silenced_by: {type: string}
+            error: {type: string}
+            diagnosis: {type: string}
+      notices:
+        type: array
+        items:
+          type: object
+          properties:
+            id: {type: string}
+            project: {type: string}
+            text: {type: string}
+            since: *time
+            next_try: *time
+            error: {type: string}
+      heartbeat:
+        type: object
+        properties:
+          enabled: {type: boolean}
+          sent: *time
+          error: {type: string}
+      warnings: *strings
+      has_receivers: {type: boolean}
+
+  SharedAddresses:
+    type: object
+    properties:
+      addresses:
+        type: array
+        items:
+          type: object
+          properties:
+            ip: {type: string}
+            method: {type: string}
+            node: {type: [string, "null"]}
+            nodes: *strings
+
+  AddressDrill:
+    type: object
+    properties:
+      node: {type: string}
+      seconds: {type: integer}
+      operation: {type: string}
+
+  Question:
+    type: object
+    required: [question]
+    additionalProperties: false
+    properties:
+      question: {type: string}
+
+  RpcMessage:
+    type: object
+    properties:
+      jsonrpc: {type: string}
+      id: {type: [string, integer, "null"]}
+      method: {type: string}
+      params: {type: object}
+      result: {type: object}
+      error:
+        type: object
+        properties:
+          code: {type: integer}
+          message: {type: string}
+
+  QueueMessages:
+    type: object
+    properties:
+      messages:
+        type: array
+        items:
+          type: object
+          properties:
+            id: {type: string}
+            project: {type: string}
+            queue: {type: string}
+            trigger: {type: string}
+            size: {type: integer}
+            created: *time
+            attempts: {type: integer}
+            next_try: *time
+            error: {type: string}
+            dead: {type: boolean}
+
+  NewQueueMessage:
+    type: object
+    required: [body]
+    additionalProperties: false
+    properties:
+      body: {type: string}
+
+  PushedMessage:
+    type: object
+    properties:
+      project: {type: string}
+      queue: {type: string}
+      id: {type: string}
+
+  RemovedMessages:
+    type: object
+    properties:
+      removed: {type: integer}
+
+  AlertTest:
+    type: object
+    properties:
+      sent: {type: boolean}
+
+  SilencedAlert:
+    type: object
+    properties:
+      id: {type: string}
+
+  NewBackup:
+    type: object
+    required: [service]
+    additionalProperties: false
+    properties:
+      service: {type: string}
+      exclude: *strings
+
+  Restore:
+    type: object
+    additionalProperties: false
+    properties:
+      volume: {type: string}
+      to: {type: string}
+      node: {type: string}
+      stop: {type: boolean}
+
+  NewBackupScan:
+    type: object
+    additionalProperties: false
+    properties:
+      project: {type: string}
+      service: {type: string}
+
+  BackupScan:
+    type: object
+    properties:
+      requested: *time
+      ended: *time
+      problems: *strings
+
+  BackupInit:
+    type: object
+    required: [target]
+    additionalProperties: false
+    properties:
+      target: {type: string}
+      node: {type: string}
+
+  BackupInitDone:
+    type: object
+    properties:
+      target: {type: string}
+      missing: {type: integer}
+
+  Operation:
+    type: object
+    properties:
+      id: {type: string}
+      kind: {type: string}
+      state: {type: string}
+      phase: {type: string}
+      error: {type: string}
+      cancel_requested: {type: boolean}
+      by: {type: string}
+      created: *time
+      ended: *time
+      progress:
+        type: object
+        properties:
+          done: {type: integer}
+          total: {type: integer}
+          detail: {type: string}
+      subject: {type: string}
+      projects: *strings
+      cancellable: {type: boolean}
+      database:
+        type: object
+        properties:
+          source: {type: string}
+          target: {type: string}
+          from: {type: integer}
+          to: {type: integer}
+          image: {type: string}
+          data_directory: {type: string}
+          old_volume: {type: string}
+          new_volume: {type: string}
+          restore_to: {type: string}
+          bytes: {type: integer}
+          deploy: {type: string}
+          plan: {$ref: "#/components/schemas/Plan"}
+      drill:
+        type: object
+        properties:
+          was_drained: {type: boolean}
+          instances: {type: integer}
+          remaining: {type: integer}
+          from: {type: string}
+          to: {type: string}
+      steps:
+        type: array
+        items:
+          type: object
+          properties:
+            kind: {type: string}
+            subject: {type: string}
+            state: {type: string}
+            blocked: {type: boolean}
+            detail: {type: string}
+
+  Operations:
+    type: object
+    properties:
+      operations: {type: array, items: {$ref: "#/components/schemas/Operation"}}
+
+  DatabaseUpgrade:
+    type: object
+    required: [to]
+    additionalProperties: false
+    properties:
+      to: {type: integer}
+      image: {type: string}
+
+  DatabaseImport:
+    type: object
+    required: [from]
+    additionalProperties: false
+    properties:
+      from: {type: string}
+
+  DatabaseRestore:
+    type: object
+    required: [from, service]
+    additionalProperties: false
+    properties:
+      from: {type: string}
+      service: {$ref: "#/components/schemas/ServiceSpec"}
+
+  BackupsRestore:
+    type: object
+    required: [backups]
+    additionalProperties: false
+    properties:
+      backups: *strings
+
+  LostPath:
+    type: object
+    properties:
+      volume: {type: string}
+
+  RecoveryOrder:
+    type: object
+    additionalProperties: false
+    properties:
+      restores: *strings
+
+  Recovery:
+    type: object
+    properties:
+      held: {type: boolean}
+      waits_for: {type: string}
+      silent_nodes: *strings
+      problems: *strings
+      restores: *strings
+      kept_host_paths:
+        type: array
+        items:
+          type: object
+          properties:
+            volume: {type: string}
+            path: {type: string}
+            node: {type: string}
+            service: {type: string}
+      unsaved_host_paths:
+        type: array
+        items:
+          type: object
+          properties:
+            volume: {type: string}
+            path: {type: string}
+            node: {type: string}
+            service: {type: string}
+      unused_backups:
+        type: array
+        items:
+          type: object
+          properties:
+            volume: {type: string}
+            backup: {type: string}
+            reason: {type: string}
+      operation: {type: string}
+      state_saved: *time
+      images:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            available: {type: boolean}
+            remedy: {type: string}
+      failed:
+        type: array
+        items:
+          type: object
+          properties:
+            project: {type: string}
+            service: {type: string}
+            slot: {type: string}
+      volumes:
+        type: array
+        items:
+          type: object
+          properties:
+            volume: {type: string}
+            action: {type: string, enum: [keep, restore, anew, wait, lost, archive, replica]}
+            database: {type: string}
+            member: {type: integer}
+            archive: {type: string}
+            node: {type: string}
+            backup: {type: string}
+            from: *time
+            incomplete: {type: string}
+            restore_warning: {type: string}
+
+  BackupUse:
+    type: [object, "null"]
+    properties:
+      requested: *time
+      ended: *time
+      error: {type: string}
+      by: {type: string}
+      to: {type: string}
+      node: {type: string}
+      kept: *strings
+      note: {type: string}
+      depth: {type: string}
+      summary: {type: string}
+      checks: *strings
+      recovery_ms: {type: integer}
+
+  Backup:
+    type: object
+    properties:
+      id: {type: string}
+      project: {type: string}
+      service: {type: string}
+      state: {type: string, enum: [waiting, running, complete, incomplete, failed, missing]}
+      method: {type: string}
+      engine: {type: string}
+      pause_ms: {type: integer}
+      incomplete: {type: string}
+      restore_warning: {type: string}
+      excludes: {type: boolean}
+      slot: {type: string}
+      member: {type: integer}
+      by_command: {type: boolean}
+      name: {type: string}
+      newest: {type: boolean}
+      others: *strings
+      by: {type: string}
+      requested: *time
+      ended: *time
+      error: {type: string}
+      node: {type: string}
+      volumes: *strings
+      targets:
+        type: array
+        items:
+          type: object
+          properties:
+            target: {type: string}
+            snapshot: {type: string}
+            error: {type: string}
+      size: {type: integer}
+      added: {type: integer}
+      restore: {$ref: "#/components/schemas/BackupUse"}
+      verify: {$ref: "#/components/schemas/BackupUse"}
+      progress:
+        type: [object, "null"]
+        properties:
+          step: {type: string}
+          percent: {type: integer}
+
+  BackupKey:
+    type: object
+    properties:
+      key: {type: string}
+      backup: {type: string}
+
+  Backups:
+    type: object
+    properties:
+      backups: {type: array, items: {$ref: "#/components/schemas/Backup"}}
+      has_targets: {type: boolean}
+
+  BackupTarget:
+    type: object
+    properties:
+      type: {type: string, enum: [local, s3]}
+      path: {type: string}
+      endpoint: {type: string}
+      bucket: {type: string}
+      region: {type: string}
+      access_key: {type: string}
+      secret_key: {type: string}
+
+  BackupSettings:
+    type: object
+    properties:
+      has_key: {type: boolean}
+      backup:
+        type: object
+        properties:
+          enabled: {type: boolean}
+          schedule: {type: string}
+          retention_days: {type: integer}
+          keep_daily: {type: integer}
+          keep_weekly: {type: integer}
+          keep_monthly: {type: integer}
+          keep_min: {type: integer}
+          verify: {type: string, enum: [never, daily, weekly, monthly]}
+          targets: {type: array, items: {$ref: "#/components/schemas/BackupTarget"}}
+
+  Secret:
+    type: object
+    properties:
+      name: {type: string}
+      project: {type: [string, "null"]}
+      version: {type: integer}
+      updated: *time
+      updated_by: {type: string}
+      cluster: {type: boolean}
+      used_by: *strings
+
+  Secrets:
+    type: object
+    properties:
+      secrets: {type: array, items: {$ref: "#/components/schemas/Secret"}}
+
+  SecretValue:
+    type: object
+    additionalProperties: false
+    properties:
+      value: {type: string}
+      value_base64: {type: string, contentEncoding: base64}
+
+  SecretImport:
+    type: object
+    additionalProperties: false
+    required: [secrets]
+    properties:
+      secrets: {type: object, additionalProperties: {type: string}}
+
+  EncryptedSecrets:
+    type: object
+    additionalProperties: false
+    minProperties: 1
+    maxProperties: 1
+    properties:
+      file: {type: string}
+      revert: {type: object, additionalProperties: {type: integer}}
+
+  SecretChange:
+    type: object
+    properties:
+      changed: *strings
+      unchanged: *strings
+      kept: *strings
+      versions: {type: object, additionalProperties: {type: integer}}
+      outdated: *strings
+      project: {type: [string, "null"]}
+
+  SecretRotation:
+    type: object
+    properties:
+      resealed: {type: integer}
+      key_id: {type: string}
+
+  Run:
+    type: object
+    properties:
+      job: {type: string}
+      run: {type: [integer, "null"]}
+      state: {type: string, enum: [pending, running, succeeded, failed, timed_out, skipped, stopped, forgotten]}
+      revision: {type: integer}
+      by: {type: string}
+      scheduled: *time
+      started: *time
+      ended: *time
+      next_try: *time
+      attempts: {type: integer}
+      exit_code: {type: [integer, "null"]}
+      reason: {type: string}
+      node: {type: string}
+      instance: {type: string}
+      log: {type: string}
+
+  Job:
+    type: object
+    properties:
+      project: {type: string}
+      name: {type: string}
+      status: {type: string}
+      image: {type: string}
+      revision: {type: integer}
+      task: {type: boolean}
+      stopped: {type: boolean}
+      schedule: {type: string}
+      tz: {type: string}
+      overlap: {type: string}
+      next: *time
+      last_success: *time
+      error: {type: string}
+      running: {type: integer}
+      runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
+
+  Jobs:
+    type: object
+    properties:
+      jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
+
+  Tasks:
+    type: object
+    properties:
+      tasks: {type: array, items: {$ref: "#/components/schemas/Job"}}
+
+  JobDetail:
+    type: object
+    properties:
+      etag: {type: string}
+      job: {$ref: "#/components/schemas/Job"}
+      spec: {$ref: "#/components/schemas/JobSpec"}
+      instances: {type: array, items: {$ref: "#/components/schemas/Instance"}}
+
+  JobExplanation:
+    type: object
+    properties:
+      job: {$ref: "#/components/schemas/Job"}
+      last_run: {type: integer}
+      instances:
+        type: array
+        items:
+          type: object
+          properties:
+            id: {type: string}
+            node: {type: string}
+            state: {type: string}
+            reason: {type: string}
+            revision: {type: integer}
+            restarts: {type: integer}
+            since: *time
+            next_try: *time
+            progress: {type: string}
+            last_end: *last_end
+            containers: {type: array, items: {$ref: "#/components/schemas/Sidecar"}}
+            verdicts: {type: array, items: {$ref: "#/components/schemas/Verdict"}}
+
+  Builds:
+    type: object
+    properties:
+      builds:
+        type: array
+        items:
+          type: object
+          properties:
+            number: {type: integer}
+            state: {type: string}
+            by: {type: string}
+            commit: {type: string}
+            subject: {type: string}
+            node: {type: string}
+            created: *time
+            started: *time
+            ended: *time
+            image: {type: string}
+            error: {type: string}
+
+  AllBuilds:
+    type: object
+    properties:
+      builds:
+        type: array
+        items:
+          type: object
+          properties:
+            project: {type: string}
+            service: {type: string}
+            number: {type: integer}
+            state: {type: string}
+            by: {type: string}
+            commit: {type: string}
+            subject: {type: string}
+            node: {type: string}
+            created: *time
+            started: *time
+            ended: *time
+            image: {type: string}
+            error: {type: string}
+
+  Archive: {type: string, format: binary}
+
+  BuildForDeploy:
+    type: object
+    properties:
+      build: {type: integer}
+      image: {type: string}
+      accepts_secrets: {type: boolean}
+
+  BuildNumber:
+    type: object
+    properties:
+      build: {type: integer}
+
+  Environment:
+    type: object
+    properties:
+      name: {type: string}
+      from: {type: string}
+      state: {type: string}
+      message: {type: string}
+      address: {type: string}
+      branch: {type: string}
+      commit: {type: string}
+      pull_request: {type: integer}
+      fork: {type: boolean}
+      created_by: {type: string}
+      created: *time
+      expires: *time
+
+  Environments:
+    type: object
+    properties:
+      environments: {type: array, items: {$ref: "#/components/schemas/Environment"}}
+
+  NewEnvironment:
+    type: object
+    properties:
+      name: {type: string}
+      from: {type: string}
+      branch: {type: string}
+      ttl: {type: string}
+
+  SeedReport:
+    type: object
+    properties:
+      received: {type: integer}
+      report:
+        type: object
+        properties:
+          version: {type: string}
+          needed: {type: string}
+          applied: {type: boolean}
+          empty: {type: boolean}
+          inferred: {type: boolean}
+          matches_deployed: {type: boolean}
+          needs_new_version: {type: boolean}
+          adds_database: {type: boolean}
+          database_absent: {type: boolean}
+          keeps_access: *seed_paths
+          undeletable: *seed_paths
+          reverted: *seed_paths
+          updated: *seed_paths
+          deleted: *seed_paths
+          kept: *seed_paths
+          conflicts: *seed_paths
+
+  Volumes:
+    type: object
+    properties:
+      seed_sync: {type: boolean}
+      volumes:
+        type: array
+        items:
+          type: object
+          properties:
+            standby: *standby
+            project: {type: string}
+            name: {type: string}
+            slot: {type: string}
+            member: {type: integer}
+            node: {type: string}
+            state: {type: string}
+            awaits_seed: {type: boolean}
+            seed_note: {type: string}
+            seed_version: {type: string}
+            seed_settled: {type: boolean}
+            seed_stored: {type: boolean}
+            seed_kept: {type: string}
+            created: *time
+            services: *strings
+            jobs: *strings
+            last_backup: *last_backup
+            copy: {type: integer}
+            in_use: {type: boolean}
+            old: {type: boolean}
+            size: {type: [integer, "null"]}
+
+  Volume:
+    type: object
+    properties:
+      standby: *standby
+      project: {type: string}
+      name: {type: string}
+      slot: {type: string}
+      member: {type: integer}
+      node: {type: string}
+      state: {type: string}
+      awaits_seed: {type: boolean}
+      seed_note: {type: string}
+      seed_version: {type: string}
+      seed_settled: {type: boolean}
+      seed_stored: {type: boolean}
+      seed_kept: {type: string}
+      created: *time
+      services: *strings
+      jobs: *strings
+      last_backup: *last_backup
+      id: {type: string}
+      reason: {type: string}
+      storage: {type: string}
+      copies:
+        type: array
+        items:
+          type: object
+          properties:
+            number: {type: integer}
+            node: {type: string}
+            role: {type: string}
+            docker_name: {type: string}
+            origin: {type: string}
+            since: *time
+            expires: *time
+            size: {type: [integer, "null"]}
+      operation: *volume_operation
+      last_operation: *volume_operation
+
+  MemberReplacement:
+    type: object
+    properties:
+      member: {type: integer}
+      node: {type: string}
+      force: {type: boolean}
+      dry_run: {type: boolean}
+
+  ReplacedMember:
+    type: object
+    properties:
+      member: {type: integer}
+      from: {type: string}
+      node: {type: string}
+      volumes: *strings
+      operation: {type: string}
+
+  VolumeRevert:
+    type: object
+    properties:
+      copy: {type: integer}
+
+  VolumeFailover:
+    type: object
+    properties:
+      allow_empty: {type: boolean}
+      dry_run: {type: boolean}
+
+  VolumeRename:
+    type: object
+    properties:
+      to: {type: string}
+      replace: {type: boolean}
+
+  VolumeChange:
+    type: object
+    properties:
+      volume: {type: string}
+      operation: {type: string}
+
+  RemovedNode:
+    type: object
+    properties:
+      removed: {type: string}
+      volumes:
+        type: array
+        items:
+          type: object
+          properties:
+            volume: {type: string}
+            recovering: {type: boolean}
+            last_backup: *last_backup
+
+  VolumeMove:
+    type: object
+    properties:
+      node: {type: string}
+
+  Rebalance:
+    type: object
+    properties:
+      moves:
+        type: array
+        items:
+          type: object
+          properties:
+            instance: {type: string}
+            from: {type: string}
+            to: {type: string}
+            memory: {type: integer}
+      reason: {type: string}
+
+  MetricsHistory:
+    type: object
+    properties:
+      interval: {type: integer}
+      start: *time
+      series:
+        type: array
+        items:
+          type: object
+          properties:
+            node: {type: string}
+            service: {type: string}
+            metric: {type: string}
+            values: {type: array, items: {type: [number, "null"]}}
+
+  Changes:
+    type: object
+    properties:
+      cut: {type: boolean}
+      changes:
+        type: array
+        items:
+          type: object
+          properties:
+            time: *time
+            what: {type: string}
+            service: {type: string}
+            text: {type: string}
+            by: {type: string}
+            count: {type: integer}
+            last_time: *time
+            diff: {type: string}
+
+  Cleanup:
+    type: object
+    properties:
+      freed: {type: integer}
+      nodes:
+        type: array
+        items:
+          type: object
+          properties:
+            node: {type: string}
+            freed: {type: integer}
+            more: {type: integer}
+            error: {type: string}
+            items:
+              type: array
+              items:
+                type: object
+                properties:
+                  kind: {type: string, enum: [image, container, volume, cache]}
+                  name: {type: string}
+                  bytes: {type: integer}
+                  error: {type: string}
+
+  Paused:
+    type: object
+    properties:
+      paused: *strings
+
+  Resumed:
+    type: object
+    properties:
+      resumed: *strings
+
+  JobDone:
+    type: object
+    properties:
+      job: {type: string}
+      changed: {type: boolean}
+      revision: {type: integer}
+
+  Task:
+    type: object
+    required: [image]
+    additionalProperties: false
+    properties:
+      image: {type: string}
+      name: {type: string}
+      project: {type: string}
+      command: *strings
+      entrypoint: *strings
+      env: {type: object, additionalProperties: {type: string}}
+      labels: {type: object, additionalProperties: {type: string}}
+      memory: {type: [string, integer]}
+      cpu: {type: number}
+      portBindings: {type: object, additionalProperties: {type: [string, integer]}}
+      nodeSelectors: {type: object, additionalProperties: {type: string}}
+      restartPolicy: {type: string, enum: ["no", never]}
+      retries: {type: integer}
+      reschedule: {type: boolean}
+      timeout: {type: string}
+      user: {type: string}
+      workdir: {type: string}
+
+  NewToken:
+    type: object
+    required: [name, role]
+    additionalProperties: false
+    properties:
+      name: {type: string}
+      role: {type: string, enum: [admin, deployer, viewer, node]}
+      uses: {type: integer}
+      masters: {type: boolean}
+      projects: {type: array, maxItems: 64, items: {type: string}}
+      expires: {type: [string, "null"]}
+
+  Token:
+    type: object
+    properties:
+      name: {type: string}
+      role: {type: string, enum: [admin, deployer, viewer, node]}
+      uses: {type: integer}
+      projects: *strings
+      created: *time
+      created_by: {type: string}
+      expires: *time
+      expired: {type: boolean}
+      last_used: *time
+      declared: {type: boolean}
+      yours: {type: boolean}
+
+  Certificate:
+    type: object
+    properties:
+      name: {type: string}
+      service: {type: string}
+      state: {type: string, enum: [valid, expired, failed, ordered, none]}
+      own: {type: boolean}
+      issued: *time
+      expires: *time
+      renews: *time
+      error: {type: string}
+      next_try: *time
+
+  CertificateDetail:
+    type: object
+    properties:
+      name: {type: string}
+      services: *strings
+      state: {type: string, enum: [valid, expired, failed, ordered, none]}
+      own: {type: boolean}
+      issued: *time
+      expires: *time
+      renews: *time
+      error: {type: string}
+      next_try: *time
+      served_by: {type: string}
+      issuer: {type: string}
+      challenge: {type: string}
+      checks:
+        type: array
+        items:
+          type: object
+          properties:
+            check: {type: string}
+            level: {type: string}
+            text: {type: string}
+      renewal_reason: {type: string}
+      failures: {type: integer}
+      advice: {type: string}
+
+  DomainDns:
+    type: object
+    properties:
+      state: {type: string, enum: [ok, proxy, elsewhere, missing, unknown]}
+      addresses:
+        type: array
+        items:
+          type: object
+          properties:
+            address: {type: string}
+            of: {type: string, enum: [node, proxy, other]}
+      expected: {type: string}
+      error: {type: string}
+
+  OwnCertificate:
+    type: object
+    properties:
+      chain: {type: string}
+      key: {type: string}
+
+  Certificates:
+    type: object
+    properties:
+      certificates: {type: array, items: {$ref: "#/components/schemas/Certificate"}}
+
+  Tokens:
+    type: object
+    properties:
+      tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
+
+  OneToken:
+    type: object
+    properties:
+      token: {$ref: "#/components/schemas/Token"}
+
+  CreatedToken:
+    type: object
+    properties:
+      value: {type: string}
+      token: {$ref: "#/components/schemas/Token"}
+
+  NewWebhook:
+    type: object
+    description: "Requires secret, or new_secret to generate one and return it in the response."
+    additionalProperties: false
+    properties:
+      previews: {type: string}
+      repo: {type: string}
+      service_name: {type: string}
+      project: {type: string}
+      branch: {type: string}
+      infra: {type: boolean}
+      secret: {type: string, minLength: 16, maxLength: 256}
+      new_secret: {type: boolean}
+
+  WebhookChange:
+    type: object
+    description: "Set service_name, previews or infra to change the target. An empty branch matches all branches."
+    additionalProperties: false
+    properties:
+      previews: {type: string}
+      repo: {type: string}
+      service_name: {type: string}
+      project: {type: string}
+      branch: {type: string}
+      infra: {type: boolean}
+      secret: {type: string, minLength: 16, maxLength: 256}
+      new_secret: {type: boolean}
+
+  WebhookDelivery:
+    type: object
+    properties:
+      webhook: {type: string}
+      service: {type: string}
+      time: *time
+      host: {type: string}
+      event: {type: string}
+      branch: {type: string}
+      sha: {type: string}
+      result: {type: string, enum: [deployed, ignored, failed]}
+      message: {type: string}
+
+  Webhook:
+    type: object
+    properties:
+      id: {type: string}
+      repo: {type: string}
+      service: {type: string}
+      infra: {type: boolean}
+      previews: {type: [string, "null"]}
+      branch: {type: [string, "null"]}
+      created: *time
+      created_by: {type: string}
+      deliveries: {type: array, items: {$ref: "#/components/schemas/WebhookDelivery"}}
+
+  Webhooks:
+    type: object
+    properties:
+      webhooks: {type: array, items: {$ref: "#/components/schemas/Webhook"}}
+      url: {type: string}
+
+  OneWebhook:
+    type: object
+    properties:
+      webhook: {$ref: "#/components/schemas/Webhook"}
+      url: {type: string}
+      secret: {type: string}
+
+  Delivery:
+    type: object
+    description: "The git host's payload. A CI job sends repo, ref and sha."
+    properties:
+      repo: {type: string}
+      ref: {type: string}
+      sha: {type: string}
+
+  Deliveries:
+    type: object
+    properties:
+      deliveries: {type: array, items: {$ref: "#/components/schemas/WebhookDelivery"}}
+
+  Git:
+    type: object
+    properties:
+      repo: {type: [string, "null"]}
+      branch: {type: [string, "null"]}
+      commit: {type: string}
+      subject: {type: string}
+      result: {type: string, enum: ["", deploying, deployed, failed, held]}
+      message: {type: string}
+      time: *time
+      fetch_error: {type: string}
+      busy: {type: boolean}
+      services: *strings
+
+  GitKey:
+    type: object
+    properties:
+      public_key: {type: string}
+
+  GitChange:
+    type: object
+    properties:
+      toml: {type: string}
+      message: {type: string}
+      secrets: {type: object, additionalProperties: {type: string}}
+
+  GitProject:
+    type: object
+    properties:
+      has_repo: {type: boolean}
+      repo: {type: string}
+      require_signed: {type: boolean}
+      has_key: {type: boolean}
+      services: *strings
+      commit: {type: string}
+      result: {type: string}
+      message: {type: string}
+
+  GitAddition:
+    type: object
+    properties:
+      files: {type: object, additionalProperties: {type: string}}
+      environment: {type: object, additionalProperties: {type: string}}
+      secrets: {type: object, additionalProperties: {type: string}}
+      initial_secrets: {type: object, additionalProperties: {type: string}}
+      message: {type: string}
+
+  RepositoryQuestion:
+    type: object
+    properties:
+      project: {type: string}
+      build:
+        type: object
+        properties:
+          repo: {type: string}
+          branch: {type: string}
+          context: {type: string}
+
+  RepositoryOutline:
+    type: object
+    properties:
+      branch: {type: string}
+      commit: {type: string}
+      subject: {type: string}
+      builder: {type: string, enum: [dockerfile, static, nixpacks]}
+      port: {type: integer}
+
+  Template:
+    type: object
+    properties:
+      name: {type: string}
+      summary: {type: string}
+
+  Templates:
+    type: object
+    properties:
+      templates: {type: array, items: {$ref: "#/components/schemas/Template"}}
+      databases: {type: array, items: {$ref: "#/components/schemas/Template"}}
+
+  TemplateUse:
+    type: object
+    properties:
+      project: {type: string}
+      domain: {type: string}
+
+  DatabaseUse:
+    type: object
+    properties:
+      project: {type: string}
+      name: {type: string}
+      replicas: {type: integer}
+      major: {type: integer}
+      archive: {type: string}
+      region: {type: string}
+
+  TemplateFiles:
+    type: object
+    properties:
+      files: {type: object, additionalProperties: {type: string}}
+      initial_secrets: {type: object, additionalProperties: {type: string}}
+      kept_secrets: *strings
+      needed_secrets: *strings
+      connection_url: {type: string}
+
+  ComposeOutline:
+    type: object
+    properties:
+      services:
+        type: array
+        items:
+          type: object
+          properties:
+            key: {type: string}
+            name: {type: string}
+            image: {type: string}
+            port: {type: integer}
+            domain: {type: string}
+            builds_folder: {type: boolean}
+      unset:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            required: {type: boolean}
+            secret: {type: boolean}
+      secrets: *strings
+
+  EnvFile:
+    type: object
+    properties:
+      text: {type: string}
+
+  EnvVariables:
+    type: object
+    properties:
+      variables:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            value: {type: string}
+            uses: *strings
+
+  GitCommit:
+    type: object
+    properties:
+      commit: {type: string}
+
+  Drift:
+    type: object
+    properties:
+      commit: {type: string}
+      subject: {type: string}
+      changes: {type: array, items: {$ref: "#/components/schemas/PlannedChange"}}
+      cluster_changed: {type: boolean}
+      secrets:
+        type: array
+        items:
+          type: object
+          properties:
+            project: {type: string}
+            changed: *strings
+            error: {type: string}
+      by_hand:
+        type: array
+        items:
+          type: object
+          properties:
+            service: {type: string}
+            change: {type: string}
+
+  RegistryLogin:
+    type: object
+    required: [host, username, password]
+    additionalProperties: false
+    properties:
+      host: {type: string}
+      username: {type: string}
+      password: {type: string}
+      expires: {type: [string, "null"]}
+
+  Registry:
+    type: object
+    properties:
+      host: {type: string}
+      project: {type: [string, "null"]}
+      username: {type: string}
+      updated: *time
+      updated_by: {type: string}
+      expires: *time
+
+  Registries:
+    type: object
+    properties:
+      registries: {type: array, items: {$ref: "#/components/schemas/Registry"}}
+
+  Module:
+    type: object
+    properties:
+      module: {type: string, contentEncoding: base64}
+
+  ModuleParts:
+    type: object
+    properties:
+      parts: *strings
+      content: {type: string, contentEncoding: base64}
+
+  MissingParts:
+    type: object
+    properties:
+      missing: *strings
+
+  OneRegistry:
+    type: object
+    properties:
+      registry: {$ref: "#/components/schemas/Registry"}
+
+  Removed:
+    type: object
+    properties:
+      removed: {type: string}
+
+  AuditEntry:
+    type: object
+    properties:
+      id: {type: string}
+      revision: {type: integer}
+      time: *time
+      actor: {type: string}
+      from: {type: string}
+      method: {type: string}
+      path: {type: string}
+      target: {type: string}
+      project: {type: string}
+      status: {type: integer}
+      result: {type: string}
+      reason: {type: string}
+      count: {type: integer}
+
+  Audit:
+    type: object
+    properties:
+      entries: {type: array, items: {$ref: "#/components/schemas/AuditEntry"}}
+      revision: {type: integer}
+
+  Nodes:
+    type: object
+    properties:
+      nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+
+  NewestVersion:
+    type: object
+    properties:
+      newest: {type: string}
+      newer: {type: boolean}
+      channel: {type: string}
+      remark: {type: string}
+
+  ClusterUpdate:
+    type: object
+    properties:
+      version: {type: string}
+
+  OneNode:
+    type: object
+    properties:
+      node: {$ref: "#/components/schemas/Node"}
+
+  Labels:
+    type: object
+    required: [labels]
+    properties:
+      labels: {type: object, additionalProperties: {type: [string, "null"]}}
+
+  Join:
+    type: object
+    required: [name, address, keys]
+    properties:
+      name: {type: string}
+      address: {type: string}
+      master: {type: boolean}
+      keys: *node_keys
+
+  Witness:
+    type: object
+    required: [name, address, store_key]
+    properties:
+      name: {type: string}
+      address: {type: string}
+      store_key: {type: string}
+
+  NodeKeys:
+    type: object
+    properties:
+      keys: *node_keys
+
+  AnnouncedKeys:
+    type: object
+    properties:
+      stores_ready: {type: boolean}
+      missed: *strings
+
+  ClusterKeys:
+    type: object
+    properties:
+      cluster_id: {type: string}
+      ca_pem: {type: string}
+      ca_sha256: {type: string}
+      ca_expires: *time
+      masters:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            address: {type: string}
+            key: {type: string}
+            next_key: {type: string}
+            store_key: {type: string}
+      unfinished:
+        type: array
+        items:
+          type: object
+          properties:
+            node: {type: string}
+            switched: {type: boolean}
+
+  Witnessing:
+    type: object
+    properties:
+      node: {type: string}
+      connected: {type: boolean}
+      cluster_id: {type: string}
+      ca_pem: {type: string}
+
+  Masters:
+    type: object
+    properties:
+      masters:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            address: {type: string}
+            witness: {type: boolean}
+            store: {type: string, enum: [leader, voter, learner, joining, etcd]}
+            connected: {type: boolean}
+
+  Promoted:
+    type: object
+    properties:
+      promoted: {type: string}
+
+  JoinRequirements:
+    type: object
+    properties:
+      cluster_id: {type: string}
+      client_address: {type: string}
+      subnet: {type: string}
+      wireguard: {type: boolean}
+      gateway_port: {type: integer}
+      raft_port: {type: integer}
+      masters:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            address: {type: string}
+            ready: {type: boolean}
+
+  JoinAddress:
+    type: object
+    properties:
+      address: {type: string}
+      public_address: {type: string}
+      local: {type: boolean}
+      open: {type: boolean}
+      port: {type: integer}
+      ca_sha256: {type: string}
+      packages: {type: boolean}
+      listen: *strings
+
+  Joined:
+    type: object
+    properties:
+      node: {type: string}
+      address: {type: string}
+      cluster_id: {type: string}
+      ca_pem: {type: string}
+      gateway_port: {type: integer}
+      ports:
+        type: object
+        properties:
+          api: {type: integer}
+          gateway: {type: integer}
+          store: {type: integer}
+          raft: {type: integer}
+      masters:
+        type: array
+        items:
+          type: object
+          properties:
+            name: {type: string}
+            address: {type: string}
+            key: {type: string}
+            store_key: {type: string}
