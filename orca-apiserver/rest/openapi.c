@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/embed.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/packages/version.h"
 #include "common/spec/spec.h"
@@ -14,6 +15,10 @@
 #include "orca-apiserver/rest/routes.h"
 
 EMBED_TEXT(api_schemas_yaml, "orca-apiserver/rest/schemas.yaml");
+
+const char *api_schemas_text(void) {
+  return api_schemas_yaml;
+}
 
 static const char *permission_text(enum api_permission permission) {
   switch (permission) {
@@ -45,31 +50,16 @@ static json_t *reference(const char *name) {
   return json_pack("{s:s}", "$ref", text);
 }
 
-static json_t *reply_content(const struct api_route *route) {
-  if (strcmp(route->gives, "WebSocket") == 0) /* 101: OpenAPI can't describe a WebSocket */
-    return json_object();
-  if (strcmp(route->gives, "text") == 0)
-    return json_pack("{s:{s:{s:s}}}", "text/plain", "schema", "type", "string");
-  json_t *content = json_pack("{s:{s:o}}", "application/json", "schema", reference(route->gives));
-  if (content && (strstr(route->query, "wait:") || strstr(route->query, "follow:")))
-    json_object_set_new(content, "text/event-stream", json_pack("{s:{s:s}}", "schema", "type", "string"));
-  return content;
+static json_t *json_response(const char *description, const char *schema) {
+  return json_pack("{s:s,s:{s:{s:o}}}", "description", description, "content", "application/json", "schema", reference(schema));
 }
 
-/* 202: accepted and not finished yet; 200: finished, or followed to its end (wait); 101: the connection changes its protocol. */
-static json_t *responses(const struct api_route *route) {
-  bool later = strcmp(route->method, "POST") == 0 && strcmp(route->gives, "Run") == 0;
-  json_t *all = json_pack("{s:{s:s,s:{s:{s:o}}}}", "default", "description", "an error", "content", "application/json", "schema", reference("Error"));
-  json_t *done = json_pack("{s:s,s:o}", "description", later ? "accepted; with wait, finished" : "done", "content", reply_content(route));
-  if (!all || !done) {
-    json_decref(all);
-    json_decref(done);
-    return NULL;
-  }
-  json_object_set(all, strcmp(route->gives, "WebSocket") == 0 ? "101" : "200", done);
-  if (later)
-    json_object_set(all, "202", done);
-  json_decref(done);
+/* declared: the `responses` of schemas.yaml. */
+static json_t *responses(const struct api_route *route, const json_t *declared) {
+  json_t *own = json_object_get(declared, route->gives);
+  json_t *all = own ? json_copy(own) : json_pack("{s:o}", "200", json_response("OK", route->gives));
+
+  json_object_set_new(all, "default", json_response("An error", "Error"));
   return all;
 }
 
@@ -93,7 +83,7 @@ static json_t *parameters(const struct api_route *route) {
   return list;
 }
 
-static json_t *operation(const struct api_route *route) {
+static json_t *operation(const struct api_route *route, const json_t *declared) {
   char id[96];
   size_t n = 0;
   for (const char *p = route->method; *p && n < sizeof id - 1; p++)
@@ -102,7 +92,7 @@ static json_t *operation(const struct api_route *route) {
     id[n++] = isalnum((unsigned char)*p) ? *p : '_';
   id[n] = 0;
   json_t *op = json_pack("{s:s,s:s,s:s,s:o,s:o}", "operationId", id, "summary", route->summary, "x-permission", permission_text(route->permission),
-                         "parameters", parameters(route), "responses", responses(route));
+                         "parameters", parameters(route), "responses", responses(route, declared));
   if (op && route->takes)
     json_object_set_new(op, "requestBody",
                         json_pack("{s:b,s:{s:{s:o}}}", "required", 1, "content",
@@ -113,7 +103,7 @@ static json_t *operation(const struct api_route *route) {
   return op;
 }
 
-static json_t *paths(void) {
+static json_t *paths(const json_t *declared) {
   json_t *all = json_object();
   for (size_t i = 0; i < api_route_count; i++) {
     char method[8];
@@ -127,7 +117,7 @@ static json_t *paths(void) {
       path = json_object();
       json_object_set_new(all, api_routes[i].path, path);
     }
-    json_object_set_new(path, method, operation(&api_routes[i]));
+    json_object_set_new(path, method, operation(&api_routes[i], declared));
   }
   return all;
 }
@@ -153,32 +143,30 @@ static json_t *to_json(const struct tree_node *node) {
   return json;
 }
 
-static json_t *read_schemas(struct err *err) {
+static json_t *read_file(struct err *err) {
   static const struct tree_file file = {"orca-apiserver/rest/schemas.yaml", "."};
   struct tree tree = {0};
   const struct tree_node *documents = yaml_read_all(&tree, &file, api_schemas_yaml, strlen(api_schemas_yaml), err);
-  json_t *schemas = documents ? to_json(documents->entries[0].value) : NULL;
+  json_t *json = documents ? to_json(documents->entries[0].value) : NULL;
   tree_free(&tree);
-  return schemas;
+  return json;
 }
 
 json_t *api_openapi(void) {
   struct err err;
-  json_t *file = read_schemas(&err);
+  AUTO_JSON json_t *file = read_file(&err);
   if (!file) {
     log_error("cannot read the API schemas", "error", err.msg);
     return NULL;
   }
 
   json_t *components = json_incref(json_object_get(file, "schemas"));
-  json_decref(file);
-
   json_object_set_new(components, "ServiceSpec", spec_json_schema_service());
   json_object_set_new(components, "JobSpec", spec_json_schema_job());
   json_object_set_new(components, "ClusterSpec", spec_json_schema_cluster());
   return json_pack("{s:s,s:{s:s,s:s},s:[{s:[]}],s:o,s:{s:{s:{s:s,s:s}},s:o}}", "openapi", "3.1.0", "info", "title", "orca", "version", orca_version,
-                   "security", "token", "paths", paths(), "components", "securitySchemes", "token", "type", "http", "scheme", "bearer", "schemas",
-                   components);
+                   "security", "token", "paths", paths(json_object_get(file, "responses")), "components", "securitySchemes", "token", "type", "http",
+                   "scheme", "bearer", "schemas", components);
 }
 
 void api_get_openapi(struct api_request *r) {

@@ -4,6 +4,8 @@
 
 #include <jansson.h>
 
+const char *api_schemas_text(void); /* the contents of schemas.yaml */
+
 json_t *api_openapi(void); /* built on each call; NULL if memory runs out, or after logging a syntax error in schemas.yaml */
 
 #endif

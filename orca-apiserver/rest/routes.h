@@ -13,7 +13,7 @@ struct api_route {
   void (*handler)(struct api_request *request);
   const char *query; /* "dry_run:boolean wait:boolean", for the document */
   const char *takes; /* schema of the request's body, NULL: none */
-  const char *gives; /* schema of the reply; "text" and "events" are not JSON */
+  const char *gives; /* in schemas.yaml: an entry of `responses`, or the schema of a 200 response */
   const char *summary;
 };
 

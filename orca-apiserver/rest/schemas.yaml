@@ -1,7 +1,10 @@
-# The schemas of the REST API's bodies, in JSON Schema 2020-12. routes.c refers to them by name, and openapi.c publishes them.
-# ServiceSpec, JobSpec and ClusterSpec are generated from common/spec/keys/.
+# The bodies and responses of the REST API. routes.c refers to them by name, and openapi.c publishes them as /api/v1/openapi.json.
+#
+# `schemas` are JSON Schema 2020-12. ServiceSpec, JobSpec and ClusterSpec are generated from common/spec/keys/.
+# In a response, list the fields that are always present in `required`. Do not set `additionalProperties: false` there, because clients must
+# accept new fields. The tests reject undeclared fields regardless.
 
-# Only for YAML aliases; not published.
+# Targets of YAML aliases; not published.
 shared:
   time: &time {type: [string, "null"], format: date-time}
   strings: &strings {type: array, items: {type: string}}
@@ -9,11 +12,13 @@ shared:
     type: array
     items:
       type: object
+      required: [name, reason]
       properties:
         name: {type: string}
         reason: {type: string}
   last_end: &last_end
     type: [object, "null"]
+    required: [by, time, exit_code, oom_killed, lines]
     properties:
       by: {type: string}
       time: *time
@@ -22,6 +27,7 @@ shared:
       lines: *strings
   backup_health: &backup_health
     type: [object, "null"]
+    required: [last, error, proven, proven_depth, proof_error]
     properties:
       last: *time
       error: {type: string}
@@ -30,6 +36,7 @@ shared:
       proof_error: {type: string}
   last_backup: &last_backup
     type: [object, "null"]
+    required: [id, time, by_command, only_on_node]
     properties:
       id: {type: string}
       time: *time
@@ -37,6 +44,7 @@ shared:
       only_on_node: {type: boolean}
   standby: &standby
     type: [object, "null"]
+    required: [interval_ms, node, time, age_ms, copying, error, problem, pause_ms, bytes, with, without]
     properties:
       interval_ms: {type: integer}
       node: {type: string}
@@ -51,6 +59,7 @@ shared:
       without: *strings
   volume_operation: &volume_operation
     type: [object, "null"]
+    required: [id, kind, phase, node, by, backup, requested, ended, error]
     properties:
       id: {type: string}
       kind: {type: string}
@@ -63,12 +72,14 @@ shared:
       error: {type: string}
   seed_paths: &seed_paths
     type: object
+    required: [count, files]
     properties:
       count: {type: integer}
       files:
         type: array
         items:
           type: object
+          required: [path]
           properties:
             path: {type: string}
             reason: {type: string}
@@ -81,10 +92,82 @@ shared:
       scheduler: {type: string}
       apiserver: {type: string}
       store: {type: string}
+  service_properties: &service_properties
+    project: {type: string}
+    name: {type: string}
+    status:
+      type: string
+      enum: [running, deploying, pending, degraded, crashing, failed, rolling_back, rolled_back, canary, stopping, stopped, paused, asleep, completed]
+    completed_replicas: {type: integer}
+    replicas: {type: integer}
+    running_replicas: {type: integer}
+    ready_replicas: {type: integer}
+    image: {type: string}
+    domain: {type: string}
+    revision: {type: integer}
+    members:
+      type: array
+      items:
+        type: object
+        required: [member, name, node, state, ready]
+        properties:
+          member: {type: integer}
+          name: {type: string}
+          node: {type: string}
+          state: {type: string}
+          ready: {type: boolean}
+    nodes: *strings
+    cpu: {type: number}
+    memory: {type: integer}
+    last_error: {type: string}
+    secrets_newer: {type: boolean}
+    urls: *strings
+    depends_on: *strings
+    wanted_revision: {type: integer}
+    generation: {type: integer}
+    stopped: {type: boolean}
+    created: *time
+    updated: *time
+    backup: *backup_health
+  run_properties: &run_properties
+    job: {type: string}
+    run: {type: [integer, "null"]}
+    state: {type: string, enum: [pending, running, succeeded, failed, timed_out, skipped, stopped, forgotten]}
+    revision: {type: integer}
+    by: {type: string}
+    scheduled: *time
+    started: *time
+    ended: *time
+    next_try: *time
+    attempts: {type: integer}
+    exit_code: {type: [integer, "null"]}
+    reason: {type: string}
+    node: {type: string}
+    instance: {type: string}
+    log: {type: string}
+  masters_with_keys: &masters_with_keys
+    type: array
+    items:
+      type: object
+      required: [name, address, key, store_key]
+      properties:
+        name: {type: string}
+        address: {type: string}
+        key: {type: string}
+        store_key: {type: string}
+  ports: &ports
+    type: object
+    required: [api, gateway, store, raft]
+    properties:
+      api: {type: integer}
+      gateway: {type: integer}
+      store: {type: integer}
+      raft: {type: integer}
 
 schemas:
   Error:
     type: object
+    required: [error, code]
     properties:
       error: {type: string}
       code: {type: string}
@@ -92,20 +175,24 @@ schemas:
         type: array
         items:
           type: object
+          required: [path, message]
           properties:
             path: {type: string}
             message: {type: string}
 
   Health:
     type: object
+    required: [status, version]
     properties:
       status: {type: string, enum: [ok, unavailable]}
       version: {type: string}
       single_sign_on: {type: boolean}
       error: {type: string}
+      code: {type: string}
 
   Session:
     type: object
+    required: [name, role, projects]
     properties:
       name: {type: string}
       role: {type: string, enum: [admin, deployer, viewer]}
@@ -113,6 +200,7 @@ schemas:
 
   SessionLink:
     type: object
+    required: [code, url, expires]
     properties:
       code: {type: string}
       url: {type: string}
@@ -120,10 +208,29 @@ schemas:
 
   SessionEnd:
     type: object
+    required: [ended]
     properties:
       ended: {type: boolean}
 
-  Document: {type: object}
+  Document:
+    type: object
+    required: [openapi, info, security, paths, components]
+    properties:
+      openapi: {type: string}
+      info:
+        type: object
+        required: [title, version]
+        properties:
+          title: {type: string}
+          version: {type: string}
+      security: {type: array, items: {type: object, additionalProperties: *strings}}
+      paths: {type: object, additionalProperties: true}
+      components:
+        type: object
+        required: [securitySchemes, schemas]
+        properties:
+          securitySchemes: {type: object, additionalProperties: true}
+          schemas: {type: object, additionalProperties: true}
 
   Deploy:
     type: object
@@ -157,6 +264,7 @@ schemas:
 
   Plan:
     type: object
+    required: [deployed, unchanged, removed, errors, warnings, dry_run, cluster_changed, changes, outdated]
     properties:
       deployed: *strings
       unchanged: *strings
@@ -176,6 +284,7 @@ schemas:
 
   PlannedChange:
     type: object
+    required: [service, job, action]
     properties:
       service: {type: string}
       job: {type: boolean}
@@ -189,6 +298,7 @@ schemas:
 
   Step:
     type: object
+    required: [action, instance, node, from, reason, revision, verdicts]
     properties:
       action: {type: string, enum: [create, stop, move, wait, blocked, more]}
       instance: {type: string}
@@ -200,12 +310,14 @@ schemas:
 
   Steps:
     type: object
+    required: [steps, steps_missing]
     properties:
       steps: {type: [array, "null"], items: {$ref: "#/components/schemas/Step"}}
       steps_missing: {type: string}
 
   WhatIf:
     type: object
+    required: [steps, steps_missing]
     properties:
       steps: {type: [array, "null"], items: {$ref: "#/components/schemas/Step"}}
       steps_missing: {type: string}
@@ -213,6 +325,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [service, kind, away, loses, loses_ms, command]
           properties:
             service: {type: string}
             kind: {type: string}
@@ -224,6 +337,7 @@ schemas:
 
   DeployRecord:
     type: object
+    required: [id, kind, by, commit, subject, atomic, cluster_changed, state, result, reason, started, ended, services, requests, failed_requests]
     properties:
       id: {type: string}
       kind: {type: string}
@@ -241,6 +355,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [service, job, action, revision, changes, result, state, reason, returned, notes, requests, failed_requests]
           properties:
             service: {type: string}
             job: {type: boolean}
@@ -261,6 +376,7 @@ schemas:
 
   DeployRecords:
     type: object
+    required: [deploys, kept_per_project, kept_days]
     properties:
       deploys: {type: array, items: {$ref: "#/components/schemas/DeployRecord"}}
       kept_per_project: {type: integer}
@@ -268,6 +384,7 @@ schemas:
 
   Verdict:
     type: object
+    required: [node, chosen, fits, reason]
     properties:
       node: {type: string}
       chosen: {type: boolean}
@@ -276,46 +393,19 @@ schemas:
 
   Service:
     type: object
-    properties:
-      project: {type: string}
-      name: {type: string}
-      status:
-        type: string
-        enum: [running, deploying, pending, degraded, crashing, failed, rolling_back, rolled_back, canary, stopping, stopped, paused, asleep,
-               completed]
-      completed_replicas: {type: integer}
-      replicas: {type: integer}
-      running_replicas: {type: integer}
-      ready_replicas: {type: integer}
-      image: {type: string}
-      domain: {type: string}
-      revision: {type: integer}
-      members:
-        type: array
-        items:
-          type: object
-          properties:
-            member: {type: integer}
-            name: {type: string}
-            node: {type: string}
-            state: {type: string}
-            ready: {type: boolean}
-      nodes: *strings
-      cpu: {type: number}
-      memory: {type: integer}
-      last_error: {type: string}
-      secrets_newer: {type: boolean}
-      urls: *strings
-      depends_on: *strings
-      wanted_revision: {type: integer}
-      generation: {type: integer}
-      stopped: {type: boolean}
-      created: *time
-      updated: *time
-      backup: *backup_health
+    required: [project, name, status, completed_replicas, replicas, running_replicas, ready_replicas, image, domain, revision, nodes, cpu, memory,
+               last_error, secrets_newer, urls, depends_on, backup]
+    properties: *service_properties
+
+  InspectedService:
+    type: object
+    required: [project, name, status, completed_replicas, replicas, running_replicas, ready_replicas, image, domain, revision, nodes, cpu, memory,
+               last_error, secrets_newer, wanted_revision, generation, stopped, created, updated, backup]
+    properties: *service_properties
 
   Status:
     type: object
+    required: [services, jobs, problems, well, summary, reasons]
     properties:
       services: {type: array, items: {$ref: "#/components/schemas/Service"}}
       jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
@@ -327,6 +417,7 @@ schemas:
 
   Revision:
     type: object
+    required: [number, created, created_by, source, image, resolved, rollout, current, stable, state]
     properties:
       number: {type: integer}
       created: *time
@@ -336,6 +427,7 @@ schemas:
       resolved: {type: string}
       rollout:
         type: [object, "null"]
+        required: [requests, failed]
         properties:
           requests: {type: integer}
           failed: {type: integer}
@@ -346,18 +438,21 @@ schemas:
 
   History:
     type: object
+    required: [revisions]
     properties:
       revisions: {type: array, items: {$ref: "#/components/schemas/Revision"}}
       revision:
         type: object
+        required: [compared_with, diff, output, spec]
         properties:
           compared_with: {type: integer}
           diff: {type: string}
           output: *strings
-          spec: {$ref: "#/components/schemas/ServiceSpec"}
+          spec: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {type: "null"}]}
 
   Sidecar:
     type: object
+    required: [name, state, restarts, reason, last_end]
     properties:
       name: {type: string}
       state: {type: string}
@@ -367,6 +462,8 @@ schemas:
 
   Instance:
     type: object
+    required: [roles, id, state, ready, reason, restarts, exit_code, oom_killed, node, address, container_id, revision, epoch, created, started,
+               next_try, progress, cpu, memory]
     properties:
       member: {type: integer}
       roles: *strings
@@ -393,16 +490,18 @@ schemas:
 
   ServiceDetail:
     type: object
+    required: [etag, service, engine, spec, revisions, instances, addresses, rollout]
     properties:
       etag: {type: string}
-      service: {$ref: "#/components/schemas/Service"}
+      service: {$ref: "#/components/schemas/InspectedService"}
       engine: {type: string}
-      spec: {$ref: "#/components/schemas/ServiceSpec"}
+      spec: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {type: "null"}]}
       revisions: {type: array, items: {$ref: "#/components/schemas/Revision"}}
       instances: {type: array, items: {$ref: "#/components/schemas/Instance"}}
       addresses: *strings
       rollout:
         type: [object, "null"]
+        required: [state, revision, stable_revision, phase, reason, started, updated]
         properties:
           state: {type: string}
           revision: {type: integer}
@@ -415,6 +514,7 @@ schemas:
 
   Explanation:
     type: object
+    required: [service, status, replicas, ready_replicas, last_error, rollout, scaling, depends_on, route, no_route, instances]
     properties:
       service: {type: string}
       status: {type: string}
@@ -423,6 +523,7 @@ schemas:
       last_error: {type: string}
       rollout:
         type: [object, "null"]
+        required: [state, revision, stable_revision, phase, reason, output]
         properties:
           state: {type: string}
           revision: {type: integer}
@@ -433,6 +534,7 @@ schemas:
           output: *strings
       scaling:
         type: [object, "null"]
+        required: [mode, reason, changed]
         properties:
           mode: {type: string}
           min: {type: integer}
@@ -443,6 +545,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [service, until, satisfied, reason]
           properties:
             service: {type: string}
             until: {type: string}
@@ -450,6 +553,7 @@ schemas:
             reason: {type: string}
       route:
         type: [object, "null"]
+        required: [domains, paths, endpoints, version, proxies]
         properties:
           domains: *strings
           paths: *strings
@@ -462,6 +566,7 @@ schemas:
             type: array
             items:
               type: object
+              required: [node, connected, up_to_date, fault]
               properties:
                 node: {type: string}
                 connected: {type: boolean}
@@ -472,6 +577,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [id, node, state, ready, reason, receives, receives_not, roles, revision, restarts, since, next_try, progress, last_end, verdicts]
           properties:
             id: {type: string}
             node: {type: string}
@@ -495,18 +601,22 @@ schemas:
 
   Top:
     type: object
+    required: [time, services, nodes]
     properties:
       time: *time
       services:
         type: array
         items:
           type: object
+          required: [service, instances, cpu, cpu_limit, memory, memory_limit, net_rx_rate, net_tx_rate, requests_rate, errors_rate, errors_4xx_rate,
+                     p50_ms, p99_ms, proposal]
           properties:
             service: {type: string}
             instances:
               type: array
               items:
                 type: object
+                required: [id, node, state, cpu, cpu_limit, memory, memory_limit, pids, net_rx_rate, net_tx_rate]
                 properties:
                   id: {type: string}
                   node: {type: string}
@@ -531,6 +641,7 @@ schemas:
             p99_ms: {type: [number, "null"]}
             proposal:
               type: [object, "null"]
+              required: [since, memory_peak, memory, cpu_peak, cpu]
               properties:
                 since: *time
                 memory_peak: {type: integer}
@@ -541,6 +652,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [name, cpu, cpu_limit, memory, memory_limit]
           properties:
             name: {type: string}
             cpu: {type: number}
@@ -550,6 +662,7 @@ schemas:
 
   Finding:
     type: object
+    required: [check, level, text, advice]
     properties:
       check: {type: string}
       level: {type: string, enum: [well, warning, wrong]}
@@ -558,6 +671,7 @@ schemas:
 
   Doctor:
     type: object
+    required: [master, findings, nodes, well, warnings, wrong]
     properties:
       master: {type: string}
       findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
@@ -565,6 +679,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [node, findings]
           properties:
             node: {type: string}
             findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
@@ -581,6 +696,7 @@ schemas:
 
   Done:
     type: object
+    required: [service, changed, revision, replicas]
     properties:
       service: {type: string}
       changed: {type: boolean}
@@ -597,6 +713,7 @@ schemas:
 
   Event:
     type: object
+    required: [revision, time, kind, project, service, instance, node, message, severity, actor]
     properties:
       revision: {type: integer}
       time: *time
@@ -611,6 +728,7 @@ schemas:
 
   Events:
     type: object
+    required: [events, revision, trimmed, oldest, oldest_time]
     properties:
       events: {type: array, items: {$ref: "#/components/schemas/Event"}}
       revision: {type: integer}
@@ -620,6 +738,7 @@ schemas:
 
   Cluster:
     type: object
+    required: [id, name, domain, version, node, started, masters, scheduler, store, nodes, services, instances, assistant]
     properties:
       id: {type: string}
       name: {type: string}
@@ -631,16 +750,19 @@ schemas:
         type: array
         items:
           type: object
+          required: [name, address]
           properties:
             name: {type: string}
             address: {type: string}
       scheduler:
         type: [object, "null"]
+        required: [node, since]
         properties:
           node: {type: string}
           since: *time
       store:
         type: object
+        required: [reachable, seen_revision, fault]
         properties:
           reachable: {type: boolean}
           seen_revision: {type: integer}
@@ -666,6 +788,8 @@ schemas:
 
   Node:
     type: object
+    required: [name, address, role, state, reason, since, problems, labels, capacity, used, instances, version, docker_version, kernel, suspected,
+               needs_reboot, packages, arch]
     properties:
       name: {type: string}
       address: {type: string}
@@ -677,6 +801,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [check, text, remedy]
           properties:
             check: {type: string}
             text: {type: string}
@@ -684,12 +809,14 @@ schemas:
       labels: {type: object, additionalProperties: {type: string}}
       capacity:
         type: object
+        required: [cpu, memory, pids]
         properties:
           cpu: {type: number}
           memory: {type: integer}
           pids: {type: integer}
       used:
         type: object
+        required: [cpu, memory]
         properties:
           cpu: {type: number}
           memory: {type: integer}
@@ -702,6 +829,7 @@ schemas:
       packages: {type: string}
       reboot:
         type: object
+        required: [state, work, version, requested, by, waits_for, error]
         properties:
           state: {type: string}
           work: {type: string}
@@ -714,6 +842,7 @@ schemas:
 
   FieldOrigin:
     type: object
+    required: [field, value, replaced, by, source, edit]
     properties:
       field: {type: string}
       value: {type: string}
@@ -724,11 +853,13 @@ schemas:
 
   Export:
     type: object
+    required: [services]
     properties:
       services:
         type: array
         items:
           type: object
+          required: [service, job, rolled_back, stopped, scaled, spec, origins]
           properties:
             service: {type: string}
             job: {type: boolean}
@@ -740,11 +871,13 @@ schemas:
 
   RemovedServices:
     type: object
+    required: [removed]
     properties:
       removed:
         type: array
         items:
           type: object
+          required: [project, name, removed, spec]
           properties:
             project: {type: string}
             name: {type: string}
@@ -753,6 +886,7 @@ schemas:
 
   Image:
     type: object
+    required: [project, name, id, architecture, node, size, pushed, pushed_by, nodes, in_backup, in_use]
     properties:
       project: {type: string}
       name: {type: string}
@@ -768,11 +902,13 @@ schemas:
 
   Images:
     type: object
+    required: [images]
     properties:
       images: {type: array, items: {$ref: "#/components/schemas/Image"}}
 
   OneImage:
     type: object
+    required: [image]
     properties:
       image: {$ref: "#/components/schemas/Image"}
 
@@ -786,22 +922,26 @@ schemas:
 
   MissingLayers:
     type: object
+    required: [node, missing]
     properties:
       node: {type: string}
       missing: *strings
 
   ReceivedLayer:
     type: object
+    required: [received]
     properties:
       received: {type: integer}
 
   Alerts:
     type: object
+    required: [alerts, notices, heartbeat, warnings, has_receivers]
     properties:
       alerts:
         type: array
         items:
           type: object
+          required: [id, project, text, since, told, silenced_by, error, diagnosis]
           properties:
             id: {type: string}
             project: {type: string}
@@ -815,6 +955,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [id, project, text, since, next_try, error]
           properties:
             id: {type: string}
             project: {type: string}
@@ -824,6 +965,7 @@ schemas:
             error: {type: string}
       heartbeat:
         type: object
+        required: [enabled, sent, error]
         properties:
           enabled: {type: boolean}
           sent: *time
@@ -833,11 +975,13 @@ schemas:
 
   SharedAddresses:
     type: object
+    required: [addresses]
     properties:
       addresses:
         type: array
         items:
           type: object
+          required: [ip, method, node, nodes]
           properties:
             ip: {type: string}
             method: {type: string}
@@ -846,6 +990,7 @@ schemas:
 
   AddressDrill:
     type: object
+    required: [node, seconds, operation]
     properties:
       node: {type: string}
       seconds: {type: integer}
@@ -858,27 +1003,37 @@ schemas:
     properties:
       question: {type: string}
 
+  NoAssistant:
+    type: object
+    required: [assistant]
+    properties:
+      assistant: {type: boolean}
+
   RpcMessage:
     type: object
+    required: [jsonrpc]
     properties:
       jsonrpc: {type: string}
       id: {type: [string, integer, "null"]}
       method: {type: string}
-      params: {type: object}
-      result: {type: object}
+      params: {type: object, additionalProperties: true}
+      result: {type: object, additionalProperties: true}
       error:
         type: object
+        required: [code, message]
         properties:
           code: {type: integer}
           message: {type: string}
 
   QueueMessages:
     type: object
+    required: [messages]
     properties:
       messages:
         type: array
         items:
           type: object
+          required: [id, project, queue, trigger, size, created, attempts, next_try, error, dead]
           properties:
             id: {type: string}
             project: {type: string}
@@ -900,6 +1055,7 @@ schemas:
 
   PushedMessage:
     type: object
+    required: [project, queue, id]
     properties:
       project: {type: string}
       queue: {type: string}
@@ -907,16 +1063,19 @@ schemas:
 
   RemovedMessages:
     type: object
+    required: [removed]
     properties:
       removed: {type: integer}
 
   AlertTest:
     type: object
+    required: [sent]
     properties:
       sent: {type: boolean}
 
   SilencedAlert:
     type: object
+    required: [id]
     properties:
       id: {type: string}
 
@@ -946,6 +1105,7 @@ schemas:
 
   BackupScan:
     type: object
+    required: [requested, ended, problems]
     properties:
       requested: *time
       ended: *time
@@ -961,12 +1121,14 @@ schemas:
 
   BackupInitDone:
     type: object
+    required: [target, missing]
     properties:
       target: {type: string}
       missing: {type: integer}
 
   Operation:
     type: object
+    required: [id, kind, state, phase, error, cancel_requested, by, created, ended, progress, subject, projects, cancellable, steps]
     properties:
       id: {type: string}
       kind: {type: string}
@@ -979,6 +1141,7 @@ schemas:
       ended: *time
       progress:
         type: object
+        required: [done, total, detail]
         properties:
           done: {type: integer}
           total: {type: integer}
@@ -988,6 +1151,7 @@ schemas:
       cancellable: {type: boolean}
       database:
         type: object
+        required: [source, target, from, to, image, data_directory, old_volume, new_volume, restore_to, bytes, deploy]
         properties:
           source: {type: string}
           target: {type: string}
@@ -1003,6 +1167,7 @@ schemas:
           plan: {$ref: "#/components/schemas/Plan"}
       drill:
         type: object
+        required: [was_drained, instances, remaining, from, to]
         properties:
           was_drained: {type: boolean}
           instances: {type: integer}
@@ -1013,6 +1178,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [kind, subject, state, blocked, detail]
           properties:
             kind: {type: string}
             subject: {type: string}
@@ -1022,6 +1188,7 @@ schemas:
 
   Operations:
     type: object
+    required: [operations]
     properties:
       operations: {type: array, items: {$ref: "#/components/schemas/Operation"}}
 
@@ -1068,6 +1235,8 @@ schemas:
 
   Recovery:
     type: object
+    required: [held, waits_for, silent_nodes, problems, restores, kept_host_paths, unsaved_host_paths, unused_backups, operation, state_saved, images,
+               failed, volumes]
     properties:
       held: {type: boolean}
       waits_for: {type: string}
@@ -1078,6 +1247,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [volume, path, node, service]
           properties:
             volume: {type: string}
             path: {type: string}
@@ -1087,6 +1257,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [volume, path, node, service]
           properties:
             volume: {type: string}
             path: {type: string}
@@ -1096,6 +1267,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [volume, backup, reason]
           properties:
             volume: {type: string}
             backup: {type: string}
@@ -1106,6 +1278,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [service, available, remedy]
           properties:
             service: {type: string}
             available: {type: boolean}
@@ -1114,6 +1287,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [project, service, slot]
           properties:
             project: {type: string}
             service: {type: string}
@@ -1122,6 +1296,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [volume, action, node, backup, from, incomplete, restore_warning]
           properties:
             volume: {type: string}
             action: {type: string, enum: [keep, restore, anew, wait, lost, archive, replica]}
@@ -1136,6 +1311,7 @@ schemas:
 
   BackupUse:
     type: [object, "null"]
+    required: [requested, ended, error, by, to, node, kept, note]
     properties:
       requested: *time
       ended: *time
@@ -1152,6 +1328,8 @@ schemas:
 
   Backup:
     type: object
+    required: [id, project, service, state, method, engine, pause_ms, incomplete, restore_warning, excludes, slot, by_command, name, newest, by,
+               requested, ended, error, node, volumes, targets, size, added, restore, verify, progress]
     properties:
       id: {type: string}
       project: {type: string}
@@ -1179,6 +1357,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [target, snapshot, error]
           properties:
             target: {type: string}
             snapshot: {type: string}
@@ -1189,18 +1368,21 @@ schemas:
       verify: {$ref: "#/components/schemas/BackupUse"}
       progress:
         type: [object, "null"]
+        required: [step, percent]
         properties:
           step: {type: string}
           percent: {type: integer}
 
   BackupKey:
     type: object
+    required: [key, backup]
     properties:
       key: {type: string}
       backup: {type: string}
 
   Backups:
     type: object
+    required: [backups, has_targets]
     properties:
       backups: {type: array, items: {$ref: "#/components/schemas/Backup"}}
       has_targets: {type: boolean}
@@ -1218,6 +1400,7 @@ schemas:
 
   BackupSettings:
     type: object
+    required: [has_key, backup]
     properties:
       has_key: {type: boolean}
       backup:
@@ -1235,6 +1418,7 @@ schemas:
 
   Secret:
     type: object
+    required: [name, project, version, updated, updated_by, cluster, used_by]
     properties:
       name: {type: string}
       project: {type: [string, "null"]}
@@ -1246,6 +1430,7 @@ schemas:
 
   Secrets:
     type: object
+    required: [secrets]
     properties:
       secrets: {type: array, items: {$ref: "#/components/schemas/Secret"}}
 
@@ -1274,6 +1459,7 @@ schemas:
 
   SecretChange:
     type: object
+    required: [changed, unchanged, project]
     properties:
       changed: *strings
       unchanged: *strings
@@ -1284,31 +1470,25 @@ schemas:
 
   SecretRotation:
     type: object
+    required: [resealed, key_id]
     properties:
       resealed: {type: integer}
       key_id: {type: string}
 
   Run:
+    description: "A run that has not started, or whose record was deleted, has only job, run, state and possibly reason."
     type: object
-    properties:
-      job: {type: string}
-      run: {type: [integer, "null"]}
-      state: {type: string, enum: [pending, running, succeeded, failed, timed_out, skipped, stopped, forgotten]}
-      revision: {type: integer}
-      by: {type: string}
-      scheduled: *time
-      started: *time
-      ended: *time
-      next_try: *time
-      attempts: {type: integer}
-      exit_code: {type: [integer, "null"]}
-      reason: {type: string}
-      node: {type: string}
-      instance: {type: string}
-      log: {type: string}
+    required: [job, run, state]
+    properties: *run_properties
+
+  JobRun:
+    type: object
+    required: [run, state, revision, by, scheduled, started, ended, next_try, attempts, exit_code, reason, node, instance]
+    properties: *run_properties
 
   Job:
     type: object
+    required: [project, name, status, image, revision, task, stopped, schedule, tz, overlap, next, last_success, error, running, runs]
     properties:
       project: {type: string}
       name: {type: string}
@@ -1324,28 +1504,32 @@ schemas:
       last_success: *time
       error: {type: string}
       running: {type: integer}
-      runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
+      runs: {type: array, items: {$ref: "#/components/schemas/JobRun"}}
 
   Jobs:
     type: object
+    required: [jobs]
     properties:
       jobs: {type: array, items: {$ref: "#/components/schemas/Job"}}
 
   Tasks:
     type: object
+    required: [tasks]
     properties:
       tasks: {type: array, items: {$ref: "#/components/schemas/Job"}}
 
   JobDetail:
     type: object
+    required: [etag, job, spec, instances]
     properties:
       etag: {type: string}
       job: {$ref: "#/components/schemas/Job"}
-      spec: {$ref: "#/components/schemas/JobSpec"}
+      spec: {anyOf: [{$ref: "#/components/schemas/JobSpec"}, {type: "null"}]}
       instances: {type: array, items: {$ref: "#/components/schemas/Instance"}}
 
   JobExplanation:
     type: object
+    required: [job, last_run, instances]
     properties:
       job: {$ref: "#/components/schemas/Job"}
       last_run: {type: integer}
@@ -1353,6 +1537,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [id, node, state, reason, revision, restarts, since, next_try, progress, last_end, verdicts]
           properties:
             id: {type: string}
             node: {type: string}
@@ -1369,11 +1554,13 @@ schemas:
 
   Builds:
     type: object
+    required: [builds]
     properties:
       builds:
         type: array
         items:
           type: object
+          required: [number, state, by, commit, subject, node, created, started, ended, image, error]
           properties:
             number: {type: integer}
             state: {type: string}
@@ -1389,11 +1576,13 @@ schemas:
 
   AllBuilds:
     type: object
+    required: [builds]
     properties:
       builds:
         type: array
         items:
           type: object
+          required: [project, service, number, state, by, commit, subject, node, created, started, ended, image, error]
           properties:
             project: {type: string}
             service: {type: string}
@@ -1420,11 +1609,13 @@ schemas:
 
   BuildNumber:
     type: object
+    required: [build]
     properties:
       build: {type: integer}
 
   Environment:
     type: object
+    required: [name, from, state, message, address, branch, commit, pull_request, fork, created_by, created, expires]
     properties:
       name: {type: string}
       from: {type: string}
@@ -1441,6 +1632,7 @@ schemas:
 
   Environments:
     type: object
+    required: [environments]
     properties:
       environments: {type: array, items: {$ref: "#/components/schemas/Environment"}}
 
@@ -1454,10 +1646,12 @@ schemas:
 
   SeedReport:
     type: object
+    required: [received]
     properties:
       received: {type: integer}
       report:
         type: object
+        required: [empty, inferred]
         properties:
           version: {type: string}
           needed: {type: string}
@@ -1475,15 +1669,19 @@ schemas:
           deleted: *seed_paths
           kept: *seed_paths
           conflicts: *seed_paths
+          differs_from_base: {type: boolean}
 
   Volumes:
     type: object
+    required: [seed_sync, volumes]
     properties:
       seed_sync: {type: boolean}
       volumes:
         type: array
         items:
           type: object
+          required: [standby, project, name, slot, node, state, awaits_seed, seed_note, seed_version, seed_settled, seed_stored, seed_kept, created,
+                     services, jobs, last_backup, copy, in_use, old, size]
           properties:
             standby: *standby
             project: {type: string}
@@ -1509,6 +1707,8 @@ schemas:
 
   Volume:
     type: object
+    required: [standby, project, name, slot, node, state, awaits_seed, seed_note, seed_version, seed_settled, seed_stored, seed_kept, created,
+               services, jobs, last_backup, id, reason, storage, copies, operation, last_operation]
     properties:
       standby: *standby
       project: {type: string}
@@ -1534,6 +1734,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [number, node, role, docker_name, origin, since, expires, size]
           properties:
             number: {type: integer}
             node: {type: string}
@@ -1556,6 +1757,7 @@ schemas:
 
   ReplacedMember:
     type: object
+    required: [member, from, node, volumes, operation]
     properties:
       member: {type: integer}
       from: {type: string}
@@ -1582,18 +1784,21 @@ schemas:
 
   VolumeChange:
     type: object
+    required: [volume]
     properties:
       volume: {type: string}
       operation: {type: string}
 
   RemovedNode:
     type: object
+    required: [removed, volumes]
     properties:
       removed: {type: string}
       volumes:
         type: array
         items:
           type: object
+          required: [volume, last_backup]
           properties:
             volume: {type: string}
             recovering: {type: boolean}
@@ -1606,11 +1811,13 @@ schemas:
 
   Rebalance:
     type: object
+    required: [moves, reason]
     properties:
       moves:
         type: array
         items:
           type: object
+          required: [instance, from, to, memory]
           properties:
             instance: {type: string}
             from: {type: string}
@@ -1620,6 +1827,7 @@ schemas:
 
   MetricsHistory:
     type: object
+    required: [interval, start, series]
     properties:
       interval: {type: integer}
       start: *time
@@ -1627,6 +1835,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [metric, values]
           properties:
             node: {type: string}
             service: {type: string}
@@ -1635,12 +1844,14 @@ schemas:
 
   Changes:
     type: object
+    required: [cut, changes]
     properties:
       cut: {type: boolean}
       changes:
         type: array
         items:
           type: object
+          required: [time, what, service, text, by, count, last_time, diff]
           properties:
             time: *time
             what: {type: string}
@@ -1653,12 +1864,14 @@ schemas:
 
   Cleanup:
     type: object
+    required: [freed, nodes]
     properties:
       freed: {type: integer}
       nodes:
         type: array
         items:
           type: object
+          required: [node, freed, more, error, items]
           properties:
             node: {type: string}
             freed: {type: integer}
@@ -1668,6 +1881,7 @@ schemas:
               type: array
               items:
                 type: object
+                required: [kind, name, bytes, error]
                 properties:
                   kind: {type: string, enum: [image, container, volume, cache]}
                   name: {type: string}
@@ -1676,16 +1890,19 @@ schemas:
 
   Paused:
     type: object
+    required: [paused]
     properties:
       paused: *strings
 
   Resumed:
     type: object
+    required: [resumed]
     properties:
       resumed: *strings
 
   JobDone:
     type: object
+    required: [job, changed, revision]
     properties:
       job: {type: string}
       changed: {type: boolean}
@@ -1728,6 +1945,7 @@ schemas:
 
   Token:
     type: object
+    required: [name, role, projects, created, created_by, expires, expired, last_used, declared, yours]
     properties:
       name: {type: string}
       role: {type: string, enum: [admin, deployer, viewer, node]}
@@ -1743,6 +1961,7 @@ schemas:
 
   Certificate:
     type: object
+    required: [name, service, state, own, issued, expires, renews, error, next_try]
     properties:
       name: {type: string}
       service: {type: string}
@@ -1756,6 +1975,8 @@ schemas:
 
   CertificateDetail:
     type: object
+    required: [name, services, state, own, issued, expires, renews, error, next_try, served_by, issuer, challenge, checks, renewal_reason, failures,
+               advice]
     properties:
       name: {type: string}
       services: *strings
@@ -1773,6 +1994,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [check, level, text]
           properties:
             check: {type: string}
             level: {type: string}
@@ -1783,12 +2005,14 @@ schemas:
 
   DomainDns:
     type: object
+    required: [state, addresses, expected, error]
     properties:
       state: {type: string, enum: [ok, proxy, elsewhere, missing, unknown]}
       addresses:
         type: array
         items:
           type: object
+          required: [address, of]
           properties:
             address: {type: string}
             of: {type: string, enum: [node, proxy, other]}
@@ -1801,23 +2025,33 @@ schemas:
       chain: {type: string}
       key: {type: string}
 
+  CertificateChange:
+    type: object
+    required: [name]
+    properties:
+      name: {type: string}
+
   Certificates:
     type: object
+    required: [certificates]
     properties:
       certificates: {type: array, items: {$ref: "#/components/schemas/Certificate"}}
 
   Tokens:
     type: object
+    required: [tokens]
     properties:
       tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
 
   OneToken:
     type: object
+    required: [token]
     properties:
       token: {$ref: "#/components/schemas/Token"}
 
   CreatedToken:
     type: object
+    required: [value, token]
     properties:
       value: {type: string}
       token: {$ref: "#/components/schemas/Token"}
@@ -1852,6 +2086,7 @@ schemas:
 
   WebhookDelivery:
     type: object
+    required: [time, host, event, branch, sha, result, message]
     properties:
       webhook: {type: string}
       service: {type: string}
@@ -1865,6 +2100,7 @@ schemas:
 
   Webhook:
     type: object
+    required: [id, repo, service, infra, previews, branch, created, created_by, deliveries]
     properties:
       id: {type: string}
       repo: {type: string}
@@ -1878,12 +2114,14 @@ schemas:
 
   Webhooks:
     type: object
+    required: [webhooks, url]
     properties:
       webhooks: {type: array, items: {$ref: "#/components/schemas/Webhook"}}
       url: {type: string}
 
   OneWebhook:
     type: object
+    required: [webhook, url]
     properties:
       webhook: {$ref: "#/components/schemas/Webhook"}
       url: {type: string}
@@ -1899,11 +2137,13 @@ schemas:
 
   Deliveries:
     type: object
+    required: [deliveries]
     properties:
       deliveries: {type: array, items: {$ref: "#/components/schemas/WebhookDelivery"}}
 
   Git:
     type: object
+    required: [repo, branch, commit, subject, result, message, time, fetch_error, busy, services]
     properties:
       repo: {type: [string, "null"]}
       branch: {type: [string, "null"]}
@@ -1918,6 +2158,7 @@ schemas:
 
   GitKey:
     type: object
+    required: [public_key]
     properties:
       public_key: {type: string}
 
@@ -1930,6 +2171,7 @@ schemas:
 
   GitProject:
     type: object
+    required: [has_repo, repo, require_signed, has_key, services, commit, result, message]
     properties:
       has_repo: {type: boolean}
       repo: {type: string}
@@ -1962,6 +2204,7 @@ schemas:
 
   RepositoryOutline:
     type: object
+    required: [branch, commit, subject, builder, port]
     properties:
       branch: {type: string}
       commit: {type: string}
@@ -1971,12 +2214,14 @@ schemas:
 
   Template:
     type: object
+    required: [name, summary]
     properties:
       name: {type: string}
       summary: {type: string}
 
   Templates:
     type: object
+    required: [templates, databases]
     properties:
       templates: {type: array, items: {$ref: "#/components/schemas/Template"}}
       databases: {type: array, items: {$ref: "#/components/schemas/Template"}}
@@ -1999,6 +2244,7 @@ schemas:
 
   TemplateFiles:
     type: object
+    required: [files, initial_secrets, kept_secrets, needed_secrets, connection_url]
     properties:
       files: {type: object, additionalProperties: {type: string}}
       initial_secrets: {type: object, additionalProperties: {type: string}}
@@ -2008,11 +2254,13 @@ schemas:
 
   ComposeOutline:
     type: object
+    required: [services, unset, secrets]
     properties:
       services:
         type: array
         items:
           type: object
+          required: [key, name, image, port, domain, builds_folder]
           properties:
             key: {type: string}
             name: {type: string}
@@ -2024,6 +2272,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [name, required, secret]
           properties:
             name: {type: string}
             required: {type: boolean}
@@ -2037,11 +2286,13 @@ schemas:
 
   EnvVariables:
     type: object
+    required: [variables]
     properties:
       variables:
         type: array
         items:
           type: object
+          required: [name, value, uses]
           properties:
             name: {type: string}
             value: {type: string}
@@ -2049,11 +2300,13 @@ schemas:
 
   GitCommit:
     type: object
+    required: [commit]
     properties:
       commit: {type: string}
 
   Drift:
     type: object
+    required: [commit, subject, changes, cluster_changed, secrets, by_hand]
     properties:
       commit: {type: string}
       subject: {type: string}
@@ -2063,6 +2316,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [project, changed, error]
           properties:
             project: {type: string}
             changed: *strings
@@ -2071,6 +2325,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [service, change]
           properties:
             service: {type: string}
             change: {type: string}
@@ -2087,6 +2342,7 @@ schemas:
 
   Registry:
     type: object
+    required: [host, project, username, updated, updated_by, expires]
     properties:
       host: {type: string}
       project: {type: [string, "null"]}
@@ -2097,11 +2353,13 @@ schemas:
 
   Registries:
     type: object
+    required: [registries]
     properties:
       registries: {type: array, items: {$ref: "#/components/schemas/Registry"}}
 
   Module:
     type: object
+    required: [module]
     properties:
       module: {type: string, contentEncoding: base64}
 
@@ -2113,21 +2371,25 @@ schemas:
 
   MissingParts:
     type: object
+    required: [missing]
     properties:
       missing: *strings
 
   OneRegistry:
     type: object
+    required: [registry]
     properties:
       registry: {$ref: "#/components/schemas/Registry"}
 
   Removed:
     type: object
+    required: [removed]
     properties:
       removed: {type: string}
 
   AuditEntry:
     type: object
+    required: [id, revision, time, actor, from, method, path, target, project, status, result, count]
     properties:
       id: {type: string}
       revision: {type: integer}
@@ -2145,17 +2407,20 @@ schemas:
 
   Audit:
     type: object
+    required: [entries, revision]
     properties:
       entries: {type: array, items: {$ref: "#/components/schemas/AuditEntry"}}
       revision: {type: integer}
 
   Nodes:
     type: object
+    required: [nodes]
     properties:
       nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
 
   NewestVersion:
     type: object
+    required: [newest, newer, channel, remark]
     properties:
       newest: {type: string}
       newer: {type: boolean}
@@ -2164,11 +2429,13 @@ schemas:
 
   ClusterUpdate:
     type: object
+    required: [version]
     properties:
       version: {type: string}
 
   OneNode:
     type: object
+    required: [node]
     properties:
       node: {$ref: "#/components/schemas/Node"}
 
@@ -2202,12 +2469,14 @@ schemas:
 
   AnnouncedKeys:
     type: object
+    required: [stores_ready, missed]
     properties:
       stores_ready: {type: boolean}
       missed: *strings
 
   ClusterKeys:
     type: object
+    required: [cluster_id, ca_pem, ca_sha256, ca_expires, masters, unfinished]
     properties:
       cluster_id: {type: string}
       ca_pem: {type: string}
@@ -2217,6 +2486,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [name, address, key, next_key, store_key]
           properties:
             name: {type: string}
             address: {type: string}
@@ -2227,25 +2497,32 @@ schemas:
         type: array
         items:
           type: object
+          required: [node, switched]
           properties:
             node: {type: string}
             switched: {type: boolean}
 
   Witnessing:
     type: object
+    required: [node, connected, cluster_id, ca_pem, masters, gateway_port, ports]
     properties:
       node: {type: string}
       connected: {type: boolean}
       cluster_id: {type: string}
       ca_pem: {type: string}
+      masters: *masters_with_keys
+      gateway_port: {type: integer}
+      ports: *ports
 
   Masters:
     type: object
+    required: [masters]
     properties:
       masters:
         type: array
         items:
           type: object
+          required: [name, address, witness, store, connected]
           properties:
             name: {type: string}
             address: {type: string}
@@ -2255,11 +2532,13 @@ schemas:
 
   Promoted:
     type: object
+    required: [promoted]
     properties:
       promoted: {type: string}
 
   JoinRequirements:
     type: object
+    required: [cluster_id, client_address, subnet, wireguard, gateway_port, raft_port, masters]
     properties:
       cluster_id: {type: string}
       client_address: {type: string}
@@ -2271,6 +2550,7 @@ schemas:
         type: array
         items:
           type: object
+          required: [name, address, ready]
           properties:
             name: {type: string}
             address: {type: string}
@@ -2278,6 +2558,7 @@ schemas:
 
   JoinAddress:
     type: object
+    required: [address, public_address, local, open, port, ca_sha256, packages, listen]
     properties:
       address: {type: string}
       public_address: {type: string}
@@ -2290,25 +2571,414 @@ schemas:
 
   Joined:
     type: object
+    required: [node, address, cluster_id, ca_pem, gateway_port, ports, masters]
     properties:
       node: {type: string}
       address: {type: string}
       cluster_id: {type: string}
       ca_pem: {type: string}
       gateway_port: {type: integer}
-      ports:
-        type: object
-        properties:
-          api: {type: integer}
-          gateway: {type: integer}
-          store: {type: integer}
-          raft: {type: integer}
-      masters:
+      ports: *ports
+      masters: *masters_with_keys
+
+  # ---- the data of server-sent events
+
+  DeployProgress:
+    type: object
+    required: [service, state, phase, ready, replicas, old_ready, last_error]
+    properties:
+      service: {type: string}
+      state: {type: string}
+      phase: {type: string}
+      ready: {type: integer}
+      replicas: {type: integer}
+      old_ready: {type: integer}
+      last_error: {type: string}
+      release_run: {type: integer}
+
+  DeployEnd:
+    type: object
+    required: [ok, services, result, returned, notes]
+    properties:
+      ok: {type: boolean}
+      services:
         type: array
         items:
           type: object
+          required: [service, state, reason, ok, returned, addresses, release_failed, output]
           properties:
-            name: {type: string}
-            address: {type: string}
-            key: {type: string}
-            store_key: {type: string}
+            service: {type: string}
+            state: {type: string}
+            reason: {type: string}
+            ok: {type: boolean}
+            returned: {type: boolean}
+            addresses: *strings
+            release_failed: {type: boolean}
+            output: *strings
+      result: {$ref: "#/components/schemas/DeployResult"}
+      returned: {type: boolean}
+      notes: *strings
+
+  TrimmedEvents:
+    type: object
+    required: [oldest, oldest_time]
+    properties:
+      oldest: {type: integer}
+      oldest_time: *time
+
+  LogStart:
+    type: object
+    required: [time_ns]
+    properties:
+      time_ns: {type: string}
+
+  LogLine:
+    type: object
+    required: [instance, time, stream, text]
+    properties:
+      instance: {type: string}
+      time: {type: string}
+      stream: {type: string, enum: [stdout, stderr]}
+      text: {type: string}
+      base64: {type: string, contentEncoding: base64}
+      partial: {type: boolean}
+
+  LogNote:
+    type: object
+    required: [instance, text]
+    properties:
+      instance: {type: string}
+      text: {type: string}
+
+  TextChunk:
+    type: object
+    required: [text]
+    properties:
+      text: {type: string}
+
+  StreamError:
+    type: object
+    required: [error]
+    properties:
+      error: {type: string}
+
+  BuildEnd:
+    description: "Empty if the build's record was deleted."
+    type: object
+    properties:
+      number: {type: integer}
+      state: {type: string}
+      by: {type: string}
+      commit: {type: string}
+      subject: {type: string}
+      node: {type: string}
+      created: *time
+      started: *time
+      ended: *time
+      image: {type: string}
+      error: {type: string}
+
+  MoveStep:
+    type: object
+    required: [step]
+    properties:
+      step: {type: string}
+
+  MoveEnd:
+    type: object
+    required: [volumes, from, to, bytes, stopped_ms]
+    properties:
+      volumes: *strings
+      from: {type: string}
+      to: {type: string}
+      bytes: {type: integer}
+      stopped_ms: {type: integer}
+
+  AssistantLookup:
+    type: object
+    required: [tool, arguments]
+    properties:
+      tool: {type: string}
+      arguments: {description: "Any JSON value that the model sent."}
+
+  AssistantAnswer:
+    type: object
+    required: [answer]
+    properties:
+      answer: {type: string}
+
+  GeneratedFile:
+    type: object
+    required: [toml, plan]
+    properties:
+      toml: {type: string}
+      plan: {anyOf: [{$ref: "#/components/schemas/Plan"}, {type: "null"}]}
+
+# OpenAPI Responses objects, for routes that return anything other than status 200 with one JSON schema. openapi.c adds the `default` response for
+# errors. `x-events` maps the names of server-sent events to the schemas of their data.
+responses:
+  HealthCheck:
+    "200":
+      description: Healthy
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Health"}}
+    "503":
+      description: No store quorum is reachable
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Health"}}
+
+  WebPage:
+    "200":
+      description: The web UI
+      content:
+        text/html: {schema: {type: string}}
+    "501":
+      description: The web UI is not installed
+      content:
+        text/plain: {schema: {type: string}}
+
+  WebAsset:
+    "200":
+      description: The file
+      content:
+        text/html: {schema: {type: string}}
+        text/javascript: {schema: {type: string}}
+        text/css: {schema: {type: string}}
+        image/svg+xml: {schema: {type: string}}
+        text/plain: {schema: {type: string}}
+
+  Redirect:
+    "302":
+      description: See the Location header
+      content:
+        text/plain: {schema: {type: string}}
+
+  Metrics:
+    "200":
+      description: Prometheus text format
+      content:
+        text/plain: {schema: {type: string}}
+
+  InstallScript:
+    "200":
+      description: The script
+      content:
+        text/x-shellscript: {schema: {type: string}}
+
+  Package:
+    "200":
+      description: The package
+      content:
+        application/vnd.debian.binary-package: {schema: {$ref: "#/components/schemas/Archive"}}
+
+  WebSocket:
+    "101":
+      description: Switching to WebSocket
+
+  PlanOrProgress:
+    "200":
+      description: The plan; with wait, events
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Plan"}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            plan: {$ref: "#/components/schemas/Plan"}
+            progress: {$ref: "#/components/schemas/DeployProgress"}
+            done: {$ref: "#/components/schemas/DeployEnd"}
+
+  DeployOrProgress:
+    "200":
+      description: The deploy; with wait, events
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/DeployRecord"}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            progress: {$ref: "#/components/schemas/DeployProgress"}
+            done: {$ref: "#/components/schemas/DeployEnd"}
+
+  Logs:
+    "200":
+      description: Log lines, as text or events
+      content:
+        text/plain: {schema: {type: string}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            start: {$ref: "#/components/schemas/LogStart"}
+            log: {$ref: "#/components/schemas/LogLine"}
+            note: {$ref: "#/components/schemas/LogNote"}
+
+  JobOrRun:
+    "200":
+      description: The job; with run, that run; with run and wait, events
+      content:
+        application/json: {schema: {anyOf: [{$ref: "#/components/schemas/JobDetail"}, {$ref: "#/components/schemas/Run"}]}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            run: {$ref: "#/components/schemas/Run"}
+            done: {$ref: "#/components/schemas/Run"}
+
+  RunAccepted:
+    "200":
+      description: With wait, events until the run finishes
+      content:
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            run: {$ref: "#/components/schemas/Run"}
+            done: {$ref: "#/components/schemas/Run"}
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Run"}}
+
+  EventsOrStream:
+    "200":
+      description: The list; with follow, a stream
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Events"}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            event: {$ref: "#/components/schemas/Event"}
+            trimmed: {$ref: "#/components/schemas/TrimmedEvents"}
+
+  AuditOrStream:
+    "200":
+      description: The list; with follow, a stream
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Audit"}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            audit: {$ref: "#/components/schemas/AuditEntry"}
+
+  BuildOutput:
+    "200":
+      description: Events
+      content:
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            output: {$ref: "#/components/schemas/TextChunk"}
+            done: {$ref: "#/components/schemas/BuildEnd"}
+
+  MoveProgress:
+    "200":
+      description: Events
+      content:
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            step: {$ref: "#/components/schemas/MoveStep"}
+            done: {$ref: "#/components/schemas/MoveEnd"}
+            failed: {$ref: "#/components/schemas/StreamError"}
+
+  AssistantReply:
+    "200":
+      description: Events; JSON if no assistant is configured
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/NoAssistant"}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            text: {$ref: "#/components/schemas/TextChunk"}
+            lookup: {$ref: "#/components/schemas/AssistantLookup"}
+            end: {$ref: "#/components/schemas/AssistantAnswer"}
+            error: {$ref: "#/components/schemas/StreamError"}
+
+  AssistantFile:
+    "200":
+      description: Events; JSON if no assistant is configured
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/NoAssistant"}}
+        text/event-stream:
+          schema: {type: string}
+          x-events:
+            lookup: {$ref: "#/components/schemas/AssistantLookup"}
+            correction: {$ref: "#/components/schemas/StreamError"}
+            end: {$ref: "#/components/schemas/GeneratedFile"}
+            error: {$ref: "#/components/schemas/StreamError"}
+
+  RpcReply:
+    "200":
+      description: The response to a request
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/RpcMessage"}}
+    "202":
+      description: A notification was accepted
+
+  DeliveryResults:
+    "200":
+      description: Delivered or ignored
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Deliveries"}}
+    "422":
+      description: A delivery failed
+      content:
+        application/json: {schema: {anyOf: [{$ref: "#/components/schemas/Deliveries"}, {$ref: "#/components/schemas/Error"}]}}
+
+  MemberAccepted:
+    "200":
+      description: The result of a dry run
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/ReplacedMember"}}
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/ReplacedMember"}}
+
+  FailoverAccepted:
+    "200":
+      description: The result of a dry run
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/VolumeChange"}}
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/VolumeChange"}}
+
+  VolumeAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/VolumeChange"}}
+
+  BackupAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Backup"}}
+
+  ScanAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/BackupScan"}}
+
+  RecoveryAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Recovery"}}
+
+  OperationAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Operation"}}
+
+  UpdateAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/ClusterUpdate"}}
+
+  RebootAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/OneNode"}}

@@ -1,4 +1,5 @@
-/* JSON Schema (2020-12), generated from the table of keys. */
+/* JSON Schema (2020-12), generated from the table of keys. Objects allow unknown keys, because responses contain specs and later versions
+ * add keys. */
 #include "common/spec/spec.h"
 
 #include <stdio.h>
@@ -93,7 +94,6 @@ static json_t *table_schema(const struct spec_table *table) {
   if (json_array_size(required))
     json_object_set(s, "required", required);
   json_decref(required);
-  json_object_set_new(s, "additionalProperties", json_false());
   return s;
 }
 

@@ -1,7 +1,7 @@
 /** Requests to the API, authenticated by the session's cookie. Paths are those of openapi.json, which also gives the types. */
 import type { Answer, Body, Method, Parameters, Path, Schema } from "./types.js";
 
-export type Fault = Schema<"Error">["details"][number];
+export type Fault = NonNullable<Schema<"Error">["details"]>[number];
 
 export class ApiError extends Error {
   /** `status` is 0 if there was no answer. */

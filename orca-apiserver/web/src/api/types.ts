@@ -21,4 +21,5 @@ export type Path<M extends Method> = { [P in keyof Routes]: Operation<M, P> exte
 /** The {name} of a path, and its query. */
 export type Parameters<M extends Method, P extends Path<M>> = (P extends `${string}{name}${string}` ? { name: string } : object) & Query<Operation<M, P>>;
 export type Body<M extends Method, P extends Path<M>> = Operation<M, P> extends { requestBody: { content: { "application/json": infer B } } } ? Sparse<B> : never;
-export type Answer<M extends Method, P extends Path<M>> = Operation<M, P> extends { responses: { 200: { content: { "application/json": infer A } } } } ? A : never;
+type Json<O, Status extends number> = O extends { responses: Record<Status, { content: { "application/json": infer A } }> } ? A : never;
+export type Answer<M extends Method, P extends Path<M>> = Json<Operation<M, P>, 200> | Json<Operation<M, P>, 202>;

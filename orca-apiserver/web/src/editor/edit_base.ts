@@ -18,7 +18,7 @@ export interface EditBase {
 /** Bypasses the cache of live data, which may be seconds old. */
 export async function loadBase(service: ServiceName): Promise<EditBase> {
   const { spec, etag } = await get("/services/{name}", service);
-  return { spec: withoutBuiltImage(spec), etag };
+  return { spec: withoutBuiltImage(spec ?? {}), etag };
 }
 
 export function specText(spec: ServiceSpec): string {

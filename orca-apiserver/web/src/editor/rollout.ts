@@ -170,7 +170,7 @@ function followDeploy(run: Run, id: string): Promise<Result> {
 
 function builtServices({ body, plan }: Planned): readonly string[] {
   const named = [...(body.services ?? []), ...(body.jobs ?? [])].filter((spec) => spec.build).map((spec) => `${spec.project ?? ""}/${spec.name ?? ""}`);
-  return plan.changes.filter((change) => named.includes(change.service) || /^.\[(service|job)\.build\]/m.test((change.diff as string | undefined) ?? "")).map((change) => change.service);
+  return plan.changes.filter((change) => named.includes(change.service) || /^.\[(service|job)\.build\]/m.test(change.diff ?? "")).map((change) => change.service);
 }
 
 export async function carryOut(run: Run, way: Way): Promise<Result> {

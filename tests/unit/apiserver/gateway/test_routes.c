@@ -1,5 +1,4 @@
-/* Unknown routes, invalid tokens and the OpenAPI document. Permissions: test_permissions.c. */
-#include "orca-apiserver/rest/openapi.h"
+/* Unknown routes and invalid tokens. Permissions: test_permissions.c. */
 #include "tests/unit/apiserver/world.h"
 
 static void fill(struct world *w) {
@@ -97,42 +96,12 @@ static void invalid_tokens_are_refused(void **state) {
   assert_false(api_auth_sees(&w->api.cache, &who, "shop"));
 }
 
-static void the_openapi_document_is_complete(void **state) {
-  (void)state;
-  json_t *doc = api_openapi();
-  assert_non_null(doc);
-  assert_string_equal(json_string_value(json_object_get(doc, "openapi")), "3.1.0");
-  json_t *schemas = json_object_get(json_object_get(doc, "components"), "schemas");
-  for (size_t i = 0; i < api_route_count; i++) {
-    json_t *path = json_object_get(json_object_get(doc, "paths"), api_routes[i].path);
-    char method[8] = "";
-    for (size_t n = 0; api_routes[i].method[n]; n++)
-      method[n] = (char)(api_routes[i].method[n] | 0x20);
-    assert_non_null(json_object_get(path, method));
-    assert_true(strcmp(api_routes[i].gives, "text") == 0 || strcmp(api_routes[i].gives, "WebSocket") == 0 ||
-                json_is_object(json_object_get(schemas, api_routes[i].gives)));
-    if (api_routes[i].takes)
-      assert_true(json_is_object(json_object_get(schemas, api_routes[i].takes)));
-  }
-  /* Every reference leads somewhere. */
-  char *text = json_dumps(doc, JSON_COMPACT);
-  for (const char *p = text; (p = strstr(p, "#/components/schemas/")); p++) {
-    char name[64];
-    assert_int_equal(sscanf(p, "#/components/schemas/%63[A-Za-z]", name), 1);
-    if (!json_object_get(schemas, name))
-      fail_msg("%s is referred to and not in schemas.yaml", name);
-  }
-  free(text);
-  json_decref(doc);
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(metrics_are_open_on_loopback_only, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(unknown_paths_and_methods, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(requests_before_the_cache_is_complete, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(invalid_tokens_are_refused, world_setup, world_teardown),
-      cmocka_unit_test(the_openapi_document_is_complete),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,7 +41,7 @@ function SecretDialog({ secret, initial, all, onClose }: { readonly secret?: Sec
   const place: Place = secret ?? { name: name.trim(), project: scope === "project" ? project.trim() : null, cluster: scope === "cluster" };
   const exists = !secret && all.some((one) => one.name === place.name && ownerOf(one) === ownerOf(place));
   const set = async (): Promise<void> => {
-    const { outdated } = await send("PUT", "/secrets/{name}", routeOf(place), { value });
+    const { outdated = [] } = await send("PUT", "/secrets/{name}", routeOf(place), { value });
     notify(`${place.name} saved.${outdated.length ? ` Restart ${outdated.join(", ")} to use the new value.` : ""}`);
     onClose();
   };

@@ -10,12 +10,12 @@ import { Card, Facts, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
-import { Loaded, useLive } from "../../ui/use_live.js";
+import { Loaded, useLive, type Live } from "../../ui/use_live.js";
 import { Log } from "../service/logs.js";
 import { RunNow } from "./jobs.js";
 import { idOf } from "./service_table.js";
 
-const COLUMNS: readonly Column<Schema<"Run">>[] = [
+const COLUMNS: readonly Column<Schema<"JobRun">>[] = [
   { title: "Run", cell: (r) => <strong class="nowrap">Run {r.run}</strong> },
   { title: "Result", cell: (r) => <><Badge state={r.state} />{(r.reason || Boolean(r.exit_code)) && <div class="second dim">{r.reason || `exit code ${r.exit_code ?? ""}`}</div>}</> },
   { title: "Started", cell: (r) => <Time of={r.started} /> },
@@ -46,7 +46,7 @@ function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
 }
 
 export function Job({ parts: [project = "", name = ""], query }: PageProps): VNode {
-  const detail = useLive("/jobs/{name}", { name, project });
+  const detail = useLive("/jobs/{name}", { name, project }) as Live<Schema<"JobDetail">>; /* only `?run=` returns a Run */
   const job = detail.data?.job;
   const run = Number(query.get("run")) || job?.runs.find((one) => one.started)?.run;
   return (

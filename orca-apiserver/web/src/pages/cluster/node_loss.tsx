@@ -8,7 +8,7 @@ import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, SLOWLY, useLive } from "../../ui/use_live.js";
 
-type Impact = Schema<"WhatIf">["impact"][number];
+type Impact = NonNullable<Schema<"WhatIf">["impact"]>[number];
 
 function lossOf({ loses_ms: ms }: Impact): number {
   return ms ?? Number.MAX_SAFE_INTEGER;
@@ -39,7 +39,7 @@ export function NodeLoss({ name }: { readonly name: string }): VNode {
         <>
           {answer.impact_note && <Notice tone="warning">{answer.impact_note}</Notice>}
           <Steps answer={answer} />
-          <Table label="Impact of a node failure" columns={answer.impact.some(({ command }) => command) ? [...COLUMNS, WAY_BACK] : COLUMNS} rows={answer.impact.filter(({ kind }) => kind !== "unaffected").sort((a, b) => lossOf(b) - lossOf(a))} rowKey={(i) => i.service}
+          <Table label="Impact of a node failure" columns={answer.impact?.some(({ command }) => command) ? [...COLUMNS, WAY_BACK] : COLUMNS} rows={(answer.impact ?? []).filter(({ kind }) => kind !== "unaffected").sort((a, b) => lossOf(b) - lossOf(a))} rowKey={(i) => i.service}
             empty="No service has an instance or data on this node." />
         </>
       )}</Loaded>

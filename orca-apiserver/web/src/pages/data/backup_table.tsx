@@ -48,7 +48,7 @@ function Proof({ backup: { verify } }: { readonly backup: Backup }): VNode {
   if (!verify.ended) return <Badge tone="busy">verifying</Badge>;
   if (verify.error) return <div><Badge state="failed" /><div class="remark bad-text">{verify.error}</div></div>;
 
-  return <div><Time of={verify.ended} />{verify.depth === "files" && " (files only)"}<div class="remark dim"><Words text={verify.summary} /></div></div>;
+  return <div><Time of={verify.ended} />{verify.depth === "files" && " (files only)"}<div class="remark dim"><Words text={verify.summary ?? ""} /></div></div>;
 }
 
 function contentOf(backup: Backup): string {
@@ -102,7 +102,7 @@ interface CardProps {
 export function BackupsCard({ project, service, only }: CardProps): VNode {
   const live = useLive("/backups", { project });
   const isService = useLive("/volumes", service ? { project } : null).data?.volumes.some((v) => v.services.includes(service ?? ""));
-  const spec: ServiceSpec | undefined = useLive("/services/{name}", service && isService ? { name: service, project } : null).data?.spec;
+  const spec: ServiceSpec | undefined = useLive("/services/{name}", service && isService ? { name: service, project } : null).data?.spec ?? undefined;
   const byCommand = Boolean(spec?.backup?.command);
   const works = byCommand || live.data?.has_targets;
   const button = service && works && <ActionButton role="deployer" class="small" icon="archive" run={() => backUp(project, service)} done={`${project}/${service} is being backed up.`}>Back up now</ActionButton>;

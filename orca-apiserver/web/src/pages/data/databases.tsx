@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { errorText } from "../../api/client.js";
 import { may } from "../../api/session.js";
-import type { Schema, ServiceSpec, Sparse } from "../../api/types.js";
+import type { Schema, ServiceSpec } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { address } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
@@ -16,8 +16,8 @@ import { Loaded, useLive } from "../../ui/use_live.js";
 import { runCommand } from "./run_command.js";
 import { UpgradeButton } from "./upgrade.js";
 
-type Service = Schema<"Service">;
-type Member = Service["members"][number];
+type Service = Schema<"Service" | "InspectedService">;
+type Member = NonNullable<Service["members"]>[number];
 
 /** What `orca-postgres status` prints. */
 interface Report {
@@ -37,7 +37,7 @@ function engineOf({ image }: Service): string | undefined {
   return engine && `${engine} ${tag}`;
 }
 
-function hasMembers({ members }: Sparse<Service>): boolean {
+function hasMembers({ members }: Service): boolean {
   return Boolean(members?.length);
 }
 
@@ -73,15 +73,15 @@ function useReport({ project, name }: Service, instance: string | undefined, occ
 
 function Replicated({ detail }: { readonly detail: Schema<"ServiceDetail"> }): VNode {
   const { service } = detail;
-  const { project, name, members } = service;
-  const spec: ServiceSpec = detail.spec;
+  const { project, name, members = [] } = service;
+  const spec: ServiceSpec = detail.spec ?? {};
   const running = detail.instances.filter(({ state }) => state === "running");
   const primary = running.find((one) => (spec.roles?.length ? one.roles.includes(name) : one.ready));
   const [round, setRound] = useState(0);
   const { report, time, error } = useReport(service, (primary ?? running.find(({ ready }) => ready) ?? running[0])?.id, `${round} ${members.map(({ ready }) => ready).join()}`);
   const reportOf = (member: Member): Report["members"][number] | undefined => report?.members.find((one) => one.name === member.name);
   const roleOf = (member: Member): string => (member.member === primary?.member ? "primary" : reportOf(member)?.role ?? (member.ready ? "replica" : "–"));
-  const checks = detail.instances.flatMap((one: Sparse<Schema<"Instance">>) => one.failed_checks ?? []);
+  const checks = detail.instances.flatMap((one) => one.failed_checks ?? []);
   const archiveProblem = checks.find((check) => check.name === "archive")?.reason ?? report?.archive?.problem;
   const archived = report?.archive?.backups;
   const columns: Column<Member>[] = [
@@ -116,7 +116,7 @@ function Replicated({ detail }: { readonly detail: Schema<"ServiceDetail"> }): V
 /** A service with members of another program is one row. */
 function WithMembers({ service: { project, name } }: { readonly service: Service }): VNode | null {
   const live = useLive("/services/{name}", { name, project });
-  const spec: ServiceSpec | undefined = live.data?.spec;
+  const spec: ServiceSpec | undefined = live.data?.spec ?? undefined;
   if (!live.data) return <ErrorNotice error={live.error} onRetry={live.reload} />;
   return spec?.env && "POSTGRES_MEMBERS" in spec.env && hasMembers(live.data.service) ? <Replicated detail={live.data} /> : <Plain services={[live.data.service]} />;
 }

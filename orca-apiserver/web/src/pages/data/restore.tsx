@@ -22,7 +22,7 @@ function InPlace({ backup, volumes, onClose }: FormProps): VNode {
   const id = `${project}/${service}`;
   const own = volumes.filter((v) => !v.old && v.slot === slot && v.services.includes(service));
   const detail = useLive("/services/{name}", own.length ? { name: service, project } : null, ONCE);
-  const spec: ServiceSpec | undefined = detail.data?.spec;
+  const spec: ServiceSpec | undefined = detail.data?.spec ?? undefined;
   const rewritten = spec?.backup?.restore_hook ? own.map((v) => v.name).filter((name) => !backup.volumes.includes(name)) : [];
   const stopped = new Set(volumes.filter((v) => v.slot === slot && [...backup.volumes, ...rewritten].includes(v.name)).flatMap(usersOf));
   const [typed, setTyped] = useState("");

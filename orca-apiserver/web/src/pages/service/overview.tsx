@@ -45,7 +45,7 @@ function InstanceState({ instance }: { readonly instance: Instance }): VNode {
 function instanceColumns(id: string): readonly Column<Instance>[] {
   const link = (tab: string, title: string, i: Instance): VNode => <a class="button small quiet" href={withQuery(serviceAddress(id, tab), { instance: numberOf(i) })} aria-label={`${title} of ${i.id}`}>{title}</a>;
   return [
-    { title: "Instance", cell: (i) => <span class="row"><strong>{i.id.slice(i.id.indexOf("/") + 1)}</strong>{i.member > 0 && <span class="tag">member {i.member}</span>}{i.roles.map((role) => <span key={role} class="tag">{role}</span>)}</span> },
+    { title: "Instance", cell: (i) => <span class="row"><strong>{i.id.slice(i.id.indexOf("/") + 1)}</strong>{i.member !== undefined && <span class="tag">member {i.member}</span>}{i.roles.map((role) => <span key={role} class="tag">{role}</span>)}</span> },
     { title: "State", cell: (i) => <InstanceState instance={i} /> },
     { title: "Node", cell: (i) => (i.node ? <a class="clipped nodes" href={address("node", i.node)} title={i.node}>{i.node}</a> : "–") },
     { title: "Revision", minor: true, numeric: true, cell: (i) => i.revision },
@@ -57,7 +57,7 @@ function instanceColumns(id: string): readonly Column<Instance>[] {
   ];
 }
 
-const MEMBER_COLUMNS: readonly Column<Schema<"Service">["members"][number] & { readonly roles: string }>[] = [
+const MEMBER_COLUMNS: readonly Column<NonNullable<Schema<"Service">["members"]>[number] & { readonly roles: string }>[] = [
   { title: "Member", cell: (m) => <strong>{m.name}</strong> },
   { title: "State", cell: (m) => (m.state === "running" && !m.ready ? <Badge tone="warning">not ready</Badge> : <Badge state={m.state} />) },
   { title: "Roles", cell: (m) => m.roles || "–" },
@@ -65,7 +65,7 @@ const MEMBER_COLUMNS: readonly Column<Schema<"Service">["members"][number] & { r
 ];
 
 function Members({ detail: { service, instances } }: TabProps): VNode | null {
-  if (!(service as Sparse<typeof service>).members) return null;
+  if (!service.members) return null;
   const rows = service.members.map((m) => ({ ...m, roles: instances.filter((i) => i.member === m.member).flatMap((i) => i.roles).join(", ") }));
   return <Card title="Members" description="Each member keeps its hostname and volumes when its instance is replaced." flush><Table label="Members" columns={MEMBER_COLUMNS} rows={rows} rowKey={(m) => m.member} empty="" /></Card>;
 }

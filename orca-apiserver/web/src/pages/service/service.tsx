@@ -60,7 +60,7 @@ export function Service({ parts: [project = "", name = "", tabName = ""], query 
   const at = { name, project };
   const live = useLive("/services/{name}", at);
   const detail = live.data;
-  const props: TabProps | undefined = detail && { id, at, detail, spec: detail.spec, query };
+  const props: TabProps | undefined = detail && { id, at, detail, spec: detail.spec ?? {}, query };
   const tabs = TABS.filter((tab) => may(tab.role ?? "viewer")).map((tab) => ({ ...tab, href: tab.name ? serviceAddress(id, tab.name) : serviceAddress(id) }));
   const tab = tabs.find((one) => one.name === tabName) ?? tabs[0];
   const description = detail && (
