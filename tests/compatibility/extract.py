@@ -13,15 +13,20 @@ Aliases = set[tuple[str, str]]  # a word, and the verb that it stands for
 
 # Many routes contain these schemas, so their fields are listed once.
 SHARED_SCHEMAS = ("ServiceSpec", "JobSpec", "ClusterSpec", "Error")
+# The paths of their members already imply objects and arrays, and a field may stop being null.
+IMPLIED_TYPES = ("object", "array", "null")
 HIDDEN_FLAGS = (["--version"], ["--man"], ["--markdown"], ["--complete", ""])
 USAGE = re.compile(r"(?:Usage: )?orcactl ([a-z][a-z0-9-]*(?: [a-z][a-z0-9-]*)?)\s")
 OPTION = re.compile(r"^  (?:(-\w), |    )(--[\w-]+)", re.M)
 
 
 def schema_fields(schema: object, schemas: Json, path: str = "", parents: tuple[str, ...] = ()) -> Iterator[str]:
-    """Yields paths such as `services[].name`. They omit the names of schemas, which clients never see."""
+    """Yields paths such as `services[].name`, and types such as `services[].name: string`. They omit the names of schemas, which clients never see."""
     if not isinstance(schema, dict):
         return
+
+    types = schema.get("type", [])
+    yield from (f"{path}: {one}" for one in ([types] if isinstance(types, str) else types) if path and one not in IMPLIED_TYPES)
 
     if "$ref" in schema:
         name = schema["$ref"].rsplit("/", 1)[1]

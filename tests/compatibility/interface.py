@@ -38,7 +38,8 @@ def read_list(path: pathlib.Path) -> dict[str, str]:
 
 def find_faults(released: dict[str, str], exceptions: dict[str, str], current: set[str]) -> list[str]:
     missing = released.keys() - current
-    faults = [f"`{item}` was released in {released[item]} and is missing: restore it" for item in sorted(missing - exceptions.keys())]
+    unexplained = {item for item in missing - exceptions.keys() if item.partition(": ")[0] not in exceptions}  # a field's exception covers its type
+    faults = [f"`{item}` was released in {released[item]} and is missing: restore it" for item in sorted(unexplained)]
     faults += [f"`{item}` is not a missing released item: remove it from {EXCEPTIONS.name}" for item in sorted(exceptions.keys() - missing)]
     return faults
 
