@@ -168,8 +168,8 @@ class Worker:
         wait_for(lambda: self.state() == "ready", message=f"{name} is ready")
 
     def start(self):
-        self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(BIN), str(self.run)], start_new_session=True, env=self.cluster.env,
-                                           stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(BIN), str(self.run)], start_new_session=True,
+                                           env=self.cluster.daemon_env(), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def state(self):
         return next(n["state"] for n in self.cluster.api("GET", "/api/v1/nodes").json()["nodes"] if n["name"] == self.name)
@@ -219,6 +219,7 @@ class Cluster:
         self.env.pop("ORCA_URL", None)
         self.env.pop("ORCA_DIR", None)
         self.supervisor = None
+        self.recording = None
         self.workers = []
         self.infra.mkdir()
         (self.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n')
@@ -256,10 +257,21 @@ class Cluster:
 
     # ---- processes
 
+    def daemon_env(self):
+        """Under pytest, records the API's responses for close() to validate. Benchmarks and earlier releases run without the recorder."""
+        if "PYTEST_CURRENT_TEST" not in os.environ or self.programs != BIN:
+            return self.env
+
+        from api_responses.recording import Recording  # benchmarks do not install jsonschema
+        self.recording = self.recording or Recording()
+        return self.recording.environment(self.env)
+
     def start(self):
-        self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(self.programs), str(self.run)], start_new_session=True, env=self.env,
-                                           stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(self.programs), str(self.run)], start_new_session=True,
+                                           env=self.daemon_env(), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.wait_healthy()
+        if self.recording:
+            self.recording.load_document(lambda: self.api("GET", "/api/v1/openapi.json", token=None).json())
         wait_for(lambda: any(n["state"] == "ready" for n in self.api("GET", "/api/v1/nodes").json()["nodes"]), message="node ready")
 
     def wait_healthy(self, timeout=20):
@@ -309,6 +321,9 @@ class Cluster:
             shutil.rmtree(self.dir, ignore_errors=True)
             if self.etcd:
                 self.etcd.__exit__()
+            recording, self.recording = self.recording, None
+            if recording:
+                recording.close()
 
     def remove_docker(self):
         if os.geteuid() == 0:  # leftover egress rules would block the next container that gets the same address

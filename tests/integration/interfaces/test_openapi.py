@@ -1,15 +1,14 @@
-"""openapi.json describes what the API answers: each GET route of a cluster that has something of everything, against its schema."""
+"""openapi.json describes the API's responses. Every Cluster validates its own; see tests/lib/api_responses/."""
 import json
 import re
 
 import pytest
+from api_responses.recording import Recording, report
+from api_responses.validation import Validator
 from docker_images.crafted_images import Image
 from orca import APP, Cluster, docker, wait_for
-from pypi_tools import check_jsonschema
 from servers.git_host import Checkout, GitHost
 from servers.registry import Registry
-
-pytestmark = pytest.mark.long
 
 FAST = 'deploy = { min_ready = "0s" }\nstop_signal = "SIGKILL"\n'
 SERVICES = f"""[[service]]
@@ -43,7 +42,6 @@ NAMES = {"services": ["web", "db", "crash", "built"], "jobs": ["once"], "certifi
 QUERIES = {"/api/v1/services/{name}/whatif": "replicas=3", "/api/v1/whatif": "drain=n1", "/api/v1/secrets/{name}": "project=shop",
            "/api/v1/volumes/{name}": "project=shop"}
 NEEDS_PACKAGES = {"/api/v1/cluster/update"}  # asks a node that was installed from a package repository
-FREE_FORM = {"Document", "RpcMessage"}
 
 
 def fill(c, host, registry, folder):
@@ -82,27 +80,9 @@ def start_recovery(c):
     return wait_for(lambda: c.api("POST", "/api/v1/recovery", {}).json()["operation"], 120, every=1)
 
 
-def closed(schema):
-    """With no other properties than it names."""
-    if isinstance(schema, list):
-        return [closed(one) for one in schema]
-    if not isinstance(schema, dict):
-        return schema
-    copy = {key: {name: closed(one) for name, one in value.items()} if key == "properties" else closed(value) for key, value in schema.items()}
-    return {"additionalProperties": False, **copy} if "properties" in schema else copy
-
-
-def untyped(schema, path):
-    """The places of arrays without items and objects without properties."""
-    kinds = schema.get("type", [])
-    if ("array" in kinds and "items" not in schema) or ("object" in kinds and not {"properties", "additionalProperties"} & set(schema)):
-        yield path
-    for name, one in {**schema.get("properties", {}), **{key: schema[key] for key in ("items", "additionalProperties") if schema.get(key)}}.items():
-        yield from untyped(one, f"{path}.{name}")
-
-
+@pytest.mark.long
 def test_answers_match_their_schemas(tmp_path):
-    answers, expected = {}, {}
+    """Requests each GET route of a cluster that has something of everything. Closing the cluster validates the responses."""
     with Cluster() as c, GitHost() as host, Registry() as registry:
         queries = {**QUERIES, "/api/v1/modules": fill(c, host, registry, tmp_path)}
         names = {**NAMES, "deploys": [deploy["id"] for deploy in c.api("GET", "/api/v1/deploys").json()["deploys"]]}
@@ -116,12 +96,44 @@ def test_answers_match_their_schemas(tmp_path):
                 url = f"{path.replace('{name}', name)}?{project}{queries.get(path, '')}"
                 answer = c.api("GET", url, timeout=60)
                 assert answer.status == 200, f"{url}: {answer.text}"
-                answers[url], expected[url] = answer.json(), content["schema"]
-        pushed = [image["id"] for image in answers["/api/v1/images?"]["images"]]
+        pushed = [image["id"] for image in c.api("GET", "/api/v1/images").json()["images"]]
     docker("rmi", "-f", *pushed, check=False)
-    schemas = document["components"]["schemas"]
-    assert [place for name in set(schemas) - FREE_FORM for place in untyped(schemas[name], name)] == []
-    (tmp_path / "answers.json").write_text(json.dumps(answers))
-    (tmp_path / "schema.json").write_text(json.dumps({"properties": expected, "components": {"schemas": {name: closed(one) for name, one in schemas.items()}}}))
-    done = check_jsonschema("--schemafile", str(tmp_path / "schema.json"), str(tmp_path / "answers.json"))
-    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_mismatches_fail_the_test_that_received_them(monkeypatch, tmp_path):
+    """Alters the document, so that the real server's responses to orcactl and to direct requests violate it."""
+    monkeypatch.delenv("ORCA_TEST_SCHEMA_REPORT", raising=False)
+    with pytest.raises(AssertionError, match="do not match") as failure, Cluster() as c:
+        document = c.api("GET", "/api/v1/openapi.json").json()
+        schemas, paths = document["components"]["schemas"], document["paths"]
+        assert [name for name in ("Status", "ServiceSpec") if '"additionalProperties": false' in json.dumps(schemas[name])] == []
+
+        schemas["Node"]["properties"]["instances"] = {"type": "string"}
+        schemas["Session"]["required"].append("email")
+        del schemas["Status"]["properties"]["summary"]
+        schemas["Token"]["properties"]["role"]["enum"].remove("admin")
+        del paths["/api/v1/jobs"]["get"]["responses"]["200"]
+        paths["/metrics"]["get"]["responses"]["200"]["content"] = {"text/html": {}}
+        schemas["DeployEnd"]["properties"]["ok"] = {"type": "integer"}
+        del paths["/api/v1/deploy"]["post"]["responses"]["200"]["content"]["text/event-stream"]["x-events"]["plan"]
+        monkeypatch.setattr(Recording, "validator", Validator(document))
+
+        c.ctl("status")
+        for path in ("/api/v1/session", "/api/v1/tokens", "/api/v1/jobs", "/metrics", "/api/v1/unknown"):
+            c.api("GET", path)
+        c.api("POST", "/api/v1/deploy?wait=true", {"services": [{"project": "shop", "name": "web", "image": APP, "replicas": 0}]})
+
+    assert str(failure.value).splitlines()[1:] == [
+        "GET /api/v1/jobs 200: undeclared status",
+        "GET /api/v1/nodes 200: $.nodes[].instances: 0 is not of type 'string'",
+        "GET /api/v1/session 200: $: 'email' is a required property",
+        "GET /api/v1/status 200: $: Additional properties are not allowed ('summary' was unexpected)",
+        "GET /api/v1/tokens 200: $.tokens[].role: 'admin' is not one of ['deployer', 'viewer', 'node']",
+        "GET /metrics 200: undeclared content type 'text/plain'",
+        "POST /api/v1/deploy 200: event done: $.ok: True is not of type 'integer'",
+        "POST /api/v1/deploy 200: event plan: undeclared event",
+    ]
+
+    monkeypatch.setenv("ORCA_TEST_SCHEMA_REPORT", str(tmp_path / "report"))
+    report(["a mismatch"])
+    assert (tmp_path / "report").read_text().startswith("a mismatch\t")
