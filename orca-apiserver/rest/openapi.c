@@ -1,6 +1,7 @@
 #include "orca-apiserver/rest/openapi.h"
 
 #include <ctype.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -179,5 +180,6 @@ void api_get_openapi(struct api_request *r) {
   }
   buf_add_str(&r->out, text);
   free(text);
+  malloc_trim(0); /* glibc would keep the freed tree's 3 MB of small blocks */
   api_reply_text(r, 200, "application/json");
 }

@@ -1,5 +1,6 @@
 """openapi.json describes the API's responses. Every Cluster validates its own; see tests/lib/api_responses/."""
 import json
+import pathlib
 import re
 
 import pytest
@@ -137,3 +138,17 @@ def test_mismatches_fail_the_test_that_received_them(monkeypatch, tmp_path):
     monkeypatch.setenv("ORCA_TEST_SCHEMA_REPORT", str(tmp_path / "report"))
     report(["a mismatch"])
     assert (tmp_path / "report").read_text().startswith("a mismatch\t")
+
+
+@pytest.mark.measures_memory
+def test_the_document_does_not_stay_in_memory(cluster):
+    def kibibytes():
+        return int(re.search(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{cluster.pid('apiserver')}/status").read_text())[1])
+
+    old = cluster.kill("apiserver")  # it may have served the document already
+    wait_for(lambda: cluster.pid("apiserver") != old)
+    cluster.wait_healthy()
+
+    before = kibibytes()
+    assert cluster.api("GET", "/api/v1/openapi.json").status == 200
+    assert kibibytes() - before < 1500  # the parsed document takes 3 MB
