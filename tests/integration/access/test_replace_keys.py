@@ -191,6 +191,7 @@ def test_an_interruption_leaves_a_working_cluster(cluster, role, step):
                 shutil.copy(c.dir / f"new/keys/{name}.{suffix}", keys / f"{name}.next.{suffix}")
         announcement = {"keys": {name: public_keys(node)[f"{name}.next"] for name in before}}
         assert c.api("PUT", f"/api/v1/cluster/nodes/{'n1' if node is c else 'n2'}/next-keys", announcement).json() == {"stores_ready": True, "missed": []}
+        c.ctl("keys", "fetch", "--root", str(node.run))  # a rotation does this before it switches: the announcement skips the node itself
     if step == "half renamed":
         (keys / "switched").touch()
         (keys / "agent.next.key").rename(keys / "agent.key")

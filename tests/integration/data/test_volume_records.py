@@ -156,11 +156,14 @@ def test_a_service_stays_with_the_host_path_that_it_writes_to(tmp_path):
     with Cluster() as c:
         c.join("n2")
         (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_host_paths = ["{tmp_path}"]\n')
-        everywhere = f'mounts = [{{ source = "{tmp_path}", target = "/data", shared = true }}]'
-        deploy_on(c, "n2", service(more=f'mounts = ["{tmp_path}:/data"]') + service("reader", f'mounts = ["{tmp_path}:/data:ro"]'))
+        for name in ("data", "static"):
+            (tmp_path / name).mkdir()
+        everywhere = f'mounts = [{{ source = "{tmp_path}/data", target = "/data", shared = true }}]'
+        readers = service("follower", f'mounts = ["{tmp_path}/data:/data:ro"]') + service("reader", f'mounts = ["{tmp_path}/static:/data:ro"]')
+        deploy_on(c, "n2", service(more=f'mounts = ["{tmp_path}/data:/data"]') + readers)
         c.api("POST", "/api/v1/cluster/nodes/n2/drain")
         runs_on(c, "n1", "reader")
-        assert [i["node"] for i in c.instances("db")] == ["n2"]
+        assert [i["node"] for name in ("db", "follower") for i in c.instances(name)] == ["n2", "n2"]
         c.deploy("shop", service(more=everywhere))
         runs_on(c, "n1")
 
