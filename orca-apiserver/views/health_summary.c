@@ -13,6 +13,7 @@
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/role_view.h"
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
@@ -126,6 +127,20 @@ void health_summary_remedies(const struct api_cache *cache, struct api_json *jso
       text_format_elided(text, sizeof text, "node %.63s: %s; %s", PB_STR(node->name), problems[i].text, problems[i].remedy);
       api_json_str(json, NULL, text);
     }
+  }
+}
+
+void health_summary_lost_nodes(const struct api_cache *cache, struct api_json *json) {
+  struct api_records nodes = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    const char *name = PB_STR(node->name), *noun = strcmp(PB_STR(node->role), "master") == 0 ? "master" : "node";
+    if (!api_cache_node_status(cache, name) || !node_is_gone(cache, name))
+      continue;
+
+    char text[300];
+    snprintf(text, sizeof text, "node %.63s is not responding. If it is permanently lost, recover its volumes, then run `orcactl %s rm %.63s`.", name,
+             noun, name);
+    api_json_str(json, NULL, text);
   }
 }
 

@@ -36,6 +36,8 @@ void headline_job(struct health_summary *h, const Model__Job *job, const Model__
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table);
 /* Adds what is wrong with connected nodes to an array, each with its remedy. */
 void health_summary_remedies(const struct api_cache *cache, struct api_json *json);
+/* Adds how to remove each node that is not responding to an array. */
+void health_summary_lost_nodes(const struct api_cache *cache, struct api_json *json);
 /* "Healthy: 3 services, 2 jobs, 5 of 5 instances ready", "Not healthy: A; B (and 2 more)". */
 void health_summary_text(const struct health_summary *h, char *out, size_t size);
 

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
@@ -287,32 +288,80 @@ static void suggest_former_name(const struct api_cache *cache, const Model__Volu
   }
 }
 
-static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
-  char backup_name[BACKUP_ID_MAX], time[32], command[FAILOVER_COMMAND_MAX];
-  const Model__Backup *backup = volume_last_backup(cache, record);
+struct recovery_option {
+  int64_t data_ms; /* the option recovers data written until then */
+  char *text;
+};
+
+static int newest_data_first(const void *a, const void *b) {
+  const struct recovery_option *left = a, *right = b;
+  if (left->data_ms != right->data_ms)
+    return left->data_ms > right->data_ms ? -1 : 1;
+  return strcmp(left->text, right->text);
+}
+
+static struct recovery_option standby_option(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms) {
+  char age[32], command[FAILOVER_COMMAND_MAX];
   const Model__VolumeCopy *standby = volume_standby(record);
-  if (standby) {
-    standby_failover_command(cache, record, command);
-    buf_printf(text, " `%s` activates the standby copy on %s%s, which is %s old.", command, standby->node,
-               node_can_work(cache, PB_STR(standby->node)) ? "" : " (once that node is ready)", standby_age_text(now_ms - standby->moment_ms, time));
+  const char *condition = node_can_work(cache, PB_STR(standby->node)) ? "" : " (once that node is ready)";
+  standby_failover_command(cache, record, command);
+  standby_age_text(now_ms - standby->moment_ms, age);
+
+  char *text = xasprintf(" `%s` activates the standby copy on %s%s, which is %s old.", command, standby->node, condition, age);
+  return (struct recovery_option){standby->moment_ms, text};
+}
+
+static struct recovery_option old_copy_option(const Model__VolumeCopy *copy, const char *id) {
+  char time[32];
+  minute_text(copy->since_ms, time);
+
+  char *text = xasprintf(" `orcactl volume revert %s %u` activates the copy on %s, which lacks all data written after %s.", id, copy->number,
+                         copy->node, time);
+  return (struct recovery_option){copy->since_ms, text};
+}
+
+static struct recovery_option backup_option(const Model__Backup *backup, const char *kind) {
+  char id[BACKUP_ID_MAX], time[32];
+  backup_id(backup, id);
+  minute_text(backup->ended_ms, time);
+
+  char *text = xasprintf(" `orcactl backup restore %s` restores the %s from %s.", id, kind, time);
+  return (struct recovery_option){backup->requested_ms ? backup->requested_ms : backup->ended_ms, text};
+}
+
+/* People take the first option, so the one that loses least comes first. */
+static void print_recovery_options(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms,
+                                   struct buf *text) {
+  AUTO_FREE struct recovery_option *options = xcalloc(record->n_copies + 2, sizeof *options);
+  const Model__Backup *backup = volume_last_backup(cache, record), *partial = backup ? NULL : last_partial_backup(cache, record);
+  size_t count = 0;
+
+  if (volume_standby(record))
+    options[count++] = standby_option(cache, record, now_ms);
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(record->copies[i]->node)))
+      options[count++] = old_copy_option(record->copies[i], id);
+  if (backup)
+    options[count++] = backup_option(backup, "backup");
+
+  qsort(options, count, sizeof *options, newest_data_first);
+  if (partial)
+    options[count++] = backup_option(partial, "partial backup");
+
+  for (size_t i = 0; i < count; i++) {
+    buf_printf(text, "%s", options[i].text);
+    free(options[i].text);
   }
-  for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__VolumeCopy *copy = record->copies[i];
-    minute_text(copy->since_ms, time);
-    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node)))
-      buf_printf(text, " `orcactl volume revert %s %u` activates the copy on %s, which lacks all data written after %s.", id, copy->number,
-                 copy->node, time);
-  }
-  const char *kind = backup ? "backup" : "partial backup";
-  if (!backup)
-    backup = last_partial_backup(cache, record);
-  if (backup) {
-    backup_id(backup, backup_name);
-    minute_text(backup->ended_ms, time);
-    buf_printf(text, " `orcactl backup restore %s` restores the %s from %s.", backup_name, kind, time);
-  } else if (backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
+}
+
+static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
+  bool has_backup = volume_last_backup(cache, record) || last_partial_backup(cache, record);
+  print_recovery_options(cache, record, id, now_ms, text);
+
+  if (!has_backup &&
+      backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
     buf_printf(text, " Its service uses its own backup command: restore it with the service's tools.");
-  } else {
+  } else if (!has_backup) {
     buf_printf(text, " The volume has no backup.");
     suggest_former_name(cache, record, text);
   }

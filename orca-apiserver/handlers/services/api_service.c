@@ -116,6 +116,8 @@ void api_get_status(struct api_request *r) {
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
     if (!limited || api_auth_sees(cache, &r->who, volume->project))
       volume_health(cache, volume, api_now_ms(r->api), &h, &json);
+  if (!limited)
+    health_summary_lost_nodes(cache, &json);
   image_health_summary(&h, cache, limited ? api_request_sees : NULL, r, &json);
   struct err unreadable; /* `doctor` reports it */
   expiry_health(cache, cluster_ca_expires_ms(r->api, &unreadable), api_now_ms(r->api), &r->who, &h, &json);

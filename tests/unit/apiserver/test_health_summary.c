@@ -1,6 +1,7 @@
 /* The first line of `status`: the cluster's health and the two most important problems. */
 #include "tests/unit/apiserver/world.h"
 
+#include "common/cleanup.h"
 #include "orca-apiserver/views/health_summary.h"
 
 static const char *line(const struct health_summary *h) {
@@ -132,6 +133,34 @@ static void nodes_and_scheduler(void **state) {
   api_cache_fini(&cache);
 }
 
+static void expect_lost_node_advice(const char *role, bool machine_answers, const char *command) {
+  struct api_cache cache = {0};
+  Model__Node node = MODEL__NODE__INIT;
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  node.name = status.name = TEXT("n1");
+  node.role = TEXT(role);
+  PB_SET(&status, state, MODEL__NODE_STATE__NODE_UNREACHABLE);
+  PB_SET(&status, machine_answers, machine_answers);
+  assert_int_equal(api_cache_put_message(&cache, "/nodes/n1", &node.base, 1, NULL), 0);
+  assert_int_equal(api_cache_put_message(&cache, "/node-status/n1", &status.base, 2, NULL), 0);
+
+  AUTO_BUF struct buf out = BUF_INIT(8192);
+  struct api_json json = {.out = &out};
+  health_summary_lost_nodes(&cache, &json);
+  if (command)
+    assert_non_null(strstr(buf_str(&out), command));
+  else
+    assert_string_equal(buf_str(&out), "");
+  api_cache_fini(&cache);
+}
+
+static void a_lost_node_has_a_removal_command(void **state) {
+  (void)state;
+  expect_lost_node_advice("worker", false, "`orcactl node rm n1`");
+  expect_lost_node_advice("master", false, "`orcactl master rm n1`");
+  expect_lost_node_advice("master", true, NULL);
+}
+
 static void certificates(void **state) {
   (void)state;
   const int64_t day = INT64_C(24) * 3600 * 1000;
@@ -178,8 +207,12 @@ static void certificates(void **state) {
 }
 
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_healthy_cluster),           cmocka_unit_test(the_two_most_important_reasons_are_shown),
-                                     cmocka_unit_test(further_reasons_are_counted), cmocka_unit_test(jobs),
-                                     cmocka_unit_test(nodes_and_scheduler),         cmocka_unit_test(certificates)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_healthy_cluster),
+                                     cmocka_unit_test(the_two_most_important_reasons_are_shown),
+                                     cmocka_unit_test(further_reasons_are_counted),
+                                     cmocka_unit_test(jobs),
+                                     cmocka_unit_test(nodes_and_scheduler),
+                                     cmocka_unit_test(a_lost_node_has_a_removal_command),
+                                     cmocka_unit_test(certificates)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

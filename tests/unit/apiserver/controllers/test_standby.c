@@ -1,4 +1,5 @@
 /* Standby copies in the records: where and when passes go, what they and other operations leave, and what people are told. */
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
 #include "orca-apiserver/state/backups/backup_state.h"
@@ -6,6 +7,7 @@
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/views/node_impact.h"
+#include "orca-apiserver/views/volume_view.h"
 #include "tests/unit/apiserver/world.h"
 
 #define INTERVAL_MS INT64_C(300000)
@@ -334,13 +336,50 @@ static void whatif_counts_only_what_outlives_the_node(void **state) {
   expect_impact(w, "n1", "backup", "the last 2 h of shop/db");
 }
 
+static void expect_options(struct world *w, const char *first, const char *second) {
+  AUTO_BUF struct buf out = BUF_INIT(8192);
+  struct api_json json = {.out = &out};
+  struct health_summary summary = {0};
+  volume_health(&w->api.cache, volume(w, "db"), now, &summary, &json);
+
+  const char *found = strstr(buf_str(&out), first);
+  assert_non_null(found);
+  assert_non_null(strstr(found, second));
+}
+
+static void the_option_that_loses_least_comes_first(void **state) {
+  struct world *w = *state;
+  put_cluster(w, true);
+  put_backup(w, 1, "https://s3.example.com/bucket");
+  pass(w, "", false);
+  put_node(w, "n1", GONE);
+  expect_options(w, "volume failover", "backup restore shop.app.1");
+
+  struct volume_edit edit = begin(w);
+  Model__VolumeRecord *record = volume_edit_open(&edit, "shop", "db", "");
+  volume_add_copy(&edit, record, "n3", NULL, ROLE(OLD), "move");
+  commit(w, &edit);
+  expect_options(w, "volume revert", "backup restore shop.app.1");
+
+  now += INTERVAL_MS;
+  put_backup(w, 2, "https://s3.example.com/bucket");
+  expect_options(w, "backup restore shop.app.2", "volume revert");
+  expect_options(w, "volume revert", "volume failover");
+  expect_options(w, "volume failover", "volume reset");
+}
+
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
 int main(void) {
   const struct CMUnitTest tests[] = {
-      IN_WORLD(no_pass_writes_to_the_standby_copy), IN_WORLD(the_copy_leaves_its_node_only_for_a_reason),
-      IN_WORLD(age_and_failures_are_problems),      IN_WORLD(a_failover_in_a_pass_takes_the_whole_copies),
-      IN_WORLD(no_volume_begins_empty_unasked),     IN_WORLD(a_reset_of_a_lost_volume_keeps_its_standby_copy_for_good),
-      IN_WORLD(a_move_fills_the_spare_copy),        IN_WORLD(whatif_counts_only_what_outlives_the_node),
+      IN_WORLD(no_pass_writes_to_the_standby_copy),
+      IN_WORLD(the_copy_leaves_its_node_only_for_a_reason),
+      IN_WORLD(age_and_failures_are_problems),
+      IN_WORLD(a_failover_in_a_pass_takes_the_whole_copies),
+      IN_WORLD(no_volume_begins_empty_unasked),
+      IN_WORLD(a_reset_of_a_lost_volume_keeps_its_standby_copy_for_good),
+      IN_WORLD(a_move_fills_the_spare_copy),
+      IN_WORLD(whatif_counts_only_what_outlives_the_node),
+      IN_WORLD(the_option_that_loses_least_comes_first),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
