@@ -224,11 +224,14 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   v->instance_count = all.instances.count;
   bool pending = false, crashing = false, coming = false, checks_fail = false;
   const char *missing = "", *error = "", *old_error = ""; /* errors of desired instances, and of those that they replace */
+  const char *release_wait = "";
   for (struct one one; next_instance(&all, &one);) {
     const Model__Instance *instance = one.instance;
     const Model__InstanceStatus *status = one.status;
     const char **said = instance->revision == v->revision ? &error : &old_error;
     if (instance->release) { /* it is none of the replicas */
+      if (instance->revision == v->revision && !*PB_STR(instance->node))
+        release_wait = PB_STR(instance->reason);
       if (status && instance->revision == v->revision && secrets_is_waiting(status)) {
         v->waits_for_secret = true;
         missing = PB_STR(status->reason);
@@ -286,6 +289,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     }
   }
   v->status = status_word(v, pending, crashing, coming);
+  if (!*error && strcmp(v->status, "pending") == 0)
+    error = release_wait;
   if (!*error && strcmp(v->status, "deploying") != 0) /* during a deploy, errors of the old revision would mislead */
     error = old_error;
   if (!*error && v->ready + v->completed < v->replicas)

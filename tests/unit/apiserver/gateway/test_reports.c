@@ -320,6 +320,34 @@ static const char *word(struct world *w) {
   return v.status;
 }
 
+static void put_pending_instance(struct world *w, uint64_t revision, bool release, const char *reason) {
+  char key[KEY_MAX];
+  Model__Instance instance = MODEL__INSTANCE__INIT;
+  instance.project = TEXT("shop");
+  instance.service = TEXT("api");
+  instance.reason = TEXT(reason);
+  PB_SET(&instance, number, revision);
+  PB_SET(&instance, revision, revision);
+  PB_SET(&instance, desired, RUN);
+  PB_SET(&instance, release, release);
+  key_numbered(key, KEY_INSTANCES, "shop", "api", revision);
+  put(w, key, &instance.base);
+}
+
+static void a_built_service_reports_what_its_release_command_waits_for(void **state) {
+  struct world *w = *state;
+  put_service(w, "shop", "api", 2, 1);
+  put_revision(w, "shop", "api", 2, "x:1", NULL);
+  put_rollout(w, "shop", "api", MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING, 2, 0);
+  put_pending_instance(w, 1, false, "waiting for its image");
+  put_pending_instance(w, 2, true, "waiting for db");
+
+  struct api_view v;
+  api_view(&w->api.cache, &w->api.stats, api_cache_service(&w->api.cache, "shop", "api", NULL), &v);
+  assert_string_equal(v.status, "pending");
+  assert_string_equal(v.last_error, "waiting for db");
+}
+
 static void reports_are_compared_with_writes_in_flight(void **state) {
   struct world *w = *state;
   struct said s;
@@ -591,6 +619,7 @@ int main(void) {
       T(events_get_the_reporting_nodes_name),
       T(a_node_is_ready_while_it_reports),
       T(reports_are_compared_with_writes_in_flight),
+      T(a_built_service_reports_what_its_release_command_waits_for),
       T(what_another_master_stored_is_not_overwritten),
       T(a_repeated_report_stores_its_events_once),
       T(large_batches_are_split),
