@@ -45,7 +45,7 @@ void backup_images_record(const struct api_cache *cache, const Node__BackupImage
 
     AUTO_FREE char *reason =
         xasprintf("%s/%s: %.300s", image->revision->project, image->revision->name, error ? error : "deployed during the backup");
-    if (!error && backup_cluster_due_ms(cache) != INT64_MAX)
+    if (!error && backup_cluster_is_automatic(cache))
       api_set_text(&backup->missing_images, reason);
     else
       mark_incomplete(backup, reason);

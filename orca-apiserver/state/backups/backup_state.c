@@ -458,6 +458,10 @@ static int64_t due_after_change_ms(const struct api_cache *cache, const Model__B
   return due > earliest ? due : earliest;
 }
 
+bool backup_cluster_is_automatic(const struct api_cache *cache) {
+  return active_policy(cache, NULL) != NULL;
+}
+
 int64_t backup_cluster_due_ms(const struct api_cache *cache) {
   const Model__BackupPolicy *policy = active_policy(cache, NULL);
   size_t count;

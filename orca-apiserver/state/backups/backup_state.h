@@ -64,6 +64,7 @@ bool backup_has_targets(const struct api_cache *cache);
 /* When the next backup of a part is due by the schedule; INT64_MAX: never. In the past: now. */
 int64_t backup_due_ms(const struct api_cache *cache, const struct backup_subject *subject, const char *slot);
 int64_t backup_cluster_due_ms(const struct api_cache *cache);
+bool backup_cluster_is_automatic(const struct api_cache *cache);
 /* When a service, a job or the cluster, whose last complete backup ended at `since`, has missed two intervals; INT64_MAX: it has no schedule. */
 int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, const char *service, int64_t since_ms);
 /* ret: the backup that is to be proven. */

@@ -71,7 +71,10 @@ static void test_a_deploy_during_a_backup_causes_another_instead_of_an_alarm(voi
   (void)state;
   struct world *w = backup_world();
   const int64_t at = MIDNIGHT + DAY + 3 * HOUR;
-  put_backup(w, cluster_backup(at));
+  Model__Backup *running = cluster_backup(at);
+  api_set_text(&running->by, BACKUP_BY_SCHEDULE);
+  PB_SET(running, ended_ms, 0);
+  put_backup(w, running);
   put_revision(w, "shop", "db", 1, BUILT, NULL);
 
   Node__BackupImages saved = NODE__BACKUP_IMAGES__INIT;
