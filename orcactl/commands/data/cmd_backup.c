@@ -67,6 +67,36 @@ static json_t *new_backup_body(const struct ctl *ctl, const char *name) {
   return body;
 }
 
+static int wait_for_running_backups(struct ctl *ctl, struct err *err) {
+  AUTO_BUF struct buf path = BUF_INIT(1024);
+  const char *name;
+  if (backup_list_path(ctl, true, &path, &name, err) < 0)
+    return -1;
+
+  for (bool running = true; running; backup_pause()) {
+    AUTO_JSON json_t *reply = NULL;
+    if (backup_get(ctl, buf_str(&path), &reply, err) < 0)
+      return -1;
+
+    running = false;
+    json_each(backup, json_object_get(reply, "backups")) running |= !*json_text(backup, "ended");
+  }
+  return 0;
+}
+
+/* A running backup, such as an automatic one, lacks the latest writes, so it cannot replace the requested one. */
+static int request_backup(struct ctl *ctl, const char *path, json_t *body, json_t **ret, struct err *err) {
+  while (api_call(ctl, "POST", path, body, ret, err) < 0) {
+    if (err->code != ERR_CONFLICT || !strstr(err->msg, "is already in progress"))
+      return -1;
+
+    view_say(stderr, "note: %s; the new backup starts after it", err->msg);
+    if (wait_for_running_backups(ctl, err) < 0)
+      return -1;
+  }
+  return 0;
+}
+
 int cmd_backup_create(struct ctl *ctl) {
   struct buf path = BUF_INIT(1024);
   struct err err;
@@ -74,7 +104,7 @@ int cmd_backup_create(struct ctl *ctl) {
   int rc = backup_list_path(ctl, false, &path, &name, &err);
   json_t *body = new_backup_body(ctl, name), *b = NULL;
   if (rc == 0)
-    rc = api_call(ctl, "POST", buf_str(&path), body, &b, &err);
+    rc = request_backup(ctl, buf_str(&path), body, &b, &err);
   json_decref(body);
   buf_free(&path);
   if (rc < 0)

@@ -146,6 +146,18 @@ def test_a_backup_goes_on_after_its_agent_was_killed_and_left_a_lock():
 
 
 @pytest.mark.long
+def test_a_manual_backup_waits_for_a_running_one():
+    with Cluster() as c:
+        deploy(c, settings(local(c.dir / "disk")), SERVICE + '[service.backup]\npre_hook = ["sh", "-c", "until [ -e /data/go ]; do sleep 0.1; done"]\n')
+        assert c.api("POST", "/api/v1/backups?project=shop", {"service": "db"}).status < 300
+        asked = in_background(c, "backup", "create", "shop/db")
+        assert "the new backup starts after it" in asked.stdout.readline()
+
+        inside(c, "sh", "-c", ": >/data/go")
+        assert "shop.db.2: complete" in asked.communicate(timeout=120)[0]
+
+
+@pytest.mark.long
 def test_the_schedule_makes_and_proves_backups():
     with Cluster() as c:
         deploy(c, settings(local(c.dir / "disk"), more='schedule = "*/2 * * * * *"\nkeep_min = 2'))
