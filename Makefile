@@ -169,6 +169,7 @@ help:
 	  'make test-risk     run the other system tests of CI: data, access, an upgrade and sanitized daemons' \
 	  'make test-long     run the shards of the slow tests that have not passed at this commit (options: SHARD=cluster-*, AGAIN=1)' \
 	  'make test-long-status  list the shards and their results' \
+	  'make test-year     simulate a year of daily work and accidents on three servers (SEED=1)' \
 	  'make test-cluster  test package installation, restarts and upgrades under load, in systemd containers' \
 	  'make bench         run the benchmarks and write the results to build/bench/' \
 	  'make fuzz          run each fuzzer for TIME seconds (for example, TIME=60)' \

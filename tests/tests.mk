@@ -135,7 +135,7 @@ bench-tools: $(BENCH)
 
 # ---------------------------------------------------------------- single suites
 
-.PHONY: coverage soak test-integration test-cluster test-sim test-sanitize test-threads test-fuzz docs fuzz
+.PHONY: coverage soak test-year test-integration test-cluster test-sim test-sanitize test-threads test-fuzz docs fuzz
 
 test-unit: $(UNIT) $(TOOLS)
 	@tests/lib/run-units $(UNIT)
@@ -163,6 +163,10 @@ MINUTES ?= 30
 soak: all
 	@deploy/local/deps test
 	@tests/run soak --minutes $(MINUTES) $(if $(SEED),--seed $(SEED))
+
+test-year:
+	@deploy/local/deps test
+	@$(if $(FAULT),tests/year/with-fault $(FAULT)) tests/run year $(if $(SEED),--seed $(SEED))
 
 docs: $(B)/tests/spec-reference $(B)/bin/orcactl
 	@$(B)/bin/orcactl --markdown >docs/reference/commands.md

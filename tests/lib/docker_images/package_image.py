@@ -37,11 +37,11 @@ def add_entry(tar: tarfile.TarFile, name: str, kind: bytes, mode: int, data: byt
     tar.addfile(info, io.BytesIO(data))
 
 
-def package_image(tag: str, *packages: str) -> str:
+def package_image(tag: str, *packages: str, unused: re.Pattern[str] | None = None) -> str:
     """Their dependencies are not followed, but for libraries."""
     with subprocess.Popen(["docker", "import", "--change", "ENV PATH=/usr/sbin:/usr/bin:/bin", "-", tag], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as docker:
         with tarfile.open(fileobj=docker.stdin, mode="w|", dereference=True) as tar:
-            for path in package_files(packages):
+            for path in package_files(packages, unused):
                 tar.add(path)
             for name in ("sh", "mkdir", "chown", "id", "cat", "sleep"):
                 add_entry(tar, f"bin/{name}", tarfile.SYMTYPE, 0o777, target="busybox")

@@ -22,9 +22,10 @@ def git(*args, cwd=None):
 class GitHost:
     """with GitHost() as host: url = host.create('acme/infra'); …; host.statuses"""
 
-    def __init__(self, address="127.0.0.1"):
+    def __init__(self, address="127.0.0.1", port=0, root=None):
+        """root: a directory that outlives the server, instead of a temporary one."""
         self.dir = tempfile.TemporaryDirectory(prefix="orca-git-host-")
-        self.root = pathlib.Path(self.dir.name)
+        self.root = pathlib.Path(root or self.dir.name)
         self.statuses, self.private = [], set()
         host = self
 
@@ -94,7 +95,7 @@ class GitHost:
 
             do_GET = do_POST = answer
 
-        self.server = http.server.ThreadingHTTPServer((address, 0), Handler)
+        self.server = http.server.ThreadingHTTPServer((address, port), Handler)
         self.url = f"http://{address}:{self.server.server_port}"
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 

@@ -17,16 +17,18 @@ class Quiet(http.server.SimpleHTTPRequestHandler):
 
 
 class PackageRepo:
-    def __init__(self, address):
-        self.address = address
+    def __init__(self, address, port=0, kept=None):
+        """kept: a directory that outlives the server, instead of a temporary one."""
+        self.address, self.port, self.kept = address, port, kept
 
     def __enter__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="orca-repo-"))
-        (self.folder / "gnupg").mkdir(mode=0o700)
-        (self.folder / "www").mkdir()
+        self.folder = pathlib.Path(self.kept or tempfile.mkdtemp(prefix="orca-repo-"))
         self.env = {**os.environ, "GNUPGHOME": str(self.folder / "gnupg")}
-        self._run("gpg", "--batch", "--quiet", "--passphrase", "", "--quick-generate-key", "tests", "ed25519", "sign", "never")
-        self.server = http.server.ThreadingHTTPServer((self.address, 0), functools.partial(Quiet, directory=self.folder / "www"))
+        if not (self.folder / "www").exists():
+            (self.folder / "www").mkdir(parents=True)
+            (self.folder / "gnupg").mkdir(mode=0o700)
+            self._run("gpg", "--batch", "--quiet", "--passphrase", "", "--quick-generate-key", "tests", "ed25519", "sign", "never")
+        self.server = http.server.ThreadingHTTPServer((self.address, self.port), functools.partial(Quiet, directory=self.folder / "www"))
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
         self.url = f"http://{self.address}:{self.server.server_port}"
         return self
@@ -35,7 +37,8 @@ class PackageRepo:
         self.server.shutdown()
         self.server.server_close()
         subprocess.run(["gpgconf", "--kill", "all"], env=self.env, check=False)
-        shutil.rmtree(self.folder, ignore_errors=True)
+        if not self.kept:
+            shutil.rmtree(self.folder, ignore_errors=True)
 
     def _run(self, *command):
         done = subprocess.run(command, env=self.env, capture_output=True, text=True, check=False)

@@ -1,0 +1,191 @@
+"""Accidents. The company recovers with orca's advice, and with docs/cluster/recovery.md where no cluster is left to give any."""
+import random
+import re
+import signal
+import subprocess
+import time
+
+from year import advice, checks
+from year.company import Company, eventually, on_each
+from year.daily import FAILOVER_SECONDS, RESTART_SECONDS, push
+from year.ledger import HOME, ORDERS, PAGES, POSTS, STATEFUL, STREAMS, UPLOADS, Stream
+from year.server import Server
+from year.steps import step
+
+UNTIL_REPAIRED = float("inf")
+REROUTING_SECONDS = 10  # docs/cluster/servers.md: traffic shifts after about a second, and instances move after 3 to 4
+ARCHIVE_LAG_SECONDS = 90  # docs/services/databases.md: "about a minute"
+STANDBY_LAG_SECONDS = 30 + 30  # docs/services/standby.md: one interval, plus the duration of a sync
+
+
+def _streams_on(company: Company, server: Server) -> list[Stream]:
+    return [stream for stream in STATEFUL if stream.volume and company.server_of(stream.volume) is server]
+
+
+def _allow_outage_of(company: Company, server: Server) -> None:
+    """Only services that need a volume on this server stay unavailable."""
+    pinned = _streams_on(company, server)
+    company.ledger.allow_downtime(REROUTING_SECONDS, HOME)
+    company.ledger.allow_downtime(FAILOVER_SECONDS, ORDERS)
+    company.ledger.allow_downtime(REROUTING_SECONDS, POSTS, UPLOADS, PAGES)
+    company.ledger.allow_downtime(UNTIL_REPAIRED, *pinned, *([POSTS] if UPLOADS in pinned else []))  # blog/web serves both
+
+
+def _server_with_data(company: Company, chance: random.Random) -> Server:
+    stream = chance.choice(STATEFUL)
+    if stream.volume:
+        return company.server_of(stream.volume)
+
+    primary = next(member for member in company.office.query("orcactl db status shop/db")["members"] if member["role"] == "primary")
+    return next(server for server in company.state.servers if server.name == primary["node"])
+
+
+@step()
+def power_cut(company: Company, chance: random.Random) -> None:
+    victim = _server_with_data(company, chance)
+    _allow_outage_of(company, victim)
+    company.cut_power([victim])
+    time.sleep(chance.uniform(45, 75))  # longer than a failover may take
+    victim.boot()
+
+
+@step()
+def blackout(company: Company, chance: random.Random) -> None:
+    company.ledger.allow_downtime(UNTIL_REPAIRED, *STREAMS)
+    company.cut_power(company.state.servers)
+    for server in chance.sample(company.state.servers, len(company.state.servers)):
+        server.boot()
+        time.sleep(chance.uniform(0, 10))
+
+
+@step()
+def full_disk(company: Company, chance: random.Random) -> None:
+    victim = _server_with_data(company, chance)
+    _allow_outage_of(company, victim)
+    company.ledger.allow_downtime(UNTIL_REPAIRED, ORDERS)  # a primary with a full disk keeps its role while it runs
+    victim.disk.fill()
+    try:
+        advice.follow(company, advice.await_problem(company, f"node {victim.name}: .*disk"))
+        for _ in range(chance.randrange(40, 60)):  # the runaway file keeps growing
+            victim.disk.fill()
+            time.sleep(1)
+    finally:
+        victim.disk.free()
+
+
+def _interrupt(company: Company, chance: random.Random, command: str, within: float, where: str = ".") -> None:
+    """As with Ctrl-C, a lost SSH connection or an empty laptop battery."""
+    cause, delay = chance.choice([signal.SIGINT, signal.SIGHUP, signal.SIGKILL]), chance.uniform(0.2, within)
+    with company.office.start(command, where) as process:
+        try:
+            output = process.communicate(timeout=delay)[0]
+        except subprocess.TimeoutExpired:
+            process.send_signal(cause)
+            output = process.communicate(timeout=60)[0]
+    company.office.log(f"$ {command}\n{output}{cause.name} after {delay:.1f} s, exit code {process.returncode}")
+
+
+def _await_operations(company: Company) -> None:
+    def running() -> list[str]:
+        return [f"{one['id']} is {one['state']}" for one in company.office.query("orcactl operations list")["operations"] if not one["ended"]]
+
+    eventually("interrupted work finishes", 600, running)
+
+
+@step()
+def interrupted_deploy(company: Company, chance: random.Random) -> None:
+    company.change_theme()
+    _interrupt(company, chance, "orcactl deploy", 4, where="blog")
+    company.run("orcactl deploy", where="blog")
+
+
+@step()
+def interrupted_move(company: Company, chance: random.Random) -> None:
+    stream = chance.choice([POSTS, UPLOADS, PAGES])
+    home = company.server_of(stream.volume)
+    target = chance.choice([server for server in company.state.servers if server is not home])
+
+    company.ledger.allow_downtime(RESTART_SECONDS, stream, *([POSTS] if stream is UPLOADS else []))
+    _interrupt(company, chance, f"orcactl volume move {stream.volume} {target.name} --yes", 6)
+    _await_operations(company)
+
+
+@step()
+def interrupted_drill(company: Company, chance: random.Random) -> None:
+    company.ledger.allow_downtime(FAILOVER_SECONDS, ORDERS)
+    _interrupt(company, chance, f"orcactl drill node {chance.choice(company.state.servers).name} --yes", 10)
+    _await_operations(company)
+
+    nodes = company.office.query("orcactl nodes")["nodes"]
+    checks.require("no node stays drained", [f"{node['name']} is {node['state']}" for node in nodes if node["state"] != "ready"])
+
+
+def _recover_volume(company: Company, stream: Stream, lost_at: float) -> None:
+    output = advice.follow(company, advice.await_problem(company, f"^volume {stream.volume} .*`"))
+    if stream is PAGES:
+        since = max(advice.time_after("written after", output), lost_at - STANDBY_LAG_SECONDS)
+    else:
+        since = company.state.backed_up[stream.service]
+    company.ledger.allow_loss(stream, since, lost_at)
+
+
+@step()
+def lost_server(company: Company, chance: random.Random) -> None:
+    victim = _server_with_data(company, chance)
+    streams = _streams_on(company, victim)
+    _allow_outage_of(company, victim)
+    company.cut_power([victim])
+    lost_at = time.time()
+    company.discard(victim)
+
+    for stream in streams:
+        _recover_volume(company, stream, lost_at)
+    company.add_master(*company.new_servers(1))
+    advice.follow(company, advice.await_problem(company, f"^member .* {victim.name}\\b"))
+    advice.follow(company, advice.await_problem(company, f"^node {victim.name} .*`"))
+
+
+def _restore_cluster(company: Company, first: Server) -> str:
+    company.office.packages.add_to(first)
+    done = first.run("sh", "-c", f"orcactl restore-cluster /mnt/backups --address {first.address} --yes 2>&1", data=company.state.recovery_key.encode(),
+                     check=False, timeout=1800)
+    output: str = done.stdout.decode()
+    company.office.log(f"restore-cluster on {first.name}: exit code {done.returncode}\n{output}")
+    checks.require("commands succeed", [f"restore-cluster exited with {done.returncode}:\n{output}"] if done.returncode else [])
+    return output
+
+
+def _repeat_changes(company: Company, chance: random.Random) -> None:
+    """Step 6 of the runbook."""
+    for line in company.set_api_key().splitlines()[1:]:
+        advice.follow(company, line)
+    company.run("orcactl deploy")
+    company.run("orcactl deploy", where="blog")
+    if company.state.greeting:
+        company.edit_greeting(company.state.servers[0])
+    push(company, chance)
+
+
+@step()
+def total_loss(company: Company, chance: random.Random) -> None:
+    state, old = company.state, company.state.servers.copy()
+    company.ledger.allow_downtime(UNTIL_REPAIRED, *STREAMS)
+    company.cut_power(old)
+    lost_at = time.time()
+    for stream in STATEFUL:
+        company.ledger.allow_loss(stream, state.backed_up[stream.service] if stream.volume else lost_at - ARCHIVE_LAG_SECONDS, lost_at)
+
+    first, *others = company.new_servers(3)
+    on_each(old, company.discard)
+    plan = _restore_cluster(company, first)
+    company.log_in(first)
+
+    for node in re.findall(r"^Node (\S+) is not responding", plan, re.M):
+        advice.follow(company, advice.await_problem(company, f"^node {node} .*`"))
+    for server in others:
+        company.add_master(server)
+    advice.follow(company, plan.splitlines()[-1])
+
+    state.dns[:] = state.servers
+    if state.changed > advice.time_after("state is from", plan):
+        _repeat_changes(company, chance)

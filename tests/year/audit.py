@@ -1,0 +1,82 @@
+"""Observes the applications after a step, and applies the checks."""
+import time
+
+from year import checks
+from year.clients import Clients, fetch
+from year.company import Company, eventually
+from year.ledger import STATEFUL, STREAMS, Stream
+
+RECOVERY_SECONDS = 300
+ACTIVITY_SECONDS = 120
+
+
+def wrong_sites(company: Company) -> list[str]:
+    """Asks every server often enough to reach every replica."""
+    state, violations = company.state, []
+    shop = {"release": state.releases["web"], "key": state.api_key, "greeting": state.greeting}
+    for server in state.dns * 4:
+        violations += checks.wrong_identity("shop/web", shop, fetch(server, "shop.test", "/"))
+        violations += checks.wrong_identity("blog/web", {"theme": state.theme}, fetch(server, "blog.test", "/"))
+    return sorted(set(violations))
+
+
+def _wrong_background_work(company: Company, since: float) -> list[str]:
+    state, violations = company.state, []
+    activity = fetch(state.dns[0], "shop.test", "/activity")
+    for process in ("worker", "report"):
+        seen = activity.get(process, {"at": 0})
+        if seen["at"] < since:
+            violations.append(f"shop/{process} has done no work since {checks.clock(since)}")
+        violations += checks.wrong_identity(f"shop/{process}", {"release": state.releases[process], "key": state.api_key}, seen)
+    return violations
+
+
+def _unhealthy(company: Company) -> list[str]:
+    text = company.office.attempt("orcactl status", quiet=True).text
+    return [] if text.startswith("Healthy") and "deploying" not in text else [text]
+
+
+def _unserved(company: Company, since: float) -> list[str]:
+    served = {(request.stream, request.server) for request in company.ledger.requests if request.sent > since and not request.error}
+    return [f"no {stream.name} request succeeds through {server.name}" for stream in STREAMS for server in company.state.dns
+            if (stream.name, server.name) not in served]
+
+
+def _check_data(company: Company, stream: Stream) -> int:
+    """Returns the number of writes that were lost within the window. Later steps do not expect those."""
+    writes = company.ledger.writes[stream.name]
+    before = writes.copy()
+    stored = fetch(company.state.dns[0], stream.host, f"/{stream.name}")
+
+    checks.require(f"acknowledged {stream.name} are present", checks.lost_writes(before, stored, company.ledger.losses.get(stream.name)))
+    checks.require(f"production has only its own {stream.name}", checks.foreign_writes(writes.copy(), stored))
+
+    lost = {name: write._replace(acknowledged=None) for name, write in before.items() if write.acknowledged and stored.get(name) != write.digest}
+    writes.update(lost)
+    return len(lost)
+
+
+def audit(company: Company, clients: Clients) -> str:
+    """Raises Violation, or returns a summary of the step's effect on clients."""
+    state, ledger = company.state, company.ledger
+    began = time.time()
+    eventually("status becomes healthy", RECOVERY_SECONDS, lambda: _unhealthy(company))
+
+    healthy = time.time()
+    state.note_changes()
+    state.dns[:] = state.servers
+    eventually("clients succeed once status is healthy", checks.DETECTION_SECONDS, lambda: _unserved(company, healthy))
+    checks.require("the expected release serves", wrong_sites(company))
+    eventually("the worker and the cron job run", ACTIVITY_SECONDS, lambda: _wrong_background_work(company, began))
+
+    clients.drain()
+    lost = {stream.name: _check_data(company, stream) for stream in STATEFUL}
+    requests = ledger.requests.copy()
+    checks.require("status agrees with the clients", checks.false_health(requests, ledger.statuses.copy()))
+    checks.require("downtime is within the documented limit", checks.excess_downtime(requests, ledger.downtime))
+
+    del ledger.requests[:len(requests)]
+    ledger.forget_step()
+    failed = {stream.name: sum(1 for request in requests if request.error and request.stream == stream.name) for stream in STREAMS}
+    effects = [f"{count} {name} {verb}" for verb, counts in (("failed", failed), ("lost", lost)) for name, count in counts.items() if count]
+    return ", ".join([f"{len(requests)} requests", *effects])
