@@ -163,7 +163,7 @@ def test_a_service_stays_with_the_host_path_that_it_writes_to(tmp_path):
         deploy_on(c, "n2", service(more=f'mounts = ["{tmp_path}/data:/data"]') + readers)
         c.api("POST", "/api/v1/cluster/nodes/n2/drain")
         runs_on(c, "n1", "reader")
-        assert [i["node"] for name in ("db", "follower") for i in c.instances(name)] == ["n2", "n2"]
+        assert [i["node"] for i in c.instances("db")] == ready_nodes(c, "follower") == ["n2"]
         c.deploy("shop", service(more=everywhere))
         runs_on(c, "n1")
 
