@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "common/alloc.h"
+#include "common/curl_setup.h"
 #include "common/packages/version.h"
 #include "common/http/http.h"
 #include "common/json.h"
@@ -79,14 +80,10 @@ static int get(const char *url, const char *user, const char *password, const ch
   *a = (struct registry_answer){.body = BUF_INIT(want->max)};
   snprintf(accept, sizeof accept, "Accept: %s", want->accept ? want->accept : "*/*");
   struct curl_slist *headers = allocated(curl_slist_append(NULL, accept));
-  curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
-  curl_easy_setopt(curl, CURLOPT_URL, url);
-  curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, scheme);
-  curl_easy_setopt(curl, CURLOPT_REDIR_PROTOCOLS_STR, scheme);
+  curl_setup(curl, url, scheme, why);
   curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, want->redirects ? 1L : 0L); /* libcurl sends the login only to the first host */
   curl_easy_setopt(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-  curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, want->ms);
   curl_easy_setopt(curl, CURLOPT_USERAGENT, orca_user_agent);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);

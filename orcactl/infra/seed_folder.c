@@ -23,6 +23,7 @@
 #include "orcactl/import/engine.h"
 #include "orcactl/infra/seed_index.h"
 #include "orcactl/infra/seed_stream.h"
+#include "orcactl/setup/run_program.h"
 
 #define STOP_IT "stop the containers that write to it with `docker compose stop`, then deploy again"
 
@@ -129,7 +130,7 @@ static int start_tar(const char *folder, int out, pid_t *ret, struct err *err) {
   posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
   int failed = posix_spawnp(ret, "tar", &actions, NULL, (char *const *)(uintptr_t)argv, (char *[]){NULL});
   posix_spawn_file_actions_destroy(&actions);
-  return failed ? err_errno(err, failed, "tar") : 0;
+  return failed ? run_program_start_error("tar", failed, err) : 0;
 }
 
 /* 1: tar has not read all of it. */

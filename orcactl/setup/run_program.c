@@ -4,12 +4,26 @@
 #include <fcntl.h>
 #include <spawn.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 extern char **environ;
+
+const char *run_program_self(void) {
+  const char *launcher = getenv("ORCACTL_LAUNCHER");
+  return launcher && *launcher ? launcher : "/proc/self/exe";
+}
+
+int run_program_start_error(const char *program, int error, struct err *err) {
+  err_errno(err, error, "%s", program);
+  if (error == ENOENT && !strchr(program, '/'))
+    snprintf(err->msg, sizeof err->msg, "this command requires `%.100s`, which is not installed: install it, or add its directory to PATH", program);
+  return -1;
+}
 
 /* input, output, errors: file descriptors for its stdin, stdout and stderr; -1: this process's. */
 static int run(const char *const *argv, int input, int output, int errors, struct err *err) {
@@ -26,7 +40,7 @@ static int run(const char *const *argv, int input, int output, int errors, struc
     rc = posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ);
   posix_spawn_file_actions_destroy(&actions);
   if (rc != 0)
-    return err_errno(err, rc, "%s", argv[0]);
+    return run_program_start_error(argv[0], rc, err);
   while (waitpid(pid, &status, 0) < 0)
     if (errno != EINTR)
       return err_errno(err, errno, "%s", argv[0]);

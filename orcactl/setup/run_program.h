@@ -5,6 +5,11 @@
 #include "common/buf.h"
 #include "common/err.h"
 
+/* The path that starts this orcactl again. In the standalone bundle, /proc/self/exe is the dynamic loader, so its launcher sets ORCACTL_LAUNCHER. */
+const char *run_program_self(void);
+/* Describes the errno of a failed posix_spawnp(), and keeps it in err->sys_errno. Returns -1. */
+int run_program_start_error(const char *program, int error, struct err *err);
+
 /* argv ends with NULL; argv[0] is looked up in PATH. Waits until it ends; -1 unless its exit code is 0. */
 int run_program(const char *const *argv, struct err *err);
 /* The same, with this descriptor as its stdout. */

@@ -14,6 +14,7 @@
 #include "common/file.h"
 #include "orcactl/core/api.h"
 #include "orcactl/streams/exec_client.h"
+#include "orcactl/setup/run_program.h"
 
 #define TAR_BLOCK 512
 #define TAR_TYPE 156 /* place of the type in a header */
@@ -70,7 +71,7 @@ static int run_tar(struct ctl *ctl, const char *const *argv, const char *name, c
   int failed = posix_spawnp(&pid, "tar", &actions, NULL, (char *const *)(uintptr_t)argv, environ);
   posix_spawn_file_actions_destroy(&actions);
   if (failed)
-    err_errno(&err, failed, "tar");
+    run_program_start_error("tar", failed, &err);
   close(tars);
   int rc = failed ? ctl_fail(ctl, &err) : stream(ctl, name, path, write, write ? ours : -1, write ? -1 : ours, false);
   close(ours);

@@ -17,6 +17,7 @@
 #include "orcactl/tui/fetch.h"
 #include "orcactl/tui/screen.h"
 #include "orcactl/tui/tui.h"
+#include "orcactl/setup/run_program.h"
 
 struct session {
   struct tui tui;
@@ -63,7 +64,7 @@ static void wait_for_enter(void) {
 static int run(char **argv) {
   extern char **environ;
   pid_t child;
-  int status = 0, rc = posix_spawn(&child, "/proc/self/exe", NULL, NULL, argv, environ);
+  int status = 0, rc = posix_spawn(&child, run_program_self(), NULL, NULL, argv, environ);
   if (rc != 0) {
     fprintf(stderr, "orcactl: %s\n", strerror(rc));
     return -1;
@@ -74,7 +75,7 @@ static int run(char **argv) {
 }
 
 /* Runs orcactl with these arguments on the terminal. What a failed one has printed stays until Enter. */
-static void run_program(const json_t *words, bool pauses) {
+static void run_command(const json_t *words, bool pauses) {
   char *argv[32] = {(char[]){"orcactl"}};
   size_t i;
   json_t *word;
@@ -112,7 +113,7 @@ static void carry_out(struct session *s, struct tui_action *a) {
     fetch_unfollow(s->fetch, a->request);
     break;
   case TUI_PROGRAM:
-    run_program(a->body, a->pauses);
+    run_command(a->body, a->pauses);
     break;
   case TUI_CLEAR:
     screen_clear();

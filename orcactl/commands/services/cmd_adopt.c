@@ -16,6 +16,7 @@
 #include "orcactl/import/earlier_copies.h"
 #include "orcactl/import/engine.h"
 #include "orcactl/import/write_project.h"
+#include "orcactl/setup/run_program.h"
 
 struct adoption {
   struct ctl *ctl;
@@ -37,7 +38,7 @@ static int run_verb(const struct adoption *a, const char *const *words) {
   }
   while (*words)
     argv[n++] = *words++;
-  if (posix_spawn(&pid, "/proc/self/exe", NULL, NULL, (char *const *)(uintptr_t)argv, environ) != 0)
+  if (posix_spawn(&pid, run_program_self(), NULL, NULL, (char *const *)(uintptr_t)argv, environ) != 0)
     return CTL_FAILED;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
     ;
