@@ -4,6 +4,10 @@
 
 #include "common/packages/apt_script.h"
 
+/* A shell command that precedes the installation of orca-worker. With its recommendations, wireguard-tools installs another kernel on servers whose
+ * kernel is not a Debian package. */
+#define PACKAGES_ADD_WIREGUARD_TOOLS "apt_get install -y -q --no-install-recommends wireguard-tools >/dev/null 2>&1 || true; "
+
 /* Defines the shell function `add_recommended WIREGUARD`, which installs what orca's installed packages recommend and the machine lacks: apt leaves
  * it out without a word when its lists are old, or when the server's image is set up so. WIREGUARD not empty: the cluster encrypts, for which a
  * kernel without WireGuard needs wireguard-go. A failure is a warning: a node works without backups and git. */

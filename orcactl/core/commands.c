@@ -634,15 +634,18 @@ const struct ctl_command ctl_commands[] = {
    "orcactl db import shop/db2 --from shop/db",
    {{"from", 0, "NAME", "source database"}}},
   {"version", "", 0, 0, cmd_version, "show the client and cluster versions", NULL, "orcactl version", {{0}}},
-  {"setup", "USER@HOST...", 1, -1, cmd_setup, "set up a cluster on new servers over SSH",
+  {"setup", "[USER@HOST...]", 0, -1, cmd_setup, "set up a cluster on new servers over SSH",
    "Installs orca on each server. The first three servers become masters; with two servers, only the first does. Unless the infra directory (-C,\n"
    "default: ./infra) already exists, creates it with a cluster.toml and an example service. Then deploys it and waits for the HTTPS certificate.\n"
+   "With --local, creates a cluster on this server from the installed packages, needs no domain, and prints a login link for the web UI.\n"
    "The command is safe to rerun.",
    "orcactl setup root@a.example.com root@b.example.com root@c.example.com --domain example.com --email ops@example.com",
    {{"domain", 0, "DOMAIN", "cluster domain; `*.DOMAIN` must resolve to the servers"},
     {"email", 0, "ADDRESS", "contact address for the certificate authority"},
     {"network", 0, "CIDR", "IP range for cluster traffic, or `public` for the SSH addresses (default: a private network shared by all servers, if any)"},
-    {"packages", 0, "SOURCE", "package repository URL or directory (default: this machine's package source)"}}},
+    {"packages", 0, "SOURCE", "package repository URL or directory (default: this machine's package source)"},
+    {"local", 0, NULL, "set up this server instead of using SSH"},
+    {"public-address", 0, "IP", "with --local: the IP address at which you reach this server, if it is behind NAT"}}},
   {"init", "", 0, 0, cmd_init, "create a cluster with this server as its first master",
    "Creates the daemon keys, the cluster CA, master.key, the first admin token, node.toml and a context named \"default\" (or --context). Afterward,\n"
    "start the daemons with `systemctl enable --now orca-master.target`.",

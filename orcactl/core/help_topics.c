@@ -42,6 +42,7 @@ const struct ctl_help_entry ctl_variables[] = {
     {"ORCA_CA_HASH", "hash of the cluster CA, if ORCA_URL has no publicly trusted certificate"},
     {"ORCA_DIR", "infra directory to use if -C is not specified"},
     {"ORCA_HOME", "directory for contexts and tokens (default: `~/.orca`)"},
+    {"ORCA_PACKAGES", "package source for `orcactl setup` if --packages is not specified"},
     {"SSL_CERT_FILE", "CA bundle for verifying publicly trusted certificates"},
     {"BROWSER", "program that `orcactl open` starts"},
     {"NO_COLOR", "disables colored output"},

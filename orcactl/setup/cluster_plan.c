@@ -141,10 +141,10 @@ int cluster_plan_overlay(struct server *servers, size_t count, const char *dir, 
   const struct machine_network *machines[CLUSTER_SERVERS_MAX];
   struct overlay_range range;
   char wanted[20], taken[64], other[20] = "";
-  bool has_section; /* its deploy would undo what is added here */
+  bool has_section = false; /* its deploy would undo what is added here */
   *ret = (struct server_overlay){0};
   *ret_overlap = 0;
-  if (read_overlay(dir, ret, &has_section, err) < 0 || overlay_parse(ret->subnet, &range, err) < 0)
+  if ((dir && read_overlay(dir, ret, &has_section, err) < 0) || overlay_parse(ret->subnet, &range, err) < 0)
     return -1;
   list_networks(servers, count, networks);
   bool encrypts = network_needs_encryption(networks, count);

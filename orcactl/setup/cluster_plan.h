@@ -16,7 +16,7 @@ int cluster_plan_addresses(struct server *servers, size_t count, const char *net
 /* Whether the servers, and this machine, can connect to the masters. */
 int cluster_plan_check_ports(const struct server *servers, size_t count, struct err *err);
 /* Checks [overlay] of the infra directory's cluster.toml. Without one it takes the default range, or a free one where a server uses that.
- * ret_overlap: why it is not the default; else "". */
+ * dir may be NULL. ret_overlap: why it is not the default; else "". */
 int cluster_plan_overlay(struct server *servers, size_t count, const char *dir, struct server_overlay *ret, char ret_overlap[200], struct err *err);
 
 #endif

@@ -36,13 +36,18 @@ int cmd_init(struct ctl *ctl) {
     return CTL_USAGE;
   struct init_result made;
   struct err err;
-  if (init_run(&options, &made, &err) < 0)
+  int installed = init_find_installed(&options, &made, &err);
+  if (installed < 0 || (!installed && init_run(&options, &made, &err) < 0))
     return ctl_fail(ctl, &err);
   if (ctl->output == CTL_JSON) {
     json_t *out = json_pack("{s:s,s:s,s:s}", "node_toml", made.node_toml, "ca_sha256", made.ca_hash, "context", made.context);
     int rc = ctl_print_json(ctl, out);
     json_decref(out);
     return rc;
+  }
+  if (installed) {
+    printf("The installer has already initialized this server. Run `orcactl web` to get a login link for the web UI.\n");
+    return CTL_OK;
   }
   printf("Initialized this server as a master: %s\n", made.node_toml);
   printf("CA hash, for `orcactl login` on other machines: sha256:%s\n", made.ca_hash);

@@ -13,6 +13,7 @@
 #include "common/spec/spec.h"
 #include "common/tls/cert.h"
 #include "orcactl/connect/context.h"
+#include "common/spec/faults.h"
 
 #define TOKEN_LETTERS 52 /* of 5 bits: 260 */
 
@@ -150,4 +151,41 @@ int init_run(const struct init_options *options, struct init_result *ret, struct
   memcpy(ret->node_toml, plan.node.node_toml, sizeof ret->node_toml);
   memcpy(ret->context, plan.context, sizeof ret->context);
   return 0;
+}
+
+static bool asks_only_for_address(const struct init_options *o) {
+  const struct node_setup_options *node = &o->node;
+  return !node->name && !node->root && !node->docker && !node->http_port && !node->https_port && !node->public_address && !o->context &&
+         !o->cluster_id;
+}
+
+int init_find_installed(const struct init_options *options, struct init_result *ret, struct err *err) {
+  struct node_setup node = {0};
+  if (!asks_only_for_address(options) || geteuid() != 0 || access(LOCAL_SETUP_DONE, F_OK) < 0)
+    return 0;
+  if (node_setup_paths(&node, NULL, err) < 0)
+    return -1;
+  if (access(node.node_toml, F_OK) < 0)
+    return 0;
+
+  struct node_config config;
+  struct spec_faults faults = {0};
+  int rc = node_config_read(node.node_toml, &config, &faults, err);
+  spec_faults_free(&faults);
+  if (rc < 0)
+    return -1;
+
+  const char *address = options->node.address;
+  if (address && strcmp(address, config.address) != 0)
+    rc = err_set(err, ERR_CONFLICT,
+                 "the installer has already created a cluster here, with the address %s. To change the address, run `orcactl node address %.45s`. "
+                 "To log in, run `orcactl web`",
+                 config.address, address);
+  node_config_free(&config);
+  if (rc < 0 || read_ca_hash(&node, ret->ca_hash, err) < 0)
+    return -1;
+
+  memcpy(ret->node_toml, node.node_toml, sizeof ret->node_toml);
+  snprintf(ret->context, sizeof ret->context, "default");
+  return 1;
 }

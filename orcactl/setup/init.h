@@ -10,6 +10,10 @@
 #include "common/err.h"
 #include "orcactl/setup/node_setup.h"
 
+/* `orcactl setup --local` saves its settings under the first name before it creates the node, and renames the file once the cluster has them. */
+#define LOCAL_SETUP_PENDING "/etc/orca/setup.pending"
+#define LOCAL_SETUP_DONE "/etc/orca/setup.done"
+
 struct init_options {
   struct node_setup_options node;
   const char *context;    /* NULL: "default" */
@@ -24,5 +28,8 @@ struct init_result {
 };
 /* ERR_CONFLICT: this node is already a master, or the context belongs to another cluster. */
 int init_run(const struct init_options *options, struct init_result *ret, struct err *err);
+/* Describes the master that `orcactl setup --local` has created, if the options ask for nothing else. Returns 1 if so, 0 if there is no such
+ * master or other options are set, and -1 if only the address differs or on errors. */
+int init_find_installed(const struct init_options *options, struct init_result *ret, struct err *err);
 
 #endif

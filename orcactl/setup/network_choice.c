@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/socket_address.h"
+
 #define SHARED_BITS_MIN 8 /* 10.0.0.0/8 */
 
 static void choose(struct server_network *server, const char *address) {
@@ -78,6 +80,37 @@ bool network_choose_shared(struct server_network *const *servers, size_t count, 
       return true;
   }
   return false;
+}
+
+/* The usable entry with this address, or the first usable IPv4 address if `address` is NULL. */
+static const char *find_usable(const struct machine_network *machine, const char *address) {
+  for (size_t i = 0; i < machine->count; i++) {
+    const struct machine_entry *entry = &machine->list[i];
+    bool matches = address ? strcmp(entry->address, address) == 0 : entry->range.prefix > 0;
+    if (matches && machine_entry_is_usable(entry))
+      return entry->address;
+  }
+  return NULL;
+}
+
+bool network_guess_reached(struct server_network *server, const struct network_hints *hints) {
+  const char *ssh = find_usable(&server->machine, hints->ssh_server);
+  const char *local = ssh && !strchr(ssh, ':') ? ssh : find_usable(&server->machine, hints->outward);
+  if (!local)
+    local = find_usable(&server->machine, NULL);
+  if (!local)
+    local = ssh;
+  if (!local)
+    return false;
+
+  const char *reached = ssh ? ssh : local;
+  bool client_is_inside = ssh && address_is_private(hints->ssh_client);
+  if (address_is_private(reached) && !client_is_inside && socket_address_is_for_others(hints->cloud))
+    reached = hints->cloud;
+
+  snprintf(server->local, sizeof server->local, "%s", local);
+  snprintf(server->reached, sizeof server->reached, "%s", reached);
+  return true;
 }
 
 bool network_is_behind_nat(const struct server_network *server) {

@@ -21,6 +21,15 @@ bool network_choose_obvious(struct server_network *const *servers, size_t count)
  * is no further one. */
 bool network_choose_shared(struct server_network *const *servers, size_t count, size_t *next);
 
+/* What a server can learn about its addresses without asking another machine. Unknown values are "". */
+struct network_hints {
+  char ssh_client[INET6_ADDRSTRLEN], ssh_server[INET6_ADDRSTRLEN]; /* the two ends of the user's SSH session */
+  char outward[INET6_ADDRSTRLEN];                                  /* on the device of the default route */
+  char cloud[INET6_ADDRSTRLEN];                                    /* the public address that cloud-init has recorded */
+};
+/* Sets `local` and `reached` for a server that sets itself up. False: it has no address that other machines can reach. */
+bool network_guess_reached(struct server_network *server, const struct network_hints *hints);
+
 bool network_is_behind_nat(const struct server_network *server);
 /* Where people reach the server's API, if not at its address; else NULL. */
 const char *network_public_address(const struct server_network *server);

@@ -54,6 +54,17 @@ static const char check_script[] =
     "done\n"
     "[ -z \"$faults\" ] || { echo \"$faults\"; exit 1; }\n";
 
+/* Precedes check_script on this machine. sudo removes SSH_CONNECTION from the environment, but an ancestor process still has it. */
+static const char local_hints_script[] =
+    "pid=$$\n"
+    "while [ -z \"$SSH_CONNECTION\" ] && [ \"${pid:-0}\" -gt 1 ]; do\n"
+    "  SSH_CONNECTION=$(tr '\\0' '\\n' 2>/dev/null <\"/proc/$pid/environ\" | sed -n 's/^SSH_CONNECTION=//p')\n"
+    "  pid=$(sed -n 's/^PPid:[[:space:]]*//p' \"/proc/$pid/status\")\n"
+    "done\n"
+    "printf '\\nssh_client=%s\\n' \"${SSH_CONNECTION%% *}\"\n"
+    "sed -n -E 's/.*\"(public[-_]ipv4|publicIpAddress)\": *\"([0-9.]+)\".*/cloud_address=\\2/p' /run/cloud-init/instance-data.json 2>/dev/null\n"
+    "command -v ip >/dev/null || { echo 'ip is not installed: run apt-get install iproute2'; exit 1; }\n";
+
 /* bash is a part of every Debian system. */
 static const char probe_script[] = "for place in $1; do\n"
                                    "  (said=$(LC_ALL=C timeout 5 bash -c 'exec 3<>/dev/tcp/$0' \"$place\" 2>&1 </dev/null) ||\n"
@@ -66,16 +77,16 @@ static const char repository_script[] =
                      "script=$(curl -fsS \"$1/install.sh\") || exit\n"
                      "printf '%s\\n' \"$script\" | sh -s orca-master\n";
 
-static const char folder_script[] = PACKAGES_APT_GET "add_packages() { apt_get install -y -q \"$1\"/*.deb; }\n"
+static const char folder_script[] = PACKAGES_APT_GET "add_packages() { " PACKAGES_ADD_WIREGUARD_TOOLS "apt_get install -y -q \"$1\"/*.deb; }\n"
                                                      "add_packages \"$1\" >/dev/null 2>&1 || { apt_get update -q && add_packages \"$1\"; } || exit\n"
                                                      "rm -rf \"$1\"\n";
 
-/* $1: options of `orcactl init`, $2: the token's name, $3: cluster.toml. */
+/* $1: options of `orcactl init`, $2: the name of a new admin token, if one is wanted, $3: cluster.toml. */
 static const char start_script[] = PACKAGES_ADD_RECOMMENDED
     "set -eu\n"
     "export HOME=/root\n"
     "add_recommended \"$(echo \"$3\" | grep wireguard)\"\n"
-    "[ -e /etc/orca/node.toml ] || orcactl init $1 >/dev/null\n"
+    "[ -e /etc/orca/node.toml ] || orcactl init --use $1 >/dev/null\n"
     "[ -d /root/.orca/tokens ] || { echo 'the server has no admin token: log in on this machine (orcactl login), or see docs/cluster/recovery.md'; "
     "exit 1; }\n"
     "systemctl enable -q --now orca-master.target\n"
@@ -90,7 +101,7 @@ static const char start_script[] = PACKAGES_ADD_RECOMMENDED
     "orcactl -C \"$dir\" deploy >\"$dir/log\" 2>&1 || { cat \"$dir/log\"; exit 1; }\n"
     "rm -rf \"$dir\"\n"
     "cat /etc/orca/keys/ca.pem\n"
-    "orcactl token create --name \"$2\" --role admin\n";
+    "[ -z \"$2\" ] || orcactl token create --name \"$2\" --role admin\n";
 
 /* The last line that the server has printed: ssh's own complaint, or that of a script. */
 static int fail(struct buf *output, struct err *err) {
@@ -105,12 +116,15 @@ static int fail(struct buf *output, struct err *err) {
 static int run_script(const struct server *server, bool as_root, const char *script, const char *const words[3], struct buf *output,
                       struct err *err) {
   bool root = strncmp(server->target, "root@", 5) == 0;
-  const char *const argv[] = {"ssh", "-o", "ConnectTimeout=10", "--", server->target, root || !as_root ? "sh" : "sudo -n sh", NULL};
+  const char *const shell[] = {"sh", NULL};
+  const char *const ssh[] = {"ssh", "-o", "ConnectTimeout=10", "--", server->target, root || !as_root ? "sh" : "sudo -n sh", NULL};
   struct buf text = BUF_INIT(65536);
   buf_add_str(&text, "set --");
   for (size_t i = 0; i < 3; i++)
     buf_printf(&text, " '%s'", words[i] ? words[i] : "");
-  buf_printf(&text, "\n%s", script);
+  buf_printf(&text, "\n%s%s", server->is_local && script == check_script ? local_hints_script : "", script);
+
+  const char *const *argv = server->is_local ? shell : ssh;
   int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "out of memory") : run_program_quietly(argv, buf_str(&text), output, err);
   buf_free(&text);
   return rc < 0 ? fail(output, err) : 0;
@@ -175,6 +189,20 @@ static void read_network(struct server *server, const char *output) {
     memcpy(network->local, outward, sizeof network->local);
 }
 
+static void read_local_network(struct server *server, const char *output) {
+  struct server_network *network = &server->network;
+  struct network_hints hints;
+  machine_network_parse(&network->machine, output);
+  read_value(output, "\nnode_address=", ADDRESS_LETTERS, network->address, sizeof network->address);
+  read_value(output, "\nssh_client=", ADDRESS_LETTERS, hints.ssh_client, sizeof hints.ssh_client);
+  read_value(output, "\nssh_address=", ADDRESS_LETTERS, hints.ssh_server, sizeof hints.ssh_server);
+  read_value(output, "\noutward=", ADDRESS_LETTERS, hints.outward, sizeof hints.outward);
+  read_value(output, "\ncloud_address=", ADDRESS_LETTERS, hints.cloud, sizeof hints.cloud);
+
+  memcpy(server->ssh_client, hints.ssh_client, sizeof server->ssh_client);
+  network_guess_reached(network, &hints);
+}
+
 int server_check(struct server *server, bool master, struct err *err) {
   struct buf output = BUF_INIT(OUTPUT_MAX);
   char hostname[256];
@@ -183,7 +211,10 @@ int server_check(struct server *server, bool master, struct err *err) {
     return -1;
   }
   const char *said = buf_str(&output);
-  read_network(server, said);
+  if (server->is_local)
+    read_local_network(server, said);
+  else
+    read_network(server, said);
   read_value(said, "\nhostname=", HOST_LETTERS "_", hostname, sizeof hostname);
   read_value(said, "\narchitecture=", NAME_LETTERS, server->architecture, sizeof server->architecture);
   read_value(said, "\nnode_name=", NAME_LETTERS, server->name, sizeof server->name);
@@ -196,6 +227,8 @@ int server_check(struct server *server, bool master, struct err *err) {
     node_setup_name_of_host(hostname, server->name);
   else if (!*server->name || !*server->cluster_id)
     return err_set(err, ERR_INVALID, "/etc/orca/node.toml on the server does not identify the node and its cluster");
+  if (server->is_local && !*server->network.local)
+    return err_set(err, ERR_INVALID, "this server has no IP address that other machines can reach: for a local cluster, run `orcactl init`");
   return *server->network.local ? 0 : err_set(err, ERR_INVALID, "the SSH session did not report the server's address");
 }
 
@@ -316,26 +349,47 @@ static void print_warning(const struct server *server, const char *output) {
   fprintf(stderr, "%s: %s\n", server->target, CLEAN(line));
 }
 
-int server_start(const struct server *server, const struct server_overlay *overlay, struct server_login *ret, struct err *err) {
+void server_print_settings(const struct server *server, const struct server_overlay *overlay, struct buf *to) {
+  const char *address = server->network.address;
+  buf_printf(to, strchr(address, ':') ? "[api]\nlisten = [\"[%s]:6880\"]\ntls = true\n" : "[api]\nlisten = [\"%s:6880\"]\ntls = true\n", address);
+  server_overlay_print(overlay, to);
+}
+
+static int start(const struct server *server, const char *token_name, const char *settings, struct buf *output, struct err *err) {
   const struct server_network *network = &server->network;
   const char *public_address = network_public_address(network);
-  struct buf output = BUF_INIT(OUTPUT_MAX), settings = BUF_INIT(4096);
-  char id[9] = "", name[32], options[160];
-  if (crypto_random_id(id, sizeof id - 1, err) < 0)
-    return -1;
-  snprintf(name, sizeof name, "setup-%s", id);
+  char options[160];
   snprintf(options, sizeof options, "--address %s%s%s%.45s", network->address, network_is_behind_nat(network) ? " --behind-nat" : "",
            public_address ? " --public-address " : "", public_address ? public_address : "");
-  buf_printf(&settings,
-             strchr(network->address, ':') ? "[api]\nlisten = [\"[%s]:6880\"]\ntls = true\n" : "[api]\nlisten = [\"%s:6880\"]\ntls = true\n",
-             network->address);
-  server_overlay_print(overlay, &settings);
-  int rc = run_script(server, true, start_script, (const char *const[3]){options, name, buf_str(&settings)}, &output, err);
-  if (rc == 0) {
-    print_warning(server, buf_str(&output));
+  if (run_script(server, true, start_script, (const char *const[3]){options, token_name, settings}, output, err) < 0)
+    return -1;
+
+  print_warning(server, buf_str(output));
+  return 0;
+}
+
+int server_start(const struct server *server, const struct server_overlay *overlay, struct server_login *ret, struct err *err) {
+  struct buf output = BUF_INIT(OUTPUT_MAX), settings = BUF_INIT(4096);
+  char id[9] = "", name[32];
+  if (crypto_random_id(id, sizeof id - 1, err) < 0)
+    return -1;
+
+  snprintf(name, sizeof name, "setup-%s", id);
+  server_print_settings(server, overlay, &settings);
+  int rc = start(server, name, buf_str(&settings), &output, err);
+  if (rc == 0)
     rc = read_login(buf_str(&output), ret, err);
-  }
   buf_wipe(&output);
   buf_free(&settings);
+  return rc;
+}
+
+int server_start_local(const struct server *server, const char *settings, struct err *err) {
+  if (strchr(settings, '\''))
+    return err_set(err, ERR_INVALID, "the saved settings contain a single quote");
+
+  struct buf output = BUF_INIT(OUTPUT_MAX);
+  int rc = start(server, NULL, settings, &output, err);
+  buf_free(&output);
   return rc;
 }

@@ -1,5 +1,5 @@
-/* A server that `orcactl setup` prepares, over the system's ssh. All steps may be repeated. Scripts are fixed; the values in them have been checked.
- * Threads: none. */
+/* A server that `orcactl setup` prepares, over the system's ssh or locally. All steps may be repeated. Scripts are fixed; the values in them have
+ * been checked. Threads: none. */
 #ifndef ORCA_ORCACTL_SETUP_SERVER_H
 #define ORCA_ORCACTL_SETUP_SERVER_H
 
@@ -12,8 +12,10 @@
 #define SERVER_CA_MAX 4096
 
 struct server {
-  const char *target; /* USER@HOST */
-  char host[254];     /* the name or address at which this machine reaches it */
+  const char *target;                /* USER@HOST */
+  bool is_local;                     /* this machine: scripts run without ssh, and `target` is only a label */
+  char ssh_client[INET6_ADDRSTRLEN]; /* with is_local: where the user has logged in from, or "" */
+  char host[254];                    /* the name or address at which this machine reaches it */
   struct server_network network;
   uint16_t ssh_port;
   char architecture[16];
@@ -52,5 +54,9 @@ struct server_overlay {
 void server_overlay_print(const struct server_overlay *overlay, struct buf *to);
 /* Makes the server a master, unless it is one, and opens its API to other machines, with TLS. Warnings go to stderr. */
 int server_start(const struct server *server, const struct server_overlay *overlay, struct server_login *ret, struct err *err);
+/* Appends the cluster.toml that server_start() deploys. */
+void server_print_settings(const struct server *server, const struct server_overlay *overlay, struct buf *to);
+/* Like server_start(), but deploys these settings and creates no further token. */
+int server_start_local(const struct server *server, const char *settings, struct err *err);
 
 #endif

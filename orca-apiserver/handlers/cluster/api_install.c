@@ -58,7 +58,7 @@ static const char script_end[] = PACKAGES_ADD_RECOMMENDED
     "chmod 755 \"$dir\"\n"
     "echo 'installing orca' >&2\n"
     "[ -n \"$packages\" ] && set_of=$(echo \"$dir\"/*.deb)\n"
-    "add_packages() { apt_get install -y -q $set_of >\"$dir/log\" 2>&1; }\n"
+    "add_packages() { " PACKAGES_ADD_WIREGUARD_TOOLS "apt_get install -y -q $set_of >\"$dir/log\" 2>&1; }\n"
     "add_packages || { apt_get update -q 2>>\"$dir/log\" && add_packages; } || { tail -n 20 \"$dir/log\" >&2; fail 'the "
     "packages could not be installed'; }\n"
     "[ -z \"$packages\" ] || install -D -m 644 -t /var/lib/orca/packages \"$dir\"/*.deb\n"

@@ -21,6 +21,7 @@
 #include "orcactl/setup/cluster_plan.h"
 #include "orcactl/setup/run_program.h"
 #include "orcactl/views/view.h"
+#include "orcactl/commands/cluster/local_setup.h"
 
 #define CERTIFICATE_SECONDS 180
 
@@ -40,6 +41,10 @@ static bool is_email(const char *text) {
 
 static int check_arguments(struct ctl *ctl) {
   const char *domain = ctl_value(ctl, "domain"), *email = ctl_value(ctl, "email");
+  if (!ctl->argc)
+    return ctl_usage(ctl, "specify the servers as USER@HOST, or use --local to set up this server");
+  if (ctl_value(ctl, "public-address"))
+    return ctl_usage(ctl, "--public-address requires --local");
   if (!domain || !email)
     return ctl_usage(ctl, "--domain and --email are required");
   if (spec_check_host(domain) || *domain == '*' || !strchr(domain, '.'))
@@ -62,10 +67,10 @@ static const char *infra_dir(const struct ctl *ctl) {
   return ctl->dir ? ctl->dir : "infra";
 }
 
-/* --packages, or where this machine has orca's from. */
+/* --packages, $ORCA_PACKAGES, or where this machine has orca's from. */
 static int find_packages(const struct ctl *ctl, char out[PATH_MAX], struct err *err) {
   static const char carried[] = "/usr/share/orca/packages";
-  const char *given = ctl_value(ctl, "packages");
+  const char *given = ctl_value(ctl, "packages") ? ctl_value(ctl, "packages") : getenv("ORCA_PACKAGES");
   char line[512];
   out[0] = 0;
   FILE *f = given ? NULL : fopen("/etc/apt/sources.list.d/orca.sources", "re");
@@ -349,7 +354,7 @@ static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
 }
 
 static int deploy(const struct ctl *ctl, const char *dir, struct err *err) {
-  const char *const argv[] = {"/proc/self/exe", "-C", dir, "--context", ctl->context.name, "deploy", NULL};
+  const char *const argv[] = {run_program_self(), "-C", dir, "--context", ctl->context.name, "deploy", NULL};
   if (run_program(argv, err) == 0)
     return 0;
   return err->sys_errno
@@ -469,6 +474,9 @@ static int set_up(struct ctl *ctl, struct server *servers) {
 }
 
 int cmd_setup(struct ctl *ctl) {
+  if (ctl_flag(ctl, "local"))
+    return local_setup_run(ctl);
+
   int code = check_arguments(ctl);
   if (code != CTL_OK)
     return code;

@@ -109,8 +109,35 @@ static void overlaps(void **state) {
   assert_int_equal(other.address, 0x64600000);
 }
 
+static void guesses(struct network_hints hints, const char *local, const char *reached) {
+  assert_true(network_guess_reached(&one, &hints));
+  assert_string_equal(one.local, local);
+  assert_string_equal(one.reached, reached);
+}
+
+static void a_server_guesses_where_the_user_reaches_it(void **state) {
+  (void)state;
+  make(&one, "", "10.0.0.2", "192.0.2.5");
+  machine_network_add_address(&one.machine, "eth0", "2001:db8::5", 0);
+
+  guesses((struct network_hints){0}, "10.0.0.2", "10.0.0.2");
+  guesses((struct network_hints){.outward = "192.0.2.5"}, "192.0.2.5", "192.0.2.5");
+  guesses((struct network_hints){.outward = "10.0.0.2", .ssh_server = "192.0.2.5", .cloud = "203.0.113.1"}, "192.0.2.5", "192.0.2.5");
+  guesses((struct network_hints){.outward = "10.0.0.2", .ssh_server = "127.0.0.1"}, "10.0.0.2", "10.0.0.2");
+  guesses((struct network_hints){.outward = "10.0.0.2", .ssh_server = "2001:db8::5"}, "10.0.0.2", "2001:db8::5");
+  guesses((struct network_hints){.ssh_client = "198.51.100.7", .ssh_server = "10.0.0.2", .cloud = "203.0.113.1"}, "10.0.0.2", "203.0.113.1");
+  guesses((struct network_hints){.ssh_client = "10.0.9.9", .ssh_server = "10.0.0.2", .cloud = "203.0.113.1"}, "10.0.0.2", "10.0.0.2");
+
+  make(&one, "", "127.0.0.2", NULL);
+  assert_false(network_guess_reached(&one, &(struct network_hints){.outward = "172.17.0.1"}));
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_private_network_beside_the_public_one), cmocka_unit_test(networks_that_only_look_alike),
-                                     cmocka_unit_test(cases_without_a_test), cmocka_unit_test(a_given_range), cmocka_unit_test(overlaps)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_private_network_beside_the_public_one),
+                                     cmocka_unit_test(networks_that_only_look_alike),
+                                     cmocka_unit_test(cases_without_a_test),
+                                     cmocka_unit_test(a_given_range),
+                                     cmocka_unit_test(overlaps),
+                                     cmocka_unit_test(a_server_guesses_where_the_user_reaches_it)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
