@@ -183,7 +183,7 @@ help:
 	  'make install       install programs, systemd units, man pages, completions and documentation (options: DESTDIR, PREFIX)' \
 	  'make deb           build Debian packages in build/deb (option: ARCH=arm64)' \
 	  'make apt-repo      build a signed APT repository and install.sh in build/apt (URL=https://...)' \
-	  'make release       build packages, a tarball, the changelog and signed checksums in build/release' \
+	  'make release       build the APT repository and all other downloads in build/release (URL=https://...)' \
 	  'make clean         remove build/'
 
 docker-rights:

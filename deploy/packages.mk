@@ -65,30 +65,40 @@ cross:
 	@$(MAKE) --no-print-directory B=$(BUILT) $(CROSS_CC) all
 	@rm -rf $(BUILT)/share && cp -r $(B)/share $(BUILT)/share
 
+CHANNEL ?= stable
 .PHONY: publishable
 publishable:
+	@command -v gpg >/dev/null || deploy/local/deps release
+	@deploy/release/settings '$(URL)' '$(CHANNEL)' '$(KEY)' >/dev/null
 	@$(if $(filter file,$(origin VERSION)),deploy/release/version --check-tree)
+	@deploy/local/deps release
 
 # A signed repository of these packages for any web server: make apt-repo URL=https://packages.example.com [CHANNEL=stable] [KEY=FINGERPRINT].
 # With ARCH=arm64 it adds those packages to the same repository.
 REPO ?= $(B)/apt
-CHANNEL ?= stable
 .PHONY: apt-repo
-apt-repo: publishable deb
-	@deploy/local/deps release
+apt-repo: publishable
+	@$(MAKE) --no-print-directory deb
 	@deploy/release/apt-repo $(REPO) '$(URL)' '$(CHANNEL)' '$(KEY)' $(DEBDIR)/*.deb
 
-# What a release consists of, in build/release: packages for x86-64 and arm64, an archive for other distributions, changes, signed checksums.
+# The repository and all other downloads, added to RELEASE: make release URL=https://packages.example.com [CHANNEL=stable] [KEY=FINGERPRINT].
+# ARCH=amd64 or ARCH=arm64 builds only that architecture.
 # SINCE=VERSION lists only the changes after that commit, or after a version that ends in a commit hash.
-RELEASE := $(B)/release
-ARCHIVE = $(RELEASE)/orca-$(VERSION)-linux-$(shell uname -m).tar.gz
-.PHONY: release
-release: publishable deb
-	@deploy/local/deps release
-	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)
-	@[ "$$(dpkg --print-architecture)" = arm64 ] || $(MAKE) --no-print-directory deb ARCH=arm64
-	@cp $(B)/deb/*.deb $(RELEASE)/ && if [ -d $(B)/deb-arm64 ]; then cp $(B)/deb-arm64/*.deb $(RELEASE)/; fi
-	@$(MAKE) --no-print-directory install B=$(B) DESTDIR=$(abspath $(RELEASE))/stage PREFIX=/usr/local >/dev/null
-	@deploy/release/archive $(RELEASE)/stage $(ARCHIVE)
-	@rm -rf $(RELEASE)/stage
-	@deploy/release/finish $(abspath $(RELEASE)) '$(VERSION)' '$(KEY)' '$(SINCE)'
+RELEASE ?= $(B)/release
+RELEASE_ARCHES = $(or $(ARCH),$(sort $(shell dpkg --print-architecture) arm64))
+RELEASE_INPUT := $(B)/release-input
+.PHONY: release release-architecture
+release: publishable
+	@rm -rf $(RELEASE_INPUT) && mkdir -p $(RELEASE_INPUT)
+	@deploy/release/changes '$(VERSION)' '$(SINCE)' >$(RELEASE_INPUT)/CHANGES.md
+	@for arch in $(RELEASE_ARCHES); do $(MAKE) --no-print-directory release-architecture ARCH=$$arch || exit; done
+	@deploy/release/publish $(RELEASE_INPUT) '$(RELEASE)' '$(URL)' '$(CHANNEL)' '$(KEY)' '$(VERSION)-$(DEB_REVISION)'
+
+# A cross build also needs this machine's wasmtime, to find the dependencies of orca-wasm.
+release-architecture:
+	@$(if $(filter-out amd64 arm64,$(ARCH)),echo 'ARCH=$(ARCH): use amd64 or arm64' >&2; false)
+	@deploy/wasm/fetch $(B)/bin
+	@$(if $(CROSS),deploy/wasm/fetch $(BUILT)/bin $(firstword $(subst -, ,$(TRIPLET))))
+	@$(MAKE) --no-print-directory deb DEBDIR=$(RELEASE_INPUT)/$(ARCH)/deb
+	@$(MAKE) --no-print-directory install B=$(BUILT) $(if $(CROSS),$(CROSS_CC)) DESTDIR=$(abspath $(RELEASE_INPUT))/$(ARCH)/stage PREFIX=/usr/local >/dev/null
+	@/usr/bin/python3 -B deploy/release/downloads.py $(ARCH) $(RELEASE_INPUT)/$(ARCH) $(BUILT) $(B)/release-cache/$(ARCH)

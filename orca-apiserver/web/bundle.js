@@ -37,6 +37,9 @@ const licenses = [...packages].sort().map((name) => {
   return `${name}\n\n${readFileSync(join(folder, file), "utf8")}\n`;
 });
 writeFileSync(join(out, "licenses.txt"), licenses.join("\n"));
+/* For the release's software bill of materials. The list is not served. */
+const manifests = [...packages].sort().map((name) => JSON.parse(readFileSync(join("node_modules", name, "package.json"), "utf8")));
+writeFileSync(join(out, "..", "web-packages.json"), JSON.stringify(manifests.map(({ name, version, license }) => ({ name, version, license }))));
 /* Written last: the apiserver has no page before. */
 for (const name of readdirSync(out)) writeFileSync(join(out, `${name}.gz`), gzipSync(readFileSync(join(out, name)), { level: 9 }));
 writeFileSync(join(out, "index.html.gz"), gzipSync(page, { level: 9 }));

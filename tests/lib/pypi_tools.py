@@ -7,7 +7,7 @@ import sys
 from orca import ROOT
 
 
-def run_module(requirement: str, module: str, *args: str) -> "subprocess.CompletedProcess[str]":
+def run_python(requirement: str, *args: str) -> "subprocess.CompletedProcess[str]":
     """requirement: "NAME==VERSION", which is installed at its first use."""
     folder = ROOT / "build/tests/pypi" / requirement
     folder.parent.mkdir(parents=True, exist_ok=True)
@@ -16,8 +16,12 @@ def run_module(requirement: str, module: str, *args: str) -> "subprocess.Complet
         if not folder.exists():
             subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--only-binary", ":all:", "--target", f"{folder}.new", requirement], check=True)
             os.rename(f"{folder}.new", folder)
-    return subprocess.run([sys.executable, "-m", module, *args], env={**os.environ, "PYTHONPATH": str(folder)}, capture_output=True, text=True,
+    return subprocess.run([sys.executable, *args], env={**os.environ, "PYTHONPATH": str(folder)}, capture_output=True, text=True,
                           timeout=300, check=False)
+
+
+def run_module(requirement: str, module: str, *args: str) -> "subprocess.CompletedProcess[str]":
+    return run_python(requirement, "-m", module, *args)
 
 
 def check_jsonschema(*args: str) -> "subprocess.CompletedProcess[str]":

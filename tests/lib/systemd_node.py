@@ -154,7 +154,7 @@ class SystemdNode(Machine):
             args += ["-v", volume]
         if pathlib.Path("/dev/net/tun").exists():  # for the agent's checks, and for wireguard-go
             args += ["--device", "/dev/net/tun"]
-        name, boot = image(self.system), ["/sbin/init"]
+        name, boot = self.image(), ["/sbin/init"]
         # With cgroup v1 each machine's Docker needs its own parent cgroup: in a shared one, other machines starve its low-priority builds.
         if (CGROUPS / "cpu").is_dir():
             args += ["--cgroup-parent", "/orca-test"]
@@ -164,7 +164,7 @@ class SystemdNode(Machine):
                 args += ["--ip", Network.address(), "--network", Network.name]
             host_docker(*args, name, *boot)
             wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
-            wait_for(lambda: self.sh("docker version -f '{{.Server.Version}}'", check=False), 30, every=0.2, message="Docker in a container")
+            self.wait_for_docker()
             self.address = host_docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", self.container)
             if self.firewall != "none":
                 self.enable_firewall(self.firewall)
@@ -172,6 +172,12 @@ class SystemdNode(Machine):
             self.__exit__()
             raise
         return self
+
+    def image(self):
+        return image(self.system)
+
+    def wait_for_docker(self):
+        wait_for(lambda: self.sh("docker version -f '{{.Server.Version}}'", check=False), 30, every=0.2, message="Docker in a container")
 
     def cut_power(self):
         """Every process of the machine ends at once, and its address answers nobody."""
@@ -198,3 +204,16 @@ class SystemdNode(Machine):
 
     def copy(self, source, to):
         host_docker("cp", str(source), f"{self.container}:{to}")
+
+
+class BareServer(SystemdNode):
+    """A new server with only systemd and curl."""
+
+    def __init__(self, system: str) -> None:
+        super().__init__(keeps_address=True, system=system, firewall="none")
+
+    def image(self) -> str:
+        return subprocess.run([ROOT / "tests/cluster/install/bare-image", self.system], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+    def wait_for_docker(self) -> None:
+        pass

@@ -1,6 +1,7 @@
-"""The install scripts wait for apt's locks, and a repository refuses a rebuilt package."""
+"""The install scripts wait for apt's locks, and publishing keeps a repository consistent."""
 import fcntl
 import os
+import pathlib
 import re
 import subprocess
 
@@ -50,3 +51,50 @@ def test_a_published_package_cannot_be_replaced(tmp_path):
         build("second")
         with pytest.raises(AssertionError, match="already published with different contents"):
             repo.publish(tmp_path)
+
+
+def small_release(directory: pathlib.Path, version: str, architecture: str) -> pathlib.Path:
+    """Like build/release-input, with empty packages and downloads that contain only the version."""
+    built = directory / version
+    for name in ("deb", "downloads"):
+        (built / architecture / name).mkdir(parents=True)
+    (built / "CHANGES.md").write_text(version)
+    for name in ("orcactl.tar.gz", "orcactl-image.tar.gz"):
+        (built / architecture / "downloads" / name).write_text(version)
+
+    control = directory / "package/DEBIAN/control"
+    control.parent.mkdir(0o755, parents=True, exist_ok=True)
+    for package, of in (("orca-common", "all"), ("orcactl", architecture)):
+        control.write_text(f"Package: {package}\nVersion: {version}\nArchitecture: {of}\nMaintainer: test\nDescription: empty\n")
+        subprocess.run(["dpkg-deb", "-b", directory / "package", built / architecture / "deb"], check=True, capture_output=True)
+    return built
+
+
+def test_a_release_keeps_earlier_ones_and_a_failed_one_changes_nothing(tmp_path: pathlib.Path) -> None:
+    with PackageRepo("127.0.0.1") as repo:
+        www = repo.folder / "www"
+        repo.release(small_release(tmp_path, "9-1", "arm64"), "9-1")
+        first = repo.verify()
+
+        second = small_release(tmp_path, "10-1", "amd64")
+        (second / "amd64/deb/truncated.deb").touch()
+        with pytest.raises(AssertionError):
+            repo.release(second, "10-1")
+        assert repo.verify() == first
+
+        (second / "amd64/deb/truncated.deb").unlink()
+        repo.release(second, "10-1")
+        assert repo.verify() > first
+        assert re.findall("^Version: (.*)", (www / "dists/stable/main/binary-arm64/Packages").read_text(), re.M) == ["9-1", "9-1"]
+        for script in ("install.sh", "orcactl-docker.sh"):
+            assert re.search("='amd64:10-1:[0-9a-f]{64} arm64:9-1:[0-9a-f]{64} '", (www / script).read_text())
+        for page in www.rglob("index.html"):
+            assert all((page.parent / link).is_file() for link in re.findall('href="(.*?)"', page.read_text()))
+
+
+@pytest.mark.parametrize("settings, remedy", [((), "URL=https://"), (("URL=https://packages.example.com",), "gpg --quick-generate-key")])
+def test_missing_settings_stop_a_release_before_it_builds(tmp_path: pathlib.Path, settings: tuple[str, ...], remedy: str) -> None:
+    environment = {"PATH": os.environ["PATH"], "GNUPGHOME": str(tmp_path)}
+    done = subprocess.run(["make", "-j2", "release", f"B={tmp_path}/build", *settings], cwd=ROOT, env=environment, capture_output=True, text=True, timeout=100, check=False)
+    subprocess.run(["gpgconf", "--kill", "all"], env=environment, check=False)
+    assert done.returncode and remedy in done.stderr and not (tmp_path / "build").exists()

@@ -11,7 +11,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 FILES = [
     ".gitattributes", "Makefile", "common/packages/version.c", "common/packages/version.h",
-    "deploy/release/archived-commit", "deploy/release/finish", "deploy/release/version",
+    "deploy/release/archived-commit", "deploy/release/changes", "deploy/release/version",
 ]
 NOON = 1798545600  # 2026-12-29 12:00:00 UTC
 ENV = {
@@ -142,13 +142,9 @@ def test_make_compiles_the_version_only_when_it_changes(tree: pathlib.Path) -> N
             compiles(f"VERSION={invalid}")
 
 
-def test_a_release_lists_its_changes_without_tags(tree: pathlib.Path, tmp_path: pathlib.Path) -> None:
-    (tmp_path / "gpg").symlink_to("/bin/true")
-    (tmp_path / "release").mkdir()
-
+def test_a_release_lists_its_changes_without_tags(tree: pathlib.Path) -> None:
     def changes(source: pathlib.Path, since: str) -> list[str]:
-        run(source, "deploy/release/finish", tmp_path / "release", version(source), "", since, PATH=f"{tmp_path}:{ENV['PATH']}")
-        return re.findall("^- (.*)", (tmp_path / "release/CHANGES.md").read_text(), re.M)
+        return re.findall("^- (.*)", run(source, "deploy/release/changes", version(source), since), re.M)
 
     previous = version(tree)
     commit(tree, NOON + 1, "second")

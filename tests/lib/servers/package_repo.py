@@ -47,6 +47,20 @@ class PackageRepo:
     def publish(self, folder, channel="stable"):
         self._run(ROOT / "deploy/release/apt-repo", self.folder / "www", self.url, channel, "", *pathlib.Path(folder).glob("*.deb"))
 
+    def release(self, built: pathlib.Path, version: str) -> None:
+        """The last step of `make release`. built: like build/release-input."""
+        self._run(ROOT / "deploy/release/publish", built, self.folder / "www", self.url, "stable", "", version)
+
+    def verify(self) -> set[str]:
+        """Checks that the signed checksums match and cover every file. Returns the paths."""
+        www = self.folder / "www"
+        self._run("gpg", "--batch", "--verify", www / "SHA256SUMS.asc", www / "SHA256SUMS")
+        subprocess.run(["sha256sum", "--quiet", "-c", "SHA256SUMS"], cwd=www, check=True)
+
+        listed = {line.split()[1] for line in (www / "SHA256SUMS").read_text().splitlines()}
+        assert {str(path.relative_to(www)) for path in www.rglob("*") if path.is_file()} == listed | {"SHA256SUMS", "SHA256SUMS.asc"}
+        return listed
+
     def add_to(self, node, packages="orca-master"):
         """Runs its install.sh. Without the distribution's own lists, which the machine's packages don't need any more."""
         node.sh("rm -f /etc/apt/sources.list")
