@@ -53,9 +53,17 @@ static bool is_about_to_stop(const struct sched_instance *instance) {
          (instance->record->revision != record->revision || instance->record->generation != record->generation);
 }
 
+/* All instances are needed only to order rollouts. Otherwise, the loss of one database member would keep every client from being replaced. */
+static uint32_t needed_instances(const struct sched_service *service, bool client_was_complete) {
+  bool is_established = rollout_of(service) && service->rollout->stable_revision;
+  if (is_established && (client_was_complete || !is_rolling_out(service)))
+    return 1;
+  return needs_count(service->record);
+}
+
 /* for_job: a run would not survive the gap of a service that is replaced stop-first, so it waits for the new instances. */
-static bool is_ready(const struct sched_service *service, bool for_job) {
-  uint32_t needed = needs_count(service->record), ready = 0;
+static bool is_ready(const struct sched_service *service, uint32_t needed, bool for_job) {
+  uint32_t ready = 0;
   for (size_t i = 0; i < service->instance_count; i++) {
     const struct sched_instance *instance = service->instances[i];
     const Model__InstanceStatus *status = sched_instance_status(instance);
@@ -134,7 +142,9 @@ static bool is_met(const struct sched_state *state, const struct sched_service *
     return false;
   if (by_start)
     return has_started(other);
-  return other->record ? is_ready(other, revision->spec->job) : outcome_of(other) == JOB_OUTCOME_SUCCEEDED;
+  if (!other->record)
+    return outcome_of(other) == JOB_OUTCOME_SUCCEEDED;
+  return is_ready(other, needed_instances(other, was_complete), revision->spec->job);
 }
 
 /* The first that the revision waits for; NULL: none, or one that does not exist. */

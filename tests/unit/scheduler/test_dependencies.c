@@ -245,6 +245,41 @@ static void limits_need_not_reserve(void **state) {
   assert_false(placed(r, "reserves"));
 }
 
+static void report_database(struct rig *r, uint64_t number, bool ready) {
+  Model__InstanceStatus status = in_phase(PHASE(RUNNING), ready, 0);
+  status.node = rig_instance(r, "db", number)->record->node;
+  PB_SET(&status, epoch, 1);
+  PB_SET(&status, number, number);
+  rig_put_instance_status(r, "db", &status);
+  rig_run(r);
+}
+
+static void an_established_dependency_needs_only_one_ready_instance(void **state) {
+  struct rig *r = *state;
+  Model__Service pair = MODEL__SERVICE__INIT;
+  PB_SET(&pair, revision, 1);
+  PB_SET(&pair, generation, 1);
+  PB_SET(&pair, replicas, 2);
+  deploy(r, "service", "db", 1, 1, "");
+  rig_put_service(r, "db", &pair);
+  deploy(r, "service", "first", 1, 1, "depends_on = [\"db\"]");
+  rig_run(r);
+
+  report_database(r, 1, true);
+  assert_false(placed(r, "first"));
+  report_database(r, 2, true);
+  assert_true(placed(r, "first"));
+  assert_int_equal(state_after(r, "db", 5000), STATE(COMPLETE));
+
+  report_database(r, 1, false);
+  deploy(r, "service", "second", 1, 1, "depends_on = [\"db\"]");
+  assert_true(placed(r, "second"));
+
+  report_database(r, 2, false);
+  deploy(r, "service", "third", 1, 1, "depends_on = [\"db\"]");
+  assert_false(placed(r, "third"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void) {
@@ -260,6 +295,7 @@ int main(void) {
       TEST(a_completed_one_does_not_run_again),
       TEST(what_has_ended_otherwise_fails_at_once),
       TEST(limits_need_not_reserve),
+      TEST(an_established_dependency_needs_only_one_ready_instance),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
