@@ -40,12 +40,21 @@ def _server_with_data(company: Company, chance: random.Random) -> Server:
     return next(server for server in company.state.servers if server.name == primary["node"])
 
 
+def _await_rescheduling(company: Company) -> None:
+    def incomplete() -> list[str]:
+        services = company.office.query("orcactl status shop/web shop/worker")["services"]
+        return [f"{one['name']} is {one['status']}: {one['last_error']}" for one in services if one["status"] != "running"]
+
+    eventually("stateless services regain their instances", 180, incomplete)
+
+
 @step()
 def power_cut(company: Company, chance: random.Random) -> None:
     victim = _server_with_data(company, chance)
     _allow_outage_of(company, victim)
     company.cut_power([victim])
     time.sleep(chance.uniform(45, 75))  # longer than a failover may take
+    _await_rescheduling(company)
     victim.boot()
 
 
@@ -85,9 +94,10 @@ def _interrupt(company: Company, chance: random.Random, command: str, within: fl
     company.office.log(f"$ {command}\n{output}{cause.name} after {delay:.1f} s, exit code {process.returncode}")
 
 
-def _await_operations(company: Company) -> None:
+def _await_operations(company: Company, kind: str) -> None:
     def running() -> list[str]:
-        return [f"{one['id']} is {one['state']}" for one in company.office.query("orcactl operations list")["operations"] if not one["ended"]]
+        operations = company.office.query("orcactl operations list")["operations"]
+        return [f"{one['id']} is {one['state']}" for one in operations if one["kind"] == kind and not one["ended"]]
 
     eventually("interrupted work finishes", 600, running)
 
@@ -107,14 +117,18 @@ def interrupted_move(company: Company, chance: random.Random) -> None:
 
     company.ledger.allow_downtime(RESTART_SECONDS, stream, *([POSTS] if stream is UPLOADS else []))
     _interrupt(company, chance, f"orcactl volume move {stream.volume} {target.name} --yes", 6)
-    _await_operations(company)
+    _await_operations(company, "move")
 
 
 @step()
 def interrupted_drill(company: Company, chance: random.Random) -> None:
     company.ledger.allow_downtime(FAILOVER_SECONDS, ORDERS)
     _interrupt(company, chance, f"orcactl drill node {chance.choice(company.state.servers).name} --yes", 10)
-    _await_operations(company)
+    _await_operations(company, "drill-node")
+
+    drills = [one for one in company.office.query("orcactl operations list")["operations"] if one["kind"] == "drill-node"]
+    latest = max(drills, key=lambda one: str(one["created"]), default={})
+    checks.require("the drill succeeds", [latest["error"]] if latest.get("state") == "failed" else [])
 
     nodes = company.office.query("orcactl nodes")["nodes"]
     checks.require("no node stays drained", [f"{node['name']} is {node['state']}" for node in nodes if node["state"] != "ready"])
@@ -138,6 +152,7 @@ def lost_server(company: Company, chance: random.Random) -> None:
     lost_at = time.time()
     company.discard(victim)
 
+    _await_rescheduling(company)
     for stream in streams:
         _recover_volume(company, stream, lost_at)
     company.add_master(*company.new_servers(1))
