@@ -176,14 +176,20 @@ def check_tui(command: list[str], environment: dict[str, str], directory: pathli
     os.set_blocking(terminal, False)
     screen = bytearray()
 
-    def shows_service() -> bool:
+    def shows(text: bytes) -> bool:
         with contextlib.suppress(BlockingIOError):
             screen.extend(os.read(terminal, 65536))
-        return b"standalone" in screen
+        return text in screen
 
     program = subprocess.Popen(command, stdin=device, stdout=device, stderr=device, env=environment, cwd=directory)
     try:
-        wait_for(shows_service, 60)
+        wait_for(lambda: shows(b"standalone"), 60)
+        screen.clear()
+        os.write(terminal, b"h")  # starts a second orcactl
+        wait_for(lambda: shows(b"Enter") and re.search(b"REV.*Enter", screen, re.S), 30)
+        screen.clear()
+        os.write(terminal, b"\n")
+        wait_for(lambda: shows(b"standalone"), 30)
         os.write(terminal, b"q")
         assert program.wait(30) == 0
     finally:
