@@ -156,7 +156,7 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 
 # ---------------------------------------------------------------- entry points
 
-.PHONY: help up down check test test-risk test-long test-long-status bench clean deps-build docker-rights
+.PHONY: help up down check test test-risk test-long test-long-status test-release bench clean deps-build docker-rights
 help:
 	@printf '%s\n' \
 	  'make               build all programs into build/bin' \
@@ -170,6 +170,7 @@ help:
 	  'make test-long     run the shards of the slow tests that have not passed at this commit (options: SHARD=cluster-*, AGAIN=1)' \
 	  'make test-long-status  list the shards and their results' \
 	  'make test-year     simulate a year of daily work and accidents on three servers (SEED=1)' \
+	  'make test-release  run what a stable release requires: both CI tiers, the long tests and three simulated years' \
 	  'make test-cluster  test package installation, restarts and upgrades under load, in systemd containers' \
 	  'make bench         run the benchmarks and write the results to build/bench/' \
 	  'make fuzz          run each fuzzer for TIME seconds (for example, TIME=60)' \
@@ -234,9 +235,9 @@ test-risk:
 	@deploy/local/deps build run web unit
 	@tests/run risk
 
-test-long:
+test-long test-release:
 	@deploy/local/deps test lint cluster long vm
-	@/usr/bin/python3 -B tests/tiers/long.py $(if $(AGAIN),--again) $(SHARD:%='%')
+	@/usr/bin/python3 -B tests/tiers/long.py $(if $(filter test-release,$@),--release) $(if $(AGAIN),--again) $(SHARD:%='%')
 
 test-long-status:
 	@/usr/bin/python3 -B tests/tiers/long.py --status

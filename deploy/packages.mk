@@ -82,6 +82,7 @@ apt-repo: publishable
 	@deploy/release/apt-repo $(REPO) '$(URL)' '$(CHANNEL)' '$(KEY)' $(DEBDIR)/*.deb
 
 # The repository and all other downloads, added to RELEASE: make release URL=https://packages.example.com [CHANNEL=stable] [KEY=FINGERPRINT].
+# The stable channel requires `make test-release` at this commit, or UNTESTED=1.
 # ARCH=amd64 or ARCH=arm64 builds only that architecture.
 # SINCE=VERSION lists only the changes after that commit, or after a version that ends in a commit hash.
 RELEASE ?= $(B)/release
@@ -90,6 +91,7 @@ RELEASE_INPUT := $(B)/release-input
 .PHONY: release release-architecture
 release: publishable
 	@rm -rf $(RELEASE_INPUT) && mkdir -p $(RELEASE_INPUT)
+	@deploy/release/gate '$(CHANNEL)' '$(UNTESTED)' >$(RELEASE_INPUT)/TESTS.txt
 	@deploy/release/changes '$(VERSION)' '$(SINCE)' >$(RELEASE_INPUT)/CHANGES.md
 	@for arch in $(RELEASE_ARCHES); do $(MAKE) --no-print-directory release-architecture ARCH=$$arch || exit; done
 	@deploy/release/publish $(RELEASE_INPUT) '$(RELEASE)' '$(URL)' '$(CHANNEL)' '$(KEY)' '$(VERSION)-$(DEB_REVISION)'

@@ -15,8 +15,7 @@ from shards import Shard, load, matches
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "build/test-long"
-BUDGET_SECONDS = 20 * 60
-TIMEOUT_SECONDS = 3 * BUDGET_SECONDS  # a shard's first run may also build images and earlier releases
+TIMEOUT_BUDGETS = 3  # a shard's first run may also build images and earlier releases
 CLEANUP_SECONDS = 180
 
 
@@ -39,18 +38,18 @@ def after_run(previous: Result | None, version: str, passed: bool, seconds: int)
     return Result(version, False, seconds, previous.last_passed if previous else None)
 
 
-def describe_run(passed: bool, seconds: int) -> str:
+def describe_run(shard: Shard, passed: bool, seconds: int) -> str:
     text = f"{'passed' if passed else 'FAILED'} in {seconds // 60}:{seconds % 60:02}"
-    if seconds > BUDGET_SECONDS:
-        return f"{text}, over the budget of {BUDGET_SECONDS // 60} minutes"
+    if seconds > shard.minutes * 60:
+        return f"{text}, over the budget of {shard.minutes} minutes"
     return text
 
 
-def describe(result: Result | None, version: str | None) -> str:
+def describe(shard: Shard, result: Result | None, version: str | None) -> str:
     if result is None:
         return "not run"
 
-    text = describe_run(result.passed, result.seconds) if result.version == version else "not run"
+    text = describe_run(shard, result.passed, result.seconds) if result.version == version else "not run"
     if has_passed(result, version) or not result.last_passed:
         return text
     return f"{text}; last passed at {result.last_passed}"
@@ -94,9 +93,9 @@ def execute(shard: Shard, log: pathlib.Path) -> bool:
                                    stderr=subprocess.STDOUT, start_new_session=True)
 
     try:
-        return process.wait(TIMEOUT_SECONDS) == 0
+        return process.wait(TIMEOUT_BUDGETS * shard.minutes * 60) == 0
     except subprocess.TimeoutExpired:
-        print(f"{shard.name}: timeout after {TIMEOUT_SECONDS // 60} minutes")
+        print(f"{shard.name}: timeout after {TIMEOUT_BUDGETS * shard.minutes} minutes")
         return False
     finally:
         if process.poll() is None:
@@ -111,7 +110,7 @@ def run(shard: Shard, version: str | None) -> bool:
     seconds = round(time.monotonic() - began)
 
     summary = log.read_text(errors="replace").splitlines()[-(1 if passed else 12):]
-    print(f"{shard.name}: {describe_run(passed, seconds)}", *summary, sep="\n    ", flush=True)
+    print(f"{shard.name}: {describe_run(shard, passed, seconds)}", *summary, sep="\n    ", flush=True)
 
     if version and tree_version() == version:
         write_result(shard, after_run(read_result(shard), version, passed, seconds))
@@ -125,7 +124,7 @@ def report(shards: list[Shard], version: str | None) -> bool:
     results = [read_result(shard) for shard in shards]
     width = max(len(shard.name) for shard in shards)
     for shard, result in zip(shards, results):
-        print(f"{shard.name:{width}}  {describe(result, version)}")
+        print(f"{shard.name:{width}}  {describe(shard, result, version)}")
 
     passed = sum(has_passed(result, version) for result in results)
     print(f"{passed} of {len(shards)} shards have passed at {version or 'this tree, which has uncommitted changes'}")
@@ -135,11 +134,12 @@ def report(shards: list[Shard], version: str | None) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--status", action="store_true", help="only report; exit with 0 if all shards have passed at this commit")
+    parser.add_argument("--release", action="store_true", help="include the shards that only a release requires")
     parser.add_argument("--again", action="store_true", help="also run the shards that have passed")
     parser.add_argument("patterns", nargs="*", default=["*"], help="names of shards, with * as a wildcard")
     options = parser.parse_args()
 
-    shards = load()
+    shards = [shard for shard in load() if options.release or not shard.release_only]
     version = tree_version()
     if options.status:
         return 0 if report(shards, version) else 1

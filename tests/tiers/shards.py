@@ -7,7 +7,8 @@ import tomllib
 from typing import Any
 
 DEFINITION = pathlib.Path(__file__).with_name("shards.toml")
-KEYS = {"run", "env", "parts", "slices"}
+KEYS = {"run", "env", "parts", "slices", "release_only", "minutes"}
+BUDGET_MINUTES = 20
 
 
 @dataclasses.dataclass(frozen=True)
@@ -15,6 +16,8 @@ class Shard:
     name: str
     arguments: list[str]  # of tests/run
     env: dict[str, str]
+    release_only: bool
+    minutes: int  # the budget
     patterns: list[str] = dataclasses.field(default_factory=lambda: ["*"])
     earlier_patterns: list[str] = dataclasses.field(default_factory=list)  # of the parts that take precedence
 
@@ -35,20 +38,20 @@ def _parts(whole: Shard, parts: dict[str, list[str]]) -> list[Shard]:
     earlier: list[str] = []
     for part, patterns in parts.items():
         name = f"{whole.name}-{part}"
-        shards.append(Shard(name, whole.arguments, {**whole.env, "ORCA_TEST_SHARD": name}, patterns, earlier))
+        shards.append(dataclasses.replace(whole, name=name, env={**whole.env, "ORCA_TEST_SHARD": name}, patterns=patterns, earlier_patterns=earlier))
         earlier = earlier + patterns
     return shards
 
 
 def _slices(whole: Shard, count: int) -> list[Shard]:
-    return [Shard(f"{whole.name}-{n}", whole.arguments, {**whole.env, "ORCA_TEST_SLICE": f"{n}/{count}"}) for n in range(1, count + 1)]
+    return [dataclasses.replace(whole, name=f"{whole.name}-{n}", env={**whole.env, "ORCA_TEST_SLICE": f"{n}/{count}"}) for n in range(1, count + 1)]
 
 
 def _divide(name: str, table: dict[str, Any]) -> list[Shard]:
     if "run" not in table or set(table) - KEYS or {"parts", "slices"} <= set(table):
-        raise ValueError(f"[{name}] has the keys {', '.join(table)}: set run, and optionally env and either parts or slices")
+        raise ValueError(f"[{name}] has the keys {', '.join(table)}: set run, and optionally env, release_only, minutes and either parts or slices")
 
-    whole = Shard(name, shlex.split(table["run"]), table.get("env", {}))
+    whole = Shard(name, shlex.split(table["run"]), table.get("env", {}), table.get("release_only", False), table.get("minutes", BUDGET_MINUTES))
     if "parts" in table:
         return _parts(whole, table["parts"])
     if "slices" in table:

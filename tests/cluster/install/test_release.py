@@ -41,7 +41,7 @@ VERSION = f"{SOURCE_VERSION}-1"
 def make_release(repo: PackageRepo, architecture: str) -> None:
     """An explicit VERSION permits uncommitted changes."""
     output("make", f"-j{os.cpu_count()}", "release", f"URL={repo.url}", f"RELEASE={repo.folder}/www", f"ARCH={architecture}", f"VERSION={SOURCE_VERSION}",
-           cwd=ROOT, env=repo.env)
+           "UNTESTED=1", cwd=ROOT, env=repo.env)
 
 
 @pytest.fixture(scope="module")

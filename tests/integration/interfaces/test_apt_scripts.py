@@ -58,7 +58,8 @@ def small_release(directory: pathlib.Path, version: str, architecture: str) -> p
     built = directory / version
     for name in ("deb", "downloads"):
         (built / architecture / name).mkdir(parents=True)
-    (built / "CHANGES.md").write_text(version)
+    for name in ("CHANGES.md", "TESTS.txt"):
+        (built / name).write_text(version)
     for name in ("orcactl.tar.gz", "orcactl-image.tar.gz"):
         (built / architecture / "downloads" / name).write_text(version)
 

@@ -16,6 +16,9 @@ run = "first"
 [second]
 run = "second"
 slices = 2
+[year]
+run = "year"
+release_only = true
 """
 # Logs its call. A file named fail-SUITE or hang-SUITE in build/ decides its result.
 RUNNER = """#!/bin/sh
@@ -129,3 +132,21 @@ def test_an_interrupted_run_cleans_up_and_resumes(tree):
 
     (tree.build / "hang-second").unlink()
     assert tree.run()[::2] == (0, ["second 1/2", "second 2/2"])
+
+
+def test_a_stable_release_requires_every_shard_at_its_commit(tree):
+    def gate(*arguments):
+        done = subprocess.run([tree.root / "deploy/release/gate", *arguments], capture_output=True, text=True, timeout=60, check=False)
+        return done.returncode, done.stdout, done.stderr
+
+    assert tree.run()[0] == 0
+    status, _, error = gate("stable")
+    assert status == 1 and "3 of 4 shards" in error and "make test-release" in error
+    for arguments in (("stable", "1"), ("beta",)):
+        status, report, error = gate(*arguments)
+        assert status == 0 and re.search("^year +not run$", report, re.M) and error.startswith("Warning: 3 of 4 shards")
+
+    assert tree.run("--release")[::2] == (0, ["year whole"])
+    assert gate("stable")[::2] == (0, "")
+    tree.commit()
+    assert gate("stable")[0] == 1
