@@ -47,7 +47,8 @@ def unpack(commit, source):
     """Replaces the directory `source` with the commit's files."""
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
-        pytest.skip(f"this clone lacks commit {commit}, whose packages the test needs: if it is shallow, `git fetch --unshallow`")
+        end_test = pytest.fail if os.environ.get("ORCA_TEST_REQUIRE_HISTORY") else pytest.skip
+        end_test(f"this clone lacks commit {commit}, whose packages the test needs: if it is shallow, `git fetch --unshallow`")
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)

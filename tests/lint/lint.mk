@@ -54,6 +54,7 @@ lint-docs: $(B)/tests/spec-reference $(B)/bin/orcactl
 TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu17' tidy
 TIDY_FILES = $(shell git ls-files '*.c')
 lint-tidy: $(GEN_H)
+	@$(if $(TIDY_FILES),,echo 'lint-tidy: Git lists no C files: run it in a clone' >&2; false)
 	@set -o pipefail; echo $(TIDY_FILES) | $(call TIDY)
 # Without the analyzer.
 lint-changed: $(GEN_H)

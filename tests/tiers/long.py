@@ -87,7 +87,7 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 def execute(shard: Shard, log: pathlib.Path) -> bool:
     # The caller's options could narrow a shard, or point it at other programs.
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ORCA_", "PYTEST_", "MAKEFLAGS"))}
-    env = inherited | shard.env | {"ORCA_TEST_LOGS": str(RESULTS / shard.name)}
+    env = inherited | shard.env | {"ORCA_TEST_LOGS": str(RESULTS / shard.name), "ORCA_TEST_REQUIRE_HISTORY": "1"}
     with log.open("w") as output:
         process = subprocess.Popen([ROOT / "tests/run", *shard.arguments], env=env, stdin=subprocess.DEVNULL, stdout=output,
                                    stderr=subprocess.STDOUT, start_new_session=True)

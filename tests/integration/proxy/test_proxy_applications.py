@@ -14,6 +14,7 @@ import pytest
 from certificates import Authority
 from proxy_util import HOST, Origin, Proxy, Rules, free_port, tunnel, wait_for, with_gateway
 
+pytestmark = pytest.mark.sanitized
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 
@@ -270,8 +271,7 @@ def test_django_sees_a_buffered_body(tmp_path):
 from django.core.wsgi import get_wsgi_application
 from django.http import HttpResponse
 from django.urls import path
-
-pytestmark = pytest.mark.sanitizedsettings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="x")
+settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="x")
 urlpatterns = [path("x", lambda request: HttpResponse(str(len(request.body))))]
 application = get_wsgi_application()
 """)
