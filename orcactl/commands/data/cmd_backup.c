@@ -1,6 +1,7 @@
 /* backup create, list, verify, scan, init, key. */
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/cleanup.h"
 #include "common/json.h"
@@ -9,6 +10,8 @@
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
+
+#define RUNNING_BACKUP_MINUTES 30 /* a longer wait would hide a stalled backup from a cron job */
 
 /* ---- list ---- */
 
@@ -67,13 +70,17 @@ static json_t *new_backup_body(const struct ctl *ctl, const char *name) {
   return body;
 }
 
-static int wait_for_running_backups(struct ctl *ctl, struct err *err) {
+static int wait_for_running_backups(struct ctl *ctl, time_t deadline, struct err *err) {
   AUTO_BUF struct buf path = BUF_INIT(1024);
   const char *name;
   if (backup_list_path(ctl, true, &path, &name, err) < 0)
     return -1;
 
   for (bool running = true; running; backup_pause()) {
+    if (time(NULL) >= deadline)
+      return err_set(err, ERR_CONFLICT, "another backup is still in progress after %d minutes: check it with `orcactl backup list`, then retry",
+                     RUNNING_BACKUP_MINUTES);
+
     AUTO_JSON json_t *reply = NULL;
     if (backup_get(ctl, buf_str(&path), &reply, err) < 0)
       return -1;
@@ -86,12 +93,13 @@ static int wait_for_running_backups(struct ctl *ctl, struct err *err) {
 
 /* A running backup, such as an automatic one, lacks the latest writes, so it cannot replace the requested one. */
 static int request_backup(struct ctl *ctl, const char *path, json_t *body, json_t **ret, struct err *err) {
+  time_t deadline = time(NULL) + (time_t)RUNNING_BACKUP_MINUTES * 60;
   while (api_call(ctl, "POST", path, body, ret, err) < 0) {
     if (err->code != ERR_CONFLICT || !strstr(err->msg, "is already in progress"))
       return -1;
 
     view_say(stderr, "note: %s; the new backup starts after it", err->msg);
-    if (wait_for_running_backups(ctl, err) < 0)
+    if (wait_for_running_backups(ctl, deadline, err) < 0)
       return -1;
   }
   return 0;
