@@ -20,6 +20,7 @@
 #include "common/file.h"
 #include "common/socket_address.h"
 #include "common/spec/node_config.h"
+#include "orcactl/setup/init.h"
 #include "common/spec/spec.h"
 
 static const char *const port_names[PORT_COUNT] = {"api", "gateway", "store", "raft", "gossip", "http", "https"};
@@ -328,6 +329,14 @@ static int write_node_toml(const struct node_setup *plan, const struct node_setu
   return rc;
 }
 
+static int refuse_existing_node(const struct node_setup *node, bool by_installer, struct err *err) {
+  if (!by_installer)
+    return err_set(err, ERR_CONFLICT, "%s exists: this node is already initialized", node->node_toml);
+  return err_set(err, ERR_CONFLICT,
+                 "this node is already initialized: the installer has created a cluster here. If you do not need that cluster, delete it "
+                 "permanently with `apt-get purge orca-common`, run the installer with `sh -s orca-master`, then retry");
+}
+
 int node_setup_plan(const struct node_setup_options *options, struct node_setup *ret, struct err *err) {
   *ret = (struct node_setup){.worker = options->worker};
   if (!options->root && geteuid() != 0)
@@ -335,7 +344,7 @@ int node_setup_plan(const struct node_setup_options *options, struct node_setup 
   if (node_setup_paths(ret, options->root, err) < 0)
     return -1;
   if (access(ret->node_toml, F_OK) == 0)
-    return err_set(err, ERR_CONFLICT, "%s exists: this node is already initialized", ret->node_toml);
+    return refuse_existing_node(ret, !options->root && access(LOCAL_SETUP_DONE, F_OK) == 0, err);
   return plan_identity(ret, options, err) < 0 || plan_ports(ret, options, err) < 0 ? -1 : 0;
 }
 

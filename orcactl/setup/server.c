@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/cleanup.h"
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
 #include "common/packages/apt_script.h"
@@ -122,7 +123,7 @@ static int run_script(const struct server *server, bool as_root, const char *scr
   buf_add_str(&text, "set --");
   for (size_t i = 0; i < 3; i++)
     buf_printf(&text, " '%s'", words[i] ? words[i] : "");
-  buf_printf(&text, "\n%s%s", server->is_local && script == check_script ? local_hints_script : "", script);
+  buf_printf(&text, "\n%s", script);
 
   const char *const *argv = server->is_local ? shell : ssh;
   int rc = buf_failed(&text) ? err_set(err, ERR_MEMORY, "out of memory") : run_program_quietly(argv, buf_str(&text), output, err);
@@ -206,7 +207,8 @@ static void read_local_network(struct server *server, const char *output) {
 int server_check(struct server *server, bool master, struct err *err) {
   struct buf output = BUF_INIT(OUTPUT_MAX);
   char hostname[256];
-  if (run_script(server, false, check_script, (const char *const[3]){master ? "80 443 6880 6881 6882 6883" : "80 443"}, &output, err) < 0) {
+  AUTO_FREE char *script = xasprintf("%s%s", server->is_local ? local_hints_script : "", check_script);
+  if (run_script(server, false, script, (const char *const[3]){master ? "80 443 6880 6881 6882 6883" : "80 443"}, &output, err) < 0) {
     buf_free(&output);
     return -1;
   }

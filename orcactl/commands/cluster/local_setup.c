@@ -247,7 +247,7 @@ static int report(struct ctl *ctl, const struct server *server, bool admitted, s
   if (found < 0)
     return -1;
   if (!found) {
-    ctl_say(ctl, "It has no admin token of its own. For a login link, run `orcactl web` on the first master or wherever you are logged in.\n");
+    ctl_say(ctl, "This node has no saved admin token. For a login link, run `orcactl web` on the first master or wherever you are logged in.\n");
     ctl_print_done(ctl, "url", json_null());
     return 0;
   }

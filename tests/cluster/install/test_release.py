@@ -18,7 +18,7 @@ import pytest
 from orca import APP, ROOT, wait_for
 from pypi_tools import run_python
 from servers.package_repo import PackageRepo, rebuild
-from systemd_node import BareServer, Network, host_docker
+from systemd_node import BareServer, Network, SystemdNode, host_docker
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
@@ -61,7 +61,7 @@ def new_server(system: str, released: PackageRepo) -> Iterator[tuple[BareServer,
         assert "linux-image" not in server.sh("grep ' install ' /var/log/dpkg.log")
 
 
-def install(server: BareServer, repo: PackageRepo, arguments: str = "", status: int = 0, client: str = "") -> str:
+def install(server: SystemdNode, repo: PackageRepo, arguments: str = "", status: int = 0, client: str = "") -> str:
     """As with sudo, only an ancestor of the script has SSH_CONNECTION."""
     line = f"curl -fsS {repo.url}/install.sh | env -u SSH_CONNECTION sh {arguments} 2>&1; exit $?"
     done = server.run("env", f"SSH_CONNECTION={client or repo.address} 50000 {server.address} 22", "sh", "-c", line, check=False, timeout=900)
@@ -76,7 +76,7 @@ def link_in(printed: str) -> str:
     return str(link)
 
 
-def follow(link: str, server: BareServer) -> None:
+def follow(link: str, server: SystemdNode) -> None:
     """Does what a browser on another computer does. Like NAT, it connects to the server's own address, whichever host the link has."""
     origin, code = link.split("/#login=")
     base = f"https://{server.address}:6880"
