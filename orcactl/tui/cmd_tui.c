@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "orcactl/connect/environment_context.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/tui/fetch.h"
@@ -25,7 +24,6 @@ struct session {
   struct fetch *fetch;
   struct grid grid;
   bool ended;
-  bool uses_environment; /* the cluster is that of ORCA_URL, which no saved context names */
 };
 
 static int signal_fd = -1;
@@ -115,10 +113,6 @@ static void carry_out(struct session *s, struct tui_action *a) {
     fetch_unfollow(s->fetch, a->request);
     break;
   case TUI_PROGRAM:
-    if (s->uses_environment) {
-      json_array_remove(a->body, 1); /* --context NAME */
-      json_array_remove(a->body, 0);
-    }
     run_command(a->body, a->pauses);
     break;
   case TUI_CLEAR:
@@ -213,7 +207,7 @@ int cmd_tui(struct ctl *ctl) {
     return ctl_fail(ctl, &err);
   tui_init(&s.tui, ctl->context.name, status, 24, 80, monotonic_ms());
   json_decref(status);
-  s.uses_environment = ctl->context.from_environment && environment_context_is_set();
+  s.tui.uses_environment = ctl->context.from_environment;
   s.fetch = catch_signals(&err) < 0 ? NULL : fetch_new(ctl, &err);
   int rc = s.fetch ? show(ctl, &s, &err) : -1;
   if (s.fetch)

@@ -115,6 +115,7 @@ struct tui_batch {
 #define TUI_DEPTH 8
 struct tui {
   char context[64];
+  bool uses_environment; /* commands inherit ORCA_TOKEN and ORCA_URL, which --context would override */
   unsigned rows, columns;
   int64_t now; /* of the last step, ms */
   struct tui_place places[TUI_DEPTH];

@@ -38,7 +38,7 @@ static void run_words(const struct tui *t, const char *words, bool pauses, struc
   char copy[sizeof t->input], *rest = copy;
   struct tui_action *a = tui_add_action(ret, TUI_PROGRAM);
   a->pauses = pauses;
-  a->body = json_pack("[s, s]", "--context", t->context);
+  a->body = t->uses_environment ? json_array() : json_pack("[s, s]", "--context", t->context);
   snprintf(copy, sizeof copy, "%s", words);
   for (char *word; (word = strsep(&rest, " "));)
     if (*word)

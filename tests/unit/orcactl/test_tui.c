@@ -337,6 +337,13 @@ static void test_verbs_run_in_this_context(void **state) {
   assert_string_equal(words, "[\"--context\",\"test\",\"cert\",\"list\"]");
   assert_true(action(&s, TUI_PROGRAM)->pauses);
   free(words);
+
+  s.tui.uses_environment = true;
+  type(&s, "!nodes");
+  press(&s, TUI_KEY_ENTER);
+  words = json_dumps(action(&s, TUI_PROGRAM)->body, JSON_COMPACT);
+  assert_string_equal(words, "[\"nodes\"]");
+  free(words);
   end(&s);
 }
 
