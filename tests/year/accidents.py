@@ -194,12 +194,13 @@ def total_loss(company: Company, chance: random.Random) -> None:
     on_each(old, company.discard)
     plan = _restore_cluster(company, first)
     company.log_in(first)
+    first.name = next(node["name"] for node in company.office.query("orcactl nodes")["nodes"] if node["address"] == first.address)  # a lost master's
 
     for node in re.findall(r"^Node (\S+) is not responding", plan, re.M):
         advice.follow(company, advice.await_problem(company, f"^node {node} .*`"))
     for server in others:
         company.add_master(server)
-    advice.follow(company, plan.splitlines()[-1])
+    advice.follow(company, plan.rpartition("The recovery continues")[2])
 
     state.dns[:] = state.servers
     if state.changed > advice.time_after("state is from", plan):

@@ -6,8 +6,8 @@ from year.clients import Clients, fetch
 from year.company import Company, eventually
 from year.ledger import STATEFUL, STREAMS, Stream
 
-RECOVERY_SECONDS = 300
-ACTIVITY_SECONDS = 120
+RECOVERY_SECONDS = 900  # a new server first copies the images
+ACTIVITY_SECONDS = 300
 
 
 def wrong_sites(company: Company) -> list[str]:

@@ -7,6 +7,7 @@ from year.audit import wrong_sites
 from year.clients import fetch
 from year.company import PROCESSES, Company, eventually
 from year.ledger import ORDERS, PAGES, POSTS, STATEFUL, UPLOADS
+from year.server import Server
 from year.steps import step
 
 BUILD_SECONDS = 600
@@ -117,6 +118,15 @@ def upgrade_orca(company: Company, chance: random.Random) -> None:
     checks.require("every server has the new version", [f"{name} has {found}" for name, found in installed.items() if found != version])
 
 
+def _move_volumes(company: Company, old: Server, new: Server) -> None:
+    """The refusal to remove a server lists its first few volumes."""
+    volumes, _, remedy = advice.refusal(company.office.attempt(f"orcactl master rm {old.name} --yes")).rpartition(": ")
+    for volume in re.findall(r"(\S+/\S+) \(", volumes):
+        advice.follow(company, remedy, VOLUME=volume, NODE=new.name)
+    if " more (" in volumes:
+        _move_volumes(company, old, new)
+
+
 @step()
 def replace_server(company: Company, chance: random.Random) -> None:
     old = chance.choice(company.state.servers)
@@ -127,10 +137,7 @@ def replace_server(company: Company, chance: random.Random) -> None:
     company.ledger.allow_downtime(RESTART_SECONDS, POSTS, UPLOADS, PAGES)
     company.state.dns.remove(old)
     company.run(f"orcactl node drain {old.name}")
-
-    refusal = advice.refusal(company.office.attempt(f"orcactl master rm {old.name} --yes"))
-    for volume in re.findall(r"(\S+/\S+) \(", refusal):
-        advice.follow(company, refusal, VOLUME=volume, NODE=new.name)
+    _move_volumes(company, old, new)
 
     def instances() -> list[str]:
         return [f"{old.name} has {node['instances']} instances" for node in company.office.query("orcactl nodes")["nodes"]
