@@ -127,8 +127,8 @@ def interrupted_drill(company: Company, chance: random.Random) -> None:
     _await_operations(company, "drill-node")
 
     drills = [one for one in company.office.query("orcactl operations list")["operations"] if one["kind"] == "drill-node"]
-    latest = max(drills, key=lambda one: str(one["created"]), default={})
-    checks.require("the drill succeeds", [latest["error"]] if latest.get("state") == "failed" else [])
+    drills.sort(key=lambda one: str(one["created"]))
+    checks.require("the drill succeeds", [one["error"] for one in drills[-1:] if one["state"] == "failed"])
 
     nodes = company.office.query("orcactl nodes")["nodes"]
     checks.require("no node stays drained", [f"{node['name']} is {node['state']}" for node in nodes if node["state"] != "ready"])
@@ -181,18 +181,9 @@ def _repeat_changes(company: Company, chance: random.Random) -> None:
     push(company, chance)
 
 
-@step()
-def total_loss(company: Company, chance: random.Random) -> None:
-    state, old = company.state, company.state.servers.copy()
-    company.ledger.allow_downtime(UNTIL_REPAIRED, *STREAMS)
-    company.cut_power(old)
-    lost_at = time.time()
-    for stream in STATEFUL:
-        company.ledger.allow_loss(stream, state.backed_up[stream.service] if stream.volume else lost_at - ARCHIVE_LAG_SECONDS, lost_at)
-
-    first, *others = company.new_servers(3)
-    on_each(old, company.discard)
-    plan = _restore_cluster(company, first)
+def _finish_recovery(company: Company, chance: random.Random, plan: str) -> None:
+    state = company.state
+    first, *others = state.servers
     company.log_in(first)
     first.name = next(node["name"] for node in company.office.query("orcactl nodes")["nodes"] if node["address"] == first.address)  # a lost master's
 
@@ -205,3 +196,17 @@ def total_loss(company: Company, chance: random.Random) -> None:
     state.dns[:] = state.servers
     if state.changed > advice.time_after("state is from", plan):
         _repeat_changes(company, chance)
+
+
+@step()
+def total_loss(company: Company, chance: random.Random) -> None:
+    state, old = company.state, company.state.servers.copy()
+    company.ledger.allow_downtime(UNTIL_REPAIRED, *STREAMS)
+    company.cut_power(old)
+    lost_at = time.time()
+    for stream in STATEFUL:
+        company.ledger.allow_loss(stream, state.backed_up[stream.service] if stream.volume else lost_at - ARCHIVE_LAG_SECONDS, lost_at)
+
+    first = company.new_servers(3)[0]
+    on_each(old, company.discard)
+    _finish_recovery(company, chance, _restore_cluster(company, first))

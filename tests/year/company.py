@@ -103,7 +103,7 @@ class Company:
 
     def log_in(self, server: Server) -> None:
         ca_hash = re.findall(r"sha256:[0-9a-f]{64}", server.sh("orcactl keys show"))[0]
-        login = f"orcactl --context company login {server.address} --ca-hash {ca_hash}"
+        login = f"orcactl --context company login {server.address} --ca-hash {ca_hash} --yes"
         eventually("the admin can log in", 60, lambda: [result.text for result in [self.office.attempt(login, stdin=self.state.token)] if result.code])
 
     def add_master(self, server: Server) -> None:
