@@ -101,7 +101,7 @@ def test_a_version_that_does_not_work_is_taken_back(cluster, tmp_path):
     assert versions(cluster) == version
     assert containers(cluster) == before
     wait_for(lambda: answers(cluster), 20, every=0.2, message="all nodes answer")
-    assert "the repository has no version 9.9-9" in cluster.n1.sh("orcactl update --to 9.9-9 2>&1", check=False)
+    assert "the repository has no version 9.9-1" in cluster.n1.sh("orcactl update --to 9.9 2>&1", check=False)
 
 
 def test_a_window_for_versions_of_orca(cluster, tmp_path):

@@ -112,7 +112,8 @@ int cmd_update(struct ctl *ctl) {
     json_decref(found);
     return rc;
   }
-  snprintf(version, sizeof version, "%s", to ? to : json_text(found, "newest"));
+  bool lacks_revision = to && !strchr(to, '-'); /* as `orcactl nodes` and `orcactl version` print it */
+  snprintf(version, sizeof version, "%s%s", to ? to : json_text(found, "newest"), lacks_revision ? "-1" : "");
   json_decref(found);
 
   size_t outdated;
