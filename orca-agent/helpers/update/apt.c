@@ -21,11 +21,16 @@ void apt_log(const char *line) {
   fprintf(stderr, "%s\n", line);
 }
 
-/* The last line that tells of an error ("E: …", "dpkg: error: …"), or the last one. */
+/* The first line about a missing signing key, else the last line that reports an error ("E: …", "dpkg: error: …"), else the last line. */
 static void last_words(struct buf *output, char out[300]) {
   char *text = strdup(buf_str(output)), *save = NULL;
   out[0] = 0;
   for (char *line = text ? strtok_r(text, "\n", &save) : NULL; line; line = strtok_r(NULL, "\n", &save)) {
+    if (strstr(line, "NO_PUBKEY") || strstr(line, "Missing key")) {
+      snprintf(out, 300, "%.299s", line + strspn(line, " "));
+      break;
+    }
+
     bool error = strncmp(line, "E: ", 3) == 0 || strstr(line, "error:");
     if (error || (strncmp(out, "E: ", 3) != 0 && !strstr(out, "error:")))
       snprintf(out, 300, "%.299s", line);

@@ -3,6 +3,7 @@ import fcntl
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -38,7 +39,7 @@ def test_apt_is_retried_only_while_it_is_locked(tmp_path):
     assert failed.returncode == 1 and "Invalid operation" in failed.stderr
 
 
-def test_a_published_package_cannot_be_replaced(tmp_path):
+def test_a_published_package_or_key_cannot_be_replaced(tmp_path):
     def build(description):
         (tmp_path / "package/DEBIAN").mkdir(0o755, parents=True, exist_ok=True)
         (tmp_path / "package/DEBIAN/control").write_text(f"Package: orca-common\nVersion: 1-1\nArchitecture: amd64\nMaintainer: test\nDescription: {description}\n")
@@ -51,6 +52,11 @@ def test_a_published_package_cannot_be_replaced(tmp_path):
         build("second")
         with pytest.raises(AssertionError, match="already published with different contents"):
             repo.publish(tmp_path)
+
+        with PackageRepo("127.0.0.1") as other:
+            shutil.copytree(repo.folder / "www", other.folder / "www", dirs_exist_ok=True)
+            with pytest.raises(AssertionError, match="nodes would reject key"):
+                other.publish(tmp_path)
 
 
 def small_release(directory: pathlib.Path, version: str, architecture: str) -> pathlib.Path:
