@@ -13,7 +13,7 @@ architectures='@ARCHITECTURES@'
 fingerprint='@FINGERPRINT@'
 bundles='@BUNDLES@' # ARCHITECTURE:VERSION:SHA256 of each standalone orcactl
 wrapper_hash='@WRAPPER_HASH@'
-command="curl -fsS $url/@SCRIPT@ | sudo sh"
+command="curl -fsS $url/@SCRIPT@ | sudo sh${1:+ -s -- $*}"
 
 fail() { # CAUSE REMEDY
   printf 'orca was not installed: %s\n%s\n' "$1" "$2" >&2
@@ -63,7 +63,7 @@ install_bundle() {
 }
 
 install_client() {
-  [ -n "$bundles" ] || fail 'this repository has only Debian packages' "Run this as root on Debian 12 or newer: $command -s orcactl"
+  [ -n "$bundles" ] || fail 'this repository has only Debian packages' "Run this as root on Debian 12 or newer: $command"
   prefix=/usr/local
   [ "$(id -u)" = 0 ] || prefix=$HOME/.local
   mkdir -p "$prefix/bin" "$prefix/lib/orcactl"
@@ -79,6 +79,10 @@ install_client() {
 
 installed_version() { # PACKAGE: prints nothing unless it is completely installed
   dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null | sed -n 's/^installed //p'
+}
+
+removed_version() { # PACKAGE: prints nothing unless it was removed without a purge
+  dpkg-query -W -f '${db:Status-Status} ${Version}\n' "$1" 2>/dev/null | sed -n 's/^config-files //p'
 }
 
 is_node() { [ -e /etc/orca/node.toml ]; }
@@ -136,31 +140,39 @@ Components: main
 Signed-By: $keyring
 END
   # Below 100, a version is installed when it is asked for by number, and not by `apt-get upgrade`: `orcactl update` goes from node to node.
+  # A pin that named the packages would also lower the priority of the installed version.
   cat >/etc/apt/preferences.d/orca <<END
-Package: orca-* orcactl
+Package: *
 Pin: release o=orca
 Pin-Priority: 90
 END
   chmod 644 "$keyring" /etc/apt/sources.list.d/orca.sources /etc/apt/preferences.d/orca
 }
 
+with_dependencies() { # PACKAGE…
+  for package; do
+    echo "$package"
+    case $package in
+    orca-master) with_dependencies orca-worker orcactl ;;
+    orca-worker) echo orca-common ;;
+    esac
+  done | sort -u
+}
+
 # Prints PACKAGE=VERSION for apt. The pin keeps apt from choosing versions, and all of orca's packages must have the same one.
 select_newest() { # PACKAGE…
   version=$(apt-cache madison orcactl | awk 'NR == 1 { print $3 }')
   [ -n "$version" ] || { echo "$url has no packages for this machine" >&2; return 1; }
-  for package in orca-common orca-master orca-worker orca-wasm orcactl; do
-    case "$package: $* " in
-    *" $package "* | orca-common:*' orca-master '* | orca-common:*' orca-worker '* | orca-worker:*' orca-master '* | orcactl:*' orca-master '*) ;;
-    *) dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null | grep -qvE 'not-installed|config-files' || continue ;;
-    esac
-    echo "$package=$version"
-  done
+  present=$(dpkg-query -W -f '${Package} ${db:Status-Status}\n' orca-common orca-master orca-worker orca-wasm orcactl 2>/dev/null |
+    awk '$2 !~ /not-installed|config-files/ { print $1 }')
+  # shellcheck disable=SC2086 # a list of words
+  with_dependencies "$@" $present | sed "s/\$/=$version/"
 }
 
 # A node keeps its version, and only gets the packages that it lacks.
 select_missing() { # PACKAGE…
-  version=$(installed_version orca-common)
-  for package; do
+  version=$(installed_version orca-common)$(removed_version orca-common)
+  for package in $(with_dependencies "$@"); do
     [ -n "$(installed_version "$package")" ] || echo "$package${version:+=$version}"
   done
 }
@@ -226,9 +238,30 @@ has_local_setup() {
   orcactl setup --help 2>/dev/null </dev/null | grep -q -- --local
 }
 
+# Prints the package of this node's role if `apt-get remove` has removed it.
+removed_role() {
+  role=orca-worker
+  ! grep -q '^role *= *"master"' /etc/orca/node.toml || role=orca-master
+  [ -z "$(removed_version "$role")" ] || echo "$role"
+}
+
+reinstall_node() { # PACKAGE
+  tools=''
+  check_machine 1
+  install_packages "$1" orcactl
+  echo "This server is a node whose packages were removed. Version $(installed_version orca-common) is installed again."
+  echo "To start the node, run: systemctl enable --now $1.target"
+}
+
 create_cluster() { # OPTIONS of `orcactl setup --local`
   if is_node; then
     [ "$(id -u)" = 0 ] || fail 'root privileges are required' "Run it as root: $command"
+    removed=$(removed_role)
+    if [ -n "$removed" ]; then
+      reinstall_node "$removed"
+      return
+    fi
+
     [ -z "$(installed_version orca-common 2>/dev/null)" ] || add_source
     if has_local_setup; then exec orcactl setup --local "$@" </dev/null; fi
     echo 'This server is already a node, and was not changed. To upgrade the cluster, run `orcactl update`. For a login link, run `orcactl web`.'

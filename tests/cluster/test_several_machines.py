@@ -155,6 +155,7 @@ def test_a_window_updates_packages_and_reboots_who_needs_it(machines, tmp_path):
         for n in machines.all:
             n.copy(tmp_path / "1/other-tool_1_all.deb", "/root/")
             n.sh("dpkg -i /root/other-tool_1_all.deb")
+            n.write("/etc/apt/preferences.d/other-tool", "Package: other-tool\nPin: version *\nPin-Priority: 500\n")  # as if it came from Debian
             repo.add_to(n, "orca-master" if n is n1 else "orca-worker")
         n3.sh("touch /run/reboot-required")
         now = time.gmtime(time.time() - 120)  # before the reboot of the test above, which must not count
