@@ -76,4 +76,4 @@ application = get_wsgi_application()
 if __name__ == "__main__":
     {"migrate": migrate, "worker": worker, "report": report}[sys.argv[1]]()
 elif IDENTITY["release"].startswith("broken"):
-    sys.exit("this release cannot serve")
+    raise RuntimeError("this release cannot serve")
