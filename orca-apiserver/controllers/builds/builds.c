@@ -80,9 +80,15 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   const Model__Build *build = API_MSG(entry, Model__Build);
   const Model__ServiceSpec *spec = build_spec(b->ctx->cache, build->project, build->service);
   struct err err;
-  if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !controller_leads(b->ctx) ||
-      build_runs_count(&b->runs, spec) >= RUNS_MAX)
+  if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !controller_leads(b->ctx))
     return false;
+
+  /* The run starts before the record is stored. That write may have failed, or may not be in the cache yet. */
+  if (build_runs_has(&b->runs, build->project, build->service, build->number))
+    return put_record(b, entry, false);
+  if (build_runs_count(&b->runs, spec) >= RUNS_MAX)
+    return false;
+
   Model__Build record = *build;
   record.master = b->ctx->config->name;
   if (!spec || build_run_fetch(&b->runs, spec, &record, &err) < 0) {
