@@ -267,9 +267,11 @@ static bool is_unconnected(CURL *curl, CURLcode rc) {
   return rc == CURLE_COULDNT_CONNECT || (rc == CURLE_OPERATION_TIMEDOUT && !connected);
 }
 
-/* Whether the master has done nothing, because its store or its API server is unavailable. */
-static bool is_sent_on(CURL *curl, long status) {
+/* Whether the master has done nothing, because its store or its API server is unavailable, or because it was asked to remove itself. */
+static bool is_sent_on(CURL *curl, long status, struct buf *body) {
   struct curl_header *header;
+  if (status == 409)
+    return strstr(buf_str(body), "cannot remove itself: send the request to another master") != NULL;
   return status == 503 && curl_easy_header(curl, "Orca-Try-Another-Master", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
 }
 
@@ -335,7 +337,7 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
     return err_set(err, ERR_MEMORY, "out of memory");
   if (buf_failed(&t->body))
     return err_set(err, ERR_TOO_LARGE, "the response is too large");
-  if ((is_unconnected(curl, rc) || (!t->upload && is_sent_on(curl, status))) && next_master(ctl)) {
+  if ((is_unconnected(curl, rc) || (!t->upload && is_sent_on(curl, status, &t->body))) && next_master(ctl)) {
     buf_reset(&t->body);
     return transfer(t, method, path, body, last_id, err);
   }

@@ -121,7 +121,10 @@ def upgrade_orca(company: Company, chance: random.Random) -> None:
 def _move_volumes(company: Company, old: Server, new: Server) -> None:
     """The refusal to remove a server lists its first few volumes."""
     volumes, _, remedy = advice.refusal(company.office.attempt(f"orcactl master rm {old.name} --yes")).rpartition(": ")
-    for volume in re.findall(r"(\S+/\S+) \(", volumes):
+    listed = re.findall(r"(\S+/\S+) \(", volumes)
+    checks.require("the refusal lists the volumes to move", [] if listed else [f"{volumes}: {remedy}"])
+
+    for volume in listed:
         advice.follow(company, remedy, VOLUME=volume, NODE=new.name)
     if " more (" in volumes:
         _move_volumes(company, old, new)

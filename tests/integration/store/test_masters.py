@@ -68,10 +68,12 @@ def test_a_rotated_key_reaches_all_masters_and_one_can_be_removed(masters):
     key = (masters[0].run / "keys/apiserver/master.key").read_text()
     for master in masters[1:]:
         wait_for(lambda m=master: (m.run / "keys/apiserver/master.key").read_text() == key, 20, message="the new key")
-    refused = cluster.ctl("master", "rm", "n1", check=False)
-    assert refused.returncode == 1 and "send the request to another master" in refused.stderr
+    own = cluster.api("DELETE", "/api/v1/cluster/masters/n1")
+    assert own.status == 409 and "send the request to another master" in own.text
     masters[2].kill()
     wait_for(lambda: len(stores(masters[0])) == 2, 10, message="m3 is seen as gone")
+    refused = cluster.ctl("master", "rm", "n1", check=False)  # orcactl asks m2 instead
+    assert refused.returncode == 1 and "remove itself" not in refused.stderr and "n1" in cluster.ctl("master", "list").stdout, refused.stderr
     cluster.ctl("master", "rm", "m3")
     assert "m3" not in cluster.ctl("master", "list").stdout + cluster.ctl("nodes").stdout
     assert cluster.api("PUT", "/api/v1/secrets/DB?project=shop", {"value": "after"}).status == 200
