@@ -62,8 +62,8 @@ def migrate(cluster, path, toml):
             stores.enter_context(store_alone(master))
         done, again = (storectl(cluster, "--timeout", "20", "migrate", path) for _ in range(2))
     assert done.returncode == 0, done.stderr
-    assert again.returncode == 1 and "the store is not empty" in again.stderr
     store = "".join(toml.partition("[store]")[1:])
+    assert again.returncode == 1 and ("the store is not empty" if store else "already contains data") in again.stderr
     for master in reversed(masters):
         (master.run / "node.toml").write_text((master.run / "node.toml").read_text().partition("[store]")[0] + store)
         if store:
