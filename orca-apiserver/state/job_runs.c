@@ -70,6 +70,16 @@ const char *api_run_state_text(Model__RunState state) {
   return "unknown";
 }
 
+bool api_run_is_final(const struct api_cache *cache, const Model__JobRun *run) {
+  if (!api_run_is_over(run))
+    return false;
+  if (!run->instance || (run->has_last_lines && run->last_lines.len))
+    return true;
+
+  const Model__Instance *instance = api_cache_instance(cache, PB_STR(run->project), PB_STR(run->name), run->instance);
+  return !instance || instance->desired == MODEL__DESIRED__DESIRED_STOP;
+}
+
 enum job_outcome api_job_outcome(const struct api_cache *cache, const Model__Job *job, const Model__JobRun **ret_newest) {
   const Model__Revision *revision = api_cache_revision(cache, job->project, job->name, job->revision);
   const Model__JobRun *newest = api_last_run(cache, job->project, job->name, false);

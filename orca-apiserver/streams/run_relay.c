@@ -48,21 +48,11 @@ static void write_run(const struct wait *w, const Model__JobRun *run, struct api
     api_json_str(json, "reason", w->number ? "its record was deleted" : "the job was stopped or removed before the run started");
 }
 
-/* Whether the run's record is final. The last lines follow shortly after the end; its instance exists until they are stored or unavailable. */
-static bool is_complete(const struct wait *w, const Model__JobRun *run) {
-  if (!api_run_is_over(run))
-    return false;
-  if (!run->instance || (run->has_last_lines && run->last_lines.len))
-    return true;
-  const Model__Instance *instance = api_cache_instance(&w->api->cache, w->project, w->name, run->instance);
-  return !instance || instance->desired == MODEL__DESIRED__DESIRED_STOP;
-}
-
 static enum api_piece fill_events(void *arg, struct buf *out) {
   struct wait *w = arg;
   const Model__JobRun *run = run_of(w);
   bool gone = !run && is_gone(w);
-  bool last = gone || (run && is_complete(w, run));
+  bool last = gone || (run && api_run_is_final(&w->api->cache, run));
   if (!run && !gone)
     return API_PIECE_NONE;
   struct buf now = BUF_INIT(65536);

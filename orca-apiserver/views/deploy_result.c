@@ -74,9 +74,10 @@ static void judge_job(const struct api_cache *cache, const Model__DeployedServic
   const Model__Job *job = api_cache_job(cache, PB_STR(entry->project), PB_STR(entry->name), NULL);
   const Model__JobRun *run = NULL;
   enum job_outcome outcome = job ? api_job_outcome(cache, job, &run) : JOB_OUTCOME_OPEN;
+  bool awaits_output = outcome == JOB_OUTCOME_FAILED && run && api_run_is_over(run) && !api_run_is_final(cache, run);
   if (!job) {
     decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
-  } else if (outcome != JOB_OUTCOME_OPEN) {
+  } else if (outcome != JOB_OUTCOME_OPEN && !awaits_output) {
     bool failed = outcome == JOB_OUTCOME_FAILED;
     decide(v, failed ? FAILED : SUCCEEDED, failed ? "failed" : "completed", failed ? job_outcome_reason(job, run) : "");
     v->held = failed;
