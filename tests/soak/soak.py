@@ -32,7 +32,7 @@ QUIET_WITHIN = 90.0      # seconds from the last disturbance to the model's stat
 WARM_UP_ROUNDS = 4       # allocators and caches have their size by then
 GROWTH = 3 << 20         # bytes of a daemon's own memory beyond what it had then; noise of allocators, not a leak of minutes
 DESCRIPTORS = 6          # open connections that come and go
-KEY_IN_USE = ("/secrets/key", "/secrets/.files/")  # the keys of secrets and of mounted files
+KEPT = ("/secrets/key", "/secrets/.files/", "/secrets/.former/")  # the keys of secrets and of mounted files, and deleted values for 30 days
 BOUNDS = {"/history/": 10200, "/audit/": 10100}  # keys that are there on purpose (5,000 of each of two writers; 10,000), trimmed now and then
 REMEMBERED = 512         # bytes that a daemon which holds such a key may have of it
 REMEMBERING = ("store", "apiserver", "scheduler")
@@ -521,7 +521,7 @@ class Soak:
         lines = self.storectl("range", "/", "--prefix", "--keys-only").splitlines()
         found = {}
         for line in lines:
-            if line.startswith("/") and not line.startswith(KEY_IN_USE):
+            if line.startswith("/") and not line.startswith(KEPT):
                 kind = "/" + line.split("/")[1] + ("/" if line.count("/") > 1 else "")
                 found[kind] = found.get(kind, 0) + 1
         assert found, "the store says no keys"
@@ -585,7 +585,7 @@ class Soak:
         def left_in_store():
             for_undo = self.storectl("range", "/removed/", "--prefix")  # the files that these specs mount stay
             keys = self.storectl("range", "/", "--prefix", "--keys-only").splitlines()
-            return [k for k in keys if k.startswith(GONE) and not k.startswith(KEY_IN_USE) and not (k.startswith("/files/") and k.removeprefix("/files/") in for_undo)]
+            return [k for k in keys if k.startswith(GONE) and not k.startswith(KEPT) and not (k.startswith("/files/") and k.removeprefix("/files/") in for_undo)]
 
         with contextlib.suppress(AssertionError):
             wait_for(lambda: not left_in_store(), QUIET_WITHIN)

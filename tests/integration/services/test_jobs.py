@@ -240,15 +240,19 @@ def test_a_job_waits_for_a_node_that_fits(shared):
 # ---- crashes
 
 
-def count_starts(cluster, name):
-    """How often its container was started, by Docker's own word."""
-    out = docker("events", "--since", "10m", "--until", "0s", "--filter", f"label=orca.cluster={cluster.id}", "--filter", f"label=orca.service={name}", "--filter",
-                 "event=start", "--format", "{{.ID}}")
-    return len(out.split())
+@pytest.fixture
+def count_starts(cluster):
+    """How often Docker has started a job's containers. It follows the events, because Docker keeps only the last 256."""
+    follow = ["docker", "events", "--since", str(time.time()), "--filter", f"label=orca.cluster={cluster.id}", "--filter", "event=start",
+              "--format", '{{index .Actor.Attributes "orca.service"}}']
+    log = cluster.dir / "starts"
+    with log.open("w") as output, subprocess.Popen(follow, stdout=output) as events:
+        yield lambda name: log.read_text().split().count(name)
+        events.kill()
 
 
 @pytest.mark.long
-def test_missed_ticks_run_once_and_no_crash_doubles_a_run(cluster):
+def test_missed_ticks_run_once_and_no_crash_doubles_a_run(cluster, count_starts):
     cluster.deploy("shop", job("often", "true", 'schedule = "*/2 * * * * *"\nhistory = 200'))
     ended(cluster, "often", 1)
     # The scheduler is away for some ticks, and its lease with it.
@@ -273,11 +277,11 @@ def test_missed_ticks_run_once_and_no_crash_doubles_a_run(cluster):
     assert all(int(s) % 2 == 0 for s in seconds)
     cluster.ctl("job", "stop", "often")
     started = [r for r in runs(cluster, "often") if r["attempts"]]
-    assert count_starts(cluster, "often") <= sum(r["attempts"] for r in started)
+    assert count_starts("often") <= sum(r["attempts"] for r in started)
 
 
 @pytest.mark.long
-def test_a_run_goes_on_over_crashes_of_agent_scheduler_and_apiserver(cluster):
+def test_a_run_goes_on_over_crashes_of_agent_scheduler_and_apiserver(cluster, count_starts):
     cluster.deploy("shop", job("steady", "echo begun; sleep 12; echo done; exit 5"))
     wait_for(lambda: cluster.running("shop/steady"), message="running")
     container = cluster.running("shop/steady")[0]["Id"]
@@ -293,7 +297,7 @@ def test_a_run_goes_on_over_crashes_of_agent_scheduler_and_apiserver(cluster):
     wait_for(lambda: runs(cluster, "steady")[0]["state"] == "failed", 40, message="it has ended")
     (run,) = runs(cluster, "steady")
     assert run["exit_code"] == 5 and run["attempts"] == 1
-    assert count_starts(cluster, "steady") == 1
+    assert count_starts("steady") == 1
     assert container
     wait_for(lambda: not cluster.containers("shop/steady"), message="removed")
     wait_for(lambda: "done" in runs(cluster, "steady")[0]["log"], 5, message="log")

@@ -112,8 +112,9 @@ def test_started_is_not_healthy(shared):
 @pytest.mark.long
 def test_an_application_may_crash_until_its_database_is_up(shared):
     keys = STATE + 'restart = "on-failure"\nwait_for_ports = "30s"\n'
-    deploy(shared, "early", service("db", "sleep 8; touch /state/up; exec sleep 9999", keys)
-           + service("app", "test -e /state/up && exec sleep 9999", keys + 'starts_after = ["db"]', min_ready="3s"))
+    count_start = "for n in 1 2 3 4 5 6; do test -e /state/$n || break; done; touch /state/$n"
+    deploy(shared, "early", service("db", "until test -e /state/5; do sleep 0.1; done; sleep 1; touch /state/up; exec sleep 9999", keys)
+           + service("app", f"test -e /state/up && exec sleep 9999; {count_start}; exit 1", keys + 'starts_after = ["db"]', min_ready="3s"))
     assert detail(shared, "early", "app")["instances"][0]["restarts"] >= 5
 
 
