@@ -74,12 +74,18 @@ def full_disk(company: Company, chance: random.Random) -> None:
     company.ledger.allow_downtime(UNTIL_REPAIRED, ORDERS)  # a primary with a full disk keeps its role while it runs
     victim.disk.fill()
     try:
-        advice.follow(company, advice.await_problem(company, f"node {victim.name}: .*disk"))
+        problem = advice.await_problem(company, f"node {victim.name}: .*disk")
+        code, output = company.office.attempt(advice.first_command(problem))
+        checks.require("the cleanup works, or asks for free space", [output] if code and "free a few megabytes" not in output else [])
+
         for _ in range(chance.randrange(40, 60)):  # the runaway file keeps growing
             victim.disk.fill()
             time.sleep(1)
     finally:
         victim.disk.free()
+
+    if code:
+        advice.follow(company, problem)
 
 
 def _interrupt(company: Company, chance: random.Random, command: str, within: float, where: str = ".") -> None:

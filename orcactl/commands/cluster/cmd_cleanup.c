@@ -1,4 +1,5 @@
 #include <stdio.h>
+#include <string.h>
 
 #include "common/json.h"
 #include "orcactl/core/api.h"
@@ -18,6 +19,18 @@ static void add_rows(struct table *t, const json_t *node) {
 
 static const struct table_form items = {add_rows, {"NODE", "KIND", ">SIZE", "NAME", "DETAILS"}, .remark = "DETAILS"};
 
+/* Other items stay for harmless reasons, such as an image that another program uses. */
+static const char *failure_of(const json_t *node) {
+  if (*json_text(node, "error"))
+    return json_text(node, "error");
+
+  json_each(item, json_object_get(node, "items")) {
+    if (strcasestr(json_text(item, "error"), "no space left on device"))
+      return "the disk is too full for Docker to delete anything: free a few megabytes, for example with `journalctl --vacuum-size=50M`, then retry";
+  }
+  return NULL;
+}
+
 int cmd_cleanup(struct ctl *ctl) {
   bool dry = ctl_flag(ctl, "dry-run"), failed = false;
   json_t *reply;
@@ -35,10 +48,11 @@ int cmd_cleanup(struct ctl *ctl) {
     view_table(ctl, &items, json_object_get(reply, "nodes"), "");
     printf("%s %s.\n", dry ? "Would free" : "Freed", BYTES(json_int(reply, "freed")));
   }
-  json_each(node, json_object_get(reply, "nodes")) if (*json_text(node, "error")) {
-    failed = true;
-    if (ctl->output != CTL_JSON)
-      view_say(stderr, "orcactl: %s: %s", json_text(node, "node"), json_text(node, "error"));
+  json_each(node, json_object_get(reply, "nodes")) {
+    const char *failure = failure_of(node);
+    failed |= failure != NULL;
+    if (failure && ctl->output != CTL_JSON)
+      view_say(stderr, "orcactl: %s: %s", json_text(node, "node"), failure);
   }
   json_decref(reply);
   return failed ? CTL_FAILED : CTL_OK;

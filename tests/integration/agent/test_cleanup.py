@@ -4,6 +4,7 @@ import json
 import pytest
 from orca import Cluster, busybox_image, docker, wait_for
 from servers.private_docker import PrivateDocker
+from servers.mock_api import run_against
 
 SERVICE = '[[service]]\nname = "web"\nimage = "orca-cleanup/web:%d"\ncommand = ["/bin/busybox", "sleep", "1000"]\nstop_grace = "0s"\n[service.deploy]\nmin_ready = "0s"\n'
 
@@ -48,3 +49,10 @@ def test_cleanup_removes_what_nobody_needs():
                 assert refused.returncode == 1 and "node not found: n7" in refused.stderr
     finally:
         docker("rmi", "orca-cleanup/base:1", check=False)
+
+
+@pytest.mark.parametrize("error, code", [("write /var/lib/docker/image/repositories.json: no space left on device", 1), ("image is being used by a container", 0)])
+def test_a_cleanup_that_a_full_disk_prevents_fails(tmp_path, error, code):
+    reply = {"freed": 0, "nodes": [{"node": "n1", "items": [{"kind": "image", "name": "old:1", "bytes": 1, "error": error}]}]}
+    done = run_against({"cluster/cleanup?dry_run=false": (200, reply)}, tmp_path, "cleanup")
+    assert done.returncode == code and ("n1: the disk is too full" in done.stderr) == bool(code), done
