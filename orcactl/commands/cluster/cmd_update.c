@@ -1,11 +1,14 @@
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
+#define VERSION_MAX 80
 #define NODES_MAX 64 /* more than a cluster has */
 
 static void row(struct table *t, const json_t *node) {
@@ -86,24 +89,36 @@ static int follow(struct ctl *ctl, const char *version) {
   return CTL_OK;
 }
 
-static int count_outdated_nodes(struct ctl *ctl, const char *version, size_t *ret, struct err *err) {
-  json_t *reply;
-  if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, err) < 0)
-    return -1;
+/* `orcactl nodes` prints versions without the package revision. The installed revision takes precedence, because -1 could be a downgrade. */
+static void add_revision(const json_t *nodes, char version[VERSION_MAX]) {
+  size_t len = strlen(version);
+  if (strchr(version, '-'))
+    return;
 
-  *ret = 0;
-  json_each(node, json_object_get(reply, "nodes")) {
-    *ret += strcmp(json_text(node, "packages"), version) != 0;
+  long revision = 1;
+  json_each(node, nodes) {
+    const char *installed = json_text(node, "packages");
+    if (strncmp(installed, version, len) != 0 || installed[len] != '-')
+      continue;
+    long number = strtol(installed + len + 1, NULL, 10);
+    revision = number > revision ? number : revision;
   }
-  json_decref(reply);
-  return 0;
+  snprintf(version + len, VERSION_MAX - len, "-%ld", revision);
+}
+
+static bool any_is_outdated(const json_t *nodes, const char *version) {
+  json_each(node, nodes) {
+    if (strcmp(json_text(node, "packages"), version) != 0)
+      return true;
+  }
+  return false;
 }
 
 int cmd_update(struct ctl *ctl) {
   const char *to = ctl_value(ctl, "to");
   json_t *found = NULL;
   struct err err;
-  char version[80];
+  char version[VERSION_MAX];
   int rc;
   if (!to && api_call(ctl, "GET", "/api/v1/cluster/update", NULL, &found, &err) < 0)
     return ctl_fail(ctl, &err);
@@ -112,14 +127,17 @@ int cmd_update(struct ctl *ctl) {
     json_decref(found);
     return rc;
   }
-  bool lacks_revision = to && !strchr(to, '-'); /* as `orcactl nodes` and `orcactl version` print it */
-  snprintf(version, sizeof version, "%s%s", to ? to : json_text(found, "newest"), lacks_revision ? "-1" : "");
+  snprintf(version, sizeof version, "%s", to ? to : json_text(found, "newest"));
   json_decref(found);
 
-  size_t outdated;
-  if (count_outdated_nodes(ctl, version, &outdated, &err) < 0)
+  AUTO_JSON json_t *reply = NULL;
+  if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
-  if (!outdated)
+
+  const json_t *nodes = json_object_get(reply, "nodes");
+  if (to)
+    add_revision(nodes, version);
+  if (!any_is_outdated(nodes, version))
     view_say(stderr, "Nothing to install: every node already has version %s. A rebuilt package needs a higher version number.", version);
 
   json_t *body = json_pack("{s:s}", "version", version);

@@ -11,6 +11,7 @@ import termios
 
 import pytest
 from orca import BIN, ROOT, loopback_address
+from servers.mock_api import run_against
 
 ORCACTL = str(BIN / "orcactl")
 
@@ -206,3 +207,9 @@ def test_make_up_names_the_group_that_may_use_docker():
     assert subprocess.run(["bash", "-s"], input=text, text=True, check=False).returncode == 0
     nobody = subprocess.run(["bash", "-s"], input=text, capture_output=True, text=True, check=False, cwd="/", user=65534, group=65534, extra_groups=[])
     assert nobody.returncode == 1 and "cannot access Docker: " in nobody.stderr
+
+
+@pytest.mark.parametrize("installed", ["0.2.1-1", "0.2.1-12"])
+def test_an_update_to_the_printed_version_keeps_the_installed_revision(tmp_path, installed):
+    replies = {"nodes": (200, {"nodes": [{"name": "n1", "packages": installed}]}), "cluster/update": (200, {})}
+    assert f"All nodes are running version {installed}." in run_against(replies, tmp_path, "update", "--to", "0.2.1").stdout
