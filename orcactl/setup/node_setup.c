@@ -20,8 +20,8 @@
 #include "common/file.h"
 #include "common/socket_address.h"
 #include "common/spec/node_config.h"
-#include "orcactl/setup/init.h"
 #include "common/spec/spec.h"
+#include "orcactl/setup/init.h"
 
 static const char *const port_names[PORT_COUNT] = {"api", "gateway", "store", "raft", "gossip", "http", "https"};
 static const struct {
@@ -329,12 +329,15 @@ static int write_node_toml(const struct node_setup *plan, const struct node_setu
   return rc;
 }
 
-static int refuse_existing_node(const struct node_setup *node, bool by_installer, struct err *err) {
-  if (!by_installer)
-    return err_set(err, ERR_CONFLICT, "%s exists: this node is already initialized", node->node_toml);
-  return err_set(err, ERR_CONFLICT,
-                 "this node is already initialized: the installer has created a cluster here. If you do not need that cluster, delete it "
-                 "permanently with `apt-get purge orca-common`, run the installer with `sh -s orca-master`, then retry");
+static bool is_from_installer(const struct node_setup_options *options) {
+  return !options->root && access(LOCAL_SETUP_DONE, F_OK) == 0;
+}
+
+static int refuse_installed_cluster(struct err *err) {
+  return err_set(
+      err, ERR_CONFLICT,
+      "this node is already initialized: the installer has created a cluster here. If it was never used, delete it permanently with "
+      "`apt-get purge orca-common`, run the installer with `sh -s orca-master`, then retry. Otherwise, follow the disaster recovery guide");
 }
 
 int node_setup_plan(const struct node_setup_options *options, struct node_setup *ret, struct err *err) {
@@ -344,7 +347,8 @@ int node_setup_plan(const struct node_setup_options *options, struct node_setup 
   if (node_setup_paths(ret, options->root, err) < 0)
     return -1;
   if (access(ret->node_toml, F_OK) == 0)
-    return refuse_existing_node(ret, !options->root && access(LOCAL_SETUP_DONE, F_OK) == 0, err);
+    return is_from_installer(options) ? refuse_installed_cluster(err)
+                                      : err_set(err, ERR_CONFLICT, "%s exists: this node is already initialized", ret->node_toml);
   return plan_identity(ret, options, err) < 0 || plan_ports(ret, options, err) < 0 ? -1 : 0;
 }
 
@@ -367,7 +371,9 @@ int node_setup_again(const struct node_setup_options *options, const char *maste
   spec_faults_free(&faults);
   if (rc < 0)
     return -1;
-  if (config.role == NODE_MASTER || !has_master(&config, master))
+  if (config.role == NODE_MASTER && is_from_installer(options))
+    rc = refuse_installed_cluster(err);
+  else if (config.role == NODE_MASTER || !has_master(&config, master))
     rc = err_set(err, ERR_CONFLICT, "%s exists: this machine is %s. To join another cluster, remove orca's files first", ret->node_toml,
                  config.role == NODE_MASTER ? "a master" : "a node in a cluster with different masters");
   else if (options->name && strcmp(options->name, config.name) != 0)

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cleanup.h"
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/packages/apt_script.h"
 #include "common/packages/recommended.h"

@@ -21,20 +21,23 @@ void apt_log(const char *line) {
   fprintf(stderr, "%s\n", line);
 }
 
-/* The first line about a missing signing key, else the last line that reports an error ("E: …", "dpkg: error: …"), else the last line. */
+/* The last line that reports an error ("E: …", "dpkg: error: …"), or the last line. apt names a missing signing key only in an earlier line. */
 static void last_words(struct buf *output, char out[300]) {
   char *text = strdup(buf_str(output)), *save = NULL;
+  const char *missing_key = NULL;
   out[0] = 0;
   for (char *line = text ? strtok_r(text, "\n", &save) : NULL; line; line = strtok_r(NULL, "\n", &save)) {
-    if (strstr(line, "NO_PUBKEY") || strstr(line, "Missing key")) {
-      snprintf(out, 300, "%.299s", line + strspn(line, " "));
-      break;
-    }
+    if (!missing_key && (strstr(line, "NO_PUBKEY") || strstr(line, "Missing key")))
+      missing_key = line + strspn(line, " ");
 
     bool error = strncmp(line, "E: ", 3) == 0 || strstr(line, "error:");
     if (error || (strncmp(out, "E: ", 3) != 0 && !strstr(out, "error:")))
       snprintf(out, 300, "%.299s", line);
   }
+
+  size_t len = strlen(out);
+  if (missing_key)
+    snprintf(out + len, 300 - len, " (%s)", missing_key);
   free(text);
 }
 
