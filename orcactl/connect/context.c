@@ -197,6 +197,24 @@ int context_save_masters(const struct context *c, struct err *err) {
   return write_config(config, err);
 }
 
+int context_save_url(const struct context *c, struct err *err) {
+  if (c->from_environment)
+    return 0;
+
+  AUTO_JSON json_t *config = context_all(err);
+  if (!config)
+    return -1;
+
+  json_t *entry = json_object_get(json_object_get(config, "contexts"), c->name);
+  if (!entry)
+    return 0;
+
+  json_object_set_new(entry, "url", json_string(c->url));
+  if (*c->ca)
+    json_object_set_new(entry, "ca", json_string(c->ca));
+  return write_config(TAKE(config), err) < 0 ? -1 : 1;
+}
+
 int context_replace_ca(const char *name, const char *pem, struct err *err) {
   if (!*pem || strlen(pem) >= sizeof((struct context *)NULL)->ca)
     return err_set(err, ERR_INVALID, "the CA's certificate is empty or too large");

@@ -41,6 +41,8 @@ json_t *context_all(struct err *err);
 int context_home_path(char out[PATH_MAX], const char *below, struct err *err); /* in $ORCA_HOME, else in ~/.orca */
 /* Keeps the masters' URLs for later runs. */
 int context_save_masters(const struct context *context, struct err *err);
+/* Saves the URL of another master of the same cluster, and the CA that verifies it. Returns 1, 0 if the context is not a saved one, or -1. */
+int context_save_url(const struct context *context, struct err *err);
 /* Pins this CA in place of the one that the context has; one that pins none stays as it is. */
 int context_replace_ca(const char *name, const char *pem, struct err *err);
 /* Moves a context's token to NAME-previous, or NAME-previous-N if that holds another token. Returns 1 and the name, 0 if it has none, or -1. */

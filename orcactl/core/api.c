@@ -267,12 +267,10 @@ static bool is_unconnected(CURL *curl, CURLcode rc) {
   return rc == CURLE_COULDNT_CONNECT || (rc == CURLE_OPERATION_TIMEDOUT && !connected);
 }
 
-/* Whether the master has done nothing, because its store or its API server is unavailable, or because it was asked to remove itself. */
-static bool is_sent_on(CURL *curl, long status, struct buf *body) {
+/* Whether the master has changed nothing, and another master may be able to handle the request. */
+static bool suggests_another_master(CURL *curl, long status) {
   struct curl_header *header;
-  if (status == 409)
-    return strstr(buf_str(body), "cannot remove itself: send the request to another master") != NULL;
-  return status == 503 && curl_easy_header(curl, "Orca-Try-Another-Master", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
+  return (status == 409 || status == 503) && curl_easy_header(curl, "Orca-Try-Another-Master", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
 }
 
 static int transfer(struct transfer *t, const char *method, const char *path, const json_t *body, const char *last_id, struct err *err) {
@@ -337,7 +335,7 @@ static int transfer(struct transfer *t, const char *method, const char *path, co
     return err_set(err, ERR_MEMORY, "out of memory");
   if (buf_failed(&t->body))
     return err_set(err, ERR_TOO_LARGE, "the response is too large");
-  if ((is_unconnected(curl, rc) || (!t->upload && is_sent_on(curl, status, &t->body))) && next_master(ctl)) {
+  if ((is_unconnected(curl, rc) || (!t->upload && suggests_another_master(curl, status))) && next_master(ctl)) {
     buf_reset(&t->body);
     return transfer(t, method, path, body, last_id, err);
   }

@@ -142,11 +142,23 @@ static void removed(void *arg, const Store__Reply *reply, const struct err *err)
   api_request_unref(r);
 }
 
+/* If the removed member was the leader, this store disconnects from it before the reply arrives. The next leader knows the result. */
+static void on_removal_reply(void *arg, const Store__Reply *reply, const struct err *err) {
+  struct api_request *r = arg;
+  if (!err || err->code != ERR_CANCELLED) {
+    removed(r, reply, err);
+    return;
+  }
+
+  ask_removal(r, false, removed);
+  api_request_unref(r);
+}
+
 static void remove_member(struct api_write *w) {
   if (w->api->config->store_backend == STORE_ETCD)
     api_answer_node_removed(w->request);
   else
-    ask_removal(w->request, false, removed);
+    ask_removal(w->request, false, on_removal_reply);
 }
 
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -172,12 +184,19 @@ static void may_remove(void *arg, const Store__Reply *reply, const struct err *e
   api_request_unref(r);
 }
 
+static void reject_own_removal(struct api_request *r) {
+  static const char *const headers[] = {"Cache-Control", "no-store", "Orca-Try-Another-Master", "true", NULL};
+  if (api_records(&r->api->cache, API_MASTERS).count > 1)
+    r->headers = headers;
+  api_fail_with(r, ERR_CONFLICT, "%s cannot remove itself: send the request to another master. The last master cannot be removed", r->param);
+}
+
 void api_delete_master(struct api_request *r) {
   api_audit_target(r, "", "master %s", r->param);
   if (!api_requires_all_projects(r) || !find_master(r))
     return;
   if (strcmp(r->param, r->api->config->name) == 0)
-    api_fail_with(r, ERR_CONFLICT, "%s cannot remove itself: send the request to another master. The last master cannot be removed", r->param);
+    reject_own_removal(r);
   else if (r->api->config->store_backend == STORE_ETCD)
     api_write_start(r, build_removal, remove_member, NULL, NULL);
   else

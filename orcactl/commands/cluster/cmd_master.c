@@ -40,6 +40,19 @@ int cmd_master_promote(struct ctl *ctl) {
   return change(ctl, "POST", "/promote", "promoted", "promoted to voter");
 }
 
+/* The context's URL may point to the removed master, which can keep serving its last known state. */
+static void switch_to_responding_master(const struct ctl *ctl) {
+  struct err err;
+  int rc = context_save_url(&ctl->context, &err);
+  if (rc < 0)
+    view_say(stderr, "Warning: failed to switch context %s to %s: %s", ctl->context.name, ctl->context.url, err.msg);
+  if (rc > 0)
+    view_say(stderr, "Context %s now uses %s", ctl->context.name, ctl->context.url);
+}
+
 int cmd_master_rm(struct ctl *ctl) {
-  return change(ctl, "DELETE", ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed; keys revoked");
+  int code = change(ctl, "DELETE", ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed; keys revoked");
+  if (code == CTL_OK && *ctl->tried_masters)
+    switch_to_responding_master(ctl);
+  return code;
 }

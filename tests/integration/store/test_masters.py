@@ -1,4 +1,5 @@
 """Three masters: each is killed in turn while services are scaled; keys are the same on all; all three return with the state."""
+import json
 import subprocess
 
 import pytest
@@ -22,6 +23,10 @@ def masters():
 
 def containers(cluster):
     return sorted(docker("ps", "-q", "--no-trunc", "--filter", f"label=orca.cluster={cluster.id}").split())
+
+
+def saved_url(cluster):
+    return json.loads((cluster.dir / "home/config.json").read_text())["contexts"]["default"]["url"]
 
 
 @pytest.mark.main("cluster/masters")
@@ -72,11 +77,22 @@ def test_a_rotated_key_reaches_all_masters_and_one_can_be_removed(masters):
     assert own.status == 409 and "send the request to another master" in own.text
     masters[2].kill()
     wait_for(lambda: len(stores(masters[0])) == 2, 10, message="m3 is seen as gone")
+    first_url = saved_url(cluster)
     refused = cluster.ctl("master", "rm", "n1", check=False)  # orcactl asks m2 instead
     assert refused.returncode == 1 and "remove itself" not in refused.stderr and "n1" in cluster.ctl("master", "list").stdout, refused.stderr
     cluster.ctl("master", "rm", "m3")
     assert "m3" not in cluster.ctl("master", "list").stdout + cluster.ctl("nodes").stdout
     assert cluster.api("PUT", "/api/v1/secrets/DB?project=shop", {"value": "after"}).status == 200
+    assert saved_url(cluster) == first_url
+
+    fourth = Master(cluster, cluster.join("m4", "--master"))
+    wait_for(lambda: sorted(stores(masters[0])) == THREE, 20, message="three voting stores")
+    for name, successor in (("n1", masters[1]), ("m2", fourth)):  # the context's own master, and n1 is also the leader
+        cluster.ctl("master", "rm", name)
+        assert f"//{successor.address}:" in saved_url(cluster)
+        assert name not in cluster.ctl("master", "list").stdout
+        cluster.ctl("secrets", "set", "LAST", name)
+    assert "The last master cannot be removed" in cluster.ctl("master", "rm", "m4", check=False).stderr
 
 
 @pytest.mark.raft
