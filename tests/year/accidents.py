@@ -4,18 +4,20 @@ import re
 import signal
 import subprocess
 import time
+from typing import Any
 
 from year import advice, checks
 from year.company import Company, eventually, on_each
-from year.daily import FAILOVER_SECONDS, RESTART_SECONDS, push
-from year.ledger import HOME, ORDERS, PAGES, POSTS, STATEFUL, STREAMS, UPLOADS, Stream
+from year.daily import RESTART_SECONDS, SWITCHOVER_SECONDS, apply_api_key, prepare_blog_deploy, push
+from year.ledger import HOME, ORDERS, PAGES, POSTS, STATEFUL, STREAMS, UPLOADS, Stream, with_dependents
 from year.server import Server
 from year.steps import step
 
 UNTIL_REPAIRED = float("inf")
 REROUTING_SECONDS = 10  # docs/cluster/servers.md: traffic shifts after about a second, and instances move after 3 to 4
 ARCHIVE_LAG_SECONDS = 90  # docs/services/databases.md: "about a minute"
-STANDBY_LAG_SECONDS = 30 + 30  # docs/services/standby.md: one interval, plus the duration of a sync
+FAILOVER_SECONDS = 30  # docs/services/databases.md
+START_SECONDS = 5  # until a request that was sent just before a signal appears as an operation
 
 
 def _streams_on(company: Company, server: Server) -> list[Stream]:
@@ -28,22 +30,23 @@ def _allow_outage_of(company: Company, server: Server) -> None:
     company.ledger.allow_downtime(REROUTING_SECONDS, HOME)
     company.ledger.allow_downtime(FAILOVER_SECONDS, ORDERS)
     company.ledger.allow_downtime(REROUTING_SECONDS, POSTS, UPLOADS, PAGES)
-    company.ledger.allow_downtime(UNTIL_REPAIRED, *pinned, *([POSTS] if UPLOADS in pinned else []))  # blog/web serves both
+    company.ledger.allow_downtime(UNTIL_REPAIRED, *with_dependents(*pinned))
 
 
-def _server_with_data(company: Company, chance: random.Random) -> Server:
-    stream = chance.choice(STATEFUL)
-    if stream.volume:
-        return company.server_of(stream.volume)
-
+def _server_of_primary(company: Company) -> Server:
     primary = next(member for member in company.office.query("orcactl db status shop/db")["members"] if member["role"] == "primary")
     return next(server for server in company.state.servers if server.name == primary["node"])
 
 
-def _await_rescheduling(company: Company) -> None:
+def _server_with_data(company: Company, chance: random.Random) -> Server:
+    stream = chance.choice(STATEFUL)
+    return company.server_of(stream.volume) if stream.volume else _server_of_primary(company)
+
+
+def _await_rescheduling(company: Company, victim: Server) -> None:
     def incomplete() -> list[str]:
-        services = company.office.query("orcactl status shop/web shop/worker")["services"]
-        return [f"{one['name']} is {one['status']}: {one['last_error']}" for one in services if one["status"] != "running"]
+        details = [company.office.query(f"orcactl inspect shop/{name}") for name in ("web", "worker")]
+        return [violation for detail in details for violation in checks.not_rescheduled(detail, victim.name)]
 
     eventually("stateless services regain their instances", 180, incomplete)
 
@@ -54,7 +57,7 @@ def power_cut(company: Company, chance: random.Random) -> None:
     _allow_outage_of(company, victim)
     company.cut_power([victim])
     time.sleep(chance.uniform(45, 75))  # longer than a failover may take
-    _await_rescheduling(company)
+    _await_rescheduling(company, victim)
     victim.boot()
 
 
@@ -71,7 +74,8 @@ def blackout(company: Company, chance: random.Random) -> None:
 def full_disk(company: Company, chance: random.Random) -> None:
     victim = _server_with_data(company, chance)
     _allow_outage_of(company, victim)
-    company.ledger.allow_downtime(UNTIL_REPAIRED, ORDERS)  # a primary with a full disk keeps its role while it runs
+    if victim is _server_of_primary(company):
+        company.ledger.allow_downtime(UNTIL_REPAIRED, ORDERS)  # docs/reference/postgresql.md: it keeps its role while it runs
     victim.disk.fill()
     try:
         problem = advice.await_problem(company, f"node {victim.name}: .*disk")
@@ -91,26 +95,43 @@ def full_disk(company: Company, chance: random.Random) -> None:
 def _interrupt(company: Company, chance: random.Random, command: str, within: float, where: str = ".") -> None:
     """As with Ctrl-C, a lost SSH connection or an empty laptop battery."""
     cause, delay = chance.choice([signal.SIGINT, signal.SIGHUP, signal.SIGKILL]), chance.uniform(0.2, within)
+    sent = None
     with company.office.start(command, where) as process:
         try:
             output = process.communicate(timeout=delay)[0]
         except subprocess.TimeoutExpired:
+            sent = cause
             process.send_signal(cause)
             output = process.communicate(timeout=60)[0]
-    company.office.log(f"$ {command}\n{output}{cause.name} after {delay:.1f} s, exit code {process.returncode}")
+
+    company.office.log(f"$ {command}\n{output}{cause.name if sent else 'no signal'} after {delay:.1f} s, exit code {process.returncode}")
+    checks.require(f"`{command}` works until it is interrupted", checks.failed_command(process.returncode, sent, output))
 
 
-def _await_operations(company: Company, kind: str) -> None:
-    def running() -> list[str]:
-        operations = company.office.query("orcactl operations list")["operations"]
-        return [f"{one['id']} is {one['state']}" for one in operations if one["kind"] == kind and not one["ended"]]
+def _operations(company: Company, kind: str) -> dict[str, Any]:
+    return {one["id"]: one for one in company.office.query("orcactl operations list")["operations"] if one["kind"] == kind}
 
-    eventually("interrupted work finishes", 600, running)
+
+def _interrupt_operation(company: Company, chance: random.Random, command: str, within: float, kind: str) -> Any:
+    """Returns the command's operation once it has ended. Repeats a command that was interrupted before it started one."""
+    earlier = _operations(company, kind)
+
+    def started() -> list[Any]:
+        return [one for name, one in _operations(company, kind).items() if name not in earlier]
+
+    _interrupt(company, chance, command, within)
+    time.sleep(START_SECONDS)
+    repeated = "" if started() else company.office.attempt(command).text  # the caller judges the result
+
+    eventually("interrupted work finishes", 600, lambda: [f"{one['id']} is {one['state']}" for one in started() if not one["ended"]])
+    operations = started()
+    checks.require(f"`{command}` starts one operation", [] if len(operations) == 1 else [f"it started {len(operations)}. {repeated}"])
+    return operations[0]
 
 
 @step()
 def interrupted_deploy(company: Company, chance: random.Random) -> None:
-    company.change_theme()
+    prepare_blog_deploy(company)
     _interrupt(company, chance, "orcactl deploy", 4, where="blog")
     company.run("orcactl deploy", where="blog")
 
@@ -121,31 +142,31 @@ def interrupted_move(company: Company, chance: random.Random) -> None:
     home = company.server_of(stream.volume)
     target = chance.choice([server for server in company.state.servers if server is not home])
 
-    company.ledger.allow_downtime(RESTART_SECONDS, stream, *([POSTS] if stream is UPLOADS else []))
-    _interrupt(company, chance, f"orcactl volume move {stream.volume} {target.name} --yes", 6)
-    _await_operations(company, "move")
+    company.ledger.allow_downtime(RESTART_SECONDS, *with_dependents(stream))
+    move = _interrupt_operation(company, chance, f"orcactl volume move {stream.volume} {target.name} --yes", 6, "move")
+    checks.require("the move succeeds", [] if move["state"] == "succeeded" else [f"{move['id']} is {move['state']}: {move['error']}"])
+
+    found = company.server_of(stream.volume)
+    checks.require("the volume has moved", [] if found is target else [f"{stream.volume} is on {found.name} instead of {target.name}"])
 
 
 @step()
 def interrupted_drill(company: Company, chance: random.Random) -> None:
-    company.ledger.allow_downtime(FAILOVER_SECONDS, ORDERS)
-    _interrupt(company, chance, f"orcactl drill node {chance.choice(company.state.servers).name} --yes", 10)
-    _await_operations(company, "drill-node")
+    pinned = {server.name: len(_streams_on(company, server)) for server in company.state.servers}
+    drained = chance.choice([name for name, count in pinned.items() if not count] or list(pinned))
 
-    drills = [one for one in company.office.query("orcactl operations list")["operations"] if one["kind"] == "drill-node"]
-    drills.sort(key=lambda one: str(one["created"]))
-    checks.require("the drill succeeds", [one["error"] for one in drills[-1:] if one["state"] == "failed"])
+    company.ledger.allow_downtime(SWITCHOVER_SECONDS, ORDERS)
+    drill = _interrupt_operation(company, chance, f"orcactl drill node {drained} --yes", 10, "drill-node")
+    checks.require("the drill has the documented result", checks.wrong_drill_result(drill, pinned[drained]))
 
     nodes = company.office.query("orcactl nodes")["nodes"]
     checks.require("no node stays drained", [f"{node['name']} is {node['state']}" for node in nodes if node["state"] != "ready"])
 
 
 def _recover_volume(company: Company, stream: Stream, lost_at: float) -> None:
-    output = advice.follow(company, advice.await_problem(company, f"^volume {stream.volume} .*`"))
-    if stream is PAGES:
-        since = max(advice.time_after("written after", output), lost_at - STANDBY_LAG_SECONDS)
-    else:
-        since = company.state.backed_up[stream.service]
+    problem = advice.await_problem(company, f"^volume {stream.volume} .*`")
+    output = advice.follow(company, problem)
+    since = advice.start_of_loss(problem, output, company.state.backed_up[stream.service], lost_at)
     company.ledger.allow_loss(stream, since, lost_at)
 
 
@@ -158,7 +179,7 @@ def lost_server(company: Company, chance: random.Random) -> None:
     lost_at = time.time()
     company.discard(victim)
 
-    _await_rescheduling(company)
+    _await_rescheduling(company, victim)
     for stream in streams:
         _recover_volume(company, stream, lost_at)
     company.add_master(*company.new_servers(1))
@@ -178,8 +199,7 @@ def _restore_cluster(company: Company, first: Server) -> str:
 
 def _repeat_changes(company: Company, chance: random.Random) -> None:
     """Step 6 of the runbook."""
-    for line in company.set_api_key().splitlines()[1:]:
-        advice.follow(company, line)
+    apply_api_key(company)
     company.run("orcactl deploy")
     company.run("orcactl deploy", where="blog")
     if company.state.greeting:
@@ -200,7 +220,7 @@ def _finish_recovery(company: Company, chance: random.Random, plan: str) -> None
     advice.follow(company, plan.rpartition("The recovery continues")[2])
 
     state.dns[:] = state.servers
-    if state.changed > advice.time_after("state is from", plan):
+    if state.changes[-1].until > advice.time_after("state is from", plan):
         _repeat_changes(company, chance)
 
 
@@ -215,4 +235,7 @@ def total_loss(company: Company, chance: random.Random) -> None:
 
     first = company.new_servers(3)[0]
     on_each(old, company.discard)
-    _finish_recovery(company, chance, _restore_cluster(company, first))
+    plan = _restore_cluster(company, first)
+    saved = advice.time_after("state is from", plan)
+    checks.require("the restored state is recent", checks.outdated_state(saved, state.backed_up["_/cluster"], state.changes, lost_at))
+    _finish_recovery(company, chance, plan)

@@ -8,6 +8,7 @@ from year.office import Result
 
 PLACEHOLDER = re.compile(r"(?<= )[A-Z]{2,}(?= |$)")
 ADVICE_SECONDS = 90
+STANDBY_LAG_SECONDS = 30 + 30  # docs/services/standby.md: one interval, plus the duration of a sync
 
 
 def commands_in(text: str) -> list[str]:
@@ -32,6 +33,18 @@ def time_after(phrase: str, text: str) -> float:
     if not found:
         raise Violation(f"orca reports what is lost: no time after {phrase!r} in: {text}")
     return datetime.datetime.fromisoformat(f"{found[1]}T{found[2]}+00:00").timestamp()
+
+
+def start_of_loss(problem: str, output: str, backed_up: float, lost_at: float) -> float:
+    """Returns the time after which writes may be lost by the first command for a lost volume. `output` is that command's."""
+    command = first_command(problem)
+    if command.startswith("orcactl volume failover "):
+        return max(time_after("written after", output), lost_at - STANDBY_LAG_SECONDS)
+    if command.startswith("orcactl volume revert "):
+        return max(time_after("written after", problem), backed_up)
+    if command.startswith("orcactl backup restore "):
+        return backed_up
+    raise Violation(f"orca's first advice recovers the data: {problem}")
 
 
 def follow(company: Company, text: str, **placeholders: str) -> str:

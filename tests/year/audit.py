@@ -73,10 +73,11 @@ def audit(company: Company, clients: Clients) -> str:
     lost = {stream.name: _check_data(company, stream) for stream in STATEFUL}
     requests = ledger.requests.copy()
     checks.require("status agrees with the clients", checks.false_health(requests, ledger.statuses.copy()))
-    checks.require("downtime is within the documented limit", checks.excess_downtime(requests, ledger.downtime))
+    checks.require("downtime is within the documented limit", checks.excess_downtime(requests, ledger.downtime, ledger.held))
 
     del ledger.requests[:len(requests)]
     ledger.forget_step()
     failed = {stream.name: sum(1 for request in requests if request.error and request.stream == stream.name) for stream in STREAMS}
     effects = [f"{count} {name} {verb}" for verb, counts in (("failed", failed), ("lost", lost)) for name, count in counts.items() if count]
-    return ", ".join([f"{len(requests)} requests", *effects])
+    slowest = max((request.ended - request.sent for request in requests if not request.error), default=0)
+    return ", ".join([f"{len(requests)} requests", f"slowest {slowest:.1f} s", *effects])

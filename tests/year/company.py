@@ -16,7 +16,7 @@ from servers.git_host import git
 from servers.package_repo import rebuild
 from year import images
 from year.checks import Violation
-from year.ledger import STATEFUL, Ledger
+from year.ledger import STATEFUL, Ledger, Window
 from year.office import Office
 from year.server import Server
 
@@ -38,16 +38,18 @@ class State:
     greeting: str = ""
     theme: str = ""
     audited: str = ""  # the values above, at the last audit
-    changed: float = 0  # when an audit first saw those values
+    audited_at: float = 0
+    changes: list[Window] = dataclasses.field(default_factory=list)  # the periods between two audits in which those values changed
 
     token: str = ""
     recovery_key: str = ""
     backed_up: dict[str, float] = dataclasses.field(default_factory=dict)  # by service: when its latest backup was requested
 
     def note_changes(self) -> None:
-        values = repr((self.releases, self.api_key, self.greeting, self.theme))
+        values, now = repr((self.releases, self.api_key, self.greeting, self.theme)), time.time()
         if values != self.audited:
-            self.audited, self.changed = values, time.time()
+            self.changes.append(Window(self.audited_at, now))
+        self.audited, self.audited_at = values, now
 
     def next_name(self, prefix: str) -> str:
         self.counters[prefix] = self.counters.get(prefix, 0) + 1

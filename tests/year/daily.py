@@ -6,13 +6,13 @@ from year import advice, checks
 from year.audit import wrong_sites
 from year.clients import fetch
 from year.company import PROCESSES, Company, eventually
-from year.ledger import ORDERS, PAGES, POSTS, STATEFUL, UPLOADS
+from year.ledger import ORDERS, PAGES, POSTS, STATEFUL, UPLOADS, with_dependents
 from year.server import Server
 from year.steps import step
 
 BUILD_SECONDS = 600
 RESTART_SECONDS = 60  # for a single instance with a volume, which stops before its replacement starts
-FAILOVER_SECONDS = 30  # docs/services/databases.md
+SWITCHOVER_SECONDS = 10  # docs/services/databases.md: "a few seconds"
 
 
 def _await_rollouts(company: Company) -> None:
@@ -62,9 +62,15 @@ def ui_edit(company: Company, chance: random.Random) -> None:
     company.run("orcactl deploy")  # with files that lack the edit
 
 
+def prepare_blog_deploy(company: Company) -> None:
+    """docs/services/releases.md: the proxy holds requests while orca replaces an instance with a volume."""
+    company.change_theme()
+    company.ledger.allow_held_requests(*with_dependents(UPLOADS))
+
+
 @step(frequent=True)
 def compose_deploy(company: Company, chance: random.Random) -> None:
-    company.change_theme()
+    prepare_blog_deploy(company)
     company.run("orcactl deploy", where="blog")
     checks.require("a finished deploy serves", wrong_sites(company))
 
@@ -86,14 +92,19 @@ def preview(company: Company, chance: random.Random) -> None:
     company.run(f"orcactl preview rm {name} --yes")
 
 
+def apply_api_key(company: Company) -> None:
+    """Sets the secret, and follows the advice for each service that uses it."""
+    for line in company.set_api_key().splitlines()[1:]:
+        advice.follow(company, line)
+
+
 @step(frequent=True)
 def rotate_secret(company: Company, chance: random.Random) -> None:
     if chance.random() < 0.5:
         company.run("orcactl secrets rotate-key --yes")
 
     company.state.api_key = company.state.next_name("key-")
-    for line in company.set_api_key().splitlines()[1:]:
-        advice.follow(company, line)
+    apply_api_key(company)
     _await_rollouts(company)
 
 
@@ -136,7 +147,7 @@ def replace_server(company: Company, chance: random.Random) -> None:
     new, = company.new_servers(1)
     company.add_master(new)
 
-    company.ledger.allow_downtime(FAILOVER_SECONDS, ORDERS)
+    company.ledger.allow_downtime(SWITCHOVER_SECONDS, ORDERS)
     company.ledger.allow_downtime(RESTART_SECONDS, POSTS, UPLOADS, PAGES)
     company.state.dns.remove(old)
     company.run(f"orcactl node drain {old.name}")

@@ -21,6 +21,11 @@ STATEFUL = (ORDERS, POSTS, UPLOADS, PAGES)
 STREAMS = (HOME, *STATEFUL)
 
 
+def with_dependents(*streams: Stream) -> list[Stream]:
+    """The streams that fail while the services of these streams are down. blog/web serves both uploads and posts."""
+    return [*streams, POSTS] if UPLOADS in streams else list(streams)
+
+
 class Request(NamedTuple):
     stream: str
     server: str
@@ -43,7 +48,7 @@ class Status(NamedTuple):
 
 
 class Window(NamedTuple):
-    """Writes acknowledged in this period may be lost."""
+    """A period of time."""
     since: float
     until: float
 
@@ -54,11 +59,16 @@ class Ledger:
     requests: list[Request] = dataclasses.field(default_factory=list)
     statuses: list[Status] = dataclasses.field(default_factory=list)
     downtime: dict[str, float] = dataclasses.field(default_factory=dict)
+    held: set[str] = dataclasses.field(default_factory=set)
     losses: dict[str, Window] = dataclasses.field(default_factory=dict)
 
     def allow_downtime(self, seconds: float, *streams: Stream) -> None:
         """Without this, no request of the step may fail."""
         self.downtime.update({stream.name: seconds for stream in streams})
+
+    def allow_held_requests(self, *streams: Stream) -> None:
+        """Without this, a slow response counts as downtime. Failed requests still count."""
+        self.held.update(stream.name for stream in streams)
 
     def allow_loss(self, stream: Stream, since: float, until: float) -> None:
         """Without this, every acknowledged write must survive the step."""
@@ -67,4 +77,5 @@ class Ledger:
     def forget_step(self) -> None:
         self.statuses.clear()
         self.downtime.clear()
+        self.held.clear()
         self.losses.clear()

@@ -1,5 +1,7 @@
 """The checks of the simulated year (tests/year) find what they are meant to find."""
 import pathlib
+import re
+import signal
 import subprocess
 import sys
 
@@ -8,7 +10,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests"))
 
-from year import advice, checks, plan  # noqa: E402
+from year import advice, checks, images, plan  # noqa: E402
 from year.ledger import Request, Status, Window, Write  # noqa: E402
 
 WRITES = {"early": Write("1", 9, 10), "late": Write("2", 19, 20), "after": Write("3", 29, 30), "unanswered": Write("4", 39)}
@@ -46,6 +48,98 @@ def test_downtime_needs_an_allowance_and_stays_within_it() -> None:
     assert checks.excess_downtime(requests(range(5, 6)), {"posts": 30})
     assert not checks.excess_downtime(requests(range(5, 30)), {"orders": 30})
     assert checks.excess_downtime(requests(range(5, 40))[::-1], {"orders": 30})
+
+
+def stalled(since: int, until: int) -> list[Request]:
+    """The requests sent in this period succeed at its end."""
+    return [request._replace(ended=until + 0.1) if since <= request.sent < until else request for request in requests(range(0))]
+
+
+def test_downtime_through_one_server_counts() -> None:
+    assert not checks.excess_downtime(requests(range(5, 30), ("n2",)), {"orders": 30})
+    assert checks.excess_downtime(requests(range(5, 40), ("n2",)), {"orders": 30})
+
+
+def test_a_server_is_not_down_while_it_gets_no_requests() -> None:
+    seen = [request for request in requests(range(9, 82), ("n2",)) if request.server == "n1" or not 10 < request.sent < 80]
+    assert not checks.excess_downtime(seen, {"orders": 10})
+
+
+def test_a_stall_counts_as_downtime() -> None:
+    assert not checks.excess_downtime(stalled(10, 25), {})
+    assert "the response took 29 s" in checks.excess_downtime(stalled(10, 39), {})[0]
+    assert checks.excess_downtime(stalled(10, 39), {"orders": 10})
+    assert not checks.excess_downtime(stalled(10, 39), {"orders": 30})
+    assert checks.excess_downtime(stalled(90, 119), {"orders": 10})
+
+
+def test_held_requests_may_be_slow_but_must_not_fail() -> None:
+    assert not checks.excess_downtime(stalled(10, 39), {}, {"orders"})
+    assert checks.excess_downtime(requests(range(5, 6)), {}, {"orders"})
+
+
+@pytest.mark.parametrize("error", ["", "timed out"])
+def test_one_hanging_request_does_not_extend_an_outage(error: str) -> None:
+    seen = requests(range(0))
+    seen[10] = seen[10]._replace(ended=49, error=error)
+    assert not checks.excess_downtime(seen, {"orders": 10})
+    assert checks.excess_downtime(seen, {})
+
+
+def test_the_restored_state_must_be_recent() -> None:
+    assert not checks.outdated_state(100, 100.7, [], 5000)
+    assert checks.outdated_state(99, 100.7, [], 5000)
+
+    changes = [Window(200, 300), Window(4400, 4500)]
+    assert not checks.outdated_state(100, 100, changes[:1], 1200)
+    assert not checks.outdated_state(250, 100, changes, 5000)
+    assert checks.outdated_state(100, 100, changes, 5000)
+
+
+def test_only_the_signal_may_end_an_interrupted_command() -> None:
+    assert not checks.failed_command(0, None, "")
+    assert not checks.failed_command(0, signal.SIGINT, "")
+    assert not checks.failed_command(-signal.SIGINT, signal.SIGINT, "")
+    assert checks.failed_command(1, None, "refused")
+    assert checks.failed_command(1, signal.SIGINT, "refused")
+    assert checks.failed_command(-signal.SIGSEGV, signal.SIGINT, "")
+
+
+def test_a_drill_fails_only_for_instances_with_volumes() -> None:
+    passed = {"id": "1", "state": "succeeded", "error": ""}
+    stuck = {"id": "1", "state": "failed", "error": "1 instance could not move, and 0 services became unavailable"}
+    assert not checks.wrong_drill_result(passed, 0)
+    assert not checks.wrong_drill_result(stuck, 1)
+    assert checks.wrong_drill_result(passed, 1)
+    assert checks.wrong_drill_result(stuck, 0)
+    assert checks.wrong_drill_result({**stuck, "error": "1 instance could not move, and 1 service became unavailable"}, 1)
+
+
+def test_a_running_service_must_have_left_the_failed_node() -> None:
+    web = {"name": "web", "status": "running", "last_error": "", "replicas": 2}
+    stale = [{"node": "n1", "ready": True}, {"node": "n2", "ready": True}]
+    moved = [{"node": "n1", "ready": True}, {"node": "n2", "ready": False}, {"node": "n3", "ready": True}]
+    assert not checks.not_rescheduled({"service": web, "instances": moved}, "n2")
+    assert checks.not_rescheduled({"service": web, "instances": stale}, "n2")
+    assert checks.not_rescheduled({"service": {**web, "status": "degraded"}, "instances": moved}, "n2")
+
+
+def test_the_first_advice_determines_the_loss_window() -> None:
+    failover, restore = "`orcactl volume failover wiki/data` activates it. ", "`orcactl backup restore wiki.web.2` restores it. "
+    revert = "`orcactl volume revert wiki/data 1` lacks all data written after 1970-01-01 00:02 UTC. "
+    output = "data written after 1970-01-01T00:03:00Z will be lost"
+    assert advice.start_of_loss(failover + restore, output, 100, 200) == 180
+    assert advice.start_of_loss(failover + restore, output, 100, 900) == 900 - advice.STANDBY_LAG_SECONDS
+    assert advice.start_of_loss(restore + failover, "restored", 100, 200) == 100
+    assert advice.start_of_loss(revert + restore, "reverted", 100, 200) == 120
+
+    with pytest.raises(checks.Violation):
+        advice.start_of_loss("`orcactl volume reset wiki/data`", "", 100, 200)
+
+
+def test_the_packages_of_the_base_image_get_installed() -> None:
+    group, = re.findall(r'^  year\) wanted="(.*?)"', (ROOT / "deploy/local/deps").read_text(), re.M)
+    assert set(images.PYTHON_PACKAGES) <= set(group.split())
 
 
 def test_status_must_notice_failing_clients() -> None:
