@@ -75,7 +75,7 @@ def test_an_update_fails_no_request(masters):
         stack.pop_all().close()
     assert sorted(said.splitlines()) == sorted([f"All nodes are running version {new}.", *(f"{n.name}: {what}" for n in masters.all for what in ("installing", "running the new version"))])
     assert versions(masters.n1) == {"n1": new, "n2": new, "n3": new}
-    assert masters.n1.sh("orcactl nodes").count(f" {new.removesuffix('-2')} ") == 3
+    assert masters.n1.sh("orcactl nodes").split().count(new.removesuffix("-2")) == 3
     assert {name: facts for n in masters.all for name, facts in n.containers().items()} == before
     for load in loads:
         assert load.answered > 100 and not load.failed, load.text

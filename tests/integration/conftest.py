@@ -15,7 +15,6 @@ from selection import add_markers, keep_shard  # noqa: E402
 def pytest_configure(config):
     take_sigterm()
     add_markers(config)
-    config.addinivalue_line("markers", "sanitized: `make test-risk` runs it with the API server, proxy and store under ASan and UBSan")
     config.addinivalue_line("markers", "measures_memory: limits or searches a daemon's memory, which a sanitizer multiplies")
     config.addinivalue_line("markers", "raft: is about the files or members of orca's own store")
 
