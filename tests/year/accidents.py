@@ -136,6 +136,11 @@ def interrupted_deploy(company: Company, chance: random.Random) -> None:
     company.run("orcactl deploy", where="blog")
 
 
+def _require_volume_on(company: Company, stream: Stream, server: Server) -> None:
+    found = company.server_of(stream.volume)
+    checks.require("the volume is where orca reported", [] if found is server else [f"{stream.volume} is on {found.name} instead of {server.name}"])
+
+
 @step()
 def interrupted_move(company: Company, chance: random.Random) -> None:
     stream = chance.choice([POSTS, UPLOADS, PAGES])
@@ -143,11 +148,14 @@ def interrupted_move(company: Company, chance: random.Random) -> None:
     target = chance.choice([server for server in company.state.servers if server is not home])
 
     company.ledger.allow_downtime(RESTART_SECONDS, *with_dependents(stream))
-    move = _interrupt_operation(company, chance, f"orcactl volume move {stream.volume} {target.name} --yes", 6, "move")
-    checks.require("the move succeeds", [] if move["state"] == "succeeded" else [f"{move['id']} is {move['state']}: {move['error']}"])
+    command = f"orcactl volume move {stream.volume} {target.name} --yes"
+    move = _interrupt_operation(company, chance, command, 6, "move")
+    if move["state"] != "succeeded":  # an interruption cancels a move until the service is stopped
+        checks.require("only the interruption ends the move", [] if move["error"] == "the client disconnected" else [f"{move['id']}: {move['error']}"])
+        _require_volume_on(company, stream, home)
+        company.run(command)
 
-    found = company.server_of(stream.volume)
-    checks.require("the volume has moved", [] if found is target else [f"{stream.volume} is on {found.name} instead of {target.name}"])
+    _require_volume_on(company, stream, target)
 
 
 @step()
