@@ -329,7 +329,7 @@ static struct recovery_option backup_option(const Model__Backup *backup, const c
   return (struct recovery_option){backup->requested_ms ? backup->requested_ms : backup->ended_ms, text};
 }
 
-/* People take the first option, so the one that loses least comes first. */
+/* Lists the option with the least data loss first, because users tend to run the first command. */
 static void print_recovery_options(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms,
                                    struct buf *text) {
   AUTO_FREE struct recovery_option *options = xcalloc(record->n_copies + 2, sizeof *options);

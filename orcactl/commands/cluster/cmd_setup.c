@@ -67,7 +67,7 @@ static const char *infra_dir(const struct ctl *ctl) {
   return ctl->dir ? ctl->dir : "infra";
 }
 
-/* --packages, $ORCA_PACKAGES, or where this machine has orca's from. */
+/* Selects the package source: --packages, $ORCA_PACKAGES, or the source of this machine's installation. */
 static int find_packages(const struct ctl *ctl, char out[PATH_MAX], struct err *err) {
   static const char carried[] = "/usr/share/orca/packages";
   const char *given = ctl_value(ctl, "packages") ? ctl_value(ctl, "packages") : getenv("ORCA_PACKAGES");

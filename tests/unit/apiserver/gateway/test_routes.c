@@ -1,4 +1,4 @@
-/* Unknown routes and invalid tokens. Permissions: test_permissions.c. */
+/* Tests the responses to unknown routes and invalid tokens. test_permissions.c covers permissions. */
 #include "tests/unit/apiserver/world.h"
 
 static void fill(struct world *w) {
