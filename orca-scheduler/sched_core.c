@@ -26,6 +26,7 @@
 #include "orca-scheduler/sched_copy.h"
 #include "orca-scheduler/sched_jobs.h"
 #include "orca-scheduler/sched_run.h"
+#include "orca-scheduler/stable_history.h"
 #include "orca-scheduler/volume_placement.h"
 
 /* Defaults for an instance whose revision was deleted before this scheduler started. */
@@ -324,7 +325,7 @@ static void write_rollout(struct run *run, struct sched_service *service, const 
   PB_SET(r, state, rollout->state);
   PB_SET(r, revision, rollout->revision);
   PB_SET(r, generation, rollout->generation);
-  PB_SET(r, stable_revision, rollout->stable_revision);
+  stable_history_set(r, rollout->stable_revision);
   PB_SET(r, stable_generation, rollout->stable_generation);
   PB_SET(r, started_ms, rollout->started_ms);
   PB_SET(r, progress_ms, rollout->progress_ms);

@@ -6,11 +6,28 @@ bool revision_awaits_build(const Model__Revision *revision) {
   return revision && revision->spec && spec_awaits_build(revision->spec);
 }
 
-uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Service *service) {
+static bool is_usable(const struct api_cache *cache, const Model__Service *service, uint64_t number) {
+  const Model__Revision *revision = api_cache_revision(cache, service->project, service->name, number);
+  return revision && number != service->revision && !revision_awaits_build(revision);
+}
+
+static uint64_t last_completed(const struct api_cache *cache, const Model__Service *service) {
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-  const Model__Revision *stable = rollout ? api_cache_revision(cache, service->project, service->name, rollout->stable_revision) : NULL;
-  if (stable && stable->number != service->revision && !revision_awaits_build(stable))
-    return stable->number;
+  if (!rollout)
+    return 0;
+  if (is_usable(cache, service, rollout->stable_revision))
+    return rollout->stable_revision;
+
+  for (size_t i = rollout->n_earlier_stable; i-- > 0;)
+    if (rollout->earlier_stable[i] < service->revision && is_usable(cache, service, rollout->earlier_stable[i]))
+      return rollout->earlier_stable[i];
+  return 0;
+}
+
+uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Service *service) {
+  uint64_t completed = last_completed(cache, service);
+  if (completed)
+    return completed;
 
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_REVISIONS, service->project, service->name, &count);

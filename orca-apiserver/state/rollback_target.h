@@ -4,7 +4,7 @@
 
 #include "orca-apiserver/state/cache.h"
 
-/* The target of a rollback without a number: the last revision that completed, else the previous one; 0: none. */
+/* The target of a rollback without a number: the last other revision known to have completed, else the previous one; 0: none. */
 uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Service *service);
 
 /* Such a revision never gets an image, because the build creates another revision. Accepts NULL. */

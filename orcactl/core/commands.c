@@ -96,7 +96,7 @@ const struct ctl_command ctl_commands[] = {
    "orcactl promote shop/web\norcactl promote --full shop/web",
    {OF_PROJECT, {"full", 0, NULL, "skip the remaining `steps`"}}},
   {"rollback", "NAME [REVISION]", 1, 2, cmd_rollback, "roll back a service to an earlier revision",
-   NULL, "orcactl rollback shop/web\norcactl rollback shop/web 7", {OF_PROJECT, UNTIL_DEPLOYED, {"to", 0, "REVISION", "target revision, as listed by `orcactl history` (default: the previous revision)"}}},
+   NULL, "orcactl rollback shop/web\norcactl rollback shop/web 7", {OF_PROJECT, UNTIL_DEPLOYED, {"to", 0, "REVISION", "target revision, as listed by `orcactl history` (default: the previous good revision)"}}},
   {"rm", "[NAME...]", 0, -1, cmd_rm, "stop services, or delete them with --purge",
    "Volumes are kept. `orcactl undelete` restores a deleted service for up to 7 days.",
    "orcactl rm --purge shop/web\norcactl rm --all --purge -p shop",

@@ -1,6 +1,8 @@
 /* A new revision beside the stable one, as canary or blue-green: how many instances run of each, which get requests, and how it ends. */
 #include "tests/unit/scheduler/core_rig.h"
 
+#include "orca-scheduler/stable_history.h"
+
 #define SERVICE "web"
 
 static void put_revision(struct rig *r, uint64_t number, Model__DeployStrategy strategy) {
@@ -205,6 +207,48 @@ static void goes_back_when_the_other_colour_never_serves(void **state) {
   assert_rollout(r, MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK, 0);
 }
 
+static void assert_earlier_stable(const struct rig *r, const uint64_t *revisions, size_t count) {
+  Model__Rollout *record = rig_get(r, &model__rollout__descriptor, "/rollouts/shop/" SERVICE);
+  assert_int_equal(record->n_earlier_stable, count);
+  for (size_t i = 0; i < count; i++)
+    assert_int_equal(record->earlier_stable[i], revisions[i]);
+  free_message(record);
+}
+
+static void complete(struct rig *r, uint64_t revision) {
+  put_revision(r, revision, MODEL__DEPLOY_STRATEGY__CANARY);
+  want(r, revision, revision, 1);
+  run_cluster(r, 0);
+}
+
+static void records_only_good_revisions_for_a_rollback(void **state) {
+  struct rig *r = *state;
+  begin(r, MODEL__DEPLOY_STRATEGY__CANARY, 0); /* revision 2 is never promoted */
+  complete(r, 3);
+  complete(r, 4);
+  assert_earlier_stable(r, (uint64_t[]){1, 3}, 2);
+
+  complete(r, 3);
+  assert_earlier_stable(r, (uint64_t[]){1}, 1);
+
+  complete(r, 5);
+  assert_earlier_stable(r, (uint64_t[]){1, 3}, 2);
+}
+
+static void keeps_the_latest_good_revisions(void **state) {
+  (void)state;
+  Model__Rollout record = MODEL__ROLLOUT__INIT;
+  for (uint64_t revision = 1; revision <= 100; revision++)
+    stable_history_set(&record, revision);
+
+  assert_int_equal(record.n_earlier_stable, STABLE_HISTORY_MAX);
+  assert_int_equal(record.earlier_stable[0], 100 - STABLE_HISTORY_MAX);
+
+  stable_history_set(&record, 0); /* a new service of the same name */
+  assert_int_equal(record.n_earlier_stable, 0);
+  free(record.earlier_stable);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(waits_to_be_promoted, rig_setup, rig_teardown),
@@ -214,6 +258,8 @@ int main(void) {
       cmocka_unit_test_setup_teardown(ends_the_old_revision_when_its_time_is_over, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(goes_back_when_the_other_colour_never_serves, rig_setup, rig_teardown),
       cmocka_unit_test_setup_teardown(fails_when_it_never_serves, rig_setup, rig_teardown),
+      cmocka_unit_test_setup_teardown(records_only_good_revisions_for_a_rollback, rig_setup, rig_teardown),
+      cmocka_unit_test(keeps_the_latest_good_revisions),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include "orca-apiserver/controllers/backups/backup_images.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/replication/copy_plan.h"
+#include "orca-apiserver/state/rollback_target.h"
 
 #define ID "sha256:" REPOSITORY
 #define BUILT "orca.internal/shop/db:1@" ID
@@ -122,12 +123,32 @@ static void test_a_revision_that_was_rolled_back_is_not_rebuilt(void **state) {
   world_free(w);
 }
 
+static void test_the_rollback_target_is_a_revision_that_completed(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  put_revision(w, "shop", "db", 2, BUILT, NULL);
+  put_revision(w, "shop", "db", 3, BUILT, NULL);
+  put_service(w, "shop", "db", 3, 1);
+  const Model__Service *service = api_cache_service(&w->api.cache, "shop", "db", NULL);
+
+  put_rollout(w, "shop", "db", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 3, 3); /* as an earlier release wrote it */
+  assert_int_equal(api_plan_rollback_target(&w->api.cache, service), 2);
+
+  Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", "db");
+  rollout.earlier_stable = (uint64_t[]){1};
+  rollout.n_earlier_stable = 1;
+  put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
+  assert_int_equal(api_plan_rollback_target(&w->api.cache, service), 1);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_only_an_image_without_a_registry_is_kept),
       cmocka_unit_test(test_a_converted_copy_is_replaced_only_in_a_containerd_store),
       cmocka_unit_test(test_a_deploy_during_a_backup_causes_another_instead_of_an_alarm),
       cmocka_unit_test(test_a_revision_that_was_rolled_back_is_not_rebuilt),
+      cmocka_unit_test(test_the_rollback_target_is_a_revision_that_completed),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

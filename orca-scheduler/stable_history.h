@@ -1,0 +1,12 @@
+/* The revisions that were stable before the current one, for a rollback without a number. Threads: none. */
+#ifndef ORCA_SCHEDULER_STABLE_HISTORY_H
+#define ORCA_SCHEDULER_STABLE_HISTORY_H
+
+#include "orca-scheduler/sched_state.h"
+
+#define STABLE_HISTORY_MAX 16u
+
+/* Sets the stable revision. A lower number is a rollback, which also removes the revisions that it undoes from the history. */
+void stable_history_set(Model__Rollout *rollout, uint64_t stable_revision);
+
+#endif
