@@ -707,6 +707,7 @@ schemas:
 
   Stopped:
     type: object
+    anyOf: [{required: [stopped]}, {required: [removed]}]
     properties:
       stopped: *strings
       removed: *strings

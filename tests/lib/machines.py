@@ -1,4 +1,5 @@
 """Three machines with systemd, made from the packages; n1 is the master of a cluster."""
+import contextlib
 import json
 import os
 import pathlib
@@ -31,6 +32,8 @@ class Machines:
         self.debs = debs
         self.n1, self.n2, self.n3 = (SystemdNode(name, volumes, keep_addresses, system, firewall) for name in ("n1", "n2", "n3"))
         self.all = [self.n1, self.n2, self.n3]
+        for n in self.all:
+            n.validates_responses &= debs == DEBS  # an earlier release has other schemas
 
     def __enter__(self):
         try:
@@ -50,8 +53,9 @@ class Machines:
         self.n1.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n')
 
     def __exit__(self, *_):
-        for n in self.all:
-            n.__exit__()
+        with contextlib.ExitStack() as stack:
+            for n in self.all:
+                stack.callback(n.__exit__)
 
     def add_by_ssh(self, node):
         """The line that ssh would run goes to a shell on the machine."""

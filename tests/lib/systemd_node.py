@@ -142,6 +142,8 @@ class SystemdNode(Machine):
         self.system, self.firewall = system, firewall
         self.container = f"orca-test-node-{os.getpid()}-{next(_numbers)}"
         self.address = None
+        self.validates_responses = "PYTEST_CURRENT_TEST" in os.environ  # benchmarks run without the recorder
+        self.is_recording = False
 
     def __enter__(self):
         args = ["run", "-d", "--name", self.container, "--hostname", self.name, "--cgroupns=host", "-v", "/sys/fs/cgroup:/sys/fs/cgroup:rw", "-v", "/var/lib/docker"]
@@ -168,6 +170,10 @@ class SystemdNode(Machine):
             self.address = host_docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", self.container)
             if self.firewall != "none":
                 self.enable_firewall(self.firewall)
+            if self.validates_responses:
+                from api_responses.machine import start_recording  # benchmarks do not install jsonschema
+                start_recording(self.container)
+                self.is_recording = True
         except BaseException:
             self.__exit__()
             raise
@@ -192,6 +198,15 @@ class SystemdNode(Machine):
         wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
 
     def __exit__(self, *_):
+        try:
+            if self.is_recording:
+                from api_responses.machine import collect_recording
+                self.is_recording = False
+                collect_recording(self.container).close()
+        finally:
+            self.remove()
+
+    def remove(self):
         host_docker("rm", "-fv", self.container, check=False)
         for groups in CGROUPS.glob(f"*/orca-test/{self.container}"):
             for group, _, _ in os.walk(groups, topdown=False):

@@ -110,6 +110,7 @@ def test_mismatches_fail_the_test_that_received_them(monkeypatch, tmp_path):
         assert [name for name in ("Status", "ServiceSpec") if '"additionalProperties": false' in json.dumps(schemas[name])] == []
 
         schemas["Node"]["properties"]["instances"] = {"type": "string"}
+        schemas["Node"]["properties"]["name"]["format"] = "date-time"
         schemas["Session"]["required"].append("email")
         del schemas["Status"]["properties"]["summary"]
         schemas["Token"]["properties"]["role"]["enum"].remove("admin")
@@ -127,6 +128,7 @@ def test_mismatches_fail_the_test_that_received_them(monkeypatch, tmp_path):
     assert str(failure.value).splitlines()[1:] == [
         "GET /api/v1/jobs 200: undeclared status",
         "GET /api/v1/nodes 200: $.nodes[].instances: 0 is not of type 'string'",
+        "GET /api/v1/nodes 200: $.nodes[].name: 'n1' is not a 'date-time'",
         "GET /api/v1/session 200: $: 'email' is a required property",
         "GET /api/v1/status 200: $: Additional properties are not allowed ('summary' was unexpected)",
         "GET /api/v1/tokens 200: $.tokens[].role: 'admin' is not one of ['deployer', 'viewer', 'node']",

@@ -39,7 +39,7 @@ def test_an_emptied_master_refuses_and_joins_again(cluster, number):
     assert f"orcactl master rm {name}" in said and "orcactl token create --join --master" in said
     assert "refusing to start empty" in refusal(emptied), "also at the second start"
 
-    with subprocess.Popen([BIN / "orca-apiserver", "-c", emptied.run / "node.toml"], stderr=subprocess.DEVNULL) as apiserver:
+    with subprocess.Popen([BIN / "orca-apiserver", "-c", emptied.run / "node.toml"], env=cluster.daemon_env(), stderr=subprocess.DEVNULL) as apiserver:
         try:  # it has no store, and sends orcactl on to another master
             wait_for(lambda: emptied.api("GET", "/api/v1/status").status == 503)
             cluster.ctl("master", "rm", name, "--yes")

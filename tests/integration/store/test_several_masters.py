@@ -44,7 +44,8 @@ class Master:
 
     def start(self):
         with open(self.run / "log", "ab") as log:
-            self.process = subprocess.Popen([BIN / "orca-apiserver", "-c", self.run / "node.toml"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen([BIN / "orca-apiserver", "-c", self.run / "node.toml"], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                            env=self.cluster.daemon_env())
         wait_for(lambda: self.ctl("nodes").returncode == 0, message="the second apiserver answers")
 
     def ctl(self, *args, timeout=60):

@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
-#define STREAM_BYTES_MAX ((uint64_t)256 << 10) /* tests stream gigabytes of logs */
+#define LOG_BYTES_MAX ((uint64_t)256 << 10) /* tests stream gigabytes of logs */
 #define RECENT_SLOTS 1024
 #define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
 
@@ -27,7 +27,7 @@ struct record {
 
 struct stream {
   uint32_t number;
-  bool has_events;
+  uint64_t limit; /* of the recorded bytes */
   MHD_ContentReaderCallback read;
   MHD_ContentReaderFreeCallback release;
   void *arg;
@@ -129,7 +129,7 @@ static ssize_t read_stream(void *arg, uint64_t position, char *to, size_t max) {
   const struct stream *stream = arg;
   ssize_t size = stream->read(stream->arg, position, to, max);
 
-  if (size > 0 && stream->has_events && position < STREAM_BYTES_MAX)
+  if (size > 0 && position < stream->limit)
     write_record(stream->number, 0, (struct iovec[4]){[3] = bytes(to, (size_t)size)});
   return size;
 }
@@ -160,7 +160,8 @@ static void record_response(unsigned status, const char *type) {
 
   const struct iovec fields[] = {text(current.method), text(current.path), text(type), bytes(current.body, size)};
   if (current.stream) {
-    current.stream->has_events = strcmp(type, "text/event-stream") == 0;
+    if (strcmp(type, "text/event-stream") == 0)
+      current.stream->limit = strstr(current.path, "/logs") ? LOG_BYTES_MAX : UINT64_MAX;
     write_record(current.stream->number, status, fields);
   } else if (!is_repeated(status, fields)) {
     write_record(0, status, fields);

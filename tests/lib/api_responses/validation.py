@@ -13,6 +13,9 @@ ERROR_CONTENT = {"application/json": {"schema": {"$ref": "#/components/schemas/E
 UNKNOWN_ROUTE = {"default": {"content": ERROR_CONTENT}}
 # The statuses that the `default` response stands for; docs/reference/rest-api.md lists them.
 ERROR_STATUSES = {400, 401, 403, 404, 405, 409, 410, 412, 413, 422, 426, 429, 499, 500, 501, 503, 504, 507}
+TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
+FORMATS = jsonschema.FormatChecker(formats=())
+FORMATS.checks("date-time")(lambda value: not isinstance(value, str) or TIMESTAMP.fullmatch(value))
 
 
 @dataclasses.dataclass
@@ -127,12 +130,12 @@ class Validator:
 
         key = (repr(schema), shape)
         if key not in self.results:
-            validator = jsonschema.Draft202012Validator({**closed(schema), "components": self.components})
+            validator = jsonschema.Draft202012Validator({**closed(schema), "components": self.components}, format_checker=FORMATS)
             self.results[key] = [cause for error in validator.iter_errors(value) for cause in causes(error)]
         return self.results[key]
 
     def reduce(self, value: Any) -> tuple[Hashable, Any]:
-        """Returns the value's shape (its keys, types and enum values), and a copy whose arrays have one item of each shape."""
+        """Returns the value's shape (its keys, types, formats and enum values), and a copy whose arrays have one item of each shape."""
         if isinstance(value, dict):
             fields = {key: self.reduce(one) for key, one in value.items()}
             return tuple((key, shape) for key, (shape, _) in fields.items()), {key: one for key, (_, one) in fields.items()}
@@ -143,4 +146,6 @@ class Validator:
 
         if isinstance(value, str) and value in self.enum_values:
             return value, value
+        if isinstance(value, str) and TIMESTAMP.fullmatch(value):
+            return b"date-time", value
         return type(value).__name__.encode(), value  # bytes never equal an enum value
