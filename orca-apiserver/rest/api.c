@@ -165,11 +165,15 @@ bool api_requires_all_projects(struct api_request *r) {
   return false;
 }
 
+void api_suggest_another_master(struct api_request *r) {
+  static const char *const headers[] = {"Cache-Control", "no-store", "Orca-Try-Another-Master", "true", NULL};
+  r->headers = headers;
+}
+
 /* For a request of which nothing was done. If only this master's store is away, the client is told that it may send it to another master. */
 static void reject_not_begun(struct api_request *r, const struct err *err) {
-  static const char *const headers[] = {"Cache-Control", "no-store", "Orca-Try-Another-Master", "true", NULL};
   if (!r->api->store_connected)
-    r->headers = headers;
+    api_suggest_another_master(r);
   api_fail(r, err);
 }
 

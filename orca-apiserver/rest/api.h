@@ -104,6 +104,9 @@ bool api_admit(struct api *api, struct api_request *request, const char *authori
 
 /* For changes of the cluster as a whole. False: the token is limited to some projects, and the request has been answered with 403. */
 bool api_requires_all_projects(struct api_request *request);
+
+/* Call it before failing a request that changed nothing, and that another master may accept. */
+void api_suggest_another_master(struct api_request *request);
 bool api_request_sees(void *request, const char *project); /* api_auth_sees() for its token; also serves as a callback */
 
 /* ---- transactions ---- */

@@ -150,7 +150,7 @@ def interrupted_move(company: Company, chance: random.Random) -> None:
     company.ledger.allow_downtime(RESTART_SECONDS, *with_dependents(stream))
     command = f"orcactl volume move {stream.volume} {target.name} --yes"
     move = _interrupt_operation(company, chance, command, 6, "move")
-    if move["state"] != "succeeded":  # an interruption cancels a move until the service is stopped
+    if move["state"] != "succeeded":  # an interruption cancels the move unless the service has already stopped
         checks.require("only the interruption ends the move", [] if move["error"] == "the client disconnected" else [f"{move['id']}: {move['error']}"])
         _require_volume_on(company, stream, home)
         company.run(command)

@@ -185,10 +185,13 @@ static void may_remove(void *arg, const Store__Reply *reply, const struct err *e
 }
 
 static void reject_own_removal(struct api_request *r) {
-  static const char *const headers[] = {"Cache-Control", "no-store", "Orca-Try-Another-Master", "true", NULL};
-  if (api_records(&r->api->cache, API_MASTERS).count > 1)
-    r->headers = headers;
-  api_fail_with(r, ERR_CONFLICT, "%s cannot remove itself: send the request to another master. The last master cannot be removed", r->param);
+  if (api_records(&r->api->cache, API_MASTERS).count <= 1) {
+    api_fail_with(r, ERR_CONFLICT, "%s is the last master, and cannot be removed: add another master first", r->param);
+    return;
+  }
+
+  api_suggest_another_master(r);
+  api_fail_with(r, ERR_CONFLICT, "%s cannot remove itself: send the request to another master", r->param);
 }
 
 void api_delete_master(struct api_request *r) {

@@ -19,7 +19,7 @@ static void add_rows(struct table *t, const json_t *node) {
 
 static const struct table_form items = {add_rows, {"NODE", "KIND", ">SIZE", "NAME", "DETAILS"}, .remark = "DETAILS"};
 
-/* Other items stay for harmless reasons, such as an image that another program uses. */
+/* Only a node's error and a full disk fail the command. An image that another program uses does not. */
 static const char *failure_of(const json_t *node) {
   if (*json_text(node, "error"))
     return json_text(node, "error");

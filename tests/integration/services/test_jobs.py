@@ -277,7 +277,7 @@ def test_missed_ticks_run_once_and_no_crash_doubles_a_run(cluster, count_starts)
     assert all(int(s) % 2 == 0 for s in seconds)
     cluster.ctl("job", "stop", "often")
     started = [r for r in runs(cluster, "often") if r["attempts"]]
-    assert count_starts("often") <= sum(r["attempts"] for r in started)
+    assert 0 < count_starts("often") <= sum(r["attempts"] for r in started)
 
 
 @pytest.mark.long

@@ -92,7 +92,7 @@ def test_a_rotated_key_reaches_all_masters_and_one_can_be_removed(masters):
         assert f"//{successor.address}:" in saved_url(cluster)
         assert name not in cluster.ctl("master", "list").stdout
         cluster.ctl("secrets", "set", "LAST", name)
-    assert "The last master cannot be removed" in cluster.ctl("master", "rm", "m4", check=False).stderr
+    assert "m4 is the last master" in cluster.ctl("master", "rm", "m4", check=False).stderr
 
 
 @pytest.mark.raft
