@@ -234,7 +234,7 @@ static void add(struct last_lines *l, const char *text) {
 static void test_last_lines(void **state) {
   (void)state;
   static struct last_lines l;
-  char text[16];
+  char text[32];
   for (int i = 0; i < 25; i++) {
     snprintf(text, sizeof text, "line %d", i);
     add(&l, text);
