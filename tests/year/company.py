@@ -157,8 +157,8 @@ class Company:
 
         headers["If-Match"], body = service["etag"], json.dumps({"services": [service["spec"]]})
         self.office.request(server, "POST", "deploy?dry_run=true&edit=true", headers, body)
-        deploy = self.office.request(server, "POST", "deploy?edit=true", headers, body)["deploy"]
-        if deploy:
+        deploy = self.office.request(server, "POST", "deploy?edit=true", headers, body).get("deploy")
+        if deploy:  # absent if the variable already had this value
             self.run(f"orcactl deploys {deploy} --wait")
 
     def back_up(self) -> None:
