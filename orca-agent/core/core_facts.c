@@ -174,7 +174,8 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
       i->completed = i->assigned && i->assigned->instance->completed;
       i->address_tries = i->stop_tries = 0;
       i->next_try = 0;
-      agent_add_event(s, i, "instance.started", "info", "%.12s", c->id);
+      bool predates_agent = i->run_since < s->core->first_list_ns;
+      agent_add_event(s, i, predates_agent ? "instance.adopted" : "instance.started", "info", "%.12s", c->id);
     }
     if (!c->host_network && !c->address[0] && !*i->sidecar) {
       i->c.detailed = false;

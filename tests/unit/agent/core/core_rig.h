@@ -88,6 +88,7 @@ extern struct rig {
   int64_t event_floor; /* the stream keeps its order */
   bool up, faults, image_there[EPOCHS];
   unsigned gone, resolved, starts, creates;
+  unsigned started_events;
   struct rig_want want[SERVICES][NUMBERS];
   unsigned runs[NUMBERS][EPOCHS]; /* starts of the job's instances */
 } rig;

@@ -183,6 +183,8 @@ void rig_take_actions(void) {
       rig.gone++;
     if (a->kind == AGENT_ACT_RESOLVED)
       rig.resolved++;
+    if (a->kind == AGENT_ACT_EVENT && strcmp(a->name, "instance.started") == 0)
+      rig.started_events++;
     if (a->kind == AGENT_ACT_GONE || a->kind == AGENT_ACT_RESOLVED || a->kind == AGENT_ACT_EVENT)
       continue;
     assert_true(rig.pending_count < MAX_PENDING);

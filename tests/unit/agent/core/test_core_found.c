@@ -16,7 +16,7 @@ static void find_running(uint64_t epoch, uint64_t revision) {
                                                .state = AGENT_C_RUNNING,
                                                .network = "orca-cluster0-shop",
                                                .address = "172.18.0.2",
-                                               .started_ns = rig_wall_ns() - 1};
+                                               .started_ns = rig_wall_ns() - NS_PER_SEC};
   rig_come_up();
 }
 
@@ -29,9 +29,11 @@ static void test_without_a_master_containers_are_kept_and_restarted(void **state
   assert_int_equal(i->want, AGENT_WANT_KEEP);
   assert_int_equal(i->phase, MODEL__PHASE__PHASE_RUNNING);
   assert_true(agent_core_all_inspected(&rig.core));
+  assert_int_equal(rig.started_events, 0);
   rig_end(&rig.containers[0], 1);
   rig_run_for(1);
   assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
+  assert_int_equal(rig.started_events, 1);
   /* A master that wants it as it is changes nothing. */
   unsigned starts = rig.starts;
   rig_want(API, 4, 2);
