@@ -11,6 +11,7 @@
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/site_certs.h"
+#include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -18,6 +19,7 @@
 
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 #define EXPIRY_WRONG_DAYS 7
+#define PROXY_GRACE_MS 10000 /* for a proxy to connect after its node or this API server has started */
 #define EXPIRY_NOTE_DAYS 21
 
 void health_summary_add(struct health_summary *h, int weight, const char *fmt, ...) {
@@ -144,11 +146,30 @@ void health_summary_lost_nodes(const struct api_cache *cache, struct api_json *j
   }
 }
 
+static void add_disconnected_proxy(struct health_summary *h, const char *node) {
+  health_summary_add(h, 66, "the proxy on node %s is not connected", node);
+}
+
+void health_summary_missing_proxies(struct health_summary *h, const struct api_cache *cache, const struct route_table *table, const char *self,
+                                    int64_t started_ms, int64_t now_ms) {
+  if (now_ms - started_ms < PROXY_GRACE_MS)
+    return;
+
+  struct api_records nodes = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    const char *name = PB_STR(node->name);
+    if (!api_node_is_ready(cache, name) || now_ms - api_cache_node_status(cache, name)->since_ms < PROXY_GRACE_MS)
+      continue;
+    if (!api_smap_get(&table->proxies, name) && !node_links_proxy_elsewhere(cache, self, name, false))
+      add_disconnected_proxy(h, name);
+  }
+}
+
 static void of_proxies(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
   for (size_t i = 0; i < table->proxies.count; i++) {
     const struct api_proxy *p = table->proxies.list[i].value;
     if (p && !p->connected && api_cache_node(cache, p->name, NULL)) /* else its node was removed */
-      health_summary_add(h, 66, "the proxy on node %s is not connected", p->name);
+      add_disconnected_proxy(h, p->name);
     else if (p && p->connected && *p->fault)
       health_summary_add(h, 68, "the proxy on node %s can't %s", p->name, p->fault);
   }

@@ -37,7 +37,12 @@ static void summary_json(const struct api *api, struct health_summary *h, struct
     health_summary_add(h, 99, "the masters have lost quorum: changes are rejected until a majority is reachable");
   else if (api->disk_full)
     health_summary_add(h, 98, "the store's disk is full: changes are refused");
-  health_summary_cluster(h, &api->cache, api->gateway ? gateway_routes(api->gateway) : NULL);
+
+  const struct route_table *table = api->gateway ? gateway_routes(api->gateway) : NULL;
+  health_summary_cluster(h, &api->cache, table);
+  if (table)
+    health_summary_missing_proxies(h, &api->cache, table, api->config->name, api->started_ms, api_now_ms(api));
+
   health_summary_text(h, text, sizeof text);
   api_json_bool(json, "well", !h->wrong);
   api_json_str(json, "summary", text);

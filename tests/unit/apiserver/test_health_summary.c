@@ -133,6 +133,34 @@ static void nodes_and_scheduler(void **state) {
   api_cache_fini(&cache);
 }
 
+static size_t count_missing_proxies(const struct api_cache *cache, int64_t started_ms, int64_t now_ms) {
+  struct health_summary h = {0};
+  health_summary_missing_proxies(&h, cache, &(struct route_table){0}, "m1", started_ms, now_ms);
+  return h.wrong;
+}
+
+static void a_proxy_that_never_connected(void **state) {
+  (void)state;
+  struct api_cache cache = {0};
+  Model__Node node = MODEL__NODE__INIT;
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  node.name = status.name = TEXT("n1");
+  PB_SET(&status, state, MODEL__NODE_STATE__NODE_READY);
+  PB_SET(&status, since_ms, T0);
+  assert_int_equal(api_cache_put_message(&cache, "/nodes/n1", &node.base, 1, NULL), 0);
+  assert_int_equal(api_cache_put_message(&cache, "/node-status/n1", &status.base, 2, NULL), 0);
+
+  assert_int_equal(count_missing_proxies(&cache, 0, T0 + 60000), 1);
+  assert_int_equal(count_missing_proxies(&cache, 0, T0 + 1000), 0);
+  assert_int_equal(count_missing_proxies(&cache, T0 + 59000, T0 + 60000), 0);
+
+  Model__NodeLink link = MODEL__NODE_LINK__INIT;
+  PB_SET(&link, proxy, true);
+  assert_int_equal(api_cache_put_message(&cache, KEY_NODE_LINKS "n1/m2", &link.base, 3, NULL), 0);
+  assert_int_equal(count_missing_proxies(&cache, 0, T0 + 60000), 0);
+  api_cache_fini(&cache);
+}
+
 static void expect_lost_node_advice(const char *role, bool machine_answers, const char *command) {
   struct api_cache cache = {0};
   Model__Node node = MODEL__NODE__INIT;
@@ -212,6 +240,7 @@ int main(void) {
                                      cmocka_unit_test(further_reasons_are_counted),
                                      cmocka_unit_test(jobs),
                                      cmocka_unit_test(nodes_and_scheduler),
+                                     cmocka_unit_test(a_proxy_that_never_connected),
                                      cmocka_unit_test(a_lost_node_has_a_removal_command),
                                      cmocka_unit_test(certificates)};
   return cmocka_run_group_tests(tests, NULL, NULL);
