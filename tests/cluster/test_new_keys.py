@@ -20,6 +20,7 @@ def is_well(m):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(600)  # includes the setup of three machines
 def test_new_keys_and_a_new_ca():
     with Machines() as m:
         m.join(m.n2, "--master")

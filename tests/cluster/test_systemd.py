@@ -91,7 +91,7 @@ def test_only_the_agent_itself_reads_dockers_log_files(node):
     node.write(path, text + '\n[logs]\nforward = [{ type = "syslog", url = "tcp://127.0.0.1:5140" }]\n')
     node.sh("orcactl -C /root/infra deploy 2>&1", timeout=90)
     pid = node.pid("agent")
-    wait_for(lambda: "/local-logs/container.log" in node.sh(f"ls -l /proc/{pid}/fd"), message="the log of a container is open")
+    wait_for(lambda: "/local-logs/container.log" in node.sh(f"ls -l /proc/{pid}/fd", check=False), message="the log of a container is open")
     inherited = int(re.search(r"CapAmb:\s*(\w+)", node.sh(f"cat /proc/{pid}/status")).group(1), 16)
     assert inherited == 1 << 0 | 1 << 5 | 1 << 12 | 1 << 13
     seen = node.sh(f"nsenter -t {pid} -m find /etc/orca/keys /var/lib/orca/store /var/lib/orca/proxy /run/orca/api /root -type f -size +0", check=False).split()
