@@ -2643,6 +2643,8 @@ schemas:
       text: {type: string}
       base64: {type: string, contentEncoding: base64}
       partial: {type: boolean}
+      node: {type: string, description: "Only in the request log."}
+      source: {type: integer, description: "Only in the request log. Replaces the instance number in `resume`."}
 
   LogNote:
     type: object
