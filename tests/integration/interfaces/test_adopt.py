@@ -1,6 +1,7 @@
 """orcactl adopt changes nothing before its question, and every attempt runs on the data that the container has then."""
 import os
 import pathlib
+import re
 import signal
 import subprocess
 
@@ -81,6 +82,6 @@ def test_a_service_that_runs_on_its_copy_keeps_it(cluster):
     done = adopt(cluster, "--yes")
     assert done.returncode == 0, done
     assert words(cluster) == ["first", "second"]
-    kept = next(word for word in done.stderr.split() if "-attempt-1" in word).removeprefix("old/").rstrip(":")
+    kept = re.search(r"kept as volume old/(\S+-attempt-1)", done.stderr).group(1)
     cluster.deploy("old", f'[[service]]\nname = "look"\nimage = "{BOX}"\nvolumes = ["{kept}:/data"]\ndeploy = {{ min_ready = "0s" }}\n')
     wait_for(lambda: cluster.ctl("exec", "old/look", "--", "cat", "/data/words", check=False).stdout.split() == ["first", "of-the-service"])

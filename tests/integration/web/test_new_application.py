@@ -184,6 +184,7 @@ def test_from_a_compose_file(b, c, infra, tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.xdist_group("grafana")  # the image has one name
 @BOTH
 def test_from_a_template(b, c, infra, grafana):
     begin(b, c, "Template")
