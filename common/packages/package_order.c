@@ -22,7 +22,7 @@ bool package_version_valid(const char *text) {
   return len > 0 && len < PACKAGE_VERSION_MAX && strchr(DIGITS, text[0]) && strspn(text, DIGITS SMALL LARGE ".+~-") == len;
 }
 
-static bool package_channel_valid(const char *text) {
+bool package_channel_valid(const char *text) {
   size_t len = strlen(text);
   return len > 0 && len < PACKAGE_CHANNEL_MAX && strchr(SMALL, text[0]) && strspn(text, DIGITS SMALL "-") == len;
 }

@@ -24,6 +24,10 @@
 #define PACKAGE_FOUND_FILE PACKAGE_RESULT_DIR "/found"
 #define PACKAGE_VERSION_FILE "/usr/share/orca/version" /* of the installed packages */
 
+/* A master serves the first of these directories that has packages to joining servers. */
+#define PACKAGE_CARRIED_DIR "/usr/share/orca/packages" /* part of orca-master, except of the copy in this directory */
+#define PACKAGE_JOINED_DIR "/var/lib/orca/packages"    /* filled by the join script and by orca-update */
+
 #define PACKAGE_VERSION_MAX 64
 #define PACKAGE_CHANNEL_MAX 32
 
@@ -57,6 +61,7 @@ struct package_found {
 
 /* As dpkg defines versions, without an epoch. */
 bool package_version_valid(const char *text);
+bool package_channel_valid(const char *text);
 
 #define PACKAGE_TEXT_MAX 1024
 void package_order_print(const struct package_order *order, char out[PACKAGE_TEXT_MAX]);

@@ -13,32 +13,13 @@
 #include <unistd.h>
 
 #include "common/subprocess.h"
+#include "orca-agent/helpers/update/apt_error.h"
 
 #define OUTPUT_MAX ((size_t)32 << 20)
 #define LONGEST_MS (3600 * 1000)
 
 void apt_log(const char *line) {
   fprintf(stderr, "%s\n", line);
-}
-
-/* The last line that reports an error ("E: …", "dpkg: error: …"), or the last line. apt names a missing signing key only in an earlier line. */
-static void last_words(struct buf *output, char out[300]) {
-  char *text = strdup(buf_str(output)), *save = NULL;
-  const char *missing_key = NULL;
-  out[0] = 0;
-  for (char *line = text ? strtok_r(text, "\n", &save) : NULL; line; line = strtok_r(NULL, "\n", &save)) {
-    if (!missing_key && (strstr(line, "NO_PUBKEY") || strstr(line, "Missing key")))
-      missing_key = line + strspn(line, " ");
-
-    bool error = strncmp(line, "E: ", 3) == 0 || strstr(line, "error:");
-    if (error || (strncmp(out, "E: ", 3) != 0 && !strstr(out, "error:")))
-      snprintf(out, 300, "%.299s", line);
-  }
-
-  size_t len = strlen(out);
-  if (missing_key)
-    snprintf(out + len, 300 - len, " (%s)", missing_key);
-  free(text);
 }
 
 int apt_run(const char *const *argv, struct buf *output, struct err *err) {
@@ -56,10 +37,10 @@ int apt_run(const char *const *argv, struct buf *output, struct err *err) {
   bool ok = ready > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
   if (output == &own)
     fprintf(stderr, "%s", buf_str(output));
-  char words[300];
-  last_words(output, words);
+  char cause[APT_ERROR_MAX];
+  apt_error_cause(buf_str(output), cause);
   buf_free(&own);
-  return ok ? 0 : err_set(err, ERR_INTERNAL, "%s %s: %s", argv[0], argv[1], ready > 0 ? words : "timed out after 1 hour");
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "%s %s: %s", argv[0], argv[1], ready > 0 ? cause : "timed out after 1 hour");
 }
 
 void apt_repair(void) {

@@ -5,11 +5,9 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define APT_SOURCE "/etc/apt/sources.list.d/orca.sources" /* written by the repository's install.sh */
-
 void apt_log(const char *line);
 
-/* Runs a program; argv ends with NULL. output: what it printed, or NULL. -1 unless its exit code is 0; the message has its last words. */
+/* Runs a program; argv ends with NULL. output: what it printed, or NULL. -1 unless its exit code is 0; the message quotes the cause. */
 int apt_run(const char *const *argv, struct buf *output, struct err *err);
 
 /* Ends what an interrupted dpkg has left. */

@@ -9,12 +9,13 @@
 #include "common/text_elide.h"
 #include "orca-agent/helpers/update/apt.h"
 #include "orca-agent/helpers/update/orca_version.h"
+#include "orca-agent/helpers/update/repository.h"
 
 static int find(const struct package_order *order) {
   struct package_found found = {.number = order->number};
   char text[PACKAGE_TEXT_MAX];
   struct err err;
-  if (orca_version_find(order->channel, &found, &err) < 0) {
+  if (repository_find_newest(order->channel, &found, &err) < 0) {
     found.newest[0] = 0;
     text_format_elided(found.remark, sizeof found.remark, "%s", err.msg);
   }

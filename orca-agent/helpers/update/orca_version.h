@@ -5,8 +5,6 @@
 
 #include "common/packages/package_order.h"
 
-int orca_version_find(const char *channel, struct package_found *ret, struct err *err);
-
 /* Writes that this order is being worked on, unless that is written already. */
 int orca_version_status(const struct package_status *about, struct err *err);
 int orca_version_install(const struct package_order *order, struct err *err);
