@@ -1,11 +1,11 @@
 #include "orca-apiserver/state/node_maintenance.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/packages/package_order.h"
-
-#define UPDATE_CHANNEL "stable"
+#include "common/packages/apt_source.h"
+#include "common/packages/version_order.h"
 
 bool reboot_under_way(Model__RebootState state) {
   return state != MODEL__REBOOT_STATE__REBOOT_DONE && state != MODEL__REBOOT_STATE__REBOOT_FAILED;
@@ -27,9 +27,17 @@ void reboot_request(const struct record_writer *writer, const char *name, const 
 
 /* ---- another version of orca ---- */
 
-const char *update_channel(const struct api_cache *cache) {
+const char *update_channel(const struct api_cache *cache, char out[PACKAGE_CHANNEL_MAX]) {
   const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  return cluster && cluster->update && *PB_STR(cluster->update->channel) ? cluster->update->channel : UPDATE_CHANNEL;
+  if (cluster && cluster->update && *PB_STR(cluster->update->channel)) {
+    snprintf(out, PACKAGE_CHANNEL_MAX, "%s", cluster->update->channel);
+    return out;
+  }
+
+  char source[APT_SOURCE_MAX];
+  apt_source_read(source);
+  apt_source_channel(source, out);
+  return out;
 }
 
 static int check_node(const struct api_cache *cache, const Model__Node *node, struct err *err) {
@@ -43,13 +51,13 @@ static int check_node(const struct api_cache *cache, const Model__Node *node, st
   return 0;
 }
 
-static void put_waiting(const struct api_cache *cache, const Model__Node *node, uint64_t mod, const char *version, const char *by, int64_t now_ms,
+static void put_waiting(const Model__Node *node, uint64_t mod, const struct update_options *options, const char *channel, int64_t now_ms,
                         struct storec_txn *txn) {
   Model__Node copy = *node; /* shares its texts */
   Model__NodeReboot r = MODEL__NODE_REBOOT__INIT;
-  r.by = PB_BORROW(by);
-  r.version = PB_BORROW(version);
-  r.channel = PB_BORROW(update_channel(cache));
+  r.by = PB_BORROW(options->by);
+  r.version = PB_BORROW(options->version);
+  r.channel = PB_BORROW(channel);
   PB_SET(&r, work, MODEL__NODE_WORK__WORK_ORCA);
   PB_SET(&r, state, MODEL__REBOOT_STATE__REBOOT_WAITING);
   PB_SET(&r, requested_ms, now_ms);
@@ -58,22 +66,27 @@ static void put_waiting(const struct api_cache *cache, const Model__Node *node, 
   api_put(txn, API_NODES, node->name, mod, &copy.base);
 }
 
-int update_request(struct record_writer *writer, const char *actor, const char *version, const char *by, struct storec_txn *txn, struct err *err) {
+int update_request(struct record_writer *writer, const struct update_options *options, struct storec_txn *txn, struct err *err) {
   size_t wanted = 0;
   int64_t now_ms = writer_now_ms(writer); /* read once: nodes with the same time belong to the same update */
   struct api_records all = api_records(writer->cache, API_NODES);
-  if (!package_version_valid(version))
+  char channel[PACKAGE_CHANNEL_MAX];
+  if (!package_version_valid(options->version))
     return err_set(err, ERR_INVALID, "version: expected a package version, such as 0.2.0-1");
+
+  update_channel(writer->cache, channel);
   for (const Model__Node *node; (node = api_next(&all));) {
     if (check_node(writer->cache, node, err) < 0)
       return -1;
-    if (strcmp(api_cache_node_status(writer->cache, node->name)->packages, version) == 0)
+    if (!version_needs_update(api_cache_node_status(writer->cache, node->name)->packages, options->version, options->may_downgrade))
       continue;
     wanted++;
-    put_waiting(writer->cache, node, all.mod, version, by, now_ms, txn);
+    put_waiting(node, all.mod, options, channel, now_ms, txn);
   }
   if (!wanted)
     return 1;
-  writer_service_event(writer, txn, actor, "cluster.updating", "", "", "updating %zu nodes to orca %s, one at a time", wanted, version);
+
+  writer_service_event(writer, txn, options->actor, "cluster.updating", "", "", "updating %zu nodes to orca %s, one at a time", wanted,
+                       options->version);
   return 0;
 }

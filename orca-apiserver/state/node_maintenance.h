@@ -3,6 +3,7 @@
 #ifndef ORCA_APISERVER_NODE_MAINTENANCE_H
 #define ORCA_APISERVER_NODE_MAINTENANCE_H
 
+#include "common/packages/package_order.h"
 #include "orca-apiserver/state/record_writer.h"
 
 /* Whether something is done with the node, or will be. */
@@ -10,10 +11,16 @@ bool reboot_under_way(Model__RebootState state);
 /* Adds the request to the transaction, which also drains the node. The node must exist. by: a token's name, or "[maintenance]". */
 void reboot_request(const struct record_writer *writer, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn);
 
-/* [update] channel. Borrowed from the cache. */
-const char *update_channel(const struct api_cache *cache);
-/* Lets all nodes wait for this version of orca. actor: of the event; by: a token's name, or "[update]". Returns 0, 1 when all nodes have the
- * version, or -1. */
-int update_request(struct record_writer *writer, const char *actor, const char *version, const char *by, struct storec_txn *txn, struct err *err);
+/* Copies [update] channel, or else the channel of this master's APT source. Returns `out`. */
+const char *update_channel(const struct api_cache *cache, char out[PACKAGE_CHANNEL_MAX]);
+
+struct update_options {
+  const char *version;
+  const char *actor;  /* of the event */
+  const char *by;     /* a token's name, or "[update]" */
+  bool may_downgrade; /* otherwise, nodes with a newer version keep it */
+};
+/* Queues the nodes for this version of orca. Returns 0, 1 if no node needs it, or -1. */
+int update_request(struct record_writer *writer, const struct update_options *options, struct storec_txn *txn, struct err *err);
 
 #endif

@@ -167,7 +167,7 @@ const struct ctl_command ctl_commands[] = {
    "Installs the latest version from the package repository, first on workers and then on masters. If a node fails on the new version, that node\n"
    "is rolled back and the update stops. Ctrl-C detaches without stopping the update.",
    "orcactl update --check\norcactl update --to 0.2.0-1",
-   {{"check", 0, NULL, "show the latest and installed versions without updating"}, {"to", 0, "VERSION", "version to install (default: the latest)"}}},
+   {{"check", 0, NULL, "show the latest and installed versions without updating"}, {"to", 0, "VERSION", "version to install (default: the latest); required for a downgrade"}}},
   {"node accept", "NAME...", 1, -1, cmd_node_accept, "accept a node's increased CPU and memory capacity",
    "Until you run this command, the scheduler uses at most the capacity that the node reported when it joined.",
    "orcactl node accept n2", {{0}}},
@@ -643,7 +643,7 @@ const struct ctl_command ctl_commands[] = {
    {{"domain", 0, "DOMAIN", "cluster domain; `*.DOMAIN` must resolve to the servers"},
     {"email", 0, "ADDRESS", "contact address for the certificate authority"},
     {"network", 0, "CIDR", "IP range for cluster traffic, or `public` for the SSH addresses (default: a private network shared by all servers, if any)"},
-    {"packages", 0, "SOURCE", "package repository URL or directory (default: this machine's package source)"},
+    {"packages", 0, "SOURCE", "repository URL, URL/install-CHANNEL.sh or directory (default: this machine's package source)"},
     {"local", 0, NULL, "set up this server instead of using SSH"},
     {"public-address", 0, "IP", "with --local: the IP address at which you reach this server, if it is behind NAT"}}},
   {"init", "", 0, 0, cmd_init, "create a cluster with this server as its first master",

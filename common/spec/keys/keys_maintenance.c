@@ -44,8 +44,9 @@ static const struct spec_key update_keys[] = {
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,
      .check = check_channel,
-     .otherwise = "\"stable\"",
-     .help = "Release channel in the package repository. Also applies to `orcactl update`."},
+     .otherwise = "(the master's channel)",
+     .help = "Release channel in the package repository. Also applies to `orcactl update`. If unset, the cluster keeps the channel that the master "
+             "was last installed or updated from."},
     {.name = "window",
      .kind = SPEC_STRING,
      .flags = SPEC_NO_REFS,

@@ -31,7 +31,7 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
   if (!PB_GET(version, newer, false) || has_failed(ctx, PB_STR(version->newest)))
     return;
   struct storec_txn *txn = storec_txn_new();
-  int rc = update_request(ctx->writer, NULL, PB_STR(version->newest), "[update]", txn, &err);
+  int rc = update_request(ctx->writer, &(struct update_options){.version = PB_STR(version->newest), .by = "[update]"}, txn, &err);
   if (rc < 0)
     log_warn("failed to start the automatic update", "version", PB_STR(version->newest), "error", err.msg);
   if (rc == 0)
@@ -47,6 +47,8 @@ void update_automatically(struct auto_update *update) {
   int64_t window = reboot_window(schedule, WINDOW_MS, controller_now_ms(ctx));
   if (!window || update->searched_ms >= window)
     return;
+
+  char channel[PACKAGE_CHANNEL_MAX];
   update->searched_ms = controller_now_ms(ctx);
-  version_search(ctx->nodes->agent(ctx->host, ctx->config->name), ctx->config->name, update_channel(ctx->cache), on_found, update);
+  version_search(ctx->nodes->agent(ctx->host, ctx->config->name), ctx->config->name, update_channel(ctx->cache, channel), on_found, update);
 }

@@ -10,14 +10,14 @@
 #include <unistd.h>
 
 #include "common/file.h"
+#include "common/packages/apt_source.h"
 #include "common/packages/recommended.h"
 #include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/handlers/cluster/packages.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
-/* Of the package orca-master; and where a machine that joined keeps those that it was installed from. */
-static const char *const folders[] = {"/usr/share/orca/packages", "/var/lib/orca/packages"};
+static const char *const folders[] = {PACKAGE_CARRIED_DIR, PACKAGE_JOINED_DIR};
 
 static const char script_begin[] = "#!/bin/sh\n"
                                    "# Installs orca on this machine and makes it a node: sh -s TOKEN@HOST [--master | --witness]\n"
@@ -35,7 +35,7 @@ static const char script_begin[] = "#!/bin/sh\n"
 static const char script_check[] =
     "master= witness=\n"
     "for option; do case $option in --master) master=1 ;; --witness) master=1 witness=1 ;; esac; done\n"
-    "get() { printf 'Authorization: Bearer %s\\n' \"$token\" | curl -sS --cacert \"$dir/ca.pem\" -H @- \"$@\"; }\n"
+    "get() { printf 'Authorization: Bearer %s\\n' \"$token\" | curl -sS --connect-timeout 10 --cacert \"$dir/ca.pem\" -H @- \"$@\"; }\n"
     "new=true\n"
     "[ ! -e /etc/orca/keys/agent.pub ] || new=false\n"
     "status=$(get -o \"$dir/answer\" -w '%{http_code}' \"https://$host/api/v1/cluster/join-requirements?new=$new&master=${master:-0}\")\n"
@@ -104,18 +104,13 @@ static bool add_file(struct buf *out, const char *path) {
 
 /* The package repository that this master was installed from, if it was: updates of the new machine come from there. */
 static void add_repository(struct buf *out) {
-  static const char source[] = "/etc/apt/sources.list.d/orca.sources",
-                    allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-/";
-  char line[512], key[256] = "";
-  FILE *f = fopen(source, "re");
-  while (f && fgets(line, sizeof line, f))
-    if (sscanf(line, "Signed-By: %255s", key) == 1)
-      break;
-  if (f)
-    (void)fclose(f);
+  static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-/";
+  char source[APT_SOURCE_MAX], key[256];
+  if (!apt_source_read(source) || !apt_source_field(source, "Signed-By", key, sizeof key))
+    return;
   if (*key != '/' || strspn(key, allowed) < strlen(key) || !add_file(out, key))
     return;
-  add_file(out, source);
+  add_file(out, APT_SOURCE_FILE);
   add_file(out, "/etc/apt/preferences.d/orca");
 }
 

@@ -9,11 +9,12 @@
 
 static void on_found(void *arg, const Node__Version *version, const struct err *why) {
   struct api_request *r = arg;
+  char channel[PACKAGE_CHANNEL_MAX];
   if (version) {
     struct api_json json = api_reply_json(r, 200);
     api_json_str(&json, "newest", PB_STR(version->newest));
     api_json_bool(&json, "newer", PB_GET(version, newer, false));
-    api_json_str(&json, "channel", update_channel(&r->api->cache));
+    api_json_str(&json, "channel", update_channel(&r->api->cache, channel));
     api_json_str(&json, "remark", PB_STR(version->remark));
     api_reply_end(r);
   } else {
@@ -24,14 +25,18 @@ static void on_found(void *arg, const Node__Version *version, const struct err *
 
 void api_get_update(struct api_request *r) {
   const char *node = r->api->config->name;
+  char channel[PACKAGE_CHANNEL_MAX];
   if (api_requires_all_projects(r))
-    version_search(r->api->gateway ? gateway_agent(r->api->gateway, node) : NULL, node, update_channel(&r->api->cache), on_found, api_request_ref(r));
+    version_search(r->api->gateway ? gateway_agent(r->api->gateway, node) : NULL, node, update_channel(&r->api->cache, channel), on_found,
+                   api_request_ref(r));
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const char *version = json_string_value(json_object_get(w->ctx, "version"));
   api_audit_target(w->request, "", "version %.64s", version ? version : "");
-  return update_request(&w->api->writer, w->request->who.name, version ? version : "", w->request->who.name, txn, err);
+  const char *who = w->request->who.name;
+  struct update_options options = {.version = version ? version : "", .actor = who, .by = who, .may_downgrade = true};
+  return update_request(&w->api->writer, &options, txn, err);
 }
 
 static void answer(struct api_write *w) {

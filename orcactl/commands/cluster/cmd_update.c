@@ -5,6 +5,7 @@
 
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/packages/version_order.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -14,6 +15,43 @@
 static void row(struct table *t, const json_t *node) {
   table_cell(t, TABLE_PLAIN, json_text(node, "name"));
   table_cell(t, TABLE_PLAIN, *json_text(node, "packages") ? json_text(node, "packages") : "not installed from packages");
+}
+
+/* Returns the first node that an update to this version would downgrade, or NULL. */
+static const json_t *find_newer(const json_t *nodes, const char *version) {
+  json_each(node, nodes) {
+    if (*json_text(node, "packages") && version_compare(json_text(node, "packages"), version) > 0)
+      return node;
+  }
+  return NULL;
+}
+
+static bool any_needs_update(const json_t *nodes, const char *version, bool may_downgrade) {
+  json_each(node, nodes) {
+    if (version_needs_update(json_text(node, "packages"), version, may_downgrade))
+      return true;
+  }
+  return false;
+}
+
+static void explain_older_channel(FILE *to, const json_t *found, const json_t *newer) {
+  const char *version = json_text(found, "newest");
+  view_say(to, "Channel %s offers only version %s, which is older than %s on %s.", json_text(found, "channel"), version, json_text(newer, "packages"),
+           json_text(newer, "name"));
+  view_say(to, "To downgrade, run `orcactl update --to %s`.", version);
+}
+
+static void show_newest(const json_t *found, const json_t *nodes) {
+  const char *version = json_text(found, "newest");
+  const json_t *newer = find_newer(nodes, version);
+  if (newer) {
+    explain_older_channel(stdout, found, newer);
+    return;
+  }
+
+  bool available = json_flag(found, "newer");
+  json_each(node, nodes) available |= *json_text(node, "packages") && version_needs_update(json_text(node, "packages"), version, false);
+  view_say(stdout, "%s %s (channel %s)", available ? "A newer version is available:" : "The latest version is", version, json_text(found, "channel"));
 }
 
 static int show(struct ctl *ctl, json_t *found) {
@@ -28,8 +66,7 @@ static int show(struct ctl *ctl, json_t *found) {
     ctl_print_json(ctl, found);
   } else {
     view_table(ctl, &(struct table_form){row, .heads = {"NODE", "VERSION"}}, json_object_get(reply, "nodes"), NULL);
-    view_say(stdout, "%s %s (channel %s)", json_flag(found, "newer") ? "A newer version is available:" : "The latest version is",
-             json_text(found, "newest"), json_text(found, "channel"));
+    show_newest(found, json_object_get(reply, "nodes"));
     if (*json_text(found, "remark"))
       view_say(stdout, "%s", json_text(found, "remark"));
   }
@@ -38,44 +75,73 @@ static int show(struct ctl *ctl, json_t *found) {
 }
 
 struct progress {
+  const char *version;
+  const json_t *before;     /* the nodes before the update */
   char last[NODES_MAX][16]; /* the state that was printed of each node */
   size_t waiting, failed;
 };
 
-static void show_progress(const struct ctl *ctl, const json_t *nodes, const char *version, struct progress *p) {
+/* A node that already had the version can still have the record of an earlier update to it. */
+static bool takes_part(const struct progress *p, const json_t *node) {
+  json_each(old, p->before) {
+    if (strcmp(json_text(old, "name"), json_text(node, "name")) == 0 && strcmp(json_text(old, "packages"), p->version) == 0)
+      return false;
+  }
+  return strcmp(json_text(json_object_get(node, "reboot"), "version"), p->version) == 0;
+}
+
+static bool was_skipped(const json_t *node) {
+  return strncmp(json_text(json_object_get(node, "reboot"), "error"), "not begun", strlen("not begun")) == 0;
+}
+
+static void show_failure(const json_t *node) {
+  view_say(stderr, "orcactl: %s: %s", json_text(node, "name"), json_text(json_object_get(node, "reboot"), "error"));
+}
+
+static void show_state(const struct ctl *ctl, const json_t *node, const char *state) {
+  if (strcmp(state, "failed") == 0 && !was_skipped(node))
+    show_failure(node);
+  else if (strcmp(state, "installing") == 0 && ctl->output != CTL_JSON)
+    view_say(stdout, "%s: installing", json_text(node, "name"));
+  else if (strcmp(state, "done") == 0 && ctl->output != CTL_JSON)
+    view_say(stdout, "%s: running the new version", json_text(node, "name"));
+  fflush(stdout);
+}
+
+static void show_progress(const struct ctl *ctl, const json_t *nodes, struct progress *p) {
   const json_t *node;
   size_t i;
   p->waiting = p->failed = 0;
   json_array_foreach(nodes, i, node) {
-    const json_t *reboot = json_object_get(node, "reboot");
-    const char *state = json_text(reboot, "state");
-    if (strcmp(json_text(reboot, "version"), version) != 0 || i >= NODES_MAX)
+    if (i >= NODES_MAX || !takes_part(p, node))
       continue;
+
+    const char *state = json_text(json_object_get(node, "reboot"), "state");
     bool failed = strcmp(state, "failed") == 0;
-    if (failed && strcmp(json_text(node, "packages"), version) == 0)
-      continue; /* it got the version by hand, after it had failed */
     p->failed += failed;
     p->waiting += !failed && strcmp(state, "done") != 0;
-    if (strcmp(p->last[i], state) == 0)
-      continue;
+    if (strcmp(p->last[i], state) != 0)
+      show_state(ctl, node, state);
     snprintf(p->last[i], sizeof p->last[i], "%s", state);
-    const char *text = strcmp(state, "installing") == 0 ? state : strcmp(state, "done") == 0 ? "running the new version" : "";
-    if (failed)
-      view_say(stderr, "orcactl: %s: %s", json_text(node, "name"), json_text(reboot, "error"));
-    else if (*text && ctl->output != CTL_JSON)
-      view_say(stdout, "%s: %s", json_text(node, "name"), text);
   }
-  fflush(stdout);
+  if (p->waiting)
+    return;
+
+  /* Skipped nodes follow the failure that caused them to be skipped. */
+  json_array_foreach(nodes, i, node) {
+    if (takes_part(p, node) && was_skipped(node))
+      show_failure(node);
+  }
 }
 
 /* The API is away for a moment whenever a master is restarted. */
-static int follow(struct ctl *ctl, const char *version) {
-  struct progress p = {.waiting = 1};
+static int follow(struct ctl *ctl, const json_t *before, const char *version) {
+  struct progress p = {.version = version, .before = before, .waiting = 1};
   while (p.waiting) {
     json_t *reply;
     struct err err;
     if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) == 0) {
-      show_progress(ctl, json_object_get(reply, "nodes"), version, &p);
+      show_progress(ctl, json_object_get(reply, "nodes"), &p);
       json_decref(reply);
     }
     if (p.waiting)
@@ -106,43 +172,54 @@ static void add_revision(const json_t *nodes, char version[VERSION_MAX]) {
   snprintf(version + len, VERSION_MAX - len, "-%ld", revision);
 }
 
-static bool any_is_outdated(const json_t *nodes, const char *version) {
+static const char *oldest_version(const json_t *nodes) {
+  const char *oldest = NULL;
   json_each(node, nodes) {
-    if (strcmp(json_text(node, "packages"), version) != 0)
-      return true;
+    if (!oldest || version_compare(json_text(node, "packages"), oldest) < 0)
+      oldest = json_text(node, "packages");
   }
-  return false;
+  return oldest;
+}
+
+/* The API installs a version on all nodes, so the update cannot proceed even if some nodes are older than the channel. */
+static int decline_downgrade(struct ctl *ctl, const json_t *found, const json_t *nodes) {
+  const char *version = json_text(found, "newest");
+  explain_older_channel(stderr, found, find_newer(nodes, version));
+  if (any_needs_update(nodes, version, false))
+    return ctl_error(ctl, ERR_CONFLICT, "the nodes have different versions, and none was updated: select one version for all with --to");
+
+  ctl_say(ctl, "Nothing was installed.\n");
+  ctl_print_done(ctl, "updated", json_string(oldest_version(nodes)));
+  return CTL_OK;
 }
 
 int cmd_update(struct ctl *ctl) {
   const char *to = ctl_value(ctl, "to");
-  json_t *found = NULL;
+  AUTO_JSON json_t *found = NULL;
   struct err err;
-  char version[VERSION_MAX];
-  int rc;
   if (!to && api_call(ctl, "GET", "/api/v1/cluster/update", NULL, &found, &err) < 0)
     return ctl_fail(ctl, &err);
-  if (ctl_flag(ctl, "check")) {
-    rc = to ? ctl_usage(ctl, "--check and --to cannot be combined") : show(ctl, found);
-    json_decref(found);
-    return rc;
-  }
-  snprintf(version, sizeof version, "%s", to ? to : json_text(found, "newest"));
-  json_decref(found);
+  if (ctl_flag(ctl, "check"))
+    return to ? ctl_usage(ctl, "--check and --to cannot be combined") : show(ctl, found);
 
   AUTO_JSON json_t *reply = NULL;
   if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) < 0)
     return ctl_fail(ctl, &err);
 
   const json_t *nodes = json_object_get(reply, "nodes");
+  char version[VERSION_MAX];
+  snprintf(version, sizeof version, "%s", to ? to : json_text(found, "newest"));
   if (to)
     add_revision(nodes, version);
-  if (!any_is_outdated(nodes, version))
-    view_say(stderr, "Nothing to install: every node already has version %s. A rebuilt package needs a higher version number.", version);
+  else if (find_newer(nodes, version))
+    return decline_downgrade(ctl, found, nodes);
 
-  json_t *body = json_pack("{s:s}", "version", version);
-  rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);
-  json_decref(body);
+  if (!any_needs_update(nodes, version, true))
+    view_say(stderr, "Nothing to install: every node already has version %s.%s", version,
+             to ? " A rebuilt package needs a higher version number." : "");
+
+  AUTO_JSON json_t *body = json_pack("{s:s}", "version", version);
+  int rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);
   ctl_set_interrupt_note("the update continues: run `orcactl events --follow` to follow it");
-  return rc < 0 ? ctl_fail(ctl, &err) : follow(ctl, version);
+  return rc < 0 ? ctl_fail(ctl, &err) : follow(ctl, nodes, version);
 }

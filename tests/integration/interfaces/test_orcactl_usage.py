@@ -2,6 +2,7 @@
 import fcntl
 import json
 import os
+import pathlib
 import pty
 import shutil
 import socket
@@ -213,3 +214,19 @@ def test_make_up_names_the_group_that_may_use_docker():
 def test_an_update_to_the_printed_version_keeps_the_installed_revision(tmp_path, installed):
     replies = {"nodes": (200, {"nodes": [{"name": "n1", "packages": installed}]}), "cluster/update": (200, {})}
     assert f"All nodes are running version {installed}." in run_against(replies, tmp_path, "update", "--to", "0.2.1").stdout
+
+
+@pytest.mark.parametrize(("installed", "status"), [(["0.10-1", "0.10-1"], 0), (["0.9-1", "0.10-1"], 0), (["0.8-1", "0.10-1"], 1)])
+def test_an_update_without_a_version_downgrades_no_node(tmp_path: pathlib.Path, installed: list[str], status: int) -> None:
+    replies = {"nodes": (200, {"nodes": [{"name": f"n{i + 1}", "packages": version} for i, version in enumerate(installed)]}),
+               "cluster/update": (200, {"newest": "0.9-1", "newer": False, "channel": "stable"})}
+    done = run_against(replies, tmp_path, "update")
+    assert done.returncode == status and "orcactl update --to 0.9-1" in done.stderr and "All nodes" not in done.stdout
+    assert "older than 0.10-1" in run_against(replies, tmp_path, "update", "--check").stdout
+
+
+def test_an_up_to_date_cluster_reports_no_earlier_update(tmp_path: pathlib.Path) -> None:
+    replies = {"nodes": (200, {"nodes": [{"name": "n1", "packages": "0.9-1", "reboot": {"version": "0.9-1", "state": "done"}}]}),
+               "cluster/update": (200, {"newest": "0.9-1"})}
+    done = run_against(replies, tmp_path, "update")
+    assert done.stderr + done.stdout == "Nothing to install: every node already has version 0.9-1.\nAll nodes are running version 0.9-1.\n"
