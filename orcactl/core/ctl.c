@@ -45,6 +45,10 @@ static void print_details(const json_t *details) {
   }
 }
 
+static bool is_installing(const struct ctl *ctl) {
+  return ctl->command && (strcmp(ctl->command->name, "setup") == 0 || strcmp(ctl->command->name, "join") == 0);
+}
+
 int ctl_fail(struct ctl *ctl, const struct err *err) {
   print_error(ctl, err->msg);
   if (json_array_size(ctl->details) > 1)
@@ -76,7 +80,7 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
     if (ctl->unreachable)
       fprintf(stderr,
               "Is the cluster running? Check `systemctl status orca-apiserver` on a master, or select another cluster with --context NAME.\n");
-    else
+    else if (!is_installing(ctl))
       fprintf(stderr, "Running containers are not affected. Try again in a moment.\n");
     return CTL_UNREACHABLE;
   default:

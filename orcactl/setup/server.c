@@ -75,7 +75,8 @@ static const char probe_script[] = "for place in $1; do\n"
 
 static const char repository_script[] =
     PACKAGES_APT_GET "command -v curl >/dev/null || { apt_get update -q && apt_get install -y -q curl ca-certificates; } >/dev/null || exit\n"
-                     "script=$(curl -fsS \"$1/install.sh\") || exit\n"
+                     "case $1 in *://*/install*.sh) url=$1 ;; *) url=$1/install.sh ;; esac\n"
+                     "script=$(curl -fsS --connect-timeout 10 \"$url\") || exit\n"
                      "printf '%s\\n' \"$script\" | sh -s orca-master\n";
 
 static const char folder_script[] = PACKAGES_APT_GET "add_packages() { " PACKAGES_ADD_WIREGUARD_TOOLS "apt_get install -y -q \"$1\"/*.deb; }\n"
@@ -86,20 +87,26 @@ static const char folder_script[] = PACKAGES_APT_GET "add_packages() { " PACKAGE
 static const char start_script[] = PACKAGES_ADD_RECOMMENDED
     "set -eu\n"
     "export HOME=/root\n"
+    "fail() {\n"
+    "  free=$(df -Pm /var/lib/orca | awk 'NR == 2 { print $4 }')\n"
+    "  [ \"${free:-256}\" -ge 256 ] || printf 'only %s MiB of disk space is left for /var/lib/orca: free some space, then retry. ' \"$free\"\n"
+    "  printf '%s\\n' \"$1\"\n"
+    "  exit 1\n"
+    "}\n"
     "add_recommended \"$(echo \"$3\" | grep wireguard)\"\n"
     "[ -e /etc/orca/node.toml ] || orcactl init --use $1 >/dev/null\n"
     "[ -d /root/.orca/tokens ] || { echo 'the server has no admin token: log in on this machine (orcactl login), or see docs/cluster/recovery.md'; "
     "exit 1; }\n"
-    "systemctl enable -q --now orca-master.target\n"
+    "said=$(systemctl enable -q --now orca-master.target 2>&1) || fail \"$said\"\n"
     "tries=0\n"
     "until orcactl nodes >/dev/null 2>&1; do\n"
     "  tries=$((tries + 1))\n"
-    "  [ $tries -lt 120 ] || { echo 'orca failed to start: see journalctl -u \"orca-*\" there'; exit 1; }\n"
+    "  [ $tries -lt 120 ] || fail \"orca failed to start: see journalctl -u 'orca-*' on $(uname -n)\"\n"
     "  sleep 0.5\n"
     "done\n"
-    "dir=$(mktemp -d)\n"
+    "dir=$(mktemp -d -p /run)\n" /* writable even if the disk is full */
     "echo \"$3\" >\"$dir/cluster.toml\"\n"
-    "orcactl -C \"$dir\" deploy >\"$dir/log\" 2>&1 || { cat \"$dir/log\"; exit 1; }\n"
+    "orcactl -C \"$dir\" deploy >\"$dir/log\" 2>&1 || fail \"$(sed -n 's/^orcactl: //p' \"$dir/log\" | grep -m 1 . || tail -n 1 \"$dir/log\")\"\n"
     "rm -rf \"$dir\"\n"
     "cat /etc/orca/keys/ca.pem\n"
     "[ -z \"$2\" ] || orcactl token create --name \"$2\" --role admin\n";

@@ -38,7 +38,7 @@ int server_probe(const struct server *server, const char *places, char ret_close
 
 /* Whether the folder has packages for the architecture. True for the address of a repository. */
 bool server_packages_fit(const char *from, const char *architecture);
-/* Installs orca's packages for a master. from: the address of a package repository, or a folder with .deb files. */
+/* Installs orca's packages for a master. from: the URL of a package repository or of its install script, or a directory with .deb files. */
 int server_install(const struct server *server, const char *from, struct err *err);
 
 struct server_login {

@@ -61,7 +61,9 @@ class Machines:
         """The line that ssh would run goes to a shell on the machine."""
         self.n1.write("/root/bin/ssh", '#!/bin/sh\n[ "$*" = "-- root@n3 sh" ] && cat >/root/line\n')
         self.n1.sh("chmod 755 /root/bin/ssh && PATH=/root/bin:$PATH orcactl node add -y root@n3")
-        node.run("sh", data=self.n1.run("cat", "/root/line").stdout)
+        line = self.n1.run("cat", "/root/line").stdout
+        assert node.run("sh", data=line.replace(b"curl", b"false"), check=False).returncode == 1
+        node.run("sh", data=line)
 
     def join(self, node, *options):
         line = self.n1.sh(f"orcactl token create --join --yes {' '.join(options)}").splitlines()[-1]

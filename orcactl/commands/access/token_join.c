@@ -111,8 +111,8 @@ static void install_command(const struct ctl *ctl, const json_t *place, const st
     fprintf(stderr, "Warning: the API is not reachable at that address yet: %s\n", err.msg);
     return;
   }
-  snprintf(out, INSTALL_MAX, "curl -fsSk --pinnedpubkey '%s' https://%s%s%s:%u/api/v1/cluster/install | %ssh -s %s%s", pin, colon ? "[" : "",
-           word->host, colon ? "]" : "", word->port, as_root, line, options);
+  snprintf(out, INSTALL_MAX, "curl -fsSk --connect-timeout 10 --pinnedpubkey '%s' https://%s%s%s:%u/api/v1/cluster/install | %ssh -s %s%s", pin,
+           colon ? "[" : "", word->host, colon ? "]" : "", word->port, as_root, line, options);
 }
 
 /* Runs the command on another machine: it goes to a shell there by stdin, since arguments can be read by other users. */
@@ -122,7 +122,14 @@ static int install_over_ssh(const char *target, const char *install, struct err 
     return err_set(err, ERR_UNSUPPORTED,
                    "this master cannot install orca on other servers because it has no packages or only a loopback address. Run `orcactl token "
                    "create --join` for manual instructions");
-  return run_program_with_input(argv, install, err);
+
+  /* If curl fails, the shell at the end of the pipe gets an empty script and would succeed. */
+  char checked[INSTALL_MAX + 32];
+  const char *shell = strchr(install, '|');
+  snprintf(checked, sizeof checked, "{ %.*s|| echo exit 1; } %s", (int)(shell - install), install, shell);
+  int rc = run_program_with_input(argv, checked, err);
+  crypto_wipe(checked, sizeof checked);
+  return rc;
 }
 
 /* The options of `orcactl join`, each after a space. Addresses and ranges have been checked: they go to a shell. */

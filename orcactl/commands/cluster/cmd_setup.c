@@ -11,6 +11,7 @@
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/json.h"
+#include "common/packages/apt_source.h"
 #include "common/spec/spec_table.h"
 #include "common/text_elide.h"
 #include "orcactl/commands/access/cmd_web.h"
@@ -69,20 +70,13 @@ static const char *infra_dir(const struct ctl *ctl) {
 
 /* Selects the package source: --packages, $ORCA_PACKAGES, or the source of this machine's installation. */
 static int find_packages(const struct ctl *ctl, char out[PATH_MAX], struct err *err) {
-  static const char carried[] = "/usr/share/orca/packages";
   const char *given = ctl_value(ctl, "packages") ? ctl_value(ctl, "packages") : getenv("ORCA_PACKAGES");
-  char line[512];
-  out[0] = 0;
-  FILE *f = given ? NULL : fopen("/etc/apt/sources.list.d/orca.sources", "re");
-  while (f && fgets(line, sizeof line, f))
-    if (sscanf(line, "URIs: %500s", out) == 1)
-      break;
-  if (f)
-    (void)fclose(f);
+  char source[APT_SOURCE_MAX];
+  apt_source_read(source);
   if (given)
     snprintf(out, PATH_MAX, "%s", given);
-  else if (!*out && access(carried, R_OK) == 0)
-    snprintf(out, PATH_MAX, "%s", carried);
+  else if (!apt_source_installer(source, out, PATH_MAX) && access(PACKAGE_CARRIED_DIR, R_OK) == 0)
+    snprintf(out, PATH_MAX, "%s", PACKAGE_CARRIED_DIR);
   return *out ? 0 : err_set(err, ERR_NOT_FOUND, "orca packages not found: specify a repository URL or a directory with --packages");
 }
 

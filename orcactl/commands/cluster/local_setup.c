@@ -82,13 +82,18 @@ static bool admit_ssh_client(const struct server *server) {
 
 static void explain_firewall(struct ctl *ctl, const struct server *server, bool admitted) {
   const char *client = *server->ssh_client ? server->ssh_client : "YOUR_IP";
+  bool has_ufw = admitted || ufw_is_active();
   if (admitted)
     ctl_say(ctl, "Added a ufw rule that opens TCP port 6880 to your address, %s. Your services also need: ufw allow 80,443/tcp\n", client);
-  else if (ufw_is_active())
+  else if (has_ufw)
     ctl_say(ctl, "ufw is active. If it blocks the link, run: ufw allow from %s to any port 6880 proto tcp\n", client);
   else if (prints((const char *const[]){"firewall-cmd", "--state", NULL}, "running"))
     ctl_say(ctl, "firewalld is active. If it blocks the link, run: firewall-cmd --permanent --add-port=6880/tcp && firewall-cmd --reload\n");
   ctl_say(ctl, "If your provider has a firewall, open TCP port 6880 to your computer, and ports 80 and 443 to everyone.\n");
+
+  ctl_say(ctl, "Before you add servers, open TCP ports 6880, 6881 and 6883 and UDP ports 6884 to 6886 between them%s\n", has_ufw ? ":" : ".");
+  if (has_ufw)
+    ctl_say(ctl, "  ufw allow from SERVER_IP to any port 6880,6881,6883 proto tcp\n  ufw allow from SERVER_IP to any port 6884:6886 proto udp\n");
 }
 
 /* ---- the cluster ---- */
@@ -277,7 +282,9 @@ static int set_up(struct ctl *ctl, struct server *server, struct err *err) {
     snprintf(server->network.reached, sizeof server->network.reached, "%s", ctl_value(ctl, "public-address"));
 
   if (server->is_node && access(LOCAL_SETUP_PENDING, F_OK) < 0) {
-    ctl_say(ctl, "This server is already node %s, and was not changed. To upgrade the cluster, run `orcactl update`.\n", server->name);
+    ctl_say(ctl, "This server is already set up as node %s, and keeps its version. To upgrade the cluster, run `orcactl update`.\n", server->name);
+    if (access(LOCAL_SETUP_DONE, F_OK) < 0)
+      ctl_say(ctl, "If the node was removed from its cluster, run `orcactl token create --join` on a master, and the printed command here.\n");
     fflush(stdout);
     return report(ctl, server, false, err);
   }
