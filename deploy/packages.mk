@@ -93,8 +93,15 @@ release: publishable
 	@rm -rf $(RELEASE_INPUT) && mkdir -p $(RELEASE_INPUT)
 	@deploy/release/gate '$(CHANNEL)' '$(UNTESTED)' >$(RELEASE_INPUT)/TESTS.txt
 	@deploy/release/changes '$(VERSION)' '$(SINCE)' >$(RELEASE_INPUT)/CHANGES.md
+	@[ ! -e .git ] || git --git-dir=.git archive --prefix='orca-$(VERSION)/' -o $(RELEASE_INPUT)/orca-source.tar.gz HEAD
 	@for arch in $(RELEASE_ARCHES); do $(MAKE) --no-print-directory release-architecture ARCH=$$arch || exit; done
 	@deploy/release/publish $(RELEASE_INPUT) '$(RELEASE)' '$(URL)' '$(CHANNEL)' '$(KEY)' '$(VERSION)-$(DEB_REVISION)'
+
+# Removes a version from a channel of RELEASE: make withdraw URL=https://packages.example.com BROKEN=VERSION [CHANNEL=stable] [KEY=FINGERPRINT].
+.PHONY: withdraw
+withdraw:
+	@$(if $(BROKEN),,echo 'specify the version to withdraw: BROKEN=VERSION' >&2; false)
+	@deploy/release/publish --withdraw '$(RELEASE)' '$(URL)' '$(CHANNEL)' '$(KEY)' '$(BROKEN)'
 
 # A cross build also needs this machine's wasmtime, to find the dependencies of orca-wasm.
 release-architecture:

@@ -34,7 +34,7 @@ apt_get() {
 # ---- the client, without packages ----
 
 download() { # PATH SHA256: saves it as $work/download
-  curl -fsSL -o "$work/download" "$url/$1" </dev/null || fail "cannot download $url/$1" 'Check the connection, then run the same command again.'
+  curl -fsSL -o "$work/download" "$url/$1" --connect-timeout 10 </dev/null || fail "cannot download $url/$1" 'Check the connection, then run the same command again.'
   if command -v sha256sum >/dev/null; then actual=$(sha256sum <"$work/download"); else actual=$(shasum -a 256 <"$work/download"); fi
   [ "${actual%% *}" = "$2" ] || fail "$url/$1 has the wrong checksum" 'Run the same command again. If the error remains, tell the owner of that server.'
 }
@@ -58,7 +58,7 @@ install_bundle() {
     "$work/orcactl/bin/orcactl" --version >/dev/null </dev/null || fail 'orcactl does not run on this machine' "Use the Docker wrapper: $url/@WRAPPER@"
     mv "$work/orcactl" "$target"
   fi
-  echo "$url" >"$target/repository"
+  echo '@PACKAGES@' >"$target/repository"
   ln -sf "$target/bin/orcactl" "$prefix/bin/orcactl"
 }
 
@@ -127,8 +127,17 @@ check_docker() {
   [ "$major" -gt 20 ] || { [ "$major" = 20 ] && [ "$minor" -ge 10 ]; } || fail "Docker is too old: $version" 'Install Docker 20.10 or newer: apt-get install docker.io'
 }
 
+report_change() { # FIELD DESCRIPTION NEW_VALUE
+  previous=$(sed -n "s/^$1: *//p" /etc/apt/sources.list.d/orca.sources 2>/dev/null) || return 0
+  [ "$previous" = "$3" ] || echo "Changing this server's $2 from $previous to $3."
+}
+
 add_source() {
   keyring=/usr/share/keyrings/orca-$fingerprint.asc
+  report_change URIs 'package repository' "$url"
+  report_change Suites 'release channel' "$channel"
+  report_change Signed-By 'package signing key' "$keyring"
+
   cat >"$keyring" <<'END'
 @KEY@
 END
@@ -264,7 +273,7 @@ create_cluster() { # OPTIONS of `orcactl setup --local`
 
     [ -z "$(installed_version orca-common 2>/dev/null)" ] || add_source
     if has_local_setup; then exec orcactl setup --local "$@" </dev/null; fi
-    echo 'This server is already a node, and was not changed. To upgrade the cluster, run `orcactl update`. For a login link, run `orcactl web`.'
+    echo 'This server is already a node, and keeps its version. To upgrade the cluster, run `orcactl update`. For a login link, run `orcactl web`.'
     return
   fi
 

@@ -111,7 +111,7 @@ main() {
   ORCA_HOME=${ORCA_HOME:-$HOME/.orca}
   (umask 077 && mkdir -p "$ORCA_HOME")
   ORCA_HOME=$(cd -- "$ORCA_HOME" && pwd)
-  export ORCA_HOME ORCA_PACKAGES="${ORCA_PACKAGES:-$orca_url}"
+  export ORCA_HOME ORCA_PACKAGES="${ORCA_PACKAGES:-@PACKAGES@}"
 
   # ssh requires a user entry.
   orca_passwd=$ORCA_HOME/container-passwd

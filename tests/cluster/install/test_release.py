@@ -241,6 +241,9 @@ def test_the_downloads_are_signed_and_described(released: PackageRepo) -> None:
     files = released.verify()
     assert set(re.findall(r"\$url/([\w./-]+\w)\b(?![/$])", (released.folder / "www/install.sh").read_text())) <= files
 
+    source = released.folder / "www/archive" / VERSION / "orca-source.tar.gz"
+    assert output("git", "rev-parse", "HEAD", cwd=ROOT) in output("tar", "-xOf", source, f"orca-{SOURCE_VERSION}/deploy/release/archived-commit")
+
     path = released.folder / "www/archive" / VERSION / NATIVE / "sbom.cdx.json"
     bill = json.loads(path.read_text())
     parts = {entry["ref"]: " ".join(entry["dependsOn"]) for entry in bill["dependencies"]}
@@ -292,7 +295,8 @@ def test_debian_13_with_ufw_and_both_clients(released: PackageRepo, tmp_path: pa
         assert "Added a ufw rule" in printed and link_in(printed).startswith(f"https://{server.address}:6880/")
         follow(link_in(printed), server)
 
-        server.sh(f"ufw allow from {Network.subnet}.0/24 to any port 6880 proto tcp")
+        for_servers, for_overlay = re.findall("ufw allow from SERVER_IP .*", printed)
+        server.sh(f"{for_servers} && {for_overlay}".replace("SERVER_IP", f"{Network.subnet}.0/24"))
         server.load()
         variables = credentials(server, printed)
         check_standalone(server, repo, variables, tmp_path)

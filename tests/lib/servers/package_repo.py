@@ -47,9 +47,12 @@ class PackageRepo:
     def publish(self, folder, channel="stable"):
         self._run(ROOT / "deploy/release/apt-repo", self.folder / "www", self.url, channel, "", *pathlib.Path(folder).glob("*.deb"))
 
-    def release(self, built: pathlib.Path, version: str) -> None:
+    def release(self, built: pathlib.Path, version: str, channel: str = "stable") -> None:
         """The last step of `make release`. built: like build/release-input."""
-        self._run(ROOT / "deploy/release/publish", built, self.folder / "www", self.url, "stable", "", version)
+        self._run(ROOT / "deploy/release/publish", built, self.folder / "www", self.url, channel, "", version)
+
+    def withdraw(self, version: str, channel: str = "stable") -> None:
+        self._run("make", "-C", ROOT, "withdraw", f"RELEASE={self.folder}/www", f"URL={self.url}", f"CHANNEL={channel}", f"BROKEN={version}")
 
     def verify(self) -> set[str]:
         """Checks that the signed checksums match and cover every file. Returns the paths."""
