@@ -37,3 +37,16 @@ def test_one_line_creates_a_cluster_that_keeps_its_version_and_can_be_discarded(
         server.sh(f"DEBIAN_FRONTEND=noninteractive {purge} -y")
         install(server, repo, installer.removeprefix("sh "))
         server.sh("orcactl init --name other && systemctl start orca-master.target && until orcactl nodes | grep -q '^other *ready'; do sleep 0.2; done", timeout=60)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_first_installation_on_a_full_disk_reports_the_disk() -> None:
+    with SystemdNode() as server, PackageRepo(server.gateway()) as repo:
+        server.sh("rm -f /etc/apt/sources.list.d/* && mkdir -p /var/lib/orca && mount -t tmpfs -o size=4k,mode=755 full /var/lib/orca")
+        server.sh("head -c 4096 /dev/zero >/var/lib/orca/ballast")
+        repo.publish(DEBS)
+        repo.add_to(server)
+
+        printed = install(server, repo, status=1)
+        assert "only 0 MiB of disk space is left" in printed and "Running containers" not in printed
