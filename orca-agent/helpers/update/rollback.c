@@ -78,7 +78,7 @@ static void drop_kept(struct installed *missing) {
 static int copy_from(const char *directory, struct installed *missing, struct err *err) {
   for (size_t i = 0; i < missing->count; i++) {
     char path[PATH_MAX];
-    const char *const copy[] = {"cp", "--", path, KEPT_PACKAGES, NULL};
+    const char *const copy[] = {"cp", "--", path, (KEPT_PACKAGES), NULL};
     if (find_package(directory, missing->names[i], missing->version, path) && apt_run(copy, NULL, err) < 0)
       return -1;
   }
