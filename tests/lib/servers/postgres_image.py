@@ -27,7 +27,7 @@ def postgres_image(tag):
     programs = [str(p) for p in (FOLDER / "bin").iterdir()]
     image = io.BytesIO()
     with tarfile.open(fileobj=image, mode="w") as tar:
-        for path in [*programs, str(FOLDER / "lib/plpgsql.so"), str(FOLDER / "lib/dict_snowball.so")]:
+        for path in [*programs, *(str(FOLDER / f"lib/{name}.so") for name in ("plpgsql", "dict_snowball", "amcheck"))]:
             tar.add(os.path.realpath(path), path)
         for library in _libraries(programs):
             tar.add(os.path.realpath(library), library)
