@@ -228,7 +228,7 @@ static void test_changed_tables_are_like_new_ones(void **state) {
   enum { SERVICES = 40 };
   static Node__Route routes[SERVICES];
   static Model__Endpoint endpoints[SERVICES][4], *lists[SERVICES][4];
-  static char names[SERVICES][8], hosts[SERVICES][8], instances[SERVICES][4][16], project[] = "p", address[] = "10.0.0.1";
+  static char names[SERVICES][16], hosts[SERVICES][16], instances[SERVICES][4][32], project[] = "p", address[] = "10.0.0.1";
   static char *domains[SERVICES][1];
   const Node__Route *all[SERVICES];
   struct table_ids ids = {give_service, give_slot, w, NULL, keep_slot};
