@@ -334,10 +334,10 @@ static bool is_from_installer(const struct node_setup_options *options) {
 }
 
 static int refuse_installed_cluster(struct err *err) {
-  return err_set(
-      err, ERR_CONFLICT,
-      "this node is already initialized: the installer has created a cluster here. If it was never used, delete it permanently with "
-      "`apt-get purge orca-common`, run the installer with `sh -s orca-master`, then retry. If it is in use, run this command on another server");
+  return err_set(err, ERR_CONFLICT,
+                 "this node is already initialized: the installer has created a cluster here. If it was never used, delete it permanently with "
+                 "`apt-get purge orca-common`, run the installer with `sh -s orca-master`, then retry. If it is in use, use another server, or "
+                 "follow the disaster recovery guide to restore it");
 }
 
 int node_setup_plan(const struct node_setup_options *options, struct node_setup *ret, struct err *err) {
