@@ -5,20 +5,31 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 
-static void append(Model__Rollout *rollout, uint64_t revision) {
-  if (rollout->n_earlier_stable >= STABLE_HISTORY_MAX)
-    memmove(rollout->earlier_stable, rollout->earlier_stable + 1, --rollout->n_earlier_stable * sizeof(uint64_t));
+static uint64_t last_entry(const Model__Rollout *rollout) {
+  return rollout->n_stable_history ? rollout->stable_history[rollout->n_stable_history - 1] : 0;
+}
 
-  rollout->earlier_stable = xreallocarray(rollout->earlier_stable, rollout->n_earlier_stable + 1, sizeof(uint64_t));
-  rollout->earlier_stable[rollout->n_earlier_stable++] = revision;
+/* Keeps the history in ascending order. */
+static void record(Model__Rollout *rollout, uint64_t revision) {
+  while (last_entry(rollout) > revision)
+    rollout->n_stable_history--;
+  if (last_entry(rollout) == revision)
+    return;
+
+  if (rollout->n_stable_history >= STABLE_HISTORY_MAX)
+    memmove(rollout->stable_history, rollout->stable_history + 1, --rollout->n_stable_history * sizeof(uint64_t));
+
+  rollout->stable_history = xreallocarray(rollout->stable_history, rollout->n_stable_history + 1, sizeof(uint64_t));
+  rollout->stable_history[rollout->n_stable_history++] = revision;
 }
 
 void stable_history_set(Model__Rollout *rollout, uint64_t stable_revision) {
   uint64_t previous = PB_GET(rollout, stable_revision, 0);
-  PB_SET(rollout, stable_revision, stable_revision);
+  if (last_entry(rollout) != previous) { /* an earlier release completed rollouts without recording them */
+    rollout->n_stable_history = 0;
+    record(rollout, previous);
+  }
 
-  if (previous && previous < stable_revision)
-    append(rollout, previous);
-  while (rollout->n_earlier_stable && rollout->earlier_stable[rollout->n_earlier_stable - 1] >= stable_revision)
-    rollout->n_earlier_stable--;
+  record(rollout, stable_revision);
+  PB_SET(rollout, stable_revision, stable_revision);
 }

@@ -1,4 +1,4 @@
-/* The revisions that were stable before the current one, for a rollback without a number. Threads: none. */
+/* The revisions that have been stable, for a rollback without a number. Threads: none. */
 #ifndef ORCA_SCHEDULER_STABLE_HISTORY_H
 #define ORCA_SCHEDULER_STABLE_HISTORY_H
 

@@ -18,9 +18,13 @@ static uint64_t last_completed(const struct api_cache *cache, const Model__Servi
   if (is_usable(cache, service, rollout->stable_revision))
     return rollout->stable_revision;
 
-  for (size_t i = rollout->n_earlier_stable; i-- > 0;)
-    if (rollout->earlier_stable[i] < service->revision && is_usable(cache, service, rollout->earlier_stable[i]))
-      return rollout->earlier_stable[i];
+  size_t count = rollout->n_stable_history;
+  if (!count || rollout->stable_history[count - 1] != rollout->stable_revision)
+    return 0; /* an earlier release wrote the record */
+
+  for (size_t i = count; i-- > 0;)
+    if (rollout->stable_history[i] < service->revision && is_usable(cache, service, rollout->stable_history[i]))
+      return rollout->stable_history[i];
   return 0;
 }
 

@@ -207,11 +207,11 @@ static void goes_back_when_the_other_colour_never_serves(void **state) {
   assert_rollout(r, MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK, 0);
 }
 
-static void assert_earlier_stable(const struct rig *r, const uint64_t *revisions, size_t count) {
+static void assert_stable_history(const struct rig *r, const uint64_t *revisions, size_t count) {
   Model__Rollout *record = rig_get(r, &model__rollout__descriptor, "/rollouts/shop/" SERVICE);
-  assert_int_equal(record->n_earlier_stable, count);
+  assert_int_equal(record->n_stable_history, count);
   for (size_t i = 0; i < count; i++)
-    assert_int_equal(record->earlier_stable[i], revisions[i]);
+    assert_int_equal(record->stable_history[i], revisions[i]);
   free_message(record);
 }
 
@@ -226,13 +226,13 @@ static void records_only_good_revisions_for_a_rollback(void **state) {
   begin(r, MODEL__DEPLOY_STRATEGY__CANARY, 0); /* revision 2 is never promoted */
   complete(r, 3);
   complete(r, 4);
-  assert_earlier_stable(r, (uint64_t[]){1, 3}, 2);
+  assert_stable_history(r, (uint64_t[]){1, 3, 4}, 3);
 
   complete(r, 3);
-  assert_earlier_stable(r, (uint64_t[]){1}, 1);
+  assert_stable_history(r, (uint64_t[]){1, 3}, 2);
 
   complete(r, 5);
-  assert_earlier_stable(r, (uint64_t[]){1, 3}, 2);
+  assert_stable_history(r, (uint64_t[]){1, 3, 5}, 3);
 }
 
 static void keeps_the_latest_good_revisions(void **state) {
@@ -241,12 +241,17 @@ static void keeps_the_latest_good_revisions(void **state) {
   for (uint64_t revision = 1; revision <= 100; revision++)
     stable_history_set(&record, revision);
 
-  assert_int_equal(record.n_earlier_stable, STABLE_HISTORY_MAX);
-  assert_int_equal(record.earlier_stable[0], 100 - STABLE_HISTORY_MAX);
+  assert_int_equal(record.n_stable_history, STABLE_HISTORY_MAX);
+  assert_int_equal(record.stable_history[0], 101 - STABLE_HISTORY_MAX);
+
+  PB_SET(&record, stable_revision, 200); /* as an earlier release does */
+  stable_history_set(&record, 201);
+  assert_int_equal(record.n_stable_history, 2);
+  assert_int_equal(record.stable_history[0], 200);
 
   stable_history_set(&record, 0); /* a new service of the same name */
-  assert_int_equal(record.n_earlier_stable, 0);
-  free(record.earlier_stable);
+  assert_int_equal(record.n_stable_history, 0);
+  free(record.stable_history);
 }
 
 int main(void) {

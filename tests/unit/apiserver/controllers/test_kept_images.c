@@ -135,10 +135,17 @@ static void test_the_rollback_target_is_a_revision_that_completed(void **state) 
   assert_int_equal(api_plan_rollback_target(&w->api.cache, service), 2);
 
   Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", "db");
-  rollout.earlier_stable = (uint64_t[]){1};
-  rollout.n_earlier_stable = 1;
+  rollout.project = TEXT("shop"); /* put() frees the cached strings */
+  rollout.service = TEXT("db");
+  rollout.reason = NULL;
+  rollout.stable_history = (uint64_t[]){1, 3};
+  rollout.n_stable_history = 2;
   put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
   assert_int_equal(api_plan_rollback_target(&w->api.cache, service), 1);
+
+  rollout.n_stable_history = 1; /* an earlier release completed revision 3 */
+  put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
+  assert_int_equal(api_plan_rollback_target(&w->api.cache, service), 2);
   world_free(w);
 }
 
