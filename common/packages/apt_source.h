@@ -7,7 +7,9 @@
 
 #include "common/packages/package_order.h"
 
-#define APT_SOURCE_FILE "/etc/apt/sources.list.d/orca.sources"
+#define APT_SOURCE_DIR "/etc/apt/sources.list.d"
+#define APT_SOURCE_NAME "orca.sources"
+#define APT_SOURCE_FILE APT_SOURCE_DIR "/" APT_SOURCE_NAME
 #define APT_SOURCE_MAX 4096
 #define APT_DEFAULT_CHANNEL "stable"
 

@@ -25,7 +25,7 @@
 #define PACKAGE_VERSION_FILE "/usr/share/orca/version" /* of the installed packages */
 
 /* A master serves the first of these directories that has packages to joining servers. */
-#define PACKAGE_CARRIED_DIR "/usr/share/orca/packages" /* part of orca-master, except of the copy in this directory */
+#define PACKAGE_CARRIED_DIR "/usr/share/orca/packages" /* installed by orca-master; the orca-master stored here carries no packages */
 #define PACKAGE_JOINED_DIR "/var/lib/orca/packages"    /* filled by the join script and by orca-update */
 
 #define PACKAGE_VERSION_MAX 64

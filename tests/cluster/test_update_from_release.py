@@ -17,7 +17,7 @@ import pytest
 from docker_images.engine_images import engine_image
 from earlier_release import LATEST, packages_of
 from load import Load
-from machines import NEWER, Machines, version_of
+from machines import DEBS, NEWER, Machines, version_of
 from orca import APP, ROOT, busybox_image, docker, wait_for
 from servers.package_repo import PackageRepo
 from servers.pebble import Pebble
@@ -208,7 +208,7 @@ def c(request):
     busybox_image(BOX, "sh", "cat", "chmod", "httpd", "mkdir", "sync", "wc")
     try:
         with Cluster(debs) as cluster, PackageRepo(cluster.n1.gateway()) as repo, Pebble(types.SimpleNamespace(address=cluster.n1.gateway(), ports={})) as acme:
-            cluster.release = release
+            cluster.release, cluster.repo = release, repo
             cluster.masters = cluster.all[:masters]
             form_cluster(cluster, masters, acme)
             for prepare in PREPARATIONS:
@@ -355,3 +355,15 @@ def test_the_preview_runs_and_goes_with_its_volumes(c):
     c.ctl("env rm draft --yes")
     wait_for(lambda: not c.volumes_on_disks("draft"), 120, every=1, message="its volumes are removed")
     assert "draft" not in c.ctl("env list") and c.volumes_on_disks("blog")
+
+
+@pytest.mark.parametrize("c", CLUSTERS[:1], indirect=True)  # reuses a cluster of the long tests
+def test_the_next_update_obtains_the_packages_that_the_release_did_not_keep(c: Cluster) -> None:
+    kept, version = "/var/lib/orca/update/packages", version_of(DEBS)
+    for node in c.all:
+        node.sh(f"test ! -e {kept} && apt-get clean")
+
+    c.repo.publish(DEBS)
+    c.ctl(f"update --to {version}", timeout=600)
+    assert [n["packages"] for n in c.json("nodes")["nodes"]] == [version] * 3
+    assert all(f"orca-common_{version}_" in node.sh(f"ls {kept}") for node in c.all)

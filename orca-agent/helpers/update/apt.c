@@ -40,7 +40,9 @@ int apt_run(const char *const *argv, struct buf *output, struct err *err) {
   char cause[APT_ERROR_MAX];
   apt_error_cause(buf_str(output), cause);
   buf_free(&own);
-  return ok ? 0 : err_set(err, ERR_INTERNAL, "%s %s: %s", argv[0], argv[1], ready > 0 ? cause : "timed out after 1 hour");
+
+  const char *const *command = strcmp(argv[0], "env") == 0 ? argv + 3 : argv; /* after "env -C DIRECTORY" */
+  return ok ? 0 : err_set(err, ERR_INTERNAL, "%s %s: %s", command[0], command[1], ready > 0 ? cause : "timed out after 1 hour");
 }
 
 void apt_repair(void) {

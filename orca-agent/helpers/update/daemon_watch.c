@@ -16,9 +16,15 @@ static const struct {
 } units[WATCHED_DAEMONS] = {{"orca-store", 300}, {"orca-apiserver", 60}, {"orca-scheduler", 60},
                             {"orca-agent", 60},  {"orca-keeper", 60},    {"orca-proxy", 60}};
 
-const char *const daemon_watch_command[] = {
-    "systemctl",   "show",       "-p", "Id,ActiveState,NRestarts", "orca-store", "orca-apiserver", "orca-scheduler", "orca-agent",
-    "orca-keeper", "orca-proxy", NULL};
+void daemon_watch_command(const char *argv[DAEMON_WATCH_ARGUMENTS]) {
+  static const char *const show[] = {"systemctl", "show", "-p", "Id,ActiveState,NRestarts"};
+  size_t count = sizeof show / sizeof *show;
+  memcpy(argv, show, sizeof show);
+
+  for (size_t i = 0; i < WATCHED_DAEMONS; i++)
+    argv[count++] = units[i].name;
+  argv[count] = NULL;
+}
 
 struct unit_report {
   bool present, running, failed;

@@ -8,9 +8,10 @@
 #include "common/err.h"
 
 #define WATCHED_DAEMONS 6
+#define DAEMON_WATCH_ARGUMENTS (WATCHED_DAEMONS + 5)
 
-/* The command whose output daemon_watch_step() reads. */
-extern const char *const daemon_watch_command[];
+/* Fills in the command whose output daemon_watch_step() reads. */
+void daemon_watch_command(const char *argv[DAEMON_WATCH_ARGUMENTS]);
 
 enum daemon_verdict { DAEMONS_STARTING, DAEMONS_RUNNING, DAEMONS_BROKEN };
 

@@ -18,8 +18,12 @@
 /* ---- installing ---- */
 
 /* download_only: fetches all packages and their new dependencies, and changes nothing. */
-static int run_apt(const struct installed *now, const char *version, bool download_only, struct err *err) {
+static int run_apt(const struct installed *now, const struct package_order *order, bool download_only, struct err *err) {
+  if (repository_stage_sources(order->channel, err) < 0)
+    return -1;
+
   static const char archives[] = "-o=Dir::Cache::archives=" KEPT_PACKAGES;
+  static const char sources[] = "-o=Dir::Etc::sourceparts=" STAGED_SOURCES;
   const char *argv[PACKAGES_MAX + 16] = {"apt-get",
                                          "install",
                                          "-y",
@@ -30,7 +34,8 @@ static int run_apt(const struct installed *now, const char *version, bool downlo
                                          "-o=DPkg::Lock::Timeout=600",
                                          "-o=Dpkg::Options::=--force-confold",
                                          "-o=APT::Keep-Downloaded-Packages=true",
-                                         archives};
+                                         archives,
+                                         sources};
   char names[PACKAGES_MAX][PACKAGE_VERSION_MAX + 32];
   size_t count = 0;
   while (argv[count])
@@ -39,7 +44,7 @@ static int run_apt(const struct installed *now, const char *version, bool downlo
   if (download_only)
     argv[count++] = "--download-only";
   for (size_t i = 0; i < now->count; i++) {
-    snprintf(names[i], sizeof names[i], "%s=%s", now->names[i], version);
+    snprintf(names[i], sizeof names[i], "%s=%s", now->names[i], order->version);
     argv[count++] = names[i];
   }
   return apt_run(argv, NULL, err);
@@ -57,7 +62,7 @@ static int prepare(const struct installed *now, const struct package_order *orde
   *ret_can_roll_back = format == now->state_format;
   if (*ret_can_roll_back && rollback_collect(now, order->channel, err) < 0)
     return -1;
-  if (repository_subscribe(order->channel, err) < 0 || run_apt(now, order->version, true, err) < 0)
+  if (run_apt(now, order, true, err) < 0)
     return err_context(err, "nothing was installed");
   return rollback_prepare(now, order->number, *ret_can_roll_back, err);
 }
@@ -77,8 +82,11 @@ static int write_state(uint64_t order, enum package_state state, struct err *err
 
 static enum daemon_verdict poll_daemons(struct daemon_watch *watch, struct err *err) {
   AUTO_BUF struct buf report = BUF_INIT(4096);
+  const char *command[DAEMON_WATCH_ARGUMENTS];
+  daemon_watch_command(command);
+
   nanosleep(&(struct timespec){.tv_nsec = 250000000}, NULL);
-  bool reported = apt_run(daemon_watch_command, &report, NULL) == 0;
+  bool reported = apt_run(command, &report, NULL) == 0;
   return daemon_watch_step(watch, reported ? buf_str(&report) : "", monotonic_ms(), err);
 }
 
@@ -103,14 +111,6 @@ static int check(uint64_t order, struct err *err) {
 
 /* ---- the request ---- */
 
-int orca_version_status(const struct package_status *about, struct err *err) {
-  char text[PACKAGE_TEXT_MAX];
-  struct package_status before;
-  if (package_file_read(PACKAGE_STATUS_FILE, text, NULL) == 0 && package_status_parse(text, &before, NULL) == 0 && before.number == about->number)
-    return 0;
-  return write_state(about->number, PACKAGE_INSTALLING, err);
-}
-
 /* Adds the outcome to the failure in `err`. Returns -1. */
 static int recover(const struct package_order *order, bool can_roll_back, struct err *err) {
   struct err why = *err;
@@ -124,7 +124,7 @@ static int recover(const struct package_order *order, bool can_roll_back, struct
   return err_set(err, why.code, "%.300s. Rolled back to the previous version", why.msg);
 }
 
-static int update(const struct package_order *order, struct err *err) {
+int orca_version_install(const struct package_order *order, struct err *err) {
   struct installed now;
   bool can_roll_back = false;
   apt_repair();
@@ -138,13 +138,11 @@ static int update(const struct package_order *order, struct err *err) {
       return -1;
   }
 
-  if (run_apt(&now, order->version, false, err) < 0 || check(order->number, err) < 0)
+  if (run_apt(&now, order, false, err) < 0 || check(order->number, err) < 0)
     return recover(order, can_roll_back, err);
-  return 0;
-}
 
-int orca_version_install(const struct package_order *order, struct err *err) {
-  int rc = update(order, err);
-  rollback_clean_up();
-  return rc;
+  /* The node works, and the next request names its channel again. */
+  if (repository_subscribe(order->channel, err) < 0)
+    apt_log(err->msg);
+  return 0;
 }

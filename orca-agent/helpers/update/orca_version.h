@@ -5,8 +5,7 @@
 
 #include "common/packages/package_order.h"
 
-/* Writes that this order is being worked on, unless that is written already. */
-int orca_version_status(const struct package_status *about, struct err *err);
+/* Switches the machine to the request's channel only if the new version stays. */
 int orca_version_install(const struct package_order *order, struct err *err);
 
 #endif

@@ -1,9 +1,14 @@
 #include "orca-agent/helpers/update/repository.h"
 
+#include <errno.h>
+#include <glob.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/packages/apt_source.h"
 #include "common/packages/version_order.h"
 #include "orca-agent/helpers/update/apt.h"
@@ -22,6 +27,25 @@ static int write_source(const char *path, const char *channel, struct err *err) 
   if (!apt_source_with_channel(source, channel, changed))
     return err_set(err, ERR_TOO_LARGE, "%s is too long", APT_SOURCE_FILE);
   return package_file_write(path, changed, err);
+}
+
+int repository_stage_sources(const char *channel, struct err *err) {
+  file_remove_tree(STAGED_SOURCES);
+  if (file_mkdir_p(STAGED_SOURCES, 0755, err) < 0 || write_source(STAGED_SOURCES "/" APT_SOURCE_NAME, channel, err) < 0)
+    return -1;
+
+  AUTO(globfree) glob_t found = {0};
+  if (glob(APT_SOURCE_DIR "/*", 0, NULL, &found) != 0)
+    return err_set(err, ERR_IO, "%s cannot be listed", APT_SOURCE_DIR);
+
+  for (size_t i = 0; i < found.gl_pathc; i++) {
+    const char *source = found.gl_pathv[i];
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, STAGED_SOURCES "%s", source + strlen(APT_SOURCE_DIR));
+    if (strcmp(source, APT_SOURCE_FILE) != 0 && symlink(source, path) < 0)
+      return err_errno(err, errno, "%s", path);
+  }
+  return 0;
 }
 
 int repository_subscribe(const char *channel, struct err *err) {

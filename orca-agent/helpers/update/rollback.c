@@ -1,17 +1,21 @@
 #include "orca-agent/helpers/update/rollback.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/file.h"
 #include "common/packages/apt_source.h"
+#include "common/text_elide.h"
 #include "orca-agent/helpers/update/apt.h"
 #include "orca-agent/helpers/update/repository.h"
 
@@ -20,6 +24,7 @@
 #define BEFORE_ORDER BEFORE "/for" /* "ORDER POSSIBLE", written last */
 
 #define APT_CACHE "/var/cache/apt/archives"
+#define LOCK_WAIT_MS (INT64_C(600) * 1000)
 
 /* ---- files ---- */
 
@@ -63,6 +68,29 @@ static void remove_other_versions(const char *directory, const char *version) {
       file_remove_tree(found.gl_pathv[i]);
 }
 
+static int sync_matches(const char *pattern, struct err *err) {
+  AUTO(globfree) glob_t found = {0};
+  if (glob(pattern, 0, NULL, &found) != 0)
+    return 0;
+
+  for (size_t i = 0; i < found.gl_pathc; i++) {
+    AUTO_CLOSE int fd = open(found.gl_pathv[i], O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fsync(fd) < 0)
+      return err_errno(err, errno, "sync %s", found.gl_pathv[i]);
+  }
+  return 0;
+}
+
+/* Neither cp nor apt syncs its files. The packages in BEFORE are hard links to kept ones, and writing BEFORE_ORDER syncs that directory. */
+static int sync_packages(struct err *err) {
+  static const char *const patterns[] = {(KEPT_PACKAGES "/*.deb"),      (KEPT_PACKAGES),    PACKAGE_RESULT_DIR,
+                                         (PACKAGE_JOINED_DIR "/*.deb"), PACKAGE_JOINED_DIR, (PACKAGE_JOINED_DIR "/..")};
+  for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+    if (sync_matches(patterns[i], err) < 0)
+      return -1;
+  return 0;
+}
+
 /* ---- collecting ---- */
 
 /* Each of these removes the packages that it has obtained from `missing`. */
@@ -87,26 +115,32 @@ static int copy_from(const char *directory, struct installed *missing, struct er
   return 0;
 }
 
-static void download_from(const char *channel, struct installed *missing) {
-  if (!missing->count || repository_open(channel, NULL) < 0)
+/* A channel that lacks the version is no failure, so it does not hide the other channel's error. */
+static void download_from(const char *channel, struct installed *missing, struct err *last_failure) {
+  unsigned format;
+  if (!missing->count || repository_open(channel, last_failure) < 0 || repository_state_format(missing->version, &format, NULL) < 0)
     return;
 
   for (size_t i = 0; i < missing->count; i++)
-    (void)repository_download(missing->names[i], missing->version, KEPT_PACKAGES, NULL);
+    (void)repository_download(missing->names[i], missing->version, KEPT_PACKAGES, last_failure);
   drop_kept(missing);
 }
 
-static int report_missing(const struct installed *missing, struct err *err) {
+static int report_missing(const struct installed *missing, const struct err *last_failure, struct err *err) {
   AUTO_BUF struct buf names = BUF_INIT(256);
   for (size_t i = 0; i < missing->count; i++)
     buf_printf(&names, "%s%s", i ? ", " : "", missing->names[i]);
+
+  char cause[150];
+  text_format_elided(cause, sizeof cause, "%s", *last_failure->msg ? last_failure->msg : "not in the repository");
   return err_set(err, ERR_NOT_FOUND,
-                 "a rollback requires version %s of %s, which could not be downloaded: copy the .deb files to %s on the node, then retry",
-                 missing->version, buf_str(&names), KEPT_PACKAGES);
+                 "a rollback requires version %s of %s, which could not be downloaded (%s): copy the .deb files to %s on the node, then retry",
+                 missing->version, buf_str(&names), cause, KEPT_PACKAGES);
 }
 
 int rollback_collect(const struct installed *now, const char *channel, struct err *err) {
   struct installed missing = *now;
+  struct err last_failure = {0};
   char source[APT_SOURCE_MAX], own_channel[PACKAGE_CHANNEL_MAX];
   drop_kept(&missing);
   if (copy_from(APT_CACHE, &missing, err) < 0)
@@ -114,14 +148,14 @@ int rollback_collect(const struct installed *now, const char *channel, struct er
 
   apt_source_read(source);
   apt_source_channel(source, own_channel);
-  download_from(own_channel, &missing);
+  download_from(own_channel, &missing, &last_failure);
   if (strcmp(channel, own_channel) != 0)
-    download_from(channel, &missing);
+    download_from(channel, &missing, &last_failure);
 
   /* These come last, because their orca-master carries no packages. */
   if (copy_from(PACKAGE_CARRIED_DIR, &missing, err) < 0 || copy_from(PACKAGE_JOINED_DIR, &missing, err) < 0)
     return -1;
-  return missing.count ? report_missing(&missing, err) : 0;
+  return missing.count ? report_missing(&missing, &last_failure, err) : 0;
 }
 
 /* ---- rolling back ---- */
@@ -153,6 +187,8 @@ int rollback_prepare(const struct installed *now, uint64_t order, bool possible,
     return -1;
   if (possible && (link_packages(now, err) < 0 || copy_carried(err) < 0))
     return -1;
+  if (sync_packages(err) < 0)
+    return -1;
 
   snprintf(text, sizeof text, "%" PRIu64 " %d\n", order, possible);
   return package_file_write(BEFORE_ORDER, text, err);
@@ -175,12 +211,30 @@ int rollback_run(struct err *err) {
 
   for (size_t i = 0; i < found.gl_pathc && i < PACKAGES_MAX; i++)
     argv[3 + i] = found.gl_pathv[i];
-  return apt_run(argv, NULL, err);
+
+  /* Unlike apt, dpkg has no option to wait for its lock. */
+  int64_t deadline = monotonic_ms() + LOCK_WAIT_MS;
+  while (apt_run(argv, NULL, err) < 0) {
+    if (!strstr(err->msg, "locked by another process") || monotonic_ms() >= deadline)
+      return -1;
+    nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+  }
+  return 0;
 }
 
-void rollback_clean_up(void) {
+/* Whether the installed version is that of this failed request, or possibly of an earlier one, whose BEFORE still exists. */
+static bool may_run_failed_version(const struct installed *now, const struct package_order *failed) {
+  bool possible;
+  if (strcmp(now->version, failed->version) == 0)
+    return true;
+  return access(BEFORE_ORDER, F_OK) == 0 && !rollback_is_prepared(failed->number, &possible);
+}
+
+void rollback_clean_up(const struct package_order *order, enum package_state result) {
   struct installed now;
-  if (installed_read(&now, NULL) < 0 || !now.consistent)
+  if (order->task != PACKAGE_ORCA || installed_read(&now, NULL) < 0 || !now.consistent)
+    return;
+  if (result != PACKAGE_DONE && may_run_failed_version(&now, order))
     return;
 
   file_remove_tree(BEFORE);

@@ -15,9 +15,11 @@ int rollback_collect(const struct installed *now, const char *channel, struct er
 int rollback_prepare(const struct installed *now, uint64_t order, bool possible, struct err *err);
 /* Whether an interrupted process has already prepared this request. */
 bool rollback_is_prepared(uint64_t order, bool *ret_possible);
+/* Waits up to ten minutes for dpkg's lock. */
 int rollback_run(struct err *err);
 
-/* Deletes the packages of all versions except the installed one. Does nothing while packages are half installed. */
-void rollback_clean_up(void);
+/* After a request for a version, deletes the packages of all versions except the installed one. Does nothing while packages are half installed,
+ * or while the installed version may be one that has failed. */
+void rollback_clean_up(const struct package_order *order, enum package_state result);
 
 #endif

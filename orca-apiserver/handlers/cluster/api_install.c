@@ -45,7 +45,7 @@ static const char script_check[] =
 static const char script_end[] = PACKAGES_ADD_RECOMMENDED
     "architecture=$(dpkg --print-architecture)\n"
     "case \"$packages\" in *\"_$architecture.deb\"*) ;; *)\n"
-    "  [ -e /etc/apt/sources.list.d/orca.sources ] ||\n"
+    "  [ -e " APT_SOURCE_FILE " ] ||\n"
     "    fail \"this master has no packages for $architecture: install orca-worker and orcactl yourself, then run 'orcactl join'\"\n"
     "  version=${packages#*_} packages=\n"
     "  version=${version%%_*}\n"
@@ -61,7 +61,7 @@ static const char script_end[] = PACKAGES_ADD_RECOMMENDED
     "add_packages() { " PACKAGES_ADD_WIREGUARD_TOOLS "apt_get install -y -q $set_of >\"$dir/log\" 2>&1; }\n"
     "add_packages || { apt_get update -q 2>>\"$dir/log\" && add_packages; } || { tail -n 20 \"$dir/log\" >&2; fail 'the "
     "packages could not be installed'; }\n"
-    "[ -z \"$packages\" ] || install -D -m 644 -t /var/lib/orca/packages \"$dir\"/*.deb\n"
+    "[ -z \"$packages\" ] || install -D -m 644 -t " PACKAGE_JOINED_DIR " \"$dir\"/*.deb\n"
     "[ -n \"$witness\" ] || add_recommended \"$encrypt\"\n"
     "orcactl join \"$@\"\n";
 
@@ -121,9 +121,9 @@ void api_get_install(struct api_request *r) {
   if (cluster_ca_certificate(r->api, pem, &err) < 0) {
     api_fail(r, &err);
   } else if (!packages_list(&packages)) {
-    api_fail_with(
-        r, ERR_NOT_FOUND,
-        "this master has no packages in /usr/share/orca/packages: install orca-worker and orcactl on the new server, then run `orcactl join`");
+    api_fail_with(r, ERR_NOT_FOUND,
+                  "this master has no packages in " PACKAGE_CARRIED_DIR
+                  ": install orca-worker and orcactl on the new server, then run `orcactl join`");
   } else {
     buf_add_str(&r->out, script_begin);
     buf_add_str(&r->out, pem);
