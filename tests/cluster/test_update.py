@@ -130,6 +130,7 @@ def test_a_master_rolls_back_from_a_withdrawn_version(cluster: Machines, tmp_pat
 
     assert update(cluster, f"--to {revision(2)}").endswith("exit 0")
     for n in cluster.all:
+        wait_for(lambda n=n: n.sh("systemctl is-active orca-update", check=False) == "inactive", 20, every=0.2, message="the cleanup has finished")
         assert {name.split("_")[1] for name in n.sh(f"ls {KEPT}").split()} == {revision(2)}
 
     rebuild(DEBS, tmp_path / "broken", revision("2.1"), without_scheduler)
@@ -149,7 +150,7 @@ def test_a_master_rolls_back_from_a_withdrawn_version(cluster: Machines, tmp_pat
     assert "--connect-timeout" in line and f"orca-master_{revision(2)}_" in cluster.n2.sh(line.partition("|")[0])
 
     cluster.repo.withdraw(revision("2.1"))
-    assert "To downgrade" in update(cluster, "--check") and update(cluster).endswith("Nothing was installed.\nexit 0")
+    assert "To downgrade" in update(cluster, "--check") and update(cluster).endswith("select one version for all with --to\nexit 1")
     assert versions(cluster) == {revision(2), revision("2.1")}
 
 

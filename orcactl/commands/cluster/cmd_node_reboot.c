@@ -5,6 +5,7 @@
 #include "common/http/http.h"
 #include "common/json.h"
 #include "common/text_elide.h"
+#include "orcactl/commands/cluster/reboot_error.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -48,7 +49,7 @@ static int reboot_one(struct ctl *ctl, const char *name) {
   }
   if (strcmp(state, "done") == 0)
     return CTL_OK;
-  return ctl_error(ctl, ERR_INTERNAL, "%s: %s%s", name, error, strncmp(error, "not begun", 9) == 0 ? "" : "; the node remains drained");
+  return ctl_error(ctl, ERR_INTERNAL, "%s: %s%s", name, error, reboot_was_skipped(error) ? "" : "; the node remains drained");
 }
 
 int cmd_node_reboot(struct ctl *ctl) {

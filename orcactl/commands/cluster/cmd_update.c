@@ -6,6 +6,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/packages/version_order.h"
+#include "orcactl/commands/cluster/reboot_error.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -26,12 +27,13 @@ static const json_t *find_newer(const json_t *nodes, const char *version) {
   return NULL;
 }
 
-static bool any_needs_update(const json_t *nodes, const char *version, bool may_downgrade) {
+/* Returns the first node that does not have this version, or NULL. */
+static const json_t *find_different(const json_t *nodes, const char *version) {
   json_each(node, nodes) {
-    if (version_needs_update(json_text(node, "packages"), version, may_downgrade))
-      return true;
+    if (version_needs_update(json_text(node, "packages"), version, true))
+      return node;
   }
-  return false;
+  return NULL;
 }
 
 static void explain_older_channel(FILE *to, const json_t *found, const json_t *newer) {
@@ -91,7 +93,7 @@ static bool takes_part(const struct progress *p, const json_t *node) {
 }
 
 static bool was_skipped(const json_t *node) {
-  return strncmp(json_text(json_object_get(node, "reboot"), "error"), "not begun", strlen("not begun")) == 0;
+  return reboot_was_skipped(json_text(json_object_get(node, "reboot"), "error"));
 }
 
 static void show_failure(const json_t *node) {
@@ -137,18 +139,25 @@ static void show_progress(const struct ctl *ctl, const json_t *nodes, struct pro
 /* The API is away for a moment whenever a master is restarted. */
 static int follow(struct ctl *ctl, const json_t *before, const char *version) {
   struct progress p = {.version = version, .before = before, .waiting = 1};
+  AUTO_JSON json_t *latest = NULL;
   while (p.waiting) {
     json_t *reply;
     struct err err;
     if (api_call(ctl, "GET", "/api/v1/nodes", NULL, &reply, &err) == 0) {
-      show_progress(ctl, json_object_get(reply, "nodes"), &p);
-      json_decref(reply);
+      json_decref(latest);
+      latest = reply;
+      show_progress(ctl, json_object_get(latest, "nodes"), &p);
     }
     if (p.waiting)
       nanosleep(&(struct timespec){.tv_nsec = 500000000}, NULL);
   }
   if (p.failed)
     return CTL_FAILED;
+
+  const json_t *different = find_different(json_object_get(latest, "nodes"), version); /* such as a node that has joined meanwhile */
+  if (different)
+    return ctl_error(ctl, ERR_CONFLICT, "%s is not running version %s: run `orcactl update --to %s`", json_text(different, "name"), version, version);
+
   if (ctl->output != CTL_JSON)
     view_say(stdout, "All nodes are running version %s.", version);
   ctl_print_done(ctl, "updated", json_string(version));
@@ -172,24 +181,43 @@ static void add_revision(const json_t *nodes, char version[VERSION_MAX]) {
   snprintf(version + len, VERSION_MAX - len, "-%ld", revision);
 }
 
-static const char *oldest_version(const json_t *nodes) {
-  const char *oldest = NULL;
+static const char *highest_version(const json_t *nodes) {
+  const char *highest = "";
   json_each(node, nodes) {
-    if (!oldest || version_compare(json_text(node, "packages"), oldest) < 0)
-      oldest = json_text(node, "packages");
+    if (version_compare(json_text(node, "packages"), highest) > 0)
+      highest = json_text(node, "packages");
   }
-  return oldest;
+  return highest;
+}
+
+static bool all_have_packages(const json_t *nodes) {
+  json_each(node, nodes) {
+    if (!*json_text(node, "packages"))
+      return false;
+  }
+  return true;
+}
+
+static int request_update(struct ctl *ctl, const json_t *nodes, const char *version) {
+  AUTO_JSON json_t *body = json_pack("{s:s}", "version", version);
+  struct err err;
+  int rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);
+  ctl_set_interrupt_note("the update continues: run `orcactl events --follow` to follow it");
+  return rc < 0 ? ctl_fail(ctl, &err) : follow(ctl, nodes, version);
 }
 
 /* The API installs a version on all nodes, so the update cannot proceed even if some nodes are older than the channel. */
 static int decline_downgrade(struct ctl *ctl, const json_t *found, const json_t *nodes) {
-  const char *version = json_text(found, "newest");
-  explain_older_channel(stderr, found, find_newer(nodes, version));
-  if (any_needs_update(nodes, version, false))
+  const char *highest = highest_version(nodes);
+  if (!all_have_packages(nodes)) /* the API rejects the request, and explains what that node lacks */
+    return request_update(ctl, nodes, highest);
+
+  explain_older_channel(stderr, found, find_newer(nodes, json_text(found, "newest")));
+  if (find_different(nodes, highest))
     return ctl_error(ctl, ERR_CONFLICT, "the nodes have different versions, and none was updated: select one version for all with --to");
 
   ctl_say(ctl, "Nothing was installed.\n");
-  ctl_print_done(ctl, "updated", json_string(oldest_version(nodes)));
+  ctl_print_done(ctl, "updated", json_string(highest));
   return CTL_OK;
 }
 
@@ -214,12 +242,8 @@ int cmd_update(struct ctl *ctl) {
   else if (find_newer(nodes, version))
     return decline_downgrade(ctl, found, nodes);
 
-  if (!any_needs_update(nodes, version, true))
+  if (!find_different(nodes, version))
     view_say(stderr, "Nothing to install: every node already has version %s.%s", version,
              to ? " A rebuilt package needs a higher version number." : "");
-
-  AUTO_JSON json_t *body = json_pack("{s:s}", "version", version);
-  int rc = api_call(ctl, "POST", "/api/v1/cluster/update", body, NULL, &err);
-  ctl_set_interrupt_note("the update continues: run `orcactl events --follow` to follow it");
-  return rc < 0 ? ctl_fail(ctl, &err) : follow(ctl, nodes, version);
+  return request_update(ctl, nodes, version);
 }

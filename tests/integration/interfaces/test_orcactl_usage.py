@@ -216,13 +216,30 @@ def test_an_update_to_the_printed_version_keeps_the_installed_revision(tmp_path,
     assert f"All nodes are running version {installed}." in run_against(replies, tmp_path, "update", "--to", "0.2.1").stdout
 
 
-@pytest.mark.parametrize(("installed", "status"), [(["0.10-1", "0.10-1"], 0), (["0.9-1", "0.10-1"], 0), (["0.8-1", "0.10-1"], 1)])
+@pytest.mark.parametrize(("installed", "status"), [(["0.10-1", "0.10-1"], 0), (["0.9-1", "0.10-1"], 1), (["0.8-1", "0.10-1"], 1)])
 def test_an_update_without_a_version_downgrades_no_node(tmp_path: pathlib.Path, installed: list[str], status: int) -> None:
     replies = {"nodes": (200, {"nodes": [{"name": f"n{i + 1}", "packages": version} for i, version in enumerate(installed)]}),
                "cluster/update": (200, {"newest": "0.9-1", "newer": False, "channel": "stable"})}
     done = run_against(replies, tmp_path, "update")
     assert done.returncode == status and "orcactl update --to 0.9-1" in done.stderr and "All nodes" not in done.stdout
     assert "older than 0.10-1" in run_against(replies, tmp_path, "update", "--check").stdout
+
+
+@pytest.mark.parametrize(("installed", "options", "updated"), [(["0.10-1", "0.10-1"], [], "0.10-1"), (["0.9-1", "0.10-1"], [], None),
+                                                               (["0.9-1", "0.8-1"], ["--to", "0.9-1"], None)])
+def test_an_update_reports_only_a_version_that_all_nodes_run(tmp_path: pathlib.Path, installed: list[str], options: list[str], updated: str | None) -> None:
+    replies = {"nodes": (200, {"nodes": [{"name": f"n{i + 1}", "packages": version} for i, version in enumerate(installed)]}),
+               "cluster/update": (200, {"newest": "0.9-1"})}
+    done = run_against(replies, tmp_path, "update", *options, "-o", "json")
+    assert (done.returncode, json.loads(done.stdout or "{}").get("updated")) == (0 if updated else 1, updated)
+
+
+def test_the_api_explains_a_node_without_packages(tmp_path: pathlib.Path) -> None:
+    replies = {"nodes": (200, {"nodes": [{"name": "n1", "packages": "0.10-1"}, {"name": "n2", "packages": ""}]}),
+               "cluster/update": (200, {"newest": "0.9-1"}),
+               "POST cluster/update": (409, {"error": "orca on n2 was not installed from packages"})}
+    done = run_against(replies, tmp_path, "update")
+    assert done.returncode == 1 and "n2 was not installed from packages" in done.stderr
 
 
 def test_an_up_to_date_cluster_reports_no_earlier_update(tmp_path: pathlib.Path) -> None:
