@@ -57,11 +57,11 @@ def test_a_beta_is_promoted_and_withdrawn(tmp_path: pathlib.Path) -> None:
         assert "Version: 2-1" not in (www / "dists/stable/main/binary-amd64/Packages").read_text()
         assert "archive/2-1/amd64/orcactl.tar.gz" in repo.verify()
 
-        with pytest.raises(AssertionError, match="has no version 2-1"):
+        with pytest.raises(AssertionError, match="cannot withdraw: channel stable has no version 2-1"):
             repo.withdraw("2-1")
         with pytest.raises(AssertionError, match="the only version"):
             repo.withdraw("2-1", "beta")
 
         repo.release(build(tmp_path, "3-1"), "3-1", "beta")
         repo.withdraw("2-1", "beta")
-        assert not [path for path in repo.verify() if "2-1" in path]
+        assert {path for path in repo.verify() if "2-1" in path} == {f"withdrawn/{channel}/orcactl_2-1_amd64.deb" for channel in ("stable", "beta")}
