@@ -217,7 +217,7 @@ const struct balanced_service *balanced_find(const struct balanced *b, uint32_t 
 
 bool balanced_leads(const struct balanced *b, uint32_t address, uint32_t endpoint) {
   const struct balanced_service *s = balanced_find(b, address);
-  return s && bsearch(&endpoint, s->endpoints, s->count, sizeof endpoint, by_address);
+  return s && s->count && bsearch(&endpoint, s->endpoints, s->count, sizeof endpoint, by_address);
 }
 
 bool balanced_has_lost(const struct balanced *before, const struct balanced *now) {
