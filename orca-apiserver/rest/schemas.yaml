@@ -707,7 +707,6 @@ schemas:
 
   Stopped:
     type: object
-    anyOf: [{required: [stopped]}, {required: [removed]}]
     properties:
       stopped: *strings
       removed: *strings
