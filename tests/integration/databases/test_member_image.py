@@ -142,7 +142,9 @@ def test_a_backup_restores_if_patroni_rewrote_the_configuration_during_it(cluste
     c.deploy("shop", create(c, image, "--archive", str(archive)), timeout=300)
     wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=3)
 
-    inside(c, "truncate", "--size=-10", sql(c, "show config_file"))
+    config = sql(c, "show config_file")
+    inside(c, "sed", "-i", "1i synchronous_standby_names = 'ANY None (*)'", config)
+    inside(c, "truncate", "--size=-10", config)
     c.ctl("backup", "create", "shop/db", timeout=300)
     assert "verify_command succeeded" in c.ctl("backup", "verify", "shop.db.1", timeout=300).stdout
 

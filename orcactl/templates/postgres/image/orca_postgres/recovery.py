@@ -25,10 +25,19 @@ def _has_recovered(socket: str) -> bool:
         return False  # it takes no connections yet
 
 
-def _drop_partial_line(config: pathlib.Path) -> None:
-    """pgBackRest copies a file up to the size that it had when the backup began, and Patroni rewrites this one whenever a replica joins."""
-    text = config.read_bytes()
-    config.write_bytes(text[:text.rfind(b"\n") + 1])
+def _drop_invalid_lines(config: pathlib.Path) -> None:
+    """The last line can be partial: pgBackRest copies a file up to its size when the backup began, and Patroni rewrites this one when a replica joins.
+
+    Just after its bootstrap, Patroni 4.0 also writes synchronous_standby_names = 'ANY None (*)'. It sets that parameter again when it starts."""
+    whole_lines = config.read_bytes().split(b"\n")[:-1]
+    config.write_bytes(b"".join(line + b"\n" for line in whole_lines if not line.startswith(b"synchronous_standby_names")))
+
+
+def _cause(log: str) -> str:
+    lines = [line.strip() for line in log.splitlines()]
+    if "contains errors" not in log:  # after a configuration error, the log has nothing else
+        lines = [line for line in lines if ("FATAL" in line and "database system is" not in line) or "last completed" in line or " in file " in line]
+    return " ".join(lines[-3:])
 
 
 @contextlib.contextmanager
@@ -41,7 +50,7 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool =
         shutil.rmtree(folder)
     folder.mkdir(mode=0o700)
     run("pgbackrest", "restore", *target, *(["--target-action=promote"] if target else []), env=env, timeout=None)
-    _drop_partial_line(folder / "postgresql.conf")
+    _drop_invalid_lines(folder / "postgresql.conf")
     with tempfile.TemporaryDirectory() as socket, tempfile.TemporaryFile("w+") as log:
         pathlib.Path(socket, "hba").write_text("local all all trust\n")
         options = {"listen_addresses": "", "unix_socket_directories": socket, "hba_file": f"{socket}/hba", "ident_file": "/dev/null", "archive_mode": "off",
@@ -54,8 +63,7 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool =
             while not _has_recovered(socket):
                 if server.poll() is not None:
                     log.seek(0)
-                    causes = [line.strip() for line in log if "FATAL" in line and "database system is" not in line or "last completed" in line or " in file " in line]
-                    raise Failure(f"recovery failed: {' '.join(causes[-3:])}")
+                    raise Failure(f"recovery failed: {_cause(log.read())}")
                 time.sleep(0.3)
             yield socket
         finally:
