@@ -3,6 +3,7 @@ import json
 import subprocess
 
 from api_responses.recording import Recording, library
+from api_responses.validation import Json
 from orca import ROOT
 
 DIRECTORY = "/srv/api-responses"
@@ -18,9 +19,14 @@ def start_recording(container: str) -> None:
     subprocess.run(["docker", "exec", "-i", container, "sh", "-c", INSTALL, "sh", DROP_IN], input=library().read_bytes(), check=True, timeout=120)
 
 
+def read_document() -> Json:
+    document: Json = json.loads(subprocess.run([ROOT / "build/tests/openapi"], capture_output=True, check=True, timeout=60).stdout)
+    return document
+
+
 def collect_recording(container: str) -> Recording:
     """Also works on a machine that is switched off."""
-    Recording.load_document(lambda: json.loads(subprocess.run([ROOT / "build/tests/openapi"], capture_output=True, check=True, timeout=60).stdout))
+    Recording.load_document(read_document)
 
     recording = Recording()
     subprocess.run(["docker", "cp", "--quiet", f"{container}:{DIRECTORY}/.", recording.directory], check=True, timeout=120)

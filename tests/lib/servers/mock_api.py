@@ -17,7 +17,7 @@ def run_against(replies: dict[str, tuple[int, Any]], home: pathlib.Path, *argume
 
         def reply(self) -> None:
             path = self.path.removeprefix("/api/v1/")
-            status, body = replies.get(f"{self.command} {path}") or replies.get(path, (404, {}))
+            status, body = replies.get(f"{self.command} {path}", replies.get(path, (404, {})))
             text = json.dumps(body).encode()
             self.send_response(status)
             self.send_header("Content-Type", "application/json")
