@@ -136,6 +136,8 @@ int orca_version_install(const struct package_order *order, struct err *err) {
       return 0;
     if (prepare(&now, order, &can_roll_back, err) < 0)
       return -1;
+  } else if (repository_open(order->channel, err) < 0) { /* another apt may have deleted the channel's index meanwhile */
+    apt_log(err->msg);
   }
 
   if (run_apt(&now, order, false, err) < 0 || check(order->number, err) < 0)

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/text_elide.h"
@@ -10,6 +11,9 @@
 #include "orca-agent/helpers/update/orca_version.h"
 #include "orca-agent/helpers/update/repository.h"
 #include "orca-agent/helpers/update/rollback.h"
+
+#define RETRY_SECONDS 5
+#define RETRIES (24 * 3600 / RETRY_SECONDS)
 
 static int write_result(const char *path, const char *text) {
   struct err err;
@@ -20,6 +24,16 @@ static int write_status(const struct package_status *status) {
   char text[PACKAGE_TEXT_MAX];
   package_status_print(status, text);
   return write_result(PACKAGE_STATUS_FILE, text);
+}
+
+/* The agent rejects other requests until it reads a final status, so this waits for a full disk to be freed. */
+static int write_status_with_retries(const struct package_status *status) {
+  for (int i = 0; i < RETRIES; i++) {
+    if (write_status(status) == 0)
+      return 0;
+    nanosleep(&(struct timespec){.tv_sec = RETRY_SECONDS}, NULL);
+  }
+  return -1;
 }
 
 static bool read_status(uint64_t order, struct package_status *ret) {
@@ -43,7 +57,7 @@ static int find(const struct package_order *order) {
 static int change_packages(const struct package_order *order, struct package_status *ret) {
   if (!read_status(order->number, ret)) {
     *ret = (struct package_status){.number = order->number, .state = PACKAGE_INSTALLING};
-    if (write_status(ret) < 0)
+    if (write_status_with_retries(ret) < 0)
       return -1;
   }
   if (ret->state == PACKAGE_DONE || ret->state == PACKAGE_FAILED) /* the previous process was killed before it removed the request */
@@ -60,7 +74,7 @@ static int change_packages(const struct package_order *order, struct package_sta
     return 0;
 
   rollback_clean_up(order, ret->state); /* the downloads may have filled the disk */
-  return write_status(ret);
+  return write_status_with_retries(ret);
 }
 
 static int remove_request(void) {

@@ -132,7 +132,7 @@ static int report_missing(const struct installed *missing, const struct err *las
     buf_printf(&names, "%s%s", i ? ", " : "", missing->names[i]);
 
   char cause[150];
-  text_format_elided(cause, sizeof cause, "%s", *last_failure->msg ? last_failure->msg : "not in the repository");
+  text_format_elided(cause, sizeof cause, "%s", *last_failure->msg ? last_failure->msg : "not in the channel; see withdrawn/ in the repository");
   return err_set(err, ERR_NOT_FOUND,
                  "a rollback requires version %s of %s, which could not be downloaded (%s): copy the .deb files to %s on the node, then retry",
                  missing->version, buf_str(&names), cause, KEPT_PACKAGES);
@@ -215,7 +215,7 @@ int rollback_run(struct err *err) {
   /* Unlike apt, dpkg has no option to wait for its lock. */
   int64_t deadline = monotonic_ms() + LOCK_WAIT_MS;
   while (apt_run(argv, NULL, err) < 0) {
-    if (!strstr(err->msg, "locked by another process") || monotonic_ms() >= deadline)
+    if (!strstr(err->msg, "was locked by") || monotonic_ms() >= deadline)
       return -1;
     nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
   }

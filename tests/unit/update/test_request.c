@@ -78,7 +78,7 @@ static int download(const char *path, struct err *err) {
 static int roll_back(struct err *err) {
   if (node.locked) {
     node.locked = false;
-    return err_set(err, ERR_INTERNAL, "dpkg: error: dpkg frontend lock was locked by another process with pid 7");
+    return err_set(err, ERR_INTERNAL, "dpkg: error: dpkg frontend lock was locked by /usr/bin/python3 process with pid 7");
   }
   if (node.rollback_error)
     return err_set(err, ERR_INTERNAL, "%s", node.rollback_error);
