@@ -65,3 +65,7 @@ def test_a_beta_is_promoted_and_withdrawn(tmp_path: pathlib.Path) -> None:
         repo.release(build(tmp_path, "3-1"), "3-1", "beta")
         repo.withdraw("2-1", "beta")
         assert {path for path in repo.verify() if "2-1" in path} == {f"withdrawn/{channel}/orcactl_2-1_amd64.deb" for channel in ("stable", "beta")}
+
+        (beta / "amd64/deb/orcactl_2-1_amd64.deb").write_bytes((tmp_path / "3-1/amd64/deb/orcactl_3-1_amd64.deb").read_bytes())
+        with pytest.raises(AssertionError, match="withdrawn/.* is already published with different contents"):
+            repo.release(beta, "2-1")
