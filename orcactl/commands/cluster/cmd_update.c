@@ -209,8 +209,8 @@ static int request_update(struct ctl *ctl, const json_t *nodes, const char *vers
 /* The API installs a version on all nodes, so the update cannot proceed even if some nodes are older than the channel. */
 static int decline_downgrade(struct ctl *ctl, const json_t *found, const json_t *nodes) {
   const char *highest = highest_version(nodes);
-  if (!all_have_packages(nodes)) /* the API rejects the request, and explains what that node lacks */
-    return request_update(ctl, nodes, highest);
+  if (!all_have_packages(nodes))
+    return ctl_error(ctl, ERR_CONFLICT, "a node was not installed from packages: find it with `orcactl update --check`, and update it manually");
 
   explain_older_channel(stderr, found, find_newer(nodes, json_text(found, "newest")));
   if (find_different(nodes, highest))

@@ -234,12 +234,11 @@ def test_an_update_reports_only_a_version_that_all_nodes_run(tmp_path: pathlib.P
     assert (done.returncode, json.loads(done.stdout or "{}").get("updated")) == (0 if updated else 1, updated)
 
 
-def test_the_api_explains_a_node_without_packages(tmp_path: pathlib.Path) -> None:
+def test_a_node_without_packages_is_not_taken_for_an_older_one(tmp_path: pathlib.Path) -> None:
     replies = {"nodes": (200, {"nodes": [{"name": "n1", "packages": "0.10-1"}, {"name": "n2", "packages": ""}]}),
-               "cluster/update": (200, {"newest": "0.9-1"}),
-               "POST cluster/update": (409, {"error": "orca on n2 was not installed from packages"})}
+               "cluster/update": (200, {"newest": "0.9-1"})}
     done = run_against(replies, tmp_path, "update")
-    assert done.returncode == 1 and "n2 was not installed from packages" in done.stderr
+    assert done.returncode == 1 and "a node was not installed from packages" in done.stderr
 
 
 def test_an_up_to_date_cluster_reports_no_earlier_update(tmp_path: pathlib.Path) -> None:

@@ -10,14 +10,13 @@ from orca import BIN
 
 
 def run_against(replies: dict[str, tuple[int, Any]], home: pathlib.Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    """Runs orcactl. replies: the status and body for each path below /api/v1/, or for "METHOD path". An argument PORT becomes the server's port."""
+    """Runs orcactl. replies: the status and body for each path below /api/v1/. An argument PORT becomes the server's port."""
     class Handler(http.server.BaseHTTPRequestHandler):
         def log_message(self, format: str, *args: Any) -> None:
             pass
 
         def reply(self) -> None:
-            path = self.path.removeprefix("/api/v1/")
-            status, body = replies.get(f"{self.command} {path}", replies.get(path, (404, {})))
+            status, body = replies.get(self.path.removeprefix("/api/v1/"), (404, {}))
             text = json.dumps(body).encode()
             self.send_response(status)
             self.send_header("Content-Type", "application/json")
