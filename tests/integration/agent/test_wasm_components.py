@@ -12,7 +12,7 @@ from orca import APP, BIN, Cluster, wait_for
 from servers.origin import Origin, write_certificate
 from test_wasm import library  # noqa: F401
 
-pytestmark = [pytest.mark.long, pytest.mark.xdist_group("wasm-components")]
+pytestmark = [pytest.mark.long, pytest.mark.xdist_group("wasm-components"), pytest.mark.timeout(900)]  # compiling may take 600 s
 
 
 @pytest.fixture(scope="module", params=["python", "js"])
