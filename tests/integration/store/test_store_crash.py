@@ -71,7 +71,13 @@ def check_all(store, acked):
             assert key in found, f"{key} was acknowledged at revision {revision} and is gone"
             assert found[key][1] == revision, f"{key}: acknowledged at revision {revision}, found {found[key][1]}"
             assert int(found[key][0].split()[0]) == seq
-        value, revision = store.all(f"/crash/{writer:02}/last")[f"/crash/{writer:02}/last"]
+
+        last = store.all(f"/crash/{writer:02}/last")
+        if not last:  # this writer never connected before a crash
+            assert not found
+            continue
+
+        value, revision = last[f"/crash/{writer:02}/last"]
         seq = int(value.split()[0])
         # Both halves of the last transaction, at one revision.
         assert found[f"/crash/{writer:02}/{seq:010}"][1] == revision
