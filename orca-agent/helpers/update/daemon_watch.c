@@ -9,7 +9,7 @@
 #define CRASH_LOOP_COUNT 5
 #define CRASH_LOOP_MS 3000
 
-/* The limits equal TimeoutStartSec of the units. */
+/* Each daemon's start timeout equals TimeoutStartSec in its systemd unit. */
 static const struct {
   const char *name;
   int start_seconds;

@@ -143,7 +143,7 @@ int orca_version_install(const struct package_order *order, struct err *err) {
   if (run_apt(&now, order, false, err) < 0 || check(order->number, err) < 0)
     return recover(order, can_roll_back, err);
 
-  /* The node works, and the next request names its channel again. */
+  /* Failing to save the channel does not fail the update, because every request specifies its channel. */
   if (repository_subscribe(order->channel, err) < 0)
     apt_log(err->msg);
   return 0;

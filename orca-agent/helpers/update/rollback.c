@@ -81,7 +81,7 @@ static int sync_matches(const char *pattern, struct err *err) {
   return 0;
 }
 
-/* Neither cp nor apt syncs its files. The packages in BEFORE are hard links to kept ones, and writing BEFORE_ORDER syncs that directory. */
+/* Flushes the saved packages to disk, which cp and apt do not. BEFORE has only hard links, and is flushed when BEFORE_ORDER is written. */
 static int sync_packages(struct err *err) {
   static const char *const patterns[] = {(KEPT_PACKAGES "/*.deb"),      (KEPT_PACKAGES),    PACKAGE_RESULT_DIR,
                                          (PACKAGE_JOINED_DIR "/*.deb"), PACKAGE_JOINED_DIR, (PACKAGE_JOINED_DIR "/..")};

@@ -18,7 +18,7 @@ bool rollback_is_prepared(uint64_t order, bool *ret_possible);
 /* Waits up to ten minutes for dpkg's lock. */
 int rollback_run(struct err *err);
 
-/* After a request for a version, deletes the packages of all versions except the installed one. Does nothing while packages are half installed,
+/* After an update, deletes the saved .deb files of all versions except the installed one. Does nothing while packages are half installed,
  * or while the installed version may be one that has failed. */
 void rollback_clean_up(const struct package_order *order, enum package_state result);
 

@@ -140,7 +140,7 @@ static int leave_root(void **state) {
 
 /* Runs a request on a node that follows the stable channel. Masters confirm request 1. */
 static void run(const char *request) {
-  if (node.real_root < 0)
+  if (node.real_root < 0) /* chroot() requires root */
     skip();
 
   static const char *const directories[] = {PACKAGE_ORDER_DIR, PACKAGE_RESULT_DIR, APT_SOURCE_DIR};
