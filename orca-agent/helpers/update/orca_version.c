@@ -50,6 +50,16 @@ static int run_apt(const struct installed *now, const struct package_order *orde
   return apt_run(argv, NULL, err);
 }
 
+static enum rollback_target choose_rollback(const struct installed *now, const struct package_order *order, unsigned new_format) {
+  if (new_format != now->state_format)
+    return ROLLBACK_NONE;
+  if (rollback_can_use_last_good(now))
+    return ROLLBACK_LAST_GOOD;
+
+  bool repeats_failed_version = rollback_has_last_good() && strcmp(now->version, order->version) == 0;
+  return repeats_failed_version ? ROLLBACK_NONE : ROLLBACK_INSTALLED;
+}
+
 /* Obtains everything that the installation and its rollback need. */
 static int prepare(const struct installed *now, const struct package_order *order, bool *ret_can_roll_back, struct err *err) {
   unsigned format;
@@ -59,12 +69,13 @@ static int prepare(const struct installed *now, const struct package_order *orde
     return err_set(err, ERR_UNSUPPORTED, "version %s cannot read the cluster state written by %s: restore a backup instead", order->version,
                    now->version);
 
-  *ret_can_roll_back = format == now->state_format;
-  if (*ret_can_roll_back && rollback_collect(now, order->channel, err) < 0)
+  enum rollback_target target = choose_rollback(now, order, format);
+  *ret_can_roll_back = target != ROLLBACK_NONE;
+  if (target == ROLLBACK_INSTALLED && rollback_collect(now, order->channel, err) < 0)
     return -1;
   if (run_apt(now, order, true, err) < 0)
     return err_context(err, "nothing was installed");
-  return rollback_prepare(now, order->number, *ret_can_roll_back, err);
+  return rollback_prepare(now, order->number, target, err);
 }
 
 /* ---- checking ---- */
@@ -121,7 +132,7 @@ static int recover(const struct package_order *order, bool can_roll_back, struct
     return err_set(err, why.code, "%.300s. The node remains on %s because the state format has changed", why.msg, order->version);
   if (rollback_run(err) < 0)
     return err_context(err, "%.200s; the rollback also failed", why.msg);
-  return err_set(err, why.code, "%.300s. Rolled back to the previous version", why.msg);
+  return err_set(err, why.code, "%.300s. " ROLLED_BACK, why.msg);
 }
 
 int orca_version_install(const struct package_order *order, struct err *err) {
@@ -132,7 +143,7 @@ int orca_version_install(const struct package_order *order, struct err *err) {
     return -1;
 
   if (!rollback_is_prepared(order->number, &can_roll_back)) {
-    if (now.consistent && strcmp(now.version, order->version) == 0)
+    if (now.consistent && strcmp(now.version, order->version) == 0 && !rollback_has_last_good())
       return 0;
     if (prepare(&now, order, &can_roll_back, err) < 0)
       return -1;

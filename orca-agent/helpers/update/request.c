@@ -13,7 +13,6 @@
 #include "orca-agent/helpers/update/rollback.h"
 
 #define RETRY_SECONDS 5
-#define RETRIES (24 * 3600 / RETRY_SECONDS)
 
 static int write_result(const char *path, const char *text) {
   struct err err;
@@ -26,19 +25,37 @@ static int write_status(const struct package_status *status) {
   return write_result(PACKAGE_STATUS_FILE, text);
 }
 
-/* The agent rejects other requests until it reads a final status, so this waits for a full disk to be freed. */
-static int write_status_with_retries(const struct package_status *status) {
-  for (int i = 0; i < RETRIES; i++) {
-    if (write_status(status) == 0)
-      return 0;
-    nanosleep(&(struct timespec){.tv_sec = RETRY_SECONDS}, NULL);
-  }
-  return -1;
+static bool read_status(struct package_status *ret) {
+  char text[PACKAGE_TEXT_MAX];
+  return package_file_read(PACKAGE_STATUS_FILE, text, NULL) == 0 && package_status_parse(text, ret, NULL) == 0;
 }
 
-static bool read_status(uint64_t order, struct package_status *ret) {
-  char text[PACKAGE_TEXT_MAX];
-  return package_file_read(PACKAGE_STATUS_FILE, text, NULL) == 0 && package_status_parse(text, ret, NULL) == 0 && ret->number == order;
+static void wait_for_disk_space(void) {
+  nanosleep(&(struct timespec){.tv_sec = RETRY_SECONDS}, NULL);
+}
+
+/* Never gives up, because the agent rejects other requests until it reads a final status. */
+static void write_status_with_retries(const struct package_status *status) {
+  while (write_status(status) < 0)
+    wait_for_disk_space();
+}
+
+/* Returns the request's stored status, or stores its first one. */
+static struct package_status begin_or_resume(uint64_t order) {
+  struct package_status stored;
+  bool has_status = read_status(&stored);
+  if (has_status && stored.number == order)
+    return stored;
+
+  struct err err;
+  while (has_status && rollback_keep_last_good(&stored, &err) < 0) {
+    apt_log(err.msg);
+    wait_for_disk_space();
+  }
+
+  struct package_status first = {.number = order, .state = PACKAGE_INSTALLING};
+  write_status_with_retries(&first);
+  return first;
 }
 
 static int find(const struct package_order *order) {
@@ -54,27 +71,25 @@ static int find(const struct package_order *order) {
   return write_result(PACKAGE_FOUND_FILE, text);
 }
 
-static int change_packages(const struct package_order *order, struct package_status *ret) {
-  if (!read_status(order->number, ret)) {
-    *ret = (struct package_status){.number = order->number, .state = PACKAGE_INSTALLING};
-    if (write_status_with_retries(ret) < 0)
-      return -1;
-  }
-  if (ret->state == PACKAGE_DONE || ret->state == PACKAGE_FAILED) /* the previous process was killed before it removed the request */
-    return 0;
+/* Returns the final state, which has been stored. */
+static enum package_state change_packages(const struct package_order *order) {
+  struct package_status status = begin_or_resume(order->number);
+  if (status.state == PACKAGE_DONE || status.state == PACKAGE_FAILED) /* the previous process was killed before it removed the request */
+    return status.state;
 
   struct err err;
-  ret->state = PACKAGE_DONE;
+  status.state = PACKAGE_DONE;
   if ((order->task == PACKAGE_ORCA ? orca_version_install(order, &err) : apt_upgrade_system(&err)) < 0) {
-    ret->state = PACKAGE_FAILED;
-    text_format_elided(ret->error, sizeof ret->error, "%s", err.msg);
-    apt_log(ret->error);
+    status.state = PACKAGE_FAILED;
+    text_format_elided(status.error, sizeof status.error, "%s", err.msg);
+    apt_log(status.error);
   }
-  if (write_status(ret) == 0)
-    return 0;
 
-  rollback_clean_up(order, ret->state); /* the downloads may have filled the disk */
-  return write_status_with_retries(ret);
+  if (write_status(&status) < 0) {
+    rollback_clean_up(order, status.state); /* the downloads may have filled the disk */
+    write_status_with_retries(&status);
+  }
+  return status.state;
 }
 
 static int remove_request(void) {
@@ -95,11 +110,15 @@ int request_run(void) {
     return -1;
   }
 
-  struct package_status status = {0};
-  int rc = order.task == PACKAGE_FIND ? find(&order) : change_packages(&order, &status);
-  if (remove_request() < 0 || rc < 0)
+  if (order.task == PACKAGE_FIND) {
+    int rc = find(&order);
+    return remove_request() < 0 ? -1 : rc;
+  }
+
+  enum package_state result = change_packages(&order);
+  if (remove_request() < 0)
     return -1;
 
-  rollback_clean_up(&order, status.state);
+  rollback_clean_up(&order, result);
   return 0;
 }

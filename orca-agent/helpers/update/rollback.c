@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -22,6 +23,10 @@
 /* Earlier versions use the same layout, so either version can resume an interrupted update. */
 #define BEFORE PACKAGE_RESULT_DIR "/before"
 #define BEFORE_ORDER BEFORE "/for" /* "ORDER POSSIBLE", written last */
+
+/* The BEFORE of the first request that failed without a rollback. Earlier versions ignore it. */
+#define LAST_GOOD PACKAGE_RESULT_DIR "/last-good"
+#define LAST_GOOD_ORDER LAST_GOOD "/for" /* removed first */
 
 #define APT_CACHE "/var/cache/apt/archives"
 #define LOCK_WAIT_MS (INT64_C(600) * 1000)
@@ -55,6 +60,12 @@ static bool is_kept(const char *package, const char *version) {
   return false;
 }
 
+/* Whether BEFORE or LAST_GOOD also has the file. */
+static bool is_linked(const char *path) {
+  struct stat status;
+  return lstat(path, &status) == 0 && S_ISREG(status.st_mode) && status.st_nlink > 1;
+}
+
 static void remove_other_versions(const char *directory, const char *version) {
   AUTO(globfree) glob_t found = {0};
   char pattern[PATH_MAX], wanted[PACKAGE_VERSION_MAX + 2];
@@ -64,7 +75,7 @@ static void remove_other_versions(const char *directory, const char *version) {
     return;
 
   for (size_t i = 0; i < found.gl_pathc; i++)
-    if (!strstr(found.gl_pathv[i], wanted))
+    if (!strstr(found.gl_pathv[i], wanted) && !is_linked(found.gl_pathv[i]))
       file_remove_tree(found.gl_pathv[i]);
 }
 
@@ -158,6 +169,54 @@ int rollback_collect(const struct installed *now, const char *channel, struct er
   return missing.count ? report_missing(&missing, &last_failure, err) : 0;
 }
 
+/* ---- the last good version ---- */
+
+bool rollback_has_last_good(void) {
+  return access(LAST_GOOD_ORDER, F_OK) == 0;
+}
+
+static void remove_last_good(void) {
+  unlink(LAST_GOOD_ORDER);
+  file_remove_tree(LAST_GOOD);
+}
+
+int rollback_keep_last_good(const struct package_status *previous, struct err *err) {
+  bool possible;
+  if (!rollback_is_prepared(previous->number, &possible))
+    return 0;
+
+  if (previous->state == PACKAGE_DONE) { /* the cleanup was interrupted, or an earlier version finished the request */
+    remove_last_good();
+    return 0;
+  }
+  if (rollback_has_last_good() || strstr(previous->error, ROLLED_BACK))
+    return 0;
+
+  remove_last_good();
+  return rename(BEFORE, LAST_GOOD) < 0 ? err_errno(err, errno, "rename %s", BEFORE) : 0;
+}
+
+/* The file is PACKAGE.deb, or PACKAGE_VERSION_ARCHITECTURE.deb if an earlier version saved it. */
+static bool find_last_good(const char *package, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, LAST_GOOD "/%s.deb", package);
+  return access(out, F_OK) == 0 || find_package(LAST_GOOD, package, "*", out);
+}
+
+bool rollback_can_use_last_good(const struct installed *now) {
+  char path[PATH_MAX];
+  if (!rollback_has_last_good())
+    return false;
+
+  for (size_t i = 0; i < now->count; i++)
+    if (!find_last_good(now->names[i], path) || !is_intact(path))
+      return false;
+
+  AUTO_BUF struct buf provides = BUF_INIT(4096);
+  const char *const query[] = {"dpkg-deb", "--field", path, "Provides", NULL};
+  return find_last_good("orca-common", path) && apt_run(query, &provides, NULL) == 0 &&
+         installed_state_format(buf_str(&provides)) == now->state_format;
+}
+
 /* ---- rolling back ---- */
 
 /* The saved orca-master may carry no packages. The API server then serves this copy to joining servers. */
@@ -170,27 +229,33 @@ static int copy_carried(struct err *err) {
   return apt_run(copy, NULL, err);
 }
 
-static int link_packages(const struct installed *now, struct err *err) {
+/* ROLLBACK_NONE links the packages that happen to be kept, because restoring a backup requires them. */
+static int link_packages(const struct installed *now, enum rollback_target target, struct err *err) {
   for (size_t i = 0; i < now->count; i++) {
-    char path[PATH_MAX], target[PATH_MAX];
-    snprintf(target, sizeof target, BEFORE "/%s.deb", now->names[i]);
-    if (!find_package(KEPT_PACKAGES, now->names[i], now->version, path) || link(path, target) < 0)
+    const char *name = now->names[i];
+    char path[PATH_MAX], saved[PATH_MAX];
+    bool found = target == ROLLBACK_LAST_GOOD ? find_last_good(name, path) : find_package(KEPT_PACKAGES, name, now->version, path);
+    if (!found && target == ROLLBACK_NONE)
+      continue;
+
+    snprintf(saved, sizeof saved, BEFORE "/%s.deb", name);
+    if (!found || link(path, saved) < 0)
       return err_errno(err, errno, "%s", path);
   }
   return 0;
 }
 
-int rollback_prepare(const struct installed *now, uint64_t order, bool possible, struct err *err) {
+int rollback_prepare(const struct installed *now, uint64_t order, enum rollback_target target, struct err *err) {
   char text[32];
   file_remove_tree(BEFORE);
-  if (file_mkdir_p(BEFORE, 0700, err) < 0)
+  if (file_mkdir_p(BEFORE, 0700, err) < 0 || link_packages(now, target, err) < 0)
     return -1;
-  if (possible && (link_packages(now, err) < 0 || copy_carried(err) < 0))
+  if (target == ROLLBACK_INSTALLED && copy_carried(err) < 0)
     return -1;
   if (sync_packages(err) < 0)
     return -1;
 
-  snprintf(text, sizeof text, "%" PRIu64 " %d\n", order, possible);
+  snprintf(text, sizeof text, "%" PRIu64 " %d\n", order, target != ROLLBACK_NONE);
   return package_file_write(BEFORE_ORDER, text, err);
 }
 
@@ -222,22 +287,23 @@ int rollback_run(struct err *err) {
   return 0;
 }
 
-/* Whether the installed version is that of this failed request, or possibly of an earlier one, whose BEFORE still exists. */
-static bool may_run_failed_version(const struct installed *now, const struct package_order *failed) {
-  bool possible;
-  if (strcmp(now->version, failed->version) == 0)
-    return true;
-  return access(BEFORE_ORDER, F_OK) == 0 && !rollback_is_prepared(failed->number, &possible);
-}
-
 void rollback_clean_up(const struct package_order *order, enum package_state result) {
   struct installed now;
-  if (order->task != PACKAGE_ORCA || installed_read(&now, NULL) < 0 || !now.consistent)
-    return;
-  if (result != PACKAGE_DONE && may_run_failed_version(&now, order))
+  if (order->task != PACKAGE_ORCA || installed_read(&now, NULL) < 0)
     return;
 
+  bool possible;
+  bool may_be_broken = !now.consistent || (result != PACKAGE_DONE && strcmp(now.version, order->version) == 0);
+  if (may_be_broken) {
+    if (rollback_has_last_good() || rollback_is_prepared(order->number, &possible)) /* otherwise, no link protects the packages that worked */
+      remove_other_versions(KEPT_PACKAGES, now.version);
+    return;
+  }
+
+  if (result == PACKAGE_DONE)
+    remove_last_good();
   file_remove_tree(BEFORE);
   remove_other_versions(KEPT_PACKAGES, now.version);
-  remove_other_versions(PACKAGE_JOINED_DIR, now.version);
+  if (!rollback_has_last_good())
+    remove_other_versions(PACKAGE_JOINED_DIR, now.version);
 }
