@@ -40,6 +40,19 @@ bool backup_work_is_current(const struct api_cache *cache, const Model__Backup *
   return run->kind == WORK(BACKUP) || group.operation->phase == (run->work == WORK(LOAD) ? PHASE(LOAD) : PHASE(FILL));
 }
 
+/* The leader holds the volumes just before it calls the node. It stores nothing when it starts a backup that has no volumes. */
+struct backup_progress backup_stored_progress(const struct api_cache *cache, const Model__Backup *b) {
+  if (b->by_command || backup_is_cluster(b))
+    return (struct backup_progress){.step = "queued or running: only the leading master has details", .running = true};
+
+  char hold[BACKUP_OPERATION_MAX];
+  struct volume_group group;
+  backup_operation_id(b, b->requested_ms, 0, hold);
+  if (!volume_group_find(cache, b->project, hold, &group))
+    return (struct backup_progress){.step = "waiting: only the leading master knows the reason"};
+  return (struct backup_progress){.step = "started: only the leading master has details", .running = true};
+}
+
 /* ---- a change of the record and its volumes ---- */
 
 struct change {

@@ -274,6 +274,11 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
 
 bool backups_progress(const struct controller_set *set, const Model__Backup *backup, struct backup_progress *ret) {
   const struct backups *b = controllers_find(set, &backups_controller);
+  if (b && !backup->ended_ms && !controller_leads(b->ctx)) {
+    *ret = backup_stored_progress(b->ctx->cache, backup);
+    return true;
+  }
+
   const struct backup_run *found = NULL;
   for (const struct backup_run *run = b ? b->runs.list : NULL; run; run = run->next)
     if (run->kind != WORK(SCAN) && record_of(b, run) == backup && backup_open_since(backup, run->kind) && (!found || run->kind == WORK(RESTORE)))

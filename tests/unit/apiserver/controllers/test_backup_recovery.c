@@ -4,10 +4,13 @@
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
+#include "orca-apiserver/controllers/backups/backups.h"
+#include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
 
 /* The volume is on n2. */
 static struct world *held(bool n2_answers) {
@@ -204,6 +207,47 @@ static void test_a_node_that_claims_a_volume_does_not_get_its_backup(void **stat
   world_free(w);
 }
 
+static void expect_progress(struct world *w, const Model__Backup *b, bool running, const char *step) {
+  struct backup_progress progress;
+  assert_true(backups_progress(&w->api.controllers, b, &progress));
+  assert_int_equal(progress.running, running);
+  assert_non_null(strstr(progress.step, step));
+}
+
+static void hold_volume_for(struct world *w, const Model__Backup *b) {
+  char operation[BACKUP_OPERATION_MAX], id[BACKUP_ID_MAX];
+  backup_operation_id(b, b->requested_ms, 0, operation);
+  backup_id(b, id);
+
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(w->context.writer, txn, "test");
+  assert_int_equal(volume_hold_for_backup(&edit, volume_get(&w->api.cache, "shop", "data", "", NULL), operation, id, "n2", NULL), 0);
+  volume_edit_end(&edit);
+  commit(w, txn);
+}
+
+static void test_a_master_that_does_not_lead_reads_progress_from_the_records(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  Model__Leader leader = MODEL__LEADER__INIT;
+  leader.node = TEXT("n2");
+  put(w, KEY_SCHEDULER_LEADER, &leader.base);
+  put_storage(w, 0);
+  start_controller(w, &backups_controller);
+
+  struct backup_progress progress;
+  assert_false(backups_progress(&w->api.controllers, backup_number(w, 3), &progress)); /* it has ended */
+  expect_progress(w, backup_number(w, 4), false, "waiting: ");
+
+  Model__Backup without_volumes = *backup_number(w, 4);
+  PB_SET(&without_volumes, by_command, true);
+  expect_progress(w, &without_volumes, true, "queued or running");
+
+  hold_volume_for(w, backup_number(w, 4));
+  expect_progress(w, backup_number(w, 4), true, "started");
+  world_free(w);
+}
+
 static void test_the_plan_names_newer_data_that_it_leaves_out(void **state) {
   (void)state;
   struct world *w = held(false);
@@ -236,6 +280,7 @@ int main(void) {
       cmocka_unit_test(test_a_nodes_own_volume_waits_for_it),
       cmocka_unit_test(test_no_backup_is_made_while_the_cluster_is_held),
       cmocka_unit_test(test_a_node_that_claims_a_volume_does_not_get_its_backup),
+      cmocka_unit_test(test_a_master_that_does_not_lead_reads_progress_from_the_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
