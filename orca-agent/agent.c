@@ -67,6 +67,9 @@ static void carry_out(struct agent *a, const struct agent_action *act) {
     log_info("image resolved", "project", act->project, "service", act->service, "revision", log_u64(act->number), "image", act->name);
     report_image(&a->context.report, act);
     break;
+  case AGENT_ACT_PREFETCHED:
+    image_prefetch_finish(&a->subsystems.prefetches, act);
+    break;
   case AGENT_ACT_LOG_TAIL:
     log_tail_read(a->subsystems.log_tail, act);
     break;

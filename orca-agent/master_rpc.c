@@ -121,6 +121,9 @@ static void on_call(void *host, struct bus_conn *conn, struct bus_call *call, co
   case NODE__CALL__BODY_COPY_IMAGE:
     image_fetch_copy(&all->fetches, conn, call, PB_STR(request->copy_image->image));
     break;
+  case NODE__CALL__BODY_PREFETCH_IMAGE:
+    image_prefetch_start(&all->prefetches, call, request->prefetch_image);
+    break;
   case NODE__CALL__BODY_FIND_LAYERS:
     layer_upload_find(&all->uploads, call, request->find_layers);
     break;

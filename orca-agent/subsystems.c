@@ -258,6 +258,7 @@ static int open_images(struct subsystems *all, struct err *err) {
 static void stop_images(struct subsystems *all) {
   image_build_close(&all->builds);
   layer_uploads_close(&all->uploads);
+  image_prefetches_close(&all->prefetches);
 }
 
 static void release_images(struct subsystems *all) {
@@ -394,6 +395,7 @@ void subsystems_init(struct subsystems *all, struct agent_context *agent, const 
       .snapshots = {.agent = agent, .volumes = &all->volumes, .exec = &all->exec},
       .backups = {.agent = agent, .volumes = &all->volumes, .exec = &all->exec, .snapshots = &all->snapshots},
       .fetches = {.agent = agent},
+      .prefetches = {.agent = agent},
       .uploads = {.agent = agent},
       .builds = {.agent = agent, .fetches = &all->fetches},
       .containers = {.agent = agent, .fetches = &all->fetches, .volumes = &all->volumes},

@@ -8,6 +8,7 @@
 #include "orca-agent/exec/exec_context.h"
 #include "orca-agent/gateway/gateway_rpc.h"
 #include "orca-agent/images/image_fetch.h"
+#include "orca-agent/images/image_prefetch.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/snapshots/snapshot.h"
@@ -52,6 +53,7 @@ struct subsystems {
   struct snapshot_context snapshots;
   struct backup_context backups;
   struct fetch_context fetches;
+  struct prefetch_context prefetches;
   struct upload_context uploads;
   struct build_context builds;
   struct container_context containers;

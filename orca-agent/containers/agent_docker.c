@@ -32,6 +32,7 @@ void agent_docker_do(struct container_context *ctx, const struct agent_action *a
     break;
   case AGENT_ACT_RESOLVED:
   case AGENT_ACT_GONE:
+  case AGENT_ACT_PREFETCHED:
   case AGENT_ACT_LOG_TAIL:
   case AGENT_ACT_EVENT:
     break;

@@ -73,7 +73,7 @@ void agent_core_fini(struct agent_core *core) {
   for (size_t n = 0; n < core->count; n++)
     agent_instance_free(core->instances[n]);
   for (size_t n = 0; n < core->image_count; n++)
-    free(core->images[n]);
+    agent_image_free(core->images[n]);
   for (size_t n = 0; n < core->network_count; n++)
     free(core->networks[n]);
   free(core->instances);
@@ -317,6 +317,7 @@ static void reconcile_all(struct agent_step *s) {
     agent_network_reconcile(s, core->networks[n]);
   for (size_t n = 0; n < core->image_count; n++)
     agent_image_reconcile(s, core->images[n]);
+  agent_prefetches_finish(s);
   for (size_t n = 0; n < core->count; n++)
     agent_instance_reconcile(s, core->instances[n]);
   for (size_t n = 0; n < core->count; n++)
@@ -357,7 +358,7 @@ static void periodic_check(struct agent_step *s) {
     if (agent_image_wanted(core, core->images[n]))
       core->images[kept++] = core->images[n];
     else
-      free(core->images[n]);
+      agent_image_free(core->images[n]);
   }
   core->image_count = kept;
 }
@@ -413,6 +414,10 @@ void agent_core_step(struct agent_core *core, const struct agent_event *ev, stru
   case AGENT_EV_IMAGE_PULLED:
   case AGENT_EV_IMAGE_PROGRESS:
     agent_image_event(&s, ev);
+    reconcile_all(&s);
+    break;
+  case AGENT_EV_PREFETCH:
+    agent_prefetch_start(&s, ev);
     reconcile_all(&s);
     break;
   case AGENT_EV_NETWORK_DONE:

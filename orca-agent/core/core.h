@@ -160,6 +160,8 @@ struct agent_image { /* of one revision, or of one sidecar of it */
   char progress[64], error[256];
   struct agent_backoff failure;
   int64_t next_try;
+  Node__Assignment *prefetch; /* owned; NULL unless an AGENT_EV_PREFETCH waits for it. Instances do not share such an entry */
+  uint64_t prefetch_op;       /* of that event */
 };
 
 enum agent_network_state { AGENT_NETWORK_NEW, AGENT_NETWORK_CREATING, AGENT_NETWORK_READY, AGENT_NETWORK_FAILED, AGENT_NETWORK_REMOVING };
@@ -231,6 +233,7 @@ enum agent_event_kind {
   AGENT_EV_IMAGE_INSPECTED, /* op, code; image_id, image_digest */
   AGENT_EV_IMAGE_PULLED,    /* op, code, text */
   AGENT_EV_IMAGE_PROGRESS,  /* op, text */
+  AGENT_EV_PREFETCH,        /* op, chosen by the sender; assignment: get its image, in one attempt → AGENT_ACT_PREFETCHED */
   AGENT_EV_NETWORK_DONE,    /* op, code, text; ours */
   AGENT_EV_LOG_TAIL,        /* instance, time_ns, text, text_len */
   AGENT_EV_VERDICT,         /* instance, container_id, started_ms, verdict, live */
@@ -260,6 +263,7 @@ struct agent_event {
   const struct agent_found_network *networks;
   size_t network_count;
   const Node__DesiredState *desired;
+  const Node__Assignment *assignment;
   const struct agent_overlay *overlay;
   enum agent_container_event what;
   const char *container_id;
@@ -291,6 +295,7 @@ enum agent_action_kind {
   AGENT_ACT_NETWORK_REMOVE, /* name → NETWORK_DONE */
   AGENT_ACT_REMOVE_STRAY,   /* container: a second container of an instance; no answer */
   AGENT_ACT_RESOLVED,       /* project, service, container = sidecar, number = revision, name = image, text = pull error: report it */
+  AGENT_ACT_PREFETCHED,     /* op of the AGENT_EV_PREFETCH; text: why it failed, or "" */
   AGENT_ACT_GONE,           /* instance: it is removed; report it to the masters, delete its files */
   AGENT_ACT_LOG_TAIL,       /* instance, container; number: when it ended, ns → LOG_TAIL */
   AGENT_ACT_EVENT,          /* for the history: name = kind, text, severity, instance */
@@ -355,7 +360,7 @@ bool agent_instance_is_job(const struct agent_instance *i);
 bool agent_instance_stops_on_partition(const struct agent_instance *i);
 /* Returns a secret that the spec refers to and that is not set; NULL: none is missing. */
 const Model__SecretVersion *agent_instance_missing_secret(const struct agent_instance *i);
-/* The image that the spec names, for an AGENT_ACT_IMAGE_PULL that runs; borrowed. NULL: no instance waits for it. */
+/* The image that the spec names, for an AGENT_ACT_IMAGE_PULL that runs; borrowed. NULL: nothing waits for it. */
 const char *agent_core_image_name(const struct agent_core *core, uint64_t op);
 /* The same where NAME@DIGEST is pulled, and the spec allows that another node has built it by hand. NULL otherwise. */
 const char *agent_core_image_tag(const struct agent_core *core, uint64_t op);

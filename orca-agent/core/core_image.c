@@ -6,14 +6,20 @@
  *   pushed                    look; missing: fetch it from a node that has it, whatever a registry has under its name
  *   always, forced            pull, look (a local build may stand in, unless the spec itself says always)
  *   if-absent                 look; missing: pull, look
- *   never                     look */
+ *   never                     look
+ *
+ * A prefetch takes the same steps for a service that is about to move to this node. It has its own state, and resolves nothing. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/image_ref.h"
+#include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
+#include "orca-agent/wasm/wasm_spec.h"
 
 #define FIRST_RETRY INT64_C(1000000000)
 #define QUICK_PULLS 10u /* in about four minutes */
@@ -42,7 +48,7 @@ static void set_source(struct agent_image *image, const Node__Assignment *a) {
 
 bool agent_image_is_of(const struct agent_image *image, const struct agent_instance *i) {
   const Model__Revision *revision = i->assigned ? i->assigned->revision : NULL;
-  return revision && image->revision == revision->number && image->created_ms == revision->created_ms &&
+  return revision && !image->prefetch && image->revision == revision->number && image->created_ms == revision->created_ms &&
          strncmp(image->spec_hash, PB_STR(revision->spec_hash), sizeof image->spec_hash - 1) == 0 && strcmp(image->service, i->service) == 0 &&
          strcmp(image->sidecar, i->sidecar) == 0 && strcmp(image->project, i->project) == 0;
 }
@@ -83,39 +89,55 @@ bool agent_image_wanted(const struct agent_core *core, const struct agent_image 
     if (i->want == AGENT_WANT_RUN && agent_image_is_of(image, i))
       return true;
   }
-  return image->op_id != 0;
+  return image->op_id != 0 || image->prefetch;
 }
 
-/* Returns an instance that waits for the operation, and its image; NULL: there is none. */
-static const struct agent_instance *waiting_for(const struct agent_core *core, uint64_t op, const struct agent_image **ret_image) {
-  for (size_t m = 0; m < core->image_count; m++)
-    for (size_t n = 0; core->images[m]->op_id == op && n < core->count; n++)
-      if (agent_image_is_of(core->images[m], core->instances[n])) {
-        *ret_image = core->images[m];
-        return core->instances[n];
-      }
+void agent_image_free(struct agent_image *image) {
+  pb_free(image->prefetch);
+  free(image);
+}
+
+static const Model__Revision *revision_of(const struct agent_core *core, const struct agent_image *image) {
+  if (image->prefetch)
+    return image->prefetch->revision;
+
+  for (size_t n = 0; n < core->count; n++)
+    if (agent_image_is_of(image, core->instances[n]))
+      return core->instances[n]->assigned->revision;
+  return NULL;
+}
+
+/* Returns the revision that waits for the operation, and its image; NULL: there is none. */
+static const Model__Revision *waiting_for(const struct agent_core *core, uint64_t op, const struct agent_image **ret_image) {
+  for (size_t n = 0; n < core->image_count; n++)
+    if (core->images[n]->op_id == op) {
+      *ret_image = core->images[n];
+      return revision_of(core, core->images[n]);
+    }
   return NULL;
 }
 
 const char *agent_core_image_name(const struct agent_core *core, uint64_t op) {
   const struct agent_image *image;
-  const struct agent_instance *i = waiting_for(core, op, &image);
-  return !i ? NULL : is_pushed(image, i->assigned->revision) ? image->ref : PB_STR(i->assigned->revision->spec->image);
+  const Model__Revision *revision = waiting_for(core, op, &image);
+  if (!revision)
+    return NULL;
+  return is_pushed(image, revision) ? image->ref : PB_STR(revision->spec->image);
 }
 
 const char *agent_core_image_platform(const struct agent_core *core, uint64_t op) {
   const struct agent_image *image;
-  const struct agent_instance *i = waiting_for(core, op, &image);
-  const Model__ContainerOptions *options = i ? i->assigned->revision->spec->options : NULL;
+  const Model__Revision *revision = waiting_for(core, op, &image);
+  const Model__ContainerOptions *options = revision ? revision->spec->options : NULL;
   return options ? options->platform : NULL;
 }
 
 const char *agent_core_image_tag(const struct agent_core *core, uint64_t op) {
   const struct agent_image *image;
-  const struct agent_instance *i = waiting_for(core, op, &image);
-  if (!i || !image->given || !strstr(image->ref, "@sha256:"))
+  const Model__Revision *revision = waiting_for(core, op, &image);
+  if (!revision || !image->given || !strstr(image->ref, "@sha256:"))
     return NULL;
-  const Model__ServiceSpec *spec = i->assigned->revision->spec;
+  const Model__ServiceSpec *spec = revision->spec;
   bool only_from_registry = strchr(PB_STR(spec->image), '@') || (spec->has_pull && spec->pull == MODEL__PULL_POLICY__PULL_ALWAYS);
   return only_from_registry ? NULL : PB_STR(spec->image);
 }
@@ -167,6 +189,9 @@ static void on_failed(struct agent_step *s, struct agent_image *image, const cha
 static void on_ready(struct agent_step *s, struct agent_image *image, const struct agent_event *ev) {
   image->state = AGENT_IMAGE_READY;
   image->failure.failures = 0;
+  if (image->prefetch)
+    return;
+
   agent_copy(image->health, sizeof image->health, ev->image_health);
   bool is_id = image_ref_is_id(image->ref); /* the image may have another one in this node's image store */
   if (image->given) {
@@ -268,4 +293,70 @@ void agent_image_event(struct agent_step *s, const struct agent_event *ev) {
     on_inspected(s, image, ev);
   else
     on_pulled(s, image, ev);
+}
+
+/* ---- prefetches ---- */
+
+static void report_prefetch(struct agent_step *s, uint64_t op, const char *error) {
+  struct agent_action *act = agent_add_action(s, AGENT_ACT_PREFETCHED);
+  if (!act)
+    return;
+  act->op = op;
+  text_format_elided(act->text, sizeof act->text, "%s", error);
+}
+
+/* As for an instance, the agent does not trust the masters or the store. */
+static int check_prefetch(const struct agent_core *core, const Node__Assignment *a, struct err *err) {
+  const char *image = PB_STR(a->image);
+  struct image_ref ref;
+  if (!a->revision || !a->revision->spec)
+    return err_set(err, ERR_INVALID, "the request has no spec");
+  if (*image && !image_ref_is_id(image) && image_ref_parse(image, &ref) < 0)
+    return err_set(err, ERR_INVALID, "invalid image name");
+  return spec_check_all(a->revision->spec, core->cluster, err);
+}
+
+void agent_prefetch_start(struct agent_step *s, const struct agent_event *ev) {
+  struct agent_core *core = s->core;
+  struct err err;
+  AUTO_PB Node__Assignment *a = (Node__Assignment *)pb_clone(&ev->assignment->base);
+  wasm_spec_expand(a, core->wasm_image);
+  if (check_prefetch(core, a, &err) < 0) {
+    report_prefetch(s, ev->op, err.msg);
+    return;
+  }
+
+  struct agent_image *image = xcalloc(1, sizeof *image);
+  set_source(image, a);
+  image->prefetch = TAKE(a);
+  image->prefetch_op = ev->op;
+  ARRAY_PUSH(core->images, core->image_count, core->image_size) = image;
+}
+
+/* Returns the error of a prefetch that has ended, "" after a success, and otherwise NULL. */
+static const char *prefetch_result(const struct agent_core *core, const struct agent_image *image) {
+  if (!image->prefetch)
+    return NULL;
+  if (image->state == AGENT_IMAGE_READY)
+    return "";
+  if (image->state == AGENT_IMAGE_FAILED)
+    return *image->error ? image->error : "Docker reported no cause";
+  return core->docker == AGENT_DOCKER_DOWN ? "Docker is not responding" : NULL;
+}
+
+void agent_prefetches_finish(struct agent_step *s) {
+  struct agent_core *core = s->core;
+  size_t kept = 0;
+  for (size_t n = 0; n < core->image_count; n++) {
+    struct agent_image *image = core->images[n];
+    const char *result = prefetch_result(core, image);
+    if (!result) {
+      core->images[kept++] = image;
+      continue;
+    }
+
+    report_prefetch(s, image->prefetch_op, result);
+    agent_image_free(image);
+  }
+  core->image_count = kept;
 }

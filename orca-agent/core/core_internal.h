@@ -83,6 +83,9 @@ void agent_image_event(struct agent_step *s, const struct agent_event *ev);
 void agent_image_docker_down(struct agent_image *image);
 bool agent_image_is_of(const struct agent_image *image, const struct agent_instance *i);
 bool agent_image_wanted(const struct agent_core *core, const struct agent_image *image);
+void agent_image_free(struct agent_image *image);
+void agent_prefetch_start(struct agent_step *s, const struct agent_event *ev);
+void agent_prefetches_finish(struct agent_step *s); /* reports and frees those that have ended */
 
 /* core_network.c */
 struct agent_network *agent_network_for(struct agent_step *s, const char *name, const char *project);

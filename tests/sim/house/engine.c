@@ -239,6 +239,7 @@ static enum err_code effect(struct engine_call *call) {
     return ERR_NONE;
   case AGENT_ACT_LIST:
   case AGENT_ACT_RESOLVED:
+  case AGENT_ACT_PREFETCHED:
   case AGENT_ACT_GONE:
   case AGENT_ACT_LOG_TAIL:
   case AGENT_ACT_EVENT:
@@ -327,6 +328,7 @@ static void on_answer(void *arg) {
     break;
   case AGENT_ACT_REMOVE_STRAY:
   case AGENT_ACT_RESOLVED:
+  case AGENT_ACT_PREFETCHED:
   case AGENT_ACT_GONE:
   case AGENT_ACT_LOG_TAIL:
   case AGENT_ACT_EVENT:

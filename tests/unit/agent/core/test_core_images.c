@@ -1,5 +1,6 @@
 /* Which image a revision runs, where an engine's image store gives local images digests too. */
 #include "common/loop.h"
+#include "common/spec/spec.h"
 #include "tests/unit/agent/core/core_rig.h"
 
 #define HASH "sha256:00000000000000000000000000000000000000000000000000000000000000a1"
@@ -170,6 +171,83 @@ static void test_a_pull_that_keeps_failing_is_retried_every_five_minutes(void **
   end();
 }
 
+/* A service with these keys is about to move to an idle node. */
+static void prefetch(const char *keys, const char *given) {
+  char text[300];
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  snprintf(text, sizeof text, "[[service]]\nname = \"api\"\n%s", keys);
+  assert_int_equal(spec_parse_services("f", text, strlen(text), "shop", &set, &faults), 0);
+
+  rig_begin(7, false);
+  rig_come_up();
+  rig_run_for(1);
+  strcpy(rig.core.wasm_image, "orca-wasm:0123456789abcdef");
+
+  Model__Revision revision = MODEL__REVISION__INIT;
+  Node__Assignment a = NODE__ASSIGNMENT__INIT;
+  revision.spec = set.services[0];
+  a.revision = &revision;
+  a.image = PB_BORROW(given);
+  answer((struct agent_event){.kind = AGENT_EV_PREFETCH, .op = 77, .assignment = &a});
+  spec_set_free(&set);
+  spec_faults_free(&faults);
+}
+
+static void end_prefetch(const char *error) {
+  assert_int_equal(rig.out.count, 1);
+  assert_int_equal(asked(AGENT_ACT_PREFETCHED, "")->op, 77);
+  assert_string_equal(rig.out.list[0].text, error);
+  assert_int_equal(rig.core.image_count, 0);
+  end();
+}
+
+static void found(const char *name) {
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_INSPECTED, .op = asked(AGENT_ACT_IMAGE_INSPECT, name)->op, .image_id = OTHER});
+}
+
+static void test_a_prefetch_pulls_like_an_instance(void **state) {
+  (void)state;
+  prefetch("image = \"app:1\"\nplatform = \"linux/arm64\"", "app@" HASH);
+  not_found("app@" HASH, AGENT_ACT_IMAGE_INSPECT, HASH);
+  uint64_t op = not_found(HASH, AGENT_ACT_IMAGE_PULL, "app@" HASH);
+  assert_string_equal(agent_core_image_tag(&rig.core, op), "app:1");
+  assert_string_equal(agent_core_image_platform(&rig.core, op), "linux/arm64");
+
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op});
+  found("app@" HASH);
+  end_prefetch("");
+}
+
+static void test_a_prefetch_of_a_present_image_neither_pulls_nor_resolves(void **state) {
+  (void)state;
+  prefetch("image = \"app:1\"", NULL);
+  found("app:1");
+  end_prefetch("");
+}
+
+static void test_a_prefetch_for_a_module_gets_the_runtime_image(void **state) {
+  (void)state;
+  prefetch("runtime = \"wasm\"\nmodule = \"f.wasm\"", NULL);
+  found(rig.core.wasm_image);
+  end_prefetch("");
+}
+
+static void test_a_prefetch_ends_at_its_first_failure(void **state) {
+  (void)state;
+  prefetch("image = \"app:1\"", HASH);
+  uint64_t op = not_found(HASH, AGENT_ACT_IMAGE_PULL, HASH);
+  answer((struct agent_event){.kind = AGENT_EV_IMAGE_PULLED, .op = op, .code = ERR_NOT_FOUND, .text = "no node has it"});
+  end_prefetch("no node has it");
+
+  prefetch("image = \"app:1\"", HASH);
+  answer((struct agent_event){.kind = AGENT_EV_DOCKER_DOWN, .text = "connection refused"});
+  end_prefetch("Docker is not responding");
+
+  prefetch("image = \"app:1\"", "not an image");
+  end_prefetch("invalid image name");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_local_latest_stands_in_for_a_failed_pull),
@@ -179,6 +257,10 @@ int main(void) {
       cmocka_unit_test(test_an_image_runs_by_its_local_id_and_is_reported_by_the_clusters),
       cmocka_unit_test(test_a_long_pull_error_keeps_its_remedy),
       cmocka_unit_test(test_a_pull_that_keeps_failing_is_retried_every_five_minutes),
+      cmocka_unit_test(test_a_prefetch_pulls_like_an_instance),
+      cmocka_unit_test(test_a_prefetch_of_a_present_image_neither_pulls_nor_resolves),
+      cmocka_unit_test(test_a_prefetch_for_a_module_gets_the_runtime_image),
+      cmocka_unit_test(test_a_prefetch_ends_at_its_first_failure),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
