@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/log.h"
@@ -13,6 +14,7 @@
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/image_copies.h"
+#include "orca-apiserver/state/volumes/move_revisions.h"
 
 struct transfer {
   struct api *api;
@@ -42,14 +44,25 @@ static bool is_image(const char *name, const char *id) {
   return strcmp(at ? at + 1 : name, id) == 0;
 }
 
-static bool runs_image(const struct api_cache *cache, const Model__Instance *one, const char *id) {
-  const char *project = PB_STR(one->project), *name = PB_STR(one->service);
-  const Model__RevisionStatus *status = api_cache_revision_status(cache, project, name, one->revision);
-  const Model__Revision *revision = api_cache_revision(cache, project, name, one->revision);
+static bool revision_has_image(const struct api_cache *cache, const char *project, const char *name, uint64_t number, const char *id) {
+  const Model__RevisionStatus *status = api_cache_revision_status(cache, project, name, number);
+  const Model__Revision *revision = api_cache_revision(cache, project, name, number);
   bool found = (status && is_image(PB_STR(status->image), id)) || (revision && revision->spec && is_image(PB_STR(revision->spec->image), id));
   for (size_t i = 0; status && i < status->n_containers; i++)
     found |= is_image(PB_STR(status->containers[i]->value), id);
   return found;
+}
+
+static bool runs_image(const struct api_cache *cache, const Model__Instance *one, const char *id) {
+  return revision_has_image(cache, PB_STR(one->project), PB_STR(one->service), one->revision, id);
+}
+
+static bool move_needs_image(const struct api_cache *cache, const char *node, const char *id) {
+  AUTO(move_revisions_fini) struct move_revisions moving = move_revisions_to(cache, node);
+  for (size_t i = 0; i < moving.count; i++)
+    if (revision_has_image(cache, moving.list[i]->project, moving.list[i]->name, moving.list[i]->number, id))
+      return true;
+  return false;
 }
 
 static bool builds_on_image(const struct api_cache *cache, const char *node, const char *id) {
@@ -65,7 +78,7 @@ static bool builds_on_image(const struct api_cache *cache, const char *node, con
   return false;
 }
 
-static bool is_needed(const struct api_cache *cache, const char *node, const char *id) {
+bool gw_image_is_permitted(const struct api_cache *cache, const char *node, const char *id) {
   const Model__ImageCopies *copies = image_copies_get(cache, id);
   if (api_record(cache, API_MASTERS, node, NULL) || (copies && strcmp(PB_STR(copies->copying_to), node) == 0))
     return true;
@@ -75,7 +88,7 @@ static bool is_needed(const struct api_cache *cache, const char *node, const cha
   for (size_t i = 0; i < count; i++)
     if (strcmp(PB_STR(API_MSG(&all[i], Model__Instance)->node), node) == 0 && runs_image(cache, API_MSG(&all[i], Model__Instance), id))
       return true;
-  return builds_on_image(cache, node, id);
+  return builds_on_image(cache, node, id) || move_needs_image(cache, node, id);
 }
 
 /* ---- from one node to the other ---- */
@@ -211,7 +224,7 @@ void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, co
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
   const char *id = PB_STR(what->image);
   struct err err;
-  struct transfer *t = image_ref_is_id(id) && is_needed(&api->cache, node, id) ? xcalloc(1, sizeof *t) : NULL;
+  struct transfer *t = image_ref_is_id(id) && gw_image_is_permitted(&api->cache, node, id) ? xcalloc(1, sizeof *t) : NULL;
   if (!t) {
     err_set(&err, ERR_DENIED, "no instance on this node uses that image");
     bus_fail(call, &err);

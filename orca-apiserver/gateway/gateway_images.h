@@ -6,8 +6,9 @@
 #include "orca-apiserver/rest/api.h"
 #include "proto/node.pb-c.h"
 
-/* Answers the call of the node's agent with the archive, now or later. A worker gets only the images of its instances, and those that it was told to
- * copy. */
+/* A worker gets only the images of its instances and builds, of services that are moving to it, and those that it was told to copy. */
+bool gw_image_is_permitted(const struct api_cache *cache, const char *node, const char *id);
+/* Answers the call of the node's agent with the archive, now or later. */
 void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, const Node__FetchImage *what);
 
 #endif

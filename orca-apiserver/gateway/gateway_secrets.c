@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/image_ref.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
@@ -12,6 +13,7 @@
 #include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/state/volumes/move_revisions.h"
 
 #define ANSWER_MAX ((size_t)7 << 20)
 #define SEAL_OVERHEAD 64
@@ -113,9 +115,9 @@ static bool is_image(const char *name, const char *image, bool exactly) {
   return exactly ? strcmp(name, image) == 0 : image_ref_same_repository(name, image);
 }
 
-static bool runs_image(const struct api_cache *cache, const Model__Instance *one, const char *image, bool exactly) {
-  const Model__ServiceSpec *spec = api_spec(cache, PB_STR(one->project), PB_STR(one->service), one->revision);
-  const Model__RevisionStatus *status = api_cache_revision_status(cache, PB_STR(one->project), PB_STR(one->service), one->revision);
+static bool has_image(const struct api_cache *cache, const char *project, const char *name, uint64_t revision, const char *image, bool exactly) {
+  const Model__ServiceSpec *spec = api_spec(cache, project, name, revision);
+  const Model__RevisionStatus *status = api_cache_revision_status(cache, project, name, revision);
   bool found = (spec && is_image(PB_STR(spec->image), image, exactly)) || (exactly && status && is_image(PB_STR(status->image), image, true));
   for (size_t i = 0; spec && i < spec->n_containers; i++)
     found |= is_image(PB_STR(spec->containers[i]->image), image, exactly);
@@ -132,7 +134,7 @@ static const Model__Registry *login_among(const struct api_cache *cache, const c
     return NULL;
   for (size_t i = 0; i < all->count; i++) {
     const Model__Instance *one = API_MSG(&all->list[i], Model__Instance);
-    if (one->desired == MODEL__DESIRED__DESIRED_STOP || !runs_image(cache, one, image, exactly))
+    if (one->desired == MODEL__DESIRED__DESIRED_STOP || !has_image(cache, PB_STR(one->project), PB_STR(one->service), one->revision, image, exactly))
       continue;
     *ret_found = true;
     const Model__Registry *login = registry_for(cache, PB_STR(one->project), ref.registry);
@@ -142,10 +144,32 @@ static const Model__Registry *login_among(const struct api_cache *cache, const c
   return NULL;
 }
 
+/* Likewise for the services that are moving to this node, which must name exactly this image. */
+static const Model__Registry *login_for_move(const struct api_cache *cache, const char *node, const char *image, bool *ret_found) {
+  struct image_ref ref;
+  if (image_ref_parse(image, &ref) < 0)
+    return NULL;
+
+  AUTO(move_revisions_fini) struct move_revisions moving = move_revisions_to(cache, node);
+  for (size_t i = 0; i < moving.count; i++) {
+    const Model__Revision *revision = moving.list[i];
+    if (!has_image(cache, revision->project, revision->name, revision->number, image, true))
+      continue;
+
+    *ret_found = true;
+    const Model__Registry *login = registry_for(cache, revision->project, ref.registry);
+    if (login)
+      return login;
+  }
+  return NULL;
+}
+
 /* Projects that name exactly this image decide, so that none pulls other versions of a repository with the login of its neighbour. */
-static const Model__Registry *login_of(const struct api_cache *cache, const char *node, const char *image) {
+const Model__Registry *gw_login_of(const struct api_cache *cache, const char *node, const char *image) {
   bool found = false;
   const Model__Registry *login = login_among(cache, node, image, true, &found);
+  if (!login)
+    login = login_for_move(cache, node, image, &found);
   return found ? login : login_among(cache, node, image, false, &found);
 }
 
@@ -181,7 +205,7 @@ void gw_login_get(struct api *api, const char *node, struct bus_call *call, cons
   }
   struct buf password = BUF_INIT(SECRETS_VALUE_MAX);
   Node__RegistryLogin login = NODE__REGISTRY_LOGIN__INIT;
-  const Model__Registry *found = login_of(&api->cache, node, PB_STR(get->image));
+  const Model__Registry *found = gw_login_of(&api->cache, node, PB_STR(get->image));
   if (found && registry_password(&api->cache, &api->keyring, found, &password, &err) < 0) {
     log_error("could not send registry credentials", "node", node, "registry", PB_STR(found->host), "error", err.msg);
     bus_fail(call, &err);

@@ -283,6 +283,15 @@ struct volume_transfer *volume_transfer_start_pass(const struct controller_conte
   return t;
 }
 
+void volume_transfer_repeat(struct volume_transfer *t) {
+  t->course.rounds = 0;
+  t->course.read_ahead = t->status.size > LARGE;
+  t->step = STEP_LIVE;
+  t->started = false;
+  t->status.state = TRANSFER_COPYING;
+  loop_timer_in(t->ctx->loop, &t->timer, 0);
+}
+
 void volume_transfer_finish(struct volume_transfer *t) {
   t->step = transfer_next_step(&t->course, STEP_WAIT);
   t->started = false;

@@ -34,6 +34,7 @@ struct volume_transfer *volume_transfer_start(const struct controller_context *c
 /* A pass goes from TRANSFER_COPYING to its end by itself. Copies the texts. */
 struct volume_transfer *volume_transfer_start_pass(const struct controller_context *ctx, const struct transfer_pass *pass, void (*changed)(void *arg),
                                                    void *arg);
+void volume_transfer_repeat(struct volume_transfer *transfer); /* in TRANSFER_COPIED: runs the live rounds again */
 void volume_transfer_finish(struct volume_transfer *transfer); /* in TRANSFER_COPIED, once nothing writes to the volumes any more */
 const struct transfer_status *volume_transfer_status(const struct volume_transfer *transfer);
 void volume_transfer_free(struct volume_transfer *transfer); /* accepts NULL */

@@ -64,6 +64,11 @@ struct volume_transfer *volume_transfer_start(const struct controller_context *c
   return t;
 }
 
+void volume_transfer_repeat(struct volume_transfer *t) {
+  t->status.state = TRANSFER_COPYING;
+  loop_timer_in(t->ctx->loop, &t->timer, 0);
+}
+
 void volume_transfer_finish(struct volume_transfer *t) {
   t->status.state = TRANSFER_FINISHING;
   loop_timer_in(t->ctx->loop, &t->timer, 0);
