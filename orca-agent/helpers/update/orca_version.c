@@ -15,6 +15,24 @@
 
 #define CONFIRM_MS (INT64_C(180) * 1000)
 
+static enum daemon_verdict poll_daemons(struct daemon_watch *watch, struct err *err) {
+  AUTO_BUF struct buf report = BUF_INIT(4096);
+  const char *command[DAEMON_WATCH_ARGUMENTS];
+  daemon_watch_command(command);
+
+  nanosleep(&(struct timespec){.tv_nsec = 250000000}, NULL);
+  bool reported = apt_run(command, &report, NULL) == 0;
+  return daemon_watch_step(watch, reported ? buf_str(&report) : "", monotonic_ms(), err);
+}
+
+static enum daemon_verdict wait_for_daemons(struct daemon_watch *watch, struct err *err) {
+  enum daemon_verdict verdict = DAEMONS_STARTING;
+  *watch = daemon_watch_begin(monotonic_ms());
+  while (verdict == DAEMONS_STARTING)
+    verdict = poll_daemons(watch, err);
+  return verdict;
+}
+
 /* ---- installing ---- */
 
 /* download_only: fetches all packages and their new dependencies, and changes nothing. */
@@ -50,13 +68,20 @@ static int run_apt(const struct installed *now, const struct package_order *orde
   return apt_run(argv, NULL, err);
 }
 
+static bool is_broken(const struct installed *now) {
+  struct daemon_watch watch;
+  struct err ignored;
+  return !now->consistent || wait_for_daemons(&watch, &ignored) == DAEMONS_BROKEN;
+}
+
+/* A version that works may have run for months since its update failed, so the node must not revert to an older one. */
 static enum rollback_target choose_rollback(const struct installed *now, const struct package_order *order, unsigned new_format) {
   if (new_format != now->state_format)
     return ROLLBACK_NONE;
-  if (rollback_can_use_last_good(now))
-    return ROLLBACK_LAST_GOOD;
 
   bool repeats_failed_version = rollback_has_last_good() && strcmp(now->version, order->version) == 0;
+  if (rollback_can_use_last_good(now) && (repeats_failed_version || is_broken(now)))
+    return ROLLBACK_LAST_GOOD;
   return repeats_failed_version ? ROLLBACK_NONE : ROLLBACK_INSTALLED;
 }
 
@@ -91,27 +116,14 @@ static int write_state(uint64_t order, enum package_state state, struct err *err
   return package_file_write(PACKAGE_STATUS_FILE, text, err);
 }
 
-static enum daemon_verdict poll_daemons(struct daemon_watch *watch, struct err *err) {
-  AUTO_BUF struct buf report = BUF_INIT(4096);
-  const char *command[DAEMON_WATCH_ARGUMENTS];
-  daemon_watch_command(command);
-
-  nanosleep(&(struct timespec){.tv_nsec = 250000000}, NULL);
-  bool reported = apt_run(command, &report, NULL) == 0;
-  return daemon_watch_step(watch, reported ? buf_str(&report) : "", monotonic_ms(), err);
-}
-
 /* Waits until the daemons run, and keeps watching them until a master confirms. */
 static int check(uint64_t order, struct err *err) {
-  struct daemon_watch watch = daemon_watch_begin(monotonic_ms());
-  enum daemon_verdict verdict = DAEMONS_STARTING;
-  while (verdict == DAEMONS_STARTING)
-    verdict = poll_daemons(&watch, err);
-  if (verdict == DAEMONS_BROKEN || write_state(order, PACKAGE_CHECKING, err) < 0)
+  struct daemon_watch watch;
+  if (wait_for_daemons(&watch, err) == DAEMONS_BROKEN || write_state(order, PACKAGE_CHECKING, err) < 0)
     return -1;
 
   for (int64_t deadline = monotonic_ms() + CONFIRM_MS; monotonic_ms() < deadline;) {
-    verdict = poll_daemons(&watch, err);
+    enum daemon_verdict verdict = poll_daemons(&watch, err);
     if (verdict == DAEMONS_BROKEN)
       return -1;
     if (verdict == DAEMONS_RUNNING && is_confirmed(order))
@@ -129,7 +141,7 @@ static int recover(const struct package_order *order, bool can_roll_back, struct
   if (installed_read(&now, NULL) == 0 && now.consistent && strcmp(now.version, order->version) != 0)
     return err_context(err, "nothing was installed");
   if (!can_roll_back)
-    return err_set(err, why.code, "%.300s. The node remains on %s because the state format has changed", why.msg, order->version);
+    return err_set(err, why.code, "%.300s. The node remains on %s because no saved version can read its state format", why.msg, order->version);
   if (rollback_run(err) < 0)
     return err_context(err, "%.200s; the rollback also failed", why.msg);
   return err_set(err, why.code, "%.300s. " ROLLED_BACK, why.msg);

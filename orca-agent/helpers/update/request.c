@@ -13,6 +13,7 @@
 #include "orca-agent/helpers/update/rollback.h"
 
 #define RETRY_SECONDS 5
+#define START_WAIT_SECONDS 1800 /* masters stop supervising a request after an hour */
 
 static int write_result(const char *path, const char *text) {
   struct err err;
@@ -40,6 +41,16 @@ static void write_status_with_retries(const struct package_status *status) {
     wait_for_disk_space();
 }
 
+/* previous: of the preceding request; NULL: there is none. */
+static int store_first_status(const struct package_status *previous, const struct package_status *first) {
+  struct err err;
+  if (previous && rollback_keep_last_good(previous, &err) < 0) {
+    apt_log(err.msg);
+    return -1;
+  }
+  return write_status(first);
+}
+
 /* Returns the request's stored status, or stores its first one. */
 static struct package_status begin_or_resume(uint64_t order) {
   struct package_status stored;
@@ -47,14 +58,13 @@ static struct package_status begin_or_resume(uint64_t order) {
   if (has_status && stored.number == order)
     return stored;
 
-  struct err err;
-  while (has_status && rollback_keep_last_good(&stored, &err) < 0) {
-    apt_log(err.msg);
-    wait_for_disk_space();
-  }
-
   struct package_status first = {.number = order, .state = PACKAGE_INSTALLING};
-  write_status_with_retries(&first);
+  for (int64_t waited = 0; store_first_status(has_status ? &stored : NULL, &first) < 0; waited += RETRY_SECONDS) {
+    wait_for_disk_space();
+    if (waited >= START_WAIT_SECONDS)
+      first = (struct package_status){
+          .number = order, .state = PACKAGE_FAILED, .error = "nothing was installed, because the disk was full for 30 minutes: retry the update"};
+  }
   return first;
 }
 

@@ -176,7 +176,8 @@ bool rollback_has_last_good(void) {
 }
 
 static void remove_last_good(void) {
-  unlink(LAST_GOOD_ORDER);
+  if (unlink(LAST_GOOD_ORDER) < 0 && errno != ENOENT)
+    apt_log("failed to delete " LAST_GOOD_ORDER);
   file_remove_tree(LAST_GOOD);
 }
 
@@ -189,7 +190,7 @@ int rollback_keep_last_good(const struct package_status *previous, struct err *e
     remove_last_good();
     return 0;
   }
-  if (rollback_has_last_good() || strstr(previous->error, ROLLED_BACK))
+  if (rollback_has_last_good() || strstr(previous->error, ROLLED_BACK) || strstr(previous->error, ROLLED_BACK_BY_EARLIER_RELEASE))
     return 0;
 
   remove_last_good();

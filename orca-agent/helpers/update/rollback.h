@@ -8,8 +8,9 @@
 /* Has the installed version's packages. During an update, apt also downloads the new ones here. */
 #define KEPT_PACKAGES PACKAGE_RESULT_DIR "/packages"
 
-/* Ends the error of a request that was rolled back. Earlier versions store the same text in the status file. */
+/* Ends the error of a request that was rolled back. */
 #define ROLLED_BACK "Rolled back to the previous version"
+#define ROLLED_BACK_BY_EARLIER_RELEASE "The version before is back"
 
 enum rollback_target { ROLLBACK_NONE, ROLLBACK_INSTALLED, ROLLBACK_LAST_GOOD };
 

@@ -35,6 +35,7 @@ static struct fake_node {
   char version[PACKAGE_VERSION_MAX];
   const char *new_format_from; /* the first version with state format 2; NULL: none */
   const char *download_error, *rollback_error;
+  const char *working_version; /* its daemons run even if `broken` is set */
   bool broken, locked, synced_before_marker;
   bool half_installed;
   bool download_fills_disk; /* the disk is full while NEW_PACKAGE exists */
@@ -176,8 +177,9 @@ int apt_run(const char *const *argv, struct buf *output, struct err *err) {
   if (!has(argv, "systemctl"))
     return 0;
 
+  bool works = !node.broken || (node.working_version && strcmp(node.working_version, node.version) == 0);
   for (argv += 4; *argv; argv++)
-    buf_printf(output, "Id=%s.service\nActiveState=%s\n\n", *argv, node.broken ? "failed" : "active");
+    buf_printf(output, "Id=%s.service\nActiveState=%s\n\n", *argv, works ? "active" : "failed");
   return 0;
 }
 
@@ -344,6 +346,15 @@ static void a_later_update_rolls_back_to_the_last_good_version(void **state) {
   assert_stored_versions("1-1");
 }
 
+static void a_version_that_works_despite_its_failed_update_is_not_undone(void **state) {
+  (void)state;
+  fail_update_and_rollback("1 orca 2-1 beta\n");
+  node.working_version = "2-1";
+  run("2 orca 3-1 beta\n");
+  assert_contains(PACKAGE_STATUS_FILE, "Rolled back");
+  assert_string_equal(node.version, "2-1");
+}
+
 static void a_retry_of_the_failed_version_is_checked(void **state) {
   (void)state;
   fail_update_and_rollback("1 orca 2-1 beta\n");
@@ -395,7 +406,7 @@ static void a_successful_update_of_an_earlier_release_is_not_undone(void **state
 
 static void a_manual_update_after_a_rollback_is_not_undone(void **state) {
   (void)state;
-  update_with_earlier_release("1-1", "2-1", "1 failed timeout. Rolled back to the previous version\n");
+  update_with_earlier_release("1-1", "2-1", "1 failed timeout. The version before is back\n");
   node.broken = true;
   run("2 orca 3-1 beta\n");
   assert_string_equal(node.version, "2-1");
@@ -409,6 +420,14 @@ static void a_request_waits_for_disk_space_before_it_starts(void **state) {
   run("1 orca 2-1 beta\n");
   assert_contains(PACKAGE_STATUS_FILE, "1 done");
   assert_int_equal(node.waited_seconds, 60);
+}
+
+static void a_request_that_the_masters_have_abandoned_installs_nothing(void **state) {
+  (void)state;
+  node.full_seconds = 3600;
+  run("1 orca 2-1 beta\n");
+  assert_contains(PACKAGE_STATUS_FILE, "1 failed nothing was installed");
+  assert_int_equal(node.installations, 0);
 }
 
 static void the_result_is_stored_however_long_the_disk_is_full(void **state) {
@@ -442,6 +461,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_failed_download_reports_its_cause, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(the_last_good_version_is_kept_until_an_update_succeeds, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_later_update_rolls_back_to_the_last_good_version, enter_root, leave_root),
+      cmocka_unit_test_setup_teardown(a_version_that_works_despite_its_failed_update_is_not_undone, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_retry_of_the_failed_version_is_checked, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(half_installed_packages_do_not_accumulate_downloads, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_version_with_an_older_state_format_is_kept_but_not_installed, enter_root, leave_root),
@@ -449,6 +469,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_successful_update_of_an_earlier_release_is_not_undone, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_manual_update_after_a_rollback_is_not_undone, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_request_waits_for_disk_space_before_it_starts, enter_root, leave_root),
+      cmocka_unit_test_setup_teardown(a_request_that_the_masters_have_abandoned_installs_nothing, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(the_result_is_stored_however_long_the_disk_is_full, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(downloads_that_fill_the_disk_are_deleted, enter_root, leave_root),
   };
