@@ -226,7 +226,7 @@ void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, co
   struct err err;
   struct transfer *t = image_ref_is_id(id) && gw_image_is_permitted(&api->cache, node, id) ? xcalloc(1, sizeof *t) : NULL;
   if (!t) {
-    err_set(&err, ERR_DENIED, "no instance on this node uses that image");
+    err_set(&err, ERR_DENIED, "this node is not permitted to fetch that image");
     bus_fail(call, &err);
     return;
   }

@@ -126,42 +126,36 @@ static bool has_image(const struct api_cache *cache, const char *project, const 
   return found;
 }
 
+/* Returns the project's credentials if the revision has the image. Sets *ret_found if it has. */
+static const Model__Registry *login_of_revision(const struct api_cache *cache, const char *project, const char *name, uint64_t revision,
+                                                const char *image, bool exactly, bool *ret_found) {
+  struct image_ref ref;
+  if (!has_image(cache, project, name, revision, image, exactly) || image_ref_parse(image, &ref) < 0)
+    return NULL;
+
+  *ret_found = true;
+  return registry_for(cache, project, ref.registry);
+}
+
 /* The login of the first project that runs the image on this node and has one. *ret_found: some project runs it. */
 static const Model__Registry *login_among(const struct api_cache *cache, const char *node, const char *image, bool exactly, bool *ret_found) {
-  struct image_ref ref;
   const struct api_smap *all = api_cache_with(cache, API_INSTANCES, node);
-  if (image_ref_parse(image, &ref) < 0)
-    return NULL;
-  for (size_t i = 0; i < all->count; i++) {
+  const Model__Registry *login = NULL;
+  for (size_t i = 0; i < all->count && !login; i++) {
     const Model__Instance *one = API_MSG(&all->list[i], Model__Instance);
-    if (one->desired == MODEL__DESIRED__DESIRED_STOP || !has_image(cache, PB_STR(one->project), PB_STR(one->service), one->revision, image, exactly))
-      continue;
-    *ret_found = true;
-    const Model__Registry *login = registry_for(cache, PB_STR(one->project), ref.registry);
-    if (login)
-      return login;
+    if (one->desired != MODEL__DESIRED__DESIRED_STOP)
+      login = login_of_revision(cache, PB_STR(one->project), PB_STR(one->service), one->revision, image, exactly, ret_found);
   }
-  return NULL;
+  return login;
 }
 
 /* Likewise for the services that are moving to this node, which must name exactly this image. */
 static const Model__Registry *login_for_move(const struct api_cache *cache, const char *node, const char *image, bool *ret_found) {
-  struct image_ref ref;
-  if (image_ref_parse(image, &ref) < 0)
-    return NULL;
-
   AUTO(move_revisions_fini) struct move_revisions moving = move_revisions_to(cache, node);
-  for (size_t i = 0; i < moving.count; i++) {
-    const Model__Revision *revision = moving.list[i];
-    if (!has_image(cache, revision->project, revision->name, revision->number, image, true))
-      continue;
-
-    *ret_found = true;
-    const Model__Registry *login = registry_for(cache, revision->project, ref.registry);
-    if (login)
-      return login;
-  }
-  return NULL;
+  const Model__Registry *login = NULL;
+  for (size_t i = 0; i < moving.count && !login; i++)
+    login = login_of_revision(cache, moving.list[i]->project, moving.list[i]->name, moving.list[i]->number, image, true, ret_found);
+  return login;
 }
 
 /* Projects that name exactly this image decide, so that none pulls other versions of a repository with the login of its neighbour. */

@@ -97,7 +97,7 @@ static void follow_move(struct volume_edit *edit, const struct volume_group *gro
   }
 }
 
-/* Returns the state that the move goes on with; NULL: none. */
+/* Returns the state that the move continues with; NULL: none. */
 static struct move *step_move(struct volume_moves *moves, struct volume_edit *edit, const struct volume_group *group, struct move *move) {
   const Model__VolumeOperation *op = group->operation;
   if (!op->runner) {
