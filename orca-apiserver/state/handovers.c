@@ -102,13 +102,17 @@ static const struct claim *holder_of(struct planner *p, const char *route) {
   return holder;
 }
 
+/* Whether the service's completed revision lacks the route, or the revision that is being superseded does: that one may still complete. */
+static bool may_run_without(const struct api_cache *cache, const Model__Service *service, const char *route) {
+  const Model__ServiceSpec *completed = completed_spec(cache, service);
+  return (completed && !spec_has_route(completed, route)) || !spec_has_route(api_service_spec(cache, service), route);
+}
+
 static void plan_route(struct planner *p, const char *to, const char *route) {
-  const Model__Service *service = service_by_id(p->cache, to);
-  const Model__ServiceSpec *completed = service ? completed_spec(p->cache, service) : NULL;
   const struct claim *holder = holder_of(p, route);
   bool is_own = holder && same(holder->service, to);
   /* During its rollout a service has the routes of its completed revision, so it hands a newer one over to itself. */
-  if (holder && (!is_own || (same(holder->route, route) && completed && !spec_has_route(completed, route))))
+  if (holder && (!is_own || (same(holder->route, route) && may_run_without(p->cache, service_by_id(p->cache, to), route))))
     begin(p, route, to, holder);
   size_t count;
   const struct api_smap_entry *list = claims_with(p, "", route, *route == '*' ? 0 : strcspn(route, "/") + 1, &count);
@@ -197,9 +201,21 @@ Model__Handovers *handovers_after(const struct api_cache *cache, const struct se
 
 /* ---- progress ---- */
 
+/* Until the scheduler has stored a rollout for the wanted revision, it may still complete a superseded one, with any routes. */
+static bool is_seen_by_scheduler(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  return rollout && rollout->revision == service->revision;
+}
+
 /* Whether its rollouts can't take the route from the service any more. */
 static bool has_for_good(const struct api_cache *cache, const Model__Service *service, const char *route) {
-  return spec_has_route(completed_spec(cache, service), route) && spec_has_route(api_service_spec(cache, service), route);
+  return is_seen_by_scheduler(cache, service) && spec_has_route(completed_spec(cache, service), route) &&
+         spec_has_route(api_service_spec(cache, service), route);
+}
+
+static bool may_claim(const struct api_cache *cache, const Model__Service *service, const char *route) {
+  return !is_seen_by_scheduler(cache, service) || spec_has_route(completed_spec(cache, service), route) ||
+         spec_has_route(api_service_spec(cache, service), route);
 }
 
 static bool has_taken_over(const struct api_cache *cache, const Model__Service *to, const char *route) {
@@ -221,8 +237,7 @@ Model__Handovers *handovers_advanced(const struct api_cache *cache) {
       continue;
     if (has_taken_over(cache, to, route))
       PB_SET(&h, done, true);
-    bool may_claim = spec_has_route(api_service_spec(cache, from), route) || spec_has_route(completed_spec(cache, from), route);
-    if (!h.done || (from != to && same(route, former) && may_claim))
+    if (!h.done || (from != to && same(route, former) && may_claim(cache, from, route)))
       add(after, &h);
   }
   return after;

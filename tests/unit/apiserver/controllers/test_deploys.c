@@ -75,6 +75,14 @@ static void end_rollout(struct world *w, const char *name, Model__RolloutState s
   run_controller(w);
 }
 
+/* As the scheduler completes a revision before it sees that a deploy has superseded it. */
+static void complete_superseded(struct world *w, const char *name, uint64_t revision) {
+  put_instance(w, "shop", name, 1, revision, "n1", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", name, 1, "n1", MODEL__PHASE__PHASE_RUNNING, true);
+  put_rollout(w, "shop", name, COMPLETE, revision, revision);
+  run_controller(w);
+}
+
 /* As a proxy gets them. */
 static void expect_routes(struct world *w, const char *name, const char *expected) {
   struct route_table table;
@@ -157,6 +165,32 @@ static void a_domain_that_is_called_back_has_one_service(void **state) {
   deploy(w, "?prune&atomic", SERVICE("old", "'domain':'m.test','env':{'A':'1'}"));
   expect_routes(w, "old", "m.test/*");
   expect_routes(w, "new", "");
+}
+
+static void run_unfinished_handover(struct world *w) {
+  run_old(w, SERVICE("old", "'domains':['m.test','old.test']"));
+  deploy(w, "", SERVICE("old", "'domain':'old.test'") "," SERVICE("new", "'domains':['m.test','new.test']"));
+}
+
+static void a_late_rollout_does_not_drop_a_domain_that_was_called_back(void **state) {
+  struct world *w = *state;
+  run_unfinished_handover(w);
+  deploy(w, "", SERVICE("old", "'domains':['m.test','old.test'],'env':{'A':'1'}") "," SERVICE("new", "'domain':'new.test'"));
+  complete_superseded(w, "old", 2);
+  expect_routes(w, "old", "m.test/* old.test/*");
+
+  end_rollout(w, "old", COMPLETE);
+  end_rollout(w, "new", COMPLETE);
+  expect_routes(w, "old", "m.test/* old.test/*");
+  assert_int_equal(stored_handovers(&w->api.cache, NULL)->n_list, 0);
+}
+
+static void a_late_rollout_does_not_claim_a_domain_that_was_called_back(void **state) {
+  struct world *w = *state;
+  run_unfinished_handover(w);
+  deploy(w, "", SERVICE("old", "'domains':['m.test','old.test'],'env':{'A':'1'}") "," SERVICE("new", "'domain':'new.test'"));
+  complete_superseded(w, "new", 1);
+  expect_routes(w, "new", "new.test/*");
 }
 
 static void a_former_service_without_an_endpoint_gives_way(void **state) {
@@ -346,6 +380,8 @@ int main(void) {
       TEST(a_path_stays_until_a_wider_one_is_served),
       TEST(a_former_service_that_is_rolled_back_does_not_take_its_domain_back),
       TEST(a_domain_that_is_called_back_has_one_service),
+      TEST(a_late_rollout_does_not_drop_a_domain_that_was_called_back),
+      TEST(a_late_rollout_does_not_claim_a_domain_that_was_called_back),
       TEST(a_former_service_without_an_endpoint_gives_way),
       TEST(a_domain_does_not_stay_without_its_access_rule),
       TEST(what_its_successor_needs_stops_first),
