@@ -285,6 +285,35 @@ static void repair(void) {
   }
 }
 
+/* A rollout times out while it waits for a member on a dead node. If it rolls back to a broken revision, people repeat the deploy. */
+static void repair_again(unsigned service) {
+  char key[KEY_MAX], name[8];
+  struct err err;
+  snprintf(name, sizeof name, "s%u", service);
+  key_service(key, KEY_ROLLOUTS, "shop", name);
+  const struct store_record *r = store_find(key);
+  Model__Rollout *rollout = r ? (Model__Rollout *)pb_unpack(&model__rollout__descriptor, r->value, r->len, &err) : NULL;
+  if (!rollout)
+    return;
+
+  bool reverted = rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
+  if (reverted && !behaves(name, rollout->stable_revision))
+    deploy(service, BEHAVES);
+  pb_free(rollout);
+}
+
+static void replace_members(const char *dead_node) {
+  unsigned replaced = 0;
+  for (int round = 0; round < 2; round++) { /* the deploys of the repair may bring members back */
+    run_until(time_now() + 100 * NS_PER_SEC);
+    replaced |= members_replace_on(dead_node);
+  }
+
+  for (unsigned i = 0; i < SERVICES; i++)
+    if (replaced & 1u << i)
+      repair_again(i);
+}
+
 /* The masters lose the state, and get that of a backup; the other machines run on. */
 static void restore_cluster(void) {
   for (unsigned i = 0; i < cluster.masters; i++) {
@@ -330,10 +359,8 @@ static void come_to_rest(void) {
     deploys_repair();
   else
     repair();
-  for (int round = 0; h.most_members && round < 2; round++) { /* the deploys of the repair may bring members back */
-    run_until(time_now() + 100 * NS_PER_SEC);
-    members_replace_on(last->dead ? last->name : "none");
-  }
+  if (h.most_members)
+    replace_members(last->dead ? last->name : "none");
   if (h.ordered) {
     run_until(time_now() + 200 * NS_PER_SEC); /* runs that were asked for may have waited for a node */
     order_repair();

@@ -64,7 +64,7 @@ static void replace(unsigned service, uint32_t member) {
   house_apiserver_ask(cluster.nodes[0].processes[APISERVER].part, "POST", path, body, on_answer, NULL);
 }
 
-void members_replace_on(const char *node) {
+unsigned members_replace_on(const char *node) {
   bool wanted[SERVICES][MEMBERS_MAX + 1] = {{false}};
   struct err err;
   size_t count;
@@ -81,8 +81,13 @@ void members_replace_on(const char *node) {
         volume_exists(m) && (strcmp(volume_home(m), node) == 0 || m->state == MODEL__VOLUME_STATE__VOLUME_LOST);
     pb_free(m);
   }
+
+  unsigned services = 0;
   for (unsigned service = 0; service < SERVICES; service++)
     for (uint32_t member = 1; member <= MEMBERS_MAX; member++)
-      if (wanted[service][member])
+      if (wanted[service][member]) {
         replace(service, member);
+        services |= 1u << service;
+      }
+  return services;
 }

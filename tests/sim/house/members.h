@@ -9,7 +9,8 @@ void members_changed(const char *key, const uint8_t *value, size_t len); /* as c
 /* other: a container of the same service that runs, and that its agent could end. */
 void members_check_pair(const struct engine_container *started, const struct engine_container *other);
 void members_started(const struct engine_container *container);
-/* People replace the members that a dead node has, and those whose volume is lost, as `orcactl status` tells them. */
-void members_replace_on(const char *node);
+/* People replace the members that a dead node has, and those whose volume is lost, as `orcactl status` tells them. Returns a bit for each
+ * service with such a member. */
+unsigned members_replace_on(const char *node);
 
 #endif
