@@ -85,9 +85,31 @@ static uint64_t base_in_flight(const struct api_report_batch *r, const char *key
   return (uintptr_t)api_smap_get(&r->flight_bases, key);
 }
 
+/* Returns the node whose status the write in flight creates, or NULL. A node's removal deletes its status, so the status's revision cannot
+ * distinguish a new node from a removed one. */
+static const char *node_of_new_status(const struct api_report_batch *r, const char *key) {
+  if (strncmp(key, KEY_NODE_STATUS, strlen(KEY_NODE_STATUS)) != 0 || base_in_flight(r, key))
+    return NULL;
+
+  return key + strlen(KEY_NODE_STATUS);
+}
+
 void api_report_batch_add_conditions(const struct api_report_batch *r, struct storec_txn *txn) {
-  for (size_t i = 0; i < r->in_flight.count; i++)
-    storec_if_mod_revision(txn, r->in_flight.list[i].key, base_in_flight(r, r->in_flight.list[i].key));
+  for (size_t i = 0; i < r->in_flight.count; i++) {
+    const char *key = r->in_flight.list[i].key, *node = node_of_new_status(r, key);
+    storec_if_mod_revision(txn, key, base_in_flight(r, key));
+    if (!node)
+      continue;
+
+    char node_key[KEY_MAX];
+    key_named(node_key, KEY_NODES, node);
+    storec_if_exists(txn, node_key);
+  }
+}
+
+static bool has_conflict(const struct api_report_batch *r, const char *key) {
+  const char *node = node_of_new_status(r, key);
+  return base_in_flight(r, key) != stored_revision(r, key) || (node && !api_cache_node(r->cache, node, NULL));
 }
 
 size_t api_report_batch_drop_conflicts(struct api_report_batch *r, bool *ret_reported) {
@@ -95,7 +117,7 @@ size_t api_report_batch_drop_conflicts(struct api_report_batch *r, bool *ret_rep
   *ret_reported = false;
   for (size_t i = 0; i < r->in_flight.count;) {
     const char *key = r->in_flight.list[i].key;
-    if (base_in_flight(r, key) == stored_revision(r, key)) {
+    if (!has_conflict(r, key)) {
       i++;
       continue;
     }

@@ -37,6 +37,14 @@ static inline void put(struct world *w, const char *key, const ProtobufCMessage 
   w->api.cache.revision = w->revision;
 }
 
+static inline bool compare_holds(const Store__Compare *compare, uint64_t mod) {
+  if (compare->result == STORE__COMPARE_RESULT__LESS)
+    return mod < compare->mod_revision;
+  if (compare->result == STORE__COMPARE_RESULT__GREATER)
+    return mod > compare->mod_revision;
+  return mod == compare->mod_revision;
+}
+
 static inline bool compares_hold(struct world *w, const Store__TxnRequest *t) {
   for (size_t i = 0; i < t->n_compare; i++) {
     char key[KEY_MAX];
@@ -50,7 +58,7 @@ static inline bool compares_hold(struct world *w, const Store__TxnRequest *t) {
       for (struct api_records all = api_records(&w->api.cache, (enum api_kind)k); api_next(&all);)
         mod = all.mod > mod ? all.mod : mod;
     }
-    if (t->compare[i]->result == STORE__COMPARE_RESULT__LESS ? mod >= t->compare[i]->mod_revision : mod != t->compare[i]->mod_revision)
+    if (!compare_holds(t->compare[i], mod))
       return false;
   }
   return true;

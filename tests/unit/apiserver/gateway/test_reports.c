@@ -400,6 +400,7 @@ static void what_another_master_stored_is_not_overwritten(void **state) {
   struct said s;
   struct api_report_batch r;
   bool reported;
+  put_networked_node(w, "n1", "10.0.0.1", 0);
   put_instance(w, "shop", "api", 1, 1, "n1", RUN);
   put_status(w, "shop", "api", 1, "n1", RUNNING, false);
   api_report_batch_init(&r, &w->api.cache);
@@ -421,6 +422,25 @@ static void what_another_master_stored_is_not_overwritten(void **state) {
   api_report_batch_committed(&r);
   take_for_commit(&r);
   assert_true(conditions_hold(w, &r));
+  api_report_batch_fini(&r);
+}
+
+/* Such a status would stay ready forever, and a node that joins under the same name would inherit it. */
+static void a_late_report_does_not_restore_a_removed_nodes_status(void **state) {
+  struct world *w = *state;
+  Node__StatusReport report = NODE__STATUS_REPORT__INIT;
+  struct api_report_batch r;
+  bool reported;
+  put_networked_node(w, "n1", "10.0.0.1", 0);
+  api_report_batch_init(&r, &w->api.cache);
+  api_report_batch_add(&r, "n1", &report, T0);
+  take_for_commit(&r);
+  assert_true(conditions_hold(w, &r));
+
+  api_cache_del(&w->api.cache, KEY_NODES "n1");
+  assert_false(conditions_hold(w, &r));
+  assert_int_equal(api_report_batch_drop_conflicts(&r, &reported), 1);
+  assert_int_equal(r.in_flight.count, 0);
   api_report_batch_fini(&r);
 }
 
@@ -451,6 +471,7 @@ static void a_repeated_report_stores_its_events_once(void **state) {
 
   struct api_report_batch round;
   struct gw_reports reports;
+  put_networked_node(w, "n1", "10.0.0.1", 0);
   api_report_batch_init(&round, &w->api.cache);
   gw_reports_init(&reports, &w->api, &round, &ops, NULL);
   w->api.commit = commit_with_unknown_outcome;
@@ -621,6 +642,7 @@ int main(void) {
       T(reports_are_compared_with_writes_in_flight),
       T(a_built_service_reports_what_its_release_command_waits_for),
       T(what_another_master_stored_is_not_overwritten),
+      T(a_late_report_does_not_restore_a_removed_nodes_status),
       T(a_repeated_report_stores_its_events_once),
       T(large_batches_are_split),
       T(texts_are_cut_and_sanitized),
