@@ -43,8 +43,9 @@ struct engine_mount {
 
 struct engine_container {
   char volume[AGENT_NAME_MAX];
-  bool loading;     /* Instance.loading */
-  bool left_behind; /* it runs on such a copy, and its node does not know. For storage.c */
+  bool loading;           /* Instance.loading */
+  bool left_behind;       /* it runs on such a copy, and its node does not know. For storage.c */
+  uint64_t start_version; /* of the desired state that its agent had when it requested the last start. For storage.c */
   struct agent_container c;
   enum behaviour behaviour;
   unsigned serial; /* of its image */

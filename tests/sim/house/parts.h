@@ -23,7 +23,6 @@ int64_t house_agent_was_alone(const void *agent);
 void house_agent_describe(const void *agent); /* its instances, in the trace */
 /* Whether a container of this placement is to end, as far as the agent has heard. */
 bool house_agent_ends(const void *agent, const char *instance, uint64_t epoch);
-uint64_t house_agent_version(const void *agent); /* of the last desired state that it has got */
 /* The copy, as a container of a move or a backup gets it; one to write to is created. NULL: the agent has no such task, or Docker is down. */
 struct engine_volume *house_agent_mount(void *agent, const char *copy, bool write);
 

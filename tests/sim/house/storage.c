@@ -70,10 +70,10 @@ static void on_write_time(void *arg) {
   loop_timer_in(time_world(), &g.write, sim_delay(200 * NS_PER_MS, 5 * NS_PER_SEC));
 }
 
-/* A node that has not heard of a replacement keeps its containers running on the replaced copy; docs/services/volumes.md says so. */
+/* A node that has not heard of a replacement keeps its containers running on the replaced copy; docs/services/volumes.md says so.
+ * Docker cannot cancel a start, so what the agent knew at its request counts. */
 void storage_started(const struct engine *engine, struct engine_container *c) {
   const struct engine_volume *copy = engine_find_volume(engine, c->volume);
-  const void *agent = cluster.nodes[engine->machine].processes[AGENT].part;
   for (size_t i = 0; copy && i < engine->count; i++)
     if (engine->containers[i] != c && engine->containers[i]->c.state == AGENT_C_RUNNING && strcmp(engine->containers[i]->volume, c->volume) == 0)
       house_fault("%s starts while %s has the same copy", c->c.name, engine->containers[i]->c.name);
@@ -84,7 +84,7 @@ void storage_started(const struct engine *engine, struct engine_container *c) {
   struct volume *v = volume_of(copy->volume);
   v->content = v->unknown ? copy->content : v->content;
   v->unknown = false;
-  c->left_behind = copy->left_behind && (!agent || house_agent_version(agent) < v->replaced_at);
+  c->left_behind = copy->left_behind && c->start_version < v->replaced_at;
   if (!c->left_behind && copy->content != v->content)
     house_fault("%s starts on %s copy of %s, and nobody has asked for that", c->c.name, content_text(copy->content), copy->volume);
 }

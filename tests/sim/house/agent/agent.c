@@ -233,8 +233,10 @@ struct engine *engine_of(const struct agent_context *agent) {
   return ((const struct part *)agent->host)->engine;
 }
 
-uint64_t house_agent_version(const void *agent) {
-  return ((const struct part *)agent)->agent.core.desired_version;
+static void note_start(const struct part *p, const struct agent_action *act) {
+  struct engine_container *c = engine_find(p->engine, act->container);
+  if (c)
+    c->start_version = p->agent.core.desired_version;
 }
 
 static struct engine_mount mount_of(const struct agent *a, const struct agent_instance *i) {
@@ -255,6 +257,8 @@ void agent_docker_do(struct container_context *ctx, const struct agent_action *a
   const struct agent_instance *i = agent_core_find(&a->core, act->instance);
   if (act->kind == AGENT_ACT_INSTANCE && act->op_kind == AGENT_OP_START && i && house_agent_ends(p, act->instance, i->c.epoch))
     house_fault("%s is started with epoch %llu, and its agent knows that this one is over", act->instance, (unsigned long long)i->c.epoch);
+  if (act->kind == AGENT_ACT_INSTANCE && act->op_kind == AGENT_OP_START)
+    note_start(p, act);
   if (act->kind == AGENT_ACT_LIST)
     volume_list_refresh(ctx->volumes);
   if (act->kind != AGENT_ACT_INSTANCE || act->op_kind != AGENT_OP_CREATE) {
