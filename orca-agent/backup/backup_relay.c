@@ -273,7 +273,7 @@ static int check_volumes(const struct backup_context *ctx, const Node__BackupTas
     if (host_directory_is_copy_of(permit) && host_directory_check_contents(permit, ctx->agent->core->cluster, docker_engine(ctx->agent->docker)->root,
                                                                            ctx->agent->daemon->config.state_dir, err) < 0)
       return -1;
-    if (!write && !permit->definition && !volume_list_has(ctx->volumes, copy)) /* Docker would make an empty one */
+    if (!write && !permit->definition && !volume_list_has(ctx->volumes, copy))
       return err_set(err, ERR_NOT_FOUND, "volume %s/%s does not exist on the node", PB_STR(task->project), name);
   }
   return 0;

@@ -3,13 +3,15 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-agent/docker/docker_mount.h"
 
 /* Docker covers this folder with an empty one after all mounts, so the container does not see what is mounted there. */
 #define MASKED "/sys/firmware"
 
 static json_t *whole_volume(const char *name, json_t *target, bool read_only, bool nocopy) {
-  return json_pack("{s:s, s:s, s:o, s:b, s:o*}", "Type", "volume", "Source", name, "Target", target, "ReadOnly", read_only, "VolumeOptions",
-                   nocopy ? json_pack("{s:b}", "NoCopy", 1) : NULL);
+  json_t *mount = json_pack("{s:s, s:s, s:o, s:b, s:o*}", "Type", "volume", "Source", name, "Target", target, "ReadOnly", read_only, "VolumeOptions",
+                            nocopy ? json_pack("{s:b}", "NoCopy", 1) : NULL);
+  return docker_mount_require_volume(mount);
 }
 
 /* Docker refuses ReadOnly for an anonymous volume. */

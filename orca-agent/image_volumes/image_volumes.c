@@ -169,8 +169,9 @@ static void add_to_scan(struct image_volumes *all, bool retired, json_t *volumes
       continue;
 
     AUTO_FREE char *path = xasprintf("/volumes/%zu", i);
-    json_t *mount = tool_container_volume(v->name, path);
-    json_object_set_new(mount, "ReadOnly", json_true());
+    /* A missing volume must not fail the scan of the others. Docker recreates it, and it is discarded as unwritten. */
+    json_t *mount =
+        json_pack("{s:s, s:s, s:s, s:b, s:{s:b}}", "Type", "volume", "Source", v->name, "Target", path, "ReadOnly", 1, "VolumeOptions", "NoCopy", 1);
     json_array_append_new(mounts, mount);
 
     json_array_append_new(all->scanned, json_pack("{s:s, s:b}", "name", v->name, "retired", retired));

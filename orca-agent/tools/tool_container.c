@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "orca-agent/docker/docker_mount.h"
 
 #define IMAGE "orca-empty:1"
 #define AGENT "/orca-agent"
@@ -134,5 +135,6 @@ void tool_container_create(struct agent_context *agent, const char *name, json_t
 }
 
 json_t *tool_container_volume(const char *name, const char *target) {
-  return json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1);
+  return docker_mount_require_volume(
+      json_pack("{s:s, s:s, s:s, s:{s:b}}", "Type", "volume", "Source", name, "Target", target, "VolumeOptions", "NoCopy", 1));
 }

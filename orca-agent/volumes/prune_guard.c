@@ -152,14 +152,9 @@ static void on_started(void *arg, const char *id, const char *error) {
   remove_obsolete(guard);
 }
 
-/* Docker would recreate a volume that has just vanished, and so hide its loss. An invalid driver option makes that fail, and is ignored for a
- * volume that exists. */
 static json_t *mount_existing(const char *volume) {
   AUTO_FREE char *path = xasprintf("/volumes/%s", volume);
   json_t *mount = tool_container_volume(volume, path);
-  json_t *driver = allocated(json_pack("{s:s, s:{s:s}}", "Name", "local", "Options", "orca-must-exist", "true"));
-
-  json_object_set_new(json_object_get(mount, "VolumeOptions"), "DriverConfig", driver);
   json_object_set_new(mount, "ReadOnly", json_true());
   return mount;
 }

@@ -14,6 +14,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/text_elide.h"
+#include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/prune_guard.h"
@@ -107,8 +108,8 @@ static void on_started(void *arg, const char *id, const char *error) {
 
 static void run_program(struct copy *c, const char *program, json_t *args) {
   char name[AGENT_NAME_MAX + 8];
-  json_t *mounts = json_pack("[{s:s, s:s, s:s, s:b}, {s:s, s:s, s:s, s:{s:b}}]", "Type", "volume", "Source", c->from, "Target", "/from", "ReadOnly",
-                             1, "Type", "volume", "Source", c->to, "Target", "/to", "VolumeOptions", "NoCopy", 1);
+  json_t *source = json_pack("{s:s, s:s, s:s, s:b}", "Type", "volume", "Source", c->from, "Target", "/from", "ReadOnly", 1);
+  json_t *mounts = json_pack("[o, o]", docker_mount_require_volume(source), tool_container_volume(c->to, "/to"));
   json_t *host = json_pack("{s:[s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "SETFCAP", "MKNOD");
   json_t *body = tool_container_json(c->ctx->agent->core, program, args, mounts, host);
   snprintf(name, sizeof name, "%s-copy", c->to);

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/host_directory.h"
@@ -131,6 +132,9 @@ static void start_step(struct run *run) {
     on_step_started(run, "", "its device is not allowed by [policy] in cluster.toml");
     return;
   }
+  if (run->step > 0) /* the first step has created the target */
+    docker_mount_require_volume(json_array_get(mounts, 1));
+
   json_t *args = json_array();
   for (const char *const *arg = mirror_steps[run->step].args; *arg; arg++)
     json_array_append_new(args, json_string(*arg));
@@ -140,7 +144,7 @@ static void start_step(struct run *run) {
                        on_step_started, run);
 }
 
-/* Docker would create a missing source, and the target would be emptied. */
+/* Gives a missing source a clearer error than its mount would. */
 static void on_source(void *arg, const struct docker_reply *reply) {
   struct run *run = arg;
   if (reply->code == ERR_NONE || (reply->code == ERR_NOT_FOUND && run->task->from_defined))

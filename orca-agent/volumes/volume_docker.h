@@ -14,8 +14,8 @@ json_t *volume_docker_options(const struct agent_core *core, const Model__Volume
 /* The body of POST /volumes/create. volume: PROJECT/NAME[@SLOT]. definition NULL: in Docker's own folder. A device that is a path of the host is
  * checked and resolved like that of a mount. NULL: err. */
 json_t *volume_docker_json(const struct agent_core *core, const char *copy, const char *volume, const Model__Volume *definition, struct err *err);
-/* An item of HostConfig.Mounts with the task's copy, which Docker creates if it is missing: check volume_list_has() before reading one that has no
- * definition. NULL: the cluster does not allow its device, or the device is hidden from the agent; the log says which. */
+/* An item of HostConfig.Mounts with the task's copy, which Docker creates if it is missing, unless it is read and has no definition. NULL: the
+ * cluster does not allow its device, or the device is hidden from the agent; the log says which. */
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write);
 
 void volume_docker_list(struct volume_context *ctx, docker_done_fn *done, void *arg); /* GET /volumes, at least of this cluster */

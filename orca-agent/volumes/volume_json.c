@@ -10,6 +10,7 @@
 #include "common/spec/rules/spec_image_volumes.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
+#include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/host_path.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/host_directory.h"
@@ -100,6 +101,11 @@ static json_t *host_directory_mount(const struct agent_core *core, const Node__V
   return NULL;
 }
 
+/* Such a copy has the data itself. A copy with a definition only points to its data, so Docker may create it again. */
+static bool is_in_docker_directory(const Node__VolumeTask *permit) {
+  return permit->from_defined || (permit->kind == NODE__VOLUME_TASK_KIND__TASK_READ && !permit->definition);
+}
+
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write) {
   if (host_directory_is_copy_of(permit))
     return host_directory_mount(core, permit, target, write);
@@ -115,5 +121,5 @@ json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTas
                                       "Target", target, "ReadOnly", !write, "VolumeOptions", "NoCopy", 1, "Labels", json_object_get(body, "Labels"),
                                       "DriverConfig", "Name", json_object_get(body, "Driver"), "Options", json_object_get(body, "DriverOpts"));
   json_decref(body);
-  return mount;
+  return !write && is_in_docker_directory(permit) ? docker_mount_require_volume(mount) : mount;
 }

@@ -123,6 +123,8 @@ static enum err_code create(struct engine_call *call) {
   struct engine *e = call->engine;
   if (engine_find(e, call->made->name))
     return ERR_CONFLICT;
+  if (call->mount.must_exist && !engine_find_volume(e, call->mount.name))
+    return ERR_INVALID;
   if (e->count == e->size) {
     e->size = e->size ? e->size * 2 : 16;
     e->containers = reallocarray(e->containers, e->size, sizeof *e->containers);

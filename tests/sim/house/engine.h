@@ -39,6 +39,7 @@ struct engine_volume {
 struct engine_mount {
   char name[AGENT_NAME_MAX], volume[VOLUME_ID_MAX]; /* "": it has none */
   bool may_create, loading;
+  bool must_exist; /* a CREATE fails without it */
 };
 
 struct engine_container {

@@ -15,7 +15,9 @@
 
 #include "common/bus/bus.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "common/loop.h"
 #include "orca-agent/node/cgroup.h"
 #include "orca-agent/containers/container_json.h"
@@ -23,6 +25,8 @@
 #include "orca-agent/host_path.h"
 #include "orca-agent/report.h"
 #include "orca-agent/keeper/verdicts.h"
+#include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/volume_docker.h"
 #include "tests/unit/agent/bare_agent.h"
 #include "tests/lib/folder.h"
 
@@ -382,6 +386,64 @@ static void test_container_json(void **state) {
   agent_core_fini(&o.core);
 }
 
+/* Takes the mount. */
+static bool requires_volume(json_t *mount) {
+  AUTO_JSON json_t *owned = mount;
+  assert_non_null(owned);
+
+  const json_t *driver = json_object_get(json_object_get(owned, "VolumeOptions"), "DriverConfig");
+  return json_object_get(json_object_get(driver, "Options"), "orca-must-exist") && !json_object_get(driver, "Name");
+}
+
+static void test_docker_does_not_recreate_a_deleted_volume_for_a_service(void **state) {
+  (void)state;
+  struct one o;
+  struct err err;
+  Model__Volume volume = MODEL__VOLUME__INIT, *volumes[] = {&volume};
+  one_init(&o);
+  volume.source = PB_BORROW("data");
+  volume.target = PB_BORROW("/data");
+  o.spec.volumes = volumes;
+  o.spec.n_volumes = 1;
+
+  AUTO_JSON json_t *whole = json_of(&o, &err);
+  json_t *mount = json_array_get(json_object_get(json_object_get(whole, "HostConfig"), "Mounts"), 0);
+  assert_true(requires_volume(json_incref(mount)));
+  assert_false(json_flag(json_object_get(mount, "VolumeOptions"), "NoCopy"));
+
+  volume.subpath = PB_BORROW("uploads");
+  AUTO_JSON json_t *part = json_of(&o, &err);
+  const json_t *mounts = json_object_get(json_object_get(part, "HostConfig"), "Mounts");
+  assert_false(requires_volume(json_incref(json_array_get(mounts, 0)))); /* the subpath's anonymous volume */
+  assert_true(requires_volume(json_incref(json_array_get(mounts, 1))));
+  agent_core_fini(&o.core);
+}
+
+static void test_docker_does_not_recreate_a_deleted_volume_for_a_task(void **state) {
+  (void)state;
+  struct one o;
+  Model__Volume definition = MODEL__VOLUME__INIT;
+  Node__VolumeTask task = NODE__VOLUME_TASK__INIT;
+  one_init(&o);
+  task.copy = PB_BORROW("shop.data");
+  task.volume = PB_BORROW("shop/data");
+  assert_true(requires_volume(tool_container_volume("data", "/data")));
+
+  PB_SET(&task, kind, NODE__VOLUME_TASK_KIND__TASK_WRITE);
+  assert_false(requires_volume(volume_docker_mount(&o.core, &task, "/to", true)));
+
+  PB_SET(&task, kind, NODE__VOLUME_TASK_KIND__TASK_READ);
+  assert_true(requires_volume(volume_docker_mount(&o.core, &task, "/from", false)));
+
+  task.definition = &definition;
+  assert_false(requires_volume(volume_docker_mount(&o.core, &task, "/from", false)));
+
+  PB_SET(&task, kind, NODE__VOLUME_TASK_KIND__TASK_MIRROR);
+  PB_SET(&task, from_defined, true); /* the definition is that of the mirror's other copy */
+  assert_true(requires_volume(volume_docker_mount(&o.core, &task, "/from", false)));
+  agent_core_fini(&o.core);
+}
+
 static void test_who_resolves_names_for_a_container(void **state) {
   (void)state;
   struct one o;
@@ -579,6 +641,8 @@ int main(void) {
       cmocka_unit_test(test_files_are_swept),
       cmocka_unit_test(test_host_paths),
       cmocka_unit_test(test_container_json),
+      cmocka_unit_test(test_docker_does_not_recreate_a_deleted_volume_for_a_service),
+      cmocka_unit_test(test_docker_does_not_recreate_a_deleted_volume_for_a_task),
       cmocka_unit_test(test_egress_rules_take_raw_sockets_away),
       cmocka_unit_test(test_who_resolves_names_for_a_container),
       cmocka_unit_test(test_report_resend),

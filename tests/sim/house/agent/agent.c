@@ -4,11 +4,14 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/json.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/balancer/balancer.h"
 #include "orca-agent/containers/agent_docker.h"
 #include "orca-agent/containers/agent_secrets.h"
+#include "orca-agent/containers/volume_mounts.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/alone.h"
 #include "orca-agent/gateway/gateway_rpc.h"
@@ -239,6 +242,15 @@ static void note_start(const struct part *p, const struct agent_action *act) {
     c->start_version = p->agent.core.desired_version;
 }
 
+/* Docker cannot create a volume with the options of docker_mount_require_volume(). */
+static bool requires_volume(const struct agent *a, const struct agent_instance *i) {
+  AUTO_JSON json_t *mounts = json_array();
+  volume_mounts_add(mounts, &a->core, i, agent_instance_spec(i), "");
+
+  const json_t *driver = json_object_get(json_object_get(json_array_get(mounts, 0), "VolumeOptions"), "DriverConfig");
+  return json_object_size(json_object_get(driver, "Options")) != 0;
+}
+
 static struct engine_mount mount_of(const struct agent *a, const struct agent_instance *i) {
   const Model__ServiceSpec *spec = agent_instance_spec(i);
   struct engine_mount mount = {0};
@@ -248,6 +260,7 @@ static struct engine_mount mount_of(const struct agent *a, const struct agent_in
   volume_id(mount.volume, i->project, spec->volumes[0]->source, i->assigned->n_volumes ? PB_STR(i->assigned->volumes[0]->slot) : "");
   mount.loading = PB_GET(i->assigned->instance, loading, false);
   mount.may_create = agent_assignment_may_create(i->assigned, spec->volumes[0]);
+  mount.must_exist = requires_volume(a, i);
   return mount;
 }
 
