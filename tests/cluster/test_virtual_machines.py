@@ -9,7 +9,7 @@ from agent_node import make_image
 from machines import DEBS
 from node_pair import CLIENT_IMAGE, NodePair
 from orca import wait_for
-from virtual_machine import VirtualMachine
+from virtual_machine import BOOT_SECONDS, VirtualMachine
 from workstation import Workstation
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -39,8 +39,8 @@ deploy = {{min_ready = "100ms"}}
 """
 
 
-def orcactl(pair, words):
-    return pair.n1.sh(f"orcactl -C /root/infra {words} 2>&1", timeout=PATIENCE)
+def orcactl(pair, words, timeout=PATIENCE):
+    return pair.n1.sh(f"orcactl -C /root/infra {words} 2>&1", timeout=timeout)
 
 
 def in_database(pair, script):
@@ -142,10 +142,12 @@ def test_apparmor_confines_containers_and_refuses_orca_nothing(pair):
 
 
 def test_a_worker_reboots(pair):
+    wait_until_healthy(pair)
     boot = pair.n2.sh("cat /proc/sys/kernel/random/boot_id")
     in_database(pair, "echo before the reboot >/data/row")
     pair.n2.forget_connection()
-    assert orcactl(pair, "node reboot n2").endswith("n2: rebooted and schedulable again")
+    assert orcactl(pair, "node reboot n2", timeout=BOOT_SECONDS).endswith("n2: rebooted and schedulable again")
+    assert "timed out. Killing" not in pair.n2.sh("journalctl --boot=-1 -o cat _PID=1"), "a unit delayed the shutdown"
     assert pair.n2.sh("cat /proc/sys/kernel/random/boot_id") != boot
     wait_until_healthy(pair)
     assert in_database(pair, "/bin/busybox cat /data/row /run/secrets/password") == "before the reboot\nopen sesame"
