@@ -19,16 +19,21 @@ static void add_rows(struct table *t, const json_t *node) {
 
 static const struct table_form items = {add_rows, {"NODE", "KIND", ">SIZE", "NAME", "DETAILS"}, .remark = "DETAILS"};
 
+/* Docker writes to the disk even to list its build cache, so the error may be the node's or an item's. */
+static bool is_disk_full(const json_t *node) {
+  static const char no_space[] = "no space left on device";
+  json_each(item, json_object_get(node, "items")) {
+    if (strcasestr(json_text(item, "error"), no_space))
+      return true;
+  }
+  return strcasestr(json_text(node, "error"), no_space);
+}
+
 /* Only a node's error and a full disk fail the command. An image that another program uses does not. */
 static const char *failure_of(const json_t *node) {
-  if (*json_text(node, "error"))
-    return json_text(node, "error");
-
-  json_each(item, json_object_get(node, "items")) {
-    if (strcasestr(json_text(item, "error"), "no space left on device"))
-      return "the disk is too full for Docker to delete anything: free a few megabytes, for example with `journalctl --vacuum-size=50M`, then retry";
-  }
-  return NULL;
+  if (is_disk_full(node))
+    return "the disk is too full for Docker to delete anything: free a few megabytes, for example with `journalctl --vacuum-size=50M`, then retry";
+  return *json_text(node, "error") ? json_text(node, "error") : NULL;
 }
 
 int cmd_cleanup(struct ctl *ctl) {

@@ -56,3 +56,10 @@ def test_a_cleanup_that_a_full_disk_prevents_fails(tmp_path, error, code):
     reply = {"freed": 0, "nodes": [{"node": "n1", "items": [{"kind": "image", "name": "old:1", "bytes": 1, "error": error}]}]}
     done = run_against({"cluster/cleanup?dry_run=false": (200, reply)}, tmp_path, "cleanup")
     assert done.returncode == code and ("n1: the disk is too full" in done.stderr) == bool(code), done
+
+
+def test_a_disk_too_full_to_list_the_build_cache_gets_the_same_remedy(tmp_path):
+    error = "error getting build cache usage: write /var/lib/docker/buildkit/metadata_v2.db: no space left on device"
+    reply = {"freed": 0, "nodes": [{"node": "n1", "error": error, "items": []}]}
+    done = run_against({"cluster/cleanup?dry_run=false": (200, reply)}, tmp_path, "cleanup")
+    assert done.returncode == 1 and "free a few megabytes" in done.stderr, done
