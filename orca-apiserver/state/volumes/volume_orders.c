@@ -15,6 +15,15 @@
 
 /* ---- bindings ---- */
 
+static bool is_awaited_loader(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+    if (volume_awaits_loader(volume_of_instance(cache, instance, use.name), PB_STR(instance->service)))
+      return true;
+  return false;
+}
+
+/* A loader outlives its restore until the scheduler stops it, and must not start on the active copy meanwhile. */
 static void bind_loader(const Model__VolumeRecord *record, const Model__Instance *instance, Node__VolumeBinding *b) {
   const Model__VolumeOperation *operation = volume_replacement(record);
   const Model__VolumeCopy *copy = operation ? volume_copy(record, operation->copy) : NULL;
@@ -95,7 +104,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
     b->has_has_standby = b->has_standby = volume_standby(record) || volume_replicate_ms(cache, record);
     if (!record)
       b->wait = xasprintf("volume %s/%s is being created", instance->project, source);
-    else if (PB_GET(instance, loading, false) && record->operation)
+    else if (PB_GET(instance, loading, false) && (record->operation || !is_awaited_loader(cache, instance, spec)))
       bind_loader(record, instance, b);
     else
       bind_current(record, instance, b);

@@ -351,6 +351,42 @@ static void a_failed_task_leaves_the_volume_as_it_was(void **state) {
   assert_non_null(strstr(data(w)->last_operation->error, "no space left"));
 }
 
+/* Returns whether a loader on n2 may start on the copy. */
+static bool loader_gets(struct world *w, const char *copy) {
+  Model__Instance loader = MODEL__INSTANCE__INIT;
+  loader.project = TEXT("shop");
+  loader.service = TEXT("db");
+  loader.node = TEXT("n2");
+  PB_SET(&loader, loading, true);
+
+  Node__Assignment *assignment = pb_new(&node__assignment__descriptor);
+  volume_bindings(&w->api.cache, &loader, api_spec(&w->api.cache, "shop", "db", 1), assignment);
+  bool gets = !assignment->volumes[0]->wait && strcmp(assignment->volumes[0]->copy, copy) == 0;
+  pb_free(assignment);
+  return gets;
+}
+
+static void the_loader_of_a_failed_restore_does_not_get_the_active_copy(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  begin_restore(w);
+
+  struct volume_edit edit = begin(w);
+  Model__VolumeOperation *operation = volume_edit_record(&edit, data(w))->operation;
+  operation->loader = xstrdup("db");
+  PB_SET(operation, phase, PHASE(LOAD));
+  commit(w, &edit);
+  assert_true(loader_gets(w, new_copy(w)));
+
+  struct volume_group group;
+  edit = begin(w);
+  assert_true(volume_group_find(&w->api.cache, "shop", "restore-1", &group));
+  volume_operation_fail(&edit, &group, "the loader did not become ready");
+  commit(w, &edit);
+  assert_int_equal(data(w)->state, STATE(READY));
+  assert_false(loader_gets(w, "shop.data"));
+}
+
 static void the_storage_of_a_driver_is_saved_before_it_is_written(void **state) {
   struct world *w = *state;
   put_ready(w, "/srv/data");
@@ -500,6 +536,7 @@ int main(void) {
       IN_WORLD(only_a_whole_list_loses_a_volume),
       IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),
       IN_WORLD(a_failed_task_leaves_the_volume_as_it_was),
+      IN_WORLD(the_loader_of_a_failed_restore_does_not_get_the_active_copy),
       IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
       IN_WORLD(a_copy_in_use_outlives_a_state_from_before_its_move),
   };
