@@ -118,23 +118,34 @@ bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance
   return false;
 }
 
-static bool shares_own_volume(const struct agent_core *core, const struct agent_instance *i, const struct agent_container *other) {
+static bool shares_own_volume(const struct agent_core *core, const struct agent_instance *i, const struct agent_instance *other) {
   char name[AGENT_NAME_MAX];
   const Model__ServiceSpec *spec = agent_instance_spec(i);
+  bool presumed = !other->c.detailed && !other->c.volume_count && strcmp(other->service, i->service) == 0; /* it has not been inspected yet */
   for (size_t n = 0; spec && n < spec->n_volumes; n++) {
     agent_volume_name(core, i->assigned, PB_STR(spec->volumes[n]->source), name);
-    if (!PB_GET(spec->volumes[n], shared, false) && has_volume(other, name))
+    if (!PB_GET(spec->volumes[n], shared, false) && (presumed || has_volume(&other->c, name)))
       return true;
   }
   return false;
 }
 
-/* The scheduler starts no instance before the one that it replaces has ended, but it does not know of one that a restored state lacks. */
+/* A replica that restarts has already run beside the others, so it does not wait for one that is being stopped. */
+static bool may_precede(const struct agent_instance *other, const struct agent_instance *i) {
+  if (strcmp(other->project, i->project) != 0)
+    return false;
+  if (other->want == AGENT_WANT_STOP)
+    return strcmp(other->service, i->service) == 0 && i->c.state == AGENT_C_CREATED;
+  return other->want == AGENT_WANT_NONE;
+}
+
+/* The scheduler starts no instance before the one that it replaces has ended. However, it does not know of one that a restored state lacks, and it
+ * creates the replacement of a lost instance before that instance's node returns. */
 bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i) {
   for (size_t n = 0; i->assigned && i->assigned->n_volumes && n < s->core->count; n++) {
     const struct agent_instance *other = s->core->instances[n];
     bool may_run = other->c.state == AGENT_C_RUNNING || other->c.state == AGENT_C_UNKNOWN || other->op == AGENT_OP_START;
-    if (other->want == AGENT_WANT_NONE && may_run && strcmp(other->project, i->project) == 0 && shares_own_volume(s->core, i, &other->c)) {
+    if (may_run && may_precede(other, i) && shares_own_volume(s->core, i, other)) {
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "waiting for %.100s to stop: it uses the same volume", other->id);
       i->next_try = s->now.mono_ns + AGENT_LOST_RETRY;
       return true;

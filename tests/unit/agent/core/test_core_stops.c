@@ -50,11 +50,58 @@ static void test_an_instance_runs_on_without_its_revision(void **state) {
   rig_finish();
 }
 
+/* Stops shop/db.1 and assigns shop/db.2 with the same copy, in one message. */
+static void assign_replacement(void) {
+  rig.want[STORES][1] = rig.want[STORES][0];
+  rig.want[STORES][0].stop = true;
+
+  Node__Assignment *list[] = {rig_assignment(STORES, 0), rig_assignment(STORES, 1)};
+  Node__VolumeBinding binding = NODE__VOLUME_BINDING__INIT, *bindings[] = {&binding};
+  binding.source = PB_BORROW("v1");
+  binding.copy = PB_BORROW("shop.v1");
+  Node__Assignment replacement = *list[1];
+  replacement.volumes = bindings;
+  replacement.n_volumes = 1;
+
+  Node__DesiredState desired = NODE__DESIRED_STATE__INIT;
+  desired.assigned = (Node__Assignment *[]){list[0], &replacement};
+  desired.n_assigned = 2;
+  rig_step(&(struct agent_event){.kind = AGENT_EV_DESIRED, .desired = &desired});
+  pb_free(list[0]);
+  pb_free(list[1]);
+}
+
+/* A removed node that rejoins gets both orders at once. */
+static void test_a_replacement_waits_for_the_stop_of_its_volumes_user(void **state) {
+  (void)state;
+  for (int inspected = 0; inspected < 2; inspected++) {
+    char name[AGENT_NAME_MAX];
+    rig_wanted(7, STORES);
+    rig_until(AGENT_OP_START);
+    agent_copy_name(&rig.core, "shop.v1", name);
+    agent_container_add_volume(&rig.containers[0], name);
+    if (inspected)
+      rig_run_for(5);
+
+    assign_replacement();
+    struct rig_call *slow = rig.pending[0];
+    assert_int_equal(slow->act.op_kind, inspected ? AGENT_OP_STOP : AGENT_OP_START);
+    slow->due = rig.now + 8 * NS_PER_SEC;
+    rig_run_for(5);
+    assert_int_equal(agent_core_find(&rig.core, "shop/db.2")->c.state, AGENT_C_CREATED);
+
+    rig_run_for(10);
+    assert_int_equal(agent_core_find(&rig.core, "shop/db.2")->c.state, AGENT_C_RUNNING);
+    rig_finish();
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_stop_that_hangs),
       cmocka_unit_test(test_a_stop_that_is_refused),
       cmocka_unit_test(test_an_instance_runs_on_without_its_revision),
+      cmocka_unit_test(test_a_replacement_waits_for_the_stop_of_its_volumes_user),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
