@@ -231,6 +231,8 @@ int cmd_backup_key(struct ctl *ctl) {
   printf("%s\n\n", json_text(reply, "key"));
   printf("This recovery key decrypts the cluster's backups. It will not be shown again, so store it outside the cluster.\n"
          "To recover, run this command on an empty server: orcactl restore-cluster TARGET\n");
+  fflush(stdout); /* the key must be the first line, and survive a kill during the backup */
+
   char id[200];
   snprintf(id, sizeof id, "%s", json_text(reply, "backup"));
   json_decref(reply);
