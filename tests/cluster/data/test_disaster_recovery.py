@@ -1,6 +1,7 @@
 """Three servers are destroyed, and the steps of docs/cluster/recovery.md bring everything back from one S3 bucket."""
 import contextlib
 import json
+import re
 import subprocess
 from typing import NamedTuple
 
@@ -164,7 +165,7 @@ def recover(stack, remains):
     command = first.run("sh", "-c", f"exec >/root/output 2>&1\n{restore}", data=remains.key.encode(), check=False, timeout=1500)
     stack.callback(lambda: print(first.sh("cat /root/output; orcactl status", check=False)))
     plan = first.sh("cat /root/output")
-    assert command.returncode == 0 and "NOT finished" in plan and "add a server for member 2" in plan, plan
+    assert command.returncode == 0 and "NOT finished" in plan and re.search("add a server for member [12]", plan), plan
 
     first.sh("set -e\n" + (remove if "Node n2 is not responding" in plan else remove.replace("n2", "n1")))
     for text in (plan, first.sh("orcactl status", check=False)):
