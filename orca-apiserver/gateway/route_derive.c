@@ -1,5 +1,6 @@
 #include "orca-apiserver/gateway/route_derive.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,6 +59,15 @@ static uint32_t canary_weight(const struct api_cache *cache, const Model__Servic
   return rollout ? PB_GET(rollout, canary_weight, 0) : 0;
 }
 
+/* A service without `port` may have `node_ports`, each with its own target: any valid one does for its endpoints. */
+static uint32_t endpoint_port(const Model__ServiceSpec *spec, const Node__Route *route) {
+  if (spec->port || !route->n_node_ports)
+    return spec->port;
+
+  assert(route->node_ports[0]);
+  return route->node_ports[0]->container_port;
+}
+
 static void add_endpoints(const struct api_cache *cache, const Model__Service *service, Node__Route *route) {
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, service->project, service->name, &count);
@@ -78,11 +88,7 @@ static void add_endpoints(const struct api_cache *cache, const Model__Service *s
       continue;
     if (idle && instance->revision == idle)
       continue;
-    /* A service without `port` may have `node_ports`, each with its own target: any valid one does for its endpoints. */
-    Model__Endpoint *e = endpoint(instance, status,
-                                  revision->spec->port  ? revision->spec->port
-                                  : route->n_node_ports ? route->node_ports[0]->container_port
-                                                        : 0);
+    Model__Endpoint *e = endpoint(instance, status, endpoint_port(revision->spec, route));
     if (weight && instance->revision == canary)
       PB_SET(e, canary, 1);
     route->endpoints[route->n_endpoints++] = e;

@@ -339,7 +339,7 @@ json_t *api_parse_object(const struct buf *body, struct err *err) {
   if (body->len && check_shape(body->data, body->len, err) < 0)
     return NULL;
 
-  json_error_t fault;
+  json_error_t fault = {0};
   json_t *json = body->len ? json_loadb((const char *)body->data, body->len, JSON_REJECT_DUPLICATES, &fault) : json_null();
   if (json_is_object(json))
     return json;

@@ -1,5 +1,6 @@
 #include "common/spec/formats/mount_files.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,6 +40,7 @@ static int add_template_secret(void *arg, const char *name, bool file) {
 
 static void add_entry(struct walk *w, Model__MountFile *entry, const struct file_facts *facts) {
   if (w->with_owners) {
+    assert(facts); /* only seeds have owners, and their walk knows the top */
     PB_SET(entry, uid, facts->uid);
     PB_SET(entry, gid, facts->gid);
   }

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -148,13 +149,14 @@ bool values_fit(const char *takes, const value_t *args, size_t count) {
     if (i == count)
       return false;
     const value_t *v = &args[i];
-    if (*takes == 'o') {
-      if (v->kind != WASMTIME_COMPONENT_OPTION)
+    if (*takes != 'o') {
+      if (!fits(*takes, v))
         return false;
-      v = v->of.option;
-      takes++;
+      continue;
     }
-    if (v && !fits(*takes, v))
+
+    takes++;
+    if (v->kind != WASMTIME_COMPONENT_OPTION || (v->of.option && !fits(*takes, v->of.option)))
       return false;
   }
   return true;
@@ -184,6 +186,8 @@ wasmtime_error_t *value_new_part(struct host *h, enum resource_kind kind, struct
   wasmtime_error_t *error = value_new_resource(h, kind, &r, ret);
   if (error)
     return error;
+
+  assert(r);
   r->transfer = http_transfer_ref(transfer);
   if (made)
     *made = r;

@@ -28,11 +28,11 @@ static const Model__Service *service_of(const struct way_back *w, const Model__D
 
 /* NULL: the service is new, or an earlier deploy had removed it. */
 static const Model__ServiceSpec *former_spec(const struct way_back *w, const Model__DeployedService *entry) {
-  if (entry->before && entry->before->leaving)
+  if (!entry->before || entry->before->leaving)
     return NULL;
   if (entry->rules_before && entry->rules_before->number == entry->before->revision)
     return entry->rules_before->spec;
-  return entry->before ? api_spec(w->cache, entry->project, entry->name, entry->before->revision) : NULL;
+  return api_spec(w->cache, entry->project, entry->name, entry->before->revision);
 }
 
 /* ---- which services return ---- */

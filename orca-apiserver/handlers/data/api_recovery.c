@@ -1,4 +1,5 @@
 /* GET and POST /recovery: the plan for the volumes of a restored cluster, and the end of its hold. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,6 +76,7 @@ static void volume_json(const struct api_cache *cache, const char *id, const str
   bool recreated = v->action == RECOVERY_RESTORE && v->record && backup_predates_volume(cache, v->backup, v->record);
   api_json_str(json, "restore_warning", recreated && !*warning ? "the volume was deleted and created again after this backup" : warning);
   if (v->database) {
+    assert(v->record);
     char archive[ARCHIVE_NAME_MAX];
     archived_database_location(archived_database_spec(cache, v->database), archive);
     api_json_id(json, "database", v->database->project, v->database->name);

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,7 +32,7 @@ static void a_record_is_one_line_of_ascii(void **state) {
   request_record_text(&r, "shop/web", text);
   assert_string_equal(text, "2026-01-02T03:04:05.678Z 203.0.113.7 200 GET shop.test/cart?q=%C3%B6 12.3ms 5120B web.3");
   memset(request + 5, 0x9b, 1000);
-  strcpy(request + 1005, " HTTP/1.1\r\nHost: x\r\n\r\n");
+  snprintf(request + 1005, sizeof request - 1005, " HTTP/1.1\r\nHost: x\r\n\r\n");
   r = record_of(request);
   assert_true(request_record_text(&r, "shop/web", text) < sizeof text);
   assert_non_null(strstr(text, "%9B... 12.3ms 5120B web.3"));
