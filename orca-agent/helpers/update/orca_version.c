@@ -14,6 +14,7 @@
 #include "orca-agent/helpers/update/rollback.h"
 
 #define CONFIRM_MS (INT64_C(180) * 1000)
+#define OBSERVE_MS (INT64_C(30) * 1000)
 
 static enum daemon_verdict poll_daemons(struct daemon_watch *watch, struct err *err) {
   AUTO_BUF struct buf report = BUF_INIT(4096);
@@ -68,10 +69,17 @@ static int run_apt(const struct installed *now, const struct package_order *orde
   return apt_run(argv, NULL, err);
 }
 
+/* A crash-looping daemon also runs for a moment, so one good report is not enough. */
 static bool is_broken(const struct installed *now) {
   struct daemon_watch watch;
   struct err ignored;
-  return !now->consistent || wait_for_daemons(&watch, &ignored) == DAEMONS_BROKEN;
+  if (!now->consistent || wait_for_daemons(&watch, &ignored) == DAEMONS_BROKEN)
+    return true;
+
+  for (int64_t deadline = monotonic_ms() + OBSERVE_MS; monotonic_ms() < deadline;)
+    if (poll_daemons(&watch, &ignored) == DAEMONS_BROKEN)
+      return true;
+  return false;
 }
 
 /* A version that works may have run for months since its update failed, so the node must not revert to an older one. */
@@ -141,7 +149,8 @@ static int recover(const struct package_order *order, bool can_roll_back, struct
   if (installed_read(&now, NULL) == 0 && now.consistent && strcmp(now.version, order->version) != 0)
     return err_context(err, "nothing was installed");
   if (!can_roll_back)
-    return err_set(err, why.code, "%.300s. The node remains on %s because no saved version can read its state format", why.msg, order->version);
+    return err_set(err, why.code, "%.300s. The node remains on %s because no saved version is complete and has its state format", why.msg,
+                   order->version);
   if (rollback_run(err) < 0)
     return err_context(err, "%.200s; the rollback also failed", why.msg);
   return err_set(err, why.code, "%.300s. " ROLLED_BACK, why.msg);

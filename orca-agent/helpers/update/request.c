@@ -62,8 +62,9 @@ static struct package_status begin_or_resume(uint64_t order) {
   for (int64_t waited = 0; store_first_status(has_status ? &stored : NULL, &first) < 0; waited += RETRY_SECONDS) {
     wait_for_disk_space();
     if (waited >= START_WAIT_SECONDS)
-      first = (struct package_status){
-          .number = order, .state = PACKAGE_FAILED, .error = "nothing was installed, because the disk was full for 30 minutes: retry the update"};
+      first = (struct package_status){.number = order,
+                                      .state = PACKAGE_FAILED,
+                                      .error = "nothing was installed, because the disk was full or read-only for 30 minutes: retry the update"};
   }
   return first;
 }

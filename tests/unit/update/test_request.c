@@ -37,6 +37,7 @@ static struct fake_node {
   const char *download_error, *rollback_error;
   const char *working_version; /* its daemons run even if `broken` is set */
   bool broken, locked, synced_before_marker;
+  unsigned crash_every, reports; /* the working version's daemons crash after this many reports; 0: never */
   bool half_installed;
   bool download_fills_disk; /* the disk is full while NEW_PACKAGE exists */
   long full_seconds;        /* the disk is full until the program has waited this long */
@@ -178,8 +179,9 @@ int apt_run(const char *const *argv, struct buf *output, struct err *err) {
     return 0;
 
   bool works = !node.broken || (node.working_version && strcmp(node.working_version, node.version) == 0);
+  unsigned restarts = node.crash_every ? node.reports++ / node.crash_every : 0;
   for (argv += 4; *argv; argv++)
-    buf_printf(output, "Id=%s.service\nActiveState=%s\n\n", *argv, works ? "active" : "failed");
+    buf_printf(output, "Id=%s.service\nActiveState=%s\nNRestarts=%u\n\n", *argv, works ? "active" : "failed", restarts);
   return 0;
 }
 
@@ -355,6 +357,15 @@ static void a_version_that_works_despite_its_failed_update_is_not_undone(void **
   assert_string_equal(node.version, "2-1");
 }
 
+static void a_crash_looping_version_is_no_rollback_target(void **state) {
+  (void)state;
+  fail_update_and_rollback("1 orca 2-1 beta\n");
+  node.working_version = "2-1";
+  node.crash_every = 2;
+  run("2 orca 3-1 beta\n");
+  assert_string_equal(node.version, "1-1");
+}
+
 static void a_retry_of_the_failed_version_is_checked(void **state) {
   (void)state;
   fail_update_and_rollback("1 orca 2-1 beta\n");
@@ -462,6 +473,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(the_last_good_version_is_kept_until_an_update_succeeds, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_later_update_rolls_back_to_the_last_good_version, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_version_that_works_despite_its_failed_update_is_not_undone, enter_root, leave_root),
+      cmocka_unit_test_setup_teardown(a_crash_looping_version_is_no_rollback_target, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_retry_of_the_failed_version_is_checked, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(half_installed_packages_do_not_accumulate_downloads, enter_root, leave_root),
       cmocka_unit_test_setup_teardown(a_version_with_an_older_state_format_is_kept_but_not_installed, enter_root, leave_root),
