@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "orca-agent/docker/docker_mount.h"
+
 #define NEAR 40 /* a cause within the first so many bytes stays where it is */
 
 /* Returns the start of the last two clauses before `cause`, which name the port, program or host. Clauses end in ": ". */
@@ -55,6 +57,11 @@ void docker_cause_first(const char *message, char *out, size_t size) {
   };
   if (explain_program(message, out, size))
     return;
+  if (strstr(message, "\"" DOCKER_MOUNT_MUST_EXIST "\"")) {
+    snprintf(out, size, "a volume no longer exists on the node: %s", message);
+    return;
+  }
+
   for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
     const char *at = strstr(message, causes[i]);
     if (!at || at - message <= NEAR)

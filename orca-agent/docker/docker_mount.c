@@ -14,7 +14,7 @@ json_t *docker_mount_require_volume(json_t *mount) {
   if (!json_object_get(mount, "VolumeOptions"))
     json_object_set_new(mount, "VolumeOptions", allocated(json_object()));
 
-  json_t *driver = allocated(json_pack("{s:{s:s}}", "Options", "orca-must-exist", "true"));
+  json_t *driver = allocated(json_pack("{s:{s:s}}", "Options", DOCKER_MOUNT_MUST_EXIST, "true"));
   json_object_set_new(json_object_get(mount, "VolumeOptions"), "DriverConfig", driver);
   return mount;
 }

@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "orca-agent/docker/docker_cause.h"
 #include "orca-agent/docker/docker_mount.h"
 
 #define IMAGE "orca-empty:1"
@@ -83,8 +84,12 @@ static void on_created(void *arg, const struct docker_reply *reply) {
          &(struct docker_options){
              .method = "POST", .path = "/images/create?fromSrc=-&repo=orca-empty&tag=1", .raw = archive, .raw_len = sizeof archive},
          on_imported);
-  } else if (reply->code != ERR_NONE || !id || strlen(id) >= sizeof t->id) {
-    finish(t, reply->code != ERR_NONE ? reply->message : "Docker's response has no container ID");
+  } else if (reply->code != ERR_NONE) {
+    char why[600];
+    docker_cause_first(reply->message, why, sizeof why);
+    finish(t, why);
+  } else if (!id || strlen(id) >= sizeof t->id) {
+    finish(t, "Docker's response has no container ID");
   } else {
     snprintf(t->id, sizeof t->id, "%s", id);
     snprintf(path, sizeof path, "/containers/%s/start", id);

@@ -101,7 +101,7 @@ static json_t *host_directory_mount(const struct agent_core *core, const Node__V
   return NULL;
 }
 
-/* Such a copy has the data itself. A copy with a definition only points to its data, so Docker may create it again. */
+/* Whether Docker's directory holds the copy's data. A copy with a definition only points to its data, so Docker may create it again. */
 static bool is_in_docker_directory(const Node__VolumeTask *permit) {
   return permit->from_defined || (permit->kind == NODE__VOLUME_TASK_KIND__TASK_READ && !permit->definition);
 }

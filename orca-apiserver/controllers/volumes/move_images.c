@@ -89,8 +89,9 @@ static void send_request(struct request *r, const struct wanted_image *wanted) {
 static void describe_failure(struct move_images *images, const struct wanted_image *wanted, const char *cause) {
   const Model__Revision *revision = wanted->revision;
   const char *image = container_image(revision->spec, wanted->container);
-  text_format_elided(images->error, sizeof images->error, "node %s cannot get image %s for %s/%s: %s: fix this or deploy another image, then retry",
-                     wanted->node, *image ? image : "orca-wasm", revision->project, revision->name, cause);
+  text_format_elided(images->error, sizeof images->error,
+                     "node %s cannot get image %s for %s/%s: %s: resolve that error or deploy another image, then retry", wanted->node,
+                     *image ? image : "orca-wasm", revision->project, revision->name, cause);
 }
 
 /* Takes the image's request from `before`, or creates it. Returns whether the node has the image. */

@@ -72,7 +72,7 @@ def test_a_move_is_refused_if_the_target_cannot_get_the_image() -> None:
         refused = c.ctl("volume", "move", "shop/data", "n2", check=False)
 
         assert refused.returncode == 1 and "stopping the services" not in refused.stdout
-        assert f'node n2 cannot get image {APP} for shop/web: the image is not on this node, and pull = "never": make the image' in refused.stderr
+        assert f'node n2 cannot get image {APP} for shop/web: the image is not on this node, and pull = "never": resolve that error' in refused.stderr
         assert containers(c) == before and ready_on(c) == ["n1"]
 
         c.ctl("stop", "shop/web")

@@ -409,6 +409,9 @@ static void test_cause_of_an_error_comes_first(void **state) {
   }
   docker_cause_first(cases[0].said, small, sizeof small);
   assert_string_equal(small, "address already in use (liste");
+
+  docker_cause_first("create orca-shop.data: invalid option: \"orca-must-exist\"", small, sizeof small);
+  assert_string_equal(small, "a volume no longer exists on ");
 }
 
 int main(void) {
