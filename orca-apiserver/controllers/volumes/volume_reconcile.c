@@ -318,13 +318,22 @@ static void check_record(struct round *r, const Model__VolumeRecord *cached, con
   follow_names(r, cached, api_smap_has(&r->named, name), u);
 }
 
-static void step_operation(struct round *r, const Model__VolumeRecord *record) {
-  struct volume_group group;
-  if (volume_group_find(r->cache, record->project, PB_STR(record->operation->id), &group) && group.records[0] == record)
-    volume_operation_step(r->edit, &group);
+static int64_t phase_seen_ms(struct api_smap *seen, const Model__VolumeRecord *record, int64_t now_ms) {
+  char key[KEY_MAX];
+  snprintf(key, sizeof key, "%.63s/%d/%.128s", record->project, (int)record->operation->phase, PB_STR(record->operation->id));
+  int64_t *seen_ms = api_smap_record(seen, key, sizeof *seen_ms);
+  if (!*seen_ms || *seen_ms > now_ms) /* or the clock was set back */
+    *seen_ms = now_ms;
+  return *seen_ms;
 }
 
-void volumes_reconcile(struct volume_edit *edit) {
+static void step_operation(struct round *r, const Model__VolumeRecord *record, struct api_smap *seen) {
+  struct volume_group group;
+  if (volume_group_find(r->cache, record->project, PB_STR(record->operation->id), &group) && group.records[0] == record)
+    volume_operation_step(r->edit, &group, phase_seen_ms(seen, record, r->edit->now_ms));
+}
+
+void volumes_reconcile(struct volume_edit *edit, struct api_smap *seen) {
   struct round r = {.edit = edit, .cache = edit->cache};
   const char *project = "";
   if (volumes_migrate(edit))
@@ -341,7 +350,7 @@ void volumes_reconcile(struct volume_edit *edit) {
     if (volume_edit_has(edit, record->project, record->name, record->slot))
       continue;
     if (volume_replacement(record))
-      step_operation(&r, record);
+      step_operation(&r, record, seen);
     else
       check_record(&r, record, all.key + strlen(KEY_VOLUMES));
   }

@@ -4,7 +4,8 @@
 
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
-/* A second round on its result changes nothing, unless the edit was full or an operation can take its next step. */
-void volumes_reconcile(struct volume_edit *edit);
+/* A second round on its result changes nothing, unless the edit was full or an operation can take its next step.
+ * seen: when this master first saw each phase of an operation. The caller keeps it between rounds, and clears it with free(). */
+void volumes_reconcile(struct volume_edit *edit, struct api_smap *seen);
 
 #endif

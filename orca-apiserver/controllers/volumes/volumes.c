@@ -1,5 +1,7 @@
 /* The controller of volumes: on the leading master it keeps the records equal to what exists, takes operations through their phases, and
  * keeps standby copies up to date. Threads: the loop's. */
+#include <stdlib.h>
+
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/controllers/volumes/volume_moves.h"
@@ -15,6 +17,7 @@ struct volumes {
   struct controller controller;
   struct volume_moves moves;
   struct volume_passes passes;
+  struct api_smap seen; /* of volumes_reconcile() */
 };
 
 static void run_soon(void *arg) {
@@ -35,6 +38,7 @@ static void stop(void *arg) {
   struct volumes *v = arg;
   volume_moves_fini(&v->moves);
   volume_passes_fini(&v->passes);
+  api_smap_clear(&v->seen, free);
 }
 
 static void copy_volumes(struct volumes *v, struct volume_edit *edit) {
@@ -48,7 +52,10 @@ static void run(void *arg) {
   struct volumes *v = arg;
   const struct controller_context *ctx = v->controller.ctx;
   bool leads = ctx->store->is_connected(ctx->host) && ctx->nodes->can_connect(ctx->host) && controller_leads(ctx);
-  controller_run_in(&v->controller, leads && !has_operations(ctx->cache) ? IDLE : BUSY);
+  bool idle = leads && !has_operations(ctx->cache);
+  controller_run_in(&v->controller, idle ? IDLE : BUSY);
+  if (idle)
+    api_smap_clear(&v->seen, free);
   if (ctx->store->is_connected(ctx->host) && !controller_leads(ctx))
     stop(v);
   if (!leads || v->controller.storing || ctx->cache->revision < v->controller.revision) /* the change of the cache starts the next round */
@@ -57,7 +64,7 @@ static void run(void *arg) {
   struct volume_edit edit = volume_edit_begin(ctx->writer, txn, "apiserver");
   if (!cluster_is_held(ctx->cache))
     copy_volumes(v, &edit);
-  volumes_reconcile(&edit);
+  volumes_reconcile(&edit, &v->seen);
   volume_edit_end(&edit);
   if (storec_txn_ops(txn))
     controller_commit(&v->controller, txn);

@@ -204,6 +204,7 @@ void volume_operation_advance(struct volume_edit *edit, const struct volume_grou
 struct progress {
   const struct volume_edit *edit;
   const Model__VolumeOperation *operation;
+  int64_t since_ms;                        /* start of the phase, for its time limits */
   char waits_for[VOLUME_TEXT], error[512]; /* "": nothing */
 };
 
@@ -256,7 +257,7 @@ static void check_progress(struct progress *p, const struct volume_group *group)
     if (is_reported(p->edit->cache, group->records[i]))
       continue;
     snprintf(p->waits_for, sizeof p->waits_for, "node %.63s does not have the copy of %.64s", op->node, group->records[i]->name);
-    if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && p->edit->now_ms - op->since_ms > NODE_LIMIT_MS)
+    if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && p->edit->now_ms - p->since_ms > NODE_LIMIT_MS)
       snprintf(p->error, sizeof p->error, "%s", p->waits_for);
   }
 }
@@ -268,12 +269,12 @@ static void check_limits(struct progress *p) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(op->node));
   if (!api_cache_node(cache, PB_STR(op->node), NULL))
     snprintf(p->error, sizeof p->error, "node %.63s was removed", op->node);
-  else if (node_is_gone(cache, op->node) && now - (status ? status->since_ms : op->since_ms) > NODE_LIMIT_MS)
+  else if (node_is_gone(cache, op->node) && now - (status ? status->since_ms : p->since_ms) > NODE_LIMIT_MS)
     snprintf(p->error, sizeof p->error, "node %.63s is not responding", op->node);
   else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && op->stopped_ms && now - op->stopped_ms > MOVE_STOP_LIMIT_MS)
     snprintf(p->error, sizeof p->error, "the downtime would have been too long: %s",
              op->phase == PHASE(STOP) ? p->waits_for : "the volumes are changing too quickly");
-  else if ((op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD)) && p->waits_for[0] && now - op->since_ms > STOP_LIMIT_MS)
+  else if ((op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD)) && p->waits_for[0] && now - p->since_ms > STOP_LIMIT_MS)
     snprintf(p->error, sizeof p->error, "%s after %d minutes", p->waits_for, (int)(STOP_LIMIT_MS / 60000));
 }
 
@@ -303,9 +304,9 @@ static bool correct_times(struct volume_edit *edit, const struct volume_group *g
   return true;
 }
 
-void volume_operation_step(struct volume_edit *edit, const struct volume_group *group) {
+void volume_operation_step(struct volume_edit *edit, const struct volume_group *group, int64_t seen_ms) {
   const Model__VolumeOperation *op = group->operation;
-  struct progress p = {.edit = edit, .operation = op};
+  struct progress p = {.edit = edit, .operation = op, .since_ms = op->since_ms > seen_ms ? op->since_ms : seen_ms};
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP || correct_times(edit, group))
     return;
   check_progress(&p, group);

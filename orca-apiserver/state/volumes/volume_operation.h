@@ -42,7 +42,8 @@ Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Mo
 void volume_operation_advance(struct volume_edit *edit, const struct volume_group *group);
 /* Ends the operation, and leaves the volumes as they were. Not in the phase WRITE_BACK, where it does nothing. */
 void volume_operation_fail(struct volume_edit *edit, const struct volume_group *group, const char *error);
-/* Does what follows from the nodes' reports and the time. */
-void volume_operation_step(struct volume_edit *edit, const struct volume_group *group);
+/* Does what follows from the nodes' reports and the time. seen_ms: when this master first saw the current phase. The phase's time limits
+ * count from then at the earliest, because the master that began it may have a slow clock. */
+void volume_operation_step(struct volume_edit *edit, const struct volume_group *group, int64_t seen_ms);
 
 #endif

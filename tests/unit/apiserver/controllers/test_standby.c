@@ -77,11 +77,13 @@ static void commit(struct world *w, struct volume_edit *edit) {
   api_commit(&w->api, edit->txn, api_ignore_commit, NULL);
 }
 
+static struct api_smap seen;
+
 static void reconcile(struct world *w, const char *node) {
   for (int round = 0; round < 4; round++) {
     put_node(w, node, READY);
     struct volume_edit edit = begin(w);
-    volumes_reconcile(&edit);
+    volumes_reconcile(&edit, &seen);
     commit(w, &edit);
   }
 }

@@ -17,6 +17,7 @@
 #define DAY_MS INT64_C(86400000)
 
 static int64_t now;
+static struct api_smap seen;
 
 /* ---- the cluster ---- */
 
@@ -114,7 +115,7 @@ static void reconcile(struct world *w) {
   for (int round = 0;; round++) {
     struct volume_edit edit = begin(w);
     assert_true(round < 10);
-    volumes_reconcile(&edit);
+    volumes_reconcile(&edit, &seen);
     if (!commit(w, &edit))
       return;
   }
@@ -133,6 +134,7 @@ static const char *new_copy(struct world *w) {
 /* shop/data is ready on n2, and its service is stopped. */
 static void put_ready(struct world *w, const char *device) {
   now = T0;
+  api_smap_clear(&seen, free);
   put_node(w, "n1", NULL, NULL);
   put_node(w, "n2", NULL, NULL);
   put_database(w, device);
@@ -351,6 +353,25 @@ static void a_failed_task_leaves_the_volume_as_it_was(void **state) {
   assert_non_null(strstr(data(w)->last_operation->error, "no space left"));
 }
 
+static void a_request_through_a_master_with_a_slow_clock_gets_its_whole_timeout(void **state) {
+  struct world *w = *state;
+  struct err err;
+  put_ready(w, NULL);
+  struct volume_edit edit = begin(w);
+  edit.now_ms -= 3600000;
+  assert_int_equal(volume_begin_reset(&edit, data(w), "reset-1", "", &err), 0);
+  commit(w, &edit);
+  reconcile(w);
+
+  now += 590000;
+  reconcile(w);
+  assert_non_null(data(w)->operation);
+
+  now += 20000;
+  reconcile(w);
+  assert_non_null(strstr(data(w)->last_operation->error, "after 10 minutes"));
+}
+
 /* Returns whether a loader on n2 may start on the copy. */
 static bool loader_gets(struct world *w, const char *copy) {
   Model__Instance loader = MODEL__INSTANCE__INIT;
@@ -536,6 +557,7 @@ int main(void) {
       IN_WORLD(only_a_whole_list_loses_a_volume),
       IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),
       IN_WORLD(a_failed_task_leaves_the_volume_as_it_was),
+      IN_WORLD(a_request_through_a_master_with_a_slow_clock_gets_its_whole_timeout),
       IN_WORLD(the_loader_of_a_failed_restore_does_not_get_the_active_copy),
       IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
       IN_WORLD(a_copy_in_use_outlives_a_state_from_before_its_move),
