@@ -13,6 +13,8 @@
 #include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
 
+#define PREPARE_AGAIN (10 * NS_PER_SEC) /* while no record confirms a new volume: it may have been pruned before it was reported */
+
 /* ---- life ---- */
 
 struct agent_instance *agent_instance_add(struct agent_step *s, const char *project, const char *service, uint64_t number, const char *sidecar) {
@@ -232,7 +234,7 @@ static int check_assigned(const struct agent_step *s, struct agent_instance *i, 
 static void create(struct agent_step *s, struct agent_instance *i) {
   struct err err;
   const Model__ServiceSpec *spec = agent_instance_spec(i);
-  bool later = in_backoff(s, i);
+  bool later = in_backoff(s, i) && !i->prepared; /* PREPARE_AGAIN delays nothing */
   if (later && !i->checked)
     return;
   if (!later && check_assigned(s, i, &err) < 0) {
@@ -276,8 +278,13 @@ static void create(struct agent_step *s, struct agent_instance *i) {
       i->next_try = network->next_try;
     return;
   }
-  if (i->prepared && agent_instance_waits_for_volume(s, i, false)) /* until its record says that the new volume exists */
+  if (i->prepared && agent_instance_waits_for_volume(s, i, false)) { /* until its record says that the new volume exists */
+    if (!i->next_try)
+      i->next_try = s->now.mono_ns + PREPARE_AGAIN;
     return;
+  }
+
+  i->next_try = 0;
   agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_CREATING, "%s", "");
   if (network && network->state != AGENT_NETWORK_READY)
     return;
@@ -476,8 +483,10 @@ void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i) {
     return;
   }
   /* The delay is over: clear it, so that it causes no further ticks. */
-  if (i->next_try && !in_backoff(s, i))
+  if (i->next_try && !in_backoff(s, i)) {
     i->next_try = 0;
+    i->prepared = false;
+  }
   if (*i->sidecar && !agent_sidecar_may_act(s, i))
     return;
   if (i->want == AGENT_WANT_STOP || i->want == AGENT_WANT_NONE)

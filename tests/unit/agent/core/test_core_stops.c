@@ -96,12 +96,51 @@ static void test_a_replacement_waits_for_the_stop_of_its_volumes_user(void **sta
   }
 }
 
+static void assign_new_volume(bool confirmed) {
+  Node__VolumeBinding binding = NODE__VOLUME_BINDING__INIT, *bindings[] = {&binding};
+  binding.source = PB_BORROW("v1");
+  binding.copy = PB_BORROW("shop.v1");
+  binding.wait = confirmed ? NULL : PB_BORROW("volume shop/v1 is being created");
+  PB_SET(&binding, fill, !confirmed);
+
+  Node__Assignment *plain = rig_assignment(STORES, 0), bound = *plain;
+  bound.volumes = bindings;
+  bound.n_volumes = 1;
+
+  Node__DesiredState desired = NODE__DESIRED_STATE__INIT;
+  desired.assigned = (Node__Assignment *[]){&bound};
+  desired.n_assigned = 1;
+  rig_step(&(struct agent_event){.kind = AGENT_EV_DESIRED, .desired = &desired});
+  pb_free(plain);
+}
+
+/* `docker volume prune` can delete a new volume before any report has listed it. */
+static void test_an_unconfirmed_volume_is_created_again(void **state) {
+  (void)state;
+  rig_wanted(7, STORES);
+  assign_new_volume(false);
+  rig_until(AGENT_OP_PREPARE);
+  rig_run_for(2);
+  assert_true(agent_core_find(&rig.core, "shop/db.1")->prepared);
+
+  assert_true(rig_advance(rig.now + 10 * NS_PER_SEC));
+  rig_until(AGENT_OP_PREPARE);
+  rig_run_for(2);
+  assert_int_equal(agent_core_find(&rig.core, "shop/db.1")->c.state, AGENT_C_NONE);
+
+  assign_new_volume(true);
+  rig_run_for(2);
+  assert_int_equal(agent_core_find(&rig.core, "shop/db.1")->c.state, AGENT_C_RUNNING);
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_stop_that_hangs),
       cmocka_unit_test(test_a_stop_that_is_refused),
       cmocka_unit_test(test_an_instance_runs_on_without_its_revision),
       cmocka_unit_test(test_a_replacement_waits_for_the_stop_of_its_volumes_user),
+      cmocka_unit_test(test_an_unconfirmed_volume_is_created_again),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
