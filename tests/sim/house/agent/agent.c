@@ -197,7 +197,7 @@ static void describe_container(const struct agent *a, const struct agent_instanc
   *ret = (struct agent_container){.ours = true,
                                   .number = i->number,
                                   .epoch = i->assigned->instance->epoch,
-                                  .revision = i->assigned->instance->revision,
+                                  .revision = agent_container_revision(i->assigned),
                                   .restart = (uint8_t)agent_instance_restart(i),
                                   .stops_on_partition = agent_instance_stops_on_partition(i)};
   agent_container_name(&a->core, i, ret->name);
