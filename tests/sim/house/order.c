@@ -21,6 +21,7 @@ static struct {
   bool db_started, app_started, seed_started, migrated[SERIALS];
   struct {
     bool seen, finished, completed;
+    bool replaced; /* terminated before it had finished, so another instance must run even if it still finishes */
     uint64_t revision, generation;
   } seeds[NUMBERS]; /* the instances of the one-shot service */
 } o;
@@ -55,11 +56,12 @@ void order_changed(const char *key, const uint8_t *value, size_t len) {
   Model__Instance *m = (Model__Instance *)pb_unpack(&model__instance__descriptor, value, len, &err);
   typeof(o.seeds[0]) *own = &o.seeds[m->number % NUMBERS];
   for (unsigned n = 0; n < NUMBERS && !own->seen; n++)
-    if (o.seeds[n].completed && o.seeds[n].revision == m->revision && o.seeds[n].generation == m->generation)
+    if (o.seeds[n].completed && !o.seeds[n].replaced && o.seeds[n].revision == m->revision && o.seeds[n].generation == m->generation)
       house_fault("seed.%u has completed, and seed.%" PRIu64 " is to run again", n, m->number);
   if (m->completed && !own->finished)
     house_fault("seed.%" PRIu64 " was stopped, and is said to have completed", m->number);
   own->seen = true;
+  own->replaced |= m->desired != MODEL__DESIRED__DESIRED_RUN && !own->finished;
   own->completed |= m->completed;
   own->revision = m->revision;
   own->generation = m->generation;
