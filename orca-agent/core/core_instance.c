@@ -234,7 +234,7 @@ static int check_assigned(const struct agent_step *s, struct agent_instance *i, 
 static void create(struct agent_step *s, struct agent_instance *i) {
   struct err err;
   const Model__ServiceSpec *spec = agent_instance_spec(i);
-  bool later = in_backoff(s, i) && !i->prepared; /* PREPARE_AGAIN delays nothing */
+  bool later = in_backoff(s, i) && !i->prepared; /* the PREPARE_AGAIN timer is not a backoff */
   if (later && !i->checked)
     return;
   if (!later && check_assigned(s, i, &err) < 0) {

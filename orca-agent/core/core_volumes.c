@@ -139,8 +139,8 @@ static bool may_precede(const struct agent_instance *other, const struct agent_i
   return other->want == AGENT_WANT_NONE;
 }
 
-/* The scheduler starts no instance before the one that it replaces has ended. However, it does not know of one that a restored state lacks, and it
- * creates the replacement of a lost instance before that instance's node returns. */
+/* Prevents two containers from writing to one volume. The scheduler normally stops an instance before it starts the replacement, but cannot do so
+ * for an instance that is missing from a restored cluster state, or whose node was lost and has returned. */
 bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i) {
   for (size_t n = 0; i->assigned && i->assigned->n_volumes && n < s->core->count; n++) {
     const struct agent_instance *other = s->core->instances[n];

@@ -144,7 +144,7 @@ static void start_step(struct run *run) {
                        on_step_started, run);
 }
 
-/* Gives a missing source a clearer error than its mount would. */
+/* Checks that the source volume exists, because Docker's mount error would be unclear. */
 static void on_source(void *arg, const struct docker_reply *reply) {
   struct run *run = arg;
   if (reply->code == ERR_NONE || (reply->code == ERR_NOT_FOUND && run->task->from_defined))

@@ -85,8 +85,8 @@ static uint64_t base_in_flight(const struct api_report_batch *r, const char *key
   return (uintptr_t)api_smap_get(&r->flight_bases, key);
 }
 
-/* Returns the node whose status the write in flight creates, or NULL. A node's removal deletes its status, so the status's revision cannot
- * distinguish a new node from a removed one. */
+/* Returns the node's name if the pending write creates a node status, and NULL otherwise. Such a write must also require the node's record,
+ * because a removed node has no status either. */
 static const char *node_of_new_status(const struct api_report_batch *r, const char *key) {
   if (strncmp(key, KEY_NODE_STATUS, strlen(KEY_NODE_STATUS)) != 0 || base_in_flight(r, key))
     return NULL;

@@ -82,7 +82,7 @@ static bool is_broken(const struct installed *now) {
   return false;
 }
 
-/* A version that works may have run for months since its update failed, so the node must not revert to an older one. */
+/* Prefers the installed version unless it is broken or being retried, because the packages in last-good/ may be months older. */
 static enum rollback_target choose_rollback(const struct installed *now, const struct package_order *order, unsigned new_format) {
   if (new_format != now->state_format)
     return ROLLBACK_NONE;

@@ -125,7 +125,7 @@ static bool step_revision(struct move_images *images, struct api_smap *before, c
   return ready;
 }
 
-/* The node asks any master for images and credentials, and an earlier one would deny them. */
+/* All masters must support prefetching: the node may ask any of them for images and credentials, and an older version would deny the request. */
 static bool is_supported(const struct api_cache *cache, const char *node) {
   return node_has_feature_level(cache, node, FEATURE_LEVEL_OPERATIONS) && masters_have_feature_level(cache, FEATURE_LEVEL_OPERATIONS);
 }

@@ -17,7 +17,7 @@ struct volumes {
   struct controller controller;
   struct volume_moves moves;
   struct volume_passes passes;
-  struct api_smap seen; /* of volumes_reconcile() */
+  struct api_smap seen; /* when this master first saw each phase of an operation */
 };
 
 static void run_soon(void *arg) {

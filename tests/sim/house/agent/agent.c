@@ -242,7 +242,7 @@ static void note_start(const struct part *p, const struct agent_action *act) {
     c->start_version = p->agent.core.desired_version;
 }
 
-/* Docker cannot create a volume with the options of docker_mount_require_volume(). */
+/* Returns whether the agent's mount makes Docker fail if the volume is missing: see docker_mount_require_volume(). */
 static bool requires_volume(const struct agent *a, const struct agent_instance *i) {
   AUTO_JSON json_t *mounts = json_array();
   volume_mounts_add(mounts, &a->core, i, agent_instance_spec(i), "");

@@ -1,4 +1,6 @@
 /* Which image a revision runs, where an engine's image store gives local images digests too. */
+#include <stdio.h>
+
 #include "common/loop.h"
 #include "common/spec/spec.h"
 #include "tests/unit/agent/core/core_rig.h"
@@ -182,7 +184,7 @@ static void prefetch(const char *keys, const char *given) {
   rig_begin(7, false);
   rig_come_up();
   rig_run_for(1);
-  strcpy(rig.core.wasm_image, "orca-wasm:0123456789abcdef");
+  snprintf(rig.core.wasm_image, sizeof rig.core.wasm_image, "%s", "orca-wasm:0123456789abcdef");
 
   Model__Revision revision = MODEL__REVISION__INIT;
   Node__Assignment a = NODE__ASSIGNMENT__INIT;

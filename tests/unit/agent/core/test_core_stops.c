@@ -71,7 +71,7 @@ static void assign_replacement(void) {
   pb_free(list[1]);
 }
 
-/* A removed node that rejoins gets both orders at once. */
+/* When a removed node rejoins, one update tells it to stop the old instance and to start the replacement. */
 static void test_a_replacement_waits_for_the_stop_of_its_volumes_user(void **state) {
   (void)state;
   for (int inspected = 0; inspected < 2; inspected++) {
