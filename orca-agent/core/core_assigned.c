@@ -3,12 +3,12 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/logs/last_lines.h"
 #include "common/cleanup.h"
 #include "orca-agent/core/core_internal.h"
 #include "orca-agent/wasm/wasm_spec.h"
 
 #define FAILURES_TAKEN_OVER 12u /* more failures do not increase the delay */
-#define LAST_LINES_MAX 4096u
 
 /* Continues a crash loop after a restart of the agent: restores the restart count, the backoff and the last log lines. Crashes that this process has
  * already seen are added. */
@@ -47,7 +47,7 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
   agent_copy(i->ended_by, sizeof i->ended_by, PB_STR(past->ended_by));
   i->last_exit = past->exit_code;
   i->last_oom = past->oom_killed;
-  bool has_log_tail = past->has_last_lines && past->last_lines.len <= LAST_LINES_MAX;
+  bool has_log_tail = past->has_last_lines && past->last_lines.len <= LAST_BYTES;
   if (has_log_tail) {
     i->last_lines = xmemdup(past->last_lines.data, past->last_lines.len);
     i->last_lines_len = past->last_lines.len;

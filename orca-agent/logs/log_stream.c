@@ -35,7 +35,8 @@
 /* How long the connection to Docker stays open for a paused reader. A new connection is expensive: Docker then unpacks all rotated files. */
 #define PAUSE_LIMIT (20 * NS_PER_SEC)
 #define REMOVAL_WAIT NS_PER_SEC /* for readers that take nothing, */
-#define REMOVAL_WAITS 10u       /* multiplied by this for readers that take lines slowly */
+#define REMOVAL_WAITS 10u       /* multiplied by this for readers that take lines slowly, */
+#define JOB_REMOVAL_WAITS 600u  /* and by this for a user who follows a job, whose output may be its result */
 
 struct held {
   struct log_streams *all;
@@ -313,8 +314,25 @@ static bool is_running(const struct log_stream *s, const struct agent_instance *
   return i && i->c.state == AGENT_C_RUNNING && strcmp(i->c.id, s->container) == 0;
 }
 
+/* A read that began while the container was running may predate its last lines. */
+static bool is_last_read(const struct log_stream *s) {
+  return s->seen_state != AGENT_C_RUNNING && s->seen_state != AGENT_C_UNKNOWN;
+}
+
+/* Ends a stream whose instance has ended. A user is told if the container was removed before its last lines were read. */
+static void end_following(struct log_stream *s) {
+  Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
+  PB_SET(&chunk, lost, true);
+  if (s->call && s->container[0] && !s->read_to_end && log_stream_push(s, &chunk) != 0) {
+    s->starved = true; /* again when there is credit */
+    return;
+  }
+
+  end_stream(s, NULL);
+}
+
 static void after_reading(struct log_stream *s) {
-  s->caught_up = true;
+  s->caught_up = !s->follow || is_last_read(s);
   release(s->all, false, NULL);
   const struct agent_instance *i = instance_of(s);
   if (!s->follow || (s->is_feed && !s->viewers)) {
@@ -331,7 +349,7 @@ static void after_reading(struct log_stream *s) {
   } else if (i && ended_for_good(i) && i->c.state != s->seen_state) {
     log_stream_read_in(s, 0); /* the read may predate the last lines */
   } else if (ended_for_good(i)) {
-    end_stream(s, NULL);
+    end_following(s);
   } else if (is_running(s, i)) {
     sleep_until_written(s);
   } else {
@@ -371,6 +389,7 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
     widen(s);
     return;
   }
+  s->read_to_end = is_last_read(s);
   s->tail = DOCKER_LOGS_ALL; /* the start time applied only to the first read */
   if (s->file.fd >= 0)
     s->from = FROM_PLACE;
@@ -613,15 +632,29 @@ static uint64_t lines_taken(const struct log_streams *all, const char *instance)
   return taken;
 }
 
+static bool is_followed_job(const struct log_streams *all, const char *instance) {
+  const struct agent_instance *i = agent_core_find(all->agent->core, instance);
+  if (!i || !agent_instance_is_job(i) || i->c.state != AGENT_C_EXITED)
+    return false;
+
+  for (const struct log_stream *s = all->streams; s; s = s->next)
+    if (s->call && s->follow && !s->caught_up && strcmp(s->instance, instance) == 0)
+      return true;
+  return false;
+}
+
 static void on_limit(void *arg) {
   struct held *h = arg;
   uint64_t taken = lines_taken(h->all, h->removal.instance);
-  bool slow = taken != h->lines && ++h->waits < REMOVAL_WAITS;
+  h->waits++;
+  bool slow = taken != h->lines && h->waits < REMOVAL_WAITS;
+  bool followed = h->waits < JOB_REMOVAL_WAITS && is_followed_job(h->all, h->removal.instance);
   h->lines = taken;
-  if (!slow)
-    release(h->all, false, h);
-  else
+
+  if (slow || followed)
     loop_timer_in(h->all->agent->loop, &h->limit, REMOVAL_WAIT);
+  else
+    release(h->all, false, h);
 }
 
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {

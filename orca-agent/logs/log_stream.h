@@ -2,7 +2,8 @@
  *
  * To follow a log, it is read repeatedly (docker_logs.h), each time from the last line sent, which its mark identifies; a silent container wakes the
  * stream when it writes. This handles restarts of the container, rotation, a restart of Docker and paused readers in the same way. No line is sent
- * twice, and only lines that were rotated away unread are missing (LogChunk.lost). Threads: the loop's. */
+ * twice, and only lines that were deleted unread are missing. LogChunk.lost marks the gap: with lines after a rotation, and without lines after the
+ * container's removal. Threads: the loop's. */
 #ifndef ORCA_AGENT_LOGS_LOG_STREAM_H
 #define ORCA_AGENT_LOGS_LOG_STREAM_H
 

@@ -6,10 +6,8 @@
 #ifndef ORCA_AGENT_LOGS_LOG_TAIL_H
 #define ORCA_AGENT_LOGS_LOG_TAIL_H
 
+#include "common/logs/last_lines.h"
 #include "orca-agent/context.h"
-
-#define LAST_LINES 10u
-#define LAST_BYTES ((size_t)4096)
 
 struct last_lines {
   char text[2 * LAST_BYTES];

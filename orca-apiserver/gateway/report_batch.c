@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/logs/last_lines.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/node_faults.h"
@@ -19,8 +20,7 @@
 #define TAKE_BYTES ((size_t)2 << 20) /* and 4 MiB */
 #define FULL_WRITES 10000u
 #define FULL_EVENTS 2000u
-#define STATUS_MAX ((size_t)12 << 10) /* bytes of an instance's status */
-#define LAST_LINES_MAX 4096u
+#define STATUS_MAX ((size_t)12 << 10)     /* bytes of an instance's status */
 #define NODE_STATUS_MAX ((size_t)1 << 20) /* bytes of a node's */
 #define IMAGE_MAX 512u
 
@@ -216,7 +216,7 @@ static bool is_address(const char *text) {
 }
 
 static bool is_tail_of_log(const ProtobufCBinaryData *lines) {
-  return !lines->len || (lines->len <= LAST_LINES_MAX && !memchr(lines->data, 0, lines->len) && pb_utf8_valid((const char *)lines->data, lines->len));
+  return !lines->len || (lines->len <= LAST_BYTES && !memchr(lines->data, 0, lines->len) && pb_utf8_valid((const char *)lines->data, lines->len));
 }
 
 /* A restarted agent doesn't know how the previous run of an instance ended: the earlier report is kept. */

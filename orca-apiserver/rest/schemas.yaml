@@ -2651,6 +2651,7 @@ schemas:
     properties:
       instance: {type: string}
       text: {type: string}
+      lines_missing: {type: boolean, description: "The stream may lack lines at this position."}
 
   TextChunk:
     type: object

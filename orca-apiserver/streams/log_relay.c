@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "common/logs/last_lines.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
@@ -19,9 +20,12 @@
 #include "orca-apiserver/streams/sidecar_query.h"
 
 #define SOURCES_MAX 1000u
-#define CHUNKS_MAX 4u /* chunks buffered of one source; then its stream is paused */
+#define CHUNKS_MAX 4u         /* chunks buffered of one source; then its stream is paused */
+#define UTF8_CHARACTER_MAX 4u /* bytes */
 #define PIECE ((size_t)60 << 10)
 #define RETRY (500 * NS_PER_MS)
+#define ENDED_RUN_TIMEOUT (10 * NS_PER_SEC) /* for the unreachable node of a run that has ended */
+#define END_MISSING "the last lines may be missing: they could not be read before the container was removed"
 
 struct chunk {
   Node__Item *item;
@@ -42,6 +46,7 @@ struct source { /* one instance; with `previous` or `requests`, one node */
   bool away;  /* currently not readable */
   bool known; /* it still exists in the store */
   bool held, told_away, in_pieces, lost;
+  bool end_lost; /* its container was removed before the agent had read all of its log */
   int64_t retry_at;
   char note[200]; /* to be written after the buffered lines */
 };
@@ -54,10 +59,12 @@ struct relay {
   uint32_t member;  /* only its instances; 0: all */
   bool job;         /* its runs are instances; the last lines of finished ones are stored with the run */
   bool follow, events, timestamps, begun, any_output;
-  bool previous;      /* what nodes have kept of removed instances */
-  bool requests;      /* what the proxies have answered, instead of what instances have written */
-  int64_t created_ms; /* of the service or job */
-  uint64_t run;       /* only this run of a job, and the stream ends with it; 0: all */
+  bool previous;       /* what nodes have kept of removed instances */
+  bool requests;       /* what the proxies have answered, instead of what instances have written */
+  int64_t created_ms;  /* of the service or job */
+  uint64_t run;        /* only this run of a job, and the stream ends with it; 0: all */
+  uint64_t read_whole; /* the newest instance whose log was read to its end */
+  int64_t give_up_at;  /* on the unreachable node of `run`; 0: not waiting for it */
   uint64_t tail;
   bool has_tail;
   int64_t since_ns;
@@ -176,14 +183,16 @@ static void end_partial_line(struct relay *r, struct buf *out) {
   r->partial = NULL;
 }
 
+enum note_kind { NOTE_STATE, NOTE_LINES_MISSING };
+
 /* Writes a note, such as a lost connection, which would otherwise look like an idle log. Notes are plain text. */
-static void write_note(struct relay *r, struct buf *out, const char *instance, const char *text) {
+static void write_note(struct relay *r, struct buf *out, enum note_kind kind, const char *instance, const char *text) {
   if (r->events) {
     buf_add_str(out, "event: note\ndata: {\"instance\":\"");
     buf_add_str(out, instance);
     buf_add_str(out, "\",\"text\":");
     add_quoted(out, (const uint8_t *)text, strlen(text));
-    buf_add_str(out, "}\n\n");
+    buf_add_str(out, kind == NOTE_LINES_MISSING ? ",\"lines_missing\":true}\n\n" : "}\n\n");
     return;
   }
   end_partial_line(r, out);
@@ -266,14 +275,15 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
     }
   s->told_away = false;
   s->live |= PB_GET(item->log, live, false);
-  s->lost |= PB_GET(item->log, lost, false);
   if (item->log->n_lines) {
+    s->lost |= PB_GET(item->log, lost, false);
     s->chunks[s->count++] = (struct chunk){item, loop_now(s->relay->request->api->loop)};
     if (s->count == CHUNKS_MAX) {
       s->held = true;
       bus_call_hold(s->call);
     }
   } else {
+    s->end_lost |= PB_GET(item->log, lost, false);
     pb_free(item);
   }
   wake(s->relay);
@@ -286,6 +296,8 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   s->call = NULL;
   s->held = false;
   s->over = true;
+  if (!s->end_lost && s->number > s->relay->read_whole)
+    s->relay->read_whole = s->number;
   wake(s->relay);
 }
 
@@ -459,7 +471,7 @@ static void remove_gone_sources(struct relay *r) {
   size_t kept = 0;
   for (size_t i = 0; i < r->count; i++) {
     struct source *s = r->sources[i];
-    if (!s->known && !s->count && (s->over || s->away || !s->call))
+    if (!s->known && !s->count && !s->end_lost && (s->over || s->away || !s->call))
       source_free(s);
     else
       r->sources[kept++] = s;
@@ -484,7 +496,7 @@ static void open_due_streams(struct relay *r, struct buf *out) {
     if (!s->told_away && out) {
       char text[160];
       snprintf(text, sizeof text, "the %s on node %s is not connected", r->requests ? "proxy" : "agent", s->node);
-      write_note(r, out, s->id, text);
+      write_note(r, out, NOTE_STATE, s->id, text);
     }
     s->told_away = s->told_away || out;
     s->over = !r->follow;
@@ -513,7 +525,7 @@ static void emit(struct source *s, int64_t until, struct buf *out) {
     instance_id(s->id, s->relay->project, s->relay->name, s->number);
   }
   if (s->lost)
-    write_note(s->relay, out, s->id,
+    write_note(s->relay, out, NOTE_LINES_MISSING, s->id,
                s->relay->requests ? "lines are missing here: requests arrived faster than they could be read"
                                   : "lines are missing here: they were deleted by log rotation before they were read");
   s->lost = false;
@@ -546,10 +558,18 @@ static int pick(struct relay *r, int64_t *until, int64_t *at) {
 static void write_notes(struct relay *r, struct buf *out) {
   for (size_t i = 0; i < r->count; i++) {
     struct source *s = r->sources[i];
-    if (!*s->note || s->count)
+    if (s->count)
       continue;
-    write_note(r, out, s->id, s->note);
+
+    if (*s->note)
+      write_note(r, out, NOTE_STATE, s->id, s->note);
     s->note[0] = 0;
+
+    if (!s->end_lost || s->call)
+      continue;
+    if (!r->run) /* finish_run() judges the output of a run */
+      write_note(r, out, NOTE_LINES_MISSING, s->id, END_MISSING);
+    s->end_lost = false;
   }
 }
 
@@ -567,11 +587,16 @@ static void write_kept_lines(struct relay *r, struct buf *out) {
   snprintf(text, sizeof text, "run %" PRIu64 " has ended (%s) and its container was removed%s", run->number, api_run_state_text(run->state),
            len ? "; showing the saved log tail" : "; no log was saved");
   if (!r->run) /* not needed when one run was requested */
-    write_note(r, out, id, text);
+    write_note(r, out, NOTE_STATE, id, text);
   const uint8_t *at = run->last_lines.data;
   uint64_t left = 0; /* remaining lines */
   for (size_t i = 0; i < len; i++)
     left += at[i] == '\n' || i + 1 == len;
+
+  bool may_be_cut = left >= LAST_LINES || len > LAST_BYTES - UTF8_CHARACTER_MAX;
+  if (r->run && r->follow && !r->has_tail && may_be_cut)
+    write_note(r, out, NOTE_LINES_MISSING, id, "earlier lines may be missing: the container was removed, and only the end of its log was saved");
+
   for (; len > 0; left--) {
     const uint8_t *end = memchr(at, '\n', len);
     size_t line = end ? (size_t)(end - at) : len;
@@ -593,6 +618,36 @@ static void write_kept_lines(struct relay *r, struct buf *out) {
     at += line;
     len -= line;
   }
+}
+
+/* A run's stream ends with the run, even if its node does not return. */
+static void give_up_unreachable(struct relay *r) {
+  const Model__JobRun *run = kept_run(r);
+  int64_t now = loop_now(r->request->api->loop);
+  bool waits = false;
+  for (size_t i = 0; i < r->count; i++)
+    waits |= !r->sources[i]->over && r->sources[i]->told_away;
+
+  if (!waits || (run && !api_run_is_over(run))) {
+    r->give_up_at = 0;
+    return;
+  }
+
+  if (!r->give_up_at)
+    r->give_up_at = now + ENDED_RUN_TIMEOUT;
+  for (size_t i = 0; i < r->count && now >= r->give_up_at; i++)
+    r->sources[i]->over |= r->sources[i]->away;
+}
+
+/* Reports if the end of a followed run's output was not read. */
+static void finish_run(struct relay *r, struct buf *out) {
+  const Model__JobRun *run = kept_run(r);
+  if (!run || r->read_whole >= run->instance)
+    return;
+
+  char id[INSTANCE_ID_MAX];
+  instance_id(id, r->project, r->name, run->instance);
+  write_note(r, out, NOTE_LINES_MISSING, id, END_MISSING);
 }
 
 static bool is_over(const struct relay *r) {
@@ -624,10 +679,14 @@ static enum api_piece fill(void *arg, struct buf *out) {
   for (int which; out->len < PIECE && (which = pick(r, &until, &at)) >= 0;)
     emit(r->sources[which], until, out);
   write_notes(r, out);
+  if (r->run && r->follow)
+    give_up_unreachable(r);
   if (is_over(r)) {
     end_partial_line(r, out);
     if (r->job && !r->previous && (!r->follow || r->run) && !r->any_output && !resumed)
       write_kept_lines(r, out);
+    else if (r->run && r->follow)
+      finish_run(r, out);
     return API_PIECE_LAST;
   }
   for (size_t i = 0; i < r->count; i++)

@@ -164,7 +164,15 @@ void ctl_print_done(struct ctl *ctl, const char *key, json_t *what) {
   json_decref(out);
 }
 
-bool ctl_stdout_closed(void) {
+static bool stdout_reader_has_left(void) {
   struct pollfd out = {.fd = STDOUT_FILENO}; /* poll() always reports errors and hang-ups */
-  return ferror(stdout) || poll(&out, 1, 0) > 0;
+  return poll(&out, 1, 0) > 0;
+}
+
+bool ctl_stdout_closed(void) {
+  return ferror(stdout) || stdout_reader_has_left();
+}
+
+bool ctl_stdout_failed(void) {
+  return ferror(stdout) && !stdout_reader_has_left();
 }

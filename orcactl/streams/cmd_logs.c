@@ -27,7 +27,8 @@
 #include "orcactl/terminal/text.h"
 
 #define INSTANCES_MAX 1000u
-#define FOLLOWED_MAX 50 /* maximum number of services */
+#define FOLLOWED_MAX 50         /* maximum number of services */
+#define RUN_RECONNECTS_MAX 200u /* in a row, 300 ms apart */
 
 struct seen { /* one instance */
   uint64_t number;
@@ -44,6 +45,7 @@ struct reader {
   struct seen *list;
   size_t count;
   bool timestamps, plain, said_lost, got_some; /* plain: lines without the instance's name */
+  bool lines_missing;
   long long began_ns;
   const struct seen *torn; /* the instance whose line is incomplete on the terminal */
   unsigned label_width;
@@ -180,7 +182,8 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
   }
 }
 
-static void on_note(const json_t *note) {
+static void on_note(struct reader *r, const json_t *note) {
+  r->lines_missing |= json_flag(note, "lines_missing");
   fflush(stdout);
   fprintf(stderr, "orcactl: %s: %s\n", CLEAN(json_text(note, "instance")), CLEAN(json_text(note, "text")));
 }
@@ -192,7 +195,7 @@ static bool on_event(void *arg, const char *event, const char *data) {
   if (json && strcmp(event, "log") == 0)
     on_line(r, json, data);
   else if (json && strcmp(event, "note") == 0)
-    on_note(json);
+    on_note(r, json);
   else if (json && strcmp(event, "start") == 0 && !r->began_ns)
     r->began_ns = strtoll(json_text(json, "time_ns"), NULL, 10);
   json_decref(json);
@@ -222,6 +225,7 @@ static int read_all(struct reader *r, const char *path, bool follow, bool endles
   struct buf url = BUF_INIT((size_t)64 << 10), resume = BUF_INIT((size_t)64 << 10);
   struct err err;
   int code = CTL_OK;
+  unsigned reconnects = 0;
   for (;;) {
     char last_id[64] = "";
     buf_reset(&url);
@@ -231,7 +235,9 @@ static int read_all(struct reader *r, const char *path, bool follow, bool endles
     fflush(stdout);
     if (ctl_stdout_closed() || (rc == 0 && !endless))
       break;
-    if (rc < 0 && (!follow || !r->began_ns || (!ctl->unreachable && err.code != ERR_UNAVAILABLE && err.code != ERR_BUSY))) {
+    reconnects = r->got_some ? 0 : reconnects + 1;
+    bool timeout = !endless && reconnects > RUN_RECONNECTS_MAX;
+    if (rc < 0 && (!follow || !r->began_ns || timeout || (!ctl->unreachable && err.code != ERR_UNAVAILABLE && err.code != ERR_BUSY))) {
       code = ctl_fail(ctl, &err);
       break;
     }
@@ -267,19 +273,26 @@ static int add_option(const struct ctl *ctl, struct buf *query, const char *opti
   return api_add_query(query, option, ctl_value(ctl, option));
 }
 
-int logs_follow_run(struct ctl *ctl, const char *job, long long run, bool *ret_some) {
+enum run_output logs_follow_run(struct ctl *ctl, const char *job, long long run) {
   char path[512], query[80];
   struct err err;
-  struct reader r = {.ctl = ctl, .plain = true, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
-  int code = CTL_FAILED;
   snprintf(query, sizeof query, "events=true&follow=true&run=%lld", run);
-  if (api_service_path(job, "/logs", query, path, &err) < 0)
+  if (api_service_path(job, "/logs", query, path, &err) < 0) {
     ctl_fail(ctl, &err);
-  else
-    code = read_all(&r, path, true, false);
-  *ret_some = r.count != 0;
+    return RUN_OUTPUT_UNAVAILABLE;
+  }
+
+  struct reader r = {.ctl = ctl, .plain = true, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
+  int code = read_all(&r, path, true, false);
   free(r.list);
-  return code;
+
+  if (ctl_stdout_failed()) {
+    fprintf(stderr, "orcactl: failed to write the output: check the free space of its destination\n");
+    return RUN_OUTPUT_INCOMPLETE;
+  }
+  if (code != CTL_OK || r.lines_missing)
+    return r.count ? RUN_OUTPUT_INCOMPLETE : RUN_OUTPUT_UNAVAILABLE;
+  return r.count ? RUN_OUTPUT_PRINTED : RUN_OUTPUT_EMPTY;
 }
 
 static int show(struct ctl *ctl, const char *name) {

@@ -1,5 +1,6 @@
 #include "orcactl/streams/job_follow.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +17,6 @@
 
 #define LOST_TRIES 120 /* every half second, while the apiserver restarts */
 #define LOG_MAX ((size_t)64 << 10)
-#define READER_TRIES 1000 /* 10 ms apart */
 
 struct follow {
   struct ctl *ctl;
@@ -106,36 +106,36 @@ static void start_reader(struct follow *f) {
   if (f->reader)
     return;
   struct ctl own = {.command = f->ctl->command, .context_name = f->ctl->context_name, .tty = f->ctl->tty, .output = f->ctl->output};
-  bool some = false;
+  signal(SIGTERM, SIG_DFL);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (getppid() != parent) /* it has ended before that */
     _exit(1);
   signal(SIGINT, SIG_IGN); /* keep printing output while the run is being stopped */
-  logs_follow_run(&own, json_text(f->last, "job"), json_int(f->last, "run"), &some);
-  fflush(stdout);
-  _exit(some ? 0 : 1);
+  _exit((int)logs_follow_run(&own, json_text(f->last, "job"), json_int(f->last, "run")));
 }
 
-/* Waits for the child process, which ends with the run. Returns whether it printed output. */
-static bool end_reader(struct follow *f) {
+/* Waits for the child process, which ends when it has printed the run's output. That takes as long as the output's consumer needs. */
+static enum run_output end_reader(struct follow *f) {
+  if (!f->reader)
+    return RUN_OUTPUT_EMPTY;
+  if (f->reader < 0)
+    return RUN_OUTPUT_UNAVAILABLE;
+
   int status = 0;
-  if (f->reader <= 0)
-    return false;
-  for (unsigned left = READER_TRIES; waitpid(f->reader, &status, left ? WNOHANG : 0) == 0; left--) {
-    if (left == 1)
-      kill(f->reader, SIGKILL);
-    nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+  if (waitpid(f->reader, &status, 0) < 0) {
+    f->interrupted |= errno == EINTR;
+    return RUN_OUTPUT_INCOMPLETE;
   }
-  return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+  return WIFEXITED(status) ? (enum run_output)WEXITSTATUS(status) : RUN_OUTPUT_INCOMPLETE;
 }
 
 static int finish_run(struct follow *f) {
   const json_t *run = f->last;
   int code = CTL_FAILED;
-  bool printed = end_reader(f);
+  enum run_output output = end_reader(f);
   if (f->ctl->output == CTL_JSON)
     ctl_print_json(f->ctl, run);
-  else if (!printed)
+  else if (output == RUN_OUTPUT_EMPTY || output == RUN_OUTPUT_UNAVAILABLE)
     job_print_log(f->ctl, json_text(run, "log"));
   fflush(stdout);
   if (json_is_integer(json_object_get(run, "exit_code")))
@@ -143,6 +143,12 @@ static int finish_run(struct follow *f) {
   if (strcmp(json_text(run, "state"), "succeeded") == 0)
     code = CTL_OK;
   else if (code == CTL_OK)
+    code = CTL_FAILED;
+
+  bool incomplete = output == RUN_OUTPUT_INCOMPLETE || output == RUN_OUTPUT_UNAVAILABLE;
+  if (incomplete)
+    fprintf(stderr, "orcactl: the output may be incomplete (the run's result: %s)\n", CLEAN(json_text(run, "state")));
+  if (incomplete && f->owned && code == CTL_OK)
     code = CTL_FAILED;
   if (f->interrupted)
     code = 128 + SIGINT;

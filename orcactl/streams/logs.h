@@ -4,8 +4,14 @@
 
 #include "orcactl/core/ctl.h"
 
-/* Prints the output of a run of a job (PROJECT/NAME) until it ends, also over restarts of the apiserver. *ret_some: there was output. Returns an exit
- * code. */
-int logs_follow_run(struct ctl *ctl, const char *job, long long run, bool *ret_some);
+enum run_output {
+  RUN_OUTPUT_PRINTED,
+  RUN_OUTPUT_EMPTY,
+  RUN_OUTPUT_INCOMPLETE,  /* some lines may be missing */
+  RUN_OUTPUT_UNAVAILABLE, /* no line could be read */
+};
+
+/* Prints the output of a run of a job (PROJECT/NAME) until it ends, also over restarts of the apiserver. */
+enum run_output logs_follow_run(struct ctl *ctl, const char *job, long long run);
 
 #endif

@@ -84,10 +84,9 @@ static void print_release(struct deploy *d, const json_t *data) {
   if (!run)
     return;
   struct ctl own = {.command = d->ctl->command, .context_name = d->ctl->context_name, .tty = d->ctl->tty, .output = d->ctl->output};
-  bool some;
   printf("%s  running the release command\n", CLEAN(json_text(data, "service")));
   fflush(stdout);
-  logs_follow_run(&own, json_text(data, "service"), run, &some);
+  logs_follow_run(&own, json_text(data, "service"), run); /* it reports gaps itself, and they do not affect the deploy */
   api_end(&own);
 }
 

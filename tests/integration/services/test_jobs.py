@@ -171,6 +171,33 @@ def test_run_shows_the_output_as_it_comes_and_ctrl_c_stops_it(shared):
     assert shared.ctl("run", IMAGE, "--rm", "--", "/bin/busybox", "seq", "20000").stdout == "".join(f"{n}\n" for n in range(1, 20001))
 
 
+@pytest.mark.long
+def test_run_waits_for_a_slow_consumer_of_its_output(shared):
+    """More output than all buffers hold, read only after the task has ended. The last line is written while a read is paused."""
+    line = "x" * 999
+    script = f"/bin/busybox yes {line} | /bin/busybox head -n 8000; /bin/busybox sleep 2; echo last"
+    with subprocess.Popen([str(BIN / "orcactl"), "run", IMAGE, "--name", "slow", "--", "/bin/busybox", "sh", "-c", script], env=shared.env,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as task:
+        wait_for(lambda: [t for t in shared.api("GET", "/tasks").json()["tasks"] if t["name"] == "slow" and t["status"] not in ("pending", "running")],
+                 message="the task has ended")
+        time.sleep(11)  # longer than a service's container waits for a reader
+        out, said = task.communicate(timeout=60)
+
+    assert (task.returncode, len(out), out[-5:]) == (0, 8000 * 1000 + 5, "last\n"), said
+    wait_for(lambda: not shared.containers("default/slow"), message="it is gone")
+
+
+def test_run_fails_if_its_output_is_incomplete(shared):
+    with open("/dev/full", "w") as full:
+        done = subprocess.run([str(BIN / "orcactl"), "run", IMAGE, "--name", "full", "--", "/bin/busybox", "seq", "20"], env=shared.env, stdout=full,
+                              stderr=subprocess.PIPE, text=True, timeout=60, check=False)
+    assert done.returncode == 1 and "failed to write the output" in done.stderr and "succeeded" in done.stderr, done.stderr
+
+    wait_for(lambda: not shared.containers("default/full"), message="it is gone")
+    late = shared.api("GET", "/api/v1/services/full/logs?project=default&follow=true&run=1").text
+    assert '"lines_missing":true' in late and '"text":"20"' in late, late
+
+
 def test_tasks(shared):
     done = shared.ctl("run", IMAGE, "--name", "once", "-e", "A=b c", "-m", "32Mi", "--cpu", "0.5", "--", "/bin/busybox", "sh", "-c", "echo $A; exit 7", check=False)
     assert done.returncode == 7 and "b c" in done.stdout
