@@ -313,7 +313,7 @@ bool api_view_settled(const struct api_view *v, bool *ok) {
   *ok = true;
   bool has_failed = rollout_is_current(v->rollout, v->service) && has_given_up(v->rollout);
   if (v->service->stopped || (v->replicas == 0 && !has_failed && !(v->spec && v->spec->release))) /* nothing has to start */
-    return v->existing == 0;
+    return v->existing == v->abandoned;
   if (!rollout_is_current(v->rollout, v->service))
     return false;
   if (PB_GET(v->rollout, canary_ready, false))

@@ -585,6 +585,31 @@ static void status_words(void **state) {
   assert_string_equal(word(w), "stopped");
 }
 
+static bool is_settled(struct world *w) {
+  struct api_view v;
+  bool ok;
+  api_view(&w->api.cache, &w->api.stats, api_cache_service(&w->api.cache, "shop", "api", NULL), &v);
+  return api_view_settled(&v, &ok) && ok;
+}
+
+static void a_service_without_replicas_does_not_wait_for_a_lost_node(void **state) {
+  struct world *w = *state;
+  put_service(w, "shop", "api", 2, 0);
+  put_revision(w, "shop", "api", 2, "x:2", NULL);
+  put_rollout(w, "shop", "api", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 2, 2);
+  put_instance(w, "shop", "api", 1, 1, "n1", STOP);
+  assert_false(is_settled(w));
+
+  Model__NodeStatus lost = MODEL__NODE_STATUS__INIT;
+  PB_SET(&lost, state, MODEL__NODE_STATE__NODE_UNREACHABLE);
+  put(w, KEY_NODE_STATUS "n1", &lost.base);
+  assert_true(is_settled(w));
+  assert_string_equal(word(w), "stopping"); /* the container may still be running */
+
+  put_instance(w, "shop", "api", 2, 1, "n2", STOP);
+  assert_false(is_settled(w));
+}
+
 static void times_and_text(void **state) {
   (void)state;
   static const char *const good[] = {"2026-01-02T03:04:05Z", "2026-01-02T03:04:05.678Z", "2026-01-02 03:04:05+01:00", "2024-02-29T23:59:59-11:30"};
@@ -647,6 +672,7 @@ int main(void) {
       T(large_batches_are_split),
       T(texts_are_cut_and_sanitized),
       T(status_words),
+      T(a_service_without_replicas_does_not_wait_for_a_lost_node),
       cmocka_unit_test(times_and_text),
       cmocka_unit_test(the_wanted_state_comes_before_the_reported_phase),
   };
