@@ -108,6 +108,8 @@ void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const
       i->restarts = 0;
       i->crash.failures = 0;
       i->next_try = 0;
+      if (agent_instance_is_job(i)) /* a job's reported end means that it has run */
+        i->ended_ms = 0;
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%s", ""); /* the previous status does not apply, and Docker may be down */
     }
   }

@@ -34,7 +34,8 @@ static void record_end(struct agent_step *s, struct agent_instance *i, int64_t a
   free(i->last_lines);
   i->last_lines = NULL;
   i->last_lines_len = 0;
-  i->ended_ms = at_ns / NS_PER_MS;
+  bool of_another_run = agent_instance_is_job(i) && !agent_instance_is_of_assigned(i); /* a job's reported end means that it has run */
+  i->ended_ms = of_another_run ? 0 : at_ns / NS_PER_MS;
   i->log_tail_ns = 0;
   struct agent_action *act = i->c.id[0] ? agent_add_action(s, AGENT_ACT_LOG_TAIL) : NULL;
   if (!act)

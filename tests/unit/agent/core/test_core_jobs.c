@@ -102,11 +102,34 @@ static void test_a_job_with_a_broken_container(void **state) {
   rig_finish();
 }
 
+/* The agent restarts while it removes the container of the previous epoch, which has exited before or after the new assignment. */
+static void test_an_earlier_epochs_exit_does_not_end_the_run(void **state) {
+  (void)state;
+  for (int exits_first = 0; exits_first < 2; exits_first++) {
+    rig_wanted(5, JOB);
+    rig_run_for(5);
+    if (exits_first)
+      rig_end(&rig.containers[0], 3);
+    rig_run_for(5);
+
+    rig_want(JOB, 2, 1);
+    rig_assign_all();
+    rig_until(AGENT_OP_REMOVE);
+    rig_report_all();
+    rig.pending[0]->late = true;
+    rig_replace_agent();
+    rig_assign_all();
+    rig_run_for(40);
+    assert_int_equal(rig.runs[0][2], 1);
+    rig_finish();
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_job_is_never_started_again),  cmocka_unit_test(test_a_reported_run_is_not_started_again),
       cmocka_unit_test(test_a_reported_exit_is_kept),       cmocka_unit_test(test_a_job_that_started_despite_an_error),
-      cmocka_unit_test(test_a_job_with_a_broken_container),
+      cmocka_unit_test(test_a_job_with_a_broken_container), cmocka_unit_test(test_an_earlier_epochs_exit_does_not_end_the_run),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
