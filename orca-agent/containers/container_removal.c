@@ -1,6 +1,7 @@
 #include "orca-agent/containers/container_removal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -42,8 +43,8 @@ static void remove_now(void *arg) {
   if (r->ctx->agent->closing)
     on_removed(r, &(struct docker_reply){.code = ERR_CANCELLED, .message = "the agent is exiting"});
   else
-    docker_ask(r->ctx->agent->docker, on_removed, r, CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=%d&force=1", r->act.container,
-               !r->keeps_volumes);
+    docker_ask(r->ctx->agent->docker, on_removed, r, CREATE_TIMEOUT, NULL, "DELETE", "/containers/%s?v=%d&force=%d", r->act.container,
+               !r->keeps_volumes, !r->act.only_unstarted);
 }
 
 /* A damaged container that Docker cannot describe is removed without its volumes. */
@@ -51,6 +52,13 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct removal *r = arg;
   if (reply->code == ERR_NOT_FOUND || (reply->code != ERR_NONE && !reply->status)) {
     on_removed(r, reply);
+    return;
+  }
+
+  /* Without `force`, Docker refuses to remove a running container, but not one that has already exited. */
+  const char *status = json_text(json_object_get(reply->json, "State"), "Status");
+  if (r->act.only_unstarted && reply->code == ERR_NONE && strcmp(status, "created") != 0) {
+    on_removed(r, &(struct docker_reply){.code = ERR_CONFLICT, .message = "the container has started"});
     return;
   }
 

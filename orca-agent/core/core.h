@@ -9,6 +9,7 @@
  *   UNKNOWN             inspect                                              inspect
  *   NONE                image, network, prepare, create                      gone
  *   CREATED             start (remove when it is not the wanted epoch)       remove
+ *                       (replace it if an earlier start could repeat a run)
  *   RUNNING             leave (stop when not the wanted epoch, not live)     stop; kill when that hangs
  *   EXITED              start as the restart policy and the backoff say      remove
  *                       (a job's container is kept: its exit is the result)
@@ -101,6 +102,7 @@ struct agent_instance {
   bool past_restored; /* the status reported by an earlier process was restored, or there was none */
   bool checked;       /* the assigned spec is valid */
   bool prepared, recreate, gone;
+  bool no_start_sent;      /* this process requested the container, and has not requested its start yet */
   bool sidecars_ran;       /* all its sidecars have run at one time since its container started */
   bool rejoins;            /* of a sidecar: restarted since its instance's container was, whose network it had */
   bool failed_by_itself;   /* its last run has exited with an error, without having been stopped */
@@ -314,6 +316,7 @@ struct agent_action {
   char text[256];
   const char *severity; /* static */
   uint64_t grace_ms;    /* STOP */
+  bool only_unstarted;  /* REMOVE: fail with ERR_CONFLICT if the container has started */
 };
 
 struct agent_actions {

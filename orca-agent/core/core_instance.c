@@ -58,11 +58,12 @@ static bool needs_slot(enum agent_op op) {
   return op == AGENT_OP_CREATE || op == AGENT_OP_START;
 }
 
-static void begin_op(struct agent_step *s, struct agent_instance *i, enum agent_op op) {
+/* Returns the action, or NULL if there are too many. */
+static struct agent_action *begin_op(struct agent_step *s, struct agent_instance *i, enum agent_op op) {
   struct agent_action *act = agent_add_action(s, AGENT_ACT_INSTANCE);
   if (!act) {
     i->next_try = s->now.mono_ns + AGENT_LOST_RETRY;
-    return;
+    return NULL;
   }
   i->op = op;
   act->op = i->op_id = ++s->core->next_op;
@@ -76,8 +77,11 @@ static void begin_op(struct agent_step *s, struct agent_instance *i, enum agent_
   act->grace_ms = spec ? PB_GET(spec, stop_grace_ms, 10000) : 10000;
   i->changed_seq = s->core->seq;
   i->died_during_start = i->reassigned = false;
+  if (op == AGENT_OP_CREATE || op == AGENT_OP_START)
+    i->no_start_sent = op == AGENT_OP_CREATE;
   if (needs_slot(op))
     s->core->busy_slots++;
+  return act;
 }
 
 void agent_instance_op_end(struct agent_step *s, struct agent_instance *i) {
@@ -302,9 +306,31 @@ static void create(struct agent_step *s, struct agent_instance *i) {
   begin_op(s, i, AGENT_OP_CREATE);
 }
 
+/* Docker may still carry out a start request that timed out, lost its connection or came from an earlier agent process. After a second request, the
+ * late one would run a finished container again. */
+static bool could_run_twice(const struct agent_instance *i) {
+  return i->c.state == AGENT_C_CREATED && !i->no_start_sent && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
+}
+
+/* The new container has another ID, so a late start request fails. */
+static void replace_unstarted(struct agent_step *s, struct agent_instance *i) {
+  if (i->want != AGENT_WANT_RUN) {
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "created: waiting for a master");
+    return;
+  }
+
+  struct agent_action *act = begin_op(s, i, AGENT_OP_REMOVE);
+  if (act)
+    act->only_unstarted = true;
+}
+
 static void start(struct agent_step *s, struct agent_instance *i) {
   if (agent_instance_waits_for_masters(s, i) || agent_instance_waits_for_volume(s, i, false) || agent_instance_waits_for_predecessor(s, i))
     return;
+  if (could_run_twice(i)) {
+    replace_unstarted(s, i);
+    return;
+  }
   if (agent_instance_has_other_copies(s->core, i)) {
     agent_instance_remove(s, i);
     return;

@@ -58,13 +58,6 @@ static bool is_taken(const struct rig_call *by, const char *name) {
   return by_name(name) != NULL;
 }
 
-/* One container is looked at, started and stopped by one at a time. */
-static void late_effects_on(const struct agent_container *c) {
-  for (unsigned n = 0; n < rig.pending_count; n++)
-    if (rig.pending[n]->late && rig.pending[n]->act.op_kind == AGENT_OP_START && strcmp(rig.pending[n]->act.container, c->id) == 0)
-      rig_run_effect(rig.pending[n]);
-}
-
 /* What the shell makes of an action in the moment in which it carries it out. */
 static void carry_out(struct rig_call *p) {
   const struct agent_action *a = &p->act;
@@ -155,7 +148,6 @@ static enum err_code effect(struct rig_call *p) {
   case AGENT_OP_INSPECT:
     if (!c)
       return ERR_NOT_FOUND;
-    late_effects_on(c);
     p->seen = *c;
     return ERR_NONE;
   case AGENT_OP_STOP:
@@ -168,6 +160,8 @@ static enum err_code effect(struct rig_call *p) {
   case AGENT_OP_REMOVE:
     if (!c)
       return ERR_NOT_FOUND;
+    if (a->only_unstarted && c->state != AGENT_C_CREATED)
+      return ERR_CONFLICT;
     if (c->state == AGENT_C_RUNNING)
       rig_end(c, 137);
     rig_remove(by_name(a->container));

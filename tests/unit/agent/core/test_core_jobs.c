@@ -125,11 +125,72 @@ static void test_an_earlier_epochs_exit_does_not_end_the_run(void **state) {
   }
 }
 
+/* Docker carries out the pending start request only after this time, and the agent gets no response. */
+static void delay_start(int64_t seconds) {
+  rig_wanted(5, JOB);
+  rig_until(AGENT_OP_START);
+  rig.pending[0]->late = true;
+  rig.pending[0]->due = rig.now + seconds * NS_PER_SEC;
+}
+
+static void finish_and_expect_one_run(void) {
+  rig_run_for(10);
+  assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
+
+  rig_end(&rig.containers[0], 0);
+  rig_run_for(120);
+  assert_int_equal(rig.starts, 1);
+  assert_int_equal(agent_core_find(&rig.core, "shop/job.1")->phase, MODEL__PHASE__PHASE_EXITED);
+  rig_finish();
+}
+
+static void test_a_late_start_of_an_earlier_agent(void **state) {
+  (void)state;
+  delay_start(60);
+  rig_replace_agent();
+  rig_run_for(5); /* without a master */
+  assert_int_equal(rig.container_count, 1);
+
+  rig_assign_all();
+  finish_and_expect_one_run();
+}
+
+static void test_a_late_start_after_a_timeout_or_a_lost_connection(void **state) {
+  (void)state;
+  static const enum err_code codes[] = {ERR_TIMEOUT, ERR_UNAVAILABLE};
+  for (size_t n = 0; n < sizeof codes / sizeof *codes; n++) {
+    delay_start(60);
+    const struct agent_action *start = &rig.pending[0]->act;
+    rig_step(&(struct agent_event){.kind = AGENT_EV_DONE, .op = start->op, .instance = start->instance, .code = codes[n], .text = "no response"});
+    finish_and_expect_one_run();
+  }
+}
+
+static void test_a_late_start_overtakes_the_replacement(void **state) {
+  (void)state;
+  delay_start(60);
+  struct rig_call *start = rig.pending[0];
+  rig_replace_agent();
+  rig_assign_all();
+  const struct agent_instance *i = agent_core_find(&rig.core, "shop/job.1");
+  while (i->op != AGENT_OP_REMOVE)
+    assert_true(rig_advance(rig.now + NS_PER_SEC));
+
+  rig_run_effect(start);
+  finish_and_expect_one_run();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_a_job_is_never_started_again),  cmocka_unit_test(test_a_reported_run_is_not_started_again),
-      cmocka_unit_test(test_a_reported_exit_is_kept),       cmocka_unit_test(test_a_job_that_started_despite_an_error),
-      cmocka_unit_test(test_a_job_with_a_broken_container), cmocka_unit_test(test_an_earlier_epochs_exit_does_not_end_the_run),
+      cmocka_unit_test(test_a_job_is_never_started_again),
+      cmocka_unit_test(test_a_reported_run_is_not_started_again),
+      cmocka_unit_test(test_a_reported_exit_is_kept),
+      cmocka_unit_test(test_a_job_that_started_despite_an_error),
+      cmocka_unit_test(test_a_job_with_a_broken_container),
+      cmocka_unit_test(test_an_earlier_epochs_exit_does_not_end_the_run),
+      cmocka_unit_test(test_a_late_start_of_an_earlier_agent),
+      cmocka_unit_test(test_a_late_start_after_a_timeout_or_a_lost_connection),
+      cmocka_unit_test(test_a_late_start_overtakes_the_replacement),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
