@@ -406,7 +406,7 @@ static void terminate_instances(struct step *s) {
       i->drop = !i->placed || !i->node_exists || (!i->reported && !may_still_start(s, i));
       if (!i->drop && !i->reported)
         wake_at(s, add_delay(i->since_ms, JOB_UNSEEN_MS));
-    } else if (i->ended && !i->end_reported && is_ahead(s, kept_until, JOB_LAST_LINES_MS)) {
+    } else if (i->ended && (!i->end_reported || s->in->task) && is_ahead(s, kept_until, JOB_LAST_LINES_MS)) {
       wake_at(s, kept_until);
     } else {
       i->stop = true;

@@ -18,6 +18,7 @@
 #include "common/bus/pb.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/logs/last_lines.h"
 #include "common/logs/mark.h"
 #include "orca-agent/logs/docker_logs.h"
 #include "orca-agent/logs/log_feed.h"
@@ -34,9 +35,9 @@
 #define RETRIES 5u
 /* How long the connection to Docker stays open for a paused reader. A new connection is expensive: Docker then unpacks all rotated files. */
 #define PAUSE_LIMIT (20 * NS_PER_SEC)
-#define REMOVAL_WAIT NS_PER_SEC /* for readers that take nothing, */
-#define REMOVAL_WAITS 10u       /* multiplied by this for readers that take lines slowly, */
-#define JOB_REMOVAL_WAITS 600u  /* and by this for a user who follows a job, whose output may be its result */
+#define REMOVAL_WAIT NS_PER_SEC /* how long a removal waits for a reader that takes no lines */
+#define REMOVAL_WAITS 10u       /* number of such waits for a reader that takes lines slowly */
+#define JOB_REMOVAL_WAITS (JOB_OUTPUT_WAIT_SECS * NS_PER_SEC / REMOVAL_WAIT)
 
 struct held {
   struct log_streams *all;
@@ -243,6 +244,11 @@ static void on_patience(void *arg) {
   stop_reading(s); /* and continue from the mark when there is credit */
   if (s->file.fd >= 0 && s->from != FROM_PLACE)
     leave_file(s);
+
+  if (s->file.fd < 0 && s->fresh) {
+    s->from = FROM_MARK;
+    s->tail = s->window = DOCKER_LOGS_ALL;
+  }
 }
 
 static void on_ready(void *arg) {
@@ -314,8 +320,11 @@ static bool is_running(const struct log_stream *s, const struct agent_instance *
   return i && i->c.state == AGENT_C_RUNNING && strcmp(i->c.id, s->container) == 0;
 }
 
-/* A read that began while the container was running may predate its last lines. */
+/* A read that began before the container had stopped may predate its last lines. */
 static bool is_last_read(const struct log_stream *s) {
+  const struct agent_instance *i = instance_of(s);
+  if (s->seen_state == AGENT_C_CREATED)
+    return i && i->c.state == AGENT_C_CREATED;
   return s->seen_state != AGENT_C_RUNNING && s->seen_state != AGENT_C_UNKNOWN;
 }
 
@@ -451,6 +460,12 @@ static void read_again(struct log_stream *s) {
   }
   s->fresh = 0;
   s->began = loop_now(agent->loop);
+  if (s->call && i && i->c.state == AGENT_C_UNKNOWN && i->want == AGENT_WANT_STOP && !i->c.id[0]) {
+    struct err why;
+    err_set(&why, ERR_UNAVAILABLE, "Docker has not reported the state of the container");
+    end_stream(s, &why);
+    return;
+  }
   if (!i || !i->c.id[0]) {
     after_reading(s);
     return;
@@ -634,7 +649,7 @@ static uint64_t lines_taken(const struct log_streams *all, const char *instance)
 
 static bool is_followed_job(const struct log_streams *all, const char *instance) {
   const struct agent_instance *i = agent_core_find(all->agent->core, instance);
-  if (!i || !agent_instance_is_job(i) || i->c.state != AGENT_C_EXITED)
+  if (!i || !agent_instance_is_job(i) || i->phase != MODEL__PHASE__PHASE_EXITED)
     return false;
 
   for (const struct log_stream *s = all->streams; s; s = s->next)

@@ -202,6 +202,13 @@ static enum MHD_Result queue_answer(struct exchange *x) {
     r->stream = NULL;
     api_fail_with(r, ERR_BUSY, "too many streams are open");
   }
+
+  if (r->stream && r->write_timeout_secs) {
+    if (MHD_set_connection_option(x->connection, MHD_CONNECTION_OPTION_TIMEOUT, r->write_timeout_secs) != MHD_YES)
+      return MHD_NO;
+    r->last = true; /* later requests must not inherit the timeout */
+  }
+
   struct MHD_Response *response;
   if (r->upgrade) {
     response = upgrade_response(x);

@@ -89,6 +89,7 @@ struct api_request {
   const struct api_stream_ops *stream;
   void *stream_arg;
   bool stream_over;
+  unsigned write_timeout_secs; /* for a client that does not read the stream; 0: the default */
   const struct api_upgrade_ops *upgrade;
   void *upgrade_arg;
   char accept[32];                               /* Sec-WebSocket-Accept */

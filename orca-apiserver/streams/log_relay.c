@@ -63,7 +63,8 @@ struct relay {
   bool requests;       /* what the proxies have answered, instead of what instances have written */
   int64_t created_ms;  /* of the service or job */
   uint64_t run;        /* only this run of a job, and the stream ends with it; 0: all */
-  uint64_t read_whole; /* the newest instance whose log was read to its end */
+  bool follows_run;    /* `run` was requested by its number with `follow`: missing output is reported */
+  uint64_t last_ended; /* the newest instance whose log was read to its end, or gets a note that it was not */
   int64_t give_up_at;  /* on the unreachable node of `run`; 0: not waiting for it */
   uint64_t tail;
   bool has_tail;
@@ -296,8 +297,12 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   s->call = NULL;
   s->held = false;
   s->over = true;
-  if (!s->end_lost && s->number > s->relay->read_whole)
-    s->relay->read_whole = s->number;
+
+  /* Without any line of a run, its saved lines are used instead. */
+  bool left_to_run = s->end_lost && s->relay->run && !s->mark.ns && !s->count;
+  s->end_lost &= !left_to_run;
+  if (!left_to_run && s->number > s->relay->last_ended)
+    s->relay->last_ended = s->number;
   wake(s->relay);
 }
 
@@ -567,8 +572,7 @@ static void write_notes(struct relay *r, struct buf *out) {
 
     if (!s->end_lost || s->call)
       continue;
-    if (!r->run) /* finish_run() judges the output of a run */
-      write_note(r, out, NOTE_LINES_MISSING, s->id, END_MISSING);
+    write_note(r, out, NOTE_LINES_MISSING, s->id, END_MISSING);
     s->end_lost = false;
   }
 }
@@ -594,7 +598,7 @@ static void write_kept_lines(struct relay *r, struct buf *out) {
     left += at[i] == '\n' || i + 1 == len;
 
   bool may_be_cut = left >= LAST_LINES || len > LAST_BYTES - UTF8_CHARACTER_MAX;
-  if (r->run && r->follow && !r->has_tail && may_be_cut)
+  if (r->follows_run && !r->has_tail && may_be_cut)
     write_note(r, out, NOTE_LINES_MISSING, id, "earlier lines may be missing: the container was removed, and only the end of its log was saved");
 
   for (; len > 0; left--) {
@@ -639,10 +643,15 @@ static void give_up_unreachable(struct relay *r) {
     r->sources[i]->over |= r->sources[i]->away;
 }
 
-/* Reports if the end of a followed run's output was not read. */
+/* Writes the saved lines if the client has received none, or else reports if the end of the run's output was not read. */
 static void finish_run(struct relay *r, struct buf *out) {
+  if (!r->any_output && !r->resume.count) {
+    write_kept_lines(r, out);
+    return;
+  }
+
   const Model__JobRun *run = kept_run(r);
-  if (!run || r->read_whole >= run->instance)
+  if (!run || r->last_ended >= run->instance)
     return;
 
   char id[INSTANCE_ID_MAX];
@@ -683,10 +692,10 @@ static enum api_piece fill(void *arg, struct buf *out) {
     give_up_unreachable(r);
   if (is_over(r)) {
     end_partial_line(r, out);
-    if (r->job && !r->previous && (!r->follow || r->run) && !r->any_output && !resumed)
-      write_kept_lines(r, out);
-    else if (r->run && r->follow)
+    if (r->follows_run)
       finish_run(r, out);
+    else if (r->job && !r->previous && (!r->follow || r->run) && !r->any_output && !resumed)
+      write_kept_lines(r, out);
     return API_PIECE_LAST;
   }
   for (size_t i = 0; i < r->count; i++)
@@ -742,6 +751,7 @@ static int parse_query(struct api_request *request, struct relay *r, struct err 
   }
   if (run && *run && parse_number(run, "run", &r->run, err) < 0)
     return -1;
+  r->follows_run = r->run && r->follow;
   if (api_request_flag(request, "release") && !r->job) {
     const Model__JobRun *newest = api_last_run(&request->api->cache, r->project, r->name, false);
     if (!newest)
@@ -803,6 +813,8 @@ void api_get_logs(struct api_request *request) {
     r->sources[i]->over = false;
   }
   bool events = r->events;
+  if (r->follows_run)
+    request->write_timeout_secs = JOB_OUTPUT_WAIT_SECS;
   api_reply_stream(request, &ops, r);
   if (!events)
     request->content_type = "text/plain; charset=utf-8";

@@ -116,7 +116,7 @@ void ctl_on_interrupt(struct ctl *ctl, void (*call)(void *arg), void *arg);
 void ctl_check_interrupt(struct ctl *ctl);
 /* Whether the reader of stdout, a pipe or socket, has closed it. */
 bool ctl_stdout_closed(void);
-/* A write has failed for another reason than a closed pipe, such as a full disk. */
+/* A write has failed for a reason other than a closed pipe, such as a full disk. */
 bool ctl_stdout_failed(void);
 /* The most similar name in the list, if it is similar enough; else NULL. */
 const char *ctl_nearest(const char *text, const char *(*name)(const void *list, size_t i), const void *list);

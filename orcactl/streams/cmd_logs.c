@@ -236,8 +236,8 @@ static int read_all(struct reader *r, const char *path, bool follow, bool endles
     if (ctl_stdout_closed() || (rc == 0 && !endless))
       break;
     reconnects = r->got_some ? 0 : reconnects + 1;
-    bool timeout = !endless && reconnects > RUN_RECONNECTS_MAX;
-    if (rc < 0 && (!follow || !r->began_ns || timeout || (!ctl->unreachable && err.code != ERR_UNAVAILABLE && err.code != ERR_BUSY))) {
+    bool may_reconnect = endless ? r->began_ns != 0 : follow && reconnects <= RUN_RECONNECTS_MAX;
+    if (rc < 0 && (!may_reconnect || (!ctl->unreachable && err.code != ERR_UNAVAILABLE && err.code != ERR_BUSY))) {
       code = ctl_fail(ctl, &err);
       break;
     }

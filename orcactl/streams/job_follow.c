@@ -109,7 +109,7 @@ static void start_reader(struct follow *f) {
   signal(SIGTERM, SIG_DFL);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (getppid() != parent) /* it has ended before that */
-    _exit(1);
+    _exit(RUN_OUTPUT_UNAVAILABLE);
   signal(SIGINT, SIG_IGN); /* keep printing output while the run is being stopped */
   _exit((int)logs_follow_run(&own, json_text(f->last, "job"), json_int(f->last, "run")));
 }

@@ -180,7 +180,7 @@ def test_run_waits_for_a_slow_consumer_of_its_output(shared):
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as task:
         wait_for(lambda: [t for t in shared.api("GET", "/tasks").json()["tasks"] if t["name"] == "slow" and t["status"] not in ("pending", "running")],
                  message="the task has ended")
-        time.sleep(11)  # longer than a service's container waits for a reader
+        time.sleep(40)  # longer than the agent keeps a paused read open, and than the API's default timeout
         out, said = task.communicate(timeout=60)
 
     assert (task.returncode, len(out), out[-5:]) == (0, 8000 * 1000 + 5, "last\n"), said

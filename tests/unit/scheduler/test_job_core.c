@@ -134,6 +134,23 @@ static void one_that_was_asked_for(void **state) {
   assert_int_equal(b.state.last_success_ms, T0);
 }
 
+static void a_finished_task_is_kept_for_a_late_reader(void **state) {
+  (void)state;
+  struct bench b;
+  init(&b, NULL);
+  b.in.task = true;
+  b.in.requested = 1;
+  step(&b);
+
+  ends(&b, 1, 0);
+  step(&b);
+  assert_false(b.instances[0].stopped);
+
+  b.now += JOB_LAST_LINES_MS;
+  step(&b);
+  assert_true(b.instances[0].stopped);
+}
+
 static void its_last_lines_are_waited_for_but_not_for_ever(void **state) {
   (void)state;
   struct bench b;
@@ -585,6 +602,7 @@ static void times_of_a_clock_that_was_ahead(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(one_that_was_asked_for),
+      cmocka_unit_test(a_finished_task_is_kept_for_a_late_reader),
       cmocka_unit_test(its_last_lines_are_waited_for_but_not_for_ever),
       cmocka_unit_test(attempts_and_their_backoff),
       cmocka_unit_test(a_lost_node_costs_an_attempt),
