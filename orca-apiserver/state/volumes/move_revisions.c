@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/state/deploy_records.h"
 
 static bool is_listed(const struct move_revisions *revisions, const Model__Revision *revision) {
   for (size_t i = 0; i < revisions->count; i++)
@@ -40,10 +41,30 @@ static void add_revision(struct move_revisions *revisions, const struct api_cach
   ARRAY_PUSH(revisions->list, revisions->count, revisions->capacity) = revision;
 }
 
-static bool is_rolled_back(const Model__Service *service, const Model__Rollout *rollout) {
+static bool has_instance(const struct api_cache *cache, const Model__Service *service, uint64_t revision) {
+  struct api_records instances = api_records_of(cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->revision == revision && !instance->release && instance->desired == MODEL__DESIRED__DESIRED_RUN)
+      return true;
+  return false;
+}
+
+struct startable {
+  bool target, stable;
+};
+
+/* During a rollout the stable revision counts too: it runs until the release command has ended, and after a rollback. After a failure without a
+ * rollback, the instances show which revision the scheduler runs: the stable one only if a release command or a job has failed. */
+static struct startable find_startable(const struct api_cache *cache, const Model__Service *service, const Model__Rollout *rollout) {
   if (!rollout || rollout->revision != service->revision || rollout->generation != service->generation)
-    return false;
-  return rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
+    return (struct startable){.target = true, .stable = rollout != NULL};
+  if (rollout_is_reverted(rollout))
+    return (struct startable){.stable = true};
+
+  struct startable running = {has_instance(cache, service, service->revision), has_instance(cache, service, rollout->stable_revision)};
+  if (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED && (running.target || running.stable))
+    return running;
+  return (struct startable){.target = true, .stable = true};
 }
 
 /* A service that is scaled to zero starts on the next request. */
@@ -51,7 +72,6 @@ static bool will_start(const Model__Service *service) {
   return !service->stopped && (service->replicas || service->scale);
 }
 
-/* During a rollout the stable revision counts too: it runs until the release command has ended, and after a rollback. */
 static void add_users(struct move_revisions *revisions, const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct api_records services = api_records_of_project(cache, API_SERVICES, record->project);
   for (const Model__Service *service; (service = api_next(&services));) {
@@ -59,9 +79,10 @@ static void add_users(struct move_revisions *revisions, const struct api_cache *
       continue;
 
     const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-    if (!is_rolled_back(service, rollout))
+    struct startable startable = find_startable(cache, service, rollout);
+    if (startable.target)
       add_revision(revisions, cache, record, service, service->revision);
-    if (rollout)
+    if (startable.stable)
       add_revision(revisions, cache, record, service, rollout->stable_revision);
   }
 }

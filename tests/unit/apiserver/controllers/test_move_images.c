@@ -107,6 +107,20 @@ static void a_rollout_needs_both_revisions_until_it_ends(void **state) {
   assert_moving(w, "db.3");
 }
 
+static void a_failed_rollout_needs_only_the_revision_that_runs(void **state) {
+  struct world *w = *state;
+  put_user(w, "db", 2, "data", "db:2");
+  put_rollout(w, "shop", "db", ROLLOUT(FAILED), 2, 1);
+  put_instance(w, "shop", "db", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN); /* as after a failed release command */
+  assert_moving(w, "db.1");
+
+  put_instance(w, "shop", "db", 2, 2, "n1", MODEL__DESIRED__DESIRED_RUN);
+  assert_moving(w, "db.2 db.1");
+
+  put_instance(w, "shop", "db", 1, 1, "n1", MODEL__DESIRED__DESIRED_STOP);
+  assert_moving(w, "db.2");
+}
+
 static void a_service_that_will_not_start_needs_no_image(void **state) {
   struct world *w = *state;
   put_service(w, "shop", "db", 1, 0);
@@ -227,9 +241,13 @@ static void an_earlier_target_or_master_gets_no_request(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      TEST(a_rollout_needs_both_revisions_until_it_ends), TEST(a_service_that_will_not_start_needs_no_image),
-      TEST(a_completed_service_needs_no_image),           TEST(only_the_target_has_access_and_only_during_the_move),
-      TEST(the_target_has_no_access_to_other_images),     TEST(the_cleaner_keeps_the_images_without_an_instance),
+      TEST(a_rollout_needs_both_revisions_until_it_ends),
+      TEST(a_service_that_will_not_start_needs_no_image),
+      TEST(a_completed_service_needs_no_image),
+      TEST(only_the_target_has_access_and_only_during_the_move),
+      TEST(the_target_has_no_access_to_other_images),
+      TEST(the_cleaner_keeps_the_images_without_an_instance),
+      TEST(a_failed_rollout_needs_only_the_revision_that_runs),
       TEST(an_earlier_target_or_master_gets_no_request),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
