@@ -269,6 +269,7 @@ schemas:
       deployed: *strings
       unchanged: *strings
       removed: *strings
+      leaving: *strings
       errors: *strings
       warnings: *strings
       dry_run: {type: boolean}

@@ -42,6 +42,8 @@ static bool may_return(const struct way_back *w, Model__DeployedService *entry) 
   struct err err;
   if (strcmp(PB_STR(entry->action), "none") == 0)
     return false;
+  if (!service && deploy_removes(entry) && entry->before && entry->before->leaving) /* an earlier deploy has removed it */
+    return false;
   if (entry->job)
     deploy_add_note(entry, "jobs are not rolled back");
   else if (!service && deploy_removes(entry))

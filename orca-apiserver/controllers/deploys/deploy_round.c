@@ -40,6 +40,7 @@ struct round {
   int64_t clock_ms;
   Model__Handovers *handovers; /* after this round */
   struct api_smap kept;        /* PROJECT/NAME of those that an open atomic deploy may need again */
+  bool is_partial;             /* some deploy is: its handovers name services that are not stored yet */
   size_t bytes;
 };
 
@@ -153,6 +154,66 @@ static void add_events(struct round *r, const Model__Deploy *stored, const Model
   }
 }
 
+/* ---- removals ---- */
+
+/* Whether a route would go with it, since the service that was to get it has been deleted. */
+static bool has_lost_successor(const struct api_cache *cache, const char *id) {
+  const Model__Handovers *all = stored_handovers(cache, NULL);
+  for (size_t i = 0; i < all->n_list; i++)
+    if (!all->list[i]->done && strcmp(PB_STR(all->list[i]->from), id) == 0 && !service_by_id(cache, all->list[i]->to))
+      return true;
+  return false;
+}
+
+/* Whether a failure of the deploy would bring the service back. A deploy returns only once, and only to what it has changed itself. */
+static bool may_restore(const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  if (!deploy->atomic || !deploy_is_open(deploy) || deploy->returning)
+    return false;
+  return deploy_removes(entry) && entry->before && !entry->before->leaving;
+}
+
+static bool is_kept_for_other_deploy(const struct api_cache *cache, const Model__Deploy *deploy, const Model__Service *service) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *other; (other = api_next(&all));) {
+    const Model__DeployedService *entry = deploy_is_open(other) ? deploy_find_service(other, service->project, service->name) : NULL;
+    if (entry && may_restore(other, entry) && strcmp(other->id, deploy->id) != 0)
+      return true;
+  }
+  return false;
+}
+
+/* Returns what the removal of a leaving service waits for, or NULL if it is due. */
+static const char *removal_delay(const struct round *r, const Model__Deploy *deploy, const Model__Service *service) {
+  if (handovers_need(r->handovers, service->project, service->name))
+    return "another service serves its domains";
+  if (is_kept_for_other_deploy(r->cache, deploy, service))
+    return "the atomic deploy that removed it first has succeeded";
+  return r->is_partial ? "a large deploy has been stored" : NULL;
+}
+
+/* Corrects the result of a removal if the service outlasts the deploy. */
+static void check_removal(const struct round *r, const Model__Deploy *deploy, Model__DeployedService *entry) {
+  char id[SERVICE_ID_MAX];
+  const Model__Service *service = service_by_id(r->cache, service_id(id, entry->project, entry->name));
+  if (!deploy_removes(entry) || entry->returned || !service || service->created_ms != entry->created_ms)
+    return;
+
+  const char *delay = service->leaving ? removal_delay(r, deploy, service) : NULL;
+  if (delay) {
+    api_set_text(&entry->status, "leaving");
+    deploy_add_note(entry, "it keeps running until %s; to remove it now, run `orcactl rm --purge %s`", delay, id);
+    return;
+  }
+  if (service->leaving && !has_lost_successor(r->cache, id))
+    return;
+
+  PB_SET(entry, result, MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED);
+  api_set_text(&entry->status, "superseded");
+  api_set_text(&entry->reason, "another change kept it before this deploy finished");
+  if (!deploy->returning) /* else it has a note already */
+    deploy_add_note(entry, "not removed: %s", entry->reason);
+}
+
 /* ---- one deploy ---- */
 
 static void note_routes(const struct round *r, Model__DeployedService *entry) {
@@ -169,10 +230,6 @@ static void note_routes(const struct round *r, Model__DeployedService *entry) {
                     strncmp(h->from, id, project_len + 1) == 0 ? h->from : "its previous service");
     notes++;
   }
-  if (deploy_removes(entry) && !entry->returned && handovers_need(r->handovers, entry->project, entry->name) && service_by_id(r->cache, id)) {
-    api_set_text(&entry->status, "leaving");
-    deploy_add_note(entry, "it keeps running until another service serves its domains; to remove it now, run `orcactl rm --purge %s`", id);
-  }
 }
 
 static void note_failed_pull(const struct api_cache *cache, Model__DeployedService *entry) {
@@ -187,8 +244,10 @@ static void end(struct round *r, Model__Deploy *deploy) {
   PB_SET(deploy, ended_at, r->cache->revision);
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
-    if (!entry->job)
+    if (!entry->job) {
       note_routes(r, entry);
+      check_removal(r, deploy, entry);
+    }
     note_failed_pull(r->cache, entry);
     if (strcmp(PB_STR(deploy->kind), "deploy") == 0 && !deploy->returning)
       host_paths_note_result(r->cache, entry);
@@ -205,8 +264,8 @@ static void end(struct round *r, Model__Deploy *deploy) {
 
 static void keep_removed(struct round *r, const Model__Deploy *deploy) {
   char id[SERVICE_ID_MAX];
-  for (size_t i = 0; deploy->atomic && deploy_is_open(deploy) && i < deploy->n_services; i++)
-    if (deploy_removes(deploy->services[i]))
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (may_restore(deploy, deploy->services[i]))
       api_smap_slot(&r->kept, service_id(id, deploy->services[i]->project, deploy->services[i]->name));
 }
 
@@ -274,15 +333,6 @@ static bool revert_canaries(struct round *r, const Model__Deploy *stored, uint64
 
 /* ---- leaving services ---- */
 
-/* Whether a route would go with it, since the service that was to get it has been deleted. */
-static bool has_lost_successor(const struct api_cache *cache, const char *id) {
-  const Model__Handovers *all = stored_handovers(cache, NULL);
-  for (size_t i = 0; i < all->n_list; i++)
-    if (!all->list[i]->done && strcmp(PB_STR(all->list[i]->from), id) == 0 && !service_by_id(cache, all->list[i]->to))
-      return true;
-  return false;
-}
-
 /* Returns how many there are. */
 static size_t remove_leaving(struct round *r) {
   struct api_records all = api_records(r->cache, API_SERVICES);
@@ -309,6 +359,14 @@ static size_t remove_leaving(struct round *r) {
 
 /* ---- all ---- */
 
+static bool has_partial_deploy(const struct api_cache *cache) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));)
+    if (deploy->partial && deploy_is_open(deploy))
+      return true;
+  return false;
+}
+
 static void forget_unseen(struct deploy_memory *memory) {
   for (size_t i = memory->deploys.count; i-- > 0;) {
     struct followed *f = memory->deploys.list[i].value;
@@ -327,9 +385,10 @@ void deploy_round(struct record_writer *writer, const struct keyring *ring, cons
                     .stats = stats,
                     .txn = txn,
                     .clock_ms = clock_ms,
-                    .handovers = handovers_advanced(writer->cache)};
+                    .handovers = handovers_advanced(writer->cache),
+                    .is_partial = has_partial_deploy(writer->cache)};
   struct api_records all = api_records(r.cache, API_DEPLOYS);
-  bool has_returned = false, is_partial = false;
+  bool has_returned = false;
   memory->followed = r.handovers->n_list;
   for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
     bool open = deploy_is_open(deploy);
@@ -344,11 +403,10 @@ void deploy_round(struct record_writer *writer, const struct keyring *ring, cons
     if (!open)
       continue;
     memory->followed += deploy->n_services;
-    is_partial |= deploy->partial; /* its handovers name services that are not stored yet */
     start_counting(&r, deploy, f);
     has_returned = has_returned || advance(&r, deploy, all.mod, f);
   }
-  if (!has_returned && !is_partial) {
+  if (!has_returned && !r.is_partial) {
     handovers_put(r.cache, r.handovers, txn);
     memory->followed += remove_leaving(&r);
   }

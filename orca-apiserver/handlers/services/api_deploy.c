@@ -277,10 +277,26 @@ static bool gives_name_to_job(const struct api_plan *plan, const struct api_plan
   return false;
 }
 
+static bool keeps_running(const struct api_cache *cache, const struct api_plan *plan, const struct api_plan_item *removal, const struct part *p) {
+  const Model__Service *service = api_cache_service(cache, removal->project, removal->name, NULL);
+  return removal_waits(cache, service, p->handovers, p->changes, p->count, p->record->atomic) && !gives_name_to_job(plan, removal);
+}
+
+/* Lists the removed services that are deleted only later. */
+static void write_leaving(const struct api_cache *cache, const struct api_plan *plan, const struct part *p, struct api_json *json) {
+  api_json_array(json, "leaving");
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    if (item->change == API_CHANGE_REMOVE && !item->is_job && keeps_running(cache, plan, item, p))
+      api_json_id(json, NULL, item->project, item->name);
+  }
+  api_json_array_end(json);
+}
+
 static void put_removal(struct api_write *w, const struct api_plan *plan, const struct api_plan_item *item, struct part *p, struct storec_txn *txn) {
   const struct api_cache *cache = &w->api->cache;
   const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
-  bool waits = removal_waits(cache, service, p->handovers, p->changes, p->count, p->record->atomic) && !gives_name_to_job(plan, item);
+  bool waits = keeps_running(cache, plan, item, p);
   deploy_add_service(p->record, cache, api_change_text(item->change), service, NULL);
   removal_put(&w->api->writer, service, item->service_mod, waits, w->began_ms, w->request->who.name, "no longer in the infra directory", txn);
 }
@@ -494,10 +510,11 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     changes += plan.items[i].change != API_CHANGE_NONE;
   d->begun |= w->more && w->tries == d->tries; /* else another transaction was first */
   d->tries = w->tries;
-  if (!d->begun) {
+  struct api_json json = {.out = &d->plan};
+  bool writes_answer = !d->begun;
+  if (writes_answer) {
     d->id[0] = 0;
     buf_reset(&d->plan);
-    struct api_json json = {.out = &d->plan};
     deploy_answer_plan(&plan, false, &json);
     cluster_json(w->request, d, &plan, &json);
     deploy_answer_warnings(w->request, &d->set, d->new_secrets, &plan, d->directories.unchecked, &json);
@@ -520,6 +537,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     put_kept_secrets(w, d->kept_secrets, txn);
     struct part part;
     begin_part(w, &plan, &part);
+    if (writes_answer)
+      write_leaving(&w->api->cache, &plan, &part, &json);
     all = put_items(w, &plan, &part, txn);
     end_part(w, &plan, &part, all, txn);
     if (w->request->if_match && !all) { /* the first part would invalidate the tags for the second */

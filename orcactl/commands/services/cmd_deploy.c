@@ -55,12 +55,26 @@ static void print_jobs(const json_t *changes) {
   }
 }
 
+static bool is_leaving(const json_t *plan, const json_t *name) {
+  json_each(one, json_object_get(plan, "leaving")) {
+    if (json_equal(one, name))
+      return true;
+  }
+  return false;
+}
+
+static void print_removals(const json_t *plan) {
+  json_each(one, json_object_get(plan, "removed")) {
+    printf("%s  %s\n", CLEAN(json_as_text(one)), is_leaving(plan, one) ? "will be removed after the rollout" : "removed");
+  }
+}
+
 /* Prints what has no progress line. */
 static void print_plan(const struct deploy *d) {
   if (d->ctl->output == CTL_JSON)
     return;
   plan_warn(d->plan);
-  print_list(json_object_get(d->plan, "removed"), "removed");
+  print_removals(d->plan);
   size_t unchanged = json_array_size(json_object_get(d->plan, "unchanged")), deployed = json_array_size(json_object_get(d->plan, "deployed"));
   bool cluster = json_flag(d->plan, "cluster_changed");
   if (cluster)

@@ -1,4 +1,5 @@
 /* Deploys from the request to their end: the routes that change hands, results, returns, notices and retention. */
+#include "common/cleanup.h"
 #include "orca-apiserver/controllers/deploys/deploy_round.h"
 #include "orca-apiserver/controllers/notices/notice_events.h"
 #include "orca-apiserver/deploy/redeploy.h"
@@ -106,6 +107,13 @@ static void expect_result(struct world *w, size_t age, const char *expected) {
   const json_t *record = json_array_get(json_object_get(answer, "deploys"), age), *result = json_object_get(record, "result");
   assert_string_equal(json_string_value(json_is_string(result) ? result : json_object_get(record, "state")), expected);
   json_decref(answer);
+}
+
+static void expect_removal(struct world *w, size_t age, const char *expected) {
+  size_t count;
+  AUTO_FREE const Model__Deploy **all = deploys_by_age(&w->api.cache, &count);
+  assert_false(deploy_is_open(all[age]));
+  assert_string_equal(deploy_find_service(all[age], "shop", "old")->status, expected);
 }
 
 static void run_old(struct world *w, const char *service) {
@@ -230,6 +238,7 @@ static void a_leaving_service_stays_when_its_successor_is_deleted(void **state) 
   expect_routes(w, "old", "m.test/*");
   assert_false(service_by_id(&w->api.cache, "shop/old")->leaving);
   expect_result(w, 0, "superseded");
+  expect_removal(w, 0, "superseded");
 }
 
 /* ---- returns ---- */
@@ -281,6 +290,73 @@ static void a_service_that_an_earlier_deploy_has_removed_is_not_brought_back(voi
   end_rollout(w, "bad", ROLLED_BACK);
   end_rollout(w, "new", COMPLETE);
   assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
+/* ---- removals ---- */
+
+#define WEB(version) SERVICE("web", "'env':{'V':'" version "'}")
+#define SLOW(version) "{'project':'blog','name':'slow','image':'x:" version "'}"
+
+/* Leaves an atomic deploy open that removes `old`, and waits for `web`. */
+static void start_atomic_removal(struct world *w) {
+  run_old(w, SERVICE("old", "'env':{'V':'1'}"));
+  deploy(w, "", WEB("1"));
+  end_rollout(w, "web", COMPLETE);
+  deploy(w, "?atomic&prune", WEB("2"));
+}
+
+static void a_returning_deploy_does_not_delay_a_later_removal(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'env':{'V':'1'}"));
+  deploy(w, "", SLOW("1"));
+  put_rollout(w, "blog", "slow", COMPLETE, 1, 1);
+  deploy(w, "?atomic&prune", WEB("1") "," SLOW("2"));
+  put_rollout(w, "blog", "slow", MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING, 2, 1);
+  end_rollout(w, "web", ROLLED_BACK);
+
+  deploy(w, "?atomic&prune", WEB("2"));
+  end_rollout(w, "web", COMPLETE);
+  expect_result(w, 1, "returning");
+  expect_removal(w, 0, "removed");
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
+static void a_second_removal_does_not_delay_the_first(void **state) {
+  struct world *w = *state;
+  start_atomic_removal(w);
+  deploy(w, "?atomic&prune", WEB("2") "," SERVICE("new", "'env':{'V':'1'}"));
+  end_rollout(w, "web", COMPLETE);
+  expect_removal(w, 1, "removed");
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
+static void a_service_that_another_deploy_keeps_is_reported_as_leaving(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'env':{'V':'1'}"));
+  deploy(w, "?atomic&prune", WEB("1") "," SLOW("1"));
+  end_rollout(w, "web", COMPLETE);
+
+  deploy(w, "?atomic&prune", WEB("1"));
+  expect_removal(w, 0, "leaving");
+}
+
+static void a_service_that_is_deployed_again_is_not_reported_as_removed(void **state) {
+  struct world *w = *state;
+  start_atomic_removal(w);
+  deploy(w, "", SERVICE("old", "'env':{'V':'1'}"));
+  end_rollout(w, "web", COMPLETE);
+  expect_removal(w, 1, "superseded");
+  expect_result(w, 1, "superseded");
+}
+
+static void the_answer_lists_services_that_keep_running(void **state) {
+  struct world *w = *state;
+  static const char body[] = "{\"services\":[{\"project\":\"shop\",\"name\":\"new\",\"image\":\"x:1\"}]}";
+  run_old(w, SERVICE("old", "'env':{'V':'1'}"));
+
+  json_t *plan = answer_to(w, "POST", "/api/v1/deploy?atomic&prune", "secret-admin", body, NULL, NULL, 200);
+  assert_string_equal(json_string_value(json_array_get(json_object_get(plan, "leaving"), 0)), "shop/old");
+  json_decref(plan);
 }
 
 /* ---- records ---- */
@@ -390,6 +466,11 @@ int main(void) {
       TEST(a_release_command_is_named),
       TEST(the_successor_of_a_deleted_service_does_not_return),
       TEST(a_service_that_an_earlier_deploy_has_removed_is_not_brought_back),
+      TEST(a_returning_deploy_does_not_delay_a_later_removal),
+      TEST(a_second_removal_does_not_delay_the_first),
+      TEST(a_service_that_another_deploy_keeps_is_reported_as_leaving),
+      TEST(a_service_that_is_deployed_again_is_not_reported_as_removed),
+      TEST(the_answer_lists_services_that_keep_running),
       TEST(a_deploy_without_progress_ends),
       TEST(each_project_keeps_its_newest_records),
       TEST(a_failure_is_told_once_and_a_later_one_too),
