@@ -8,7 +8,7 @@
  *   if-absent                 look; missing: pull, look
  *   never                     look
  *
- * A prefetch takes the same steps for a service that is about to move to this node. It has its own state, and resolves nothing. */
+ * A prefetch takes the same steps for a revision that is about to start on this node. It has its own state, and resolves nothing. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -305,15 +305,10 @@ static void report_prefetch(struct agent_step *s, uint64_t op, const char *error
   text_format_elided(act->text, sizeof act->text, "%s", error);
 }
 
-/* As for an instance, the agent does not trust the masters or the store. */
 static int check_prefetch(const struct agent_core *core, const Node__Assignment *a, struct err *err) {
-  const char *image = PB_STR(a->image);
-  struct image_ref ref;
   if (!a->revision || !a->revision->spec)
     return err_set(err, ERR_INVALID, "the request has no spec");
-  if (*image && !image_ref_is_id(image) && image_ref_parse(image, &ref) < 0)
-    return err_set(err, ERR_INVALID, "invalid image name");
-  return spec_check_all(a->revision->spec, core->cluster, err);
+  return agent_assignment_check(core, a, err);
 }
 
 void agent_prefetch_start(struct agent_step *s, const struct agent_event *ev) {

@@ -218,20 +218,23 @@ static bool belongs_to(const struct agent_instance *i, const char *project, cons
   return strcmp(PB_STR(project), i->project) == 0 && strcmp(PB_STR(service), i->service) == 0;
 }
 
-/* Checks an assignment as the API checks a spec: the agent does not trust the masters or the store. */
+int agent_assignment_check(const struct agent_core *core, const Node__Assignment *a, struct err *err) {
+  const char *image = PB_STR(a->image);
+  struct image_ref ref;
+  if (*image && !image_ref_is_id(image) && image_ref_parse(image, &ref) < 0)
+    return err_set(err, ERR_UNPROCESSABLE, "image: resolved to an invalid image name");
+  return spec_check_all(a->revision->spec, core->cluster, err);
+}
+
 static int check_assigned(const struct agent_step *s, struct agent_instance *i, struct err *err) {
   const Model__Revision *revision = i->assigned->revision;
-  const char *image = PB_STR(i->assigned->image);
-  struct image_ref ref;
   if (i->checked) {
     i->checked = spec_check_policy(revision->spec, s->core->cluster, err) == 0;
     return i->checked ? 0 : -1;
   }
   if (!belongs_to(i, revision->project, revision->name) || !belongs_to(i, revision->spec->project, revision->spec->name))
     return err_set(err, ERR_UNPROCESSABLE, "name: the assigned revision belongs to another service");
-  if (*image && !image_ref_is_id(image) && image_ref_parse(image, &ref) < 0)
-    return err_set(err, ERR_UNPROCESSABLE, "image: resolved to an invalid image name");
-  if (spec_check_all(revision->spec, s->core->cluster, err) < 0)
+  if (agent_assignment_check(s->core, i->assigned, err) < 0)
     return -1;
   i->checked = true;
   return 0;

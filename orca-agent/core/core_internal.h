@@ -20,6 +20,8 @@ void agent_add_event(struct agent_step *s, const struct agent_instance *i, const
 void agent_copy(char *to, size_t size, const char *from); /* truncates */
 
 /* core_instance.c */
+/* Checks the image and the spec, which must be there, as the API does: the agent does not trust the masters or the store. */
+int agent_assignment_check(const struct agent_core *core, const Node__Assignment *a, struct err *err);
 struct agent_instance *agent_instance_add(struct agent_step *s, const char *project, const char *service, uint64_t number, const char *sidecar);
 void agent_instance_free(struct agent_instance *i);
 bool agent_instance_can_be_freed(const struct agent_instance *i);

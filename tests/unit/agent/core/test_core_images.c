@@ -247,7 +247,7 @@ static void test_a_prefetch_ends_at_its_first_failure(void **state) {
   end_prefetch("Docker is not responding");
 
   prefetch("image = \"app:1\"", "not an image");
-  end_prefetch("invalid image name");
+  end_prefetch("image: resolved to an invalid image name");
 }
 
 int main(void) {
