@@ -13,7 +13,7 @@
 
 struct move {
   struct volume_transfer *transfer;
-  struct move_images images;
+  struct prefetches images;
   bool copy_is_stale; /* the live rounds have ended before the images arrived */
 };
 
@@ -34,7 +34,7 @@ static void free_move(void *arg) {
   if (!move)
     return;
   volume_transfer_free(move->transfer);
-  move_images_fini(&move->images);
+  prefetches_fini(&move->images);
   free(move);
 }
 
@@ -62,15 +62,15 @@ static bool copies_are_reported(const struct api_cache *cache, const struct volu
 
 /* The images are requested once the transfer has begun. The master that the target reports to knows the move by then, and grants them. */
 static void follow_fill(struct volume_edit *edit, const struct volume_group *group, struct move *move) {
-  enum move_images_state images = move_images_step(&move->images, group);
-  if (images == MOVE_IMAGES_FAILED) {
+  enum prefetch_state images = move_images_step(&move->images, group);
+  if (images == PREFETCH_FAILED) {
     volume_operation_fail(edit, group, move->images.error);
     return;
   }
   if (volume_transfer_status(move->transfer)->state != TRANSFER_COPIED)
     return;
 
-  if (images == MOVE_IMAGES_PENDING) {
+  if (images == PREFETCH_PENDING) {
     move->copy_is_stale = true;
   } else if (move->copy_is_stale) {
     move->copy_is_stale = false;

@@ -217,7 +217,7 @@ static void an_earlier_target_or_master_gets_no_request(void **state) {
   static const struct controller_nodes nodes = {.agent = no_agent};
   struct world *w = *state;
   struct volume_group move;
-  AUTO(move_images_fini) struct move_images images = {.ctx = &w->context};
+  AUTO(prefetches_fini) struct prefetches images = {.ctx = &w->context};
   Model__Master master = MODEL__MASTER__INIT;
   master.name = TEXT("n1");
   put(w, KEY_MASTERS "n1", &master.base);
@@ -226,14 +226,14 @@ static void an_earlier_target_or_master_gets_no_request(void **state) {
 
   put_level(w, "n1", FEATURE_LEVEL_CURRENT);
   put_level(w, "n2", FEATURE_LEVEL_NONE);
-  assert_int_equal(move_images_step(&images, &move), MOVE_IMAGES_READY);
+  assert_int_equal(move_images_step(&images, &move), PREFETCH_READY);
 
   put_level(w, "n1", FEATURE_LEVEL_NONE);
   put_level(w, "n2", FEATURE_LEVEL_CURRENT);
-  assert_int_equal(move_images_step(&images, &move), MOVE_IMAGES_READY);
+  assert_int_equal(move_images_step(&images, &move), PREFETCH_READY);
 
   put_level(w, "n1", FEATURE_LEVEL_CURRENT);
-  assert_int_equal(move_images_step(&images, &move), MOVE_IMAGES_FAILED);
+  assert_int_equal(move_images_step(&images, &move), PREFETCH_FAILED);
   assert_non_null(strstr(images.error, "node n2 cannot get image r.example/side:1 for shop/db: its agent is not connected: "));
 }
 
