@@ -49,6 +49,8 @@ static void end_at_once(const struct step *s, struct rollout_instance *i) {
     i->why = ROLLOUT_WHY_LOST;
   } else if (!is_wanted(s, i->member)) {
     rollout_terminate(i, i->member || !s->target->count ? s->target->why_surplus : s->target->why_replaced);
+  } else if (s->target->lacks_images && i->running) {
+    return;
   } else if (is_outdated(s, i) && (!i->placed || s->target->recreate || (!i->leaving && is_down(s, i)))) {
     rollout_terminate(i, s->target->why_replaced);
   }
@@ -98,7 +100,7 @@ static bool is_missing(const struct step *s, uint32_t member, char why[ROLLOUT_T
 static void stop_next(const struct step *s, char wait[ROLLOUT_TEXT]) {
   char why[ROLLOUT_TEXT];
   struct rollout_instance *next = next_to_stop(s);
-  if (!next)
+  if (!next || s->target->lacks_images)
     return;
   if (next->away) {
     snprintf(wait, ROLLOUT_TEXT, "member %u is on %.63s, which is not ready", next->member, next->node);

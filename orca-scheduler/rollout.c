@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "common/spec/rollout/image_wait.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/member_rollout.h"
 
@@ -135,6 +136,24 @@ static bool may_start_target(const struct step *s) {
 static bool runs_stable(const struct step *s) {
   return s->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || s->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK ||
          !may_start_target(s);
+}
+
+/* Whether the rollout would stop a running instance of the stable revision before its successor's images are on the node. */
+static bool waits_for_images(const struct step *s) {
+  const struct rollout *r = s->rollout;
+  const struct rollout_policy *p = &s->in->policy;
+  bool stops_first = p->stop_first || p->members || p->strategy == MODEL__DEPLOY_STRATEGY__RECREATE || (!p->max_surge && p->max_unavailable);
+  if (!stops_first || !s->in->lacks_images || !s->wanted || !may_start_target(s))
+    return false;
+  if (r->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || !s->in->stable_known || r->stable_revision == r->revision)
+    return false;
+
+  for (size_t k = 0; k < s->count; k++) {
+    const struct rollout_instance *i = &s->list[k];
+    if (i->can_prefetch && i->running && !i->leaving && keeps_running(i) && i->revision == r->stable_revision)
+      return true;
+  }
+  return false;
 }
 
 static void choose_wanted(struct step *s) {
@@ -334,6 +353,10 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->withdrawn);
     return true;
   }
+  if (s->in->pull_error && waits_for_images(s)) {
+    text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->pull_error);
+    return true;
+  }
   for (size_t k = 0; k < s->count && may_start_target(s); k++) {
     const struct rollout_instance *i = &s->list[k];
     if (!keeps_running(i) || !is_wanted(s, i))
@@ -357,7 +380,9 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     return false;
   }
   const struct rollout_instance *i = first_unavailable(s);
-  if (waits_for_node(s))
+  if (waits_for_images(s))
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, IMAGE_WAIT_PHASE);
+  else if (waits_for_node(s))
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, NODE_WAIT);
   else if (s->in->waiting)
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->in->waiting);
@@ -377,7 +402,8 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
 
 static void fail(struct step *s, const char *why) {
   struct rollout *r = s->rollout;
-  bool back = (s->in->policy.auto_rollback || s->in->withdrawn) && r->stable_revision && r->stable_revision != r->revision && s->in->stable_known;
+  bool may_return = s->in->policy.auto_rollback || s->in->withdrawn || waits_for_images(s);
+  bool back = may_return && r->stable_revision && r->stable_revision != r->revision && s->in->stable_known;
   r->state = back ? MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
   text_format_elided(r->reason, sizeof r->reason, "%s", why);
   s->out->changed = true;
@@ -560,6 +586,7 @@ static void replace_members(struct step *s) {
                                        .count = s->wanted,
                                        .loading_member = s->in->loading_member,
                                        .recreate = s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE,
+                                       .lacks_images = waits_for_images(s),
                                        .started_ms = s->rollout->started_ms,
                                        .why_replaced = describe_replacement(s),
                                        .why_surplus = s->in->stopped ? "the service is stopped" : "scaled down"};
@@ -586,7 +613,7 @@ static void replace_instances(struct step *s) {
   if (!keep && surge)
     keep = 1;
   scale_down(s, recreate ? 0 : keep);
-  bool waits = waits_for_node(s);
+  bool waits = waits_for_node(s) || waits_for_images(s);
   if (waits && recreate)
     return;
   if (recreate) {
@@ -729,6 +756,8 @@ static void update_state(struct step *s) {
     record_event(s, ROLLOUT_COMPLETED);
   } else if (s->in->stopped) {
     set_phase(s, "%s", stopped_phase);
+  } else if (waits_for_images(s)) {
+    set_phase(s, "%s", IMAGE_WAIT_PHASE);
   } else if (waits_for_node(s)) {
     set_phase(s, "%s", NODE_WAIT);
   } else if (s->in->waiting && t.current_unavailable + s->out->create > 0) {

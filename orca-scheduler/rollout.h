@@ -21,6 +21,9 @@
  *   - an instance only moves forward: RUN → DRAIN → STOP → deleted.
  * Until the jobs that a new revision waits for and its release command have succeeded, the stable revision is the one to run.
  *
+ * A rollout that stops first keeps its old instances until their nodes have the new images (common/spec/rollout/image_wait.h). If it fails meanwhile,
+ * it is rolled back even without auto_rollback, so that the old instances stay.
+ *
  * A canary runs beside the stable revision, which keeps all its replicas: canary_weight percent of as many, at least one. The rollout stays
  * PROGRESSING, without a time limit while the canary is available, until the revision is promoted.
  *
@@ -80,6 +83,7 @@ struct rollout_instance {
   bool leaving;            /* its node is being drained, and it may run elsewhere: replaced like one of an old revision */
   bool held;               /* waits for a missing secret: the rollout does not time out until the secret is set */
   bool cannot_restart;     /* its node could not start it again, so it must not stop before its successor is available */
+  bool can_prefetch;       /* its node can get images in advance */
   const char *surplus_why; /* a literal if its replacement has just become unnecessary; else NULL */
   const char *drain_why;   /* why it was told to drain; borrowed; may be NULL */
   uint32_t restarts;
@@ -129,6 +133,8 @@ struct rollout_input {
   uint32_t canary_weight; /* percent of the requests that the new revision gets until it is promoted; 0: it replaces the old one at once */
   bool promoted;          /* the new revision replaces the old one like a rolling update, whatever its strategy */
   const char *withdrawn;  /* why its analysis has withdrawn the canary; NULL: it has not; borrowed */
+  bool lacks_images;      /* the nodes of the old instances are not known to have the new revision's images */
+  const char *pull_error; /* why they cannot get them; NULL: not known; borrowed */
   enum rollout_release release;
   const char *release_reason; /* why it waits or has failed; borrowed; may be NULL */
   bool release_placed;        /* it has a node, or waits for an earlier one that has: their own time limit applies */

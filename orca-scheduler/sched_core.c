@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/feature_level.h"
 #include "common/spec/postgres_version.h"
 #include "common/spec/roles.h"
 #include "common/text_elide.h"
@@ -123,6 +124,7 @@ static void describe_node(const struct sched_core *core, const struct sched_inst
   if (!ret->placed)
     return;
   ret->suspected = node && node->status && node->status->suspected;
+  ret->can_prefetch = node && node->status && node->status->feature_level >= FEATURE_LEVEL_OPERATIONS;
   bool removed = !node || !node->record, may_move = node_loss_may_move(revision);
   bool is_singleton = revision && PB_GET(revision->spec, on_partition, 0) == MODEL__ON_PARTITION__ON_PARTITION_STOP;
   bool is_replaceable = may_move && (!ret->member || is_singleton); /* a member that may still run gets no second instance */
@@ -402,6 +404,19 @@ static uint32_t canary_weight(const Model__Service *record, const struct sched_r
   return deploy->n_steps ? deploy->steps[step < deploy->n_steps ? step : deploy->n_steps - 1] : PB_GET(deploy, canary_weight, CANARY_WEIGHT);
 }
 
+/* What an API server has found out about the new revision: by canary analysis, or as in common/spec/rollout/image_wait.h. */
+static void fill_verdicts(const struct sched_service *service, struct rollout_input *in) {
+  const Model__Service *record = service->record;
+  const char *failure = record->withdrawn_revision == in->revision ? PB_STR(record->withdrawn_reason) : NULL;
+  if (in->policy.strategy == MODEL__DEPLOY_STRATEGY__CANARY || in->policy.strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN) {
+    in->withdrawn = failure;
+    return;
+  }
+
+  in->lacks_images = record->stepped_revision != in->revision && !reroute_applies(service);
+  in->pull_error = failure;
+}
+
 static void fill_input(const struct sched_core *core, const struct sched_service *service, const struct rollout *rollout,
                        struct dependency_wait *wait, struct rollout_input *ret) {
   *ret = (struct rollout_input){0};
@@ -450,8 +465,7 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->promoted = PB_GET(service->record, promoted_revision, 0) == ret->revision || reroute_applies(service);
   if (ret->revision_known && !ret->promoted)
     ret->canary_weight = canary_weight(service->record, target);
-  if (PB_GET(service->record, withdrawn_revision, 0) == ret->revision)
-    ret->withdrawn = PB_STR(service->record->withdrawn_reason);
+  fill_verdicts(service, ret);
   struct release_status release = release_status(service);
   ret->release = release.state;
   ret->release_placed = release.placed;

@@ -16,6 +16,7 @@
   X(rebalancing)                                                                                                                                     \
   X(maintenance)                                                                                                                                     \
   X(deploys)                                                                                                                                         \
+  X(pulls)                                                                                                                                           \
   X(git)                                                                                                                                             \
   X(alerts)                                                                                                                                          \
   X(notices)                                                                                                                                         \

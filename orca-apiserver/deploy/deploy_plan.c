@@ -288,6 +288,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   } else if (had_failed(cache, old) || restarts) {
     item->change = API_CHANGE_RETRY;
     PB_SET(s, generation, old->generation + 1);
+    PB_SET(s, withdrawn_revision, 0);
   } else if (started) {
     item->change = API_CHANGE_START;
   } else if (rescaled) {

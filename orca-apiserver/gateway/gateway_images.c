@@ -10,6 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/log.h"
+#include "common/spec/rollout/image_wait.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/feature_levels.h"
@@ -57,6 +58,17 @@ static bool runs_image(const struct api_cache *cache, const Model__Instance *one
   return revision_has_image(cache, PB_STR(one->project), PB_STR(one->service), one->revision, id);
 }
 
+uint64_t gw_prefetched_revision(const struct api_cache *cache, const Model__Instance *one) {
+  const Model__Service *service = api_cache_service(cache, PB_STR(one->project), PB_STR(one->service), NULL);
+  const Model__Rollout *rollout = api_cache_rollout(cache, PB_STR(one->project), PB_STR(one->service));
+  return one->desired == MODEL__DESIRED__DESIRED_RUN && image_wait_is_open(service, rollout) ? service->revision : 0;
+}
+
+static bool instance_needs_image(const struct api_cache *cache, const Model__Instance *one, const char *id) {
+  uint64_t next = gw_prefetched_revision(cache, one);
+  return runs_image(cache, one, id) || (next && revision_has_image(cache, PB_STR(one->project), PB_STR(one->service), next, id));
+}
+
 static bool move_needs_image(const struct api_cache *cache, const char *node, const char *id) {
   AUTO(move_revisions_fini) struct move_revisions moving = move_revisions_to(cache, node);
   for (size_t i = 0; i < moving.count; i++)
@@ -86,7 +98,7 @@ bool gw_image_is_permitted(const struct api_cache *cache, const char *node, cons
   size_t count;
   const struct api_smap_entry *all = api_cache_all(cache, API_INSTANCES, &count);
   for (size_t i = 0; i < count; i++)
-    if (strcmp(PB_STR(API_MSG(&all[i], Model__Instance)->node), node) == 0 && runs_image(cache, API_MSG(&all[i], Model__Instance), id))
+    if (strcmp(PB_STR(API_MSG(&all[i], Model__Instance)->node), node) == 0 && instance_needs_image(cache, API_MSG(&all[i], Model__Instance), id))
       return true;
   return builds_on_image(cache, node, id) || move_needs_image(cache, node, id);
 }

@@ -13,6 +13,7 @@
 #include "orca-apiserver/access/secret_history.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/gateway/gateway_images.h"
 #include "orca-apiserver/state/volumes/move_revisions.h"
 
 #define ANSWER_MAX ((size_t)7 << 20)
@@ -137,7 +138,7 @@ static const Model__Registry *login_of_revision(const struct api_cache *cache, c
   return registry_for(cache, project, ref.registry);
 }
 
-/* The login of the first project that runs the image on this node and has one. *ret_found: some project runs it. */
+/* The login of the first project that runs or prefetches the image on this node, and has one. *ret_found: some project runs it. */
 static const Model__Registry *login_among(const struct api_cache *cache, const char *node, const char *image, bool exactly, bool *ret_found) {
   const struct api_smap *all = api_cache_with(cache, API_INSTANCES, node);
   const Model__Registry *login = NULL;
@@ -145,6 +146,10 @@ static const Model__Registry *login_among(const struct api_cache *cache, const c
     const Model__Instance *one = API_MSG(&all->list[i], Model__Instance);
     if (one->desired != MODEL__DESIRED__DESIRED_STOP)
       login = login_of_revision(cache, PB_STR(one->project), PB_STR(one->service), one->revision, image, exactly, ret_found);
+
+    uint64_t next = exactly && !login ? gw_prefetched_revision(cache, one) : 0;
+    if (next)
+      login = login_of_revision(cache, PB_STR(one->project), PB_STR(one->service), next, image, true, ret_found);
   }
   return login;
 }

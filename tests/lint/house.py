@@ -30,6 +30,7 @@ INTERFACES = {
     "builds/builds.h": (HANDLERS,),
     "git/infra_sync.h": (HANDLERS,),
     "history/recorder.h": (HANDLERS, CONTROLLERS + "alerts/"),
+    "platforms/platforms.h": (CONTROLLERS + "pulls/",),
     "triggers/triggers.h": (HANDLERS,),
 }
 AGENT_WIRING = {f"orca-agent/{name}" for name in ("main.c", "agent.c", "agent.h", "subsystems.c", "subsystems.h", "master_rpc.c", "master_rpc.h")}

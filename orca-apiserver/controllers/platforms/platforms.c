@@ -1,6 +1,8 @@
 /* Finds out where the images of revisions can run, and stores that for the scheduler (Revision.platforms). In a cluster with several architectures it
  * does so for each revision in use; in any cluster when a node reports that it has no usable image. A tag that no registry has, and that a node has
  * built by hand, is then resolved to that node's image. With several masters, that of the active scheduler does it. Threads: the loop's. */
+#include "orca-apiserver/controllers/platforms/platforms.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -184,6 +186,18 @@ static void consider(struct platforms *p, const char *project, const char *name,
     p->busy++;
     s->lookup = image_lookup_start(p->ctx, revision, s->tries, on_findings, s);
   }
+}
+
+bool platforms_look_up(const struct controller_set *set, const Model__Revision *revision) {
+  struct platforms *p = controllers_find(set, &platforms_controller);
+  if (!p)
+    return false;
+
+  char key[KEY_MAX];
+  key_numbered(key, KEY_REVISIONS, revision->project, revision->name, revision->number);
+  consider(p, revision->project, revision->name, revision->number, true);
+  const struct subject *s = api_smap_get(&p->subjects, key);
+  return s && (s->lookup || s->storing || !s->tries);
 }
 
 static void consider_all(struct platforms *p) {

@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_VOLUMES_MOVE_IMAGES_H
 #define ORCA_APISERVER_VOLUMES_MOVE_IMAGES_H
 
-#include "orca-apiserver/controllers/pulls/prefetches.h"
+#include "orca-apiserver/images/prefetches.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 /* As prefetches_step(), for the revisions that the move needs now. */

@@ -187,6 +187,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     api_serialize_spec_change(api, txn);
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
+    PB_SET(s, withdrawn_revision, 0);
     if (reuses_containers(&api->cache, s) && secret_changes_since_revision(&api->cache, s))
       PB_SET(s, generation, old->generation + 1);
     api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, old->revision, to);

@@ -75,6 +75,7 @@ static void on_service(const char *id, const Model__Service *service) {
 
 static void on_rollout(const char *id, const Model__Rollout *rollout) {
   struct target *t = target_of(id, rollout->revision, rollout->generation);
+  house_say("      state %d: %s; %s", (int)rollout->state, PB_STR(rollout->phase), PB_STR(rollout->reason));
   t->completed |= rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
   t->gave_up |= rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE && rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
 }

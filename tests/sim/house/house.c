@@ -29,6 +29,7 @@ static struct {
   bool ordered;          /* they wait for one another: order.h */
   unsigned most_members; /* of a service: members.h; 0: they have none */
   struct house_result *result;
+  unsigned current_machines; /* see house_reports_feature_level() */
   unsigned images;
   struct kind { /* of a service */
     unsigned replicas, max_surge, max_unavailable, min_ready;
@@ -79,6 +80,10 @@ void log_event(enum log_level level, const char *msg, ...) {
   }
   va_end(ap);
   putchar('\n');
+}
+
+bool house_reports_feature_level(unsigned machine) {
+  return machine < h.current_machines;
 }
 
 /* ---- people ---- */
@@ -422,6 +427,8 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret) {
   unsigned nodes = 1 + (unsigned)sim_random(sim_chance(97) ? 5 : NODES_MAX), masters = nodes >= 3 && sim_chance(60) ? 3 : 1;
   unsigned list[NODES_MAX];
   nodes += h.storage && nodes < NODES_MAX; /* a worker to move to, and to remove */
+  if (seed % 5 == 0)
+    h.current_machines = seed % 25 ? nodes : masters;
   for (unsigned i = 0; i < masters; i++)
     list[i] = i;
   house_say("seed %llu: %u nodes, %u masters", (unsigned long long)seed, nodes, masters);

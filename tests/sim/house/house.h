@@ -19,6 +19,8 @@ void house_run(uint64_t seed, bool trace, struct house_result *ret);
 /* Something that must never be. The simulation ends soon. */
 void house_fault(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 void house_say(const char *fmt, ...) __attribute__((format(printf, 1, 2))); /* a line of the trace */
+/* Otherwise the machine's agent counts as one of an earlier release, which gets no prefetch requests. */
+bool house_reports_feature_level(unsigned machine);
 /* A process is being killed: what it does while its memory is freed has never happened. */
 bool house_is_crashing(void);
 

@@ -475,6 +475,9 @@ struct bus_call *bus_call(struct bus_conn *c, const ProtobufCMessage *body, int6
 }
 
 void bus_call_cancel(struct bus_call *call) {
+  if (!call)
+    return;
+
   send_frame(call->conn, FRAME_CANCEL, call->id, NULL, NULL, 0);
   call_unlink(call);
   free(call);

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/feature_level.h"
 #include "orca-agent/agent.h"
 #include "orca-agent/backup/backup_relay.h"
 #include "orca-agent/balancer/balancer.h"
@@ -351,6 +352,8 @@ void *house_agent_open(const struct house_place *place) {
   PB_SET(&context->node, memory, UINT64_C(16) << 30);
   PB_SET(&context->node, cpu_milli, 64000);
   PB_SET(&context->node, docker_ok, 1);
+  if (house_reports_feature_level(place->engine->machine))
+    PB_SET(&context->node, feature_level, FEATURE_LEVEL_CURRENT);
 
   volume_list_open(&all->volumes);
   volume_tasks_open(&all->volumes);
@@ -379,6 +382,7 @@ void house_agent_close(void *agent) {
   loop_timer_cancel(context->loop, &a->tick);
   context->closing = true;
 
+  image_prefetches_close(&all->prefetches);
   backup_steps_drop(&all->backups);
   backup_relay_close(all->backups.relay);
   all->backups.relay = NULL;

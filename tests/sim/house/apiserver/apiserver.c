@@ -1,5 +1,5 @@
-/* orca-apiserver in the simulation: its cache, its REST handlers, its node gateway, volumes, backups and deploys. Not there are its other controllers
- * (alerts, scaling, builds …), certificates, and the files of key_dir: the simulation has written a new cluster's first records. */
+/* orca-apiserver in the simulation: its cache, its REST handlers, its node gateway, volumes, backups, deploys and pulls. Not there are its other
+ * controllers (alerts, scaling, builds …), certificates, and the files of key_dir: the simulation has written a new cluster's first records. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -114,7 +114,7 @@ void *house_apiserver_open(const struct house_place *place) {
   static const struct storec_mirror_ops mirror_ops = {
       .put = on_put, .del = on_del, .end_of_revision = on_revision, .synced = on_synced, .lost = on_lost};
   static const struct api_cache_ops cache_ops = {.changed = on_changed};
-  static const struct controller_ops *const controllers[] = {&volumes_controller, &backups_controller, &deploys_controller, NULL};
+  static const struct controller_ops *const controllers[] = {&volumes_controller, &backups_controller, &deploys_controller, &pulls_controller, NULL};
   struct part *p = calloc(1, sizeof *p);
   struct api *api = &p->api;
   const char *prefixes[API_KIND_COUNT];

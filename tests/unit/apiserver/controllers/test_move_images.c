@@ -1,6 +1,8 @@
-/* Which images the target of a volume move needs, and that it may have them and their credentials only during the move. */
+/* Which images the target of a volume move needs, and that it may have them and their credentials only during the move.
+ * The same holds for the nodes of a rollout that waits for its images. */
 #include "common/cleanup.h"
 #include "common/spec/feature_level.h"
+#include "common/spec/rollout/image_wait.h"
 #include "orca-apiserver/controllers/volumes/move_images.h"
 #include "orca-apiserver/deploy/needed_images.h"
 #include "orca-apiserver/gateway/gateway_images.h"
@@ -171,6 +173,19 @@ static void only_the_target_has_access_and_only_during_the_move(void **state) {
   assert_access(w, "n2", false);
 }
 
+static void the_node_of_an_old_instance_has_access_while_the_rollout_waits(void **state) {
+  struct world *w = *state;
+  put_instance(w, "shop", "db", 1, 7, "n1", MODEL__DESIRED__DESIRED_RUN);
+  put_rollout(w, "shop", "db", ROLLOUT(PROGRESSING), 1, 7);
+  assert_access(w, "n1", false);
+
+  Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", "db");
+  rollout.phase = TEXT(IMAGE_WAIT_PHASE);
+  put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
+  assert_access(w, "n1", true);
+  assert_access(w, "n3", false);
+}
+
 static void the_target_has_no_access_to_other_images(void **state) {
   const struct api_cache *cache = &((struct world *)*state)->api.cache;
   assert_false(gw_image_is_permitted(cache, "n2", OTHER));
@@ -248,6 +263,7 @@ int main(void) {
       TEST(the_target_has_no_access_to_other_images),
       TEST(the_cleaner_keeps_the_images_without_an_instance),
       TEST(a_failed_rollout_needs_only_the_revision_that_runs),
+      TEST(the_node_of_an_old_instance_has_access_while_the_rollout_waits),
       TEST(an_earlier_target_or_master_gets_no_request),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

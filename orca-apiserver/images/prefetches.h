@@ -1,6 +1,6 @@
 /* Has nodes get the images of revisions before their instances are assigned, for volume moves and stop-first rollouts. Threads: the loop's. */
-#ifndef ORCA_APISERVER_PULLS_PREFETCHES_H
-#define ORCA_APISERVER_PULLS_PREFETCHES_H
+#ifndef ORCA_APISERVER_IMAGES_PREFETCHES_H
+#define ORCA_APISERVER_IMAGES_PREFETCHES_H
 
 #include "orca-apiserver/controllers/controller.h"
 

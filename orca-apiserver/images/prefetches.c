@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/pulls/prefetches.h"
+#include "orca-apiserver/images/prefetches.h"
 
 #include <inttypes.h>
 #include <stdio.h>

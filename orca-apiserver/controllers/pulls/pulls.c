@@ -1,0 +1,204 @@
+/* Has nodes get the new images of rollouts that stop first, and stores the result for the scheduler: see common/spec/rollout/image_wait.h.
+ *
+ * The master whose scheduler leads does it. Another one joins after a while: the leader's apiserver may be down, or may not reach a node.
+ * Threads: the loop's. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/architecture.h"
+#include "common/spec/rollout/image_wait.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/controllers/platforms/platforms.h"
+#include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/images/prefetches.h"
+
+#define EVERY NS_PER_SEC
+#define LEFT_UNDONE (15 * NS_PER_SEC)
+#define LOOKUP_STORED (500 * NS_PER_MS) /* until the cache has a lookup's result */
+#define RESULTS_MAX 100u                /* in one transaction */
+
+struct pull { /* of one rollout; times are the loop's */
+  struct prefetches images;
+  int64_t seen_at;
+  int64_t fails_at; /* 0: no image has failed, or its lookup is running */
+};
+
+struct pulls {
+  struct controller controller;
+  struct api_smap running; /* struct pull */
+};
+
+static void pull_free(void *value) {
+  struct pull *pull = value;
+  prefetches_fini(&pull->images);
+  free(pull);
+}
+
+static void on_answer(void *arg) {
+  controller_run_within(arg, 0);
+}
+
+/* ---- which nodes ---- */
+
+/* Replacements return to the nodes of the old instances if they can. */
+static bool stays_on_node(const Model__Revision *target, const Model__ServiceSpec *old, const Model__NodeStatus *node) {
+  if (spec_volumes_bind(target->spec))
+    return true;
+
+  bool is_placed_alike = old && pb_equal((const void *)old->placement, (const void *)target->spec->placement);
+  return is_placed_alike && architecture_fits(architecture_of_revision(target), node);
+}
+
+/* Adds the names of the nodes to `nodes`. A node that is down, or whose Docker is, must not delay or fail the rollout on the others. */
+static void find_nodes(const struct api_cache *cache, const Model__Revision *target, struct api_smap *nodes) {
+  struct api_records instances = api_records_of(cache, API_INSTANCES, target->project, target->name);
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    const Model__NodeStatus *node = api_cache_node_status(cache, PB_STR(instance->node));
+    if (instance->job || instance->desired != MODEL__DESIRED__DESIRED_RUN || instance->revision == target->number)
+      continue;
+    if (!node || node->state != MODEL__NODE_STATE__NODE_READY || !node->docker_ok)
+      continue;
+
+    if (stays_on_node(target, api_spec(cache, target->project, target->name, instance->revision), node))
+      api_smap_slot(nodes, instance->node);
+  }
+}
+
+/* ---- one rollout ---- */
+
+/* Waits for an agent that is not connected: it reconnects, another master reaches it, or its node becomes unreachable. */
+static enum prefetch_state request_images(const struct controller_context *ctx, struct pull *pull, const Model__Revision *target) {
+  struct api_smap nodes = {0};
+  find_nodes(ctx->cache, target, &nodes);
+
+  AUTO_FREE struct prefetch *list = xcalloc(nodes.count + 1, sizeof *list);
+  size_t count = 0;
+  for (size_t i = 0; i < nodes.count; i++)
+    if (ctx->nodes->agent(ctx->host, nodes.list[i].key))
+      list[count++] = (struct prefetch){target, nodes.list[i].key};
+
+  enum prefetch_state state = prefetches_step(&pull->images, list, count);
+  bool has_asked_all = count == nodes.count;
+  api_smap_clear(&nodes, NULL);
+  return state == PREFETCH_READY && !has_asked_all ? PREFETCH_PENDING : state;
+}
+
+/* A failure is final only after a lookup, which can resolve the image to a manual build on another node. */
+static enum prefetch_state step_pull(struct controller *c, struct pull *pull, const Model__Revision *target) {
+  int64_t now = loop_now(c->ctx->loop);
+  if (!controller_leads(c->ctx) && now < pull->seen_at + LEFT_UNDONE)
+    return PREFETCH_PENDING;
+  if (spec_awaits_build(target->spec)) /* the build makes another revision */
+    return PREFETCH_PENDING;
+
+  enum prefetch_state state = request_images(c->ctx, pull, target);
+  if (state != PREFETCH_FAILED) {
+    pull->fails_at = 0;
+    return state;
+  }
+
+  if (!pull->fails_at && !platforms_look_up(c->set, target))
+    pull->fails_at = now + LOOKUP_STORED;
+  return pull->fails_at && now >= pull->fails_at ? PREFETCH_FAILED : PREFETCH_PENDING;
+}
+
+/* error: NULL if the nodes have the images. */
+static void put_result(struct storec_txn *txn, const Model__Service *service, uint64_t mod, const char *error) {
+  Model__Service changed = *service; /* shares its parts */
+  if (error) {
+    PB_SET(&changed, withdrawn_revision, service->revision);
+    changed.withdrawn_reason = PB_BORROW(error);
+  } else {
+    PB_SET(&changed, stepped_revision, service->revision);
+  }
+  api_put_service(txn, mod, &changed);
+}
+
+/* Takes the rollout's state from `before`, or creates it. */
+static struct pull *keep_pull(struct pulls *p, struct api_smap *before, const Model__Service *service) {
+  const struct controller_context *ctx = p->controller.ctx;
+  AUTO_FREE char *key = xasprintf("%s/%s %" PRIu64 " %" PRIu64, service->project, service->name, service->revision, service->generation);
+  struct pull *pull = api_smap_take(before, key);
+  if (!pull) {
+    pull = xmalloc(sizeof *pull);
+    *pull = (struct pull){.images = {.ctx = ctx, .changed = on_answer, .arg = p}, .seen_at = loop_now(ctx->loop)};
+  }
+  return *api_smap_slot(&p->running, key) = pull;
+}
+
+/* ---- all ---- */
+
+static void step_all(struct pulls *p, struct storec_txn *txn) {
+  const struct api_cache *cache = p->controller.ctx->cache;
+  struct api_smap before = p->running;
+  p->running = (struct api_smap){0};
+
+  struct api_records services = api_records_with_sandboxes(cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&services));) {
+    if (!image_wait_is_open(service, api_cache_rollout(cache, service->project, service->name)))
+      continue;
+    const Model__Revision *target = api_cache_revision(cache, service->project, service->name, service->revision);
+    if (!target || !target->spec)
+      continue;
+
+    struct pull *pull = keep_pull(p, &before, service);
+    enum prefetch_state state = step_pull(&p->controller, pull, target);
+    if (state != PREFETCH_PENDING && storec_txn_ops(txn) < RESULTS_MAX)
+      put_result(txn, service, services.mod, state == PREFETCH_FAILED ? pull->images.error : NULL);
+  }
+  api_smap_clear(&before, pull_free);
+}
+
+static void run(void *arg) {
+  struct pulls *p = arg;
+  struct controller *c = &p->controller;
+  const struct controller_context *ctx = c->ctx;
+  if (c->storing || !ctx->store->is_connected(ctx->host) || !ctx->nodes->can_connect(ctx->host) || ctx->cache->revision < c->revision) {
+    controller_run_in(c, EVERY);
+    return;
+  }
+
+  struct storec_txn *txn = storec_txn_new();
+  step_all(p, txn);
+  if (p->running.count)
+    controller_run_in(c, EVERY);
+
+  if (storec_txn_ops(txn))
+    controller_commit(c, txn);
+  else
+    storec_txn_free(txn);
+}
+
+static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
+  struct pulls *p = arg;
+  (void)key;
+  (void)old;
+  const Model__Rollout *rollout = kind == API_ROLLOUTS ? (const void *)now : NULL;
+  bool waits = rollout && strcmp(PB_STR(rollout->phase), IMAGE_WAIT_PHASE) == 0;
+  if (waits || (kind == API_SERVICES && p->running.count))
+    controller_run_within(&p->controller, 0);
+}
+
+static void on_synced(void *arg) {
+  controller_run_in(arg, 0);
+}
+
+static void stop(void *arg) {
+  struct pulls *p = arg;
+  api_smap_clear(&p->running, pull_free);
+}
+
+const struct controller_ops pulls_controller = {
+    .size = sizeof(struct pulls),
+    .run = run,
+    .stop = stop,
+    .changed = on_changed,
+    .synced = on_synced,
+    .not_stored = "failed to store the result of an image pull",
+    .after_commit = 20 * NS_PER_MS,
+    .after_error = EVERY,
+};

@@ -1,0 +1,46 @@
+"""docs/services/releases.md: a rollout that stops first gets the new image while the old instance still runs."""
+import pytest
+from docker_images.crafted_images import Image
+from orca import APP, Cluster
+from servers.private_docker import PrivateDocker
+from servers.registry import Registry
+
+SERVICE = '[[service]]\nname = "web"\nimage = "{}"\nvolumes = ["data:/data"]\nstop_signal = "SIGKILL"\ndeploy = {{ min_ready = "0s" }}\n'
+
+
+def containers(c: Cluster) -> list[str]:
+    return [container["Id"] for container in c.running("shop/web")]
+
+
+@pytest.mark.long
+def test_a_missing_tag_leaves_the_old_instance_and_can_be_retried() -> None:
+    with Registry() as registry, Cluster() as c:
+        login = {"host": registry.name, "username": registry.user, "password": registry.password}
+        assert c.api("POST", "/api/v1/registries?project=shop", login).status < 300
+        c.deploy("shop", SERVICE.format(APP))
+        before = containers(c)
+        image = f"{registry.name}/shop/web:2"
+
+        failed = c.deploy("shop", SERVICE.format(image), check=False)
+
+        assert failed.returncode == 1 and f"node n1 cannot get image {image}" in failed.stdout + failed.stderr
+        assert containers(c) == before
+
+        registry.push("shop/web:2", APP)
+        c.deploy("shop", SERVICE.format(image))
+        assert containers(c) not in ([], before)
+
+
+@pytest.mark.long
+def test_a_manual_build_on_another_node_is_found() -> None:
+    with Registry() as registry, PrivateDocker() as engine, Cluster() as c:
+        c.deploy("shop", SERVICE.format(APP))
+        before = containers(c)
+        c.join("n2", docker_socket=engine.socket)
+        image = f"{registry.name}/shop/manual:1"
+        (c.dir / "image.tar").write_bytes(Image().archive(image))
+        engine.docker("load", "-i", str(c.dir / "image.tar"))
+
+        c.deploy("shop", SERVICE.format(image))
+
+        assert containers(c) not in ([], before)
