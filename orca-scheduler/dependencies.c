@@ -49,7 +49,7 @@ static bool is_replica(const struct sched_instance *instance) {
 static bool is_about_to_stop(const struct sched_instance *instance) {
   const Model__Service *record = instance->service->record;
   const struct sched_revision *target = sched_service_revision(instance->service, record->revision);
-  return target && (target->policy.stop_first || target->policy.strategy == MODEL__DEPLOY_STRATEGY__RECREATE) && is_rolling_out(instance->service) &&
+  return target && rollout_forbids_overlap(&target->policy) && is_rolling_out(instance->service) &&
          (instance->record->revision != record->revision || instance->record->generation != record->generation);
 }
 

@@ -73,8 +73,7 @@ static bool is_wanted(const struct step *s, const struct rollout_instance *i) {
 
 /* Whether the rollout would have to stop a ready instance whose node cannot start the successor. */
 static bool waits_for_node(const struct step *s) {
-  bool stops_first = s->policy->stop_first || s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
-  for (size_t k = 0; stops_first && !s->policy->members && k < s->count; k++) {
+  for (size_t k = 0; rollout_forbids_overlap(s->policy) && !s->policy->members && k < s->count; k++) {
     const struct rollout_instance *i = &s->list[k];
     if (i->cannot_restart && i->ready && !i->leaving && keeps_running(i) && !is_wanted(s, i))
       return true;
@@ -138,12 +137,15 @@ static bool runs_stable(const struct step *s) {
          !may_start_target(s);
 }
 
+/* Whether an old instance stops before its successor starts: the two must not overlap, share a member's identity, or have no surge to overlap in. */
+static bool stops_first(const struct rollout_policy *p) {
+  return rollout_forbids_overlap(p) || p->members || (!p->max_surge && p->max_unavailable);
+}
+
 /* Whether the rollout would stop a running instance of the stable revision before its successor's images are on the node. */
 static bool waits_for_images(const struct step *s) {
   const struct rollout *r = s->rollout;
-  const struct rollout_policy *p = &s->in->policy;
-  bool stops_first = p->stop_first || p->members || p->strategy == MODEL__DEPLOY_STRATEGY__RECREATE || (!p->max_surge && p->max_unavailable);
-  if (!stops_first || !s->in->lacks_images || !s->wanted || !may_start_target(s))
+  if (!stops_first(&s->in->policy) || !s->in->lacks_images || !s->wanted || !may_start_target(s))
     return false;
   if (r->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || !s->in->stable_known || r->stable_revision == r->revision)
     return false;

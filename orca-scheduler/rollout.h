@@ -117,6 +117,11 @@ struct rollout_policy {
   bool members;
 };
 
+/* Whether an old instance and its successor must never run at the same time. */
+static inline bool rollout_forbids_overlap(const struct rollout_policy *policy) {
+  return policy->stop_first || policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
+}
+
 struct rollout_input {
   bool exists; /* the service exists; false: every instance is terminated */
   uint64_t revision, generation;

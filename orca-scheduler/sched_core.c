@@ -404,7 +404,7 @@ static uint32_t canary_weight(const Model__Service *record, const struct sched_r
   return deploy->n_steps ? deploy->steps[step < deploy->n_steps ? step : deploy->n_steps - 1] : PB_GET(deploy, canary_weight, CANARY_WEIGHT);
 }
 
-/* What an API server has found out about the new revision: by canary analysis, or as in common/spec/rollout/image_wait.h. */
+/* Results of canary analysis or the image prefetch (common/spec/rollout/image_wait.h). */
 static void fill_verdicts(const struct sched_service *service, struct rollout_input *in) {
   const Model__Service *record = service->record;
   const char *failure = record->withdrawn_revision == in->revision ? PB_STR(record->withdrawn_reason) : NULL;
