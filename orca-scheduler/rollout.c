@@ -283,12 +283,13 @@ static bool has_to_start(const struct step *s) {
   return false;
 }
 
-/* A rollout does not time out while it waits for a missing secret, for a service that does, or for a dependency that is on its way. Its timeout
- * starts again afterwards. */
+/* A rollout does not time out while it waits for a missing secret, for its first build, for a service that does, or for a dependency that is on its
+ * way. Its timeout starts again afterwards. */
 static void update_held(struct step *s) {
   struct rollout *r = s->rollout;
   bool is_delayed = s->in->waiting && has_to_start(s), held = is_delayed && s->in->waits_for_held;
   bool awaits = is_delayed && s->in->dependency_coming && r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
+  held |= s->in->waits_for_held && waits_for_images(s); /* there may be no new instance yet */
   for (size_t k = 0; k < s->count; k++)
     held |= s->list[k].held && keeps_running(&s->list[k]) && is_wanted(s, &s->list[k]);
   if (held == r->held && awaits == r->awaits_dependency)
@@ -411,6 +412,7 @@ static void fail(struct step *s, const char *why) {
   s->out->changed = true;
   record_event(s, back ? ROLLOUT_ROLLBACK_STARTED : ROLLOUT_FAILED_EVENT);
   choose_wanted(s);
+  update_held(s);
 }
 
 /* ---- replacing instances ---- */

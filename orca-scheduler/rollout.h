@@ -131,7 +131,7 @@ struct rollout_input {
   bool revision_known, stable_known; /* their records are there */
   struct rollout_policy policy, stable_policy;
   const char *waiting;    /* "waiting for shop/db"; NULL when every dependency is ready; borrowed */
-  bool waits_for_held;    /* that dependency itself waits for a secret */
+  bool waits_for_held;    /* it waits for its first build or a volume, or that dependency is held */
   bool dependency_coming; /* it is on its way, within its own time limits */
   bool dependency_failed; /* it is a job that has failed: `waiting` says how */
   bool waits_for_job;     /* a job of depends_on has not succeeded yet */

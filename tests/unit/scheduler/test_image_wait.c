@@ -111,6 +111,27 @@ static void a_timeout_leaves_the_old_instance(void **state) {
   assert_string_equal(rig_service(r, "db")->rollout->reason, "no progress for 60 s: " IMAGE_WAIT_PHASE);
 }
 
+static void a_first_build_does_not_time_out(void **state) {
+  struct rig *r = *state;
+  char key[KEY_MAX];
+  start_rollout(r, VOLUME, FEATURE_LEVEL_CURRENT);
+
+  key_numbered(key, KEY_REVISIONS, "shop", "db", 2);
+  Model__Revision *revision = rig_get(r, &model__revision__descriptor, key);
+  revision->spec->image[0] = 0;
+  revision->spec->build = pb_new(&model__service_build__descriptor);
+  PB_SET(revision, number, 3);
+  key_numbered(key, KEY_REVISIONS, "shop", "db", 3);
+  rig_put(r, key, &revision->base);
+  free_message(revision);
+  want(r, service_at(3));
+
+  r->now += 600000;
+  rig_run(r);
+  assert_state(r, ROLLOUT(PROGRESSING), RUN);
+  assert_true(rig_service(r, "db")->rollout->held);
+}
+
 static void an_earlier_agent_is_not_waited_for(void **state) {
   start_rollout(*state, VOLUME, FEATURE_LEVEL_NONE);
   assert_state(*state, ROLLOUT(PROGRESSING), DRAIN);
@@ -129,6 +150,7 @@ int main(void) {
       TEST(the_old_instance_stays_until_the_image_is_there),
       TEST(a_failed_pull_leaves_the_old_instance),
       TEST(a_timeout_leaves_the_old_instance),
+      TEST(a_first_build_does_not_time_out),
       TEST(an_earlier_agent_is_not_waited_for),
       TEST(a_rollout_that_starts_first_does_not_wait),
   };
