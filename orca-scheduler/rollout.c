@@ -23,6 +23,7 @@ struct step {
   uint64_t revision, generation;
   uint32_t wanted;
   const struct rollout_policy *policy;
+  bool has_nothing_to_undo; /* the rollout has just failed while it waited for images, before it started an instance */
   char member_wait[ROLLOUT_TEXT];
 };
 
@@ -403,8 +404,17 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   return true;
 }
 
+static bool runs_only_stable(const struct step *s) {
+  for (size_t k = 0; k < s->count; k++)
+    if (s->list[k].desired != MODEL__DESIRED__DESIRED_STOP && s->list[k].revision != s->rollout->stable_revision)
+      return false;
+  return true;
+}
+
 static void fail(struct step *s, const char *why) {
   struct rollout *r = s->rollout;
+  s->has_nothing_to_undo = waits_for_images(s) && runs_only_stable(s);
+
   bool may_return = s->in->policy.auto_rollback || s->in->withdrawn || waits_for_images(s);
   bool back = may_return && r->stable_revision && r->stable_revision != r->revision && s->in->stable_known;
   r->state = back ? MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
@@ -743,7 +753,7 @@ static void update_state(struct step *s) {
     update_canary(s, done && s->revision == r->revision);
   if (r->canary_ready)
     return;
-  if (done && r->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK) {
+  if ((done || s->has_nothing_to_undo) && r->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK) {
     r->state = MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
     set_phase(s, "%s", "");
     s->out->changed = true;

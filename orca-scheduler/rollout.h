@@ -22,7 +22,8 @@
  * Until the jobs that a new revision waits for and its release command have succeeded, the stable revision is the one to run.
  *
  * A rollout that stops first keeps its old instances until their nodes have the new images (common/spec/rollout/image_wait.h). If it fails meanwhile,
- * it is rolled back even without auto_rollback, so that the old instances stay.
+ * it is rolled back even without auto_rollback, so that the old instances stay. If only the stable revision has instances, it is ROLLED_BACK at once,
+ * whether or not they are available.
  *
  * A canary runs beside the stable revision, which keeps all its replicas: canary_weight percent of as many, at least one. The rollout stays
  * PROGRESSING, without a time limit while the canary is available, until the revision is promoted.

@@ -38,6 +38,12 @@ static Model__Service service_at(uint64_t revision) {
   return service;
 }
 
+static Model__Service withdrawn(Model__Service service) {
+  PB_SET(&service, withdrawn_revision, service.revision);
+  service.withdrawn_reason = text("no such tag");
+  return service;
+}
+
 static void want(struct rig *r, Model__Service service) {
   rig_put_service(r, "db", &service);
   rig_run(r);
@@ -93,12 +99,35 @@ static void a_failed_pull_leaves_the_old_instance(void **state) {
   struct rig *r = *state;
   start_rollout(r, VOLUME, FEATURE_LEVEL_CURRENT);
 
-  Model__Service service = service_at(2);
-  PB_SET(&service, withdrawn_revision, 2);
-  service.withdrawn_reason = text("no such tag");
-  want(r, service);
+  want(r, withdrawn(service_at(2)));
   assert_state(r, ROLLOUT(ROLLED_BACK), RUN);
   assert_string_equal(rig_service(r, "db")->rollout->reason, "no such tag");
+}
+
+static void a_failed_pull_does_not_wait_for_an_unready_old_instance(void **state) {
+  struct rig *r = *state;
+  start_rollout(r, VOLUME, FEATURE_LEVEL_CURRENT);
+
+  Model__InstanceStatus unready = *sched_instance_status(rig_instance(r, "db", 1));
+  PB_SET(&unready, ready, false);
+  rig_put_instance_status(r, "db", &unready);
+
+  want(r, withdrawn(service_at(2)));
+  assert_state(r, ROLLOUT(ROLLED_BACK), RUN);
+  assert_string_equal(rig_service(r, "db")->rollout->reason, "no such tag");
+}
+
+static void a_failed_pull_waits_until_new_instances_are_replaced(void **state) {
+  struct rig *r = *state;
+  start_rollout(r, NO_SURGE, FEATURE_LEVEL_CURRENT);
+
+  Model__Service service = service_at(2);
+  PB_SET(&service, replicas, 2);
+  want(r, service);
+  assert_int_equal(rig_instance(r, "db", 2)->record->revision, 2);
+
+  want(r, withdrawn(service));
+  assert_state(r, ROLLOUT(ROLLING_BACK), RUN);
 }
 
 static void a_timeout_leaves_the_old_instance(void **state) {
@@ -149,6 +178,8 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(the_old_instance_stays_until_the_image_is_there),
       TEST(a_failed_pull_leaves_the_old_instance),
+      TEST(a_failed_pull_does_not_wait_for_an_unready_old_instance),
+      TEST(a_failed_pull_waits_until_new_instances_are_replaced),
       TEST(a_timeout_leaves_the_old_instance),
       TEST(a_first_build_does_not_time_out),
       TEST(an_earlier_agent_is_not_waited_for),
