@@ -12,9 +12,13 @@
 #include "common/spec/architecture.h"
 #include "common/spec/rollout/image_wait.h"
 #include "common/spec/spec.h"
+#include "common/spec/volume_record.h"
 #include "orca-apiserver/controllers/platforms/platforms.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/images/prefetches.h"
+#include "orca-apiserver/state/node_health.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 
 #define EVERY NS_PER_SEC
 #define LEFT_UNDONE (15 * NS_PER_SEC)
@@ -44,13 +48,73 @@ static void on_answer(void *arg) {
 
 /* ---- which nodes ---- */
 
-/* Replacements return to the nodes of the old instances if they can. */
-static bool stays_on_node(const Model__Revision *target, const Model__ServiceSpec *old, const Model__NodeStatus *node) {
-  if (spec_volumes_bind(target->spec))
+static bool is_up(const Model__NodeStatus *status) {
+  return status && status->state == MODEL__NODE_STATE__NODE_READY && status->docker_ok;
+}
+
+/* Whether volumes bind the spec to a node, and the old spec has all of them. */
+static bool binds_same_volumes(const Model__ServiceSpec *spec, const Model__ServiceSpec *old) {
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+    if (use.storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED && !spec_uses_volume(old, use.name))
+      return false;
+  return spec_volumes_bind(spec);
+}
+
+/* Returns the node that `placement.node` or an existing volume requires, or "". */
+static const char *required_node(const struct api_cache *cache, const Model__Revision *target) {
+  const Model__Placement *placement = target->spec->placement;
+  if (placement && *PB_STR(placement->node))
+    return placement->node;
+
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(target->spec, &at, &use);) {
+    const Model__VolumeRecord *volume = volume_get(cache, target->project, use.name, "", NULL);
+    if (use.storage != MODEL__VOLUME_STORAGE__STORAGE_SHARED && volume_exists(volume) && *volume_home(volume))
+      return volume_home(volume);
+  }
+  return "";
+}
+
+static bool takes_instances(const Model__Node *node, const char *project) {
+  return node && !node->drain && node_takes_project(node, project);
+}
+
+/* Whether a ready node could run the revision, regardless of its free resources. */
+static bool some_node_fits(const struct api_cache *cache, const Model__Revision *target, bool accepts_faults) {
+  const Model__Placement *placement = target->spec->placement;
+  struct api_records nodes = api_records(cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));) {
+    const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node->name));
+    if (!is_up(status) || !takes_instances(node, target->project) || (!accepts_faults && node_is_degraded(cache, status)))
+      continue;
+
+    bool has_labels = !placement || node_has_labels(node, placement->labels, placement->n_labels);
+    if (has_labels && architecture_fits(architecture_of_revision(target), status))
+      return true;
+  }
+  return false;
+}
+
+/* Replacements return to the nodes of the old instances if they can. A node with a fault or the wrong architecture counts unless another one fits:
+ * otherwise no node would be asked, and the old instance would stop without a successor. */
+static bool stays_on_node(const struct api_cache *cache, const Model__Revision *target, const Model__Instance *instance,
+                          const Model__NodeStatus *status) {
+  const Model__ServiceSpec *old = api_spec(cache, target->project, target->name, instance->revision);
+  if (binds_same_volumes(target->spec, old))
     return true;
 
+  const char *required = required_node(cache, target);
+  if (*required)
+    return strcmp(required, instance->node) == 0;
+
   bool is_placed_alike = old && pb_equal((const void *)old->placement, (const void *)target->spec->placement);
-  return is_placed_alike && architecture_fits(architecture_of_revision(target), node);
+  if (!is_placed_alike || !takes_instances(api_cache_node(cache, instance->node, NULL), target->project))
+    return false;
+
+  if (!architecture_fits(architecture_of_revision(target), status))
+    return !some_node_fits(cache, target, true);
+  return !node_is_degraded(cache, status) || !some_node_fits(cache, target, false);
 }
 
 /* Adds the names of the nodes to `nodes`. A node that is down, or whose Docker is, must not delay or fail the rollout on the others. */
@@ -60,10 +124,8 @@ static void find_nodes(const struct api_cache *cache, const Model__Revision *tar
     const Model__NodeStatus *node = api_cache_node_status(cache, PB_STR(instance->node));
     if (instance->job || instance->desired != MODEL__DESIRED__DESIRED_RUN || instance->revision == target->number)
       continue;
-    if (!node || node->state != MODEL__NODE_STATE__NODE_READY || !node->docker_ok)
-      continue;
 
-    if (stays_on_node(target, api_spec(cache, target->project, target->name, instance->revision), node))
+    if (is_up(node) && stays_on_node(cache, target, instance, node))
       api_smap_slot(nodes, instance->node);
   }
 }

@@ -1,0 +1,193 @@
+/* Whether the node of an old instance is asked for the new image before a rollout stops that instance. */
+#include "common/spec/rollout/image_wait.h"
+#include "orca-apiserver/controllers/table.h"
+#include "tests/unit/apiserver/world.h"
+
+struct node {
+  const char *name, *arch; /* arch NULL: amd64 */
+  bool drain, faulty, down;
+};
+
+struct revision { /* each may be NULL */
+  const char *volume, *node, *arch;
+};
+
+static bool was_asked;
+
+static struct bus_conn *note_request(void *host, const char *node) {
+  (void)host;
+  assert_string_equal(node, "n1");
+  was_asked = true;
+  return NULL;
+}
+
+static bool can_connect(void *host) {
+  (void)host;
+  return true;
+}
+
+static void set_node(struct world *w, struct node wanted) {
+  char key[KEY_MAX];
+  Model__Node node = MODEL__NODE__INIT;
+  node.name = TEXT(wanted.name);
+  PB_SET(&node, drain, wanted.drain);
+  key_named(key, KEY_NODES, wanted.name);
+  put(w, key, &node.base);
+
+  Model__NodeFault fault = MODEL__NODE_FAULT__INIT, *faults[] = {&fault};
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  PB_SET(&fault, kind, MODEL__NODE_FAULT_KIND__FAULT_DISK);
+  status.name = node.name;
+  status.arch = TEXT(wanted.arch ? wanted.arch : "amd64");
+  status.faults = faults;
+  status.n_faults = wanted.faulty;
+  PB_SET(&status, state, wanted.down ? MODEL__NODE_STATE__NODE_UNREACHABLE : MODEL__NODE_STATE__NODE_READY);
+  PB_SET(&status, docker_ok, true);
+  key_named(key, KEY_NODE_STATUS, wanted.name);
+  put(w, key, &status.base);
+}
+
+static void set_revision(struct world *w, uint64_t number, struct revision wanted) {
+  Model__Volume volume = MODEL__VOLUME__INIT, *volumes[] = {&volume};
+  Model__Placement placement = MODEL__PLACEMENT__INIT;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  volume.source = TEXT(wanted.volume);
+  placement.node = TEXT(wanted.node);
+  spec.image = TEXT("db:1");
+  spec.placement = &placement;
+  spec.volumes = volumes;
+  spec.n_volumes = wanted.volume != NULL;
+
+  char *architectures[] = {TEXT(wanted.arch)};
+  Model__ImagePlatforms platforms = MODEL__IMAGE_PLATFORMS__INIT;
+  PB_SET(&platforms, known, true);
+  platforms.architectures = architectures;
+  platforms.n_architectures = 1;
+
+  char key[KEY_MAX];
+  Model__Revision revision = MODEL__REVISION__INIT;
+  revision.project = spec.project = TEXT("shop");
+  revision.name = spec.name = TEXT("db");
+  revision.spec = &spec;
+  revision.platforms = wanted.arch ? &platforms : NULL;
+  PB_SET(&revision, number, number);
+  key_numbered(key, KEY_REVISIONS, "shop", "db", number);
+  put(w, key, &revision.base);
+}
+
+static void set_volume(struct world *w, const char *node) {
+  Model__VolumeCopy copy = MODEL__VOLUME_COPY__INIT, *copies[] = {&copy};
+  Model__VolumeRecord record = MODEL__VOLUME_RECORD__INIT;
+  copy.node = TEXT(node);
+  PB_SET(&copy, role, MODEL__COPY_ROLE__COPY_CURRENT);
+  record.project = TEXT("shop");
+  record.name = TEXT("data");
+  record.copies = copies;
+  record.n_copies = 1;
+  PB_SET(&record, state, MODEL__VOLUME_STATE__VOLUME_READY);
+  put(w, KEY_VOLUMES "shop/data", &record.base);
+}
+
+/* Revision 1 of shop/db runs on n1, the only node, and revision 2 waits for its image. */
+static int setup(void **state) {
+  static const struct controller_nodes nodes = {.can_connect = can_connect, .agent = note_request};
+  struct world *w = *state = world_new();
+  w->context.nodes = &nodes;
+
+  Model__Leader leader = MODEL__LEADER__INIT;
+  leader.node = TEXT("n1");
+  put(w, KEY_SCHEDULER_LEADER, &leader.base);
+
+  set_node(w, (struct node){.name = "n1"});
+  set_revision(w, 1, (struct revision){0});
+  set_revision(w, 2, (struct revision){0});
+  put_instance(w, "shop", "db", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  put_rollout(w, "shop", "db", MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING, 2, 1);
+
+  Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", "db");
+  rollout.phase = TEXT(IMAGE_WAIT_PHASE);
+  put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
+  start_controller(w, &pulls_controller);
+  return 0;
+}
+
+static bool asks_old_node(struct world *w) {
+  put_service(w, "shop", "db", 2, 1);
+  was_asked = false;
+  pulls_controller.run(controllers_find(&w->api.controllers, &pulls_controller));
+
+  bool continues = api_cache_service(&w->api.cache, "shop", "db", NULL)->stepped_revision == 2;
+  assert_int_equal(continues, !was_asked);
+  return was_asked;
+}
+
+static void another_architecture_is_skipped_only_if_a_node_fits(void **state) {
+  struct world *w = *state;
+  set_revision(w, 2, (struct revision){.arch = "arm64"});
+  set_node(w, (struct node){.name = "n2"});
+  assert_true(asks_old_node(w));
+
+  set_node(w, (struct node){.name = "n2", .arch = "arm64", .down = true});
+  assert_true(asks_old_node(w));
+
+  set_node(w, (struct node){.name = "n2", .arch = "arm64", .drain = true});
+  assert_true(asks_old_node(w));
+
+  set_node(w, (struct node){.name = "n2", .arch = "arm64"});
+  assert_false(asks_old_node(w));
+}
+
+static void an_added_volume_decides_by_its_node(void **state) {
+  struct world *w = *state;
+  set_revision(w, 2, (struct revision){.volume = "data"});
+  assert_true(asks_old_node(w));
+
+  set_volume(w, "n1");
+  assert_true(asks_old_node(w));
+
+  set_volume(w, "n2");
+  assert_false(asks_old_node(w));
+}
+
+static void a_first_volume_follows_the_placement(void **state) {
+  struct world *w = *state;
+  set_revision(w, 2, (struct revision){.volume = "data", .node = "n1"});
+  assert_true(asks_old_node(w));
+
+  set_revision(w, 2, (struct revision){.volume = "data", .node = "n2"});
+  assert_false(asks_old_node(w));
+}
+
+static void a_draining_node_is_skipped_unless_the_instance_is_bound(void **state) {
+  struct world *w = *state;
+  set_node(w, (struct node){.name = "n1", .drain = true});
+  set_node(w, (struct node){.name = "n2"});
+  assert_false(asks_old_node(w));
+
+  set_revision(w, 1, (struct revision){.volume = "data"});
+  set_revision(w, 2, (struct revision){.volume = "data"});
+  assert_true(asks_old_node(w));
+}
+
+static void a_faulty_node_is_skipped_only_if_a_healthy_one_fits(void **state) {
+  struct world *w = *state;
+  set_node(w, (struct node){.name = "n1", .faulty = true});
+  set_node(w, (struct node){.name = "n2", .faulty = true});
+  assert_true(asks_old_node(w));
+
+  set_node(w, (struct node){.name = "n2"});
+  assert_false(asks_old_node(w));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      TEST(another_architecture_is_skipped_only_if_a_node_fits),
+      TEST(an_added_volume_decides_by_its_node),
+      TEST(a_first_volume_follows_the_placement),
+      TEST(a_draining_node_is_skipped_unless_the_instance_is_bound),
+      TEST(a_faulty_node_is_skipped_only_if_a_healthy_one_fits),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
