@@ -20,6 +20,7 @@
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/built_image.h"
 #include "orca-apiserver/deploy/removed_settings.h"
+#include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -288,7 +289,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   } else if (had_failed(cache, old) || restarts) {
     item->change = API_CHANGE_RETRY;
     PB_SET(s, generation, old->generation + 1);
-    PB_SET(s, withdrawn_revision, 0);
+    rollout_verdicts_clear(s);
   } else if (started) {
     item->change = API_CHANGE_START;
   } else if (rescaled) {

@@ -11,6 +11,7 @@
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
 
@@ -145,8 +146,10 @@ static void restore(const struct way_back *w, const Model__DeployedService *entr
   PB_SET(&s, updated_ms, writer_now_ms(w->writer));
   PB_SET(&s, stopped, before->stopped || (service->stopped && !entry->stopped));
   s.has_leaving = s.leaving = before->leaving;
-  if (entry->rolls)
+  if (entry->rolls) {
     PB_SET(&s, promoted_revision, before->revision);
+    rollout_verdicts_clear(&s);
+  }
   if (s.spec_replicas != before->spec_replicas || s.replicas_mode != before->replicas_mode ||
       !pb_equal((const void *)s.scale, (const void *)before->scale)) {
     PB_SET(&s, replicas, before->replicas);

@@ -17,6 +17,7 @@
 #include "orca-apiserver/deploy/checks/member_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/runtime/seed_survey.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
@@ -187,7 +188,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     api_serialize_spec_change(api, txn);
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
-    PB_SET(s, withdrawn_revision, 0);
+    rollout_verdicts_clear(s);
     if (reuses_containers(&api->cache, s) && secret_changes_since_revision(&api->cache, s))
       PB_SET(s, generation, old->generation + 1);
     api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, old->revision, to);

@@ -359,6 +359,58 @@ static void the_answer_lists_services_that_keep_running(void **state) {
   json_decref(plan);
 }
 
+/* ---- a revision that is rolled out again ---- */
+
+static void put_verdicts(struct world *w, uint64_t revision) {
+  Model__Service service = *service_by_id(&w->api.cache, "shop/web");
+  PB_SET(&service, stepped_revision, revision);
+  PB_SET(&service, canary_step, 2);
+  PB_SET(&service, withdrawn_revision, revision);
+  put(w, KEY_SERVICES "shop/web", &service.base);
+}
+
+static void expect_no_verdicts(struct world *w, uint64_t revision) {
+  const Model__Service *service = service_by_id(&w->api.cache, "shop/web");
+  assert_int_equal(service->revision, revision);
+  assert_int_equal(service->withdrawn_revision, 0);
+  assert_int_equal(service->stepped_revision, 0);
+}
+
+static void start_second_revision(struct world *w, const char *query) {
+  deploy(w, "", WEB("1"));
+  end_rollout(w, "web", COMPLETE);
+  deploy(w, query, WEB("2"));
+}
+
+static void a_retry_clears_steps_and_withdrawals(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "");
+  put_verdicts(w, 2);
+  end_rollout(w, "web", ROLLED_BACK);
+
+  deploy(w, "", WEB("2"));
+  expect_no_verdicts(w, 2);
+}
+
+static void a_rollback_clears_steps_and_withdrawals(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "");
+  put_verdicts(w, 1);
+  end_rollout(w, "web", COMPLETE);
+
+  json_decref(answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, NULL, NULL, 200));
+  expect_no_verdicts(w, 1);
+}
+
+static void a_return_clears_steps_and_withdrawals(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "?atomic");
+  put_verdicts(w, 1);
+
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_no_verdicts(w, 1);
+}
+
 /* ---- records ---- */
 
 static void a_deploy_without_progress_ends(void **state) {
@@ -471,6 +523,9 @@ int main(void) {
       TEST(a_service_that_another_deploy_keeps_is_reported_as_leaving),
       TEST(a_service_that_is_deployed_again_is_not_reported_as_removed),
       TEST(the_answer_lists_services_that_keep_running),
+      TEST(a_retry_clears_steps_and_withdrawals),
+      TEST(a_rollback_clears_steps_and_withdrawals),
+      TEST(a_return_clears_steps_and_withdrawals),
       TEST(a_deploy_without_progress_ends),
       TEST(each_project_keeps_its_newest_records),
       TEST(a_failure_is_told_once_and_a_later_one_too),
