@@ -188,7 +188,7 @@ static const char *removal_delay(const struct round *r, const Model__Deploy *dep
     return "another service serves its domains";
   if (is_kept_for_other_deploy(r->cache, deploy, service))
     return "the atomic deploy that removed it first has succeeded";
-  return r->is_partial ? "a large deploy has been stored" : NULL;
+  return r->is_partial ? "a concurrent deploy has been fully applied" : NULL;
 }
 
 /* Corrects the result of a removal if the service outlasts the deploy. */
@@ -196,6 +196,8 @@ static void check_removal(const struct round *r, const Model__Deploy *deploy, Mo
   char id[SERVICE_ID_MAX];
   const Model__Service *service = service_by_id(r->cache, service_id(id, entry->project, entry->name));
   if (!deploy_removes(entry) || entry->returned || !service || service->created_ms != entry->created_ms)
+    return;
+  if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED) /* it was restored, but did not become ready */
     return;
 
   const char *delay = service->leaving ? removal_delay(r, deploy, service) : NULL;
@@ -209,7 +211,8 @@ static void check_removal(const struct round *r, const Model__Deploy *deploy, Mo
 
   PB_SET(entry, result, MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED);
   api_set_text(&entry->status, "superseded");
-  api_set_text(&entry->reason, "another change kept it before this deploy finished");
+  api_set_text(&entry->reason, service->leaving ? "the service that was to take over its domains was deleted"
+                                                : "the service was redeployed or restored before this deploy finished");
   if (!deploy->returning) /* else it has a note already */
     deploy_add_note(entry, "not removed: %s", entry->reason);
 }

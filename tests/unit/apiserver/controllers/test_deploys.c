@@ -349,6 +349,17 @@ static void a_service_that_is_deployed_again_is_not_reported_as_removed(void **s
   expect_result(w, 1, "superseded");
 }
 
+static void a_failed_restore_is_not_reported_as_superseded(void **state) {
+  struct world *w = *state;
+  start_atomic_removal(w);
+  put_status(w, "shop", "old", 1, "n1", MODEL__PHASE__PHASE_RUNNING, false);
+  end_rollout(w, "web", ROLLED_BACK);
+
+  clock_ms += 700000;
+  run_controller(w);
+  expect_removal(w, 0, "timeout");
+}
+
 static void the_answer_lists_services_that_keep_running(void **state) {
   struct world *w = *state;
   static const char body[] = "{\"services\":[{\"project\":\"shop\",\"name\":\"new\",\"image\":\"x:1\"}]}";
@@ -522,6 +533,7 @@ int main(void) {
       TEST(a_second_removal_does_not_delay_the_first),
       TEST(a_service_that_another_deploy_keeps_is_reported_as_leaving),
       TEST(a_service_that_is_deployed_again_is_not_reported_as_removed),
+      TEST(a_failed_restore_is_not_reported_as_superseded),
       TEST(the_answer_lists_services_that_keep_running),
       TEST(a_retry_clears_steps_and_withdrawals),
       TEST(a_rollback_clears_steps_and_withdrawals),
