@@ -115,7 +115,7 @@ def test_a_saved_ruleset_can_be_loaded(c):
 
 def test_a_failed_client_ip_rule_is_reported_and_retried(c):
     """The insert fails because a wrapper of nft renames the rule's chain."""
-    c.n2.write("/usr/local/sbin/nft", '#!/bin/sh\n[ "$1" = -f ] || exec /usr/sbin/nft "$@"\nsed s/client_ip/renamed/ | /usr/sbin/nft "$@"\n')
+    c.n2.write("/usr/local/sbin/nft", '#!/bin/sh\nsed s/client_ip/renamed/ | /usr/sbin/nft "$@"\n')
     try:
         c.n2.sh("chmod +x /usr/local/sbin/nft && systemctl restart orca-agent")
         wait_for(lambda: "instead of client IP" in c.n1.sh("orcactl status", check=False), 30, every=0.5)
