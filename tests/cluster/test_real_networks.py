@@ -114,7 +114,7 @@ def test_short_failures_and_restarts_are_no_faults(pair):
 def test_a_closed_port_is_found(pair):
     drop(pair.n2, "udp dport 6885")
     finds(pair, pair.n1, "containers have no connectivity to node n2", f"open UDP port 6885 between {pair.n1.address} and {pair.n2.address}")
-    finds(pair, pair.n2, "and node n1")
+    finds(pair, pair.n2, "containers have no connectivity to node n1")
     heal(pair, pair.n2)
 
 
