@@ -2,10 +2,11 @@
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
 
-import orca
 import pytest
-from orca import APP, ROOT, Cluster
+from docker_images.crafted_images import Image
+from orca import ROOT, Cluster, docker
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
@@ -26,9 +27,17 @@ def programs(tmp_path):
     return folder
 
 
-def test_a_cluster_of_arm64(programs, monkeypatch):
-    monkeypatch.setattr(orca, "BIN", programs)
-    with Cluster() as c:
+@pytest.fixture
+def image() -> Iterator[str]:
+    """The agent accepts only images for arm64, but Docker runs them without the emulator. So this one contains a native program."""
+    tag = f"orca-test/app-arm64:{os.getpid()}"
+    Image({"app": (ROOT / "build/tests/image/app").read_bytes()}, architecture="arm64").load(tag)
+    yield tag
+    docker("rmi", tag, check=False)
+
+
+def test_a_cluster_of_arm64(programs, image):
+    with Cluster(programs=programs) as c:
         assert c.api("GET", "/api/v1/nodes").json()["nodes"][0]["arch"] == "aarch64"
-        c.deploy("shop", f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndomain = "shop.test"\nreplicas = 2\n')
+        c.deploy("shop", f'[[service]]\nname = "web"\nimage = "{image}"\ncommand = ["/app"]\nport = 8080\ndomain = "shop.test"\nreplicas = 2\n')
         assert c.get("shop.test").status == 200
