@@ -29,7 +29,8 @@ stop_grace = "0s"
 @pytest.fixture(scope="module")
 def machines():
     make_image()
-    with DrivenNode("n1", firewall="none") as n1, DrivenNode("n2", firewall="none") as n2:  # the tests use many ports of the nodes
+    options = {"keeps_address": True, "firewall": "none"}  # the tests use many ports of the nodes
+    with DrivenNode("n1", **options) as n1, DrivenNode("n2", **options) as n2:
         for n in (n1, n2):
             n.begin(DEBS)
             n.copy("/bin/busybox", "/root/busybox")

@@ -77,6 +77,4 @@ class DrivenNode(SystemdNode):
         self.drive.wait()
         host_docker("restart", "-t", "20", self.container)
         wait_for(lambda: self.sh("systemctl is-system-running", check=False) in ("running", "degraded"), 60, every=0.2, message="systemd in a container")
-        # Docker gives a container that starts the lowest free address. Nodes keep theirs, so without it no test of the network can pass.
-        addresses = self.sh("hostname -I")
-        assert self.address in addresses.split(), f"{self.name} had {self.address} and has {addresses} since its reboot: other containers on this machine have ended; run the test again"
+        assert self.address in self.sh("hostname -I").split(), "a node that reboots needs keeps_address"

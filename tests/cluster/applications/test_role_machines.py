@@ -97,7 +97,7 @@ def test_restarts_of_daemons_end_nothing(shop):
     for name in ("n1", "n3"):
         shop.wait_for(name, shop.read)
     sessions = [Session(client.socket(), address) for client in shop.clients.values() for address in (shop.db, shop.read, shop.read)]
-    losses = m.n1.sh("orcactl events").count("no longer has the role")
+    losses = m.n1.sh("orcactl events --tail 10000").count("no longer has the role")
     restarts = [(m.all, daemon) for daemon in ("keeper", "agent", "proxy")] + [([m.n1], "apiserver"), ([m.n1], "store")]
     for nodes, daemon in restarts:
         for how in ("restart", "kill --kill-whom=main -s KILL"):
@@ -117,7 +117,7 @@ def test_restarts_of_daemons_end_nothing(shop):
         m.n3.sh("systemctl start orca-agent")
     wait_for(lambda: m.n1.sh("orcactl status", check=False).startswith("Healthy"), 60, every=0.2)
     assert all(session.works() for session in sessions)
-    assert m.n1.sh("orcactl events").count("no longer has the role") == losses
+    assert m.n1.sh("orcactl events --tail 10000").count("no longer has the role") == losses
     for session in sessions:
         session.sock.close()
     for member in shop.members.values():
@@ -166,7 +166,7 @@ def stays_with(shop, node, until):
 
 def test_a_short_stall_of_the_holders_node_resets_no_connection(shop):
     def suspicions():
-        return shop.m.n1.sh("orcactl events").count("the node was unreachable, so the role")
+        return shop.m.n1.sh("orcactl events --tail 10000").count("the node was unreachable, so the role")
 
     shop.promote("n3")
     sessions, before = shop.sessions(), suspicions()
@@ -179,7 +179,7 @@ def test_a_short_stall_of_the_holders_node_resets_no_connection(shop):
 
 def test_a_stall_beyond_the_nodes_lease_refuses_no_connection(shop):
     def losses():
-        return shop.m.n1.sh("orcactl events").count("none of its daemons is connected")
+        return shop.m.n1.sh("orcactl events --tail 10000").count("none of its daemons is connected")
 
     shop.promote("n3")
     sessions, before = shop.sessions(), losses()
@@ -216,7 +216,7 @@ def test_a_partition(shop):
     finally:
         m.n3.heal_network()
     try:
-        stays_with(shop, "n2", lambda: "the node was unreachable, so the role" in m.n1.sh("orcactl events"))
+        stays_with(shop, "n2", lambda: "the node was unreachable, so the role" in m.n1.sh("orcactl events --tail 10000"))
     finally:
         m.n3.sh("systemctl start orca-keeper")
     assert shop.holders("db") == ["n2"]
