@@ -454,7 +454,7 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   if (ret->stable_known)
     ret->stable_policy = stable->policy;
   /* The old version has its own volume, without what clients have written to the new one meanwhile. */
-  if (ret->revision_known && ret->stable_known && target->spec && stable->spec && postgres_majors_differ(target->spec, stable->spec) &&
+  if (ret->revision_known && ret->stable_known && postgres_majors_differ(target->spec, stable->spec) &&
       !postgres_shared_data(target->spec, stable->spec))
     ret->policy.auto_rollback = false;
   if (core->ignore_deadlines) {

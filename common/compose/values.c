@@ -27,7 +27,10 @@ static size_t decimal_length(const char *text) {
 }
 
 bool compose_number(const char *text, double *ret) {
-  const char *p = text ? text + (*text == '-' || *text == '+') : "";
+  if (!text)
+    return false;
+
+  const char *p = text + (*text == '-' || *text == '+');
   size_t len = decimal_length(p);
   if (len && (p[len] | 0x20) == 'e') {
     size_t sign = p[len + 1] == '-' || p[len + 1] == '+', digits = strspn(p + len + 1 + sign, DIGITS);

@@ -114,6 +114,7 @@ static bool is_declared(const struct spec_table *table, const char *field) {
 /* Returns whether the table keeps the keys that it requires. */
 static bool walk_table(struct walk *w, const struct spec_table *table, ProtobufCMessage *msg) {
   bool whole = true;
+  assert(msg);
   for (size_t i = 0; i < table->count; i++) {
     const struct spec_key *key = &table->keys[i];
     ProtobufCMessage *owner = key->within ? *spec_within(msg, key->within) : msg;

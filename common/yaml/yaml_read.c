@@ -247,10 +247,13 @@ const struct tree_node *yaml_read_file(struct tree *tree, const struct file_sour
   const struct tree_node *documents =
       file_source_read_text(source, path, &text, err) < 0 ? NULL : yaml_read_all(tree, file, buf_str(&text), text.len, err);
   buf_wipe(&text);
-  if (tree_count(documents) > 1) {
+  if (!documents)
+    return NULL;
+
+  if (documents->count > 1) {
     err_set(err, ERR_INVALID, "%s:%u: multiple YAML documents are not supported here: move this document to a separate file", path,
             documents->entries[1].value->line);
     return NULL;
   }
-  return documents ? documents->entries[0].value : NULL;
+  return documents->entries[0].value;
 }

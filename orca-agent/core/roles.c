@@ -31,6 +31,9 @@ static bool is_checked(const struct agent_instance *i) {
 
 const Model__Probe *agent_named_probe(const struct agent_instance *i, size_t n, char key[65]) {
   const Model__ServiceSpec *spec = *i->sidecar ? NULL : agent_instance_spec(i);
+  if (!spec)
+    return NULL;
+
   const Model__Probe *probe = spec_named_probe(spec, n);
   if (!probe || spec->job || i->assigned->instance->loading || !agent_instance_runs(i) || (n >= spec->n_roles && !is_checked(i)))
     return NULL;

@@ -1,12 +1,15 @@
 #include "orca-agent/node/daemon_lags.h"
 
 #include <errno.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
-#include "common/cleanup.h"
+#include "common/bus/pb.h"
 #include "common/daemon/loop_lag.h"
 #include "common/log.h"
 
@@ -36,6 +39,15 @@ static void on_report(void *arg, uint32_t events) {
     }
 }
 
+static int bind_and_watch(struct daemon_lags *lags, int fd, struct err *err) {
+  const char *path = lags->address.sun_path;
+  if (bind(fd, (const struct sockaddr *)&lags->address, sizeof lags->address) < 0)
+    return err_errno(err, errno, "%s", path);
+  if (chmod(path, 0660) < 0) /* the daemons share a group */
+    return err_errno(err, errno, "%s", path);
+  return loop_io_add(lags->loop, &lags->io, fd, EPOLLIN, err);
+}
+
 static int listen_for_reports(struct daemon_lags *lags, const char *run_dir, struct err *err) {
   const char *path = lags->address.sun_path;
   if (!loop_lag_address(run_dir, &lags->address))
@@ -45,15 +57,13 @@ static int listen_for_reports(struct daemon_lags *lags, const char *run_dir, str
   if (unlink(path) < 0 && errno != ENOENT)
     return err_errno(err, errno, "%s", path);
 
-  AUTO_CLOSE int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0 || bind(fd, (const struct sockaddr *)&lags->address, sizeof lags->address) < 0)
+  int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0)
     return err_errno(err, errno, "%s", path);
-  if (chmod(path, 0660) < 0) /* the daemons share a group */
-    return err_errno(err, errno, "%s", path);
-  if (loop_io_add(lags->loop, &lags->io, fd, EPOLLIN, err) < 0)
+  if (bind_and_watch(lags, fd, err) < 0) {
+    close(fd);
     return -1;
-
-  fd = -1;
+  }
   return 0;
 }
 

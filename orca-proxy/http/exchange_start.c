@@ -186,7 +186,7 @@ static struct exchange *refused(struct refusal *no, unsigned status, const char 
 
 /* Makes the exchange for a request whose service is known. m: its route. */
 static struct exchange *prepare(struct worker *w, struct client *c, struct head *h, const struct target *t, struct table_match m,
-                                struct serial_peer *peer, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
+                                struct serial_peer peer, uint8_t *rest, size_t len, size_t *used, struct refusal *no) {
   const struct table_service *s = m.service;
   bool grpc = s->h2 && s->rules->from->protocol == MODEL__PROXY_PROTOCOL__PROXY_GRPC && page_is_for_grpc(head_content_type(h));
   uint64_t max_body = grpc ? s->grpc_max_body : s->max_body;
@@ -198,11 +198,11 @@ static struct exchange *prepare(struct worker *w, struct client *c, struct head 
   struct admission a = {.path = t->path};
   if (s->strip_prefix && t->path.at[0] == '/') {
     a.path = target_strip(t->path, m.prefix_len);
-    peer->prefix = (struct span){t->path.at, m.prefix_len >= t->path.len ? t->path.len : t->path.len - a.path.len};
+    peer.prefix = (struct span){t->path.at, m.prefix_len >= t->path.len ? t->path.len : t->path.len - a.path.len};
   }
   char client[INET6_ADDRSTRLEN];
-  if (peer->trusted)
-    peer->client = client_behind(w, c, h, client);
+  if (peer.trusted)
+    peer.client = client_behind(w, c, h, client);
   if (s->rules && !admit(w, c, h, t, s, &a, no))
     return NULL;
   struct exchange *x = new_exchange(w);
@@ -222,16 +222,16 @@ static struct exchange *prepare(struct worker *w, struct client *c, struct head 
     h->upgrade = false;
   char ids[160];
   if (s->rules && PB_GET(s->rules->from, request_ids, false))
-    peer->fields = identify(h, x->request_id, &x->own_trace, ids);
+    peer.fields = identify(h, x->request_id, &x->own_trace, ids);
   if (s->rules && h->body != BODY_NONE && !h->upgrade && !grpc && PB_GET(s->rules->from, buffer_requests, false)) {
     x->buffer = body_buffer_new(w);
     if (!x->buffer) {
       discard(w, x);
       return refused(no, 503, "out of memory");
     }
-    peer->without_framing = true;
+    peer.without_framing = true;
   }
-  x->request_len = serial_request(x->request->data, SERIAL_MAX, h, t, a.path, peer);
+  x->request_len = serial_request(x->request->data, SERIAL_MAX, h, t, a.path, &peer);
   x->head_len = x->request_len;
   if (!x->request_len) {
     discard(w, x);
@@ -292,7 +292,7 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   if (!s)
     return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service is configured for this hostname");
   m.service = s;
-  struct exchange *x = prepare(w, c, h, &t, m, &peer, rest, len, used, no);
+  struct exchange *x = prepare(w, c, h, &t, m, peer, rest, len, used, no);
   if (x)
     x->port = port;
   no->service = s;

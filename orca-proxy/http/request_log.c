@@ -117,7 +117,7 @@ void request_log_add(struct request_log *log, uint32_t service, struct request_r
   if (!ring)
     return;
   ring->newest_ns = r->ns = wall_ns > ring->newest_ns ? wall_ns : ring->newest_ns + 1;
-  if (ring->records || (ring->records = malloc(REQUEST_LOG_KEPT * sizeof *r))) {
+  if (ring->records || (ring->records = calloc(REQUEST_LOG_KEPT, sizeof *r))) {
     struct request_record *place = &ring->records[ring->added % REQUEST_LOG_KEPT];
     if (ring->added++ >= REQUEST_LOG_KEPT)
       ring->overwritten_ns = place->ns;

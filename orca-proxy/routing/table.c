@@ -285,7 +285,7 @@ static void add_endpoints(struct table_index *x, struct table_service *s, const 
     s->overload_status = 503;
   size_t targets = target_count(r);
   for (size_t k = 0; k < 2 * targets; k++) { /* canaries in the second round */
-    const Model__Endpoint *e = target_at(r, k % targets);
+    const Model__Endpoint *e = target_at(r, k < targets ? k : k - targets);
     bool canary = PB_GET(e, canary, false);
     if (canary != (k >= targets))
       continue;

@@ -412,7 +412,7 @@ int api_for_each(struct ctl *ctl, const char *method, const struct api_collectio
   for (int i = 0; i < ctl->argc && code != CTL_UNREACHABLE; i++) {
     struct err err;
     char path[512];
-    json_t *reply;
+    json_t *reply = NULL;
     if (api_item_path(of, ctl->argv[i], tail, path, &err) < 0 || api_call(ctl, method, path, NULL, &reply, &err) < 0) {
       code = ctl_fail(ctl, &err);
       continue;

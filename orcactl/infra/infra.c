@@ -1,5 +1,6 @@
 #include "orcactl/infra/infra.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -166,7 +167,8 @@ void infra_name_faults(const char *dir, const struct spec_set *set, json_t *deta
     if (of_compose) {
       snprintf(where, sizeof where, "%.160s:%u: ", json_text(of_compose, "file"), (unsigned)json_int(of_compose, "line"));
     } else if (place.file && *place.file) {
-      key = spelled = key_location_spelling(dir, &place, key);
+      spelled = key_location_spelling(dir, &place, key);
+      key = spelled;
       key_location_find(dir, &set->places[of], key, &place.line, &place.column);
       snprintf(where, sizeof where, "%.160s:%u:%u: ", place.file, place.line, place.column);
     }
@@ -377,6 +379,7 @@ int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
   *body = NULL;
   int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, &dir) : read_infra(ctl, &set, &dir, &unread);
   if (rc == CTL_OK) {
+    assert(dir);
     infra_set_source(ctl, ctl->without_infra && !ctl_flag(ctl, "file") ? "." : dir);
     compose_files_print_notes(&set);
     bool resolved = spec_resolve_env(&set, infra_variable, &faults) >= 0 && !faults.count;

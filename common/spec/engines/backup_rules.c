@@ -99,8 +99,8 @@ struct backup_rules backup_rules_of(const Model__ServiceSpec *spec) {
   rules.engine = engine_of_service(spec);
   if (rules.engine)
     rules.data = engine_data_volume(rules.engine, spec);
-  if (rules.data)
-    rules.inherited = template_hooks_find(rules.written);
+  if (rules.data && spec->backup)
+    rules.inherited = template_hooks_find(spec->backup);
   if (rules.inherited && engine_can_dump(rules.engine))
     rules.inherited_dump = find_dump_volume(spec);
 

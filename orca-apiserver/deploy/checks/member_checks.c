@@ -88,11 +88,11 @@ static int check_data(const struct api_cache *cache, const Model__ServiceSpec *s
     of_first |= volume_exists(slot) && slot->member == 1;
     of_node = volume_exists(slot) && !slot->member ? slot : of_node;
   }
-  bool has_plain = volume_exists(itself) || of_node;
+  bool has_single = volume_exists(itself), has_plain = has_single || of_node;
   if (wants_slots ? !has_plain || of_first : has_plain || !of_members)
     return 0;
   volume_id(id, spec->project, volume->source, "");
-  if (wants_slots && !volume_exists(itself))
+  if (wants_slots && !has_single)
     return err_set(err, ERR_UNPROCESSABLE,
                    "%s is a per-node volume, so members would start with empty volumes: stop its service, then assign one to member 1 with `orcactl "
                    "volume rename %s@%s %s@1`",

@@ -71,7 +71,7 @@ static int plan(struct api_write *w, const Model__Service *service, struct store
     volume_record_id(c->volumes[c->count], reset.records[c->count]);
   snprintf(c->from, sizeof c->from, "%s", reset.count ? volume_home(reset.records[0]) : instance ? PB_STR(instance->node) : "");
   snprintf(c->to, sizeof c->to, "%s", reset.node);
-  if (!reset.count && !*c->from)
+  if (!reset.count && (!instance || !*c->from))
     return err_set(err, ERR_CONFLICT, "member %u has no volumes or node, so there is nothing to replace: run `orcactl explain` for details",
                    c->member);
   if (!reset.count)

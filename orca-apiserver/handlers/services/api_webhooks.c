@@ -256,13 +256,12 @@ static int make_secret(struct buf *secret, struct err *err) {
   return rc == 0 ? 0 : err_set(err, ERR_MEMORY, "not enough memory for a secret");
 }
 
-/* id: NULL for a new one. */
-static void start_making(struct api_request *r, const char *id) {
+static void start_making(struct api_request *r, bool is_new) {
   struct making *m = xcalloc(1, sizeof *m);
   struct spec_faults faults = {0};
   struct err err;
-  m->is_new = !id;
-  api_text_copy(m->id, sizeof m->id, id ? id : "");
+  m->is_new = is_new;
+  api_text_copy(m->id, sizeof m->id, is_new ? "" : r->param);
   m->sent = pb_new(&model__webhook__descriptor);
   m->secret = BUF_INIT(SECRETS_VALUE_MAX);
   m->ring = &r->api->keyring;
@@ -282,11 +281,11 @@ static void start_making(struct api_request *r, const char *id) {
 }
 
 void api_post_webhook(struct api_request *r) {
-  start_making(r, NULL);
+  start_making(r, true);
 }
 
 void api_put_webhook(struct api_request *r) {
-  start_making(r, r->param);
+  start_making(r, false);
 }
 
 /* ---- deleting one ---- */

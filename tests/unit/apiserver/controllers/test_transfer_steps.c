@@ -9,14 +9,17 @@
 #include "common/loop.h"
 #include "orca-apiserver/controllers/volumes/transfer_steps.h"
 
+#define ROUNDS_MAX 4
+
 /* One letter for each step; the nth live round takes seconds[n]. */
-static void expect_steps(struct transfer_course course, const int *seconds, const char *expected) {
+static void expect_steps(struct transfer_course course, const int seconds[ROUNDS_MAX], const char *expected) {
   char letters[32] = "";
   size_t count = 0;
   for (enum transfer_step step = STEP_OPEN; step != STEP_OVER && count < sizeof letters - 1; step = transfer_next_step(&course, step)) {
     letters[count++] = "OMBlfaWPLRCS"[step];
     course.read_ahead &= step != STEP_READ_AHEAD;
     if (step == STEP_LIVE) {
+      assert_true(course.rounds < ROUNDS_MAX);
       course.before_ns = course.round_ns;
       course.round_ns = seconds[course.rounds++] * NS_PER_SEC;
     }
@@ -26,23 +29,23 @@ static void expect_steps(struct transfer_course course, const int *seconds, cons
 
 static void a_pass_pauses_unless_nothing_has_changed(void **state) {
   (void)state;
-  expect_steps((struct transfer_course){.pass = true}, (int[]){0}, "OMBlPLRS");
-  expect_steps((struct transfer_course){.pass = true, .still = true}, (int[]){100}, "OMBlS");
-  expect_steps((struct transfer_course){.pass = true, .still = true, .hooks = true}, (int[]){0}, "OMBlPLRS");
+  expect_steps((struct transfer_course){.pass = true}, (int[ROUNDS_MAX]){0}, "OMBlPLRS");
+  expect_steps((struct transfer_course){.pass = true, .still = true}, (int[ROUNDS_MAX]){100}, "OMBlS");
+  expect_steps((struct transfer_course){.pass = true, .still = true, .hooks = true}, (int[ROUNDS_MAX]){0}, "OMBlPLRS");
 }
 
 static void live_rounds_go_on_while_they_get_shorter(void **state) {
   (void)state;
-  expect_steps((struct transfer_course){.pass = true}, (int[]){100, 10, 0}, "OMBlllPLRS");
-  expect_steps((struct transfer_course){.pass = true}, (int[]){100, 90}, "OMBllPLRS");
-  expect_steps((struct transfer_course){.pass = true}, (int[]){800, 400, 200, 100}, "OMBllllPLRS");
+  expect_steps((struct transfer_course){.pass = true}, (int[ROUNDS_MAX]){100, 10, 0}, "OMBlllPLRS");
+  expect_steps((struct transfer_course){.pass = true}, (int[ROUNDS_MAX]){100, 90}, "OMBllPLRS");
+  expect_steps((struct transfer_course){.pass = true}, (int[ROUNDS_MAX]){800, 400, 200, 100}, "OMBllllPLRS");
 }
 
 static void a_move_waits_for_its_services_and_compares(void **state) {
   (void)state;
-  expect_steps((struct transfer_course){.still = true}, (int[]){0, 0}, "OMBlflWLCS");
-  expect_steps((struct transfer_course){0}, (int[]){100, 10, 1}, "OMBlfllWLCS");
-  expect_steps((struct transfer_course){.read_ahead = true}, (int[]){100, 10, 1, 1}, "OMBlfllalWLCS");
+  expect_steps((struct transfer_course){.still = true}, (int[ROUNDS_MAX]){0, 0}, "OMBlflWLCS");
+  expect_steps((struct transfer_course){0}, (int[ROUNDS_MAX]){100, 10, 1}, "OMBlfllWLCS");
+  expect_steps((struct transfer_course){.read_ahead = true}, (int[ROUNDS_MAX]){100, 10, 1, 1}, "OMBlfllalWLCS");
 }
 
 static void only_a_live_round_may_be_partial(void **state) {
