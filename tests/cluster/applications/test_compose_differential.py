@@ -240,7 +240,8 @@ def node():
         yield machine
 
 
-def test_containers_see_the_same_as_under_compose(node):
+@pytest.mark.parametrize("seed_range", os.environ.get("ORCA_COMPOSE_SEQUENCES", "0:50 50:100").split())
+def test_containers_see_the_same_as_under_compose(node, seed_range):
     def run(seed):
         sequence = Sequence(node, seed)
         try:
@@ -252,7 +253,7 @@ def test_containers_see_the_same_as_under_compose(node):
         sequence.remove()
         return sequence.counts
 
-    seeds = range(*map(int, os.environ.get("ORCA_COMPOSE_SEQUENCES", "0:100").split(":")))
+    seeds = range(*map(int, seed_range.split(":")))
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         totals = sum(pool.map(run, seeds), collections.Counter())
 
