@@ -29,5 +29,5 @@ def collect_recording(container: str) -> Recording:
     Recording.load_document(read_document)
 
     recording = Recording()
-    subprocess.run(["docker", "cp", "--quiet", f"{container}:{DIRECTORY}/.", recording.directory], check=True, timeout=120)
+    subprocess.run(["docker", "cp", f"{container}:{DIRECTORY}/.", recording.directory], check=True, timeout=120)
     return recording

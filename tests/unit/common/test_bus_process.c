@@ -175,12 +175,9 @@ static void test_exit_with_open_sockets(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       /* First, before czmq registers its fork handlers: ThreadSanitizer sees only their unlock, and reports it. */
-      cmocka_unit_test(test_exit_with_open_sockets),
-      cmocka_unit_test(test_signals_stay),
-      cmocka_unit_test(test_variables_are_ignored),
-      cmocka_unit_test(test_last_bus_ends_the_threads),
-      cmocka_unit_test(test_two_listening_buses),
-      cmocka_unit_test(test_start_without_descriptors),
+      cmocka_unit_test(test_exit_with_open_sockets),        cmocka_unit_test(test_signals_stay),
+      cmocka_unit_test(test_variables_are_ignored),         cmocka_unit_test(test_last_bus_ends_the_threads),
+      cmocka_unit_test(test_two_listening_buses),           cmocka_unit_test(test_start_without_descriptors),
       cmocka_unit_test(test_reconnect_without_descriptors),
   };
   beat = NS_PER_SEC;
