@@ -19,7 +19,7 @@ struct member_target {
   uint64_t revision, generation;
   uint32_t count, loading_member;         /* members 1 to count are wanted, and that one */
   bool recreate;                          /* all members of other revisions end before any starts */
-  bool lacks_images;                      /* running members of other revisions stay for now */
+  bool lacks_images;                      /* old members keep running until their nodes have the new images */
   int64_t started_ms;                     /* of the rollout */
   const char *why_replaced, *why_surplus; /* for the instances' `why` */
 };

@@ -180,7 +180,7 @@ static void terminate(struct agent_step *s, struct agent_instance *i) {
   case AGENT_C_CREATED:
   case AGENT_C_EXITED:
   case AGENT_C_BROKEN:
-    /* The removal may wait for readers of the log. A finished job must not appear to run meanwhile, or its next run would wait too. */
+    /* The removal may wait for readers of the log. A finished job stays in PHASE_EXITED, because STOPPING would block its next run. */
     if (!agent_instance_is_job(i) || i->phase != MODEL__PHASE__PHASE_EXITED)
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_STOPPING, "%s", why);
     agent_instance_remove(s, i);

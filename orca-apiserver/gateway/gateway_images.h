@@ -10,7 +10,7 @@
 bool gw_image_is_permitted(const struct api_cache *cache, const char *node, const char *id);
 /* Answers the call of the node's agent with the archive, now or later. */
 void gw_image_fetch(struct api *api, const char *node, struct bus_call *call, const Node__FetchImage *what);
-/* Returns the revision whose images the instance's node gets before the instance is replaced, or 0. */
+/* Returns the revision whose images the node prefetches before it replaces the instance, or 0. */
 uint64_t gw_prefetched_revision(const struct api_cache *cache, const Model__Instance *one);
 
 #endif

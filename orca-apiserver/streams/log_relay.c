@@ -298,7 +298,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   s->held = false;
   s->over = true;
 
-  /* Without any line of a run, its saved lines are used instead. */
+  /* If no line of a run was read, the saved log tail is sent instead of a note. */
   bool left_to_run = s->end_lost && s->relay->run && !s->mark.ns && !s->count;
   s->end_lost &= !left_to_run;
   if (!left_to_run && s->number > s->relay->last_ended)
@@ -624,7 +624,7 @@ static void write_kept_lines(struct relay *r, struct buf *out) {
   }
 }
 
-/* A run's stream ends with the run, even if its node does not return. */
+/* Stops waiting for unreachable nodes ENDED_RUN_TIMEOUT after the run has ended. */
 static void give_up_unreachable(struct relay *r) {
   const Model__JobRun *run = kept_run(r);
   int64_t now = loop_now(r->request->api->loop);

@@ -165,7 +165,7 @@ static bool has_lost_successor(const struct api_cache *cache, const char *id) {
   return false;
 }
 
-/* Whether a failure of the deploy would bring the service back. A deploy returns only once, and only to what it has changed itself. */
+/* Returns whether the deploy would restore the service on failure. A deploy reverts at most once, and only its own changes. */
 static bool may_restore(const Model__Deploy *deploy, const Model__DeployedService *entry) {
   if (!deploy->atomic || !deploy_is_open(deploy) || deploy->returning)
     return false;

@@ -1,6 +1,6 @@
 /* Has nodes get the new images of rollouts that stop first, and stores the result for the scheduler: see common/spec/rollout/image_wait.h.
  *
- * The master whose scheduler leads does it. Another one joins after a while: the leader's apiserver may be down, or may not reach a node.
+ * The leading scheduler's master sends the requests. Other masters send them after a delay, in case it is down or cannot reach a node.
  * Threads: the loop's. */
 #include <inttypes.h>
 #include <stdlib.h>
