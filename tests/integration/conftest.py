@@ -7,8 +7,9 @@ import pytest
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = map(str, [HERE.parent / "lib", HERE.parent / "tiers", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
 
+import cluster_ledger  # noqa: E402
 from interrupts import take_sigterm  # noqa: E402
-from orca import Cluster, open_clusters  # noqa: E402
+from orca import Cluster, open_clusters, remove_leftovers  # noqa: E402
 from selection import add_markers, keep_shard  # noqa: E402
 
 
@@ -17,6 +18,11 @@ def pytest_configure(config):
     add_markers(config)
     config.addinivalue_line("markers", "measures_memory: limits or searches a daemon's memory, which a sanitizer multiplies")
     config.addinivalue_line("markers", "raft: is about the files or members of orca's own store")
+
+
+def pytest_sessionstart(session):
+    if not session.config.option.collectonly:
+        cluster_ledger.remove_abandoned(remove_leftovers)
 
 
 def pytest_collection_modifyitems(config, items):

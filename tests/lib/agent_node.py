@@ -10,6 +10,7 @@ import threading
 import time
 import uuid
 
+import cluster_ledger
 from orca import BIN as BUILT, ROOT, docker, docker_get, remove_from_docker, wait_for
 
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", BUILT))  # another build's programs
@@ -37,6 +38,7 @@ class Agent:
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-agent-"))
         self.node = node
         self.cluster = cluster or uuid.uuid4().hex[:16]
+        cluster_ledger.record(self.cluster)
         self.said = []
         self.lines = queue.Queue()
         self.log = open(self.dir / "log", "ab")

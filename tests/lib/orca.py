@@ -17,6 +17,7 @@ import tempfile
 import time
 import urllib.parse
 
+import cluster_ledger
 from servers.etcd import Etcd
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -24,6 +25,7 @@ BIN = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin"))
 DAEMONS = ["store", "apiserver", "scheduler", "agent", "proxy", "keeper"]
 APP = os.environ.get("ORCA_TEST_IMAGE", "orca-test/app:1")
 SLOWER_POLLING = 5 if "PYTEST_XDIST_WORKER" in os.environ else 1  # tests that run beside each other need the processors
+REMOVAL_SECONDS = 10
 _numbers = itertools.count(1)
 open_clusters = []  # whose logs a test that fails shows
 
@@ -84,9 +86,7 @@ def destroy_volumes(*names):
         wait_for(lambda name=name: destroy(name), message=f"volume {name} is deleted")
 
 
-def remove_from_docker(cluster_id):
-    """The containers, networks and volumes of a cluster, as far as Docker lets them go."""
-    label = [f"orca.cluster={cluster_id}"]
+def _remove_once(label):
     listed = docker_get("/containers/json", label=label)
     containers = [f"/containers/{one['Id']}?force=1&v=1" for one in listed]
     unlabelled = [mount for one in listed if "/orca-keep-" in "".join(one["Names"]) for mount in one["Mounts"] if mount["Type"] == "volume"]
@@ -96,6 +96,29 @@ def remove_from_docker(cluster_id):
         _docker_request("DELETE", f"/networks/{one['Id']}")
     for one in unlabelled + (docker_get("/volumes", label=label)["Volumes"] or []):
         _docker_request("DELETE", f"/volumes/{one['Name']}?force=1")
+
+
+def remove_from_docker(cluster_id):
+    """The containers, networks and volumes of a cluster, as far as Docker lets them go.
+
+    Docker completes the requests of a stopped agent, and refuses to remove a network whose container is still being created or removed."""
+    label = [f"orca.cluster={cluster_id}"]
+    deadline = time.monotonic() + REMOVAL_SECONDS
+    _remove_once(label)
+    while docker_get("/containers/json", label=label) or docker_get("/networks", label=label):
+        if time.monotonic() > deadline:
+            return  # left for remove_leftovers() in the next run
+
+        time.sleep(0.2)
+        _remove_once(label)
+
+
+def remove_leftovers(cluster_ids):
+    """Removes those of the clusters that still have something in Docker."""
+    label = ["orca.cluster"]
+    listed = docker_get("/containers/json", label=label) + docker_get("/networks", label=label) + (docker_get("/volumes", label=label)["Volumes"] or [])
+    for cluster_id in cluster_ids & {one["Labels"]["orca.cluster"] for one in listed}:
+        remove_from_docker(cluster_id)
 
 
 def busybox_image(tag, *names):
@@ -228,6 +251,7 @@ class Cluster:
         self.run = self.dir / "node"
         text = (self.run / "node.toml").read_text()
         self.id = text.split('id = "')[1].split('"')[0]
+        cluster_ledger.record(self.id)
         self.ports = {}
         for line in text.split("[ports]")[1].splitlines():
             if "=" in line:
