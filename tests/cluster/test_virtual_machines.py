@@ -142,6 +142,7 @@ def test_apparmor_confines_containers_and_refuses_orca_nothing(pair):
 
 
 def test_a_worker_reboots(pair):
+    pair.n2.persist_journal()
     wait_until_healthy(pair)
     boot = pair.n2.sh("cat /proc/sys/kernel/random/boot_id")
     in_database(pair, "echo before the reboot >/data/row")

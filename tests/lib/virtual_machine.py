@@ -77,6 +77,11 @@ class VirtualMachine(Machine):
         self.write("/etc/apt/apt.conf.d/90tests", 'APT::Install-Recommends "false";\n')
         self.enable_firewall("ufw")
 
+    def persist_journal(self) -> None:
+        """Makes `journalctl --boot=-1` work after a reboot. The image stores the journal in memory."""
+        self.write("/etc/systemd/journald.conf.d/zz-persistent.conf", "[Journal]\nStorage=persistent\n")
+        self.sh("systemctl restart systemd-journald && journalctl --flush && ls /var/log/journal/*/system.journal")
+
     def wait_until_up(self) -> None:
         def is_up() -> bool:
             assert self.qemu and self.qemu.poll() is None, "qemu has ended"
