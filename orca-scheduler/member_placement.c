@@ -83,12 +83,13 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
                       const char **ret, char why[VOLUME_TEXT]) {
   struct volume_use use;
   size_t at = 0;
-  *ret = "";
+  const char *loader_node = volumes_loader_node(service, member);
+  *ret = loader_node ? loader_node : "";
   for (const struct sched_volume *volume; (volume = volumes_next(state, service, revision->spec, &at, &use));) {
     const Model__VolumeRecord *record = sched_volume_of_member(volume, member);
     if (!record)
       continue;
-    bool loads = volume_awaits_loader(record, service->name) && !volumes_have_loader(service) && volumes_loading_member(service) == member;
+    bool loads = loader_node && volume_awaits_loader(record, service->name);
     const char *node = loads ? PB_STR(record->operation->node) : volume_home(record);
     if (!loads && record->state != MODEL__VOLUME_STATE__VOLUME_READY && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING) {
       bool lost = record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to;

@@ -261,7 +261,7 @@ static void place_one(struct run *run, struct placing *p, struct sched_instance 
   }
   place_instance(&state->nodes, &p->constraints.request, &p->answer);
   if (p->answer.node) {
-    bool loads = !revision->spec->job && volumes_await_loader(service) && !volumes_have_loader(service) && member == volumes_loading_member(service);
+    bool loads = !revision->spec->job && volumes_loader_node(service, member);
     if (loads)
       PB_SET(instance->record, loading, true);
     assign_node(run, instance, &p->answer);

@@ -88,7 +88,40 @@ bool volumes_await_loader(const struct sched_service *service) {
   return find_record(service, volume_awaits_loader) != NULL;
 }
 
+/* The operation that wants a loader for the member (0: for no member), on the node (NULL: on any). NULL: none. */
+static const Model__VolumeOperation *find_load(const struct sched_service *service, uint32_t member, const char *node) {
+  for (size_t i = 0; i < service->volume_count; i++) {
+    const struct sched_volume *volume = service->volumes[i];
+
+    for (size_t k = 0; k <= volume->slot_count; k++) {
+      const Model__VolumeRecord *record = k ? volume->slots[k - 1] : volume->itself;
+      if (volume_awaits_loader(record, service->name) && record->member == member && (!node || strcmp(PB_STR(record->operation->node), node) == 0))
+        return record->operation;
+    }
+  }
+  return NULL;
+}
+
+/* The loader of an earlier restore keeps its record while its node is unreachable, and other members or nodes may be restored at the same time.
+ * Member and node identify the restore, because its phase STOP waits for all earlier instances on its own node. */
+static bool is_awaited_loader(const struct sched_instance *instance) {
+  const Model__Instance *record = instance->record;
+  return record && PB_GET(record, loading, false) && find_load(instance->service, record->member, PB_STR(record->node));
+}
+
+/* A loader that is stopping counts too: it may still have the new copies open. NULL: none. */
+static const struct sched_instance *current_loader(const struct sched_service *service) {
+  for (size_t i = 0; i < service->instance_count; i++)
+    if (is_awaited_loader(service->instances[i]))
+      return service->instances[i];
+  return NULL;
+}
+
 uint32_t volumes_loading_member(const struct sched_service *service) {
+  const struct sched_instance *loader = current_loader(service);
+  if (loader)
+    return loader->record->member;
+
   for (size_t i = 0; i < service->volume_count; i++)
     for (size_t k = 0; k < service->volumes[i]->slot_count; k++)
       if (volume_awaits_loader(service->volumes[i]->slots[k], service->name))
@@ -96,16 +129,17 @@ uint32_t volumes_loading_member(const struct sched_service *service) {
   return 0;
 }
 
-bool volumes_have_loader(const struct sched_service *service) {
-  for (size_t i = 0; i < service->instance_count; i++)
-    if (service->instances[i]->record && PB_GET(service->instances[i]->record, loading, false))
-      return true;
-  return false;
+const char *volumes_loader_node(const struct sched_service *service, uint32_t member) {
+  const Model__VolumeOperation *load = find_load(service, member, NULL);
+  if (!load || current_loader(service) || volumes_loading_member(service) != member)
+    return NULL;
+
+  return PB_STR(load->node);
 }
 
 /* The record that wants the next instance of the revision as its loader. NULL: none does. */
 static const Model__VolumeRecord *loaded_by(const struct sched_service *service, const struct sched_revision *revision) {
-  return revision->spec->job || volumes_have_loader(service) ? NULL : find_record(service, volume_awaits_loader);
+  return revision->spec->job || current_loader(service) ? NULL : find_record(service, volume_awaits_loader);
 }
 
 /* A deploy is refused in these cases; a rollback or an `undo` may still lead to them. */
@@ -333,7 +367,7 @@ const char *volumes_evict(const struct sched_state *state, const struct sched_in
   struct volume_use use;
   size_t at = 0;
   if (PB_GET(instance->record, loading, false))
-    return volumes_await_loader(service) ? NULL : "it was only needed to restore its volumes";
+    return is_awaited_loader(instance) ? NULL : "it was only needed to restore its volumes";
   if (!instance->counted || !service->volume_count)
     return NULL;
   for (const struct sched_volume *volume; (volume = volumes_next(state, service, instance->counted_as->spec, &at, &use));) {
