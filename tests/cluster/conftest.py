@@ -4,7 +4,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = map(str, [HERE.parent / "lib", HERE.parent / "tiers"])
 
-from interrupts import take_sigterm  # noqa: E402
+from cleanup.interrupts import take_sigterm  # noqa: E402
 from selection import add_markers, keep_shard  # noqa: E402
 
 # The three slowest test files of each tier start first, so that none of them runs alone at the end.

@@ -7,8 +7,8 @@ import pytest
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = map(str, [HERE.parent / "lib", HERE.parent / "tiers", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
 
-import cluster_ledger  # noqa: E402
-from interrupts import take_sigterm  # noqa: E402
+from cleanup import cluster_ledger  # noqa: E402
+from cleanup.interrupts import take_sigterm  # noqa: E402
 from orca import Cluster, open_clusters, remove_leftovers  # noqa: E402
 from selection import add_markers, keep_shard  # noqa: E402
 

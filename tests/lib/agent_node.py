@@ -10,7 +10,7 @@ import threading
 import time
 import uuid
 
-import cluster_ledger
+from cleanup import cluster_ledger
 from orca import BIN as BUILT, ROOT, docker, docker_get, remove_from_docker, wait_for
 
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", BUILT))  # another build's programs

@@ -17,7 +17,7 @@ import tempfile
 import time
 import urllib.parse
 
-import cluster_ledger
+from cleanup import cluster_ledger
 from servers.etcd import Etcd
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]

@@ -11,7 +11,7 @@ import sys
 import time
 import traceback
 
-from interrupts import take_sigterm
+from cleanup.interrupts import take_sigterm
 from orca import ROOT
 from systemd_node import Network
 from year import accidents, daily, founding  # noqa: F401  (importing registers the steps)

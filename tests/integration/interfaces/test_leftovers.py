@@ -3,13 +3,13 @@ import subprocess
 import sys
 import uuid
 
-import cluster_ledger
+from cleanup import cluster_ledger
 from orca import ROOT, docker, docker_get, remove_from_docker, remove_leftovers
 
 
 def test_only_the_networks_of_exited_test_processes_are_removed(tmp_path):
     abandoned, in_use, real = clusters = [uuid.uuid4().hex[:16] for _ in range(3)]
-    program = "import cluster_ledger, pathlib, sys; cluster_ledger.record(sys.argv[1], pathlib.Path(sys.argv[2]))"
+    program = "import pathlib, sys; from cleanup import cluster_ledger; cluster_ledger.record(sys.argv[1], pathlib.Path(sys.argv[2]))"
     subprocess.run([sys.executable, "-Bc", program, abandoned, tmp_path], cwd=ROOT / "tests/lib", check=True, timeout=60)
     cluster_ledger.record(in_use, tmp_path)
 
