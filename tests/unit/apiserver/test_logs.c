@@ -10,7 +10,8 @@
 #include <jansson.h>
 
 #include "orca-apiserver/streams/log_merge.h"
-#include "orca-apiserver/streams/log_relay.h"
+#include "orca-apiserver/streams/log_query.h"
+#include "orca-apiserver/streams/log_writer.h"
 #include "tests/unit/apiserver/world.h"
 
 static void test_merge(void **state) {
