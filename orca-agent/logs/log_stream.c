@@ -18,7 +18,6 @@
 #include "common/bus/pb.h"
 #include "common/list.h"
 #include "common/log.h"
-#include "common/logs/last_lines.h"
 #include "common/logs/mark.h"
 #include "orca-agent/logs/docker_logs.h"
 #include "orca-agent/logs/log_feed.h"
@@ -35,21 +34,8 @@
 #define RETRIES 5u
 /* How long the connection to Docker stays open for a paused reader. A new connection is expensive: Docker then unpacks all rotated files. */
 #define PAUSE_LIMIT (20 * NS_PER_SEC)
-#define REMOVAL_WAIT NS_PER_SEC /* how long a removal waits for a reader that takes no lines */
-#define REMOVAL_WAITS 10u       /* number of such waits for a reader that takes lines slowly */
-#define JOB_REMOVAL_WAITS (JOB_OUTPUT_WAIT_SECS * NS_PER_SEC / REMOVAL_WAIT)
-
-struct held {
-  struct log_streams *all;
-  struct agent_action removal;
-  struct loop_timer limit;
-  uint64_t lines; /* of the instance's readers, when the limit was set */
-  unsigned waits;
-  struct held *next;
-};
 
 static void read_again(struct log_stream *s);
-static void release(struct log_streams *all, bool all_of_them, const struct held *this_one);
 
 /* ---- life ---- */
 
@@ -82,7 +68,7 @@ static void stream_free(struct log_stream *s) {
   DLIST_REMOVE(all->streams, s);
   all->count -= s->call != NULL;
   free(s);
-  release(all, false, NULL);
+  delayed_removals_check(&all->removals);
 }
 
 /* why: NULL at the end of the log. */
@@ -342,7 +328,7 @@ static void end_following(struct log_stream *s) {
 
 static void after_reading(struct log_stream *s) {
   s->caught_up = !s->follow || is_last_read(s);
-  release(s->all, false, NULL);
+  delayed_removals_check(&s->all->removals);
   const struct agent_instance *i = instance_of(s);
   if (!s->follow || (s->is_feed && !s->viewers)) {
     end_stream(s, NULL);
@@ -616,73 +602,33 @@ void log_streams_changed(struct log_streams *all) {
 
 /* ---- delayed removals ---- */
 
-static bool is_awaited(const struct log_streams *all, const char *instance) {
-  for (const struct log_stream *s = all->streams; s; s = s->next)
-    if (!s->caught_up && strcmp(s->instance, instance) == 0)
-      return true;
-  return false;
-}
-
-static void release(struct log_streams *all, bool all_of_them, const struct held *this_one) {
-  for (struct held **at = &all->held; *at;) {
-    struct held *h = *at;
-    if (!all_of_them && h != this_one && is_awaited(all, h->removal.instance)) {
-      at = &h->next;
+static struct log_readers readers_of(void *arg, const char *instance) {
+  const struct log_streams *all = arg;
+  struct log_readers readers = {0};
+  for (const struct log_stream *s = all->streams; s; s = s->next) {
+    if (strcmp(s->instance, instance) != 0)
       continue;
-    }
-    *at = h->next;
-    loop_timer_cancel(all->agent->loop, &h->limit);
-    if (!all_of_them)
-      all->remove_container(all->arg, &h->removal);
-    this_one = h == this_one ? NULL : this_one;
-    free(h);
-    at = &all->held; /* the call may have changed the list */
+
+    readers.behind |= !s->caught_up;
+    readers.follower_behind |= !s->caught_up && s->call && s->follow;
+    readers.lines += s->lines;
   }
+  return readers;
 }
 
-static uint64_t lines_taken(const struct log_streams *all, const char *instance) {
-  uint64_t taken = 0;
-  for (const struct log_stream *s = all->streams; s; s = s->next)
-    taken += strcmp(s->instance, instance) == 0 ? s->lines : 0;
-  return taken;
-}
-
-static bool is_followed_job(const struct log_streams *all, const char *instance) {
-  const struct agent_instance *i = agent_core_find(all->agent->core, instance);
-  if (!i || !agent_instance_is_job(i) || i->phase != MODEL__PHASE__PHASE_EXITED)
-    return false;
-
-  for (const struct log_stream *s = all->streams; s; s = s->next)
-    if (s->call && s->follow && !s->caught_up && strcmp(s->instance, instance) == 0)
-      return true;
-  return false;
-}
-
-static void on_limit(void *arg) {
-  struct held *h = arg;
-  uint64_t taken = lines_taken(h->all, h->removal.instance);
-  h->waits++;
-  bool slow = taken != h->lines && h->waits < REMOVAL_WAITS;
-  bool followed = h->waits < JOB_REMOVAL_WAITS && is_followed_job(h->all, h->removal.instance);
-  h->lines = taken;
-
-  if (slow || followed)
-    loop_timer_in(h->all->agent->loop, &h->limit, REMOVAL_WAIT);
-  else
-    release(h->all, false, h);
+static void on_removal_due(void *arg, const struct agent_action *removal) {
+  const struct log_streams *all = arg;
+  all->remove_container(all->arg, removal);
 }
 
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {
   bool any = false;
   for (struct log_stream *s = all->streams; s; s = s->next)
     any |= strcmp(s->instance, removal->instance) == 0 && (strcmp(s->container, removal->container) == 0 || (s->sink && !s->follow));
-  struct held *h = any ? xmalloc(sizeof *h) : NULL;
-  if (!h)
+  if (!any)
     return false;
-  *h = (struct held){.all = all, .removal = *removal, .lines = lines_taken(all, removal->instance), .next = all->held};
-  h->limit = (struct loop_timer){.cb = on_limit, .arg = h};
-  loop_timer_in(all->agent->loop, &h->limit, REMOVAL_WAIT);
-  all->held = h;
+
+  delayed_removals_add(&all->removals, removal);
   for (struct log_stream *s = all->streams; s; s = s->next)
     if (strcmp(s->instance, removal->instance) == 0) {
       s->caught_up = false;
@@ -693,18 +639,22 @@ bool log_streams_hold(struct log_streams *all, const struct agent_action *remova
   return true;
 }
 
+/* ---- all streams ---- */
+
 struct log_streams *log_streams_open(struct agent_context *agent, log_removal_fn *remove_container, void *arg) {
+  static const struct delayed_removals_ops ops = {.readers = readers_of, .remove_container = on_removal_due};
   struct log_streams *all = xcalloc(1, sizeof *all);
   all->agent = agent;
   all->remove_container = remove_container;
   all->arg = arg;
+  all->removals = (struct delayed_removals){.agent = agent, .ops = &ops, .arg = all};
   return all;
 }
 
 void log_streams_close(struct log_streams *all) {
   if (!all)
     return;
-  release(all, true, NULL);
+  delayed_removals_clear(&all->removals);
   struct err err;
   err_set(&err, ERR_UNAVAILABLE, "the agent is shutting down");
   while (all->streams)

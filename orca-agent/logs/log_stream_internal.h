@@ -3,6 +3,7 @@
 #define ORCA_AGENT_LOGS_LOG_STREAM_INTERNAL_H
 
 #include "common/logs/mark.h"
+#include "orca-agent/logs/delayed_removals.h"
 #include "orca-agent/logs/docker_logs.h"
 #include "orca-agent/logs/log_stream.h"
 
@@ -50,7 +51,7 @@ struct log_streams {
   log_removal_fn *remove_container;
   void *arg;
   struct log_stream *streams;
-  struct held *held;
+  struct delayed_removals removals;
   size_t count;
 };
 
