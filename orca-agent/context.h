@@ -31,7 +31,8 @@ struct agent_context {
   void (*deliver)(void *host, const struct agent_event *ev);
   void *host;
 
-  Model__NodeStatus node; /* owns its strings; set report.node_dirty after a change */
+  Model__NodeStatus node;       /* owns its strings; set report.node_dirty after a change */
+  struct fault_log *fault_logs; /* private to node/fault_log.c */
   struct report report;
 };
 

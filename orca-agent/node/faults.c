@@ -4,7 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/log.h"
+#include "orca-agent/node/fault_log.h"
 
 static int compare(const Model__NodeFault *fault, Model__NodeFaultKind kind, const char *peer) {
   return fault->kind != kind ? (fault->kind < kind ? -1 : 1) : strcmp(fault->peer, peer);
@@ -33,7 +33,7 @@ void node_fault_set(struct agent_context *agent, Model__NodeFaultKind kind, cons
   }
   node->faults[at] = fault;
   agent->report.node_dirty = true;
-  log_warn("node check failed", "fault", fault->text, "remedy", fault->remedy);
+  fault_log_change(agent, fault, true);
 }
 
 void node_fault_clear(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer) {
@@ -45,7 +45,7 @@ void node_fault_clear(struct agent_context *agent, Model__NodeFaultKind kind, co
       node->faults[kept++] = fault;
       continue;
     }
-    log_info("node check recovered", "fault", fault->text);
+    fault_log_change(agent, fault, false);
     agent->report.node_dirty = true;
     pb_free(fault);
   }
@@ -56,4 +56,5 @@ void node_faults_fini(struct agent_context *agent) {
   for (size_t i = 0; i < agent->node.n_faults; i++)
     pb_free(agent->node.faults[i]);
   free(agent->node.faults);
+  fault_logs_fini(agent);
 }
