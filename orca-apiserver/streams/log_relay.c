@@ -43,7 +43,7 @@ struct source { /* one instance; with `previous` or `requests`, one node */
   bool over;  /* the agent has ended it */
   bool away;  /* currently not readable */
   bool known; /* it still exists in the store */
-  bool held, told_away, in_pieces, lost;
+  bool held, told_away, in_pieces;
   bool end_lost; /* its container was removed before the agent had read all of its log */
   int64_t retry_at;
   char note[200]; /* to be written after the buffered lines */
@@ -126,7 +126,6 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   s->told_away = false;
   s->live |= PB_GET(item->log, live, false);
   if (item->log->n_lines) {
-    s->lost |= PB_GET(item->log, lost, false);
     s->chunks[s->count++] = (struct chunk){item, loop_now(s->relay->request->api->loop)};
     if (s->count == CHUNKS_MAX) {
       s->held = true;
@@ -317,13 +316,18 @@ static void remove_gone_sources(struct relay *r) {
   r->count = kept;
 }
 
+/* A new request continues from the mark, which passes the buffered lines only when they are written. */
+static bool needs_request(const struct source *s) {
+  return !s->call && !s->over && !s->count;
+}
+
 static void open_due_streams(struct relay *r, struct buf *out) {
   const struct log_query *q = &r->query;
   int64_t now = loop_now(r->request->api->loop);
   const struct gateway *g = r->request->api->gateway;
   for (size_t i = 0; i < r->count; i++) {
     struct source *s = r->sources[i];
-    if (s->call || s->over || s->count || s->retry_at > now) /* the position is after the buffered lines */
+    if (!needs_request(s) || s->retry_at > now)
       continue;
     struct bus_conn *conn = !g ? NULL : q->requests ? gateway_proxy(g, s->node) : gateway_agent(g, s->node);
     if (conn)
@@ -364,11 +368,10 @@ static void emit(struct source *s, int64_t until, struct buf *out) {
     s->mark = (struct log_mark){0};
     instance_id(s->id, q->project, q->name, s->number);
   }
-  if (s->lost)
+  if (!s->at && PB_GET(chunk, lost, false))
     log_writer_note(&s->relay->writer, out, LOG_NOTE_LINES_MISSING, s->id,
                     q->requests ? "lines are missing here: requests arrived faster than they could be read"
                                 : "lines are missing here: they were deleted by log rotation before they were read");
-  s->lost = false;
   do
     put_line(s, chunk->lines[s->at++], out);
   while (s->at < chunk->n_lines && out->len < PIECE && (chunk->lines[s->at]->ns <= until || s->in_pieces));
@@ -458,7 +461,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
     return API_PIECE_LAST;
   }
   for (size_t i = 0; i < r->count; i++)
-    if (!r->sources[i]->call && !r->sources[i]->over && r->sources[i]->retry_at < at)
+    if (needs_request(r->sources[i]) && r->sources[i]->retry_at < at)
       at = r->sources[i]->retry_at;
   if (at == INT64_MAX)
     loop_timer_cancel(loop, &r->timer);

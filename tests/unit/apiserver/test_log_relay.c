@@ -1,0 +1,140 @@
+/* Following logs, with the test in the role of the agent. */
+#include "tests/unit/apiserver/world.h"
+
+#include "common/alloc.h"
+#include "orca-apiserver/gateway/gateway_internal.h"
+#include "tests/unit/bus_pair.h"
+
+struct rig {
+  struct world *world;
+  struct bus_pair pair;
+  struct gateway gateway;
+  struct gw_peer agent;
+  struct bus_call *reads[2];
+  unsigned read_count;
+  struct api_request *request;
+  struct buf out;
+};
+
+static unsigned wakes;
+
+static void on_wake(struct api_request *request) {
+  (void)request;
+  wakes++;
+}
+
+static void on_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
+  (void)conn;
+  (void)body;
+  (void)len;
+  struct rig *rig = arg;
+  assert_true(rig->read_count < 2);
+  rig->reads[rig->read_count++] = call;
+}
+
+static void fill(struct rig *rig) {
+  rig->request->stream->fill(rig->request->stream_arg, &rig->out);
+  wakes = 0;
+}
+
+static struct rig *follow(unsigned instances) {
+  static const struct bus_conn_ops ops = {.call = on_call};
+  struct rig *rig = xcalloc(1, sizeof *rig);
+  struct world *w = rig->world = world_new();
+  rig->out = (struct buf)BUF_INIT(1 << 20);
+  rig->pair = bus_pair_open(w->loop, &ops, rig);
+  rig->agent = (struct gw_peer){.role = GW_AGENT, .conn = rig->pair.caller, .stream = (struct bus_call *)rig /* only compared with NULL */};
+  *api_smap_slot(&rig->gateway.peers.nodes, "n1") = &rig->agent;
+
+  put_token(w, "a", "a", "admin", NULL, 0);
+  put_service(w, "shop", "web", 1, instances);
+  for (unsigned n = 1; n <= instances; n++)
+    put_instance(w, "shop", "web", n, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+
+  w->api.gateway = &rig->gateway;
+  rig->request = ask(w, "GET", "/api/v1/services/web/logs?follow=true", "a", NULL, NULL, NULL);
+  assert_non_null(rig->request->stream);
+  rig->request->wake = on_wake;
+  fill(rig);
+  RUN_LOOP_UNTIL(w->loop, rig->read_count == instances);
+  return rig;
+}
+
+static void rig_free(struct rig *rig) {
+  api_request_unref(rig->request);
+  bus_free(rig->pair.bus);
+  rig->world->api.gateway = NULL;
+  world_free(rig->world);
+  api_smap_clear(&rig->gateway.peers.nodes, NULL);
+  buf_free(&rig->out);
+  free(rig);
+}
+
+static void push_line(struct bus_call *call, int64_t ns, const char *text, bool lost) {
+  Node__LogLine line = NODE__LOG_LINE__INIT, *lines[] = {&line};
+  PB_SET(&line, ns, ns);
+  line.has_text = true;
+  line.text = (ProtobufCBinaryData){strlen(text), (uint8_t *)TEXT(text)};
+
+  Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
+  chunk.lines = lines;
+  chunk.n_lines = 1;
+  PB_SET(&chunk, lost, lost);
+
+  Node__Item item = NODE__ITEM__INIT;
+  item.body_case = NODE__ITEM__BODY_LOG;
+  item.log = &chunk;
+  assert_int_equal(bus_push(call, &item.base), 0);
+}
+
+static void a_gap_is_reported_where_it_is(void **state) {
+  (void)state;
+  struct rig *rig = follow(1);
+  push_line(rig->reads[0], 1, "line-1", false);
+  push_line(rig->reads[0], 5, "line-5", true);
+  push_line(rig->reads[0], 6, "line-6", false);
+  push_line(rig->reads[0], 9, "line-9", true);
+  RUN_LOOP_UNTIL(rig->world->loop, wakes == 4);
+  fill(rig);
+
+  const char *const expected[] = {"line-1", "lines_missing", "line-5", "line-6", "lines_missing", "line-9"};
+  const char *at = buf_str(&rig->out);
+  for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+    assert_non_null(at = strstr(at, expected[i]));
+  rig_free(rig);
+}
+
+/* The line waits for the history of the other instance, and the failed read is retried only after it. */
+static void a_failed_read_with_buffered_lines_does_not_spin(void **state) {
+  (void)state;
+  struct rig *rig = follow(2);
+  struct loop *loop = rig->world->loop;
+  struct err why;
+  err_set(&why, ERR_UNAVAILABLE, "Docker is not running");
+  push_line(rig->reads[0], 1, "line-1", false);
+  bus_fail(rig->reads[0], &why);
+  RUN_LOOP_UNTIL(loop, wakes == 2);
+
+  int64_t retry_is_overdue = loop_now(loop) + 600 * NS_PER_MS;
+  RUN_LOOP_UNTIL(loop, loop_now(loop) > retry_is_overdue);
+  fill(rig);
+  assert_int_equal(loop_once(loop, 10 * NS_PER_MS, &why), 0);
+  assert_int_equal(wakes, 0);
+
+  bus_reply(rig->reads[1], NULL);
+  rig->read_count = 0;
+  RUN_LOOP_UNTIL(loop, wakes);
+  fill(rig);
+  assert_non_null(strstr(buf_str(&rig->out), "line-1"));
+
+  RUN_LOOP_UNTIL(loop, wakes);
+  fill(rig);
+  RUN_LOOP_UNTIL(loop, rig->read_count == 1);
+  rig_free(rig);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_gap_is_reported_where_it_is),
+                                     cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin)};
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
