@@ -441,6 +441,8 @@ static void read_again(struct log_stream *s) {
   if (s->read || s->starved)
     return;
   if (i) {
+    bool may_have_written = i->c.state != s->seen_state && (i->c.state == AGENT_C_RUNNING || i->c.state == AGENT_C_EXITED);
+    s->read_to_end &= !may_have_written;
     s->seen_state = i->c.state;
     s->seen_phase = i->phase;
   }

@@ -35,7 +35,7 @@ struct log_stream {
   struct loop_timer again, pause_timer;
   int64_t began;
   bool starved, lost, caught_up, told_live;
-  bool read_to_end; /* the last successful read began after the container had stopped */
+  bool read_to_end; /* the last successful read began while the container was stopped, and it has not run since */
   unsigned checks, failures;
   enum agent_cstate seen_state;
   Model__Phase seen_phase;
