@@ -32,7 +32,8 @@ def pair():
 
 
 def is_healthy(pair, message, timeout=60):
-    wait_for(lambda: pair.works() and not any(pair.faults(n) for n in pair.all), timeout, every=0.5, message=message)
+    wait_for(lambda: pair.works() and not any(pair.faults(n, flapping=False) for n in pair.all), timeout, every=0.5, message=message)
+    wait_for(lambda: not any(pair.faults(n) for n in pair.all), 90, every=0.5, message=f"{message}: flapping checks recover")
 
 
 def finds(pair, node, *texts):

@@ -15,7 +15,7 @@ node = "{node}"
 [service.deploy]
 min_ready = "100ms"
 """
-FAULT = re.compile(r'msg="node check (failed|recovered)" fault="(.*?)"(?: remedy="(.*)")?$', re.MULTILINE)
+FAULT = re.compile(r'msg="node check (failed|recovered|is flapping)" fault="(.*?)"(?: peer=(\S+))?(?: remedy="(.*)")?(?: failures=\d+)?$', re.MULTILINE)
 
 
 class NodePair:
@@ -53,16 +53,12 @@ class NodePair:
         return True
 
     @staticmethod
-    def findings(node: Any) -> list[tuple[str, str, str]]:
-        """All that the agent's present process has logged: ("failed" or "recovered", text, remedy)."""
+    def findings(node: Any) -> list[tuple[str, str, str, str]]:
+        """All that the agent's present process has logged: ("failed", "recovered" or "is flapping", text, peer, remedy)."""
         return FAULT.findall(node.sh(f"journalctl -o cat _PID={node.pid('agent')}"))
 
-    def faults(self, node: Any) -> str:
-        """The text and remedy of each fault that holds now, one a line."""
-        found = {}
-        for what, text, remedy in self.findings(node):
-            if what == "failed":
-                found[text] = remedy
-            else:
-                del found[text]
-        return "\n".join(f"{text}: {remedy}" for text, remedy in found.items())
+    def faults(self, node: Any, flapping: bool = True) -> str:
+        """The text and remedy of each fault that holds now, one a line. A flapping fault's state is unknown until it has been stable for a minute."""
+        states = {peer or text: (state, text, remedy) for state, text, peer, remedy in self.findings(node)}
+        listed = ("failed", "is flapping") if flapping else ("failed",)
+        return "\n".join(f"{text}: {remedy}" for state, text, remedy in states.values() if state in listed)
