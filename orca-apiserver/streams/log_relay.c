@@ -138,6 +138,11 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
   wake(s->relay);
 }
 
+/* If no line of an attempt could be read, run_output_end() writes the saved log tail instead of a note, unless the run is retried. */
+static bool awaits_saved_tail(const struct source *s) {
+  return s->end_lost && !s->mark.ns && !s->count && run_output_is_current_attempt(&s->relay->run_output, s->number);
+}
+
 static void on_done(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
@@ -145,7 +150,8 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   s->call = NULL;
   s->held = false;
   s->over = true;
-  s->end_lost = run_output_instance_ended(&s->relay->run_output, s->number, s->end_lost, s->mark.ns || s->count);
+  if (!awaits_saved_tail(s))
+    run_output_instance_ended(&s->relay->run_output, s->number);
   wake(s->relay);
 }
 
@@ -408,7 +414,7 @@ static void write_notes(struct relay *r, struct buf *out) {
       log_writer_note(&r->writer, out, LOG_NOTE_STATE, s->id, s->note);
     s->note[0] = 0;
 
-    if (!s->end_lost || s->call)
+    if (!s->end_lost || s->call || awaits_saved_tail(s))
       continue;
     log_writer_note(&r->writer, out, LOG_NOTE_LINES_MISSING, s->id, LOG_END_MISSING);
     s->end_lost = false;

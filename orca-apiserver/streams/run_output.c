@@ -72,13 +72,14 @@ void run_output_begin_empty(const struct run_output *o, struct buf *out) {
     write_saved_tail(o, out);
 }
 
-bool run_output_instance_ended(struct run_output *o, uint64_t instance, bool end_lost, bool any_lines) {
-  if (end_lost && o->query->run && !any_lines)
-    return false; /* run_output_end() writes the saved log tail instead of a note */
-
+void run_output_instance_ended(struct run_output *o, uint64_t instance) {
   if (instance > o->last_ended)
     o->last_ended = instance;
-  return end_lost;
+}
+
+bool run_output_is_current_attempt(const struct run_output *o, uint64_t instance) {
+  const Model__JobRun *run = o->query->run ? log_query_run(o->query, o->cache) : NULL;
+  return run && run->instance == instance;
 }
 
 bool run_output_is_pending(const struct run_output *o) {

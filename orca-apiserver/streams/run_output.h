@@ -17,8 +17,10 @@ struct run_output { /* the pointers are borrowed; the other fields start as zero
 
 /* Call it at the start of a stream that has no instance to read. */
 void run_output_begin_empty(const struct run_output *o, struct buf *out);
-/* Records that an agent has ended an instance's log. end_lost: its container was removed first. Returns whether the caller must report that. */
-bool run_output_instance_ended(struct run_output *o, uint64_t instance, bool end_lost, bool any_lines);
+/* Records that an instance's log was read to its end, or that the caller reports its missing end. */
+void run_output_instance_ended(struct run_output *o, uint64_t instance);
+/* Returns whether the instance is the requested run's current attempt. A run saves only the log tail of its last attempt. */
+bool run_output_is_current_attempt(const struct run_output *o, uint64_t instance);
 /* Returns whether to stop waiting for unreachable nodes, because the followed run ended some seconds ago. */
 bool run_output_gives_up(struct run_output *o, bool any_unreachable, int64_t now);
 /* Returns whether the requested run has yet to end. */

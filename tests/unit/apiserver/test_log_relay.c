@@ -37,7 +37,7 @@ static void fill(struct rig *rig) {
   wakes = 0;
 }
 
-static struct rig *follow(unsigned instances) {
+static struct rig *rig_new(void) {
   static const struct bus_conn_ops ops = {.call = on_call};
   struct rig *rig = xcalloc(1, sizeof *rig);
   struct world *w = rig->world = world_new();
@@ -47,16 +47,26 @@ static struct rig *follow(unsigned instances) {
   *api_smap_slot(&rig->gateway.peers.nodes, "n1") = &rig->agent;
 
   put_token(w, "a", "a", "admin", NULL, 0);
-  put_service(w, "shop", "web", 1, instances);
-  for (unsigned n = 1; n <= instances; n++)
-    put_instance(w, "shop", "web", n, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  return rig;
+}
 
+static void request_logs(struct rig *rig, const char *url, unsigned instances) {
+  struct world *w = rig->world;
   w->api.gateway = &rig->gateway;
-  rig->request = ask(w, "GET", "/api/v1/services/web/logs?follow=true", "a", NULL, NULL, NULL);
+  rig->request = ask(w, "GET", url, "a", NULL, NULL, NULL);
   assert_non_null(rig->request->stream);
   rig->request->wake = on_wake;
   fill(rig);
   RUN_LOOP_UNTIL(w->loop, rig->read_count == instances);
+}
+
+static struct rig *follow(unsigned instances) {
+  struct rig *rig = rig_new();
+  put_service(rig->world, "shop", "web", 1, instances);
+  for (unsigned n = 1; n <= instances; n++)
+    put_instance(rig->world, "shop", "web", n, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+
+  request_logs(rig, "/api/v1/services/web/logs?follow=true", instances);
   return rig;
 }
 
@@ -70,15 +80,16 @@ static void rig_free(struct rig *rig) {
   free(rig);
 }
 
+/* text NULL: a chunk without lines. */
 static void push_line(struct bus_call *call, int64_t ns, const char *text, bool lost) {
   Node__LogLine line = NODE__LOG_LINE__INIT, *lines[] = {&line};
   PB_SET(&line, ns, ns);
   line.has_text = true;
-  line.text = (ProtobufCBinaryData){strlen(text), (uint8_t *)TEXT(text)};
+  line.text = (ProtobufCBinaryData){text ? strlen(text) : 0, (uint8_t *)TEXT(text)};
 
   Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
   chunk.lines = lines;
-  chunk.n_lines = 1;
+  chunk.n_lines = text != NULL;
   PB_SET(&chunk, lost, lost);
 
   Node__Item item = NODE__ITEM__INIT;
@@ -133,8 +144,68 @@ static void a_failed_read_with_buffered_lines_does_not_spin(void **state) {
   rig_free(rig);
 }
 
+static void put_attempt(struct world *w, uint64_t instance, Model__RunState state) {
+  Model__JobRun run = MODEL__JOB_RUN__INIT;
+  run.project = TEXT("shop");
+  run.name = TEXT("report");
+  PB_SET(&run, number, 1);
+  PB_SET(&run, instance, instance);
+  PB_SET(&run, state, state);
+  PB_SET(&run, last_lines, ((ProtobufCBinaryData){5, (uint8_t *)TEXT("saved")}));
+
+  put(w, KEY_JOB_RUNS "shop/report/0000000001", &run.base);
+  put_instance(w, "shop", "report", instance, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+}
+
+/* Follows a run whose first container is removed before any of its lines were read. */
+static struct rig *lose_first_attempt(void) {
+  struct rig *rig = rig_new();
+  put_job(rig->world, "shop", "report", 1, "shop:1");
+  put_attempt(rig->world, 1, MODEL__RUN_STATE__RUN_RUNNING);
+  request_logs(rig, "/api/v1/services/report/logs?follow=true&run=1", 1);
+
+  push_line(rig->reads[0], 0, NULL, true);
+  bus_reply(rig->reads[0], NULL);
+  RUN_LOOP_UNTIL(rig->world->loop, wakes >= 2);
+  fill(rig);
+  return rig;
+}
+
+static void the_saved_tail_replaces_a_lost_last_attempt(void **state) {
+  (void)state;
+  struct rig *rig = lose_first_attempt();
+  put_attempt(rig->world, 1, MODEL__RUN_STATE__RUN_SUCCEEDED);
+  fill(rig);
+
+  assert_non_null(strstr(buf_str(&rig->out), "\"saved\""));
+  assert_null(strstr(buf_str(&rig->out), "lines_missing"));
+  rig_free(rig);
+}
+
+static void a_lost_earlier_attempt_is_reported(void **state) {
+  (void)state;
+  struct rig *rig = lose_first_attempt();
+  put_attempt(rig->world, 2, MODEL__RUN_STATE__RUN_RUNNING);
+  fill(rig);
+  RUN_LOOP_UNTIL(rig->world->loop, rig->read_count == 2);
+
+  push_line(rig->reads[1], 1, "second-attempt", false);
+  bus_reply(rig->reads[1], NULL);
+  RUN_LOOP_UNTIL(rig->world->loop, wakes >= 2);
+  put_attempt(rig->world, 2, MODEL__RUN_STATE__RUN_SUCCEEDED);
+  fill(rig);
+
+  const char *note = strstr(buf_str(&rig->out), "\"shop/report.1\",\"text\":\"the last lines may be missing");
+  assert_non_null(note);
+  const char *line = strstr(note, "second-attempt");
+  assert_non_null(line);
+  assert_null(strstr(line, "lines_missing"));
+  rig_free(rig);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_gap_is_reported_where_it_is),
-                                     cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_gap_is_reported_where_it_is), cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin),
+      cmocka_unit_test(the_saved_tail_replaces_a_lost_last_attempt), cmocka_unit_test(a_lost_earlier_attempt_is_reported)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
