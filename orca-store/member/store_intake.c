@@ -82,6 +82,12 @@ void store_propose(struct store *s, const uint8_t *call, size_t len, size_t weig
     done(arg, NULL, &err);
     return;
   }
+  /* The client retries with the next leader, whose disk may have room. */
+  if (weight && raft_is_transferring(s->raft)) {
+    err_set(&err, ERR_NO_LEADER, "this store is transferring its leadership");
+    done(arg, NULL, &err);
+    return;
+  }
   if (s->proposals.bytes + len > PENDING_MAX) {
     err_set(&err, ERR_BUSY, "%zu MiB of writes are pending: try again", PENDING_MAX >> 20);
     done(arg, NULL, &err);

@@ -468,6 +468,9 @@ uint64_t raft_term(const struct raft *r) {
 uint64_t raft_leader(const struct raft *r) {
   return r->leader;
 }
+bool raft_is_transferring(const struct raft *r) {
+  return r->role == RAFT_LEADER && r->transfer != 0;
+}
 uint64_t raft_commit(const struct raft *r) {
   return r->commit;
 }

@@ -226,6 +226,7 @@ enum raft_role raft_role(const struct raft *r);
 uint64_t raft_id(const struct raft *r);
 uint64_t raft_term(const struct raft *r);
 uint64_t raft_leader(const struct raft *r); /* 0: none known */
+bool raft_is_transferring(const struct raft *r);
 uint64_t raft_commit(const struct raft *r); /* known to be committed; may be ahead of the entries that are stable here */
 uint64_t raft_first_index(const struct raft *r);
 uint64_t raft_last_index(const struct raft *r);

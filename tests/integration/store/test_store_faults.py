@@ -2,7 +2,6 @@
 import json
 import os
 import pathlib
-import shutil
 import signal
 import socket
 import struct
@@ -178,7 +177,7 @@ def test_a_leader_with_a_full_disk_lets_another_lead():
         wait_for(lambda: len(stores.voters()) == 3)
         full, copy = stores[0], stores[0].cluster.dir / "copy"
         full.kill(signal.SIGTERM)
-        shutil.copytree(full.dir(), copy)
+        subprocess.run(["cp", "-a", "--sparse=always", full.dir(), copy], check=True)  # the map is a sparse file of several GiB
         mount_small("tmpfs", None, full.dir())
         try:
             subprocess.run(["cp", "-a", "--sparse=always", f"{copy}/.", full.dir()], check=True)
