@@ -98,7 +98,8 @@ static void log_leader(struct app *app) {
   store_leadership(app->store, &status);
 
   if (leader && (leader != app->logged_leader || status.term != app->logged_term))
-    log_info("leader elected", "leader", status.leader_node, "term", log_u64(status.term));
+    log_info("leader elected", "leader", status.leader_node ? status.leader_node : "(unknown until this store has joined)", "term",
+             log_u64(status.term));
   else if (!leader && app->logged_leader)
     log_warn("no leader: changes are refused until an election succeeds", "term", log_u64(status.term));
 
