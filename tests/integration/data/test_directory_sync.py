@@ -207,8 +207,10 @@ def test_a_rest_deploy_fails_if_a_new_service_or_job_lacks_its_edit(c):
     output = deploy(spec("new", "edit"))
     assert "a container has changed link" in output and '"ok":false' in output, output
     assert not c.running("shop/new")
+    c.ctl("stop", "shop/new")  # a retry of its start would apply the edit as soon as the conflict is gone
+    wait_for(lambda: c.api("GET", "/api/v1/services/shop/new").status == 404, message="shop/new is removed")
 
-    job = {**spec("once", "edit"), "command": ["true"]}
+    job = {**spec("once", "edit"), "command": ["sleep", "0"]}
     scheduled = {"services": [], "jobs": [{**job, "schedule": "0 0 1 1 *"}]}
     for body in (scheduled, {"services": [], "jobs": [job]}, {"services": [{**spec("idle", "edit"), "replicas": 0}]}):
         response = c.api("POST", "/api/v1/deploy", body, timeout=60)
