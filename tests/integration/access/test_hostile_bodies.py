@@ -161,7 +161,7 @@ def test_every_other_route_is_not_moved_by_one(cluster):
             if path.endswith("rotate-key") or path == "/api/v1/stop":
                 continue
             for label in ("deep arrays", "NUL as it is", "no UTF-8", "two of them", "half a surrogate"):
-                answer = cluster.api(method, where, RAW[label])
+                answer = cluster.api(method, where, RAW[label], timeout=60)  # doctor and cleanup wait for Docker
                 if answer.status >= 500 and answer.status != 501:  # an installation without packages can't be updated
                     wrong.append((method, path, label, answer.status))
     assert seen > 30, seen
