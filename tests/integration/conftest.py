@@ -1,3 +1,4 @@
+import contextlib
 import os
 import pathlib
 import sys
@@ -21,7 +22,10 @@ def pytest_configure(config):
 
 
 def pytest_sessionstart(session):
-    if not session.config.option.collectonly:
+    if session.config.option.collectonly:
+        return
+
+    with contextlib.suppress(FileNotFoundError, ConnectionError):  # some tests run without Docker; the ledgers stay for the next run
         cluster_ledger.remove_abandoned(remove_leftovers)
 
 
