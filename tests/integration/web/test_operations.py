@@ -153,10 +153,10 @@ def test_a_server_is_added_drained_and_removed(b, c, monkeypatch):
     b.fill("#typed-name", "n2")
     b.click("Remove node")
     b.sees("n2 removed")
-    b.errors[:] = [error for error in b.errors if "whatif?node_down=n2" not in error]  # its page may ask once more
     assert [node["name"] for node in listed(c, "nodes")] == ["n1"]
     go(b, "doctor")
     b.sees("and master n1")
+    b.errors[:] = [error for error in b.errors if "whatif?node_down=n2" not in error]  # a request of its page may have been in flight
 
 
 @pytest.mark.long
