@@ -95,7 +95,7 @@ struct keeper_target_step keeper_target_result(struct keeper_target *t, enum kee
   memcpy(reason_before, t->verdict.reason, sizeof reason_before);
   struct keeper_probe_step step = keeper_probe_step(&t->probes[kind], success ? KEEPER_PROBE_SUCCESS : KEEPER_PROBE_FAILURE, now);
   /* Do not report the first failure of a new container: it is often not ready yet. */
-  bool worth_reporting = step.counted && (step.changed || t->probes[kind].failures > 1);
+  bool worth_reporting = step.counted && (t->probes[kind].opinion == KEEPER_FAILS || t->probes[kind].failures > 1);
   if (!success && worth_reporting) {
     snprintf(t->verdict.reason, sizeof t->verdict.reason, "%s: %.220s", keeper_probe_name(kind), reason);
     pb_make_utf8(t->verdict.reason);

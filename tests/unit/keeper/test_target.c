@@ -297,6 +297,27 @@ static void test_not_ready_is_reported_with_its_reason(void **state) {
   assert_string_equal(t.verdict.reason, "readiness: http 503 from /");
 }
 
+static void test_a_new_reason_is_reported_with_any_threshold(void **state) {
+  (void)state;
+  for (unsigned threshold = 1; threshold <= 3; threshold++) {
+    struct keeper_probe_rules readiness = plain;
+    readiness.failure_threshold = threshold;
+    const struct keeper_probe_rules *const rules[KEEPER_PROBE_KINDS] = {NULL, &readiness, NULL};
+    struct keeper_target t;
+    int64_t now = T0;
+    keeper_target_begin(&t, rules, T0, true, SEED, T0);
+
+    assert_true(keeper_target_time(&t, now).tries);
+    keeper_target_result(&t, KEEPER_READINESS, false, "Connection refused", now);
+
+    unsigned reports = 0;
+    for (int i = 0; i < 20; i++)
+      reports += try_and(&t, KEEPER_READINESS, false, &now).changed;
+    assert_int_equal(reports, 1);
+    assert_string_equal(t.verdict.reason, "readiness: http 503 from /");
+  }
+}
+
 static void test_a_reason_is_cut_between_characters(void **state) {
   (void)state;
   const struct keeper_probe_rules *const rules[KEEPER_PROBE_KINDS] = {NULL, &plain, NULL};
@@ -443,6 +464,7 @@ int main(void) {
       cmocka_unit_test(test_old_container_is_unknown_until_probed),
       cmocka_unit_test(test_targets_of_a_full_list_are_not_new),
       cmocka_unit_test(test_not_ready_is_reported_with_its_reason),
+      cmocka_unit_test(test_a_new_reason_is_reported_with_any_threshold),
       cmocka_unit_test(test_a_reason_is_cut_between_characters),
       cmocka_unit_test(test_random_sequences),
   };
