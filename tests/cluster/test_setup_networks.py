@@ -22,7 +22,7 @@ def cloud(tmp_path_factory):
         for s in (s1, s2, s3):
             s.load()
             s.sh("chmod 666 /dev/net/tun")  # as udev does
-            s.sh("dpkg --purge git age openssh-client restic wireguard-tools")  # whatever the image has
+            s.sh("dpkg --purge git git-lfs age openssh-client restic wireguard-tools")  # whatever the image has
             s.sh("ufw allow 30080/tcp")
             s.admit_servers(f"{PRIVATE}.0/24")
             router.hide(s, Network.address())
@@ -108,7 +108,7 @@ def test_nodes_use_their_private_network_and_people_the_public_addresses(cloud):
 
 def test_every_server_has_the_programs_that_it_needs(cloud):
     for s in cloud.all:
-        s.sh("for program in git age ssh restic wg; do command -v $program || exit; done")
+        s.sh("for program in git git-lfs age ssh restic wg; do command -v $program || exit; done")
 
 
 def test_login_at_a_public_address(cloud):
