@@ -1,6 +1,7 @@
 #include "orca-agent/network/docker_chains.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/file.h"
@@ -9,6 +10,8 @@
 #include "orca-agent/node/faults.h"
 
 #define CHECK_EVERY NS_PER_SEC
+#define RELOAD_CHECKS 10u
+#define FIREWALLD "/usr/bin/firewall-cmd"
 #define FAULT MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL
 
 static const struct { const char *table, *name; } known[] = {{"nat", "DOCKER"}, {"filter", "DOCKER"}, {"docker-bridges", "filter-FORWARD"}};
@@ -18,6 +21,7 @@ struct docker_chains {
   struct agent_context *agent;
   char *path;
   unsigned expected; /* a bit for each known chain */
+  unsigned misses;   /* consecutive checks at which a chain was missing */
   bool was_up;
   struct loop_timer timer;
 };
@@ -34,6 +38,10 @@ static void expect(struct docker_chains *chains, unsigned expected) {
     log_warn("after a restart, the agent may not notice that Docker's firewall chains are missing", "error", err.msg);
 }
 
+bool docker_chains_are_lost(unsigned misses, bool has_firewalld) {
+  return misses >= (has_firewalld ? RELOAD_CHECKS : 1);
+}
+
 static void check(struct docker_chains *chains) {
   unsigned present = 0, missing = 0;
   for (unsigned i = 0; i < KNOWN; i++) {
@@ -44,11 +52,15 @@ static void check(struct docker_chains *chains) {
   }
   expect(chains, chains->expected | present);
 
-  if (missing)
-    node_fault_set(chains->agent, FAULT, "", "Docker's firewall chains are missing, so Docker cannot create networks or publish ports",
-                   "run `systemctl restart docker` on that node; `systemctl restart nftables` and `nft flush ruleset` delete the chains");
-  else
+  chains->misses = missing ? chains->misses + 1 : 0;
+  if (!missing) {
     node_fault_clear(chains->agent, FAULT, NULL);
+    return;
+  }
+
+  if (docker_chains_are_lost(chains->misses, access(FIREWALLD, F_OK) == 0))
+    node_fault_set(chains->agent, FAULT, "", "Docker's firewall chains are missing, so Docker cannot create networks or publish ports",
+                   "run `systemctl restart docker` on that node; restarting nftables, starting firewalld or flushing the ruleset can delete them");
 }
 
 static void on_timer(void *arg) {

@@ -190,13 +190,15 @@ def test_rules_of_newer_dockers_are_passed(pair):
     }
     """)
     is_healthy(pair, "other nodes reach the containers")
-    n2.sh(f"iptables -t raw -D {rule} && nft delete table ip docker-bridges")
+    n2.sh(f"iptables -t raw -D {rule} && nft flush table ip docker-bridges")  # deleting Docker's chains is a fault
 
 
 def test_firewalld_instead_of_ufw(pair):
     for n in pair.all:
         n.sh("ufw disable")
         n.enable_firewall("firewalld")
+    wait_for(lambda: "run `systemctl restart docker`" in pair.faults(pair.n1), 60, every=0.5, message="Debian 12's firewalld has deleted Docker's chains")
+    pair.n1.sh("systemctl restart docker")
     is_healthy(pair, "with the documented ports")
     opens_nothing_else(pair)
     finds_nothing(pair, *(lambda n=n: n.sh("firewall-cmd --reload") for n in pair.all))
