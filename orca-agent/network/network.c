@@ -46,7 +46,7 @@ struct network {
   struct bridges bridges;
 
   bool resumes;    /* the first comparison finds the table of an earlier process, which protects the containers meanwhile */
-  bool is_waiting; /* the last comparison has not ended, because nft or wg is running */
+  bool is_waiting; /* the last comparison has not ended, because nft is running or WireGuard is busy */
   bool was_set_up;
   struct agent_overlay announced;
 

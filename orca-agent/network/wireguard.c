@@ -31,6 +31,7 @@ struct wireguard {
   char next_public[KEY_TEXT]; /* of the next key; "": there is none */
   struct buf applied;         /* configuration of the device, or the one that `wg` is loading */
   int index;                  /* of the device that has it */
+  struct loop_timer delay;    /* until the configuration is loaded */
   struct child wg;
   struct err error; /* of `wg`, until wireguard_set_up() has returned it */
   void (*configured)(void *arg);
@@ -91,11 +92,12 @@ static void report_key(struct wireguard *w) {
   w->agent->report.node_dirty = true;
 }
 
-/* Makes the next key in time, and changes to it once the masters have told all nodes. */
-static void rotate(struct wireguard *w, const Node__Overlay *overlay) {
+/* Makes the next key in time, and changes to it once the masters have told all nodes. Returns whether it has changed. */
+static bool rotate(struct wireguard *w, const Node__Overlay *overlay) {
   char unused[KEY_TEXT], from[PATH_MAX], to[PATH_MAX];
   struct err err;
   const char *told = "";
+  bool has_rotated = false;
   for (size_t i = 0; i < overlay->n_nodes; i++)
     if (strcmp(PB_STR(overlay->nodes[i]->name), w->agent->core->node) == 0)
       told = PB_STR(overlay->nodes[i]->wireguard_key);
@@ -109,11 +111,13 @@ static void rotate(struct wireguard *w, const Node__Overlay *overlay) {
     key_path(w, "key", to);
     if (rename(from, to) == 0 && read_key(w, "key", w->private_key, w->public_key) >= 0) {
       w->next_public[0] = 0;
+      has_rotated = true;
       log_info("rotated the WireGuard key");
       report_key(w);
     }
   }
   crypto_wipe(unused, sizeof unused);
+  return has_rotated;
 }
 
 /* ---- the device ---- */
@@ -141,6 +145,11 @@ static void on_configured(void *arg, const struct child_result *result) {
     err_set(&w->error, ERR_INTERNAL, "wg: %.*s", (int)strcspn(said, "\n"), said);
     buf_reset(&w->applied);
   }
+  w->configured(w->arg);
+}
+
+static void on_delay_ended(void *arg) {
+  struct wireguard *w = arg;
   w->configured(w->arg);
 }
 
@@ -203,7 +212,7 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
 
   if (!plan->encrypted)
     return remove_device(w, plan, rtnetlink, has, err);
-  rotate(w, overlay);
+  bool has_rotated = rotate(w, overlay);
   int index = (int)if_nametoindex(device);
   if (!index) {
     if (rtnetlink_create_wireguard(rtnetlink, device, err) < 0)
@@ -211,7 +220,12 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
     index = (int)if_nametoindex(device);
   }
 
-  int changed = configure(w, overlay, plan, index, err);
+  const struct kernel_link *link = kernel_link_named(has, device);
+  int64_t delay = wireguard_config_delay(overlay, plan->node, !link || !link->up, has_rotated);
+  if (delay)
+    loop_timer_in(w->agent->loop, &w->delay, delay);
+
+  int changed = delay ? 1 : configure(w, overlay, plan, index, err);
   if (changed < 0)
     return -1;
 
@@ -220,7 +234,7 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
 }
 
 bool wireguard_is_busy(const struct wireguard *w) {
-  return w->wg.running;
+  return w->wg.running || loop_timer_is_set(&w->delay);
 }
 
 void wireguard_on_configured(struct wireguard *w, void (*configured)(void *arg), void *arg) {
@@ -235,6 +249,7 @@ struct wireguard *wireguard_open(struct agent_context *agent, struct err *err) {
   char unused[KEY_TEXT];
   w->agent = agent;
   w->applied = BUF_INIT(CONFIG_MAX);
+  w->delay = (struct loop_timer){.cb = on_delay_ended, .arg = w};
   if (read_key(w, "key", w->private_key, w->public_key) < 0 &&
       (make_key(w, "key", err) < 0 || read_key(w, "key", w->private_key, w->public_key) < 0)) {
     free(w);
@@ -250,6 +265,7 @@ struct wireguard *wireguard_open(struct agent_context *agent, struct err *err) {
 void wireguard_close(struct wireguard *w) {
   if (!w)
     return;
+  loop_timer_cancel(w->agent->loop, &w->delay);
   child_cancel(&w->wg);
   buf_wipe(&w->applied);
   crypto_wipe(w->private_key, sizeof w->private_key);

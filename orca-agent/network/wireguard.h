@@ -25,5 +25,10 @@ void wireguard_on_configured(struct wireguard *wireguard, void (*configured)(voi
 
 /* Appends what `wg syncconf` reads. private_key: base64. Nodes without a key are left out. */
 void wireguard_config(const Node__Overlay *overlay, const struct network_plan *plan, const char *private_key, struct buf *to);
+/* Returns how long the node with this index waits before it loads its configuration, in nanoseconds.
+ *
+ * All nodes receive a change at once, and two handshakes that cross both fail. WireGuard retries after 5 s, but wireguard-go can be left with a
+ * one-way session for 15 s. So new devices take turns, and a node with a new key goes after its peers. */
+int64_t wireguard_config_delay(const Node__Overlay *overlay, uint32_t node, bool is_new_device, bool has_rotated);
 
 #endif

@@ -5,6 +5,8 @@
 #include "orca-agent/network/wireguard.h"
 
 #define KEY_LENGTH 44u
+#define ALL_TURNS (2 * NS_PER_SEC)
+#define ROTATION_DELAY NS_PER_SEC
 
 /* What comes from another node must not add lines. */
 static bool is_key(const char *text) {
@@ -26,4 +28,17 @@ void wireguard_config(const Node__Overlay *overlay, const struct network_plan *p
     buf_printf(to, "[Peer]\nPublicKey = %s\nAllowedIPs = %s/32\nEndpoint = %s:%u\nPersistentKeepalive = 25\n", node->wireguard_key, inside,
                node->address, OVERLAY_WIREGUARD_PORT);
   }
+}
+
+int64_t wireguard_config_delay(const Node__Overlay *overlay, uint32_t node, bool is_new_device, bool has_rotated) {
+  if (overlay->n_nodes < 2)
+    return 0;
+  if (!is_new_device)
+    return has_rotated ? ROTATION_DELAY : 0;
+
+  int64_t turn = 0;
+  for (size_t i = 0; i < overlay->n_nodes; i++)
+    turn += PB_GET(overlay->nodes[i], index, 0) < node;
+
+  return turn * ALL_TURNS / (int64_t)overlay->n_nodes;
 }
