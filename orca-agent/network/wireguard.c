@@ -23,6 +23,8 @@
 #define KEY_DAYS 30
 #define CONFIG_MAX ((size_t)64 << 10)
 #define TIMEOUT (30 * NS_PER_SEC)
+#define FALLBACK_START (10 * NS_PER_SEC)
+#define FALLBACK_POLL (200 * NS_PER_MS)
 #define FALLBACK "wireguard-go" /* a file of RUN_DIR, which orca-wireguard.path looks for */
 
 struct wireguard {
@@ -32,6 +34,7 @@ struct wireguard {
   struct buf applied;         /* configuration of the device, or the one that `wg` is loading */
   int index;                  /* of the device that has it */
   struct loop_timer delay;    /* until the configuration is loaded */
+  int64_t fallback_asked_at;  /* 0: wireguard-go is not awaited */
   struct child wg;
   struct err error; /* of `wg`, until wireguard_set_up() has returned it */
   void (*configured)(void *arg);
@@ -132,9 +135,26 @@ static int ask_for_fallback(const struct wireguard *w, const char *device, struc
   int why = errno;
   if (fd >= 0)
     close(fd);
-  if (!ok)
-    return err_errno(err, why, "%s", path);
-  return err_set(err, ERR_UNAVAILABLE, "the kernel does not support WireGuard: install the package wireguard-go, which orca-wireguard.service runs");
+  return ok ? 0 : err_errno(err, why, "%s", path);
+}
+
+bool wireguard_fallback_is_starting(int64_t asked_at, int64_t now) {
+  return asked_at && now - asked_at < FALLBACK_START;
+}
+
+static int await_fallback(struct wireguard *w, const char *device, struct err *err) {
+  int64_t now = loop_now(w->agent->loop);
+  if (!wireguard_fallback_is_starting(w->fallback_asked_at, now) && ask_for_fallback(w, device, err) < 0)
+    return -1;
+  if (!w->fallback_asked_at)
+    w->fallback_asked_at = now;
+
+  if (!wireguard_fallback_is_starting(w->fallback_asked_at, now))
+    return err_set(err, ERR_UNAVAILABLE,
+                   "the kernel does not support WireGuard: install the package wireguard-go, which orca-wireguard.service runs");
+
+  loop_timer_in(w->agent->loop, &w->delay, FALLBACK_POLL);
+  return 0;
 }
 
 static void on_configured(void *arg, const struct child_result *result) {
@@ -210,15 +230,19 @@ int wireguard_set_up(struct wireguard *w, const Node__Overlay *overlay, const st
     return -1;
   }
 
-  if (!plan->encrypted)
+  if (!plan->encrypted) {
+    w->fallback_asked_at = 0;
     return remove_device(w, plan, rtnetlink, has, err);
+  }
+
   bool has_rotated = rotate(w, overlay);
   int index = (int)if_nametoindex(device);
   if (!index) {
     if (rtnetlink_create_wireguard(rtnetlink, device, err) < 0)
-      return err->sys_errno == EOPNOTSUPP ? ask_for_fallback(w, device, err) : -1;
+      return err->sys_errno == EOPNOTSUPP ? await_fallback(w, device, err) : -1;
     index = (int)if_nametoindex(device);
   }
+  w->fallback_asked_at = 0;
 
   const struct kernel_link *link = kernel_link_named(has, device);
   int64_t delay = wireguard_config_delay(overlay, plan->node, !link || !link->up, has_rotated);

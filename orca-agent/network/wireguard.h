@@ -22,6 +22,8 @@ int wireguard_set_up(struct wireguard *wireguard, const Node__Overlay *overlay, 
                      const struct kernel_state *has, struct err *err);
 bool wireguard_is_busy(const struct wireguard *wireguard);
 void wireguard_on_configured(struct wireguard *wireguard, void (*configured)(void *arg), void *arg);
+/* While wireguard-go starts, the device is busy. A failure would let containers be created outside the private network. asked_at 0: not asked. */
+bool wireguard_fallback_is_starting(int64_t asked_at, int64_t now);
 
 /* Appends what `wg syncconf` reads. private_key: base64. Nodes without a key are left out. */
 void wireguard_config(const Node__Overlay *overlay, const struct network_plan *plan, const char *private_key, struct buf *to);

@@ -158,6 +158,7 @@ def test_over_public_addresses_traffic_is_encrypted(cloud):
     for s in cloud.all:
         assert "behind_nat = true" in s.sh("cat /etc/orca/node.toml")
         serves(cloud, s)
+        assert "not connected to the private network" not in s.sh(f"journalctl _PID={s.pid('agent')}"), "containers wait while wireguard-go starts"
     assert any(int(line.split()[-1]) for line in s1.sh("wg show all transfer").splitlines())
     purge(cloud)
     for s in cloud.all:

@@ -1,4 +1,4 @@
-/* No two nodes start their WireGuard handshakes at the same time. */
+/* When a node configures its WireGuard device. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -49,11 +49,20 @@ static void a_single_node_does_not_wait(void **state) {
   assert_int_equal(wireguard_config_delay(&overlay, 5, false, true), 0);
 }
 
+static void wireguard_go_has_ten_seconds_to_start(void **state) {
+  (void)state;
+  assert_false(wireguard_fallback_is_starting(0, NS_PER_SEC));
+  assert_true(wireguard_fallback_is_starting(NS_PER_SEC, NS_PER_SEC));
+  assert_true(wireguard_fallback_is_starting(NS_PER_SEC, 10 * NS_PER_SEC));
+  assert_false(wireguard_fallback_is_starting(NS_PER_SEC, 11 * NS_PER_SEC));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(new_devices_take_turns),
       cmocka_unit_test(a_node_with_a_new_key_goes_after_its_peers),
       cmocka_unit_test(a_single_node_does_not_wait),
+      cmocka_unit_test(wireguard_go_has_ten_seconds_to_start),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
