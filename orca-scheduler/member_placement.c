@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/postgres_version.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/volume_placement.h"
 
@@ -92,14 +91,7 @@ static bool find_home(const struct sched_state *state, const struct sched_servic
     bool loads = loader_node && volume_awaits_loader(record, service->name);
     const char *node = loads ? PB_STR(record->operation->node) : volume_home(record);
     if (!loads && record->state != MODEL__VOLUME_STATE__VOLUME_READY && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING) {
-      bool lost = record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to;
-      if (lost && postgres_archive_stanza(revision->spec))
-        text_format_elided(why, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", use.name);
-      else if (lost && service->record && service->record->replicas > 1)
-        text_format_elided(why, VOLUME_TEXT, "its volume %.64s is lost: run `orcactl member replace %.130s %u` to start with an empty one", use.name,
-                           service->id, member);
-      else
-        volume_why_not_ready(record, why);
+      volume_why_instance_waits(record, revision->spec, member, service->record ? service->record->replicas : 0, why);
       return false;
     }
     const struct sched_service *former = former_user(volume, service, use.name, record);

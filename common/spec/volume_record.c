@@ -8,6 +8,7 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/members.h"
+#include "common/spec/postgres_version.h"
 #include "common/spec/spec.h"
 
 #define WORD_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
@@ -298,6 +299,19 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
   else
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): run `orcactl backup restore ID`, or start empty with `orcactl volume reset %.70s`", id,
              PB_STR(record->reason), id);
+}
+
+void volume_why_instance_waits(const Model__VolumeRecord *record, const Model__ServiceSpec *spec, uint32_t member, uint32_t replicas,
+                               char out[VOLUME_TEXT]) {
+  bool is_lost_member = member && record->state == MODEL__VOLUME_STATE__VOLUME_LOST && !record->renamed_to;
+
+  if (is_lost_member && postgres_archive_stanza(spec))
+    snprintf(out, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", PB_STR(record->name));
+  else if (is_lost_member && replicas > 1)
+    snprintf(out, VOLUME_TEXT, "its volume %.64s is lost: run `orcactl member replace %.63s/%.63s %u` to start with an empty one",
+             PB_STR(record->name), PB_STR(spec->project), PB_STR(spec->name), member);
+  else
+    volume_why_not_ready(record, out);
 }
 
 void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_TEXT]) {

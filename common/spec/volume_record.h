@@ -71,6 +71,9 @@ const char *volume_state_name(Model__VolumeState state);
 /* Why nothing starts on a volume that is not ready, with the command that helps: "volume shop/data is being moved to n2". */
 void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEXT]);
 void volume_why_awaits_seed(const Model__VolumeRecord *record, char out[VOLUME_TEXT]); /* likewise */
+/* As volume_why_not_ready(), for an instance (member 0: no member). Never advises emptying the volume of a database that has an archive. */
+void volume_why_instance_waits(const Model__VolumeRecord *record, const Model__ServiceSpec *spec, uint32_t member, uint32_t replicas,
+                               char out[VOLUME_TEXT]);
 /* Why members can't use the volume PROJECT/NAME, which has data but no slots of members; or others, the reverse. */
 void volume_why_other_kind(const char *id, bool for_members, char out[VOLUME_TEXT]);
 

@@ -33,7 +33,8 @@ static void bind_loader(const Model__VolumeRecord *record, const Model__Instance
     b->wait = xstrdup("the restore that used this instance has finished");
 }
 
-static void bind_current(const Model__VolumeRecord *record, const Model__Instance *instance, Node__VolumeBinding *b) {
+static void bind_current(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Instance *instance,
+                         const Model__ServiceSpec *spec, Node__VolumeBinding *b) {
   char why[VOLUME_TEXT];
   const Model__VolumeCopy *current = volume_current(record);
   const Model__VolumeOperation *operation = volume_replacement(record);
@@ -45,7 +46,8 @@ static void bind_current(const Model__VolumeRecord *record, const Model__Instanc
     PB_SET(b, fill, state == MODEL__VOLUME_STATE__VOLUME_FILLING);
   }
   if (state != MODEL__VOLUME_STATE__VOLUME_READY) {
-    volume_why_not_ready(record, why);
+    const Model__Service *service = api_cache_service(cache, PB_STR(instance->project), PB_STR(instance->service), NULL);
+    volume_why_instance_waits(record, spec, instance->member, service ? service->replicas : 0, why);
     b->wait = xstrdup(why);
   } else if (!here) {
     b->wait = xasprintf("volume %s/%s is on %s", record->project, record->name, volume_home(record));
@@ -107,7 +109,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
     else if (PB_GET(instance, loading, false) && (record->operation || !is_awaited_loader(cache, instance, spec)))
       bind_loader(record, instance, b);
     else
-      bind_current(record, instance, b);
+      bind_current(cache, record, instance, spec, b);
     if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);

@@ -6,6 +6,7 @@
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/volume_view.h"
 
@@ -104,6 +105,25 @@ static void finish_volume_switch(struct world *w) {
   PB_SET(record, state, MODEL__VOLUME_STATE__VOLUME_READY);
   pb_free(TAKE(record->operation));
   put(w, KEY_VOLUMES "shop/pg@1", &record->base);
+}
+
+static void test_an_assigned_member_is_not_advised_to_start_empty(void **state) {
+  (void)state;
+  struct world *w = lost_database();
+  Model__VolumeRecord record = *member_volume(w, 3);
+  PB_SET(&record, state, MODEL__VOLUME_STATE__VOLUME_LOST);
+  put(w, KEY_VOLUMES "shop/pg@3", &record.base);
+
+  Model__Instance instance = MODEL__INSTANCE__INIT;
+  instance.project = TEXT("shop");
+  instance.service = TEXT("db");
+  instance.node = TEXT("n4");
+  PB_SET(&instance, member, 3);
+
+  AUTO_PB Node__Assignment *assignment = pb_new(&node__assignment__descriptor);
+  volume_bindings(&w->api.cache, &instance, api_spec(&w->api.cache, "shop", "db", 1), assignment);
+  assert_string_equal(assignment->volumes[0]->wait, "its volume pg is lost: `orcactl status` shows how to recover the database");
+  world_free(w);
 }
 
 static void test_members_get_volumes_as_servers_join(void **state) {
@@ -253,13 +273,10 @@ static void test_a_deploy_makes_a_backup_of_the_state_due(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_members_get_volumes_as_servers_join),
-      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive),
-      cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
-      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),
-      cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
-      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),
-      cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
+      cmocka_unit_test(test_an_assigned_member_is_not_advised_to_start_empty), cmocka_unit_test(test_members_get_volumes_as_servers_join),
+      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive), cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
+      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),    cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),  cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
