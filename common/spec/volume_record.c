@@ -308,7 +308,8 @@ void volume_why_instance_waits(const Model__VolumeRecord *record, const Model__S
   if (is_lost_member && postgres_archive_stanza(spec))
     snprintf(out, VOLUME_TEXT, "its volume %.64s is lost: `orcactl status` shows how to recover the database", PB_STR(record->name));
   else if (is_lost_member && replicas > 1)
-    snprintf(out, VOLUME_TEXT, "its volume %.64s is lost: run `orcactl member replace %.63s/%.63s %u` to start with an empty one",
+    snprintf(out, VOLUME_TEXT,
+             "its volume %.64s is lost: restore a backup, or run `orcactl member replace %.63s/%.63s %u` to start with an empty one",
              PB_STR(record->name), PB_STR(spec->project), PB_STR(spec->name), member);
   else
     volume_why_not_ready(record, out);
