@@ -81,6 +81,9 @@ struct docker_chains *docker_chains_open(struct agent_context *agent) {
   *chains = (struct docker_chains){.agent = agent, .timer = {.cb = on_timer, .arg = chains}};
   chains->path = xasprintf("%s/docker-chains", agent->daemon->config.run_dir);
 
+  /* An earlier process may have reported the fault, and a grace period would release the rollouts that wait for its end. */
+  chains->misses = RELOAD_CHECKS;
+
   char text[16];
   if (file_read_start(chains->path, text, sizeof text) > 0)
     chains->expected = (unsigned)strtoul(text, NULL, 10);
