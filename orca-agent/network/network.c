@@ -184,7 +184,8 @@ static int set_up(struct network *network, struct agent_overlay *ret, struct err
   int tunnel = wireguard_set_up(network->wireguard, network->wanted, &plan, network->rtnetlink, &network->has, err);
   if (tunnel < 0)
     return -1;
-  network->is_waiting = wireguard_is_busy(network->wireguard) && !network->resumes;
+  bool resumes_tunnel = network->resumes && kernel_link_named(&network->has, plan.tunnel.name);
+  network->is_waiting = wireguard_is_busy(network->wireguard) && !resumes_tunnel;
   if (network->is_waiting)
     return 0;
 
