@@ -116,6 +116,19 @@ static void write_untracked(struct buf *to) {
                hooks[n], OVERLAY_UDP_PORT);
 }
 
+/* VXLAN keeps its unencrypted endpoints until the tunnel is ready, which it never is if wireguard-go is missing. */
+static void write_encrypted_only(const struct network_plan *plan, struct buf *to) {
+  if (!plan->encrypted)
+    return;
+
+  buf_printf(to,
+             "  chain encrypted_only {\n"
+             "    type filter hook output priority filter; policy accept;\n"
+             "    udp dport %u @th,96,24 %u oifname != \"%s\" oifname != \"lo\" drop\n"
+             "  }\n",
+             OVERLAY_UDP_PORT, plan->link.vni, plan->tunnel.name);
+}
+
 static bool is_on(const Model__Network *set, const char *network) {
   const char *member;
   for (size_t n = 0; set->index && set->index < OVERLAY_NETWORKS && (member = network_member(set, n)); n++)
@@ -374,6 +387,7 @@ void firewall_write(const struct network_plan *plan, const char *cluster_id, con
   write_prerouting(plan, &t, to);
   write_from_container(&t, config, api_is_open, to);
   write_untracked(to);
+  write_encrypted_only(plan, to);
   write_forward(plan, &t, to);
   write_input(plan, &t, to);
   write_postrouting(&t, to);

@@ -217,6 +217,10 @@ def test_encrypted_between_nodes(network):
     wait_for(lambda: answers(n1, "shop/web.1", target), 15, message="containers reach each other through the tunnel")
     earlier = counted(n2)
     assert reached(network) == WITHIN_PROJECTS
+    vni = int(re.search(r"vxlan id (\d+)", n1.sh("ip -d link show type vxlan"))[1])
+    header = "".join(f"\\x{byte:02x}" for byte in (8 << 56 | vni << 8).to_bytes(8, "big"))
+    refusal = n1.sh(f"""bash -c 'printf "{header}" >/dev/udp/{n2.address}/6885' 2>&1""", check=False)
+    assert "Operation not permitted" in refusal, "VXLAN packets leave only through the tunnel"
     now = counted(n2)
     assert now["tunnel"] > earlier["tunnel"] and now["plain"] == earlier["plain"]
     n1.sh("touch -d '40 days ago' /var/lib/orca/agent/wireguard.key")
