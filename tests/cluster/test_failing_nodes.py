@@ -124,7 +124,7 @@ def test_a_slow_repair_of_the_firewall_is_no_failure_of_the_node(m):
         return node.sh(f"journalctl -o cat -u orca-{daemon} --since @{since}")
     since = int(time.time()) + 1
     m.n2.write("/usr/local/sbin/nft", '#!/bin/sh\nsleep 1.2\nexec /usr/sbin/nft "$@"\n')
-    m.n2.sh("sleep 1 && chmod 755 /usr/local/sbin/nft && /usr/sbin/nft flush chain ip $(/usr/sbin/nft list tables | grep -o -m 1 'orca-.*') forward")
+    m.n2.sh("sleep 1 && chmod 755 /usr/local/sbin/nft && /usr/sbin/nft flush chain ip $(/usr/sbin/nft list tables | grep -o -m 1 'orca-[^-]*$') forward")
     try:
         wait_for(lambda: "firewall=restored" in log(m.n2, "agent"), 60, every=0.5, message="the rules are repaired")
     finally:
