@@ -88,7 +88,7 @@ bool volumes_await_loader(const struct sched_service *service) {
   return find_record(service, volume_awaits_loader) != NULL;
 }
 
-/* The operation that wants a loader for the member (0: for no member), on the node (NULL: on any). NULL: none. */
+/* Returns the restore that needs a loader for this member and node, or NULL. member is 0 for a service without members; node NULL matches any. */
 static const Model__VolumeOperation *find_load(const struct sched_service *service, uint32_t member, const char *node) {
   for (size_t i = 0; i < service->volume_count; i++) {
     const struct sched_volume *volume = service->volumes[i];
@@ -109,7 +109,7 @@ static bool is_awaited_loader(const struct sched_instance *instance) {
   return record && PB_GET(record, loading, false) && find_load(instance->service, record->member, PB_STR(record->node));
 }
 
-/* A loader that is stopping counts too: it may still have the new copies open. NULL: none. */
+/* Returns the loader of a running restore, or NULL. A stopping loader counts, because it may still have the restored volumes open. */
 static const struct sched_instance *current_loader(const struct sched_service *service) {
   for (size_t i = 0; i < service->instance_count; i++)
     if (is_awaited_loader(service->instances[i]))

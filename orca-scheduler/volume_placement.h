@@ -20,7 +20,8 @@ bool volumes_block(const struct sched_state *state, const struct sched_service *
 /* Whether a restore waits for an instance of the service on its new copies. The next one that is placed is that instance. */
 bool volumes_await_loader(const struct sched_service *service);
 uint32_t volumes_loading_member(const struct sched_service *service); /* whose instance that is; 0: no member's */
-/* The node on which the member's next instance (0: no member's) starts as a loader. NULL: it is no loader. Restores of one service load in turn. */
+/* Returns the node on which the member's next instance starts as a loader, or NULL if it is a normal instance. member is 0 for a service without
+ * members. A service has one loader at a time. */
 const char *volumes_loader_node(const struct sched_service *service, uint32_t member);
 /* Whether an operation is replacing one of the service's volumes. */
 bool volumes_are_replaced(const struct sched_service *service);

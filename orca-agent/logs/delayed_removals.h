@@ -24,7 +24,7 @@ struct delayed_removals { /* the pointers are borrowed */
   struct delayed_removal *list; /* starts as NULL */
 };
 
-/* Copies the action, and carries it out later. */
+/* Queues a copy of a container removal. It runs when the log readers have caught up, or after a timeout. */
 void delayed_removals_add(struct delayed_removals *all, const struct agent_action *removal);
 /* Carries out the removals whose readers have caught up. Call it when a reader has finished a read or was closed. */
 void delayed_removals_check(struct delayed_removals *all);

@@ -11,7 +11,7 @@
 struct docker_chains *docker_chains_open(struct agent_context *agent);
 void docker_chains_close(struct docker_chains *chains); /* takes NULL */
 
-/* Whether so many consecutive failed checks are a fault. A firewalld reload can delete the chains too, but Docker restores them within seconds. */
+/* Returns whether `misses` consecutive failed checks are a fault. Docker restores its chains within seconds of a firewalld reload. */
 bool docker_chains_are_lost(unsigned misses, bool has_firewalld);
 
 #endif

@@ -33,7 +33,7 @@ struct wireguard {
   char next_public[KEY_TEXT]; /* of the next key; "": there is none */
   struct buf applied;         /* configuration of the device, or the one that `wg` is loading */
   int index;                  /* of the device that has it */
-  struct loop_timer delay;    /* until the configuration is loaded */
+  struct loop_timer delay;    /* delays loading the configuration, or polls for wireguard-go */
   int64_t fallback_asked_at;  /* 0: wireguard-go is not awaited */
   struct child wg;
   struct err error; /* of `wg`, until wireguard_set_up() has returned it */
@@ -95,7 +95,7 @@ static void report_key(struct wireguard *w) {
   w->agent->report.node_dirty = true;
 }
 
-/* Makes the next key in time, and changes to it once the masters have told all nodes. Returns whether it has changed. */
+/* Generates the next key when rotation is due, and activates it once the masters have distributed it. Returns whether it was activated. */
 static bool rotate(struct wireguard *w, const Node__Overlay *overlay) {
   char unused[KEY_TEXT], from[PATH_MAX], to[PATH_MAX];
   struct err err;

@@ -13,7 +13,7 @@
 #define FLAPPING_FAILURES LOG_FOLD_BURST
 #define STABLE_AFTER (LOG_FOLD_WINDOW_S * NS_PER_SEC)
 
-struct fault_log { /* of a fault that has changed within STABLE_AFTER */
+struct fault_log { /* tracks a fault that has changed within STABLE_AFTER */
   struct agent_context *agent;
   Model__NodeFault *fault;
   bool holds;
@@ -26,7 +26,7 @@ static bool is_flapping(const struct fault_log *log) {
   return log->failures >= FLAPPING_FAILURES;
 }
 
-/* Faults with different peers can have the same text. */
+/* Returns the peer for the log line, or NULL. It distinguishes faults that have the same message. */
 static const char *peer_field(const Model__NodeFault *fault) {
   return *fault->peer ? fault->peer : NULL;
 }

@@ -322,7 +322,7 @@ static void remove_gone_sources(struct relay *r) {
   r->count = kept;
 }
 
-/* A new request continues from the mark, which passes the buffered lines only when they are written. */
+/* A new request waits until the buffer is empty: it resumes after the last written line, and would fetch buffered lines again. */
 static bool needs_request(const struct source *s) {
   return !s->call && !s->over && !s->count;
 }

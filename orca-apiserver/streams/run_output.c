@@ -8,7 +8,7 @@
 #include "orca-apiserver/state/job_runs.h"
 
 #define UTF8_CHARACTER_MAX 4u               /* bytes */
-#define ENDED_RUN_TIMEOUT (10 * NS_PER_SEC) /* for the unreachable node of a run that has ended */
+#define ENDED_RUN_TIMEOUT (10 * NS_PER_SEC) /* limits the wait for an unreachable node after the run has ended */
 
 /* ---- the saved log tail ---- */
 

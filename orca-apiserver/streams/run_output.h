@@ -12,10 +12,10 @@ struct run_output { /* the pointers are borrowed; the other fields start as zero
   const struct api_cache *cache;
   struct log_writer *writer;
   uint64_t last_ended; /* the newest instance whose log was read to its end, or gets a note that it was not */
-  int64_t give_up_at;  /* on the unreachable node of the run; 0: not waiting for it */
+  int64_t give_up_at;  /* deadline for the run's unreachable node; 0: not waiting for it */
 };
 
-/* Call it at the start of a stream that has no instance to read. */
+/* Handles a request that starts with no instance to read: a new follower of a job gets the saved log tail of its last run. */
 void run_output_begin_empty(const struct run_output *o, struct buf *out);
 /* Records that an instance's log was read to its end, or that the caller reports its missing end. */
 void run_output_instance_ended(struct run_output *o, uint64_t instance);

@@ -1,4 +1,4 @@
-/* How long the removal of a container waits for the readers of its log. */
+/* Tests how long a container's removal waits for its log readers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -11,7 +11,7 @@
 
 static Node__OverlayNode nodes[OVERLAY_NODES], *list[OVERLAY_NODES];
 
-/* The nodes have the indexes step, 2 * step and so on, in descending order. */
+/* Returns an overlay of `count` nodes whose indexes are multiples of `step`, in descending order. */
 static Node__Overlay overlay_of(uint32_t count, uint32_t step) {
   for (uint32_t i = 0; i < count; i++) {
     list[i] = &nodes[i];
