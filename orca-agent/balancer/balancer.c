@@ -31,9 +31,10 @@
 #define SAVE_ROLES_AFTER NS_PER_MS      /* after the kernel has them; a restarted agent must not lead to the former holder */
 #define AGAIN NS_PER_SEC                /* after an error, and while no master answers */
 #define ALONE_AFTER (3 * NS_PER_SEC)    /* until then the agent may not know its own instances yet */
-#define REPLACE_EVERY (60 * NS_PER_SEC) /* undoes what others have changed within the table */
+#define REPLACE_EVERY (60 * NS_PER_SEC) /* reverts changes that a table summary does not show, such as a chain's policy */
 #define FAULT_AFTER (10 * NS_PER_SEC)
 #define PORTS_APART (100 * NS_PER_MS) /* a container's start alone makes dozens of changes */
+#define VERIFY_APART (100 * NS_PER_MS)
 
 struct update { /* of the kernel's rules */
   struct balancer_table table;
@@ -56,11 +57,13 @@ struct balancer {
   struct update update; /* while nft runs */
   bool is_starting;     /* the kernel has no table for the saved targets yet */
   struct background_file saved;
-  struct balancer_table table;        /* as in the kernel */
-  struct balanced applied;            /* likewise */
-  int64_t replaced_at;                /* 0: what the kernel has is not known */
+  struct balancer_table table;   /* as in the kernel */
+  struct balanced applied;       /* likewise */
+  int64_t replaced_at;           /* 0: what the kernel has is not known */
+  struct table_summary expected; /* of the table; all zeroes until the first verification after a write */
+  int64_t verified_at;
   int64_t alone_since, failing_since; /* 0: it is not */
-  struct loop_timer again, save, ports;
+  struct loop_timer again, save, ports, verify;
   struct change_watch watch; /* while there is a range */
   bool watching;
   struct rtnetlink *rtnetlink;
@@ -128,15 +131,46 @@ static void on_ports(void *arg) {
     log_warn("containers may be unable to reach themselves by their service name", "error", err.msg);
 }
 
+/* ---- external changes ---- */
+
+static struct table_summary summarize_applied(const struct balancer *b) {
+  AUTO_BUF struct buf commands = BUF_INIT(RULES_MAX);
+  balancer_write_all(&b->table, &b->applied, &commands);
+  return table_summary_of(buf_str(&commands));
+}
+
+static void on_verify(void *arg) {
+  struct balancer *b = arg;
+  if (nftables_is_busy(&b->nft)) {
+    b->watch.rules_changed = true; /* on_loaded() schedules the verification again */
+    return;
+  }
+
+  /* A transaction that interrupts the read also schedules the next verification. */
+  struct table_summary found;
+  b->verified_at = loop_now(b->agent->loop);
+  if (!b->replaced_at || !nftables_summarize(b->table.name, BALANCER_MAP, &found))
+    return;
+
+  if (!b->expected.rules)
+    b->expected = summarize_applied(b);
+  if (table_summary_matches(&b->expected, &found)) {
+    b->expected = found;
+    return;
+  }
+
+  log_info("repairing service address routing", "table", b->table.name);
+  b->replaced_at = 0;
+  b->changed |= !b->failing_since;
+}
+
 static void on_kernel_change(void *arg) {
   struct balancer *b = arg;
   if (nftables_is_busy(&b->nft)) /* on_loaded() calls this again */
     return;
 
-  if (b->watch.rules_changed && nftables_lacks_chain(b->table.name, BALANCER_CHAIN)) {
-    b->replaced_at = 0;
-    b->changed |= !b->failing_since;
-  }
+  if (b->watch.rules_changed && !loop_timer_is_set(&b->verify))
+    loop_timer_at(b->agent->loop, &b->verify, b->verified_at + VERIFY_APART);
   if (b->watch.links_changed && !loop_timer_is_set(&b->ports))
     loop_timer_in(b->agent->loop, &b->ports, PORTS_APART);
   b->watch.rules_changed = b->watch.links_changed = false;
@@ -146,6 +180,7 @@ static int watch_kernel(struct balancer *b, bool wanted, struct err *err) {
   if (b->watching && !wanted) {
     change_watch_close(&b->watch);
     loop_timer_cancel(b->agent->loop, &b->ports);
+    loop_timer_cancel(b->agent->loop, &b->verify);
   }
   if (!b->watching && wanted && change_watch_open(&b->watch, b->agent->loop, on_kernel_change, b, err) < 0)
     return -1;
@@ -311,14 +346,19 @@ static void end_update(struct balancer *b, const struct err *why) {
   b->table = b->update.table;
   b->is_starting = false;
 
-  if (b->failing_since || b->applied.range.prefix)
-    loop_timer_in(b->agent->loop, &b->again, b->failing_since || b->alone_since || b->applied.has_doubts ? AGAIN : REPLACE_EVERY);
+  bool has_range = b->applied.range.prefix != 0;
+  if (b->failing_since || (has_range && (b->alone_since || b->applied.has_doubts)))
+    loop_timer_in(b->agent->loop, &b->again, AGAIN);
+  else if (has_range)
+    loop_timer_at(b->agent->loop, &b->again, b->replaced_at + REPLACE_EVERY);
+
   acknowledge(b, b->update.version);
 }
 
 static void on_loaded(void *arg, const char *output, const struct err *err) {
   struct balancer *b = arg;
   (void)output;
+  b->expected = (struct table_summary){0};
   end_update(b, err);
   on_kernel_change(b);
 }
@@ -419,7 +459,8 @@ struct balancer *balancer_open(struct agent_context *agent, struct gossip *gossi
                          .ack_arg = arg,
                          .again = {.cb = on_again, .arg = b},
                          .save = {.cb = save, .arg = b},
-                         .ports = {.cb = on_ports, .arg = b}};
+                         .ports = {.cb = on_ports, .arg = b},
+                         .verify = {.cb = on_verify, .arg = b}};
   b->resets = resets_new(agent->loop);
   b->sweeps_from = loop_now(agent->loop) + ALONE_AFTER;
   load(b);
@@ -441,6 +482,7 @@ void balancer_close(struct balancer *b) {
   loop_timer_cancel(b->agent->loop, &b->save);
   loop_timer_cancel(b->agent->loop, &b->again);
   loop_timer_cancel(b->agent->loop, &b->ports);
+  loop_timer_cancel(b->agent->loop, &b->verify);
   if (b->watching)
     change_watch_close(&b->watch);
   rtnetlink_close(b->rtnetlink);

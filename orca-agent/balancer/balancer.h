@@ -1,6 +1,8 @@
 /* Keeps the kernel's rules for the addresses of services as the masters' targets want them (balancer_rules.h), and tells the masters which version it
  * has, since an instance stops only when no node sends it new connections.
  *
+ * After any nftables change on the node, the table is verified (network/table_summary.h) and replaced if another program has modified it.
+ *
  * The rules stay when the agent ends. The targets are kept in STATE_DIR/agent/targets, for a start without a master. The node leaves out instances on
  * nodes that it does not reach; while no master answers also its own that are not ready, and those of nodes that gossip has found dead.
  * A role it takes from its own instances at once, and it ends the connections to those that have lost one or were replaced (resets.h).

@@ -33,7 +33,7 @@ void balancer_write_changes(const struct balancer_table *table, const struct bal
     if (balanced_find(wanted, before->list[i].address))
       continue;
     overlay_print_address(before->list[i].address, address);
-    buf_printf(to, "delete element ip %s services { %s }\n", table->name, address);
+    buf_printf(to, "delete element ip %s " BALANCER_MAP " { %s }\n", table->name, address);
     buf_printf(to, "flush chain ip %s " CHAIN "\ndelete chain ip %s " CHAIN "\n", table->name, address, table->name, address);
   }
   for (size_t i = 0; i < wanted->count; i++) {
@@ -44,7 +44,7 @@ void balancer_write_changes(const struct balancer_table *table, const struct bal
     buf_printf(to, "%s chain ip %s " CHAIN "\n", old ? "flush" : "add", table->name, address);
     write_rules(table->name, s, address, to);
     if (!old)
-      buf_printf(to, "add element ip %s services { %s : jump " CHAIN " }\n", table->name, address, address);
+      buf_printf(to, "add element ip %s " BALANCER_MAP " { %s : jump " CHAIN " }\n", table->name, address, address);
   }
 }
 
@@ -56,10 +56,10 @@ void balancer_write_all(const struct balancer_table *table, const struct balance
   overlay_print(wanted->range, range);
   buf_printf(to,
              "table ip %s {\n"
-             "  map services {\n    type ipv4_addr : verdict\n  }\n"
+             "  map " BALANCER_MAP " {\n    type ipv4_addr : verdict\n  }\n"
              "  chain " BALANCER_CHAIN " {\n"
              "    type nat hook prerouting priority dstnat - 10; policy accept;\n"
-             "    iifname \"%s\" ip daddr vmap @services\n"
+             "    iifname \"%s\" ip daddr vmap @" BALANCER_MAP "\n"
              "  }\n"
              "  chain forward {\n"
              "    type filter hook forward priority filter - 30; policy accept;\n"

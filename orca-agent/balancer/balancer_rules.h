@@ -17,6 +17,7 @@
 #include "orca-agent/network/device_names.h"
 
 #define BALANCER_CHAIN "prerouting"
+#define BALANCER_MAP "services"
 
 struct balancer_table {
   char name[32];                     /* of the family ip */

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "common/child.h"
+#include "orca-agent/network/table_summary.h"
 
 /* output: what nft has listed, without counters; "" after an error. err: NULL after a success. May start the next call. */
 typedef void nftables_fn(void *arg, const char *output, const struct err *err);
@@ -31,5 +32,9 @@ void nftables_cancel(struct nftables_call *call); /* `done` is not called; the c
 /* These ask the kernel about a chain of the family ip. They start no program, and take microseconds. Both are false if the kernel does not say. */
 bool nftables_has_chain(const char *table, const char *chain);
 bool nftables_lacks_chain(const char *table, const char *chain);
+
+/* Reads a table of the family ip from the kernel, without starting a program. A missing table or set is empty. `set` may be NULL.
+ * Returns false if the kernel does not answer, or if a transaction has interrupted the read. */
+bool nftables_summarize(const char *table, const char *set, struct table_summary *ret);
 
 #endif

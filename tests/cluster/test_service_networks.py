@@ -219,8 +219,10 @@ def test_datagrams_of_one_socket_follow_a_rollout(c):
 
 def test_a_deleted_table_returns_and_a_node_that_cannot_write_it_says_so(c):
     table = re.search(r"table (ip orca-\w+-svc)", c.n2.sh("nft list tables"))[1]
-    c.n2.sh(f"nft delete table {table}")
-    wait_for(lambda: c.container("shop/two").reaches("web"), 20, message="the table is back")
+    two = c.container("shop/two")
+    for damage in (f"flush chain {table} to-{two.resolve('web')[0]}", f"flush map {table} services", f"flush table {table}", f"delete table {table}"):
+        c.n2.sh(f"nft {damage}")
+        wait_for(lambda: two.reaches("web"), 10, message=f"the table is repaired after `nft {damage}`")
     c.n2.sh("mv /usr/sbin/nft /usr/sbin/nft.away")
     try:
         c.n1.sh("orcactl restart shop/web")

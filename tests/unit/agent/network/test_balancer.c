@@ -11,6 +11,7 @@
 #include "orca-agent/balancer/balancer_rules.h"
 #include "orca-agent/balancer/tickle.h"
 #include "orca-agent/containers/stop_delay.h"
+#include "orca-agent/network/table_summary.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(const void *)(s))
 
@@ -89,6 +90,37 @@ static void test_only_what_has_changed_is_written(void **state) {
   assert_false(follows(FLUSH));
   assert_true(apply_target(NULL, NULL, NULL, false));
   follows("delete element ip t services { 10.64.128.1 }\n" FLUSH "delete chain ip t to-10.64.128.1\n");
+}
+
+static struct table_summary summarize(const struct balancer_table *of) {
+  struct buf written = BUF_INIT(8192);
+  balancer_write_all(of, &applied, &written);
+
+  struct table_summary summary = table_summary_of(buf_str(&written));
+  buf_free(&written);
+  return summary;
+}
+
+static void test_external_changes_are_detected(void **state) {
+  (void)state;
+  apply_target("10.64.128.1", "10.65.1.254", "10.66.1.254", false);
+  follows(NEW(BOTH));
+
+  struct table_summary expected = summarize(&table);
+  const struct table_summary intact = {.rules = 9, .elements = 1, .checksum = 7};
+  assert_true(table_summary_matches(&expected, &intact));
+  assert_false(table_summary_matches(&expected, &(struct table_summary){.rules = 8, .elements = 1}));  /* deleted rule */
+  assert_false(table_summary_matches(&expected, &(struct table_summary){.rules = 10, .elements = 1})); /* inserted rule */
+  assert_false(table_summary_matches(&expected, &(struct table_summary){.elements = 1}));              /* flushed table */
+  assert_false(table_summary_matches(&expected, &(struct table_summary){.rules = 9}));                 /* flushed map */
+  assert_false(table_summary_matches(&expected, &(struct table_summary){0}));                          /* deleted table */
+
+  assert_true(table_summary_matches(&intact, &intact));
+  assert_false(table_summary_matches(&intact, &(struct table_summary){.rules = 9, .elements = 1, .checksum = 8})); /* replaced rule */
+
+  struct balancer_table local = table;
+  local.masquerades = true;
+  assert_int_equal(summarize(&local).rules, 12);
 }
 
 static void test_addresses_outside_of_their_ranges_are_left_out(void **state) {
@@ -227,6 +259,7 @@ static void test_only_clients_delay_a_stop(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_teardown(test_only_what_has_changed_is_written, end),
+      cmocka_unit_test_teardown(test_external_changes_are_detected, end),
       cmocka_unit_test_teardown(test_addresses_outside_of_their_ranges_are_left_out, end),
       cmocka_unit_test_teardown(test_endpoints_that_are_down_are_left_out_unless_all_are, end),
       cmocka_unit_test(test_only_connections_by_a_role_are_ended),

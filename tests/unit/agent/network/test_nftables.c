@@ -4,11 +4,14 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/cleanup.h"
+#include "orca-agent/balancer/balancer_rules.h"
 #include "orca-agent/network/nftables.h"
 #include "tests/lib/folder.h"
 
@@ -106,11 +109,48 @@ static void test_a_hung_nft_holds_nothing_up(void **state) {
   loop_free(loop);
 }
 
+/* Runs the commands, and returns whether table t still matches. */
+static bool matches_after(const char *commands, const struct table_summary *expected) {
+  struct table_summary found;
+  assert_string_equal(call_nft(nftables_run, commands).err.msg, "");
+  assert_true(nftables_summarize("t", BALANCER_MAP, &found));
+  return table_summary_matches(expected, &found);
+}
+
+static void test_summary_of_a_real_table(void **state) {
+  (void)state;
+  if (unshare(CLONE_NEWNET) < 0 || call_nft(nftables_list, "list tables\n").err.code != ERR_NONE) {
+    print_message("needs root, nft and network namespaces\n");
+    skip();
+  }
+
+  static const uint32_t endpoints[] = {0x0a4101fe, 0x0a4201fe};
+  struct balanced_service services[100]; /* enough for a dump in several parts */
+  struct balanced wanted = {.range = {0x0a408000, 17}, .list = services, .count = sizeof services / sizeof *services};
+  for (uint32_t i = 0; i < wanted.count; i++)
+    services[i] = (struct balanced_service){.address = 0x0a408001 + i, .endpoints = endpoints, .count = 2, .by_role = i % 2};
+
+  AUTO_BUF struct buf commands = BUF_INIT(1 << 20);
+  balancer_write_all(&(struct balancer_table){.name = "t", .bridges = "orca-0a41*", .masquerades = true}, &wanted, &commands);
+  struct table_summary expected = table_summary_of(buf_str(&commands));
+
+  static const char *const damage[] = {"flush chain ip t to-10.64.128.1\n", "flush map ip t services\n", "flush table ip t\n", "delete table ip t\n"};
+  for (size_t i = 0; i < sizeof damage / sizeof *damage; i++) {
+    assert_true(matches_after(buf_str(&commands), &expected));
+    assert_false(matches_after(damage[i], &expected));
+  }
+
+  assert_true(matches_after(buf_str(&commands), &expected));
+  assert_true(nftables_summarize("t", BALANCER_MAP, &expected));
+  assert_true(matches_after("add table ip other\nadd chain ip other c\nadd rule ip other c accept\n", &expected));
+  assert_false(matches_after("flush chain ip t forward\nadd rule ip t forward accept\n", &expected));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(test_run, begin, end),
-      cmocka_unit_test_setup_teardown(test_list, begin, end),
+      cmocka_unit_test_setup_teardown(test_run, begin, end), cmocka_unit_test_setup_teardown(test_list, begin, end),
       cmocka_unit_test_setup_teardown(test_a_hung_nft_holds_nothing_up, begin, end),
+      cmocka_unit_test(test_summary_of_a_real_table), /* last: it leaves the process in another network namespace */
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
