@@ -66,8 +66,8 @@ static void fail(struct firewall_sync *sync, const struct err *err) {
 static void list(struct firewall_sync *sync, enum step step) {
   AUTO_BUF struct buf commands = BUF_INIT(MAX_COMMANDS);
 
-  if (step != LIST_CHAINS)
-    buf_printf(&commands, "list table ip %s\n", sync->table);
+  if (step != LIST_CHAINS) /* the DNS table's set changes with every query */
+    buf_printf(&commands, "list table ip %s\nlist chain ip %s-dns input\n", sync->table, sync->table);
   if (step != LIST_CHAINS && sync->host_chains.v6)
     buf_printf(&commands, "list table ip6 %s\n", sync->table);
   if (step == LIST_CHAINS || step == CHECK)

@@ -21,6 +21,7 @@ struct hairpin {
   const char *address;
   char table[32];
   char *rules; /* in the kernel, or being loaded; NULL: unknown */
+  struct table_summary expected;
   struct nftables_call nft;
   struct loop_timer check;
 };
@@ -80,6 +81,7 @@ static void load_table(struct hairpin *h) {
                                     h->table, h->rules, bridges, bridges, subnet);
   AUTO_FREE char *commands = xasprintf("add table ip %s\ndelete table ip %s\n%s", h->table, h->table, *h->rules ? table : "");
 
+  h->expected = table_summary_of(commands);
   nftables_run(&h->nft, h->loop, commands, on_loaded, h);
 }
 
@@ -102,10 +104,15 @@ void hairpin_follow(struct hairpin *h) {
     load_table(h);
 }
 
-/* Retries after a failure, and restores the table after `nft flush ruleset`. */
+static bool was_modified(const struct hairpin *h) {
+  struct table_summary found;
+  return nftables_summarize(h->table, NULL, &found) && !table_summary_matches(&h->expected, &found);
+}
+
+/* Retries after a failure, and restores rules that another program has deleted. */
 static void on_check(void *arg) {
   struct hairpin *h = arg;
-  if (h->rules && *h->rules && !nftables_is_busy(&h->nft) && nftables_lacks_chain(h->table, CHAIN))
+  if (h->rules && *h->rules && !nftables_is_busy(&h->nft) && was_modified(h))
     free(TAKE(h->rules));
 
   hairpin_follow(h);

@@ -252,6 +252,12 @@ def test_what_is_broken_is_repaired_within_a_second(network, harm):
     assert answers(n1, "shop/web.1", network[1].running("shop/web.2"))
 
 
+def test_flushed_dns_limits_are_restored(network):
+    n1 = network[0]
+    n1.sh(f"nft flush table {TABLE}-dns")
+    wait_for(lambda: "limit rate" in n1.sh(f"nft list chain {TABLE}-dns input"), 5, message="the rule is back")
+
+
 def test_a_deleted_bridge_is_brought_back(network):
     n1, n2 = network
     n1.sh("ip link del orca-0a410100")

@@ -140,6 +140,13 @@ def test_local_clients_reach_published_ports(c):
             assert c.container(client).sh(f"busybox timeout 5 busybox wget -qO- http://{node.address}:8081/") == "web-1"
 
 
+def test_flushed_rules_for_published_ports_are_restored(c):
+    node = next(node for node in c.all if "-ports" in node.sh("nft list tables"))
+    table = re.search(r"ip orca-\w+-ports", node.sh("nft list tables"))[0]
+    node.sh(f"nft flush table {table}")
+    wait_for(lambda: "meta mark set" in node.sh(f"nft list table {table}"), 15, every=0.2, message="the rules are back")
+
+
 def test_scaling_keeps_the_port_and_the_client_address(c):
     deploy(c, "scaled", web=box(ports=["8083:8080"]))
     deploy(c, "scaled", web=box(ports=["8083:8080"], scale=2))
