@@ -95,6 +95,11 @@ def test_a_host_port_answers_containers_on_every_node(machines):
         assert fetch(f"other/{node.name}", clients[f"ports/{node.name}"].address, 8080, 1) == "", "projects stay isolated"
         assert node.sh("iptables -S").count("0x10000bca") == 2
 
+    n1 = machines.n1
+    table = re.search(r"ip orca-\w+-ports", n1.sh("nft list tables"))[0]
+    n1.sh(f"nft flush table {table}")
+    wait_for(lambda: f"dport {ports[n1]}" in n1.sh(f"nft list table {table}"), 15, every=0.2, message="flushed rules are restored")
+
 
 def test_published_ports_preserve_the_client_address(c):
     assert {client_seen(node, port) for node in c.all for port in (8081, 8082)} == {c.n1.gateway()}
@@ -138,13 +143,6 @@ def test_local_clients_reach_published_ports(c):
         assert node.sh(f"curl -sSm 5 http://localhost:8081/ http://{node.address}:8081/").split() == ["web-1"] * 2
         for client in ("shop/web", "guest/app"):
             assert c.container(client).sh(f"busybox timeout 5 busybox wget -qO- http://{node.address}:8081/") == "web-1"
-
-
-def test_flushed_rules_for_published_ports_are_restored(c):
-    node = next(node for node in c.all if "-ports" in node.sh("nft list tables"))
-    table = re.search(r"ip orca-\w+-ports", node.sh("nft list tables"))[0]
-    node.sh(f"nft flush table {table}")
-    wait_for(lambda: "meta mark set" in node.sh(f"nft list table {table}"), 15, every=0.2, message="the rules are back")
 
 
 def test_scaling_keeps_the_port_and_the_client_address(c):
