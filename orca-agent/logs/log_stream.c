@@ -316,9 +316,11 @@ static bool is_last_read(const struct log_stream *s) {
 
 /* Ends a stream whose instance has ended. A user is told if the container was removed before its last lines were read. */
 static void end_following(struct log_stream *s) {
+  const struct agent_instance *i = instance_of(s);
+  bool had_container = s->container[0] || (i && i->ran); /* a job's container may have been removed before the first read */
   Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
   PB_SET(&chunk, lost, true);
-  if (s->call && s->container[0] && !s->read_to_end && log_stream_push(s, &chunk) != 0) {
+  if (s->call && had_container && !s->read_to_end && log_stream_push(s, &chunk) != 0) {
     s->starved = true; /* again when there is credit */
     return;
   }

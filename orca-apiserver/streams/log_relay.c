@@ -45,6 +45,7 @@ struct source { /* one instance; with `previous` or `requests`, one node */
   bool known; /* it still exists in the store */
   bool held, told_away, in_pieces;
   bool end_lost; /* its container was removed before the agent had read all of its log */
+  bool counted;  /* by run_output_instance_ended() */
   int64_t retry_at;
   char note[200]; /* to be written after the buffered lines */
 };
@@ -143,6 +144,12 @@ static bool awaits_saved_tail(const struct source *s) {
   return s->end_lost && !s->mark.ns && !s->count && run_output_is_current_attempt(&s->relay->run_output, s->number);
 }
 
+static void count_as_ended(struct source *s) {
+  if (!s->counted)
+    run_output_instance_ended(&s->relay->run_output, s->number);
+  s->counted = true;
+}
+
 static void on_done(void *arg, const uint8_t *body, size_t len) {
   (void)body;
   (void)len;
@@ -151,7 +158,7 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   s->held = false;
   s->over = true;
   if (!awaits_saved_tail(s))
-    run_output_instance_ended(&s->relay->run_output, s->number);
+    count_as_ended(s);
   wake(s->relay);
 }
 
@@ -310,14 +317,19 @@ static void update_sources(struct relay *r) {
   }
 }
 
-static void remove_gone_sources(struct relay *r) {
+static void remove_gone_sources(struct relay *r, struct buf *out) {
   size_t kept = 0;
   for (size_t i = 0; i < r->count; i++) {
     struct source *s = r->sources[i];
-    if (!s->known && !s->count && !s->end_lost && (s->over || s->away || !s->call))
-      source_free(s);
-    else
+    bool is_gone = !s->known && !s->count && !s->end_lost && (s->over || s->away || !s->call);
+    if (!is_gone) {
       r->sources[kept++] = s;
+      continue;
+    }
+
+    if (!s->over && r->query.job && !r->query.follows_run) /* run_output_end() reports it for a followed run */
+      log_writer_note(&r->writer, out, LOG_NOTE_LINES_MISSING, s->id, LOG_END_MISSING);
+    source_free(s);
   }
   r->count = kept;
 }
@@ -418,6 +430,7 @@ static void write_notes(struct relay *r, struct buf *out) {
       continue;
     log_writer_note(&r->writer, out, LOG_NOTE_LINES_MISSING, s->id, LOG_END_MISSING);
     s->end_lost = false;
+    count_as_ended(s);
   }
 }
 
@@ -454,7 +467,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
   if (!r->begun && !r->count)
     run_output_begin_empty(&r->run_output, out);
   r->begun = true;
-  remove_gone_sources(r);
+  remove_gone_sources(r, out);
   open_due_streams(r, out);
   int64_t until, at = INT64_MAX;
   for (int which; out->len < PIECE && (which = pick(r, &until, &at)) >= 0;)

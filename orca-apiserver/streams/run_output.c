@@ -73,6 +73,7 @@ void run_output_begin_empty(const struct run_output *o, struct buf *out) {
 }
 
 void run_output_instance_ended(struct run_output *o, uint64_t instance) {
+  o->ended++;
   if (instance > o->last_ended)
     o->last_ended = instance;
 }
@@ -98,6 +99,24 @@ bool run_output_gives_up(struct run_output *o, bool any_unreachable, int64_t now
   return now >= o->give_up_at;
 }
 
+/* A run records only its last instance, so earlier attempts are counted. */
+static void report_unread_attempts(const struct run_output *o, struct buf *out) {
+  const struct log_query *q = o->query;
+  const Model__JobRun *run = log_query_run(q, o->cache);
+  if (!run)
+    return;
+
+  bool last_is_unread = o->last_ended < run->instance; /* end_followed_run() handles it */
+  if (o->ended + last_is_unread >= run->attempts)
+    return;
+
+  /* A task that succeeds after a node failure must exit with 0, which `lines_missing` would prevent. */
+  char id[INSTANCE_ID_MAX];
+  snprintf(id, sizeof id, "%s/%s", q->project, q->name);
+  log_writer_note(o->writer, out, run->rescheduled ? LOG_NOTE_STATE : LOG_NOTE_LINES_MISSING, id,
+                  "output of an earlier attempt may be missing: its container was removed, or its node was unreachable");
+}
+
 /* Writes the saved lines if the client has received none, or else reports if the end of the run's output was not read. */
 static void end_followed_run(const struct run_output *o, bool any_lines, struct buf *out) {
   const struct log_query *q = o->query;
@@ -117,8 +136,12 @@ static void end_followed_run(const struct run_output *o, bool any_lines, struct 
 
 void run_output_end(const struct run_output *o, bool any_lines, struct buf *out) {
   const struct log_query *q = o->query;
-  if (q->follows_run)
+  if (q->follows_run) {
+    report_unread_attempts(o, out);
     end_followed_run(o, any_lines, out);
-  else if (q->job && !q->previous && (!q->follow || q->run) && !any_lines && !log_query_is_resumed(q))
+    return;
+  }
+
+  if (q->job && !q->previous && (!q->follow || q->run) && !any_lines && !log_query_is_resumed(q))
     write_saved_tail(o, out);
 }

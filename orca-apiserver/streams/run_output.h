@@ -12,12 +12,13 @@ struct run_output { /* the pointers are borrowed; the other fields start as zero
   const struct api_cache *cache;
   struct log_writer *writer;
   uint64_t last_ended; /* the newest instance whose log was read to its end, or gets a note that it was not */
+  uint32_t ended;      /* the number of such instances */
   int64_t give_up_at;  /* deadline for the run's unreachable node; 0: not waiting for it */
 };
 
 /* Handles a request that starts with no instance to read: a new follower of a job gets the saved log tail of its last run. */
 void run_output_begin_empty(const struct run_output *o, struct buf *out);
-/* Records that an instance's log was read to its end, or that the caller reports its missing end. */
+/* Records that an instance's log was read to its end, or that the caller reports its missing end. Call it once per instance. */
 void run_output_instance_ended(struct run_output *o, uint64_t instance);
 /* Returns whether the instance is the requested run's current attempt. A run saves only the log tail of its last attempt. */
 bool run_output_is_current_attempt(const struct run_output *o, uint64_t instance);

@@ -3,6 +3,7 @@
 
 #include "common/alloc.h"
 #include "orca-apiserver/gateway/gateway_internal.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "tests/unit/bus_pair.h"
 
 struct rig {
@@ -150,6 +151,7 @@ static void put_attempt(struct world *w, uint64_t instance, Model__RunState stat
   run.name = TEXT("report");
   PB_SET(&run, number, 1);
   PB_SET(&run, instance, instance);
+  PB_SET(&run, attempts, (uint32_t)instance);
   PB_SET(&run, state, state);
   PB_SET(&run, last_lines, ((ProtobufCBinaryData){5, (uint8_t *)TEXT("saved")}));
 
@@ -157,13 +159,17 @@ static void put_attempt(struct world *w, uint64_t instance, Model__RunState stat
   put_instance(w, "shop", "report", instance, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
 }
 
-/* Follows a run whose first container is removed before any of its lines were read. */
-static struct rig *lose_first_attempt(void) {
+static struct rig *follow_job(const char *url, uint64_t attempt) {
   struct rig *rig = rig_new();
   put_job(rig->world, "shop", "report", 1, "shop:1");
-  put_attempt(rig->world, 1, MODEL__RUN_STATE__RUN_RUNNING);
-  request_logs(rig, "/api/v1/services/report/logs?follow=true&run=1", 1);
+  put_attempt(rig->world, attempt, MODEL__RUN_STATE__RUN_RUNNING);
+  request_logs(rig, url, 1);
+  return rig;
+}
 
+/* Follows a run whose first container is removed before any of its lines were read. */
+static struct rig *lose_first_attempt(void) {
+  struct rig *rig = follow_job("/api/v1/services/report/logs?follow=true&run=1", 1);
   push_line(rig->reads[0], 0, NULL, true);
   bus_reply(rig->reads[0], NULL);
   RUN_LOOP_UNTIL(rig->world->loop, wakes >= 2);
@@ -203,9 +209,81 @@ static void a_lost_earlier_attempt_is_reported(void **state) {
   rig_free(rig);
 }
 
+static void finish_second_attempt(struct rig *rig, struct bus_call *read) {
+  push_line(read, 1, "second-attempt", false);
+  bus_reply(read, NULL);
+  RUN_LOOP_UNTIL(rig->world->loop, wakes >= 2);
+  put_attempt(rig->world, 2, MODEL__RUN_STATE__RUN_SUCCEEDED);
+  fill(rig);
+}
+
+/* error ERR_NONE: the agent sends the whole log of the first attempt. */
+static struct rig *follow_two_attempts(const char *url, enum err_code error) {
+  struct rig *rig = follow_job(url, 1);
+  if (error == ERR_NONE)
+    bus_reply(rig->reads[0], NULL);
+  else
+    bus_fail(rig->reads[0], &(struct err){.code = error, .msg = "no such instance on this node"});
+  RUN_LOOP_UNTIL(rig->world->loop, wakes);
+
+  char key[KEY_MAX];
+  key_numbered(key, KEY_INSTANCES, "shop", "report", 1);
+  api_cache_del(&rig->world->api.cache, key);
+  put_attempt(rig->world, 2, MODEL__RUN_STATE__RUN_RUNNING);
+  fill(rig);
+  RUN_LOOP_UNTIL(rig->world->loop, rig->read_count == 2);
+  finish_second_attempt(rig, rig->reads[1]);
+  return rig;
+}
+
+static void an_attempt_deleted_before_its_read_is_reported(void **state) {
+  (void)state;
+  static const char *const urls[] = {"/api/v1/services/report/logs?follow=true&run=1", "/api/v1/services/report/logs?follow=true"};
+  for (size_t i = 0; i < sizeof urls / sizeof *urls; i++) {
+    struct rig *rig = follow_two_attempts(urls[i], ERR_NOT_FOUND);
+    assert_non_null(strstr(buf_str(&rig->out), "lines_missing"));
+    rig_free(rig);
+
+    rig = follow_two_attempts(urls[i], ERR_NONE);
+    assert_null(strstr(buf_str(&rig->out), "missing"));
+    rig_free(rig);
+  }
+}
+
+static void an_attempt_before_the_request_is_reported(void **state) {
+  (void)state;
+  struct rig *rig = follow_job("/api/v1/services/report/logs?follow=true&run=1", 2);
+  finish_second_attempt(rig, rig->reads[0]);
+
+  assert_non_null(strstr(buf_str(&rig->out), "an earlier attempt may be missing"));
+  assert_non_null(strstr(buf_str(&rig->out), "lines_missing"));
+  rig_free(rig);
+}
+
+static void a_rescheduled_run_gets_a_note_that_does_not_fail_it(void **state) {
+  (void)state;
+  struct rig *rig = follow_job("/api/v1/services/report/logs?follow=true&run=1", 2);
+  bus_reply(rig->reads[0], NULL);
+  RUN_LOOP_UNTIL(rig->world->loop, wakes);
+
+  Model__JobRun run = *api_last_run(&rig->world->api.cache, "shop", "report", false);
+  PB_SET(&run, state, MODEL__RUN_STATE__RUN_SUCCEEDED);
+  PB_SET(&run, rescheduled, 1);
+  put(rig->world, KEY_JOB_RUNS "shop/report/0000000001", &run.base);
+  fill(rig);
+
+  assert_non_null(strstr(buf_str(&rig->out), "an earlier attempt may be missing"));
+  assert_null(strstr(buf_str(&rig->out), "lines_missing"));
+  rig_free(rig);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_gap_is_reported_where_it_is), cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin),
-      cmocka_unit_test(the_saved_tail_replaces_a_lost_last_attempt), cmocka_unit_test(a_lost_earlier_attempt_is_reported)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_gap_is_reported_where_it_is),
+                                     cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin),
+                                     cmocka_unit_test(the_saved_tail_replaces_a_lost_last_attempt),
+                                     cmocka_unit_test(a_lost_earlier_attempt_is_reported),
+                                     cmocka_unit_test(an_attempt_deleted_before_its_read_is_reported),
+                                     cmocka_unit_test(an_attempt_before_the_request_is_reported),
+                                     cmocka_unit_test(a_rescheduled_run_gets_a_note_that_does_not_fail_it)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,7 +60,7 @@ static void on_failed(void *arg, const struct err *why) {
   fail_msg("%s", why->msg);
 }
 
-/* The only successful read sees the container in the state `first`. */
+/* The only successful read sees the container in the state `first`. With AGENT_C_NONE, a job has run and nothing is read. */
 static bool reports_lost_end(enum agent_cstate first, enum agent_cstate last) {
   static const struct bus_conn_ops agent_ops = {.call = on_call};
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
@@ -73,7 +73,8 @@ static bool reports_lost_end(enum agent_cstate first, enum agent_cstate last) {
   bare_agent_connect(a, docker.path);
 
   struct agent_instance *i = bare_agent_add(a, INSTANCE);
-  snprintf(i->c.id, sizeof i->c.id, "c1");
+  i->ran = first == AGENT_C_NONE;
+  snprintf(i->c.id, sizeof i->c.id, "%s", i->ran ? "" : "c1");
   i->c.state = first;
 
   struct follower f = {.streams = log_streams_open(&a->context, NULL, NULL)};
@@ -102,6 +103,11 @@ static void a_read_before_the_start_is_not_the_last_one(void **state) {
   assert_true(reports_lost_end(AGENT_C_CREATED, AGENT_C_EXITED));
 }
 
+static void a_job_removed_before_the_first_read_is_reported(void **state) {
+  (void)state;
+  assert_true(reports_lost_end(AGENT_C_NONE, AGENT_C_NONE));
+}
+
 static void a_log_that_cannot_have_grown_is_complete(void **state) {
   (void)state;
   assert_false(reports_lost_end(AGENT_C_CREATED, AGENT_C_NONE));
@@ -110,6 +116,7 @@ static void a_log_that_cannot_have_grown_is_complete(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_read_before_the_start_is_not_the_last_one),
+                                     cmocka_unit_test(a_job_removed_before_the_first_read_is_reported),
                                      cmocka_unit_test(a_log_that_cannot_have_grown_is_complete)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
