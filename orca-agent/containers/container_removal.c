@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "orca-agent/containers/operation.h"
+#include "orca-agent/docker/docker_parse.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/image_volumes/ledger.h"
 
@@ -47,6 +48,12 @@ static void remove_now(void *arg) {
                !r->keeps_volumes, !r->act.only_unstarted);
 }
 
+static bool has_started(const json_t *state, int64_t known_start_ns) {
+  if (known_start_ns)
+    return docker_parse_time(json_text(state, "StartedAt")) != known_start_ns;
+  return strcmp(json_text(state, "Status"), "created") != 0;
+}
+
 /* A damaged container that Docker cannot describe is removed without its volumes. */
 static void on_inspected(void *arg, const struct docker_reply *reply) {
   struct removal *r = arg;
@@ -56,8 +63,7 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
   }
 
   /* Without `force`, Docker refuses to remove a running container, but not one that has already exited. */
-  const char *status = json_text(json_object_get(reply->json, "State"), "Status");
-  if (r->act.only_unstarted && reply->code == ERR_NONE && strcmp(status, "created") != 0) {
+  if (r->act.only_unstarted && reply->code == ERR_NONE && has_started(json_object_get(reply->json, "State"), r->act.started_ns)) {
     on_removed(r, &(struct docker_reply){.code = ERR_CONFLICT, .message = "the container has started"});
     return;
   }

@@ -103,6 +103,7 @@ struct agent_instance {
   bool checked;       /* the assigned spec is valid */
   bool prepared, recreate, gone;
   bool no_start_sent;      /* this process requested the container, and has not requested its start yet */
+  bool restart_timed_out;  /* Docker may still restart the container; reset by its next exit */
   bool sidecars_ran;       /* all its sidecars have run at one time since its container started */
   bool rejoins;            /* of a sidecar: restarted since its instance's container was, whose network it had */
   bool failed_by_itself;   /* its last run has exited with an error, without having been stopped */
@@ -317,6 +318,7 @@ struct agent_action {
   const char *severity; /* static */
   uint64_t grace_ms;    /* STOP */
   bool only_unstarted;  /* REMOVE: fail with ERR_CONFLICT if the container has started */
+  int64_t started_ns;   /* with only_unstarted: the start of a run that has ended, and does not count; 0: none */
 };
 
 struct agent_actions {

@@ -25,7 +25,7 @@ static int64_t past_time(const struct agent_step *s, int64_t ns) {
 static void clear_container(struct agent_instance *i) {
   i->c = (struct agent_container){.state = AGENT_C_NONE};
   i->verdict.known = i->sidecars_ran = i->rejoins = false;
-  i->recreate = i->restart_wanted = i->forced_restart = false; /* they applied to the removed container */
+  i->recreate = i->restart_wanted = i->forced_restart = i->restart_timed_out = false; /* they applied to the removed container */
   i->stop_tries = i->address_tries = 0;
 }
 
@@ -66,6 +66,7 @@ static void on_exited(struct agent_step *s, struct agent_instance *i, int32_t co
   i->c.address[0] = 0;
   i->c.detailed = true;
   i->exit_handled_ns = at_ns;
+  i->restart_timed_out = false;
   i->completed |= code == 0 && !i->c.interrupted && !i->restart_wanted && !i->forced_restart && !agent_instance_mismatch(i) &&
                   agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
   i->failed_by_itself |= code != 0 && !i->c.interrupted && !i->restart_wanted && !i->forced_restart && !agent_instance_mismatch(i);
@@ -233,8 +234,14 @@ static void mark_network_missing(struct agent_step *s, const struct agent_instan
     network->state = AGENT_NETWORK_NEW;
 }
 
+static bool is_assigned_job(const struct agent_instance *i) {
+  return agent_instance_is_job(i) && agent_instance_is_of_assigned(i);
+}
+
 static void on_started(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev) {
+  i->restart_timed_out |= ev->code == ERR_TIMEOUT && i->c.state == AGENT_C_EXITED;
   if (ev->code == ERR_NONE) {
+    i->ran |= is_assigned_job(i); /* also if the container is gone before it is inspected */
     i->operation_failed = false;
     i->c.state = i->died_during_start ? AGENT_C_UNKNOWN : AGENT_C_RUNNING;
     i->c.detailed = false;
@@ -337,6 +344,11 @@ void agent_instance_done(struct agent_step *s, struct agent_instance *i, const s
   }
 }
 
+/* A late start request can run a job while its unstarted container is being removed. Only Docker's events show that run. */
+static bool is_replacing_unstarted_job(const struct agent_instance *i) {
+  return i->op == AGENT_OP_REMOVE && i->c.state == AGENT_C_CREATED && i->want == AGENT_WANT_RUN && !i->recreate && is_assigned_job(i);
+}
+
 static void on_died(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev) {
   /* The event belongs to an earlier run, or was already handled. */
   if (ev->time_ns < past_time(s, i->c.started_ns) || ev->time_ns <= past_time(s, i->exit_handled_ns))
@@ -362,12 +374,18 @@ static void on_died(struct agent_step *s, struct agent_instance *i, const struct
     i->next_try = 0;
     return;
   }
+  if (is_replacing_unstarted_job(i)) { /* an inspection would come too late */
+    i->ran = true;
+    on_exited(s, i, ev->exit_code, i->c.oom_killed, ev->time_ns);
+    return;
+  }
+
   bool wanted = i->want == AGENT_WANT_RUN || i->want == AGENT_WANT_KEEP;
   /* Only an inspection tells whether it ran out of memory, since that event may arrive later, and whether it has ended by itself. */
   bool is_unclear = ev->exit_code == KILLED ? !i->c.oom_killed : !ev->exit_code && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
   if ((is_unclear || agent_instance_runs_once(i) || (!i->assigned && i->c.restart == MODEL__RESTART_POLICY__RESTART_NEVER)) && !i->restart_wanted &&
       wanted) {
-    if (agent_instance_is_job(i) && agent_instance_is_of_assigned(i)) { /* also if the container is gone before it is inspected */
+    if (is_assigned_job(i)) { /* also if the container is gone before it is inspected */
       i->ran = true;
       i->recreate = false;
     }
@@ -396,6 +414,7 @@ static void on_oom(struct agent_step *s, struct agent_instance *i, const struct 
 void agent_instance_container_event(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev) {
   switch (ev->what) {
   case AGENT_CE_START:
+    i->ran |= is_replacing_unstarted_job(i);
     if (i->op == AGENT_OP_NONE && (i->c.state != AGENT_C_RUNNING || ev->time_ns > past_time(s, i->c.started_ns) + NS_PER_SEC)) {
       i->c.state = AGENT_C_UNKNOWN;
       i->c.detailed = false;

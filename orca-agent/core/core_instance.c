@@ -317,6 +317,16 @@ static bool could_run_twice(const struct agent_instance *i) {
   return i->c.state == AGENT_C_CREATED && !i->no_start_sent && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
 }
 
+/* The same for a restart. A replacement loses the container's files, so it is limited to services that can complete. Without a master, the container
+ * cannot be replaced and is restarted. */
+static bool could_restart_twice(const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  if (!i->restart_timed_out || i->c.state != AGENT_C_EXITED || !i->c.started_ns || i->want != AGENT_WANT_RUN || !spec)
+    return false;
+
+  return !spec_serves(spec) && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
+}
+
 /* The new container has another ID, so a late start request fails. */
 static void replace_unstarted(struct agent_step *s, struct agent_instance *i) {
   if (i->want != AGENT_WANT_RUN) {
@@ -325,14 +335,17 @@ static void replace_unstarted(struct agent_step *s, struct agent_instance *i) {
   }
 
   struct agent_action *act = begin_op(s, i, AGENT_OP_REMOVE);
-  if (act)
-    act->only_unstarted = true;
+  if (!act)
+    return;
+
+  act->only_unstarted = true;
+  act->started_ns = i->c.state == AGENT_C_EXITED ? i->c.started_ns : 0;
 }
 
 static void start(struct agent_step *s, struct agent_instance *i) {
   if (agent_instance_waits_for_masters(s, i) || agent_instance_waits_for_volume(s, i, false) || agent_instance_waits_for_predecessor(s, i))
     return;
-  if (could_run_twice(i)) {
+  if (could_run_twice(i) || could_restart_twice(i)) {
     replace_unstarted(s, i);
     return;
   }

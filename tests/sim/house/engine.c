@@ -188,6 +188,8 @@ static enum err_code effect_on_container(struct engine_call *call) {
     end(c, op == AGENT_OP_STOP ? 0 : 137, false);
   if (op == AGENT_OP_REMOVE && call->act.only_unstarted && c->c.state == AGENT_C_RUNNING) /* a removal without `force` */
     return ERR_CONFLICT;
+  if (op == AGENT_OP_REMOVE && call->act.started_ns && call->act.started_ns != c->c.started_ns)
+    return ERR_CONFLICT;
   if (op == AGENT_OP_REMOVE)
     remove_container(c);
   return ERR_NONE;

@@ -13,6 +13,8 @@
 #include "tests/unit/agent/bare_agent.h"
 #include "tests/unit/agent/fake_docker.h"
 
+#define STARTED_NS (1000000000 * NS_PER_SEC)
+
 struct result {
   struct loop *loop;
   enum err_code code;
@@ -21,7 +23,8 @@ struct result {
 /* The container "late" starts between its inspection and its removal. */
 static void respond(int fd, const char *asked) {
   char body[100];
-  snprintf(body, sizeof body, "{\"State\":{\"Status\":\"%s\"}}", strstr(asked, "/exited") ? "exited" : "created");
+  snprintf(body, sizeof body, "{\"State\":{\"Status\":\"%s\",\"StartedAt\":\"2001-09-09T01:46:40Z\"}}",
+           strstr(asked, "/exited") ? "exited" : "created");
 
   bool refuses = strstr(asked, "/late?") && !strstr(asked, "force=1");
   dprintf(fd, "HTTP/1.1 %s\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s",
@@ -35,14 +38,14 @@ static void on_removed(void *arg, const struct docker_reply *reply) {
   loop_stop(result->loop);
 }
 
-static enum err_code try_removal(const char *container, bool only_unstarted) {
+static enum err_code try_removal(const char *container, bool only_unstarted, int64_t started_ns) {
   struct fake_docker docker;
   fake_docker_open(&docker, respond);
   struct agent *a = bare_agent_new(NULL);
   bare_agent_connect(a, docker.path);
 
   struct container_context ctx = {.agent = &a->context};
-  struct agent_action act = {.only_unstarted = only_unstarted};
+  struct agent_action act = {.only_unstarted = only_unstarted, .started_ns = started_ns};
   struct result result = {a->context.loop, ERR_TIMEOUT};
   snprintf(act.container, sizeof act.container, "%s", container);
   container_remove(&ctx, &act, on_removed, &result);
@@ -55,12 +58,15 @@ static enum err_code try_removal(const char *container, bool only_unstarted) {
 
 static void a_started_container_is_spared_on_request(void **state) {
   (void)state;
-  assert_int_equal(try_removal("created", true), ERR_NONE);
-  assert_int_equal(try_removal("exited", true), ERR_CONFLICT);
-  assert_int_equal(try_removal("late", true), ERR_CONFLICT);
+  assert_int_equal(try_removal("created", true, 0), ERR_NONE);
+  assert_int_equal(try_removal("exited", true, 0), ERR_CONFLICT);
+  assert_int_equal(try_removal("late", true, 0), ERR_CONFLICT);
 
-  assert_int_equal(try_removal("exited", false), ERR_NONE);
-  assert_int_equal(try_removal("late", false), ERR_NONE);
+  assert_int_equal(try_removal("exited", true, STARTED_NS), ERR_NONE);
+  assert_int_equal(try_removal("exited", true, STARTED_NS - 1), ERR_CONFLICT);
+
+  assert_int_equal(try_removal("exited", false, 0), ERR_NONE);
+  assert_int_equal(try_removal("late", false, 0), ERR_NONE);
 }
 
 int main(void) {

@@ -160,7 +160,7 @@ static enum err_code effect(struct rig_call *p) {
   case AGENT_OP_REMOVE:
     if (!c)
       return ERR_NOT_FOUND;
-    if (a->only_unstarted && c->state != AGENT_C_CREATED)
+    if (a->only_unstarted && c->started_ns != a->started_ns)
       return ERR_CONFLICT;
     if (c->state == AGENT_C_RUNNING)
       rig_end(c, 137);

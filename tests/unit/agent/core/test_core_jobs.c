@@ -180,6 +180,57 @@ static void test_a_late_start_overtakes_the_replacement(void **state) {
   finish_and_expect_one_run();
 }
 
+static void deliver_events(void) {
+  for (unsigned n = 0; n < rig.event_count; n++) {
+    rig.events[n].ev.container_id = rig.events[n].id;
+    rig_step(&rig.events[n].ev);
+  }
+  rig.event_count = 0;
+}
+
+/* The job starts and ends between the removal's inspection and its DELETE request. */
+static void test_a_whole_run_during_the_replacement(void **state) {
+  (void)state;
+  for (int32_t code = 0; code < 2; code++) {
+    delay_start(60);
+    struct rig_call *start = rig.pending[0];
+    rig_replace_agent();
+    rig_assign_all();
+    const struct agent_instance *i = agent_core_find(&rig.core, "shop/job.1");
+    while (i->op != AGENT_OP_REMOVE)
+      assert_true(rig_advance(rig.now + NS_PER_SEC));
+
+    rig_run_effect(start);
+    rig_end(&rig.containers[0], code);
+    rig_remove(&rig.containers[0]);
+    deliver_events();
+    rig_run_for(120);
+    assert_int_equal(rig.starts, 1);
+
+    rig_report_all();
+    const Model__InstanceStatus *status = rig.want[JOB][0].told;
+    assert_int_equal(status->phase, MODEL__PHASE__PHASE_EXITED);
+    assert_true(status->has_exit_code && !status->interrupted);
+    assert_int_equal(status->exit_code, code);
+    rig_finish();
+  }
+}
+
+static void test_a_short_run_is_pruned_before_its_inspection(void **state) {
+  (void)state;
+  rig_wanted(5, JOB);
+  rig_until(AGENT_OP_START);
+  rig_run_effect(rig.pending[0]);
+  rig_end(&rig.containers[0], 0);
+  deliver_events();
+
+  rig_until(AGENT_OP_INSPECT);
+  rig_remove(&rig.containers[0]);
+  rig_run_for(120);
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_job_is_never_started_again),
@@ -191,6 +242,8 @@ int main(void) {
       cmocka_unit_test(test_a_late_start_of_an_earlier_agent),
       cmocka_unit_test(test_a_late_start_after_a_timeout_or_a_lost_connection),
       cmocka_unit_test(test_a_late_start_overtakes_the_replacement),
+      cmocka_unit_test(test_a_whole_run_during_the_replacement),
+      cmocka_unit_test(test_a_short_run_is_pruned_before_its_inspection),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -218,6 +218,40 @@ static void test_what_cannot_start_delays_no_others(void **state) {
   rig_finish();
 }
 
+/* The restart request times out, and Docker carries it out a minute later. */
+static void delay_restart(const struct agent_instance *i) {
+  struct agent_event ev = crash(i);
+  rig_step(&ev);
+  struct rig_call *start = rig.pending[rig.pending_count - 1];
+  assert_int_equal(start->act.op_kind, AGENT_OP_START);
+
+  start->late = true;
+  start->due = rig.now + 60 * NS_PER_SEC;
+  rig_step(&(struct agent_event){.kind = AGENT_EV_DONE, .op = start->act.op, .instance = i->id, .code = ERR_TIMEOUT, .text = "no response"});
+  rig_run_for(10);
+  assert_int_equal(i->phase, MODEL__PHASE__PHASE_RUNNING);
+}
+
+static void test_a_late_restart_does_not_repeat_a_completed_run(void **state) {
+  (void)state;
+  const struct agent_instance *i = rig_running();
+  PB_SET(i->assigned->revision->spec, restart, MODEL__RESTART_POLICY__RESTART_ON_FAILURE);
+  delay_restart(i);
+
+  rig_end(&rig.containers[0], 0);
+  rig_run_for(120);
+  assert_int_equal(rig.starts, 2);
+  assert_true(i->completed);
+  rig_finish();
+}
+
+static void test_a_late_restart_keeps_a_long_running_container(void **state) {
+  (void)state;
+  delay_restart(rig_running());
+  assert_int_equal(rig.creates, 1);
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_first_crash_restarts_immediately),
@@ -229,6 +263,8 @@ int main(void) {
       cmocka_unit_test(test_a_crashed_container_is_inspected_at_once),
       cmocka_unit_test(test_out_of_memory_is_reported),
       cmocka_unit_test(test_what_cannot_start_delays_no_others),
+      cmocka_unit_test(test_a_late_restart_does_not_repeat_a_completed_run),
+      cmocka_unit_test(test_a_late_restart_keeps_a_long_running_container),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
