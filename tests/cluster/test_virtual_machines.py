@@ -157,10 +157,11 @@ def test_a_worker_reboots(pair):
 
 def test_what_was_acknowledged_outlasts_a_power_cut(pair):
     """The master's page cache is lost, which that of a container is not."""
-    before = pair.n2.containers()
+    before = pair.n2.containers("orca.instance")  # the helper containers of a scheduled backup may start or stop at any time
+    assert len(before) >= 2
     pair.n1.run("orcactl", "secrets", "set", "last_word", "-p", "bank", data=b"acknowledged")
     pair.n1.cut_power()
     pair.n1.power_on()
     wait_until_healthy(pair)
     assert "last_word" in orcactl(pair, "secrets list -p bank")
-    assert pair.n2.containers() == before
+    assert pair.n2.containers("orca.instance") == before

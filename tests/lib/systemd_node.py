@@ -92,9 +92,9 @@ class Machine:
             self.copy(f, "/root/debs/")
         return self.sh("DEBIAN_FRONTEND=noninteractive dpkg -i /root/debs/*.deb 2>&1", timeout=180)
 
-    def containers(self):
+    def containers(self, label="orca.cluster"):
         """Of orca, without the prune guard: {name: (id, when it was started, pid)}"""
-        ids = self.sh("docker ps -q --filter label=orca.cluster").split()
+        ids = self.sh(f"docker ps -q --filter label={label}").split()
         if not ids:
             return {}
         found = json.loads(self.sh(f"docker inspect {' '.join(ids)}", check=False) or "[]")  # one may be gone by now
