@@ -7,9 +7,24 @@
 #include <string.h>
 
 #define GAP " ... "
+#define WORD_MAX 24u /* bytes; a longer word is cut */
 
 static bool is_continuation_byte(char byte) {
   return ((unsigned char)byte & 0xc0) == 0x80;
+}
+
+static size_t previous_word_end(const char *text, size_t at) {
+  for (size_t back = 0; back <= WORD_MAX && back < at / 2; back++)
+    if (text[at - back] == ' ')
+      return at - back;
+  return at;
+}
+
+static size_t next_word_start(const char *text, size_t at, size_t length) {
+  for (size_t ahead = 0; ahead <= WORD_MAX && ahead < (length - at) / 2; ahead++)
+    if (text[at + ahead - 1] == ' ')
+      return at + ahead;
+  return at;
 }
 
 static void elide(char *to, size_t size, const char *text, size_t length) {
@@ -23,6 +38,9 @@ static void elide(char *to, size_t size, const char *text, size_t length) {
   size_t tail = length - (available - head);
   while (is_continuation_byte(text[tail]))
     tail++;
+
+  head = previous_word_end(text, head);
+  tail = next_word_start(text, tail, length);
 
   memcpy(to, text, head);
   memcpy(to + head, GAP, sizeof GAP);

@@ -10,10 +10,12 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/architecture.h"
+#include "common/text_elide.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/node/rejected_logins.h"
 #include "orca-agent/core/probes.h"
 #include "orca-agent/docker/docker_auth.h"
+#include "orca-agent/docker/docker_cause.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/image_copies.h"
 #include "orca-agent/gateway/gateway_rpc.h"
@@ -102,9 +104,9 @@ struct pulling {
 static void pull_end(struct pulling *p, enum err_code code, const char *why) {
   char text[400];
   if (code != ERR_NONE && *p->login.why) /* the cause comes first, because messages are truncated at their end */
-    snprintf(text, sizeof text, "failed to load registry credentials: %.200s; Docker: %.150s", p->login.why, why);
+    text_format_elided(text, sizeof text, "failed to load registry credentials: %.200s; Docker: %s", p->login.why, why);
   else
-    snprintf(text, sizeof text, "%.390s", why);
+    text_format_elided(text, sizeof text, "%s", why);
   operation_answer(p->ctx, &p->act, AGENT_EV_IMAGE_PULLED, code, text);
   docker_auth_fini(&p->login);
   loop_timer_cancel(p->ctx->agent->loop, &p->idle);
@@ -152,7 +154,12 @@ static void on_fetched(void *arg, enum err_code code, const char *why) {
     pull_end(p, code, why);
     return;
   }
-  snprintf(text, sizeof text, "%.250s; %.140s", p->pull_error, why);
+
+  if (code == ERR_NOT_FOUND) { /* the master's advice is for images without a registry */
+    log_info("no other node supplied the image", "image", p->act.name, "error", why);
+    why = "no other node can supply the image";
+  }
+  text_format_elided(text, sizeof text, "%s; %s", p->pull_error, why);
   pull_end(p, p->pull_code, text);
 }
 
@@ -222,14 +229,16 @@ static void on_pull_failed(struct pulling *p, enum err_code code, const char *wh
   if (retry_with_own_login(p, why))
     return;
 
+  log_warn("failed to pull an image", "image", p->act.name, "error", why);
+  docker_pull_cause(why, p->ref.registry, p->pull_error, sizeof p->pull_error);
+
   const char *name = p->ctx->agent->closing ? NULL : agent_core_image_tag(p->ctx->agent->core, p->act.op);
   if (!name || image_ref_parse(name, &p->ref) < 0) {
-    pull_end(p, code, why);
+    pull_end(p, code, p->pull_error);
     return;
   }
   loop_timer_cancel(p->ctx->agent->loop, &p->idle);
   p->pull_code = code;
-  snprintf(p->pull_error, sizeof p->pull_error, "%.255s", why);
   ask_registry(p);
 }
 

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text_elide.h"
 #include "orca-agent/docker/docker_mount.h"
+#include "orca-agent/node/rejected_logins.h"
 
 #define NEAR 40 /* a cause within the first so many bytes stays where it is */
 
@@ -34,7 +36,15 @@ static bool explain_program(const char *message, char *out, size_t size) {
   return true;
 }
 
-void docker_cause_first(const char *message, char *out, size_t size) {
+struct cause {
+  const char *text;
+  const char *subject; /* the clauses before it */
+  int subject_length;
+  const char *rest; /* what follows it */
+};
+
+/* Finds a known cause that is not at the beginning of the message. */
+static bool find_late_cause(const char *message, struct cause *ret) {
   static const char *const causes[] = {
       "address already in use",
       "port is already allocated",
@@ -55,6 +65,23 @@ void docker_cause_first(const char *message, char *out, size_t size) {
       "certificate signed by unknown authority",
       "server gave HTTP response to HTTPS client",
   };
+
+  for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+    const char *at = strstr(message, causes[i]);
+    if (!at || at - message <= NEAR)
+      continue;
+
+    const char *of = clauses_before(message, at);
+    int len = (int)(at - of);
+    while (len && strchr(": ", of[len - 1]))
+      len--;
+    *ret = (struct cause){causes[i], of, len, at + strlen(causes[i])};
+    return true;
+  }
+  return false;
+}
+
+void docker_cause_first(const char *message, char *out, size_t size) {
   if (explain_program(message, out, size))
     return;
   if (strstr(message, "\"" DOCKER_MOUNT_MUST_EXIST "\"")) {
@@ -62,16 +89,26 @@ void docker_cause_first(const char *message, char *out, size_t size) {
     return;
   }
 
-  for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
-    const char *at = strstr(message, causes[i]);
-    if (!at || at - message <= NEAR)
-      continue;
-    const char *of = clauses_before(message, at);
-    int len = (int)(at - of);
-    while (len && strchr(": ", of[len - 1]))
-      len--;
-    snprintf(out, size, "%s (%.*s): %s", causes[i], len, of, message);
+  struct cause cause;
+  if (find_late_cause(message, &cause))
+    snprintf(out, size, "%s (%.*s): %s", cause.text, cause.subject_length, cause.subject, message);
+  else
+    snprintf(out, size, "%s", message);
+}
+
+void docker_pull_cause(const char *message, const char *registry, char *out, size_t size) {
+  if (strstr(message, "manifest unknown")) {
+    snprintf(out, size, "manifest unknown (the tag or digest was not found in the registry)");
     return;
   }
-  snprintf(out, size, "%s", message);
+
+  char advice[320] = "";
+  if (pull_refusal_of(message) != PULL_NOT_REFUSED && !strstr(message, "permission denied"))
+    snprintf(advice, sizeof advice, ": check the image name, or run `orcactl registry login %.255s`", registry);
+
+  struct cause cause;
+  if (find_late_cause(message, &cause))
+    text_format_elided(out, size, "%s (%.*s)%s%s", cause.text, cause.subject_length, cause.subject, cause.rest, advice);
+  else
+    text_format_elided(out, size, "%s%s", message, advice);
 }

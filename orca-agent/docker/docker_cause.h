@@ -9,4 +9,7 @@
  * in use"; one sentence for a program that can't be executed; other errors as they are. */
 void docker_cause_first(const char *message, char *out, size_t size);
 
+/* Shortens the error of a pull from `registry` to its cause, and suggests a login if the registry refused the pull. */
+void docker_pull_cause(const char *message, const char *registry, char *out, size_t size);
+
 #endif

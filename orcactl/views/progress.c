@@ -70,6 +70,8 @@ static void append(const struct progress *p, struct progress_line *l, bool moved
   int counted = 0;
   if ((sscanf(l->phase, "%u of %u available%n", &available, &wanted, &counted) == 2 && counted) || (*l->told && strstr(l->phase, l->told)))
     l->phase[0] = 0;
+  if (strcmp(l->state, "rolled_back") == 0) /* on_done() prints the reason */
+    l->phase[0] = 0;
   if (*l->phase)
     memcpy(l->told, l->phase, sizeof l->told);
   else if (!moved)

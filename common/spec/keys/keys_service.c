@@ -214,7 +214,8 @@ static const struct spec_key service_keys[] = {
     {KEY("runtime", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = runtimes, .otherwise = "\"container\"",
      .help = "`container` runs `image`, and `wasm` runs `module`. `docker` is a synonym for `container`."},
     {KEY("image", REACH_IMAGE), .kind = SPEC_STRING, .check = spec_check_image, .otherwise = "(required for containers without `[service.build]`)",
-     .help = "Container image. The tag is resolved to a digest once, at deploy time. `:latest` is pulled on every deploy."},
+     .help = "Container image. The tag is resolved to a digest once, at deploy time. `:latest` is pulled for each new revision. "
+             "A deploy of an unchanged file pulls nothing: use `orcactl redeploy`."},
     {KEY("command", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, .otherwise = "(from the image)",
      .help = "Overrides the image's `CMD`. Supports `${secrets.X}` references."},
     {KEY("entrypoint", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, .otherwise = "(from the image)",

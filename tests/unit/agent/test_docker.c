@@ -412,6 +412,19 @@ static void test_cause_of_an_error_comes_first(void **state) {
 
   docker_cause_first("create orca-shop.data: invalid option: \"orca-must-exist\"", small, sizeof small);
   assert_string_equal(small, "a volume no longer exists on ");
+
+  docker_pull_cause("manifest for r.example/app:l2 not found: manifest unknown: manifest unknown", "r.example", out, sizeof out);
+  assert_string_equal(out, "manifest unknown (the tag or digest was not found in the registry)");
+
+  docker_pull_cause("Get \"https://r.example/v2/\": dial tcp 192.0.2.1:443: connect: connection refused", "r.example", out, sizeof out);
+  assert_string_equal(out, "connection refused (dial tcp 192.0.2.1:443: connect)");
+
+  static const char *const refusals[] = {"Head \"https://r.example/v2/app/manifests/1\": no basic auth credentials",
+                                         "Head \"https://r.example/v2/app/manifests/1\": unauthorized: authentication required"};
+  for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
+    docker_pull_cause(refusals[i], "r.example", out, sizeof out);
+    assert_non_null(strstr(out, "`orcactl registry login r.example`"));
+  }
 }
 
 int main(void) {

@@ -76,6 +76,10 @@ static void elided_text_fits_and_keeps_characters_whole(void **state) {
     assert_non_null(strstr(result, "€>"));
     assert_int_equal(strstr(result, "€ ... €") != NULL, size < sizeof text);
   }
+
+  char words[48];
+  text_format_elided(words, sizeof words, "%s", "the node cannot download anything at the moment: restart the registry first");
+  assert_string_equal(words, "the node cannot ... the registry first");
 }
 
 static void err_codes_survive_the_wire(void **state) {
