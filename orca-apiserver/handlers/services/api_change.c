@@ -70,9 +70,24 @@ static bool reuses_containers(const struct api_cache *cache, const Model__Servic
   return target && stable && target != stable && revision_of_containers(target) == revision_of_containers(stable);
 }
 
-static int roll_back_secrets(struct api_write *w, const Model__Service *service, struct storec_txn *txn, struct err *err) {
+/* For the event: a retry starts from the stable revision, although the service's record already has the target. */
+static uint64_t rollback_origin(const struct api_cache *cache, const Model__Service *old, uint64_t to) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, old->project, old->name);
+  return to == old->revision && rollout && rollout->stable_revision ? rollout->stable_revision : old->revision;
+}
+
+static void note_earlier_failure(const struct api_cache *cache, const Model__Service *old, uint64_t to, struct buf *note) {
+  if (to == old->revision)
+    buf_printf(note, "retrying revision %" PRIu64 ", whose last rollout failed: use --to for another revision", to);
+  else if (to == running_revision(cache, old))
+    buf_printf(note, "the running revision does not change: revision %" PRIu64 " failed and was already rolled back to revision %" PRIu64,
+               old->revision, to);
+}
+
+static int roll_back_secrets(struct api_write *w, const Model__Service *old, const Model__Service *service, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   AUTO_BUF struct buf note = BUF_INIT(SECRETS_BYTES_MAX);
+  note_earlier_failure(&w->api->cache, old, service->revision, &note);
   if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, &note, err) < 0)
     return -1;
 
@@ -170,7 +185,12 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     uint64_t to = c->to ? c->to : api_plan_rollback_target(&api->cache, old);
     if (!to)
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no earlier revision", p, n);
-    if (to == old->revision)
+    bool retries = to == old->revision && service_rollout_has_failed(&api->cache, old);
+    if (to == old->revision && !retries && !c->to) {
+      snprintf(c->note, sizeof c->note, "a rollback to revision %" PRIu64 " is already in progress: use --to for another revision", to);
+      return 1;
+    }
+    if (to == old->revision && !retries)
       return err_set(err, ERR_UNPROCESSABLE, "%s/%s is already at revision %" PRIu64 "", p, n, to);
     if (revision_awaits_build(api_cache_revision(&api->cache, p, n, to)))
       return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s never had an image: choose another from `orcactl history %s/%s`", to, p,
@@ -189,10 +209,11 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
     rollout_verdicts_clear(s);
-    if (reuses_containers(&api->cache, s) && secret_changes_since_revision(&api->cache, s))
+    if (retries || (reuses_containers(&api->cache, s) && secret_changes_since_revision(&api->cache, s)))
       PB_SET(s, generation, old->generation + 1);
-    api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, old->revision, to);
-    return roll_back_secrets(w, s, txn, err);
+    api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, rollback_origin(&api->cache, old, to),
+                      to);
+    return roll_back_secrets(w, old, s, txn, err);
   }
   }
   return 0;

@@ -1,7 +1,7 @@
 """docs/services/releases.md: a rollout that stops first gets the new image while the old instance still runs."""
 import pytest
 from docker_images.crafted_images import Image
-from orca import APP, Cluster
+from orca import APP, Cluster, docker
 from servers.private_docker import PrivateDocker
 from servers.registry import Registry
 
@@ -29,6 +29,37 @@ def test_a_missing_tag_leaves_the_old_instance_and_can_be_retried() -> None:
         registry.push("shop/web:2", APP)
         c.deploy("shop", SERVICE.format(image))
         assert containers(c) not in ([], before)
+
+
+@pytest.mark.long
+def test_a_failed_rollback_is_retried_by_the_same_command() -> None:
+    with Registry() as registry, Cluster() as c:
+        login = {"host": registry.name, "username": registry.user, "password": registry.password}
+        assert c.api("POST", "/api/v1/registries?project=shop", login).status < 300
+        source = docker("create", APP).strip()
+        own_image = docker("commit", source).strip()
+        docker("rm", "-v", source)
+        image = registry.push("shop/web:1", own_image)
+        c.deploy("shop", SERVICE.format(image))
+        c.deploy("shop", SERVICE.format(APP))
+
+        mistyped = c.deploy("shop", SERVICE.format(image + "x"), check=False)
+        assert mistyped.returncode == 1 and mistyped.stdout.count("cannot get image") == 1, mistyped.stdout
+        assert "does not change" in c.ctl("rollback", "shop/web", "--wait").stderr
+
+        before = containers(c)
+        docker("rmi", "-f", own_image, check=False)
+        assert c.api("POST", "/api/v1/registries?project=shop", login | {"password": "wrong"}).status < 300
+        for attempt in range(2):
+            failed = c.ctl("rollback", "shop/web", "--wait", check=False)
+            assert failed.returncode == 1 and ("retrying revision 1" in failed.stderr) == (attempt > 0), failed
+            assert "orcactl registry login" in failed.stdout and "rebuild" not in failed.stdout, failed.stdout
+            assert containers(c) == before
+
+        assert c.api("POST", "/api/v1/registries?project=shop", login).status < 300
+        c.ctl("rollback", "shop/web", "--wait")
+        assert [one["revision"] for one in c.instances("web") if one["ready"]] == [1]
+    docker("rmi", "-f", own_image, check=False)
 
 
 @pytest.mark.long

@@ -149,6 +149,44 @@ static void test_the_rollback_target_is_a_revision_that_completed(void **state) 
   world_free(w);
 }
 
+static uint64_t target_of(struct world *w, uint64_t wanted, Model__RolloutState state, uint64_t stable) {
+  put_service(w, "shop", "db", wanted, 1);
+  put_rollout(w, "shop", "db", state, wanted, stable);
+  return api_plan_rollback_target(&w->api.cache, api_cache_service(&w->api.cache, "shop", "db", NULL));
+}
+
+static void test_an_unfinished_rollback_keeps_its_target(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  put_revision(w, "shop", "db", 2, BUILT, NULL);
+  put_revision(w, "shop", "db", 3, BUILT, NULL);
+
+  for (unsigned failure = MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING; failure <= MODEL__ROLLOUT_STATE__ROLLOUT_FAILED; failure++) {
+    assert_int_equal(target_of(w, 2, (Model__RolloutState)failure, 3), 2);
+    assert_int_equal(target_of(w, 3, (Model__RolloutState)failure, 1), 1); /* a deploy */
+  }
+  assert_int_equal(target_of(w, 2, MODEL__ROLLOUT_STATE__ROLLOUT_FAILED, 2), 1); /* a restart */
+
+  const Model__Service *service = api_cache_service(&w->api.cache, "shop", "db", NULL);
+  Model__DeployedService entry = MODEL__DEPLOYED_SERVICE__INIT;
+  entry.project = TEXT("shop");
+  entry.name = TEXT("db");
+  PB_SET(&entry, revision, 2);
+  PB_SET(&entry, generation, service->generation);
+  PB_SET(&entry, created_ms, service->created_ms);
+
+  Model__Deploy rollback = MODEL__DEPLOY__INIT;
+  rollback.id = TEXT("0000000a");
+  rollback.kind = TEXT("rollback");
+  rollback.services = (Model__DeployedService *[]){&entry};
+  rollback.n_services = 1;
+  put(w, KEY_DEPLOYS "0000000a", &rollback.base);
+
+  assert_int_equal(target_of(w, 2, MODEL__ROLLOUT_STATE__ROLLOUT_FAILED, 2), 2);
+  assert_int_equal(target_of(w, 2, MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 2), 1);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_only_an_image_without_a_registry_is_kept),
@@ -156,6 +194,7 @@ int main(void) {
       cmocka_unit_test(test_a_deploy_during_a_backup_causes_another_instead_of_an_alarm),
       cmocka_unit_test(test_a_revision_that_was_rolled_back_is_not_rebuilt),
       cmocka_unit_test(test_the_rollback_target_is_a_revision_that_completed),
+      cmocka_unit_test(test_an_unfinished_rollback_keeps_its_target),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
