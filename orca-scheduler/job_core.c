@@ -392,6 +392,15 @@ static void assign_instances(struct step *s) {
   }
 }
 
+/* `orcactl run` and `orcactl job run` follow the output. They may connect, or reconnect after an outage, just after the run has ended. */
+static bool may_have_reader(const struct step *s, const struct job_run *run) {
+  if (s->in->task)
+    return true;
+
+  bool is_active_job = s->in->exists && !s->in->suspended && !s->in->generation; /* not a release command */
+  return is_active_job && run && run->request && run->number >= s->state->first_number;
+}
+
 static void terminate_instances(struct step *s) {
   for (size_t k = 0; k < s->instance_count; k++) {
     struct job_instance *i = &s->instances[k];
@@ -406,7 +415,7 @@ static void terminate_instances(struct step *s) {
       i->drop = !i->placed || !i->node_exists || (!i->reported && !may_still_start(s, i));
       if (!i->drop && !i->reported)
         wake_at(s, add_delay(i->since_ms, JOB_UNSEEN_MS));
-    } else if (i->ended && (!i->end_reported || s->in->task) && is_ahead(s, kept_until, JOB_LAST_LINES_MS)) {
+    } else if (i->ended && (!i->end_reported || may_have_reader(s, of)) && is_ahead(s, kept_until, JOB_LAST_LINES_MS)) {
       wake_at(s, kept_until);
     } else {
       i->stop = true;

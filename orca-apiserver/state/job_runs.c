@@ -77,7 +77,11 @@ bool api_run_is_final(const struct api_cache *cache, const Model__JobRun *run) {
     return true;
 
   const Model__Instance *instance = api_cache_instance(cache, PB_STR(run->project), PB_STR(run->name), run->instance);
-  return !instance || instance->desired == MODEL__DESIRED__DESIRED_STOP;
+  if (!instance || instance->desired == MODEL__DESIRED__DESIRED_STOP)
+    return true;
+
+  const Model__InstanceStatus *status = api_cache_instance_status(cache, instance); /* the instance may be kept for a late reader */
+  return status && status->phase == MODEL__PHASE__PHASE_EXITED && status->has_ended_ms && !status->last_lines.len;
 }
 
 enum job_outcome api_job_outcome(const struct api_cache *cache, const Model__Job *job, const Model__JobRun **ret_newest) {

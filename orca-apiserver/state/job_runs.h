@@ -8,7 +8,7 @@
 
 const char *api_run_state_text(Model__RunState state); /* "succeeded" */
 bool api_run_is_over(const Model__JobRun *run);
-/* Whether the run's record is final. The last lines follow shortly after the end; its instance exists until they are stored or unavailable. */
+/* Whether the run's record is final. The last lines follow shortly after the end; it is final when they are stored or unavailable. */
 bool api_run_is_final(const struct api_cache *cache, const Model__JobRun *run);
 /* The run that answers the job's request of this number. NULL: the scheduler hasn't created it yet, or its record has been removed. */
 const Model__JobRun *api_run_of_request(const struct api_cache *cache, const char *project, const char *name, uint64_t request);

@@ -1,4 +1,5 @@
 /* depends_on and starts_after, and services that complete: from records to transactions. */
+#include "orca-scheduler/job_core.h"
 #include "tests/unit/scheduler/core_rig.h"
 
 #include "common/spec/spec.h"
@@ -155,6 +156,8 @@ static void a_success_outlives_its_run(void **state) {
   struct rig *r = *state;
   deploy(r, "job", "migrate", 1, 1, "history = 1");
   report(r, "migrate", ended(0, false));
+  r->now += JOB_LAST_LINES_MS;
+  rig_run(r);
   rig_delete(r, "/instance-status/shop/migrate/0000000001");
   deploy(r, "job", "migrate", 1, 2, "history = 1");
   report(r, "migrate", ended(1, false));

@@ -125,6 +125,9 @@ static void one_that_was_asked_for(void **state) {
   step(&b);
   assert_true(end_reported(&b, JOB_SUCCEEDED));
   assert_true(b.runs[0].exit_known);
+  assert_false(b.instances[0].stopped); /* kept for a late reader */
+  b.now += JOB_LAST_LINES_MS;
+  step(&b);
   assert_true(b.instances[0].stopped);
   b.instances[0].reported = false; /* the agent has removed it */
   run_until_stable(&b);
@@ -315,6 +318,8 @@ static void history_is_bounded(void **state) {
     step(&b);
     ends(&b, n, 0);
     step(&b);
+    b.now += JOB_LAST_LINES_MS;
+    step(&b);
     instance(&b, n)->reported = false;
     run_until_stable(&b);
   }
@@ -397,6 +402,8 @@ static void another_job_has_no_history(void **state) {
   starts(&b, 1);
   starts(&b, 2);
   ends(&b, 1, 0);
+  step(&b);
+  b.now += JOB_LAST_LINES_MS;
   step(&b);
   b.instances[0].reported = false;
   run_until_stable(&b);
