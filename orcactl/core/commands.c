@@ -119,8 +119,9 @@ const struct ctl_command ctl_commands[] = {
    "orcactl undelete -p shop\norcactl undelete shop/web",
    {{"project", 'p', "PROJECT", "restore only this project's services (default: the current directory's project, except with `undo`)"}}},
   {"run", "IMAGE [--] [COMMAND...]", 1, -1, cmd_run, "run a one-off task in a new container",
-   "Streams the output and waits for the container to exit. Ctrl-C stops the container. Use `orcactl job history` to view the result later. Exits\n"
-   "with the command's exit code, 1 if the command could not be started, or 130 after Ctrl-C.",
+   "Streams the output and waits for the container to exit. The output is line-based, and the container's stderr is merged into\n"
+   "stdout. Stdin is not passed to the container. Ctrl-C or a closed stdout stops the container. Use `orcactl job history` to view the result\n"
+   "later. Exits with the command's exit code, 1 if the command could not be started, or 130 after Ctrl-C or a closed stdout.",
    "orcactl run alpine -- echo hello\norcactl run -e MODE=full -m 512Mi shop/import:2",
    {{"name", 0, "NAME", "task name (default: generated)"},
     {"memory", 'm', "SIZE", "memory limit and reservation, such as 512Mi"},

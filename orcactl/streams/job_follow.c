@@ -15,7 +15,8 @@
 #include "orcactl/streams/logs.h"
 #include "orcactl/terminal/text.h"
 
-#define LOST_TRIES 120 /* every half second, while the apiserver restarts */
+#define LOST_TRIES 120   /* every half second, while the apiserver restarts */
+#define CLOSED_GRACE_S 1 /* lets a task that has printed its last line exit with its own code */
 #define LOG_MAX ((size_t)64 << 10)
 
 struct follow {
@@ -23,7 +24,8 @@ struct follow {
   json_t *last; /* the last reported state of the run */
   bool over;
   bool owned, interrupted, asked_to_stop;
-  pid_t reader; /* child process that prints the output; 0: not started */
+  bool output_closed; /* the consumer of an owned run's output has exited */
+  pid_t reader;       /* child process that prints the output; 0: not started */
   char said[32];
 };
 
@@ -65,7 +67,7 @@ static void stop_run(struct follow *f) {
   if (f->asked_to_stop || !*job)
     return;
   f->asked_to_stop = true;
-  fprintf(stderr, "orcactl: stopping the run (press Ctrl-C again to exit without waiting)\n");
+  fprintf(stderr, "orcactl: stopping the run %s\n", f->output_closed ? "because stdout was closed" : "(press Ctrl-C again to exit without waiting)");
   if (api_job_path(job, "/stop", "", path, &err) < 0 || api_call(&beside, "POST", path, NULL, NULL, &err) < 0)
     fprintf(stderr, "orcactl: failed to stop the run: %s\n", err.msg);
   api_end(&beside);
@@ -81,6 +83,11 @@ static bool wants_reader(const struct follow *f) {
   return !f->reader && f->ctl->output != CTL_JSON;
 }
 
+static bool is_active(const json_t *run) {
+  const char *state = json_text(run, "state");
+  return strcmp(state, "pending") == 0 || strcmp(state, "running") == 0;
+}
+
 static bool on_event(void *arg, const char *event, const char *data) {
   struct follow *f = arg;
   json_t *run = json_loads(data, 0, NULL);
@@ -89,6 +96,7 @@ static bool on_event(void *arg, const char *event, const char *data) {
   json_decref(f->last);
   f->last = run;
   f->over = strcmp(event, "done") == 0;
+  f->interrupted |= f->output_closed && is_active(run);
   if (f->interrupted)
     stop_run(f);
   if (*json_text(run, "job") && !f->owned)
@@ -156,10 +164,26 @@ static int finish_run(struct follow *f) {
   return code;
 }
 
+/* Follows the run by its number, until it ends, the connection is lost or the consumer of an owned run's output exits. */
+static int resume(struct follow *f, struct err *err) {
+  char no_id[64] = "", query[64], path[512];
+  snprintf(query, sizeof query, "run=%lld&wait=true", json_int(f->last, "run"));
+  if (api_job_path(json_text(f->last, "job"), "", query, path, err) < 0)
+    return -1;
+  if (!f->owned || !f->reader || f->output_closed || f->interrupted)
+    return api_stream(f->ctl, "GET", path, NULL, no_id, on_event, f, err);
+
+  int rc = api_follow(f->ctl, path, no_id, on_event, f, err);
+  f->output_closed = !f->over && ctl_stdout_closed();
+  if (f->output_closed && !f->interrupted)
+    sleep(CLOSED_GRACE_S);
+  return rc;
+}
+
 int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned) {
   struct follow f = {.ctl = ctl, .owned = owned};
   struct err err;
-  char no_id[64] = "", again[512], whole[600];
+  char no_id[64] = "", whole[600];
   snprintf(whole, sizeof whole, "%s%swait=true", path, strchr(path, '?') ? "&" : "?");
   if (owned)
     ctl_on_interrupt(ctl, on_interrupt, &f);
@@ -169,7 +193,6 @@ int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned
     if (known)
       start_reader(&f);
     bool lost = rc == 0 || ctl->unreachable || err.code == ERR_UNAVAILABLE || err.code == ERR_NO_LEADER;
-    char query[64];
     /* Repeating the request would start another run, so after a lost connection it is followed by its number. */
     if (!lost || !f.last || !json_int(f.last, "run") || tries == LOST_TRIES) {
       if (rc == 0)
@@ -179,11 +202,7 @@ int job_follow(struct ctl *ctl, const char *path, const json_t *body, bool owned
     }
     if (!known)
       nanosleep(&(struct timespec){.tv_nsec = 500000000}, NULL);
-    snprintf(query, sizeof query, "run=%lld&wait=true", json_int(f.last, "run"));
-    if (api_job_path(json_text(f.last, "job"), "", query, again, &err) < 0)
-      rc = -1;
-    else
-      rc = api_stream(ctl, "GET", again, NULL, no_id, on_event, &f, &err);
+    rc = resume(&f, &err);
   }
   return finish_run(&f);
 }

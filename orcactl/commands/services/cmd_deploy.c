@@ -28,7 +28,7 @@
 #include "orcactl/infra/module_upload.h"
 #include "orcactl/infra/seeds.h"
 
-#define LOST_TRIES 60   /* every half second, while the apiserver restarts */
+#define LOST_TRIES 120  /* every half second, while the apiserver restarts */
 #define POLL_TRIES 1320 /* likewise: eleven minutes, as the apiserver waits for a deploy */
 #define LONG_UPLOAD_S 300
 

@@ -1,4 +1,5 @@
 """What runs to its end: once, on a schedule, on demand; with retries, time limits, overlap; over crashes of the scheduler and the agent."""
+import contextlib
 import io
 import json
 import os
@@ -187,6 +188,21 @@ def test_run_waits_for_a_slow_consumer_of_its_output(shared):
     wait_for(lambda: not shared.containers("default/slow"), message="it is gone")
 
 
+@pytest.mark.long
+def test_run_stops_its_task_when_stdout_is_closed(shared: Cluster) -> None:
+    script = "trap exit TERM; echo first; while :; do /bin/busybox sleep 0.1; done"
+    with subprocess.Popen([str(BIN / "orcactl"), "run", IMAGE, "--name", "piped", "--", "/bin/busybox", "sh", "-c", script], env=shared.env,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as task:
+        try:
+            assert task.stdout and task.stderr and task.stdout.readline() == "first\n"
+            task.stdout.close()
+            assert task.wait(timeout=30) == 130 and "stdout was closed" in task.stderr.read()
+        finally:
+            task.kill()
+
+    wait_for(lambda: not shared.containers("default/piped"), message="it is gone")
+
+
 def test_run_fails_if_its_output_is_incomplete(shared):
     with open("/dev/full", "w") as full:
         done = subprocess.run([str(BIN / "orcactl"), "run", IMAGE, "--name", "full", "--", "/bin/busybox", "seq", "20"], env=shared.env, stdout=full,
@@ -305,6 +321,21 @@ def test_missed_ticks_run_once_and_no_crash_doubles_a_run(cluster, count_starts)
     cluster.ctl("job", "stop", "often")
     started = [r for r in runs(cluster, "often") if r["attempts"]]
     assert 0 < count_starts("often") <= sum(r["attempts"] for r in started)
+
+
+@pytest.mark.long
+def test_job_run_prints_the_lines_of_a_run_that_ended_during_an_outage(cluster: Cluster) -> None:
+    cluster.deploy("shop", job("late", "echo first; sleep 3; /bin/busybox seq 30", 'schedule = "0 0 1 1 *"'))
+    with subprocess.Popen([str(BIN / "orcactl"), "job", "run", "shop/late"], env=cluster.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          text=True) as run:
+        assert run.stdout and run.stdout.readline() == "first\n"
+        while cluster.running("shop/late"):  # the supervisor restarts the API server
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError, ValueError):
+                cluster.kill("apiserver")
+            time.sleep(0.05)
+        out, said = run.communicate(timeout=60)
+
+    assert (run.returncode, out.split()) == (0, [str(n) for n in range(1, 31)]) and "incomplete" not in said, said
 
 
 @pytest.mark.long
