@@ -23,6 +23,7 @@
 #define EVERY NS_PER_SEC
 #define LEFT_UNDONE (15 * NS_PER_SEC)
 #define LOOKUP_STORED (500 * NS_PER_MS) /* until the cache has a lookup's result */
+#define ABSENCE_MS 30000                /* how long an unreachable node delays the rollout on other nodes */
 #define RESULTS_MAX 100u                /* in one transaction */
 
 struct pull { /* of one rollout; times are the loop's */
@@ -117,17 +118,29 @@ static bool stays_on_node(const struct api_cache *cache, const Model__Revision *
   return !node_is_degraded(cache, status) || !some_node_fits(cache, target, false);
 }
 
-/* Adds the names of the nodes to `nodes`. A node that is down, or whose Docker is, must not delay or fail the rollout on the others. */
-static void find_nodes(const struct api_cache *cache, const Model__Revision *target, struct api_smap *nodes) {
+static bool has_just_left(const Model__NodeStatus *status, int64_t now_ms) {
+  return status->state != MODEL__NODE_STATE__NODE_READY && llabs(now_ms - status->since_ms) < ABSENCE_MS;
+}
+
+/* Adds the names of the nodes that can pull to `nodes`. Returns whether the rollout also waits for a node that is down, or whose Docker is.
+ *
+ * Such a node delays the others only briefly. Without others, only the scheduler ends the wait: by a failover, or at the rollout's timeout. */
+static bool find_nodes(const struct api_cache *cache, const Model__Revision *target, int64_t now_ms, struct api_smap *nodes) {
+  bool any_is_down = false, any_has_just_left = false;
   struct api_records instances = api_records_of(cache, API_INSTANCES, target->project, target->name);
   for (const Model__Instance *instance; (instance = api_next(&instances));) {
     const Model__NodeStatus *node = api_cache_node_status(cache, PB_STR(instance->node));
     if (instance->job || instance->desired != MODEL__DESIRED__DESIRED_RUN || instance->revision == target->number)
       continue;
+    if (!node || !stays_on_node(cache, target, instance, node))
+      continue;
 
-    if (is_up(node) && stays_on_node(cache, target, instance, node))
+    if (is_up(node))
       api_smap_slot(nodes, instance->node);
+    any_is_down |= !is_up(node);
+    any_has_just_left |= has_just_left(node, now_ms);
   }
+  return nodes->count ? any_has_just_left : any_is_down;
 }
 
 /* ---- one rollout ---- */
@@ -135,7 +148,7 @@ static void find_nodes(const struct api_cache *cache, const Model__Revision *tar
 /* Waits for an agent that is not connected: it reconnects, another master reaches it, or its node becomes unreachable. */
 static enum prefetch_state request_images(const struct controller_context *ctx, struct pull *pull, const Model__Revision *target) {
   struct api_smap nodes = {0};
-  find_nodes(ctx->cache, target, &nodes);
+  bool awaits_node = find_nodes(ctx->cache, target, controller_now_ms(ctx), &nodes);
 
   AUTO_FREE struct prefetch *list = xcalloc(nodes.count + 1, sizeof *list);
   size_t count = 0;
@@ -144,7 +157,7 @@ static enum prefetch_state request_images(const struct controller_context *ctx, 
       list[count++] = (struct prefetch){target, nodes.list[i].key};
 
   enum prefetch_state state = prefetches_step(&pull->images, list, count);
-  bool has_asked_all = count == nodes.count;
+  bool has_asked_all = count == nodes.count && !awaits_node;
   api_smap_clear(&nodes, NULL);
   return state == PREFETCH_READY && !has_asked_all ? PREFETCH_PENDING : state;
 }

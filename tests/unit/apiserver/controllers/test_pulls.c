@@ -5,7 +5,8 @@
 
 struct node {
   const char *name, *arch; /* arch NULL: amd64 */
-  bool drain, faulty, down;
+  bool drain, faulty, down, lacks_docker;
+  int64_t since_ms;
 };
 
 struct revision { /* each may be NULL */
@@ -42,7 +43,8 @@ static void set_node(struct world *w, struct node wanted) {
   status.faults = faults;
   status.n_faults = wanted.faulty;
   PB_SET(&status, state, wanted.down ? MODEL__NODE_STATE__NODE_UNREACHABLE : MODEL__NODE_STATE__NODE_READY);
-  PB_SET(&status, docker_ok, true);
+  PB_SET(&status, docker_ok, !wanted.lacks_docker);
+  PB_SET(&status, since_ms, wanted.since_ms);
   key_named(key, KEY_NODE_STATUS, wanted.name);
   put(w, key, &status.base);
 }
@@ -111,13 +113,17 @@ static int setup(void **state) {
   return 0;
 }
 
-static bool asks_old_node(struct world *w) {
+static bool continues(struct world *w) {
   put_service(w, "shop", "db", 2, 1);
   was_asked = false;
   pulls_controller.run(controllers_find(&w->api.controllers, &pulls_controller));
 
-  bool continues = api_cache_service(&w->api.cache, "shop", "db", NULL)->stepped_revision == 2;
-  assert_int_equal(continues, !was_asked);
+  return api_cache_service(&w->api.cache, "shop", "db", NULL)->stepped_revision == 2;
+}
+
+static bool asks_old_node(struct world *w) {
+  bool has_continued = continues(w);
+  assert_int_equal(has_continued, !was_asked);
   return was_asked;
 }
 
@@ -179,6 +185,50 @@ static void a_faulty_node_is_skipped_only_if_a_healthy_one_fits(void **state) {
   assert_false(asks_old_node(w));
 }
 
+static void the_only_node_is_awaited_while_it_is_down(void **state) {
+  struct world *w = *state;
+  set_revision(w, 1, (struct revision){.volume = "data"});
+  set_revision(w, 2, (struct revision){.volume = "data"});
+  set_node(w, (struct node){.name = "n1", .down = true});
+  assert_false(continues(w));
+
+  set_node(w, (struct node){.name = "n1", .lacks_docker = true});
+  assert_false(continues(w));
+  assert_false(was_asked);
+
+  set_node(w, (struct node){.name = "n1"});
+  assert_true(asks_old_node(w));
+}
+
+static void a_service_can_be_moved_off_a_node_that_is_down(void **state) {
+  struct world *w = *state;
+  set_revision(w, 2, (struct revision){.node = "n2"});
+  set_node(w, (struct node){.name = "n1", .down = true});
+  assert_true(continues(w));
+}
+
+/* A node without a feature level gets no request, and counts as having the images. */
+static struct bus_conn *connected_agent(void *host, const char *node) {
+  (void)node;
+  return host;
+}
+
+static void connect_agents(struct world *w) {
+  static const struct controller_nodes nodes = {.can_connect = can_connect, .agent = connected_agent};
+  w->context.nodes = &nodes;
+}
+
+static void one_of_several_nodes_is_awaited_only_briefly(void **state) {
+  struct world *w = *state;
+  connect_agents(w);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  set_node(w, (struct node){.name = "n2", .down = true, .since_ms = api_now_ms(&w->api) - 10000});
+  assert_false(continues(w));
+
+  set_node(w, (struct node){.name = "n2", .down = true, .since_ms = api_now_ms(&w->api) - 60000});
+  assert_true(continues(w));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void) {
@@ -188,6 +238,9 @@ int main(void) {
       TEST(a_first_volume_follows_the_placement),
       TEST(a_draining_node_is_skipped_unless_the_instance_is_bound),
       TEST(a_faulty_node_is_skipped_only_if_a_healthy_one_fits),
+      TEST(the_only_node_is_awaited_while_it_is_down),
+      TEST(a_service_can_be_moved_off_a_node_that_is_down),
+      TEST(one_of_several_nodes_is_awaited_only_briefly),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
