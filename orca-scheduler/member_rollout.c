@@ -49,7 +49,7 @@ static void end_at_once(const struct step *s, struct rollout_instance *i) {
     i->why = ROLLOUT_WHY_LOST;
   } else if (!is_wanted(s, i->member)) {
     rollout_terminate(i, i->member || !s->target->count ? s->target->why_surplus : s->target->why_replaced);
-  } else if (s->target->lacks_images && i->running) {
+  } else if (s->target->lacks_images && rollout_may_serve(i)) {
     return;
   } else if (is_outdated(s, i) && (!i->placed || s->target->recreate || (!i->leaving && is_down(s, i)))) {
     rollout_terminate(i, s->target->why_replaced);

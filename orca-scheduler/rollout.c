@@ -143,7 +143,7 @@ static bool stops_first(const struct rollout_policy *p) {
   return rollout_forbids_overlap(p) || p->members || (!p->max_surge && p->max_unavailable);
 }
 
-/* Whether the rollout would stop a running instance of the stable revision before its successor's images are on the node. */
+/* Whether the rollout would stop an instance of the stable revision before its successor's images are on the node. */
 static bool waits_for_images(const struct step *s) {
   const struct rollout *r = s->rollout;
   if (!stops_first(&s->in->policy) || !s->in->lacks_images || !s->wanted || !may_start_target(s))
@@ -153,7 +153,7 @@ static bool waits_for_images(const struct step *s) {
 
   for (size_t k = 0; k < s->count; k++) {
     const struct rollout_instance *i = &s->list[k];
-    if (i->can_prefetch && i->running && !i->leaving && keeps_running(i) && i->revision == r->stable_revision)
+    if (i->can_prefetch && rollout_may_serve(i) && !i->leaving && keeps_running(i) && i->revision == r->stable_revision)
       return true;
   }
   return false;
@@ -628,14 +628,14 @@ static void replace_instances(struct step *s) {
     keep = 1;
   scale_down(s, recreate ? 0 : keep);
   bool waits = waits_for_node(s) || waits_for_images(s);
-  if (waits && recreate)
-    return;
   if (recreate) {
-    terminate_all(s, false, describe_replacement(s));
+    if (!waits)
+      terminate_all(s, false, describe_replacement(s));
+
     struct counts t = count_instances(s);
     uint32_t old = MUTANT(RECREATE_AT_ONCE) ? 0 : t.old_existing; /* old and new instances never run at the same time */
     for (size_t k = 0; old && k < s->count; k++)
-      if (keeps_running(&s->list[k]) && !s->list[k].placed) /* created while the old one was lost, which is back */
+      if (keeps_running(&s->list[k]) && is_wanted(s, &s->list[k]) && !s->list[k].placed) /* created while the old one was lost, which is back */
         set_action(&s->list[k], ROLLOUT_DELETE, "an old instance must stop first");
     s->out->create = old ? 0 : subtract(s->wanted, t.existing - (t.old_existing - old));
     return;

@@ -109,6 +109,11 @@ struct rollout_instance {
   bool aside;      /* used by rollout.c alone: not of the revision that is looked at */
 };
 
+/* Whether its container runs, or its agent will start it. */
+static inline bool rollout_may_serve(const struct rollout_instance *instance) {
+  return instance->placed && !instance->ended && !instance->completed;
+}
+
 struct rollout_policy {
   Model__DeployStrategy strategy;
   uint32_t max_unavailable, max_surge;

@@ -1,6 +1,6 @@
 /* How a rollout that stops old instances first waits for its new images. Threads: pure functions.
  *
- *   1. The scheduler keeps the running instances of the stable revision, and stores the phase IMAGE_WAIT_PHASE.
+ *   1. The scheduler keeps the instances of the stable revision, even while they restart, and stores the phase IMAGE_WAIT_PHASE.
  *   2. An API server has their nodes get the images (controllers/pulls/).
  *   3. It stores the result in the Service, in fields that otherwise only canaries use: `stepped_revision` lets the rollout continue, and
  *      `withdrawn_revision` with `withdrawn_reason` rolls it back. */

@@ -49,8 +49,8 @@ static void want(struct rig *r, Model__Service service) {
   rig_run(r);
 }
 
-static void put_node(struct rig *r, enum feature_level level) {
-  rig_put_node(r, "n1", true, UINT64_C(1) << 34, 0);
+static void put_node(struct rig *r, bool ready, enum feature_level level) {
+  rig_put_node(r, "n1", ready, UINT64_C(1) << 34, 0);
   Model__NodeStatus *status = rig_get(r, &model__node_status__descriptor, KEY_NODE_STATUS "n1");
   PB_SET(status, feature_level, level);
   rig_put(r, KEY_NODE_STATUS "n1", &status->base);
@@ -59,7 +59,7 @@ static void put_node(struct rig *r, enum feature_level level) {
 
 /* Revision 1 runs, and revision 2 is deployed. */
 static void start_rollout(struct rig *r, enum kind kind, enum feature_level level) {
-  put_node(r, level);
+  put_node(r, true, level);
   rig_put_volume(r, "data", "n1", MODEL__VOLUME_STATE__VOLUME_READY);
   put_revision(r, 1, kind);
   put_revision(r, 2, kind);
@@ -93,6 +93,46 @@ static void the_old_instance_stays_until_the_image_is_there(void **state) {
     want(r, service);
     assert_state(r, ROLLOUT(PROGRESSING), DRAIN);
   }
+}
+
+static void a_crashed_instance_restarts_until_the_image_is_there(void **state) {
+  for (enum kind kind = RECREATE; kind <= MEMBER; kind++) {
+    rig_teardown(state);
+    rig_setup(state);
+    struct rig *r = *state;
+    start_rollout(r, kind, FEATURE_LEVEL_CURRENT);
+
+    Model__InstanceStatus crashed = *sched_instance_status(rig_instance(r, "db", 1));
+    PB_SET(&crashed, phase, MODEL__PHASE__PHASE_BACKOFF);
+    PB_SET(&crashed, ready, false);
+    PB_SET(&crashed, restarts, 10);
+    rig_put_instance_status(r, "db", &crashed);
+    rig_run(r);
+    r->now += 30000;
+    rig_run(r);
+    assert_true(waits(r));
+    assert_state(r, ROLLOUT(PROGRESSING), RUN);
+
+    Model__Service service = service_at(2);
+    PB_SET(&service, stepped_revision, 2);
+    want(r, service);
+    assert_state(r, ROLLOUT(PROGRESSING), MODEL__DESIRED__DESIRED_STOP);
+  }
+}
+
+static void a_lost_instance_fails_over_during_the_wait(void **state) {
+  struct rig *r = *state;
+  start_rollout(r, RECREATE, FEATURE_LEVEL_CURRENT);
+
+  put_node(r, false, FEATURE_LEVEL_CURRENT);
+  rig_run(r);
+  assert_false(waits(r));
+  assert_non_null(rig_instance(r, "db", 2));
+
+  put_node(r, true, FEATURE_LEVEL_CURRENT); /* it returns before the replacement has a node */
+  rig_run(r);
+  assert_true(waits(r));
+  assert_null(rig_instance(r, "db", 2));
 }
 
 static void a_failed_pull_leaves_the_old_instance(void **state) {
@@ -177,6 +217,8 @@ static void a_rollout_that_starts_first_does_not_wait(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(the_old_instance_stays_until_the_image_is_there),
+      TEST(a_crashed_instance_restarts_until_the_image_is_there),
+      TEST(a_lost_instance_fails_over_during_the_wait),
       TEST(a_failed_pull_leaves_the_old_instance),
       TEST(a_failed_pull_does_not_wait_for_an_unready_old_instance),
       TEST(a_failed_pull_waits_until_new_instances_are_replaced),
