@@ -238,6 +238,30 @@ static enum deploy_step advance_running(const struct api_cache *cache, const str
   return has_to_return(deploy) ? DEPLOY_RETURNS : ends ? DEPLOY_ENDS : changed ? DEPLOY_CHANGED : DEPLOY_WAITS;
 }
 
+bool deploy_kept_instances(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  uint32_t count = 0;
+  struct api_records instances = api_records_of(cache, API_INSTANCES, entry->project, entry->name);
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    if (instance->job)
+      continue;
+    if (instances.mod > deploy->planned_at || instance->desired != MODEL__DESIRED__DESIRED_RUN)
+      return false;
+    if (!entry->before || instance->revision != entry->before->revision || instance->generation != entry->before->generation)
+      return false;
+    count++;
+  }
+  return count && count == entry->before->replicas;
+}
+
+/* Whether the service is as it was before the deploy, ready or not, and the scheduler has seen the revert. */
+static bool has_nothing_to_undo(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, entry->project, entry->name);
+  if (!entry->rolls || !rollout || rollout->revision != entry->before->revision || rollout->generation != entry->before->generation)
+    return false;
+
+  return !entry->before->stopped && deploy_kept_instances(cache, deploy, entry);
+}
+
 static enum deploy_step advance_returning(const struct api_cache *cache, const struct api_stats *stats, Model__Deploy *deploy, bool timed_out) {
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
@@ -245,6 +269,9 @@ static enum deploy_step advance_returning(const struct api_cache *cache, const s
     struct verdict v = {0};
     if (!service || service->revision != entry->before->revision || service->generation != entry->before->generation)
       continue;
+    if (has_nothing_to_undo(cache, deploy, entry))
+      continue;
+
     judge_rollout(cache, stats, service, &v);
     if (v.busy && !v.held && !timed_out)
       return DEPLOY_WAITS;

@@ -32,4 +32,7 @@ int64_t deploy_patience_ms(const struct api_cache *cache, const Model__Deploy *d
 /* Whether a deploy that leaves the service unchanged has nothing to wait for. */
 bool deploy_service_is_settled(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service);
 
+/* Whether a service of an open atomic deploy has exactly the instances that it had before the deploy. */
+bool deploy_kept_instances(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry);
+
 #endif

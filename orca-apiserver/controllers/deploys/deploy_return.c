@@ -14,6 +14,7 @@
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/views/deploy_result.h"
 
 struct way_back {
   struct record_writer *writer;
@@ -131,8 +132,12 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
   struct volume_use use;
   if (!entry->rolls)
     return;
+
   if (release && release->revision == entry->revision)
     deploy_add_note(entry, "changes made by the release command of revision %" PRIu64 " are not reverted", entry->revision);
+  else if (deploy_kept_instances(w->cache, w->deploy, entry))
+    return;
+
   for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
     deploy_add_note(entry, "volume %s keeps any data that containers of revision %" PRIu64 " wrote", use.name, entry->revision);
 }

@@ -393,6 +393,24 @@ static void start_second_revision(struct world *w, const char *query) {
   deploy(w, query, WEB("2"));
 }
 
+static void a_revert_does_not_wait_for_an_untouched_instance(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'volumes':['data:/data']"));
+  put_status(w, "shop", "old", 1, "n1", MODEL__PHASE__PHASE_RUNNING, false);
+  deploy(w, "?atomic", SERVICE("old", "'volumes':['data:/data'],'env':{'V':'2'}"));
+
+  put_rollout(w, "shop", "old", ROLLED_BACK, 2, 1);
+  run_controller(w);
+  put_rollout(w, "shop", "old", MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING, 1, 1);
+  run_controller(w);
+  expect_result(w, 0, "failed");
+
+  size_t count;
+  AUTO_FREE const Model__Deploy **all = deploys_by_age(&w->api.cache, &count);
+  assert_true(all[0]->services[0]->returned);
+  assert_int_equal(all[0]->services[0]->n_notes, 0); /* no new container wrote to the volume */
+}
+
 static void a_retry_clears_steps_and_withdrawals(void **state) {
   struct world *w = *state;
   start_second_revision(w, "");
@@ -535,6 +553,7 @@ int main(void) {
       TEST(a_service_that_is_deployed_again_is_not_reported_as_removed),
       TEST(a_failed_restore_is_not_reported_as_superseded),
       TEST(the_answer_lists_services_that_keep_running),
+      TEST(a_revert_does_not_wait_for_an_untouched_instance),
       TEST(a_retry_clears_steps_and_withdrawals),
       TEST(a_rollback_clears_steps_and_withdrawals),
       TEST(a_return_clears_steps_and_withdrawals),
