@@ -346,7 +346,16 @@ static bool release_has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   return true;
 }
 
+/* In an atomic deploy, the pull can fail while the rollout still waits for a job or its release command. */
+static bool pull_has_failed(const struct step *s) {
+  return s->in->pull_error && (waits_for_images(s) || !may_start_target(s));
+}
+
 static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
+  if (pull_has_failed(s)) {
+    text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->pull_error);
+    return true;
+  }
   if (s->in->dependency_failed && has_to_start(s)) {
     text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->waiting);
     return true;
@@ -355,10 +364,6 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     return release_has_failed(s, why);
   if (s->in->withdrawn && s->rollout->canary_weight) {
     text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->withdrawn);
-    return true;
-  }
-  if (s->in->pull_error && waits_for_images(s)) {
-    text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->pull_error);
     return true;
   }
   for (size_t k = 0; k < s->count && may_start_target(s); k++) {
@@ -413,9 +418,10 @@ static bool runs_only_stable(const struct step *s) {
 
 static void fail(struct step *s, const char *why) {
   struct rollout *r = s->rollout;
-  s->has_nothing_to_undo = waits_for_images(s) && runs_only_stable(s);
+  bool lacks_images = waits_for_images(s) || pull_has_failed(s);
+  s->has_nothing_to_undo = lacks_images && runs_only_stable(s);
 
-  bool may_return = s->in->policy.auto_rollback || s->in->withdrawn || waits_for_images(s);
+  bool may_return = s->in->policy.auto_rollback || s->in->withdrawn || lacks_images;
   bool back = may_return && r->stable_revision && r->stable_revision != r->revision && s->in->stable_known;
   r->state = back ? MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
   text_format_elided(r->reason, sizeof r->reason, "%s", why);

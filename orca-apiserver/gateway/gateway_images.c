@@ -13,6 +13,7 @@
 #include "common/spec/rollout/image_wait.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/images/atomic_pulls.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/volumes/move_revisions.h"
@@ -61,7 +62,10 @@ static bool runs_image(const struct api_cache *cache, const Model__Instance *one
 uint64_t gw_prefetched_revision(const struct api_cache *cache, const Model__Instance *one) {
   const Model__Service *service = api_cache_service(cache, PB_STR(one->project), PB_STR(one->service), NULL);
   const Model__Rollout *rollout = api_cache_rollout(cache, PB_STR(one->project), PB_STR(one->service));
-  return one->desired == MODEL__DESIRED__DESIRED_RUN && image_wait_is_open(service, rollout) ? service->revision : 0;
+  if (one->desired != MODEL__DESIRED__DESIRED_RUN)
+    return 0;
+
+  return image_wait_is_open(service, rollout) || atomic_pulls_include(cache, service) ? service->revision : 0;
 }
 
 static bool instance_needs_image(const struct api_cache *cache, const Model__Instance *one, const char *id) {

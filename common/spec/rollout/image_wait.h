@@ -3,7 +3,9 @@
  *   1. The scheduler keeps the instances of the stable revision, even while they restart, and stores the phase IMAGE_WAIT_PHASE.
  *   2. An API server has their nodes get the images (controllers/pulls/).
  *   3. It stores the result in the Service, in fields that otherwise only canaries use: `stepped_revision` lets the rollout continue, and
- *      `withdrawn_revision` with `withdrawn_reason` rolls it back. */
+ *      `withdrawn_revision` with `withdrawn_reason` rolls it back.
+ *
+ * An atomic deploy can take steps 2 and 3 early, or delay step 3: see orca-apiserver/images/atomic_pulls.h. */
 #ifndef ORCA_COMMON_SPEC_ROLLOUT_IMAGE_WAIT_H
 #define ORCA_COMMON_SPEC_ROLLOUT_IMAGE_WAIT_H
 

@@ -15,6 +15,7 @@
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/controllers/platforms/platforms.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/images/atomic_pulls.h"
 #include "orca-apiserver/images/prefetches.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -28,6 +29,8 @@
 
 struct pull { /* of one rollout; times are the loop's */
   struct prefetches images;
+  enum prefetch_state state;
+  bool is_held; /* by another service of its atomic deploy */
   int64_t seen_at;
   int64_t fails_at; /* 0: no image has failed, or its lookup is running */
 };
@@ -122,6 +125,12 @@ static bool has_just_left(const Model__NodeStatus *status, int64_t now_ms) {
   return status->state != MODEL__NODE_STATE__NODE_READY && llabs(now_ms - status->since_ms) < ABSENCE_MS;
 }
 
+/* The pull of an atomic deploy can be open while the scheduler does not wait, so a failover would not end it. */
+static bool may_have_failed_over(const struct api_cache *cache, const Model__Revision *target) {
+  const Model__Service *service = api_cache_service(cache, target->project, target->name, NULL);
+  return !image_wait_is_open(service, api_cache_rollout(cache, target->project, target->name)) && !*required_node(cache, target);
+}
+
 /* Adds the names of the nodes that can pull to `nodes`. Returns whether the rollout also waits for a node that is down, or whose Docker is.
  *
  * Such a node delays the others only briefly. Without others, only the scheduler ends the wait: by a failover, or at the rollout's timeout. */
@@ -140,7 +149,7 @@ static bool find_nodes(const struct api_cache *cache, const Model__Revision *tar
     any_is_down |= !is_up(node);
     any_has_just_left |= has_just_left(node, now_ms);
   }
-  return nodes->count ? any_has_just_left : any_is_down;
+  return nodes->count || may_have_failed_over(cache, target) ? any_has_just_left : any_is_down;
 }
 
 /* ---- one rollout ---- */
@@ -193,10 +202,20 @@ static void put_result(struct storec_txn *txn, const Model__Service *service, ui
   api_put_service(txn, mod, &changed);
 }
 
+static char *key_of(const Model__Service *service) {
+  return xasprintf("%s/%s %" PRIu64 " %" PRIu64, service->project, service->name, service->revision, service->generation);
+}
+
+/* Accepts NULL. */
+static struct pull *find_pull(const struct pulls *p, const Model__Service *service) {
+  AUTO_FREE char *key = service ? key_of(service) : NULL;
+  return key ? api_smap_get(&p->running, key) : NULL;
+}
+
 /* Takes the rollout's state from `before`, or creates it. */
 static struct pull *keep_pull(struct pulls *p, struct api_smap *before, const Model__Service *service) {
   const struct controller_context *ctx = p->controller.ctx;
-  AUTO_FREE char *key = xasprintf("%s/%s %" PRIu64 " %" PRIu64, service->project, service->name, service->revision, service->generation);
+  AUTO_FREE char *key = key_of(service);
   struct pull *pull = api_smap_take(before, key);
   if (!pull) {
     pull = xmalloc(sizeof *pull);
@@ -205,27 +224,67 @@ static struct pull *keep_pull(struct pulls *p, struct api_smap *before, const Mo
   return *api_smap_slot(&p->running, key) = pull;
 }
 
+/* Steps the service's pull, at most once in a round. */
+static void step_service(struct pulls *p, struct api_smap *before, const Model__Service *service) {
+  const Model__Revision *target = api_cache_revision(p->controller.ctx->cache, service->project, service->name, service->revision);
+  if (!target || !target->spec || find_pull(p, service))
+    return;
+
+  struct pull *pull = keep_pull(p, before, service);
+  pull->state = step_pull(&p->controller, pull, target);
+  pull->is_held = false;
+}
+
 /* ---- all ---- */
 
-static void step_all(struct pulls *p, struct storec_txn *txn) {
+/* Holds the pulls of the deploy until all have succeeded. */
+static void step_atomic_deploy(struct pulls *p, struct api_smap *before, const Model__Deploy *deploy) {
+  const struct api_cache *cache = p->controller.ctx->cache;
+  bool holds = deploy->partial;
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__Service *member = atomic_pulls_member(cache, deploy->services[i]);
+    holds |= member && atomic_pulls_has_failed(cache, member);
+    if (!member || !atomic_pulls_is_due(cache, member))
+      continue;
+
+    step_service(p, before, member);
+    holds |= find_pull(p, member)->state != PREFETCH_READY;
+  }
+
+  for (size_t i = 0; holds && i < deploy->n_services; i++) {
+    struct pull *pull = find_pull(p, atomic_pulls_member(cache, deploy->services[i]));
+    if (pull)
+      pull->is_held = true;
+  }
+}
+
+static void step_all(struct pulls *p) {
   const struct api_cache *cache = p->controller.ctx->cache;
   struct api_smap before = p->running;
   p->running = (struct api_smap){0};
 
   struct api_records services = api_records_with_sandboxes(cache, API_SERVICES);
-  for (const Model__Service *service; (service = api_next(&services));) {
-    if (!image_wait_is_open(service, api_cache_rollout(cache, service->project, service->name)))
-      continue;
-    const Model__Revision *target = api_cache_revision(cache, service->project, service->name, service->revision);
-    if (!target || !target->spec)
-      continue;
+  for (const Model__Service *service; (service = api_next(&services));)
+    if (image_wait_is_open(service, api_cache_rollout(cache, service->project, service->name)))
+      step_service(p, &before, service);
 
-    struct pull *pull = keep_pull(p, &before, service);
-    enum prefetch_state state = step_pull(&p->controller, pull, target);
-    if (state != PREFETCH_PENDING && storec_txn_ops(txn) < RESULTS_MAX)
-      put_result(txn, service, services.mod, state == PREFETCH_FAILED ? pull->images.error : NULL);
-  }
+  struct api_records deploys = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; p->running.count && (deploy = api_next(&deploys));)
+    if (atomic_pulls_are_open(cache, deploy))
+      step_atomic_deploy(p, &before, deploy);
+
   api_smap_clear(&before, pull_free);
+}
+
+static void put_results(const struct pulls *p, struct storec_txn *txn) {
+  struct api_records services = api_records_with_sandboxes(p->controller.ctx->cache, API_SERVICES);
+  for (const Model__Service *service; p->running.count && storec_txn_ops(txn) < RESULTS_MAX && (service = api_next(&services));) {
+    const struct pull *pull = find_pull(p, service);
+    if (pull && pull->state == PREFETCH_FAILED)
+      put_result(txn, service, services.mod, pull->images.error);
+    else if (pull && pull->state == PREFETCH_READY && !pull->is_held)
+      put_result(txn, service, services.mod, NULL);
+  }
 }
 
 static void run(void *arg) {
@@ -238,7 +297,8 @@ static void run(void *arg) {
   }
 
   struct storec_txn *txn = storec_txn_new();
-  step_all(p, txn);
+  step_all(p);
+  put_results(p, txn);
   if (p->running.count)
     controller_run_in(c, EVERY);
 

@@ -63,6 +63,29 @@ def test_a_failed_rollback_is_retried_by_the_same_command() -> None:
 
 
 @pytest.mark.long
+def test_an_atomic_deploy_stops_no_service_if_one_image_is_missing() -> None:
+    def services(image: str, version: int) -> str:
+        database = SERVICE.format(APP).replace("web", "db").replace("data:", "db:") + f'env = {{ VERSION = "{version}" }}\n'
+        release = 'depends_on = ["db"]\n[service.release]\ncommand = ["migrate"]\n' if image != APP else ""
+        return database + SERVICE.format(image) + release
+
+    with Registry() as registry, Cluster() as c:
+        c.deploy("shop", services(APP, 1))
+        before = containers(c), c.running("shop/db")[0]["Id"]
+        image = f"{registry.name}/shop/web:2"
+
+        failed = c.deploy("shop", services(image, 2), "--atomic", check=False)
+
+        output = failed.stdout + failed.stderr
+        assert failed.returncode == 1 and f"node n1 cannot get image {image}" in output
+        assert "volume db keeps" not in output
+        assert (containers(c), c.running("shop/db")[0]["Id"]) == before
+
+        c.deploy("shop", services(APP, 3), "--atomic")
+        assert c.running("shop/db")[0]["Id"] != before[1]
+
+
+@pytest.mark.long
 def test_a_manual_build_on_another_node_is_found() -> None:
     with Registry() as registry, PrivateDocker() as engine, Cluster() as c:
         c.deploy("shop", SERVICE.format(APP))

@@ -8,7 +8,7 @@
 #define RUN MODEL__DESIRED__DESIRED_RUN
 #define DRAIN MODEL__DESIRED__DESIRED_DRAIN
 
-enum kind { RECREATE, NO_SURGE, VOLUME, MEMBER, SURGE };
+enum kind { RECREATE, NO_SURGE, VOLUME, MEMBER, SURGE, RELEASE };
 
 static void put_revision(struct rig *r, uint64_t number, enum kind kind) {
   Model__Volume data = MODEL__VOLUME__INIT, *volumes[] = {&data};
@@ -22,10 +22,16 @@ static void put_revision(struct rig *r, uint64_t number, enum kind kind) {
   PB_SET(&deploy, max_unavailable, kind == NO_SURGE);
   PB_SET(&spec, identity, kind == MEMBER);
 
+  char *command[] = {text("migrate")};
+  Model__ReleaseStep release = MODEL__RELEASE_STEP__INIT;
+  release.command = command;
+  release.n_command = 1;
+  spec.release = kind == RELEASE && number > 1 ? &release : NULL;
+
   data.source = text("data");
   data.target = text("/data");
   spec.volumes = volumes;
-  spec.n_volumes = kind == VOLUME;
+  spec.n_volumes = kind == VOLUME || kind == RELEASE;
   spec.deploy = &deploy;
   rig_put_revision(r, "db", number, &spec, NOW);
 }
@@ -144,6 +150,16 @@ static void a_failed_pull_leaves_the_old_instance(void **state) {
   assert_string_equal(rig_service(r, "db")->rollout->reason, "no such tag");
 }
 
+static void a_failed_pull_does_not_wait_for_the_release_command(void **state) {
+  struct rig *r = *state;
+  start_rollout(r, RELEASE, FEATURE_LEVEL_CURRENT);
+  assert_false(waits(r));
+
+  want(r, withdrawn(service_at(2)));
+  assert_state(r, ROLLOUT(ROLLED_BACK), RUN);
+  assert_string_equal(rig_service(r, "db")->rollout->reason, "no such tag");
+}
+
 static void a_failed_pull_does_not_wait_for_an_unready_old_instance(void **state) {
   struct rig *r = *state;
   start_rollout(r, VOLUME, FEATURE_LEVEL_CURRENT);
@@ -220,6 +236,7 @@ int main(void) {
       TEST(a_crashed_instance_restarts_until_the_image_is_there),
       TEST(a_lost_instance_fails_over_during_the_wait),
       TEST(a_failed_pull_leaves_the_old_instance),
+      TEST(a_failed_pull_does_not_wait_for_the_release_command),
       TEST(a_failed_pull_does_not_wait_for_an_unready_old_instance),
       TEST(a_failed_pull_waits_until_new_instances_are_replaced),
       TEST(a_timeout_leaves_the_old_instance),

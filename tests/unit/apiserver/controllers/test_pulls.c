@@ -1,6 +1,9 @@
 /* Whether the node of an old instance is asked for the new image before a rollout stops that instance. */
+#include "common/cleanup.h"
 #include "common/spec/rollout/image_wait.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/gateway/gateway_images.h"
+#include "orca-apiserver/state/deploy_records.h"
 #include "tests/unit/apiserver/world.h"
 
 struct node {
@@ -229,6 +232,85 @@ static void one_of_several_nodes_is_awaited_only_briefly(void **state) {
   assert_true(continues(w));
 }
 
+/* ---- atomic deploys ---- */
+
+/* shop/db on n1 and shop/web on n2 are changed together. Agents respond at once, but n2 is down. The scheduler has not seen web's change yet. */
+static void start_atomic_deploy(struct world *w, Model__ServiceSpec spec) {
+  connect_agents(w);
+  set_node(w, (struct node){.name = "n2", .down = true, .since_ms = api_now_ms(&w->api)});
+  spec.project = TEXT("shop");
+  spec.name = TEXT("web");
+  put_spec(w, 1, &spec);
+  put_spec(w, 2, &spec);
+  put_instance(w, "shop", "web", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  put_rollout(w, "shop", "web", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 1, 1);
+  put_service(w, "shop", "web", 2, 1);
+  put_service(w, "shop", "db", 2, 1);
+
+  AUTO_PB Model__Deploy *deploy = deploy_new(&w->api.writer, "deploy", "admin");
+  PB_SET(deploy, atomic, true);
+  struct api_records services = api_records(&w->api.cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&services));) {
+    Model__DeployedService *entry = deploy_add_service(deploy, &w->api.cache, "update", service, NULL);
+    PB_SET(entry, rolls, true);
+  }
+  put(w, KEY_DEPLOYS "1", &deploy->base);
+}
+
+static Model__ServiceSpec web_spec(bool stops_first) {
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.image = TEXT("web:1");
+  PB_SET(&spec, host_port, stops_first ? 8080 : 0);
+  return spec;
+}
+
+static void an_atomic_deploy_continues_once_all_have_their_images(void **state) {
+  struct world *w = *state;
+  start_atomic_deploy(w, web_spec(true));
+  assert_false(continues(w));
+  assert_int_equal(gw_prefetched_revision(&w->api.cache, api_cache_instance(&w->api.cache, "shop", "web", 1)), 2);
+
+  set_node(w, (struct node){.name = "n2"}); /* web still does not wait: its release command may need the new db */
+  assert_true(continues(w));
+  assert_int_equal(api_cache_service(&w->api.cache, "shop", "web", NULL)->stepped_revision, 2);
+}
+
+static void a_failure_holds_the_atomic_deploy_until_its_revert(void **state) {
+  struct world *w = *state;
+  start_atomic_deploy(w, web_spec(true));
+  set_node(w, (struct node){.name = "n2"});
+
+  Model__Service web = *api_cache_service(&w->api.cache, "shop", "web", NULL);
+  PB_SET(&web, withdrawn_revision, 2);
+  put(w, KEY_SERVICES "shop/web", &web.base);
+  assert_false(continues(w));
+
+  put_service(w, "shop", "web", 2, 1);
+  put_rollout(w, "shop", "web", MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK, 2, 1);
+  assert_false(continues(w));
+}
+
+static void an_atomic_deploy_does_not_wait_for_a_service_that_starts_first(void **state) {
+  start_atomic_deploy(*state, web_spec(false));
+  assert_true(continues(*state));
+}
+
+static void an_atomic_deploy_does_not_wait_for_a_lost_node_of_a_movable_service(void **state) {
+  start_atomic_deploy(*state, web_spec(true));
+  set_node(*state, (struct node){.name = "n2", .down = true});
+  assert_true(continues(*state));
+}
+
+static void an_atomic_deploy_does_not_wait_for_a_first_build(void **state) {
+  Model__ServiceBuild build = MODEL__SERVICE_BUILD__INIT;
+  Model__ServiceSpec spec = web_spec(true);
+  spec.image = NULL;
+  spec.build = &build;
+
+  start_atomic_deploy(*state, spec);
+  assert_true(continues(*state));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void) {
@@ -241,6 +323,11 @@ int main(void) {
       TEST(the_only_node_is_awaited_while_it_is_down),
       TEST(a_service_can_be_moved_off_a_node_that_is_down),
       TEST(one_of_several_nodes_is_awaited_only_briefly),
+      TEST(an_atomic_deploy_continues_once_all_have_their_images),
+      TEST(a_failure_holds_the_atomic_deploy_until_its_revert),
+      TEST(an_atomic_deploy_does_not_wait_for_a_service_that_starts_first),
+      TEST(an_atomic_deploy_does_not_wait_for_a_lost_node_of_a_movable_service),
+      TEST(an_atomic_deploy_does_not_wait_for_a_first_build),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
