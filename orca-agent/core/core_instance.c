@@ -58,6 +58,15 @@ static bool needs_slot(enum agent_op op) {
   return op == AGENT_OP_CREATE || op == AGENT_OP_START;
 }
 
+/* The container's own value comes first: its spec may have been deleted, or replaced by another service's. */
+static uint64_t stop_grace_ms(const struct agent_instance *i) {
+  if (i->c.id[0] && i->c.has_stop_grace)
+    return i->c.stop_grace_ms;
+
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  return spec ? PB_GET(spec, stop_grace_ms, 10000) : 10000;
+}
+
 /* Returns the action, or NULL if there are too many. */
 static struct agent_action *begin_op(struct agent_step *s, struct agent_instance *i, enum agent_op op) {
   struct agent_action *act = agent_add_action(s, AGENT_ACT_INSTANCE);
@@ -73,8 +82,11 @@ static struct agent_action *begin_op(struct agent_step *s, struct agent_instance
     agent_copy(act->container, sizeof act->container, i->c.id);
   else
     agent_container_name(s->core, i, act->container);
-  const Model__ServiceSpec *spec = agent_instance_spec(i);
-  act->grace_ms = spec ? PB_GET(spec, stop_grace_ms, 10000) : 10000;
+  act->grace_ms = stop_grace_ms(i);
+  if (op == AGENT_OP_CREATE) {
+    i->c.has_stop_grace = true;
+    i->c.stop_grace_ms = act->grace_ms;
+  }
   i->changed_seq = s->core->seq;
   i->died_during_start = i->reassigned = false;
   if (op == AGENT_OP_CREATE || op == AGENT_OP_START)

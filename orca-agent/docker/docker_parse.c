@@ -202,6 +202,12 @@ static void read_exposed(json_t *ports, struct agent_container *c) {
   }
 }
 
+static void read_stop_grace(const json_t *timeout, struct agent_container *c) {
+  json_int_t seconds = json_integer_value(timeout);
+  c->has_stop_grace = json_is_integer(timeout) && seconds >= 0 && seconds <= INT32_MAX;
+  c->stop_grace_ms = c->has_stop_grace ? (uint64_t)seconds * 1000 : 0;
+}
+
 int docker_parse_inspect(const json_t *json, const struct docker_self *self, struct agent_container *ret, struct err *err) {
   struct agent_container c = {.detailed = true};
   const char *id = json_text(json, "Id"), *name = json_text(json, "Name");
@@ -213,6 +219,7 @@ int docker_parse_inspect(const json_t *json, const struct docker_self *self, str
   read_labels(json_object_get(json_object_get(json, "Config"), "Labels"), self, &c);
   read_volumes(json_object_get(json, "Mounts"), &c);
   read_exposed(json_object_get(json_object_get(json, "Config"), "ExposedPorts"), &c);
+  read_stop_grace(json_object_get(json_object_get(json, "Config"), "StopTimeout"), &c);
   c.state = state_of(json_text(state, "Status"));
   c.started_ns = docker_parse_time(json_text(state, "StartedAt"));
   c.finished_ns = docker_parse_time(json_text(state, "FinishedAt"));

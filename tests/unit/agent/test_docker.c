@@ -55,11 +55,11 @@ static void test_inspect(void **state) {
   (void)state;
   struct agent_container c;
   struct err err;
-  json_t *json =
-      json_of("{\"Id\":\"" ID "\",\"Name\":\"/orca-c1-n1-shop-api-3\",\"State\":{\"Status\":\"running\",\"Running\":true,\"Pid\":77,\"ExitCode\":0,"
-              "\"StartedAt\":\"2026-11-21T12:00:00Z\",\"FinishedAt\":\"0001-01-01T00:00:00Z\"},\"Config\":{\"Labels\":{" LABELS "}},"
-              "\"HostConfig\":{\"NetworkMode\":\"orca-c1-shop\"},\"NetworkSettings\":{\"Networks\":{\"other\":{\"IPAddress\":\"1.2.3.4\"},"
-              "\"orca-c1-shop\":{\"IPAddress\":\"172.18.0.2\"}}}}");
+  json_t *json = json_of(
+      "{\"Id\":\"" ID "\",\"Name\":\"/orca-c1-n1-shop-api-3\",\"State\":{\"Status\":\"running\",\"Running\":true,\"Pid\":77,\"ExitCode\":0,"
+      "\"StartedAt\":\"2026-11-21T12:00:00Z\",\"FinishedAt\":\"0001-01-01T00:00:00Z\"},\"Config\":{\"StopTimeout\":60,\"Labels\":{" LABELS "}},"
+      "\"HostConfig\":{\"NetworkMode\":\"orca-c1-shop\"},\"NetworkSettings\":{\"Networks\":{\"other\":{\"IPAddress\":\"1.2.3.4\"},"
+      "\"orca-c1-shop\":{\"IPAddress\":\"172.18.0.2\"}}}}");
   assert_int_equal(docker_parse_inspect(json, &self, &c, &err), 0);
   assert_true(c.ours);
   assert_int_equal(c.state, AGENT_C_RUNNING);
@@ -68,6 +68,8 @@ static void test_inspect(void **state) {
   assert_int_equal(c.number, 3);
   assert_int_equal(c.epoch, 4);
   assert_int_equal(c.pid, 77);
+  assert_true(c.has_stop_grace);
+  assert_int_equal(c.stop_grace_ms, 60000);
   const struct docker_self other = {"c1", "n2"};
   assert_int_equal(docker_parse_inspect(json, &other, &c, &err), 0);
   assert_false(c.ours);
@@ -100,6 +102,7 @@ static void test_hostile_inspect(void **state) {
   assert_false(c.ours);
   assert_int_equal(c.state, AGENT_C_UNKNOWN);
   assert_int_equal(c.exit_code, -1);
+  assert_false(c.has_stop_grace);
   json_decref(json);
   json = json_of("{\"Id\":\"" ID "\",\"State\":{\"Status\":\"running\"},\"Config\":{\"Labels\":{" LABELS "}},\"HostConfig\":{\"NetworkMode\":\"x\"},"
                  "\"NetworkSettings\":{\"Networks\":{\"x\":{\"IPAddress\":\"$(reboot)\"}}}}");

@@ -100,6 +100,8 @@ static void carry_out(struct rig_call *p) {
   if (*i->sidecar) /* shares the network name space of its instance's main container */
     snprintf(p->made.joined, sizeof p->made.joined, "%s", agent_core_instance_of(&rig.core, i)->c.id);
   agent_network_name(&rig.core, revision->spec, p->made.network);
+  p->made.has_stop_grace = true;
+  p->made.stop_grace_ms = PB_GET(revision->spec, stop_grace_ms, 10000);
 }
 
 static enum err_code effect(struct rig_call *p) {

@@ -134,6 +134,35 @@ static void test_an_unconfirmed_volume_is_created_again(void **state) {
   rig_finish();
 }
 
+static void test_a_stop_uses_the_containers_grace_period(void **state) {
+  (void)state;
+  enum { PURGED, UNASSIGNED, AGENT_RESTARTED, REPLACED, CASES };
+  for (int how = 0; how < CASES; how++) {
+    rig_wanted(7, API);
+    PB_SET(agent_core_find(&rig.core, "shop/api.1")->assigned->revision->spec, stop_grace_ms, 60000);
+    rig_run_for(5);
+
+    if (how == AGENT_RESTARTED)
+      rig_replace_agent();
+    if (how == PURGED) {
+      rig.want[API][0].stop = true;
+      Node__Assignment *a = rig_assignment(API, 0);
+      pb_free(a->revision);
+      a->revision = NULL;
+      rig_assign(a);
+      pb_free(a);
+    } else {
+      rig.want[API][0].assigned = how == REPLACED;
+      rig.want[API][0].made++;
+      rig_assign_all();
+    }
+
+    rig_until(AGENT_OP_STOP);
+    assert_int_equal(rig.pending[0]->act.grace_ms, 60000);
+    rig_finish();
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_stop_that_hangs),
@@ -141,6 +170,7 @@ int main(void) {
       cmocka_unit_test(test_an_instance_runs_on_without_its_revision),
       cmocka_unit_test(test_a_replacement_waits_for_the_stop_of_its_volumes_user),
       cmocka_unit_test(test_an_unconfirmed_volume_is_created_again),
+      cmocka_unit_test(test_a_stop_uses_the_containers_grace_period),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
