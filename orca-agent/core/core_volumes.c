@@ -134,8 +134,10 @@ static bool shares_own_volume(const struct agent_core *core, const struct agent_
 static bool may_precede(const struct agent_instance *other, const struct agent_instance *i) {
   if (strcmp(other->project, i->project) != 0)
     return false;
+
+  bool is_deleted = !agent_instance_spec(other); /* its service may have been renamed */
   if (other->want == AGENT_WANT_STOP)
-    return strcmp(other->service, i->service) == 0 && i->c.state == AGENT_C_CREATED;
+    return (is_deleted || strcmp(other->service, i->service) == 0) && i->c.state == AGENT_C_CREATED;
   return other->want == AGENT_WANT_NONE;
 }
 

@@ -37,3 +37,16 @@ def test_a_removal_is_taken_back():
         c.deploy("shop", service.format("other", "c"), "--prune=all", "--yes")
         said = c.ctl("undo").stdout
         assert "shop/db" in said and "shop/web" in said
+
+
+@pytest.mark.long
+def test_a_purge_waits_for_the_last_write() -> None:
+    script = "trap 'sleep 12; echo last >/data/words; exit' TERM; while sleep 1; do :; done"
+    with Cluster() as c:
+        c.deploy("shop", f'[[service]]\nname = "db"\nimage = "{IMAGE}"\ncommand = ["sh", "-c", "{script}"]\nvolumes = ["a:/data"]\nstop_grace = "60s"\n')
+        c.ctl("rm", "--purge", "--yes", "shop/db")
+        wait_for(lambda: not c.containers("shop/db"), 60)
+
+        c.ctl("undo")
+        wait_for(lambda: c.running("shop/db"))
+        assert docker("exec", c.running("shop/db")[0]["Id"], "cat", "/data/words") == "last"

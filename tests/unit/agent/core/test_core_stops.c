@@ -1,4 +1,5 @@
 /* Stops that Docker does not carry out. */
+#include "common/cleanup.h"
 #include "tests/unit/agent/core/core_rig.h"
 
 static void test_a_stop_that_hangs(void **state) {
@@ -163,6 +164,48 @@ static void test_a_stop_uses_the_containers_grace_period(void **state) {
   }
 }
 
+static void test_a_renamed_service_waits_for_the_stop_of_the_deleted_one(void **state) {
+  (void)state;
+  char name[AGENT_NAME_MAX];
+  rig_wanted(7, STORES);
+  rig_until(AGENT_OP_START);
+  agent_copy_name(&rig.core, "shop.v1", name);
+  agent_container_add_volume(&rig.containers[0], name);
+  rig_run_for(5);
+
+  rig.want[STORES][0].stop = true;
+  rig_want(API, 1, 1);
+  Node__Assignment *old = rig_assignment(STORES, 0), *renamed = rig_assignment(API, 0);
+  renamed->revision->spec->volumes = TAKE(old->revision->spec->volumes);
+  renamed->revision->spec->n_volumes = 1;
+  old->revision->spec->n_volumes = 0;
+  pb_free(TAKE(old->revision));
+
+  Node__VolumeBinding binding = NODE__VOLUME_BINDING__INIT, *bindings[] = {&binding};
+  binding.source = PB_BORROW("v1");
+  binding.copy = PB_BORROW("shop.v1");
+  Node__Assignment bound = *renamed;
+  bound.volumes = bindings;
+  bound.n_volumes = 1;
+
+  Node__DesiredState desired = NODE__DESIRED_STATE__INIT;
+  desired.assigned = (Node__Assignment *[]){old, &bound};
+  desired.n_assigned = 2;
+  rig_step(&(struct agent_event){.kind = AGENT_EV_DESIRED, .desired = &desired});
+  pb_free(old);
+  pb_free(renamed);
+
+  struct rig_call *slow = rig.pending[rig.pending_count - 1];
+  assert_int_equal(slow->act.op_kind, AGENT_OP_STOP);
+  slow->due = rig.now + 8 * NS_PER_SEC;
+  rig_run_for(5);
+  assert_int_equal(agent_core_find(&rig.core, "shop/api.1")->c.state, AGENT_C_CREATED);
+
+  rig_run_for(10);
+  assert_int_equal(agent_core_find(&rig.core, "shop/api.1")->c.state, AGENT_C_RUNNING);
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_stop_that_hangs),
@@ -171,6 +214,7 @@ int main(void) {
       cmocka_unit_test(test_a_replacement_waits_for_the_stop_of_its_volumes_user),
       cmocka_unit_test(test_an_unconfirmed_volume_is_created_again),
       cmocka_unit_test(test_a_stop_uses_the_containers_grace_period),
+      cmocka_unit_test(test_a_renamed_service_waits_for_the_stop_of_the_deleted_one),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
