@@ -25,7 +25,8 @@ bool exit_check_needed(const struct container_context *ctx, const struct agent_a
     return false;
 
   bool may_run_once = !i->assigned || agent_instance_runs_once(i);
-  return c->exit_code == 0 || may_run_once;
+  bool may_be_lost = c->exit_code == AGENT_EXIT_LOST && agent_instance_is_job(i);
+  return c->exit_code == 0 || may_run_once || may_be_lost;
 }
 
 static bool on_line(void *arg, const char *text, size_t len) {

@@ -10,6 +10,7 @@
 #define AGENT_NAME_MAX 256
 #define AGENT_SIDECAR_MAX 32
 #define AGENT_EXPOSED_MAX 16
+#define AGENT_EXIT_LOST 255 /* Docker's exit code for a container that was running when the machine went down */
 
 #define AGENT_LABEL_CLUSTER "orca.cluster"
 #define AGENT_LABEL_NODE "orca.node"
@@ -63,7 +64,7 @@ struct agent_container {
   int64_t started_ns, finished_ns; /* Unix time; 0: never */
   int32_t exit_code;
   bool oom_killed;
-  bool interrupted;                    /* it has ended with 0, and Docker does not confirm that it did so by itself */
+  bool interrupted;                    /* it has exited, and Docker does not confirm that it did so by itself */
   uint16_t exposed[AGENT_EXPOSED_MAX]; /* TCP ports of EXPOSE; 0 after the last */
   pid_t pid;
   bool has_stop_grace;

@@ -22,7 +22,7 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
   /* Docker forgets how a container has ended when it restarts. Earlier releases and jobs report no `completed`. */
   if (past->phase == MODEL__PHASE__PHASE_EXITED && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS)
     i->completed |= past->completed || (past->has_exit_code && past->exit_code == 0 && !past->interrupted);
-  i->failed_by_itself |= past->phase == MODEL__PHASE__PHASE_EXITED && past->exit_code != 0;
+  i->failed_by_itself |= past->phase == MODEL__PHASE__PHASE_EXITED && past->exit_code != 0 && !past->interrupted;
   bool has_ended = past->phase == MODEL__PHASE__PHASE_EXITED || (past->phase == MODEL__PHASE__PHASE_STOPPING && past->ended_ms);
   if (agent_instance_is_job(i) && (past->phase == MODEL__PHASE__PHASE_RUNNING || has_ended)) {
     i->ran = true;

@@ -131,6 +131,10 @@ void agent_instance_listed(struct agent_step *s, struct agent_instance *i, const
   i->c.detailed = false;
 }
 
+static bool is_assigned_job(const struct agent_instance *i) {
+  return agent_instance_is_job(i) && agent_instance_is_of_assigned(i);
+}
+
 static void on_inspected(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev) {
   bool name_taken = i->name_taken;
   i->operation_failed = i->name_taken = false;
@@ -193,6 +197,10 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
     i->status_seq = ++s->core->status_seq;
   } else if (c->state == AGENT_C_EXITED && (c->finished_ns > past_time(s, i->exit_handled_ns) || began)) {
     on_exited(s, i, c->exit_code, c->oom_killed && (c->exit_code == KILLED || !i->last_oom), c->finished_ns);
+  } else if (c->state == AGENT_C_EXITED && is_assigned_job(i) && !c->interrupted && !i->forced_restart) {
+    /* An earlier agent process may have reported the exit without its cause. */
+    i->completed |= c->exit_code == 0;
+    i->failed_by_itself |= c->exit_code != 0;
   }
 }
 
@@ -232,10 +240,6 @@ static void mark_network_missing(struct agent_step *s, const struct agent_instan
   struct agent_network *network = i->c.network[0] ? agent_network_for(s, i->c.network, i->project) : NULL;
   if (network && network->state == AGENT_NETWORK_READY)
     network->state = AGENT_NETWORK_NEW;
-}
-
-static bool is_assigned_job(const struct agent_instance *i) {
-  return agent_instance_is_job(i) && agent_instance_is_of_assigned(i);
 }
 
 static void on_started(struct agent_step *s, struct agent_instance *i, const struct agent_event *ev) {

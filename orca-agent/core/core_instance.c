@@ -406,7 +406,8 @@ Model__RestartPolicy agent_instance_restart(const struct agent_instance *i) {
 }
 
 bool agent_instance_was_interrupted(const struct agent_instance *i) {
-  if (i->last_exit && agent_instance_runs_once(i))
+  bool may_be_job = i->assigned ? agent_instance_is_job(i) : i->c.restart == MODEL__RESTART_POLICY__RESTART_NEVER;
+  if ((i->last_exit && agent_instance_runs_once(i)) || (i->last_exit == AGENT_EXIT_LOST && may_be_job))
     return !i->failed_by_itself;
 
   return i->exit_handled_ns && i->last_exit == 0 && !i->completed && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;

@@ -231,6 +231,53 @@ static void test_a_short_run_is_pruned_before_its_inspection(void **state) {
   rig_finish();
 }
 
+static void test_a_power_cut_interrupts_a_run(void **state) {
+  (void)state;
+  for (int power_cut = 0; power_cut < 2; power_cut++) {
+    rig_wanted(5, JOB);
+    rig_run_for(5);
+    rig_report_all();
+    rig_end(&rig.containers[0], AGENT_EXIT_LOST);
+    rig.containers[0].interrupted = power_cut;
+
+    for (int agents = 0; agents < 2; agents++) {
+      rig_replace_agent();
+      rig_run_for(agents ? 0 : 5);
+      if (power_cut && !agents)
+        assert_int_equal(agent_core_find(&rig.core, "shop/job.1")->phase, MODEL__PHASE__PHASE_WAITING);
+
+      rig_assign_all();
+      rig_run_for(5);
+      rig_report_all();
+      assert_int_equal(rig.want[JOB][0].told->phase, MODEL__PHASE__PHASE_EXITED);
+      assert_int_equal(rig.want[JOB][0].told->interrupted, power_cut);
+    }
+
+    assert_int_equal(rig.starts, 1);
+    rig_finish();
+  }
+}
+
+static void test_an_exit_reported_before_its_log_lines_is_not_an_interruption(void **state) {
+  (void)state;
+  for (int32_t code = 0; code <= AGENT_EXIT_LOST; code += AGENT_EXIT_LOST) {
+    rig_wanted(5, JOB);
+    rig_run_for(5);
+    rig_end(&rig.containers[0], code);
+    rig_run_for(5);
+    rig_report_all();
+    rig.want[JOB][0].told->phase = MODEL__PHASE__PHASE_STOPPING;
+
+    rig_replace_agent();
+    rig_assign_all();
+    rig_run_for(5);
+    rig_report_all();
+    assert_int_equal(rig.want[JOB][0].told->phase, MODEL__PHASE__PHASE_EXITED);
+    assert_false(rig.want[JOB][0].told->interrupted);
+    rig_finish();
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_job_is_never_started_again),
@@ -244,6 +291,8 @@ int main(void) {
       cmocka_unit_test(test_a_late_start_overtakes_the_replacement),
       cmocka_unit_test(test_a_whole_run_during_the_replacement),
       cmocka_unit_test(test_a_short_run_is_pruned_before_its_inspection),
+      cmocka_unit_test(test_a_power_cut_interrupts_a_run),
+      cmocka_unit_test(test_an_exit_reported_before_its_log_lines_is_not_an_interruption),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
