@@ -7,6 +7,9 @@
 
 #include "common/text_elide.h"
 
+#define MAY_HAVE_COMPLETED "the run may have completed, so check its effects before you run it again"
+#define AWAITS_NODE "its node cannot be reached: waiting for the result, because the run may have completed"
+
 struct step {
   const struct job_input *in;
   struct job_state *state;
@@ -61,6 +64,13 @@ static struct job_instance *instance_of(const struct step *s, const struct job_r
   return NULL;
 }
 
+static const struct job_run *run_of(const struct step *s, const struct job_instance *i) {
+  for (size_t k = 0; k < s->count; k++)
+    if (s->runs[k].instance == i->number)
+      return &s->runs[k];
+  return NULL;
+}
+
 /* Returns whether the agent may have started it, or may still do so, without having reported it yet. */
 static bool may_still_start(const struct step *s, const struct job_instance *i) {
   return i->never_reported && (i->unreachable_ms || is_ahead(s, add_delay(i->since_ms, JOB_UNSEEN_MS), JOB_UNSEEN_MS));
@@ -110,9 +120,38 @@ static void attempt_failed(struct step *s, struct job_run *run, bool timed_out) 
   record_event(s, JOB_RETRIED, run->number);
 }
 
+static bool may_reschedule(const struct step *s, const struct job_run *run) {
+  return s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
+}
+
+/* When an instance on an unreachable node counts as lost. */
+static int64_t lost_at(const struct step *s, const struct job_instance *i) {
+  const struct job_run *run = run_of(s, i);
+  int64_t earliest = add_delay(i->unreachable_ms, JOB_NODE_LOST_MS);
+  if (!run || job_run_is_over(run->state))
+    return earliest;
+
+  bool is_last_attempt = !may_reschedule(s, run) && run->attempts > s->in->rules.retries + run->rescheduled;
+  if (is_last_attempt)
+    return add_delay(i->unreachable_ms, JOB_RESULT_WAIT_MS);
+  return i->stranded ? JOB_NEVER : earliest;
+}
+
+static int64_t timeout_at(const struct step *s, const struct job_instance *i) {
+  if (!i->placed || !s->in->rules.timeout_ms || i->unreachable_ms)
+    return JOB_NEVER;
+  return add_delay(add_delay(i->since_ms, s->in->rules.timeout_ms), i->outage_ms);
+}
+
+static void await_node(struct step *s, struct job_run *run, const struct job_instance *i) {
+  int64_t overdue_at = add_delay(i->unreachable_ms, JOB_NODE_LOST_MS);
+  if (overdue_at <= s->now)
+    set_reason(run, AWAITS_NODE);
+  wake_at(s, overdue_at);
+}
+
 static void update_run(struct step *s, struct job_run *run) {
   const struct job_instance *i = instance_of(s, run);
-  uint64_t timeout = s->in->rules.timeout_ms;
   if (run->revision_gone && s->in->exists && !(i && i->placed)) {
     set_reason(run, "revision %" PRIu64 " no longer exists", run->revision);
     end_run(s, run, MODEL__RUN_STATE__RUN_FAILED, JOB_FAILED);
@@ -141,20 +180,23 @@ static void update_run(struct step *s, struct job_run *run) {
       end_run(s, run, MODEL__RUN_STATE__RUN_SUCCEEDED, JOB_SUCCEEDED);
       return;
     }
-    if (i->detail && *i->detail)
+    if (i->exit_unknown)
+      set_reason(run, "the container no longer exists: " MAY_HAVE_COMPLETED);
+    else if (i->detail && *i->detail)
       set_reason(run, "%s", i->detail);
     else
       set_reason(run, "exit code %" PRId32, i->exit_code);
     attempt_failed(s, run, false);
   } else if (i->lost || i->ended) {
-    set_reason(run, i->ended ? "it was stopped on its node before it finished" : "its node cannot be reached");
-    run->rescheduled += s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
+    const char *cause = i->ended ? "its node rebooted, Docker restarted or its container was stopped" : "its node cannot be reached";
+    set_reason(run, "%s: " MAY_HAVE_COMPLETED, cause);
+    run->rescheduled += may_reschedule(s, run);
     attempt_failed(s, run, false);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
     set_reason(run, "cannot be started: %s", i->detail ? i->detail : "");
     attempt_failed(s, run, false);
-  } else if (i->placed && timeout && add_delay(i->since_ms, timeout) <= s->now) {
-    set_reason(run, "timed out after %" PRIu64 " s", timeout / 1000);
+  } else if (timeout_at(s, i) <= s->now) {
+    set_reason(run, "timed out after %" PRIu64 " s", s->in->rules.timeout_ms / 1000);
     attempt_failed(s, run, true);
   } else {
     if (i->running && run->state != MODEL__RUN_STATE__RUN_RUNNING) {
@@ -164,11 +206,15 @@ static void update_run(struct step *s, struct job_run *run) {
         run->started_ms = i->started_ms ? i->started_ms : s->now;
       set_reason(run, "%s", "");
       record_event(s, JOB_STARTED, run->number);
-    } else if (!i->running && run->state == MODEL__RUN_STATE__RUN_PENDING) {
-      set_reason(run, "%s", i->detail ? i->detail : "");
     }
-    if (i->placed && timeout)
-      wake_at(s, add_delay(i->since_ms, timeout));
+
+    if (i->unreachable_ms)
+      await_node(s, run, i);
+    else if (run->state == MODEL__RUN_STATE__RUN_PENDING && i->detail)
+      set_reason(run, "%s", i->detail);
+    else
+      set_reason(run, "%s", "");
+    wake_at(s, timeout_at(s, i));
   }
 }
 
@@ -404,10 +450,7 @@ static bool may_have_reader(const struct step *s, const struct job_run *run) {
 static void terminate_instances(struct step *s) {
   for (size_t k = 0; k < s->instance_count; k++) {
     struct job_instance *i = &s->instances[k];
-    const struct job_run *of = NULL;
-    for (size_t n = 0; n < s->count && !of; n++)
-      if (s->runs[n].instance == i->number)
-        of = &s->runs[n];
+    const struct job_run *of = run_of(s, i);
     if (of && !job_run_is_over(of->state))
       continue;
     int64_t kept_until = of ? add_delay(of->ended_ms, JOB_LAST_LINES_MS) : 0;
@@ -479,10 +522,9 @@ void job_step(const struct job_input *in, struct job_state *state, struct job_ru
     struct job_instance *i = &instances[k];
     i->stop = i->drop = i->on_hold = false;
     i->why = "";
-    if (i->unreachable_ms && add_delay(i->unreachable_ms, JOB_NODE_LOST_MS) <= now_ms)
-      i->lost = true;
-    else if (i->unreachable_ms)
-      wake_at(&s, add_delay(i->unreachable_ms, JOB_NODE_LOST_MS));
+    int64_t at = i->unreachable_ms ? lost_at(&s, i) : JOB_NEVER;
+    i->lost |= at <= now_ms;
+    wake_at(&s, at);
   }
   if (in->exists)
     reset_if_replaced(&s);

@@ -13,13 +13,16 @@
  *               the job is stopped, or removed, or another run replaces it         STOPPED
  * A run that waits for a retry has no instance. An instance is stopped when its run has ended or has a newer instance.
  *
+ * Unreachable nodes. The attempt may complete there, so it is lost after JOB_NODE_LOST_MS only if another node can run the next one. Otherwise the
+ * run waits for the node's report: without a limit if it has attempts left, else for JOB_RESULT_WAIT_MS. The result of an ended run never changes.
+ *
  * Ticks. state.next_tick_ms is the next scheduled time. Once it has passed, one run is created (or skipped), and the next tick is the first one after
  * now: one run replaces all missed ticks. Ticks follow the wall clock. They are never earlier than the last one, unless the clock was set back by
  * more than JOB_CLOCK_BACK: then it had been wrong, and the schedule restarts from the current time. A new revision, a new job and a resumed job
  * start with the first tick after the change.
  *
  * One at a time (forbid, replace): no instance is created or placed while another one of the job may still run. An instance on an unreachable node
- * counts as running until it is lost (JOB_NODE_LOST_MS). Requested runs wait; ticks are skipped. At most JOB_LIVE_MAX runs are active at once in any
+ * counts as running until it is lost. Requested runs wait; ticks are skipped. At most JOB_LIVE_MAX runs are active at once in any
  * case. Of consecutive skipped ticks only the first creates an event. The history keeps as many skipped runs as other ended runs, so that neither
  * displaces the other. A time that lies further ahead than possible comes from a wrong clock and counts as passed.
  *
@@ -45,10 +48,11 @@
 #define JOB_LAST_LINES_MS 3000 /* how long an ended instance is kept until its last log lines arrive, or a requested run's for a late reader */
 #define JOB_UNSEEN_MS 5000     /* how long an instance that was stopped before its agent reported it may still start */
 #define JOB_NODE_LOST_MS 30000 /* how long an agent may be unreachable (an upgrade, a network failure) before the attempt fails */
-#define JOB_RESCHEDULES 3u     /* of a run: it may be what kills the nodes */
-#define JOB_LIVE_MAX 100u      /* runs at once, with overlap = allow; beyond it ticks are skipped */
-#define JOB_FORGET_MAX 100u    /* deleted runs per step: the size of a transaction is limited */
-#define JOB_NEW_RUNS 8u        /* new runs per step */
+#define JOB_RESULT_WAIT_MS 300000 /* the same for a run's last attempt: the node may return with its result */
+#define JOB_RESCHEDULES 3u        /* of a run: it may be what kills the nodes */
+#define JOB_LIVE_MAX 100u         /* runs at once, with overlap = allow; beyond it ticks are skipped */
+#define JOB_FORGET_MAX 100u       /* deleted runs per step: the size of a transaction is limited */
+#define JOB_NEW_RUNS 8u           /* new runs per step */
 
 struct job_rules {
   bool scheduled;
@@ -87,13 +91,16 @@ struct job_state {
 struct job_instance {
   uint64_t number;
   bool placed, stopped;   /* has a node; its record says STOP */
-  bool lost;              /* its node was removed, or (set here) has been unreachable for JOB_NODE_LOST_MS */
+  bool lost;              /* its node was removed, or (set here) has been unreachable for too long */
   int64_t unreachable_ms; /* since when its node is unreachable; 0: it is reachable */
+  bool stranded;          /* its node is unreachable, and no other node could run another attempt now */
+  uint64_t outage_ms;     /* duration of its node's last outage since its placement, which does not count toward the timeout */
   bool node_exists, reported;
   bool never_reported; /* its agent has never reported a status */
   bool running, ended, cannot_start;
-  bool interrupted;              /* it has ended with 0 only because Docker or the machine stopped it */
+  bool interrupted;              /* it has ended only because Docker or the machine stopped it */
   const char *dependency_failed; /* why it will never get a node; NULL: it may; borrowed */
+  bool exit_unknown;             /* its container disappeared before its agent saw the exit code */
   bool end_reported;             /* its agent has reported how it ended, with its last log lines */
   int32_t exit_code;
   uint32_t tries;

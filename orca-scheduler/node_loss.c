@@ -16,7 +16,7 @@ int64_t node_loss_docker_at(const struct place_node *node) {
   return down ? node->docker_down_since_ms + NODE_LOSS_DOCKER_MS : 0;
 }
 
-static bool fits_elsewhere(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision) {
+bool node_loss_fits_elsewhere(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision) {
   struct placement_constraints constraints = {0};
   placement_constraints_init(&constraints, state, service, revision);
   bool fits = place_exact(&state->nodes, &constraints.request);
@@ -32,7 +32,7 @@ bool node_loss_evacuates(const struct sched_state *state, struct sched_instance 
   } else if (now < node->fault_since_ms + NODE_LOSS_FAULT_MS) {
     *look_again_ms = node->fault_since_ms + NODE_LOSS_FAULT_MS;
   } else if (!instance->evacuated) { /* asked once: its replacement may take the last room */
-    instance->evacuated = fits_elsewhere(state, instance->service, revision);
+    instance->evacuated = node_loss_fits_elsewhere(state, instance->service, revision);
     instance->service->pending += !instance->evacuated;
   }
   return instance->evacuated;

@@ -25,6 +25,8 @@ bool node_loss_is_suspicious(const struct place_table *nodes);
 
 /* When the node's instances count as lost because its Docker does not answer; 0: it does. */
 int64_t node_loss_docker_at(const struct place_node *node);
+/* Whether a usable node has room for another instance of the revision. */
+bool node_loss_fits_elsewhere(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision);
 /* Whether the instance moves because of its node's fault. Else *look_again_ms may be set, and its service waits for room like one with a pending
  * instance. */
 bool node_loss_evacuates(const struct sched_state *state, struct sched_instance *instance, const struct sched_revision *revision, int64_t now,

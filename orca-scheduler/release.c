@@ -55,10 +55,11 @@ struct release_status release_status(const struct sched_service *service) {
     if (state == MODEL__RUN_STATE__RUN_SUCCEEDED)
       return (struct release_status){.state = ROLLOUT_RELEASE_DONE};
     bool ended = job_run_is_over(state), failed = state == MODEL__RUN_STATE__RUN_FAILED || state == MODEL__RUN_STATE__RUN_TIMED_OUT;
+    bool is_starting = state == MODEL__RUN_STATE__RUN_PENDING && is_placed(service, run);
     if (!found && (!ended || (failed && PB_GET(run, generation, 0) == PB_GET(record, generation, 0)))) {
       found = true;
       ret = (struct release_status){.state = ended ? ROLLOUT_RELEASE_FAILED : ROLLOUT_RELEASE_RUNNING,
-                                    .reason = ended || !is_placed(service, run) ? PB_STR(run->reason) : NULL};
+                                    .reason = is_starting ? NULL : PB_STR(run->reason)};
     }
   }
   if (ret.state == ROLLOUT_RELEASE_RUNNING && has_own_runs(service))

@@ -12,6 +12,8 @@
 #include "common/text_elide.h"
 #include "orca-scheduler/dependencies.h"
 #include "orca-scheduler/job_core.h"
+#include "orca-scheduler/node_loss.h"
+#include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/release.h"
 #include "orca-scheduler/volume_placement.h"
 
@@ -160,6 +162,15 @@ static bool is_of_job(const struct sched_instance *instance) {
   return instance->record && PB_GET(instance->record, job, 0);
 }
 
+static bool could_run_elsewhere(const struct sched_state *state, const struct sched_instance *instance) {
+  const struct sched_revision *revision = sched_instance_revision(instance);
+  if (!revision || revision->gone) /* its run must not wait */
+    return true;
+
+  struct dependency_wait wait;
+  return sched_dependencies_ready(state, instance->service, revision, &wait) && node_loss_fits_elsewhere(state, instance->service, revision);
+}
+
 static void fill_instance(struct run *run, const struct sched_instance *from, struct job_instance *ret) {
   const Model__Instance *record = from->record;
   const Model__InstanceStatus *status = sched_instance_status(from);
@@ -181,6 +192,7 @@ static void fill_instance(struct run *run, const struct sched_instance *from, st
       .ended = phase == MODEL__PHASE__PHASE_EXITED,
       .cannot_start = phase == MODEL__PHASE__PHASE_FAILED,
       .interrupted = status && status->interrupted,
+      .exit_unknown = status && !status->has_exit_code,
       .end_reported = status && status->has_ended_ms,
       .exit_code = status ? PB_GET(status, exit_code, EXIT_UNKNOWN) : EXIT_UNKNOWN,
       .tries = status ? PB_GET(status, restarts, 0) : 0,
@@ -188,6 +200,12 @@ static void fill_instance(struct run *run, const struct sched_instance *from, st
       .started_ms = status ? PB_GET(status, started_ms, 0) : 0,
       .detail = status && *PB_STR(status->reason) ? status->reason : PB_STR(record->reason),
   };
+
+  if (known && !away && node->unreachable_since_ms >= ret->since_ms && node->outage_ms > 0)
+    ret->outage_ms = (uint64_t)node->outage_ms;
+
+  ret->stranded = away && !ret->stopped && !could_run_elsewhere(run->state, from);
+  from->service->pending += ret->stranded; /* it is checked again when resources become free */
 }
 
 /* ---- output of job_core → records ---- */

@@ -624,6 +624,8 @@ void sched_state_set_node_status(struct sched_state *state, const char *name, Mo
     node->docker_down_since_ms = now;
   if (status && is_unreachable(status) && !(old && is_unreachable(old)))
     node->unreachable_since_ms = now;
+  if (old && is_unreachable(old))
+    node->outage_ms = now - node->unreachable_since_ms;
   if (!old || !is_unreachable(old) || PB_GET(old, machine_answers, false))
     node->lost_since_ms = now;
   uint32_t architecture = node->architecture;

@@ -46,6 +46,7 @@ struct place_node {
   const Model__NodeStatus *status; /* borrowed; NULL: never reported */
   uint32_t architecture;           /* of `status`, as in architecture.h; 0: not known */
   int64_t unreachable_since_ms;    /* when the scheduler learned that the node is not READY, by its own clock */
+  int64_t outage_ms;               /* duration of the last period in which it was not READY; valid only while it is READY */
   int64_t lost_since_ms;           /* when the scheduler learned that no daemon of the node is connected; valid only while that holds */
   int64_t docker_down_since_ms;    /* when it learned that Docker does not answer there; valid only while that holds */
   const Model__NodeFault *fault;   /* of `status`: why instances are better off elsewhere; NULL: they are not */

@@ -90,7 +90,8 @@ def test_a_task_whose_node_dies_runs_on_another(cluster):
     cluster.ctl("node", "undrain", "n1")
     n2.cut_power()
     wait_for(lambda: last("again") == ("running", "n1"), 60, every=0.5)
-    assert last("once") == ("failed", "n2")
+    assert last("once") == ("running", "n2")
+    assert "may have completed" in cluster.api("GET", "/api/v1/jobs/once").json()["job"]["runs"][0]["reason"]
 
 
 @contextlib.contextmanager

@@ -218,7 +218,7 @@ static void a_lost_node_costs_an_attempt(void **state) {
   b.now += JOB_NODE_LOST_MS;
   step(&b);
   assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_PENDING);
-  assert_string_equal(b.runs[0].reason, "its node cannot be reached");
+  assert_string_equal(b.runs[0].reason, "its node cannot be reached: the run may have completed, so check its effects before you run it again");
   b.now += 1000;
   step(&b); /* what may still run there is not waited for */
   assert_int_equal(b.runs[0].instance, 2);
@@ -606,6 +606,38 @@ static void times_of_a_clock_that_was_ahead(void **state) {
   assert_true(b.instances[0].stopped);
 }
 
+static void a_run_waits_for_the_result_of_an_unreachable_node(void **state) {
+  (void)state;
+  for (int reschedule = 0; reschedule < 2; reschedule++) {
+    struct bench b;
+    init(&b, NULL);
+    b.in.requested = 1;
+    b.in.rules.reschedule = reschedule;
+    b.in.rules.timeout_ms = 20000;
+    step(&b);
+    starts(&b, 1);
+    step(&b);
+
+    b.instances[0].unreachable_ms = b.now;
+    b.instances[0].stranded = reschedule;
+    int64_t outage = reschedule ? 10 * JOB_RESULT_WAIT_MS : JOB_RESULT_WAIT_MS - 1;
+    b.now += outage;
+    run_until_stable(&b);
+    assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_RUNNING);
+    assert_non_null(strstr(b.runs[0].reason, "may have completed"));
+
+    b.instances[0].unreachable_ms = 0;
+    b.instances[0].outage_ms = (uint64_t)outage;
+    run_until_stable(&b);
+    assert_string_equal(b.runs[0].reason, "");
+
+    ends(&b, 1, 0);
+    run_until_stable(&b);
+    assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_SUCCEEDED);
+    assert_int_equal(b.runs[0].attempts, 1);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(one_that_was_asked_for),
@@ -624,6 +656,7 @@ int main(void) {
       cmocka_unit_test(a_clock_that_was_a_year_ahead),
       cmocka_unit_test(a_job_from_a_year_ahead),
       cmocka_unit_test(times_of_a_clock_that_was_ahead),
+      cmocka_unit_test(a_run_waits_for_the_result_of_an_unreachable_node),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -265,12 +265,12 @@ static void an_unreachable_node(void **state) {
   decide_somehow(w, false);
   assert_int_equal(decide(w), 0); /* its agent may only be starting again */
   assert_int_equal(w->rig.actions.next_ms, w->rig.now + 30000);
-  w->rig.now += 30000;
+  w->rig.now += JOB_RESULT_WAIT_MS;
   decide_somehow(w, false);
   assert_int_equal(runs(w, ticks, 10, &over), 1);
   Model__JobRun *run = job_run(w, 1);
   assert_int_equal(run->state, MODEL__RUN_STATE__RUN_FAILED);
-  assert_string_equal(run->reason, "its node cannot be reached");
+  assert_string_equal(run->reason, "its node cannot be reached: the run may have completed, so check its effects before you run it again");
   assert_string_equal(run->node, "n1");
   free_message(run);
   free_world(w);
@@ -367,7 +367,7 @@ static void a_run_leaves_lost_nodes_three_times(void **state) {
     rig_put_node(&w->rig, next, true, 1 << 30, 0);
     rig_put_node_status(&w->rig, name, false, 1 << 30, 0);
     for (int i = 0; i < 2; i++) { /* until it is lost, and until the next attempt */
-      w->rig.now += JOB_NODE_LOST_MS;
+      w->rig.now += lost <= JOB_RESCHEDULES ? JOB_NODE_LOST_MS : JOB_RESULT_WAIT_MS;
       rig_run(&w->rig);
     }
     Model__JobRun *run = job_run(w, 1);
@@ -394,7 +394,7 @@ static void what_lies_in_the_future(void **state) {
   begin(w);
   assert_int_equal(rig_instance(&w->rig, "j", 1)->record->desired_since_ms, w->rig.now); /* timeouts go by it */
   decide_somehow(w, false);
-  w->rig.now += 30000;
+  w->rig.now += JOB_RESULT_WAIT_MS;
   decide_somehow(w, false);
   Model__JobRun *run = job_run(w, 1);
   assert_int_equal(run->state, MODEL__RUN_STATE__RUN_FAILED);
@@ -442,7 +442,7 @@ static void one_that_was_lost_comes_back(void **state) {
   struct world *w = new_world(3);
   one_runs(w, 2);
   put_node_status(w, false, w->rig.now);
-  w->rig.now += 30000;
+  w->rig.now += JOB_RESULT_WAIT_MS;
   decide_somehow(w, false);
   Model__JobRun *run = job_run(w, 2);
   assert_int_equal(run->instance, 2);
@@ -500,6 +500,33 @@ static void nobody_was_there(void **state) {
   free_world(w);
 }
 
+static void a_run_is_rescheduled_only_when_another_node_can_take_it(void **state) {
+  (void)state;
+  for (int returns = 0; returns < 2; returns++) {
+    struct world *w = new_world(3);
+    w->reschedule = true;
+    one_runs(w, 1);
+    put_node_status(w, false, w->rig.now);
+    decide_somehow(w, false);
+    w->rig.now += 2 * JOB_RESULT_WAIT_MS;
+    decide_somehow(w, false);
+
+    if (returns)
+      put_node_status(w, true, w->rig.now);
+    else
+      rig_put_node(&w->rig, "n2", true, 1 << 30, 0);
+    decide_somehow(w, false);
+    w->rig.now += JOB_RETRY_MS;
+    decide_somehow(w, false);
+
+    Model__JobRun *run = job_run(w, 1);
+    assert_int_equal(run->attempts, returns ? 1 : 2);
+    assert_string_equal(run->node, returns ? "n1" : "n2");
+    free_message(run);
+    free_world(w);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(every_tick_once_whatever_crashes),
@@ -515,6 +542,7 @@ int main(void) {
       cmocka_unit_test(one_that_was_lost_comes_back),
       cmocka_unit_test(one_that_nobody_has_heard_of),
       cmocka_unit_test(nobody_was_there),
+      cmocka_unit_test(a_run_is_rescheduled_only_when_another_node_can_take_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
