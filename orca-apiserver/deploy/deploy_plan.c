@@ -245,6 +245,20 @@ static bool can_reroute(const struct api_cache *cache, const Model__Service *ser
          !feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS);
 }
 
+/* Returns the revision whose containers a new revision with this spec adopts, or NULL. */
+static const Model__Revision *revision_to_adopt(const struct api_cache *cache, const Model__Service *service, const Model__Revision *current,
+                                                const Model__ServiceSpec *spec, const struct api_rebuilt *rebuilt) {
+  if (!service || api_rebuilt_of(rebuilt, spec, service->revision))
+    return NULL;
+  if (can_reroute(cache, service, current, spec))
+    return current;
+
+  const Model__Revision *kept = api_revision_kept_for_pull(cache, service);
+  if (!kept || !spec_same_containers(spec, kept->spec) || api_rebuilt_of(rebuilt, spec, kept->number))
+    return NULL;
+  return feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS) ? NULL : kept;
+}
+
 static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct spec_set *set, const struct api_plan_options *o,
                          struct api_plan *plan) {
   uint64_t mod;
@@ -274,12 +288,12 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->older_secrets = has_older_secrets(cache, spec);
   bool restarts = changes_network(cache, spec, set->cluster) || needs_new_secrets(item, spec, o) || init_job_precedes(cache, set, spec);
-  bool reroutes = !same && can_reroute(cache, old, current, spec) && !api_rebuilt_of(o->rebuilt, spec, old->revision) && !restarts;
-  if (reroutes) {
+  const Model__Revision *adopted = same || restarts ? NULL : revision_to_adopt(cache, old, current, spec, o->rebuilt);
+  if (adopted) {
     item->change = API_CHANGE_UPDATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
-    item->keeps_images_of = old->revision;
-    revision_share_containers(item->revision, current);
+    item->keeps_images_of = adopted->number;
+    revision_share_containers(item->revision, adopted);
   } else if (!same || rebuilt || (deploy_secrets_concern(o->new_secrets, spec) && depends_on_job(cache, spec))) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
@@ -309,7 +323,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     item->service = NULL;
     return;
   }
-  bool replaces = old && !reroutes && (s->revision != old->revision || s->generation != old->generation);
+  bool replaces = old && !adopted && (s->revision != old->revision || s->generation != old->generation);
   item->replaces = replaces;
   item->stop_first = replaces && old->replicas && !old->stopped && spec_binds_node_resource(spec);
   if (rescaled)

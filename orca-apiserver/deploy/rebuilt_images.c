@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
+#include "common/spec/rollout/image_wait.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/pushed_images.h"
 
@@ -90,11 +91,33 @@ static bool is_pinned(const Model__Revision *revision) {
   return revision && revision->n_pushed && !*PB_STR(revision->pushed[0]->key);
 }
 
+const Model__Revision *api_revision_kept_for_pull(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = service ? api_cache_rollout(cache, service->project, service->name) : NULL;
+  if (!image_wait_is_open(service, rollout) || rollout->stable_generation != service->generation)
+    return NULL;
+
+  const Model__Revision *stable = api_cache_revision(cache, service->project, service->name, rollout->stable_revision);
+  return stable && stable->spec ? stable : NULL;
+}
+
+/* A deploy that returns to the image of the kept instances is compared with them. */
+static uint64_t revision_to_compare(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec) {
+  const Model__Revision *kept = api_revision_kept_for_pull(cache, service);
+  const Model__ServiceSpec *current = api_service_spec(cache, service);
+  if (!kept || !current || strcmp(PB_STR(current->image), PB_STR(spec->image)) == 0)
+    return service->revision;
+
+  return strcmp(PB_STR(kept->spec->image), PB_STR(spec->image)) == 0 ? kept->number : service->revision;
+}
+
 static void add_service(struct api_rebuilt *all, const struct api_cache *cache, const Model__ServiceSpec *spec) {
   struct image_ref ref;
   const Model__Service *s = spec->job ? NULL : api_cache_service(cache, spec->project, spec->name, NULL);
   const Model__Job *j = spec->job ? api_cache_job(cache, spec->project, spec->name, NULL) : NULL;
-  uint64_t revision = s ? s->revision : j ? j->revision : 0;
+  uint64_t revision = j ? j->revision : 0;
+  if (s)
+    revision = revision_to_compare(cache, s, spec);
+
   const Model__RevisionStatus *resolved = revision ? api_cache_revision_status(cache, spec->project, spec->name, revision) : NULL;
   bool pulls = spec->has_pull && spec->pull == MODEL__PULL_POLICY__PULL_ALWAYS;
   const Model__Revision *current = revision ? api_cache_revision(cache, spec->project, spec->name, revision) : NULL;

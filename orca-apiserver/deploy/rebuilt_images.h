@@ -16,6 +16,9 @@ struct api_rebuilt {
   size_t count;
 };
 
+/* Returns the stable revision if its instances are kept while the service's rollout waits for images, else NULL. Accepts NULL. */
+const Model__Revision *api_revision_kept_for_pull(const struct api_cache *cache, const Model__Service *service);
+
 /* Calls done once, maybe before returning. Agents that don't answer within two seconds count as unchanged. The set is borrowed until then, and by the
  * result. */
 typedef void api_rebuilt_fn(void *arg, struct api_rebuilt *result); /* taken: api_rebuilt_fini() */

@@ -1,7 +1,10 @@
 """docs/services/releases.md: a rollout that stops first gets the new image while the old instance still runs."""
+import socket
+import time
+
 import pytest
 from docker_images.crafted_images import Image
-from orca import APP, Cluster, docker
+from orca import APP, Cluster, docker, wait_for
 from servers.private_docker import PrivateDocker
 from servers.registry import Registry
 
@@ -60,6 +63,31 @@ def test_a_failed_rollback_is_retried_by_the_same_command() -> None:
         c.ctl("rollback", "shop/web", "--wait")
         assert [one["revision"] for one in c.instances("web") if one["ready"]] == [1]
     docker("rmi", "-f", own_image, check=False)
+
+
+@pytest.mark.long
+def test_the_old_instance_outlasts_a_stalled_pull() -> None:
+    service = SERVICE + 'placement.node = "n2"\n'
+    with socket.create_server(("127.0.0.1", 0)) as stalled, Cluster() as c:
+        def waits() -> bool:
+            return "waiting for the new image" in c.api("GET", "/api/v1/services/web?project=shop").text
+
+        n2 = c.join("n2")
+        c.deploy("shop", service.format(APP))
+        c.deploy("shop", service.format(f"127.0.0.1:{stalled.getsockname()[1]}/shop/web:2"), "--no-wait")
+        wait_for(waits)
+
+        n2.cut_power()
+        wait_for(lambda: n2.state() != "ready", 30)
+        time.sleep(2)  # two rounds of the pull controller
+        assert waits()
+
+        n2.start()
+        restarted = wait_for(lambda: containers(c), 30)
+        assert waits()
+
+        c.deploy("shop", service.format(APP))
+        assert containers(c) == restarted
 
 
 @pytest.mark.long
