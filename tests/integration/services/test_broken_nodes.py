@@ -5,10 +5,11 @@ import json
 import os
 import signal
 import subprocess
+from typing import Any
 
 import pytest
 from masters import three_masters
-from orca import APP, Cluster, docker, wait_for
+from orca import APP, Cluster, busybox_image, docker, wait_for
 from servers.private_docker import PrivateDocker
 
 pytestmark = pytest.mark.long
@@ -167,3 +168,56 @@ def test_a_restart_of_the_proxy_keeps_a_drain_in_progress(cluster):
         cluster.kill("proxy", signal.SIGTERM)
         assert slow.result().status == 200
     wait_for(lambda: old not in docker("ps", "-q", "--no-trunc"), every=0.2)
+
+
+def start_job_on_worker(c: Cluster, engine: PrivateDocker, seconds: int) -> None:
+    image = f"orca-test/migrate-{os.getpid()}:1"
+    busybox_image(image, "sleep")
+    try:
+        engine.load(image)
+    finally:
+        docker("rmi", "-f", image, check=False)
+
+    c.ctl("node", "drain", "n1")
+    c.deploy("shop", f'[[job]]\nname = "migrate"\nimage = "{image}"\nentrypoint = ["/bin/busybox", "sleep", "{seconds}"]\nvolumes = ["data:/data"]\n'
+             'schedule = "@yearly"\nstop_grace = "0s"\n')
+    c.ctl("job", "run", "shop/migrate", "--no-wait")
+    wait_for(lambda: last_run(c).get("state") == "running", 30)
+    c.ctl("node", "undrain", "n1")
+
+
+def last_run(c: Cluster) -> dict[str, Any]:
+    return next(iter(c.api("GET", "/api/v1/jobs/migrate?project=shop").json()["job"]["runs"]), {})
+
+
+def test_a_job_that_completes_without_its_agent_is_not_repeated() -> None:
+    with PrivateDocker() as engine, Cluster() as c:
+        n2 = c.join("n2", docker_socket=engine.socket)
+        start_job_on_worker(c, engine, 8)
+        n2.stop()
+        wait_for(lambda: "may have completed" in last_run(c)["reason"], 60, every=0.5)
+
+        n2.start()
+        wait_for(lambda: last_run(c)["state"] == "succeeded", 30)
+        assert last_run(c)["attempts"] == 1
+
+
+def test_a_job_is_rescheduled_after_a_power_cycle() -> None:
+    with PrivateDocker() as engine, Cluster() as c:
+        n2 = c.join("n2", docker_socket=engine.socket)
+        start_job_on_worker(c, engine, 600)
+        container = engine.docker("ps", "-q", "--filter", "label=orca.instance")
+        process = int(engine.docker("inspect", "-f", "{{.State.Pid}}", container))
+        shim = int(subprocess.check_output(["ps", "-o", "ppid=", str(process)]))
+        containerd = int((engine.dir / "exec/containerd/containerd.pid").read_text())
+
+        n2.cut_power()
+        engine.stop(signal.SIGKILL)
+        for pid in (containerd, shim, process):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        engine.start()
+        assert engine.docker("inspect", "-f", "{{.State.ExitCode}}", container) == "255"
+
+        n2.start()
+        wait_for(lambda: (last_run(c)["state"], last_run(c)["attempts"]) == ("running", 2), 40)
