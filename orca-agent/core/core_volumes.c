@@ -134,11 +134,13 @@ static bool shares_own_volume(const struct agent_core *core, const struct agent_
 static bool may_precede(const struct agent_instance *other, const struct agent_instance *i) {
   if (strcmp(other->project, i->project) != 0)
     return false;
+  if (other->want == AGENT_WANT_NONE)
+    return true;
+  if (other->want == AGENT_WANT_KEEP || i->c.state != AGENT_C_CREATED)
+    return false;
 
-  bool is_deleted = !agent_instance_spec(other); /* its service may have been renamed */
-  if (other->want == AGENT_WANT_STOP)
-    return (is_deleted || strcmp(other->service, i->service) == 0) && i->c.state == AGENT_C_CREATED;
-  return other->want == AGENT_WANT_NONE;
+  bool is_deleted = !agent_instance_spec(other); /* its service may have been renamed; it also writes while it drains */
+  return is_deleted || (other->want == AGENT_WANT_STOP && strcmp(other->service, i->service) == 0);
 }
 
 /* Prevents two containers from writing to one volume. The scheduler normally stops an instance before it starts the replacement, but cannot do so

@@ -164,18 +164,10 @@ static void test_a_stop_uses_the_containers_grace_period(void **state) {
   }
 }
 
-static void test_a_renamed_service_waits_for_the_stop_of_the_deleted_one(void **state) {
-  (void)state;
-  char name[AGENT_NAME_MAX];
-  rig_wanted(7, STORES);
-  rig_until(AGENT_OP_START);
-  agent_copy_name(&rig.core, "shop.v1", name);
-  agent_container_add_volume(&rig.containers[0], name);
-  rig_run_for(5);
-
-  rig.want[STORES][0].stop = true;
-  rig_want(API, 1, 1);
+/* shop/db has been deleted, and shop/api takes over its volume. */
+static void assign_renamed_service(Model__Desired of_deleted) {
   Node__Assignment *old = rig_assignment(STORES, 0), *renamed = rig_assignment(API, 0);
+  PB_SET(old->instance, desired, of_deleted);
   renamed->revision->spec->volumes = TAKE(old->revision->spec->volumes);
   renamed->revision->spec->n_volumes = 1;
   old->revision->spec->n_volumes = 0;
@@ -194,7 +186,25 @@ static void test_a_renamed_service_waits_for_the_stop_of_the_deleted_one(void **
   rig_step(&(struct agent_event){.kind = AGENT_EV_DESIRED, .desired = &desired});
   pb_free(old);
   pb_free(renamed);
+}
 
+static void test_a_renamed_service_waits_for_the_stop_of_the_deleted_one(void **state) {
+  (void)state;
+  char name[AGENT_NAME_MAX];
+  rig_wanted(7, STORES);
+  rig_until(AGENT_OP_START);
+  agent_copy_name(&rig.core, "shop.v1", name);
+  agent_container_add_volume(&rig.containers[0], name);
+  rig_run_for(5);
+
+  rig_want(API, 1, 1);
+  assign_renamed_service(MODEL__DESIRED__DESIRED_DRAIN);
+  rig_run_for(5);
+  assert_int_equal(agent_core_find(&rig.core, "shop/db.1")->c.state, AGENT_C_RUNNING);
+  assert_int_equal(agent_core_find(&rig.core, "shop/api.1")->c.state, AGENT_C_CREATED);
+
+  rig.want[STORES][0].stop = true;
+  assign_renamed_service(MODEL__DESIRED__DESIRED_STOP);
   struct rig_call *slow = rig.pending[rig.pending_count - 1];
   assert_int_equal(slow->act.op_kind, AGENT_OP_STOP);
   slow->due = rig.now + 8 * NS_PER_SEC;
