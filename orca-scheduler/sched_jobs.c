@@ -179,11 +179,12 @@ static void fill_instance(struct run *run, const struct sched_instance *from, st
   bool placed = *PB_STR(record->node) != 0;
   bool known = node && node->record && node->status;
   bool away = known && PB_GET(node->status, state, 0) != MODEL__NODE_STATE__NODE_READY;
+  bool lost_its_volume = (away || phase == MODEL__PHASE__PHASE_WAITING) && volumes_left_node(run->state, from);
   *ret = (struct job_instance){
       .number = from->number,
       .placed = placed,
       .stopped = PB_GET(record, desired, MODEL__DESIRED__DESIRED_RUN) == MODEL__DESIRED__DESIRED_STOP,
-      .lost = placed && (!known || (phase == MODEL__PHASE__PHASE_WAITING && volumes_left_node(run->state, from))),
+      .lost = placed && (!known || lost_its_volume),
       .unreachable_ms = placed && away ? node->unreachable_since_ms : 0,
       .node_exists = node && node->record,
       .reported = status != NULL,

@@ -10,6 +10,7 @@ struct world {
   struct rig rig;
   uint64_t seed, starts;
   bool reschedule; /* of its job */
+  bool has_volume; /* the job mounts shop/data */
 };
 
 static uint64_t below(struct world *w, uint64_t n) {
@@ -69,6 +70,13 @@ static void put_job(struct world *w, const char *schedule, uint64_t requested) {
   rules.schedule = text(schedule);
   PB_SET(&rules, history, 1000);
   rules.has_reschedule = !w->reschedule;
+
+  Model__Volume volume = MODEL__VOLUME__INIT, *volumes[] = {&volume};
+  volume.source = text("data");
+  volume.target = text("/data");
+  spec.volumes = volumes;
+  spec.n_volumes = w->has_volume;
+
   job.project = text("shop");
   job.name = text("j");
   PB_SET(&job, revision, 1);
@@ -527,6 +535,30 @@ static void a_run_is_rescheduled_only_when_another_node_can_take_it(void **state
   }
 }
 
+/* If the old node returned with exit code 0, the run would succeed although its writes are in the abandoned copy. */
+static void an_attempt_ends_when_its_volume_fails_over(void **state) {
+  (void)state;
+  struct world *w = new_world(3);
+  w->has_volume = true;
+  rig_put_volume(&w->rig, "data", "n1", MODEL__VOLUME_STATE__VOLUME_READY);
+  one_runs(w, 1);
+
+  rig_put_node(&w->rig, "n2", true, 1 << 30, 0);
+  put_node_status(w, false, w->rig.now);
+  w->rig.now += 2 * JOB_NODE_LOST_MS;
+  rig_run(&w->rig);
+  Model__JobRun *run = job_run(w, 1);
+  assert_int_equal(run->state, MODEL__RUN_STATE__RUN_RUNNING);
+  free_message(run);
+
+  rig_put_volume(&w->rig, "data", "n2", MODEL__VOLUME_STATE__VOLUME_READY);
+  rig_run(&w->rig);
+  run = job_run(w, 1);
+  assert_int_equal(run->state, MODEL__RUN_STATE__RUN_FAILED);
+  free_message(run);
+  free_world(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(every_tick_once_whatever_crashes),
@@ -543,6 +575,7 @@ int main(void) {
       cmocka_unit_test(one_that_nobody_has_heard_of),
       cmocka_unit_test(nobody_was_there),
       cmocka_unit_test(a_run_is_rescheduled_only_when_another_node_can_take_it),
+      cmocka_unit_test(an_attempt_ends_when_its_volume_fails_over),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
