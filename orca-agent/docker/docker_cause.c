@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/image_ref.h"
 #include "common/text_elide.h"
 #include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/node/rejected_logins.h"
@@ -99,6 +100,11 @@ void docker_cause_first(const char *message, char *out, size_t size) {
 void docker_pull_cause(const char *message, const char *registry, char *out, size_t size) {
   if (strstr(message, "manifest unknown")) {
     snprintf(out, size, "manifest unknown (the tag or digest was not found in the registry)");
+    return;
+  }
+
+  if (image_error_is_rate_limit(message)) { /* the agent looks for this code in the result */
+    snprintf(out, size, "toomanyrequests (the registry's rate limit was exceeded)");
     return;
   }
 

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "common/bus/pb.h"
+#include "common/image_ref.h"
 #include "common/loop.h"
 #include "orca-agent/containers/agent_docker.h"
 #include "orca-agent/docker/docker.h"
@@ -20,7 +21,6 @@
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/docker/docker_lines.h"
 #include "orca-agent/docker/docker_parse.h"
-#include "common/image_ref.h"
 #include "tests/unit/agent/bare_agent.h"
 #include "tests/unit/agent/fake_docker.h"
 
@@ -421,6 +421,14 @@ static void test_cause_of_an_error_comes_first(void **state) {
 
   docker_pull_cause("Get \"https://r.example/v2/\": dial tcp 192.0.2.1:443: connect: connection refused", "r.example", out, sizeof out);
   assert_string_equal(out, "connection refused (dial tcp 192.0.2.1:443: connect)");
+
+  char shortened[256];
+  docker_pull_cause("failed to copy: httpReadSeeker: failed open: unexpected status code https://registry-1.docker.io/v2/library/app/manifests/"
+                    "sha256:0000000000000000000000000000000000000000000000000000000000000000: 429 Too Many Requests - Server message: "
+                    "toomanyrequests: You have reached your pull rate limit. You may increase the limit by authenticating and upgrading: "
+                    "https://www.docker.com/increase-rate-limit",
+                    "docker.io", shortened, sizeof shortened);
+  assert_true(image_error_is_rate_limit(shortened));
 
   static const char *const refusals[] = {"Head \"https://r.example/v2/app/manifests/1\": no basic auth credentials",
                                          "Head \"https://r.example/v2/app/manifests/1\": unauthorized: authentication required"};
