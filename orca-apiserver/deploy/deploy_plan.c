@@ -252,6 +252,8 @@ static const Model__Revision *revision_to_adopt(const struct api_cache *cache, c
     return NULL;
   if (can_reroute(cache, service, current, spec))
     return current;
+  if (current && current->spec && spec_same_containers(spec, current->spec)) /* a routing change must not cancel a redeploy */
+    return NULL;
 
   const Model__Revision *kept = api_revision_kept_for_pull(cache, service);
   if (!kept || !spec_same_containers(spec, kept->spec) || api_rebuilt_of(rebuilt, spec, kept->number))

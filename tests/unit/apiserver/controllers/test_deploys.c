@@ -1,5 +1,6 @@
 /* Deploys from the request to their end: the routes that change hands, results, returns, notices and retention. */
 #include "common/cleanup.h"
+#include "common/spec/rollout/image_wait.h"
 #include "orca-apiserver/controllers/deploys/deploy_round.h"
 #include "orca-apiserver/controllers/notices/notice_events.h"
 #include "orca-apiserver/deploy/redeploy.h"
@@ -411,6 +412,34 @@ static void a_revert_does_not_wait_for_an_untouched_instance(void **state) {
   assert_int_equal(all[0]->services[0]->n_notes, 0); /* no new container wrote to the volume */
 }
 
+static void wait_for_image(struct world *w) {
+  put_rollout(w, "shop", "web", MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING, service_by_id(&w->api.cache, "shop/web")->revision, 1);
+  Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", "web");
+  rollout.phase = PB_BORROW(IMAGE_WAIT_PHASE);
+  PB_SET(&rollout, stable_generation, 1);
+  put(w, KEY_ROLLOUTS "shop/web", &rollout.base);
+}
+
+static void the_previous_configuration_cancels_a_waiting_rollout(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "");
+  wait_for_image(w);
+
+  deploy(w, "", WEB("1"));
+  assert_int_equal(api_cache_revision(&w->api.cache, "shop", "web", 3)->containers_of, 1);
+}
+
+static void a_routing_change_does_not_cancel_a_waiting_redeploy(void **state) {
+  struct world *w = *state;
+  deploy(w, "", WEB("1"));
+  end_rollout(w, "web", COMPLETE);
+  json_decref(answer_to(w, "POST", "/api/v1/services/web/redeploy", "secret-admin", NULL, NULL, NULL, 200));
+  wait_for_image(w);
+
+  deploy(w, "", SERVICE("web", "'env':{'V':'1'},'domains':['a.test']"));
+  assert_int_equal(api_cache_revision(&w->api.cache, "shop", "web", 3)->containers_of, 0);
+}
+
 static void a_retry_clears_steps_and_withdrawals(void **state) {
   struct world *w = *state;
   start_second_revision(w, "");
@@ -554,6 +583,8 @@ int main(void) {
       TEST(a_failed_restore_is_not_reported_as_superseded),
       TEST(the_answer_lists_services_that_keep_running),
       TEST(a_revert_does_not_wait_for_an_untouched_instance),
+      TEST(the_previous_configuration_cancels_a_waiting_rollout),
+      TEST(a_routing_change_does_not_cancel_a_waiting_redeploy),
       TEST(a_retry_clears_steps_and_withdrawals),
       TEST(a_rollback_clears_steps_and_withdrawals),
       TEST(a_return_clears_steps_and_withdrawals),
