@@ -38,10 +38,19 @@ static int check_free(const struct api_cache *cache, const Model__VolumeRecord *
   return 0;
 }
 
+/* A finished run's instance is kept for a few seconds, for readers of its log. */
+static bool is_active_job(const struct api_cache *cache, const Model__Instance *instance) {
+  if (!instance->job || node_is_gone(cache, instance->node))
+    return false;
+
+  const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+  return !status || status->phase != MODEL__PHASE__PHASE_EXITED;
+}
+
 static int check_unused(const struct api_cache *cache, const Model__VolumeRecord *record, bool jobs_only, struct err *err) {
   struct api_records all = volume_instances(cache, record);
   for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
-    if (instance->job && !node_is_gone(cache, instance->node))
+    if (is_active_job(cache, instance))
       return err_set(err, ERR_CONFLICT, "job %s/%s is using volume %s: wait for it to finish", instance->project, instance->service, record->name);
     if (!instance->job && !jobs_only && instance->desired != MODEL__DESIRED__DESIRED_RUN)
       return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s, and is still stopping: retry in a moment", instance->project, instance->service,

@@ -353,6 +353,29 @@ static void a_failed_task_leaves_the_volume_as_it_was(void **state) {
   assert_non_null(strstr(data(w)->last_operation->error, "no space left"));
 }
 
+static void a_finished_job_does_not_block_an_operation(void **state) {
+  struct world *w = *state;
+  struct err err;
+  char key[KEY_MAX];
+  put_ready(w, NULL);
+  put_instance(w, "shop", "db", 1, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+  Model__Instance job = *api_cache_instance(&w->api.cache, "shop", "db", 1);
+  PB_SET(&job, job, true);
+  key_numbered(key, KEY_INSTANCES, "shop", "db", 1);
+  put(w, key, &job.base);
+
+  put_status(w, "shop", "db", 1, "n2", MODEL__PHASE__PHASE_RUNNING, false);
+  struct volume_edit edit = begin(w);
+  assert_int_equal(volume_begin_reset(&edit, data(w), "reset-1", "", &err), -1);
+  assert_non_null(strstr(err.msg, "job shop/db is using volume"));
+  commit(w, &edit);
+
+  put_status(w, "shop", "db", 1, "n2", MODEL__PHASE__PHASE_EXITED, false);
+  edit = begin(w);
+  assert_int_equal(volume_begin_reset(&edit, data(w), "reset-1", "", &err), 0);
+  commit(w, &edit);
+}
+
 static void a_request_through_a_master_with_a_slow_clock_gets_its_whole_timeout(void **state) {
   struct world *w = *state;
   struct err err;
@@ -557,6 +580,7 @@ int main(void) {
       IN_WORLD(only_a_whole_list_loses_a_volume),
       IN_WORLD(a_restore_waits_for_the_users_and_keeps_what_it_replaces),
       IN_WORLD(a_failed_task_leaves_the_volume_as_it_was),
+      IN_WORLD(a_finished_job_does_not_block_an_operation),
       IN_WORLD(a_request_through_a_master_with_a_slow_clock_gets_its_whole_timeout),
       IN_WORLD(the_loader_of_a_failed_restore_does_not_get_the_active_copy),
       IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
