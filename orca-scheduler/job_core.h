@@ -45,9 +45,9 @@
 #define JOB_CANNOT_START 3u /* failures to create a container that end an attempt */
 #define JOB_RETRY_MS 1000   /* doubled with each attempt */
 #define JOB_RETRY_MAX_MS 300000
-#define JOB_LAST_LINES_MS 3000 /* how long an ended instance is kept until its last log lines arrive, or a requested run's for a late reader */
-#define JOB_UNSEEN_MS 5000     /* how long an instance that was stopped before its agent reported it may still start */
-#define JOB_NODE_LOST_MS 30000 /* how long an agent may be unreachable (an upgrade, a network failure) before the attempt fails */
+#define JOB_LAST_LINES_MS 3000    /* how long an ended instance is kept until its last log lines arrive, or a requested run's for a late reader */
+#define JOB_UNSEEN_MS 5000        /* how long an instance that was stopped before its agent reported it may still start */
+#define JOB_NODE_LOST_MS 30000    /* how long an agent may be unreachable (an upgrade, a network failure) before the attempt fails */
 #define JOB_RESULT_WAIT_MS 300000 /* the same for a run's last attempt: the node may return with its result */
 #define JOB_RESCHEDULES 3u        /* of a run: it may be what kills the nodes */
 #define JOB_LIVE_MAX 100u         /* runs at once, with overlap = allow; beyond it ticks are skipped */
