@@ -61,6 +61,11 @@ bool api_failed_output_is_due(const struct api_cache *cache, const char *project
   const Model__Rollout *rollout = failed_rollout(cache, project, service);
   if (!rollout || api_failed_output(cache, project, service).len)
     return false;
+
+  const Model__JobRun *run = api_failed_dependency(cache, project, service);
+  if (run && !api_run_is_final(cache, run))
+    return true;
+
   struct api_records list = api_records_of(cache, API_INSTANCES, project, service);
   for (const Model__Instance *instance; (instance = api_next(&list));)
     if (instance->revision == rollout->revision && instance->desired != MODEL__DESIRED__DESIRED_RUN && api_cache_instance_status(cache, instance))

@@ -9,7 +9,7 @@
 bool api_revision_failed(const struct api_cache *cache, const char *project, const char *service, uint64_t revision);
 /* The last lines of the service's failed revision, borrowed from the cache; empty: there are none. */
 ProtobufCBinaryData api_failed_output(const struct api_cache *cache, const char *project, const char *service);
-/* Whether an instance of the failed revision is still stopping, so that its last lines are not stored yet. */
+/* Whether the last lines are not stored yet: an instance of the failed revision is still stopping, or the job that it needs has only just failed. */
 bool api_failed_output_is_due(const struct api_cache *cache, const char *project, const char *service);
 
 /* The run of the release command that made the rollout fail. NULL: none did. Borrowed from the cache. */

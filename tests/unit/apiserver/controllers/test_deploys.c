@@ -6,6 +6,7 @@
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "tests/unit/apiserver/world.h"
 
@@ -271,6 +272,35 @@ static void a_release_command_is_named(void **state) {
   struct api_request *r = ask(w, "GET", "/api/v1/deploys", "secret-admin", NULL, NULL, NULL);
   assert_non_null(strstr(buf_str(&r->out), "changes made by the release command of revision 2 are not reverted"));
   api_request_unref(r);
+}
+
+static void the_output_of_a_failed_dependency_is_awaited(void **state) {
+  struct world *w = *state;
+  Model__JobState handled = MODEL__JOB_STATE__INIT;
+  PB_SET(&handled, created_ms, 1);
+  PB_SET(&handled, handled, 1);
+  put_job(w, "shop", "migrate", 1, "x:1");
+  put(w, KEY_JOB_STATE "shop/migrate", &handled.base);
+
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "", SERVICE("old", "'domain':'m.test','depends_on':['migrate']"));
+  end_rollout(w, "old", ROLLED_BACK);
+
+  Model__JobRun run = MODEL__JOB_RUN__INIT;
+  run.project = TEXT("shop");
+  run.name = TEXT("migrate");
+  PB_SET(&run, number, 1);
+  PB_SET(&run, revision, 1);
+  PB_SET(&run, instance, 1);
+  PB_SET(&run, state, MODEL__RUN_STATE__RUN_FAILED);
+  put(w, KEY_JOB_RUNS "shop/migrate/0000000001", &run.base);
+  put_instance(w, "shop", "migrate", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  assert_true(api_failed_output_is_due(&w->api.cache, "shop", "old"));
+
+  uint8_t line[] = "no such table";
+  PB_SET(&run, last_lines, ((ProtobufCBinaryData){.len = sizeof line - 1, .data = line}));
+  put(w, KEY_JOB_RUNS "shop/migrate/0000000001", &run.base);
+  assert_false(api_failed_output_is_due(&w->api.cache, "shop", "old"));
 }
 
 static void the_successor_of_a_deleted_service_does_not_return(void **state) {
@@ -574,6 +604,7 @@ int main(void) {
       TEST(a_leaving_service_stays_when_its_successor_is_deleted),
       TEST(rules_and_numbers_return),
       TEST(a_release_command_is_named),
+      TEST(the_output_of_a_failed_dependency_is_awaited),
       TEST(the_successor_of_a_deleted_service_does_not_return),
       TEST(a_service_that_an_earlier_deploy_has_removed_is_not_brought_back),
       TEST(a_returning_deploy_does_not_delay_a_later_removal),
