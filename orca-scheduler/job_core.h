@@ -48,7 +48,7 @@
 #define JOB_LAST_LINES_MS 3000    /* how long an ended instance is kept until its last log lines arrive, or a requested run's for a late reader */
 #define JOB_UNSEEN_MS 5000        /* how long an instance that was stopped before its agent reported it may still start */
 #define JOB_NODE_LOST_MS 30000    /* how long an agent may be unreachable (an upgrade, a network failure) before the attempt fails */
-#define JOB_RESULT_WAIT_MS 300000 /* the same for a run's last attempt: the node may return with its result */
+#define JOB_RESULT_WAIT_MS 300000 /* JOB_NODE_LOST_MS for a run's last attempt: the node may return with its result */
 #define JOB_RESCHEDULES 3u        /* of a run: it may be what kills the nodes */
 #define JOB_LIVE_MAX 100u         /* runs at once, with overlap = allow; beyond it ticks are skipped */
 #define JOB_FORGET_MAX 100u       /* deleted runs per step: the size of a transaction is limited */

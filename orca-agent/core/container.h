@@ -68,7 +68,7 @@ struct agent_container {
   uint16_t exposed[AGENT_EXPOSED_MAX]; /* TCP ports of EXPOSE; 0 after the last */
   pid_t pid;
   bool has_stop_grace;
-  uint64_t stop_grace_ms;                /* that it was created with */
+  uint64_t stop_grace_ms;                /* the value that it was created with */
   char secrets[AGENT_SECRETS_LABEL_MAX]; /* its label, unparsed */
   char health[AGENT_HEALTH_MAX];         /* likewise; "" for a container of a version that had no default probes */
 };

@@ -39,9 +39,9 @@ static bool explain_program(const char *message, char *out, size_t size) {
 
 struct cause {
   const char *text;
-  const char *subject; /* the clauses before it */
+  const char *subject; /* the text before the cause */
   int subject_length;
-  const char *rest; /* what follows it */
+  const char *rest; /* the text after the cause */
 };
 
 /* Finds a known cause that is not at the beginning of the message. */

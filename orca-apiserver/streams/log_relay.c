@@ -45,7 +45,7 @@ struct source { /* one instance; with `previous` or `requests`, one node */
   bool known; /* it still exists in the store */
   bool held, told_away, in_pieces;
   bool end_lost; /* its container was removed before the agent had read all of its log */
-  bool counted;  /* by run_output_instance_ended() */
+  bool counted;  /* run_output_instance_ended() was called */
   int64_t retry_at;
   char note[200]; /* to be written after the buffered lines */
 };

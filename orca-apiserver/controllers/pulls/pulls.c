@@ -30,7 +30,7 @@
 struct pull { /* of one rollout; times are the loop's */
   struct prefetches images;
   enum prefetch_state state;
-  bool is_held; /* by another service of its atomic deploy */
+  bool is_held; /* it waits for another service of its atomic deploy */
   int64_t seen_at;
   int64_t fails_at; /* 0: no image has failed, or its lookup is running */
 };
