@@ -8,6 +8,8 @@ from container_probe import service
 from orca import Cluster, busybox_image, docker, wait_for
 from servers.role_service import APPLETS, Container, Session, address_in, database, timed, who_answers
 
+# Test clusters have the same service addresses and share the host's connection tracking, so one would reset another's connections to a role.
+pytestmark = pytest.mark.xdist_group("roles")
 IMAGE = f"orca-test/roles:run-{os.getpid()}"
 NODE_PORT = 31432
 ARCHIVE = r"""mkdir -p /www/cgi-bin; echo '#!/bin/sh' >/www/cgi-bin/archive; cat >>/www/cgi-bin/archive <<'END'
