@@ -33,7 +33,7 @@ void nftables_cancel(struct nftables_call *call); /* `done` is not called; the c
 bool nftables_has_chain(const char *table, const char *chain);
 bool nftables_lacks_chain(const char *table, const char *chain);
 
-/* Reads a table of the family ip from the kernel, without starting a program. A missing table or set is empty. `set` may be NULL.
+/* Reads an IPv4 nftables table from the kernel, without starting a program. A missing table or set is empty. `set` may be NULL.
  * Returns false if the kernel does not answer, or if a transaction has interrupted the read. */
 bool nftables_summarize(const char *table, const char *set, struct table_summary *ret);
 

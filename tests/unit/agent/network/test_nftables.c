@@ -109,7 +109,7 @@ static void test_a_hung_nft_holds_nothing_up(void **state) {
   loop_free(loop);
 }
 
-/* Runs the commands, and returns whether table t still matches. */
+/* Runs the nft commands, and returns whether the test table still matches its expected summary. */
 static bool matches_after(const char *commands, const struct table_summary *expected) {
   struct table_summary found;
   assert_string_equal(call_nft(nftables_run, commands).err.msg, "");
