@@ -329,7 +329,9 @@ def test_job_run_prints_the_lines_of_a_run_that_ended_during_an_outage(cluster: 
     with subprocess.Popen([str(BIN / "orcactl"), "job", "run", "shop/late"], env=cluster.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                           text=True) as run:
         assert run.stdout and run.stdout.readline() == "first\n"
+        deadline = time.monotonic() + 60
         while cluster.running("shop/late"):  # the supervisor restarts the API server
+            assert time.monotonic() < deadline, "the run did not end"
             with contextlib.suppress(ProcessLookupError, FileNotFoundError, ValueError):
                 cluster.kill("apiserver")
             time.sleep(0.05)
