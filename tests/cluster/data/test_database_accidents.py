@@ -1,8 +1,8 @@
 """A PostgreSQL with three members and writers on every node goes through 20 accidents. No acknowledged row is lost, two primaries never both
 acknowledge commits, and every member returns by itself.
 
-ORCA_ACCIDENT_SEED chooses their order and details; ORCA_ACCIDENTS=N ends after N of them, and ORCA_ACCIDENT=NAME,… runs only those. A power cut ends
-every process of a machine at once, but the host's page cache outlives it: a missing fsync does not show here."""
+ORCA_ACCIDENT_SEED chooses their order and details; ORCA_ACCIDENTS=N ends each half after N of them, and ORCA_ACCIDENT=NAME,… runs only those.
+A power cut ends every process of a machine at once, but the host's page cache outlives it: a missing fsync does not show here."""
 import os
 import random
 import subprocess
@@ -136,11 +136,20 @@ def archive(tmp_path):
     subprocess.run(["umount", tmp_path], check=True)
 
 
-def test_no_accident_loses_an_acknowledged_row(archive):
-    chance = random.Random(SEED)
-    chosen = chance.sample(ACCIDENTS, int(os.environ.get("ORCA_ACCIDENTS", len(ACCIDENTS))))
+def sequences():
+    """Each half is a shard, because all accidents take more than 20 minutes."""
     if "ORCA_ACCIDENT" in os.environ:
-        chosen = [globals()[name] for name in os.environ["ORCA_ACCIDENT"].split(",")]
+        return {"named": [globals()[name] for name in os.environ["ORCA_ACCIDENT"].split(",")]}
+
+    order = random.Random(SEED).sample(ACCIDENTS, len(ACCIDENTS))
+    middle = len(order) // 2
+    return {"first": order[:middle], "second": order[middle:]}
+
+
+@pytest.mark.parametrize("sequence", sequences())
+def test_no_accident_loses_an_acknowledged_row(archive, sequence):
+    chance = random.Random(f"{SEED} {sequence}")
+    chosen = sequences()[sequence][:int(os.environ.get("ORCA_ACCIDENTS", len(ACCIDENTS)))]
     with Machines(volumes=[f"{archive}:/mnt/archive"], keep_addresses=True) as machines:
         databases = three_members(machines, "--archive /mnt/archive", {'"4GiB"': '"64MiB"'})
         for number, accident in enumerate(chosen, 1):
