@@ -9,6 +9,7 @@
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/job_core.h"
+#include "common/spec/rollout/current.h"
 
 #define CHAIN_MAX 64u           /* jobs that wait for one another; stored records may have a circle */
 #define UNPROBED_START_MS 30000 /* how long a service without a probe may still be starting once it counts as ready */
@@ -28,9 +29,7 @@ static const Model__Rollout *rollout_of(const struct sched_service *service) {
 
 static bool is_rolling_out(const struct sched_service *service) {
   const Model__Rollout *rollout = rollout_of(service);
-  return !service->record->stopped &&
-         (!rollout || rollout->revision != service->record->revision || rollout->generation != service->record->generation ||
-          rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING);
+  return !service->record->stopped && (!rollout_is_current(rollout, service->record) || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING);
 }
 
 /* The target of a rollback has been complete, too. */

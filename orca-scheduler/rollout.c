@@ -138,15 +138,10 @@ static bool runs_stable(const struct step *s) {
          !may_start_target(s);
 }
 
-/* Whether an old instance stops before its successor starts: the two must not overlap, share a member's identity, or have no surge to overlap in. */
-static bool stops_first(const struct rollout_policy *p) {
-  return rollout_forbids_overlap(p) || p->members || (!p->max_surge && p->max_unavailable);
-}
-
 /* Whether the rollout would stop an instance of the stable revision before its successor's images are on the node. */
 static bool waits_for_images(const struct step *s) {
   const struct rollout *r = s->rollout;
-  if (!stops_first(&s->in->policy) || !s->in->lacks_images || !s->wanted || !may_start_target(s))
+  if (!rollout_stops_first(&s->in->policy) || !s->in->lacks_images || !s->wanted || !may_start_target(s))
     return false;
   if (r->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || !s->in->stable_known || r->stable_revision == r->revision)
     return false;

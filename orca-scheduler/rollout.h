@@ -46,6 +46,7 @@
 
 #include "common/spec/members.h"
 #include "proto/model.pb-c.h"
+#include "common/spec/rollout/policy.h"
 
 #define ROLLOUT_TEXT 320
 #define ROLLOUT_WHY_LOST "rescheduled because its node is unreachable"
@@ -112,20 +113,6 @@ struct rollout_instance {
 /* Whether its container runs, or its agent will start it. */
 static inline bool rollout_may_serve(const struct rollout_instance *instance) {
   return instance->placed && !instance->ended && !instance->completed;
-}
-
-struct rollout_policy {
-  Model__DeployStrategy strategy;
-  uint32_t max_unavailable, max_surge;
-  uint64_t timeout_ms, keep_ms;
-  bool auto_rollback;
-  bool stop_first; /* binds a host port or a volume */
-  bool members;
-};
-
-/* Whether an old instance and its successor must never run at the same time. */
-static inline bool rollout_forbids_overlap(const struct rollout_policy *policy) {
-  return policy->stop_first || policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
 }
 
 struct rollout_input {

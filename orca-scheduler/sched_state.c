@@ -303,17 +303,7 @@ static struct sched_revision *new_revision(struct sched_state *state, uint64_t n
     state->avoiding++;
   needs_resources(spec, &revision->need);
   const Model__DeployPolicy none = MODEL__DEPLOY_POLICY__INIT, *deploy = spec->deploy ? spec->deploy : &none;
-  revision->policy = (struct rollout_policy){
-      .strategy = PB_GET(deploy, strategy, MODEL__DEPLOY_STRATEGY__ROLLING),
-      .max_unavailable = PB_GET(deploy, max_unavailable, 0),
-      .max_surge = PB_GET(deploy, max_surge, 1),
-      .timeout_ms = PB_GET(deploy, timeout_ms, 300000),
-      .keep_ms = PB_GET(deploy, keep_ms, 600000),
-      .auto_rollback = PB_GET(deploy, auto_rollback, 1),
-      /* Ports of network = "host" are bound on the node too. */
-      .stop_first = spec_binds_node_resource(spec) || revision->need.ports_of,
-      .members = spec_has_members(spec),
-  };
+  revision->policy = rollout_policy_of(spec);
   revision->min_ready_ms = PB_GET(deploy, min_ready_ms, 5000);
   uint64_t request_limit = spec->proxy ? PB_GET(spec->proxy, timeout_ms, 60000) : 60000;
   revision->drain_limit_ms = request_limit > UINT64_MAX - DRAIN_EXTRA_MS ? UINT64_MAX : request_limit + DRAIN_EXTRA_MS;

@@ -1,10 +1,11 @@
 #include "orca-apiserver/images/atomic_pulls.h"
 
 #include "common/bus/pb.h"
-#include "common/spec/members.h"
 #include "common/spec/rollout/image_wait.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "common/spec/rollout/current.h"
+#include "common/spec/rollout/policy.h"
 
 static const Model__Rollout *rollout_of(const struct api_cache *cache, const Model__Service *service) {
   return api_cache_rollout(cache, service->project, service->name);
@@ -13,18 +14,14 @@ static const Model__Rollout *rollout_of(const struct api_cache *cache, const Mod
 /* A rollout that the scheduler has not seen yet counts as progressing. */
 static Model__RolloutState state_of(const struct api_cache *cache, const Model__Service *service) {
   const Model__Rollout *rollout = rollout_of(cache, service);
-  bool is_current = rollout && rollout->revision == service->revision && rollout->generation == service->generation;
-  return is_current ? rollout->state : MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
+  return rollout_is_current(rollout, service) ? rollout->state : MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
 }
 
 /* Predicts the scheduler's decision to wait for images. */
 static bool stops_first(const Model__ServiceSpec *spec) {
-  const Model__DeployPolicy none = MODEL__DEPLOY_POLICY__INIT, *deploy = spec->deploy ? spec->deploy : &none;
-  Model__DeployStrategy strategy = PB_GET(deploy, strategy, MODEL__DEPLOY_STRATEGY__ROLLING);
-  if (strategy != MODEL__DEPLOY_STRATEGY__ROLLING)
-    return strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
-
-  return spec_binds_node_resource(spec) || spec_has_members(spec) || (!PB_GET(deploy, max_surge, 1) && deploy->max_unavailable);
+  struct rollout_policy policy = rollout_policy_of(spec);
+  bool runs_beside = policy.strategy == MODEL__DEPLOY_STRATEGY__CANARY || policy.strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN;
+  return !runs_beside && rollout_stops_first(&policy);
 }
 
 static bool is_running(const Model__Deploy *deploy) {

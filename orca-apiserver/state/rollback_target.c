@@ -5,25 +5,22 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "common/spec/rollout/current.h"
 
 bool revision_awaits_build(const Model__Revision *revision) {
   return revision && revision->spec && spec_awaits_build(revision->spec);
 }
 
-static bool is_at_target(const Model__Rollout *rollout, const Model__Service *service) {
-  return rollout && rollout->revision == service->revision && rollout->generation == service->generation;
-}
-
 bool service_rollout_has_failed(const struct api_cache *cache, const Model__Service *service) {
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-  return is_at_target(rollout, service) && (rollout_is_reverted(rollout) || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED);
+  return rollout_is_current(rollout, service) && (rollout_is_reverted(rollout) || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED);
 }
 
 /* Only the deploy record distinguishes a rollback to the stable revision from a restart. */
 static bool is_returning_to_stable(const struct api_cache *cache, const Model__Service *service, const Model__Rollout *rollout) {
   if (service->revision != rollout->stable_revision)
     return false;
-  if (is_at_target(rollout, service) && rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE)
+  if (rollout_is_current(rollout, service) && rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE)
     return false;
 
   struct api_records deploys = api_records(cache, API_DEPLOYS);

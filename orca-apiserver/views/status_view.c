@@ -18,6 +18,7 @@
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/role_view.h"
+#include "common/spec/rollout/current.h"
 
 const char *api_rollout_state_text(Model__RolloutState state) {
   switch (state) {
@@ -79,10 +80,6 @@ const char *api_phase_text(const Model__Instance *instance, const Model__Instanc
   if (status && status->phase == MODEL__PHASE__PHASE_WAITING && secrets_is_waiting(status))
     return "pending";
   return status ? phase_text(status->phase) : "assigned";
-}
-
-static bool rollout_is_current(const Model__Rollout *rollout, const Model__Service *service) {
-  return rollout && rollout->revision == service->revision && rollout->generation == service->generation;
 }
 
 static bool has_given_up(const Model__Rollout *rollout) {

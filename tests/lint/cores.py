@@ -9,6 +9,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = {
     "common/spec/engines": ["engine.o", "backup_rules.o", "template_hooks.o"],
+    "common/spec/rollout": ["policy.o"],
     "orca-apiserver/helpers/acme": ["preflight.o", "dns_answer.o", "lego_error.o"],
     "orca-agent/helpers/update": ["apt_error.o", "daemon_watch.o"],
     "orca-apiserver/helpers/git": ["submodule.o", "watched_files.o"],

@@ -13,12 +13,13 @@
 #include <string.h>
 
 #include "proto/model.pb-c.h"
+#include "common/spec/rollout/current.h"
 
 #define IMAGE_WAIT_PHASE "waiting for the new image" /* daemons compare it: do not reword it */
 
 /* Whether the service's current rollout is between steps 1 and 3. Accepts NULL. */
 static inline bool image_wait_is_open(const Model__Service *service, const Model__Rollout *rollout) {
-  if (!service || !rollout || rollout->revision != service->revision || rollout->generation != service->generation)
+  if (!service || !rollout_is_current(rollout, service))
     return false;
   if (service->stepped_revision == service->revision || service->withdrawn_revision == service->revision)
     return false;

@@ -15,6 +15,7 @@
 #include "orca-apiserver/controllers/scaling/scale_schedule.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "common/spec/rollout/current.h"
 
 #define EVERY NS_PER_SEC
 #define FRESH_MS 40000      /* older figures of an instance count as missing */
@@ -153,8 +154,8 @@ static void measure_requests(const struct round *r, const char *id, struct servi
 /* It would complete without instances, although the revision may not work. */
 static bool has_open_rollout(const struct api_cache *cache, const Model__Service *service) {
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-  return rollout && (rollout->revision != service->revision || rollout->generation != service->generation ||
-                     (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && !rollout->canary_ready));
+  return rollout &&
+         (!rollout_is_current(rollout, service) || (rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && !rollout->canary_ready));
 }
 
 static void scale(struct round *r, const char *id, const Model__Service *service, uint64_t mod, const Model__ServiceSpec *spec,

@@ -5,11 +5,12 @@
 #include "common/spec/edits/spec_fields.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "common/spec/rollout/current.h"
 
 /* Without an automatic rollback, instances of the failed revision may be serving, so its settings still count. */
 static const Model__ServiceSpec *find_fallback(const struct api_cache *cache, const Model__Service *service) {
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-  if (!rollout || rollout->revision != service->revision || rollout->generation != service->generation)
+  if (!rollout_is_current(rollout, service))
     return NULL;
   if (rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK && rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK)
     return NULL;

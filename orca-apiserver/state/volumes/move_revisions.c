@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "common/spec/rollout/current.h"
 
 static bool is_listed(const struct move_revisions *revisions, const Model__Revision *revision) {
   for (size_t i = 0; i < revisions->count; i++)
@@ -56,7 +57,7 @@ struct startable {
 /* During a rollout the stable revision counts too: it runs until the release command has ended, and after a rollback. After a failure without a
  * rollback, the instances show which revision the scheduler runs: the stable one only if a release command or a job has failed. */
 static struct startable find_startable(const struct api_cache *cache, const Model__Service *service, const Model__Rollout *rollout) {
-  if (!rollout || rollout->revision != service->revision || rollout->generation != service->generation)
+  if (!rollout_is_current(rollout, service))
     return (struct startable){.target = true, .stable = rollout != NULL};
   if (rollout_is_reverted(rollout))
     return (struct startable){.stable = true};
