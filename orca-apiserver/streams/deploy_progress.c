@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rollout/current.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/state/failed_output.h"
@@ -93,6 +94,16 @@ static void write_progress(struct followed *one, const struct api_view *v, struc
   if (release)
     api_json_u64(&json, "release_run", release); /* its output: /services/NAME/logs?run=N */
   api_event_end(&json);
+}
+
+/* Until the scheduler has seen the deploy, the rollout record describes an earlier rollout, which may have failed too. */
+static bool is_followed_rollout(const struct follow *f, const struct api_view *v) {
+  if (!v->rollout || rollout_is_current(v->rollout, v->service))
+    return true;
+
+  const Model__Deploy *deploy = f->own ? f->own : api_record(v->cache, API_DEPLOYS, f->id, NULL);
+  const Model__DeployedService *entry = deploy ? deploy_find_service(deploy, v->service->project, v->service->name) : NULL;
+  return entry && entry->revision == v->rollout->revision && entry->generation == v->rollout->generation;
 }
 
 static void keep_failure(const struct api_cache *cache, struct followed *one) {
@@ -254,7 +265,8 @@ static enum api_piece fill(void *arg, struct buf *out) {
       continue;
     api_view(cache, &f->api->stats, service, &v);
     write_progress(&f->list[i], &v, out);
-    keep_failure(cache, &f->list[i]);
+    if (is_followed_rollout(f, &v))
+      keep_failure(cache, &f->list[i]);
   }
   if (f->own && deploy_is_open(f->own))
     advance_own(f);

@@ -76,18 +76,25 @@ static uint64_t rollback_origin(const struct api_cache *cache, const Model__Serv
   return to == old->revision && rollout && rollout->stable_revision ? rollout->stable_revision : old->revision;
 }
 
-static void note_earlier_failure(const struct api_cache *cache, const Model__Service *old, uint64_t to, struct buf *note) {
-  if (to == old->revision)
+static void note_earlier_failure(const struct api_cache *cache, const Model__Service *old, const Model__Service *service, struct buf *note) {
+  uint64_t to = service->revision;
+  if (to == old->revision) {
     buf_printf(note, "retrying revision %" PRIu64 ", whose last rollout failed: use --to for another revision", to);
-  else if (to == running_revision(cache, old))
-    buf_printf(note, "the running revision does not change: revision %" PRIu64 " failed and was already rolled back to revision %" PRIu64,
-               old->revision, to);
+    return;
+  }
+  if (to != running_revision(cache, old))
+    return;
+
+  buf_printf(note, "the running revision does not change: revision %" PRIu64 " failed and was already rolled back to revision %" PRIu64,
+             old->revision, to);
+  if (api_cache_rollout(cache, old->project, old->name)->stable_generation != service->generation)
+    buf_add_str(note, "; its instances are restarted");
 }
 
 static int roll_back_secrets(struct api_write *w, const Model__Service *old, const Model__Service *service, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   AUTO_BUF struct buf note = BUF_INIT(SECRETS_BYTES_MAX);
-  note_earlier_failure(&w->api->cache, old, service->revision, &note);
+  note_earlier_failure(&w->api->cache, old, service, &note);
   if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, &note, err) < 0)
     return -1;
 
