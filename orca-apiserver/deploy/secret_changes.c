@@ -269,7 +269,8 @@ static bool is_used_by_a_service(const struct api_cache *cache, const Model__Dep
 static int check_not_applied(const struct api_cache *cache, const Model__Deploy *deploy, const Model__Secret *secret, struct err *err) {
   for (size_t i = 0; i < deploy->n_services; i++) {
     const Model__DeployedService *entry = deploy->services[i];
-    if (entry->rolls && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED && entry_uses(cache, entry, secret))
+    bool has_completed = entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED || strcmp(PB_STR(entry->status), DEPLOY_STATUS_REPLACED) == 0;
+    if (entry->rolls && has_completed && entry_uses(cache, entry, secret))
       return err_set(err, ERR_CONFLICT, "%s %s has succeeded with the new value", entry->job ? "job" : "service", entry->name);
   }
   return 0;

@@ -30,7 +30,8 @@ static bool is_running(const Model__Deploy *deploy) {
 
 const Model__Service *atomic_pulls_member(const struct api_cache *cache, const Model__DeployedService *entry) {
   const Model__Service *service = api_cache_service(cache, PB_STR(entry->project), PB_STR(entry->name), NULL);
-  if (!service || entry->job || !entry->rolls || service->created_ms != entry->created_ms)
+  bool awaits_rollout = entry->rolls || (!entry->was_stable && !entry->stopped && !deploy_removes(entry));
+  if (!service || entry->job || !awaits_rollout || service->created_ms != entry->created_ms)
     return NULL;
   if (service->revision != entry->revision || service->generation != entry->generation)
     return NULL;
@@ -49,6 +50,14 @@ bool atomic_pulls_are_open(const struct api_cache *cache, const Model__Deploy *d
 
 bool atomic_pulls_has_failed(const struct api_cache *cache, const Model__Service *member) {
   return member->withdrawn_revision == member->revision || state_of(cache, member) != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
+}
+
+bool atomic_pulls_was_reverted(const struct api_cache *cache, const Model__DeployedService *entry) {
+  if (entry->job || entry->rolls || entry->has_result || deploy_removes(entry))
+    return false;
+
+  const Model__Service *service = api_cache_service(cache, PB_STR(entry->project), PB_STR(entry->name), NULL);
+  return !service || service->revision < entry->revision || service->generation < entry->generation;
 }
 
 bool atomic_pulls_is_due(const struct api_cache *cache, const Model__Service *member) {

@@ -9,12 +9,14 @@
 
 /* Whether the deploy is atomic and running, and one of its services waits for its images. */
 bool atomic_pulls_are_open(const struct api_cache *cache, const Model__Deploy *deploy);
-/* Returns the entry's service if the deploy has changed it and it still rolls out that change, or has failed to. Else NULL. */
+/* Returns the entry's service if it still rolls out the entry's target or has failed to, whichever deploy started that rollout. Else NULL. */
 const Model__Service *atomic_pulls_member(const struct api_cache *cache, const Model__DeployedService *entry);
 /* Whether a member needs its images before the others stop. A first build does not count: it can outlast their timeouts. */
 bool atomic_pulls_is_due(const struct api_cache *cache, const Model__Service *member);
 /* Whether a member's pull or rollout has failed, so that the deploy is about to be reverted. */
 bool atomic_pulls_has_failed(const struct api_cache *cache, const Model__Service *member);
+/* Whether an earlier deploy has reverted the entry's service and this deploy has not reacted yet. */
+bool atomic_pulls_was_reverted(const struct api_cache *cache, const Model__DeployedService *entry);
 /* Whether an atomic deploy needs the service's images now. Accepts NULL. */
 bool atomic_pulls_include(const struct api_cache *cache, const Model__Service *service);
 

@@ -10,6 +10,9 @@
 #define DEPLOYS_KEPT_DAYS 90
 #define DEPLOY_ATOMIC_MAX 250u /* services: their return is one transaction */
 
+/* The status of a superseded service whose rollout had completed. */
+#define DEPLOY_STATUS_REPLACED "replaced"
+
 /* An open record without services. The caller frees it with pb_free(). */
 Model__Deploy *deploy_new(struct record_writer *writer, const char *kind, const char *by);
 /* These add an entry, which the record owns, before the change is in the cache. service: as it will be; spec: what it will run, or NULL for its

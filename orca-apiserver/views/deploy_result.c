@@ -97,6 +97,11 @@ static void judge_job(const struct api_cache *cache, const Model__DeployedServic
   }
 }
 
+/* Returns whether the service still has the entry's revision. A restart keeps it; a revert to an earlier generation does not. */
+static bool keeps_revision(const Model__DeployedService *entry, const Model__Service *service) {
+  return service->revision == entry->revision && service->generation >= entry->generation;
+}
+
 /* The rollout's record still tells how the target had ended, if that was before the service got another one. */
 static void judge_overtaken(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
   const Model__Rollout *r = api_cache_rollout(cache, service->project, service->name);
@@ -107,8 +112,12 @@ static void judge_overtaken(const struct api_cache *cache, const Model__Deployed
     snprintf(reason, sizeof reason, "it was %s before this deploy finished", service->generation == entry->generation ? "stopped" : "restarted");
   else
     snprintf(reason, sizeof reason, "revision %" PRIu64 " was deployed before this deploy finished", service->revision);
-  if (is_target ? r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE : is_stable && !entry->was_stable)
+
+  bool has_completed = is_target ? r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE : is_stable && !entry->was_stable;
+  if (has_completed && keeps_revision(entry, service))
     decide(v, SUCCEEDED, service->stopped ? "stopped" : "running", "");
+  else if (has_completed)
+    decide(v, SUPERSEDED, DEPLOY_STATUS_REPLACED, reason);
   else if (is_target && r->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING)
     decide(v, FAILED, api_rollout_state_text(r->state), PB_STR(r->reason));
   else
@@ -135,8 +144,55 @@ static bool is_at_target(const Model__DeployedService *entry, const Model__Servi
   return service->revision == entry->revision && service->generation == entry->generation;
 }
 
+/* A deploy that did not start the rollout also follows a restart or a build of the service. */
+static bool is_overtaken(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service) {
+  if (service->stopped && !entry->stopped)
+    return true;
+  if (entry->rolls)
+    return !is_at_target(entry, service);
+  return !keeps_revision(entry, service) && !is_built_from_target(cache, entry, service);
+}
+
+/* Fails the entry if another atomic deploy started the rollout of its target and has reverted it. Returns whether it did. */
+static bool judge_reverted(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry, struct verdict *v) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *other; !entry->rolls && (other = api_next(&all));) {
+    if (!other->returning || (!deploy_is_open(other) && other->ended_at < deploy->planned_at))
+      continue;
+
+    const Model__DeployedService *theirs = deploy_find_service(other, entry->project, entry->name);
+    if (!theirs || !theirs->rolls || !theirs->returned || theirs->created_ms != entry->created_ms)
+      continue;
+    if (theirs->revision != entry->revision || theirs->generation != entry->generation)
+      continue;
+
+    char *reason = xasprintf("atomic deploy %s reverted revision %" PRIu64 ": %s", PB_STR(other->id), entry->revision, PB_STR(theirs->reason));
+    decide(v, FAILED, "rolled_back", reason);
+    free(reason);
+    return true;
+  }
+  return false;
+}
+
+static void judge_service(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy,
+                          const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
+  bool is_removed = !service || service->leaving;
+  if (!is_removed && !is_overtaken(cache, entry, service)) {
+    judge_rollout(cache, stats, service, v);
+    return;
+  }
+  if (judge_reverted(cache, deploy, entry, v))
+    return;
+
+  if (is_removed)
+    decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
+  else
+    judge_overtaken(cache, entry, service, v);
+}
+
 /* Returns whether the entry has changed. */
-static bool judge(const struct api_cache *cache, const struct api_stats *stats, Model__DeployedService *entry, struct verdict *v) {
+static bool judge(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy, Model__DeployedService *entry,
+                  struct verdict *v) {
   const Model__Service *service = entry->job ? NULL : service_of(cache, entry);
   bool follows_build = service && !entry->has_result && entry->rolls && is_built_from_target(cache, entry, service);
   if (follows_build) {
@@ -147,12 +203,8 @@ static bool judge(const struct api_cache *cache, const struct api_stats *stats, 
     judge_job(cache, entry, v);
   else if (entry->job || deploy_removes(entry))
     *v = (struct verdict){.decided = true, .result = SUCCEEDED, .status = deploy_removes(entry) ? "removed" : "deployed"};
-  else if (!service || service->leaving)
-    decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
-  else if (entry->rolls && (!is_at_target(entry, service) || (service->stopped && !entry->stopped)))
-    judge_overtaken(cache, entry, service, v);
   else
-    judge_rollout(cache, stats, service, v);
+    judge_service(cache, stats, deploy, entry, service, v);
   return follows_build;
 }
 
@@ -207,13 +259,17 @@ static void set_last_result(Model__DeployedService *entry, const struct verdict 
   }
 }
 
-/* A service that the deploy has not changed does not take the others back. */
+/* An unchanged service counts only if its rollout was unfinished or has been reverted. Being unhealthy does not revert the others. */
+static bool causes_return(const Model__DeployedService *entry) {
+  if (!entry->has_result || entry->result < BLOCKED)
+    return false;
+  return strcmp(PB_STR(entry->action), "none") != 0 || !entry->was_stable || strcmp(PB_STR(entry->status), "rolled_back") == 0;
+}
+
 static bool has_to_return(const Model__Deploy *deploy) {
-  for (size_t i = 0; deploy->atomic && i < deploy->n_services; i++) {
-    const Model__DeployedService *entry = deploy->services[i];
-    if (entry->has_result && entry->result >= BLOCKED && strcmp(PB_STR(entry->action), "none") != 0)
+  for (size_t i = 0; deploy->atomic && i < deploy->n_services; i++)
+    if (causes_return(deploy->services[i]))
       return true;
-  }
   return false;
 }
 
@@ -222,7 +278,7 @@ static enum deploy_step advance_running(const struct api_cache *cache, const str
   bool changed = false, waits = false;
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
-    changed |= judge(cache, stats, entry, &verdicts[i]);
+    changed |= judge(cache, stats, deploy, entry, &verdicts[i]);
     if (verdicts[i].final && !entry->has_result) {
       set_result(entry, verdicts[i].result, verdicts[i].status, verdicts[i].reason);
       changed = true;
@@ -336,8 +392,21 @@ enum deploy_step deploy_advance(const struct api_cache *cache, const struct api_
   return deploy->returning ? advance_returning(cache, stats, deploy, timed_out) : advance_running(cache, stats, deploy, timed_out);
 }
 
+static bool may_be_reverted(const struct api_cache *cache, const Model__Service *service) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
+    if (!deploy->atomic || !deploy_is_open(deploy) || deploy->returning)
+      continue;
+
+    const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
+    if (entry && entry->rolls && is_at_target(entry, service))
+      return true;
+  }
+  return false;
+}
+
 bool deploy_service_is_settled(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service) {
   struct verdict v = {0};
   judge_rollout(cache, stats, service, &v);
-  return !v.busy && v.result == SUCCEEDED;
+  return !v.busy && v.result == SUCCEEDED && !may_be_reverted(cache, service);
 }

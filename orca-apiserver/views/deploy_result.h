@@ -29,7 +29,7 @@ enum deploy_step deploy_advance(const struct api_cache *cache, const struct api_
                                 int64_t clock_ms);
 /* The longest time without progress. */
 int64_t deploy_patience_ms(const struct api_cache *cache, const Model__Deploy *deploy);
-/* Whether a deploy that leaves the service unchanged has nothing to wait for. */
+/* Whether a deploy that leaves the service unchanged has nothing to wait for, and no open atomic deploy can revert the service. */
 bool deploy_service_is_settled(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service);
 
 /* Whether a service of an open atomic deploy has exactly the instances that it had before the deploy. */

@@ -122,10 +122,13 @@ static void add_failure(struct round *r, const Model__Deploy *deploy, const Mode
   const Model__Rollout *rollout = api_cache_rollout(r->cache, entry->project, entry->name);
   bool rolls_back = strcmp(PB_STR(entry->status), "rolling_back") == 0 || strcmp(PB_STR(entry->status), "rolled_back") == 0;
   const char *others = deploy->returning ? "; rolling back the entire atomic deploy" : "";
-  if (rolls_back && rollout)
+  uint64_t to = rollout ? rollout->stable_revision : 0;
+  if (entry->returned && entry->before)
+    to = entry->before->revision;
+
+  if (rolls_back && to)
     add_event(r, deploy, entry, "deploy.rolled_back", "error",
-              xasprintf("rolling back from revision %" PRIu64 " to %" PRIu64 ": %s%s", entry->revision, rollout->stable_revision,
-                        PB_STR(entry->reason), others));
+              xasprintf("rolling back from revision %" PRIu64 " to %" PRIu64 ": %s%s", entry->revision, to, PB_STR(entry->reason), others));
   else
     add_event(r, deploy, entry, "deploy.failed", "error", xasprintf("revision %" PRIu64 ": %s%s", entry->revision, PB_STR(entry->reason), others));
 }
@@ -242,6 +245,12 @@ static void note_failed_pull(const struct api_cache *cache, Model__DeployedServi
                     status->pull_error);
 }
 
+/* Only the failure of an unchanged service lets an atomic deploy end without a revert. */
+static void note_missing_revert(const Model__Deploy *deploy, Model__DeployedService *entry) {
+  if (deploy->atomic && !deploy->returning && entry->result >= MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED)
+    deploy_add_note(entry, "the other services were not rolled back, because this deploy did not change this service");
+}
+
 static void end(struct round *r, Model__Deploy *deploy) {
   PB_SET(deploy, ended_ms, writer_now_ms(r->writer));
   PB_SET(deploy, ended_at, r->cache->revision);
@@ -252,6 +261,7 @@ static void end(struct round *r, Model__Deploy *deploy) {
       check_removal(r, deploy, entry);
     }
     note_failed_pull(r->cache, entry);
+    note_missing_revert(deploy, entry);
     if (strcmp(PB_STR(deploy->kind), "deploy") == 0 && !deploy->returning)
       host_paths_note_result(r->cache, entry);
     if (strcmp(PB_STR(deploy->kind), "deploy") == 0)

@@ -243,7 +243,7 @@ static void step_atomic_deploy(struct pulls *p, struct api_smap *before, const M
   bool holds = deploy->partial;
   for (size_t i = 0; i < deploy->n_services; i++) {
     const Model__Service *member = atomic_pulls_member(cache, deploy->services[i]);
-    holds |= member && atomic_pulls_has_failed(cache, member);
+    holds |= member ? atomic_pulls_has_failed(cache, member) : atomic_pulls_was_reverted(cache, deploy->services[i]);
     if (!member || !atomic_pulls_is_due(cache, member))
       continue;
 

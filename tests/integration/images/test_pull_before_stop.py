@@ -9,6 +9,7 @@ from servers.private_docker import PrivateDocker
 from servers.registry import Registry
 
 SERVICE = '[[service]]\nname = "web"\nimage = "{}"\nvolumes = ["data:/data"]\nstop_signal = "SIGKILL"\ndeploy = {{ min_ready = "0s" }}\n'
+CRASHES = 'env = { EXIT_AFTER_MS = "1", START_DELAY_MS = "60000" }\nport = 8080\n'
 
 
 def containers(c: Cluster) -> list[str]:
@@ -111,6 +112,41 @@ def test_an_atomic_deploy_stops_no_service_if_one_image_is_missing() -> None:
 
         c.deploy("shop", services(APP, 3), "--atomic")
         assert c.running("shop/db")[0]["Id"] != before[1]
+
+
+@pytest.mark.long
+def test_deploys_fail_with_the_stalled_atomic_deploy_that_they_overlap() -> None:
+    def services(image: str, version: int) -> str:
+        database = SERVICE.format(APP).replace("web", "db").replace("data:", "db:") + f'env = {{ VERSION = "{version}" }}\n'
+        return database + SERVICE.format(image).replace('min_ready = "0s"', 'min_ready = "0s", timeout = "15s"')
+
+    with socket.create_server(("127.0.0.1", 0)) as stalled, Cluster() as c:
+        image = f"127.0.0.1:{stalled.getsockname()[1]}/shop/web:2"
+        c.deploy("shop", services(APP, 1))
+        before = containers(c), c.running("shop/db")[0]["Id"]
+
+        c.deploy("shop", services(image, 2), "--atomic", "--no-wait")
+        second = c.deploy("shop", services(image, 3), "--atomic", check=False)
+
+        assert second.returncode == 1 and "The atomic deploy was rolled back" in second.stdout, second.stdout
+        assert "waiting for the new image" in second.stdout.split("shop/web: ")[1]
+        assert (containers(c), c.running("shop/db")[0]["Id"]) == before
+
+        c.deploy("shop", services(image, 2), "--atomic", "--no-wait")
+        unchanged = c.deploy("shop", services(image, 2), "db", check=False)
+
+        assert unchanged.returncode == 1 and "shop/db: rolled back: atomic deploy" in unchanged.stdout, unchanged.stdout
+
+
+@pytest.mark.long
+def test_a_failed_pull_does_not_show_the_output_of_an_earlier_crash() -> None:
+    with Registry() as registry, Cluster() as c:
+        crashed = c.deploy("shop", SERVICE.format(APP) + CRASHES, check=False)
+        assert "    | " in crashed.stdout, crashed.stdout
+
+        missing = c.deploy("shop", SERVICE.format(f"{registry.name}/shop/web:2"), check=False)
+
+        assert missing.returncode == 1 and "    | " not in missing.stdout, missing.stdout
 
 
 @pytest.mark.long

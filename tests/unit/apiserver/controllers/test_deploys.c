@@ -5,6 +5,7 @@
 #include "orca-apiserver/controllers/notices/notice_events.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/gateway/route_table.h"
+#include "orca-apiserver/images/atomic_pulls.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -499,6 +500,146 @@ static void a_return_clears_steps_and_withdrawals(void **state) {
   expect_no_verdicts(w, 1);
 }
 
+/* ---- overlapping deploys ---- */
+
+#define DB(version) SERVICE("db", "'env':{'V':'" version "'}")
+#define JOBS(version) SERVICE("jobs", "'env':{'V':'" version "'}")
+
+static void run_three_services(struct world *w) {
+  deploy(w, "", DB("1") "," WEB("1") "," JOBS("1"));
+  end_rollout(w, "db", COMPLETE);
+  end_rollout(w, "web", COMPLETE);
+  end_rollout(w, "jobs", COMPLETE);
+}
+
+static const Model__DeployedService *newest_entry(struct world *w, const char *name) {
+  size_t count;
+  AUTO_FREE const Model__Deploy **all = deploys_by_age(&w->api.cache, &count);
+  return deploy_find_service(all[0], "shop", name);
+}
+
+static void a_deploy_fails_if_an_earlier_one_reverts_its_unchanged_service(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "?atomic", DB("2") "," WEB("2"));
+  deploy(w, "", DB("2") "," JOBS("2"));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  end_rollout(w, "db", COMPLETE);
+  end_rollout(w, "jobs", COMPLETE);
+  expect_result(w, 0, "failed");
+  assert_non_null(strstr(newest_entry(w, "db")->reason, "reverted revision 2"));
+}
+
+static void a_settled_service_that_is_reverted_reverts_the_later_deploy(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "?atomic", DB("2") "," WEB("2"));
+  end_rollout(w, "db", COMPLETE);
+  deploy(w, "?atomic", DB("2") "," JOBS("2"));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  end_rollout(w, "jobs", COMPLETE);
+  expect_result(w, 0, "failed");
+  assert_int_equal(service_by_id(&w->api.cache, "shop/jobs")->revision, 1);
+}
+
+static void an_unfinished_rollout_belongs_to_a_later_atomic_deploy(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "", WEB("2"));
+  deploy(w, "?atomic", DB("2") "," WEB("2"));
+  assert_non_null(atomic_pulls_member(&w->api.cache, newest_entry(w, "web")));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_int_equal(service_by_id(&w->api.cache, "shop/db")->revision, 1);
+}
+
+static void the_failed_rollout_of_a_removed_service_holds_no_pull(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "");
+  end_rollout(w, "web", ROLLED_BACK);
+
+  deploy(w, "?atomic&prune", DB("1"));
+  assert_null(atomic_pulls_member(&w->api.cache, newest_entry(w, "web")));
+}
+
+static void an_unhealthy_unchanged_service_reverts_nothing(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  put_status(w, "shop", "web", 1, "n1", MODEL__PHASE__PHASE_RUNNING, false);
+  deploy(w, "?atomic", DB("2") "," WEB("1"));
+  end_rollout(w, "db", COMPLETE);
+
+  clock_ms += 700000;
+  run_controller(w);
+  expect_result(w, 0, "failed");
+  assert_int_equal(service_by_id(&w->api.cache, "shop/db")->revision, 2);
+  assert_int_equal(newest_entry(w, "web")->n_notes, 1);
+}
+
+static void an_unchanged_service_can_be_superseded(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "", WEB("2"));
+  deploy(w, "", DB("2") "," WEB("2"));
+
+  deploy(w, "", WEB("3"));
+  end_rollout(w, "web", COMPLETE);
+  end_rollout(w, "db", COMPLETE);
+  expect_result(w, 1, "superseded");
+}
+
+static void a_deploy_follows_the_restart_of_an_unchanged_service(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "", WEB("2"));
+  deploy(w, "", DB("2") "," WEB("2"));
+
+  json_decref(answer_to(w, "POST", "/api/v1/services/web/restart", "secret-admin", NULL, NULL, NULL, 200));
+  end_rollout(w, "db", COMPLETE);
+  expect_result(w, 1, "running");
+}
+
+static void a_completed_service_that_is_replaced_is_not_a_success(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "", DB("2") "," WEB("2"));
+  end_rollout(w, "db", COMPLETE);
+
+  json_decref(answer_to(w, "POST", "/api/v1/services/db/rollback", "secret-admin", NULL, NULL, NULL, 200));
+  end_rollout(w, "web", COMPLETE);
+  expect_result(w, 1, "superseded");
+}
+
+/* ---- messages ---- */
+
+static void a_revert_without_a_stable_revision_names_its_target(void **state) {
+  struct world *w = *state;
+  deploy(w, "", WEB("1"));
+  end_rollout(w, "web", ROLLED_BACK);
+  deploy(w, "?atomic", WEB("2"));
+  end_rollout(w, "web", ROLLED_BACK);
+
+  struct api_request *r = ask(w, "GET", "/api/v1/events", "secret-admin", NULL, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), "rolling back from revision 2 to 1"));
+  api_request_unref(r);
+}
+
+static void a_rollback_after_a_retry_reports_the_restart(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "");
+  end_rollout(w, "web", ROLLED_BACK);
+  deploy(w, "", WEB("2"));
+  Model__Rollout rollout = *api_cache_rollout(&w->api.cache, "shop", "web");
+  PB_SET(&rollout, generation, 2);
+  put(w, KEY_ROLLOUTS "shop/web", &rollout.base);
+
+  struct api_request *r = ask(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), "its instances are restarted"));
+  api_request_unref(r);
+}
+
 /* ---- records ---- */
 
 static void a_deploy_without_progress_ends(void **state) {
@@ -619,6 +760,16 @@ int main(void) {
       TEST(a_retry_clears_steps_and_withdrawals),
       TEST(a_rollback_clears_steps_and_withdrawals),
       TEST(a_return_clears_steps_and_withdrawals),
+      TEST(a_deploy_fails_if_an_earlier_one_reverts_its_unchanged_service),
+      TEST(a_settled_service_that_is_reverted_reverts_the_later_deploy),
+      TEST(an_unfinished_rollout_belongs_to_a_later_atomic_deploy),
+      TEST(the_failed_rollout_of_a_removed_service_holds_no_pull),
+      TEST(an_unhealthy_unchanged_service_reverts_nothing),
+      TEST(an_unchanged_service_can_be_superseded),
+      TEST(a_deploy_follows_the_restart_of_an_unchanged_service),
+      TEST(a_completed_service_that_is_replaced_is_not_a_success),
+      TEST(a_revert_without_a_stable_revision_names_its_target),
+      TEST(a_rollback_after_a_retry_reports_the_restart),
       TEST(a_deploy_without_progress_ends),
       TEST(each_project_keeps_its_newest_records),
       TEST(a_failure_is_told_once_and_a_later_one_too),

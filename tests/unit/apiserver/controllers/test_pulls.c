@@ -290,6 +290,19 @@ static void a_failure_holds_the_atomic_deploy_until_its_revert(void **state) {
   assert_false(continues(w));
 }
 
+static void an_earlier_rollout_holds_the_atomic_deploy_even_after_its_revert(void **state) {
+  struct world *w = *state;
+  start_atomic_deploy(w, web_spec(true));
+  AUTO_PB Model__Deploy *deploy = api_copy_or_new(api_record(&w->api.cache, API_DEPLOYS, "1", NULL), &model__deploy__descriptor);
+  assert_string_equal(deploy->services[1]->name, "web");
+  PB_SET(deploy->services[1], rolls, false);
+  put(w, KEY_DEPLOYS "1", &deploy->base);
+  assert_false(continues(w));
+
+  put_service(w, "shop", "web", 1, 1);
+  assert_false(continues(w));
+}
+
 static void an_atomic_deploy_does_not_wait_for_a_service_that_starts_first(void **state) {
   start_atomic_deploy(*state, web_spec(false));
   assert_true(continues(*state));
@@ -325,6 +338,7 @@ int main(void) {
       TEST(one_of_several_nodes_is_awaited_only_briefly),
       TEST(an_atomic_deploy_continues_once_all_have_their_images),
       TEST(a_failure_holds_the_atomic_deploy_until_its_revert),
+      TEST(an_earlier_rollout_holds_the_atomic_deploy_even_after_its_revert),
       TEST(an_atomic_deploy_does_not_wait_for_a_service_that_starts_first),
       TEST(an_atomic_deploy_does_not_wait_for_a_lost_node_of_a_movable_service),
       TEST(an_atomic_deploy_does_not_wait_for_a_first_build),
