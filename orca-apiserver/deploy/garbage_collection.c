@@ -53,9 +53,8 @@ void api_gc_revisions(const struct api_cache *cache, const char *project, const 
   }
 }
 
-static void keep_removed(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms, struct storec_txn *txn) {
-  const Model__Service *service = api_cache_service(cache, project, name, NULL);
-  const Model__Revision *revision = service ? api_cache_revision(cache, project, name, service->revision) : NULL;
+static void keep_removed(const struct api_cache *cache, const Model__Service *service, int64_t now_ms, struct storec_txn *txn) {
+  const Model__Revision *revision = service ? api_cache_revision(cache, service->project, service->name, service->revision) : NULL;
   char key[KEY_MAX];
   size_t count;
   const struct api_smap_entry *old = api_cache_all(cache, API_REMOVED, &count);
@@ -68,26 +67,41 @@ static void keep_removed(const struct api_cache *cache, const char *project, con
   PB_SET(&removed, removed_ms, now_ms);
   removed.service = (Model__Service *)(uintptr_t)service;
   removed.revision = (Model__Revision *)(uintptr_t)revision;
-  key_service(key, KEY_REMOVED, project, name);
+  key_service(key, KEY_REMOVED, service->project, service->name);
   storec_put_message(txn, key, &removed.base, 0);
+}
+
+static void delete_all(const struct api_cache *cache, enum api_kind kind, const char *project, const char *name, const char *kept_key,
+                       struct storec_txn *txn) {
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(cache, kind, project, name, &count);
+  for (size_t i = 0; i < count; i++)
+    if (strcmp(list[i].key, kept_key) != 0)
+      storec_delete(txn, list[i].key);
 }
 
 void api_gc_purge_service(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms, struct storec_txn *txn) {
   char key[KEY_MAX];
-  keep_removed(cache, project, name, now_ms, txn);
+  keep_removed(cache, api_cache_service(cache, project, name, NULL), now_ms, txn);
   key_service(key, KEY_SERVICES, project, name);
   storec_delete(txn, key);
   api_gc_purge_revisions(cache, project, name, txn);
 }
 
+void api_gc_purge_restorable(const struct api_cache *cache, const Model__Service *service, int64_t now_ms, struct storec_txn *txn) {
+  char key[KEY_MAX];
+  keep_removed(cache, service, now_ms, txn);
+  key_service(key, KEY_SERVICES, service->project, service->name);
+  storec_delete(txn, key);
+
+  key_numbered(key, KEY_REVISION_STATUS, service->project, service->name, service->revision);
+  delete_all(cache, API_REVISIONS, service->project, service->name, "", txn);
+  delete_all(cache, API_REVISION_STATUS, service->project, service->name, key, txn);
+}
+
 void api_gc_purge_revisions(const struct api_cache *cache, const char *project, const char *name, struct storec_txn *txn) {
-  const enum api_kind kinds[] = {API_REVISIONS, API_REVISION_STATUS};
-  for (size_t k = 0; k < 2; k++) {
-    size_t count;
-    const struct api_smap_entry *list = api_cache_of_service(cache, kinds[k], project, name, &count);
-    for (size_t i = 0; i < count; i++)
-      storec_delete(txn, list[i].key);
-  }
+  delete_all(cache, API_REVISIONS, project, name, "", txn);
+  delete_all(cache, API_REVISION_STATUS, project, name, "", txn);
 }
 
 /* ---- nodes ---- */

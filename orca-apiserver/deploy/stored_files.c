@@ -260,12 +260,14 @@ static void deleted_keys(const struct storec_txn *txn, struct api_smap *to) {
   }
 }
 
-/* Whether the revision is that of a service which the transaction deletes: `orcactl undo` needs its files. */
+/* Whether the revision is that of a service which the transaction deletes: `orcactl undo` or an atomic deploy may restore it. */
 static bool is_kept_for_undo(const struct api_cache *cache, const struct api_smap *gone, const Model__Revision *r) {
   const Model__Service *service = api_cache_service(cache, PB_STR(r->project), PB_STR(r->name), NULL);
+  const Model__Rollout *rollout = api_cache_rollout(cache, PB_STR(r->project), PB_STR(r->name));
+  bool is_stable = rollout && rollout->stable_revision == r->number;
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, PB_STR(r->project), PB_STR(r->name));
-  return service && service->revision == r->number && api_smap_has(gone, key);
+  return service && (service->revision == r->number || is_stable) && api_smap_has(gone, key);
 }
 
 void api_files_sweep(const struct api_cache *cache, const struct spec_set *set, struct storec_txn *txn) {

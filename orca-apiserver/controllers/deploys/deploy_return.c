@@ -16,6 +16,8 @@
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/views/deploy_result.h"
 
+#define HOW_TO_RESTORE "to restore it, deploy the previous files with `orcactl deploy --prune`"
+
 struct way_back {
   struct record_writer *writer;
   const struct api_cache *cache;
@@ -32,12 +34,27 @@ static const Model__Service *service_of(const struct way_back *w, const Model__D
 static const Model__ServiceSpec *former_spec(const struct way_back *w, const Model__DeployedService *entry) {
   if (!entry->before || entry->before->leaving)
     return NULL;
+
+  const Model__Removed *removed = removal_find(w->cache, entry);
+  if (removed)
+    return removed->revision->spec;
   if (entry->rules_before && entry->rules_before->number == entry->before->revision)
     return entry->rules_before->spec;
   return api_spec(w->cache, entry->project, entry->name, entry->before->revision);
 }
 
 /* ---- which services return ---- */
+
+static bool may_recreate(const struct way_back *w, Model__DeployedService *entry, const Model__ServiceSpec *spec) {
+  struct err err;
+  if (api_cache_job(w->cache, entry->project, entry->name, NULL))
+    deploy_add_note(entry, "it was deleted, and a job now has its name: " HOW_TO_RESTORE);
+  else if (spec_check_all(spec, api_cache_cluster(w->cache, NULL), &err) < 0)
+    deploy_add_note(entry, "it was deleted, and cannot be restored: %s", err.msg);
+  else
+    return true;
+  return false;
+}
 
 static bool may_return(const struct way_back *w, Model__DeployedService *entry) {
   const Model__Service *service = service_of(w, entry, NULL);
@@ -46,11 +63,15 @@ static bool may_return(const struct way_back *w, Model__DeployedService *entry) 
     return false;
   if (!service && deploy_removes(entry) && entry->before && entry->before->leaving) /* an earlier deploy has removed it */
     return false;
-  if (entry->job)
+
+  const Model__Removed *removed = removal_find(w->cache, entry);
+  if (removed)
+    return entry->before && may_recreate(w, entry, removed->revision->spec);
+
+  if (entry->job && deploy_removes(entry))
+    deploy_add_note(entry, "jobs are not rolled back: this job was deleted, which stops any run in progress; " HOW_TO_RESTORE);
+  else if (entry->job)
     deploy_add_note(entry, "jobs are not rolled back");
-  else if (!service && deploy_removes(entry))
-    deploy_add_note(entry, "it was stopped and deleted so that its replacement could start: restore it with `orcactl undelete %s/%s`", entry->project,
-                    entry->name);
   else if (!service || service->revision != entry->revision || service->generation != entry->generation || !service->leaving == deploy_removes(entry))
     deploy_add_note(entry, "not rolled back: it was changed after this deploy");
   else if (entry->before && !deploy_removes(entry) && api_revision_allowed(w->cache, service, entry->before->revision, &err) < 0)
@@ -74,22 +95,41 @@ static const Model__ServiceSpec *spec_afterwards(const struct way_back *w, const
   return entry && entry->returned ? former_spec(w, entry) : service->leaving ? NULL : api_service_spec(w->cache, service);
 }
 
+/* Iterates over the specs that are wanted after the return. */
+struct wanted_specs {
+  struct api_records services;
+  size_t entry;
+};
+
+static const Model__ServiceSpec *next_wanted(const struct way_back *w, struct wanted_specs *all) {
+  while (all->entry < w->deploy->n_services) {
+    const Model__DeployedService *entry = w->deploy->services[all->entry++];
+    if (entry->returned && removal_find(w->cache, entry))
+      return former_spec(w, entry);
+  }
+
+  for (const Model__Service *service; (service = api_next(&all->services));) {
+    const Model__ServiceSpec *spec = spec_afterwards(w, service);
+    if (spec)
+      return spec;
+  }
+  return NULL;
+}
+
 /* A domain of the spec that another service would have too; NULL: none. */
 static const char *taken_domain(const struct way_back *w, const Model__ServiceSpec *spec) {
   const char *domain = api_domain_of_others(w->cache, spec, is_of_deploy, w->deploy), *shared, *path;
-  struct api_records all = api_records(w->cache, API_SERVICES);
-  for (const Model__Service *other; !domain && spec->n_domains && (other = api_next(&all));) {
-    const Model__ServiceSpec *theirs = spec_afterwards(w, other);
-    if (theirs && theirs != spec && spec_shares_route(spec, theirs, &shared, &path))
+  struct wanted_specs all = {.services = api_records(w->cache, API_SERVICES)};
+  for (const Model__ServiceSpec *theirs; !domain && spec->n_domains && (theirs = next_wanted(w, &all));)
+    if (theirs != spec && spec_shares_route(spec, theirs, &shared, &path))
       domain = shared;
-  }
   return domain;
 }
 
 static bool is_wanted_afterwards(const struct way_back *w, const char *route) {
-  struct api_records all = api_records(w->cache, API_SERVICES);
-  for (const Model__Service *service; (service = api_next(&all));)
-    if (spec_has_route(spec_afterwards(w, service), route))
+  struct wanted_specs all = {.services = api_records(w->cache, API_SERVICES)};
+  for (const Model__ServiceSpec *spec; (spec = next_wanted(w, &all));)
+    if (spec_has_route(spec, route))
       return true;
   return false;
 }
@@ -102,6 +142,56 @@ static const char *orphaned_route(const struct way_back *w, const Model__Deploye
   return NULL;
 }
 
+static bool has_newer_revision(const struct way_back *w, const Model__Service *service) {
+  char key[KEY_MAX];
+  uint64_t mod;
+  key_numbered(key, KEY_REVISIONS, service->project, service->name, service->revision);
+  return api_record_at(w->cache, API_REVISIONS, key, &mod) && mod > w->deploy->planned_at;
+}
+
+/* Whether the service has taken a volume or port from a deleted one, and could still use it when that one starts again. */
+static bool is_in_the_way(const struct way_back *w, const Model__Service *service, const Model__ServiceSpec *deleted) {
+  const Model__ServiceSpec *spec = api_service_spec(w->cache, service);
+  if (!spec || !removal_excludes(deleted, spec) || !has_newer_revision(w, service))
+    return false;
+
+  const Model__DeployedService *entry = deploy_find_service(w->deploy, service->project, service->name);
+  if (!entry || !entry->returned)
+    return true;
+  if (!entry->before) /* it is deleted, and the agent waits for its containers to stop */
+    return false;
+
+  const Model__ServiceSpec *former = former_spec(w, entry);
+  bool shared_before = former && removal_excludes(deleted, former);
+  return !shared_before && !deploy_kept_instances(w->cache, w->deploy, entry);
+}
+
+static const Model__Service *service_in_the_way(const struct way_back *w, const Model__ServiceSpec *deleted) {
+  struct api_records all = api_records(w->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));)
+    if (is_in_the_way(w, service, deleted))
+      return service;
+  return NULL;
+}
+
+/* Returns whether another service prevents the entry's return, and notes why. */
+static bool has_conflict(const struct way_back *w, Model__DeployedService *entry) {
+  const Model__ServiceSpec *spec = former_spec(w, entry);
+  const char *domain = spec ? taken_domain(w, spec) : NULL;
+  const char *route = orphaned_route(w, entry);
+  bool is_deleted = removal_find(w->cache, entry) != NULL;
+
+  if (is_deleted && (domain || service_in_the_way(w, spec)))
+    deploy_add_note(entry, "it was deleted, and another service has taken over its %s: " HOW_TO_RESTORE, domain ? "domain" : "volume or port");
+  else if (domain)
+    deploy_add_note(entry, "not rolled back: %s now belongs to another service", domain);
+  else if (route)
+    deploy_add_note(entry, "not rolled back: no service would serve %s", route);
+  else
+    return false;
+  return true;
+}
+
 static void choose_services(const struct way_back *w) {
   for (size_t i = 0; i < w->deploy->n_services; i++)
     PB_SET(w->deploy->services[i], returned, may_return(w, w->deploy->services[i]));
@@ -109,16 +199,9 @@ static void choose_services(const struct way_back *w) {
     again = false;
     for (size_t i = 0; i < w->deploy->n_services; i++) {
       Model__DeployedService *entry = w->deploy->services[i];
-      const Model__ServiceSpec *spec = entry->returned ? former_spec(w, entry) : NULL;
-      const char *domain = spec ? taken_domain(w, spec) : NULL;
-      const char *route = entry->returned ? orphaned_route(w, entry) : NULL;
-      if (!domain && !route)
+      if (!entry->returned || !has_conflict(w, entry))
         continue;
       PB_SET(entry, returned, false);
-      if (domain)
-        deploy_add_note(entry, "not rolled back: %s now belongs to another service", domain);
-      else
-        deploy_add_note(entry, "not rolled back: no service would serve %s", route);
       again = true;
     }
   }
@@ -172,6 +255,28 @@ static void restore(const struct way_back *w, const Model__DeployedService *entr
                        "to revision %" PRIu64 ", because atomic deploy %s failed", before->revision, w->deploy->id);
 }
 
+static void recreate(const struct way_back *w, Model__DeployedService *entry, const Model__Removed *removed) {
+  uint64_t revision = removal_restore(w->writer, removed, PB_STR(w->deploy->by), w->txn);
+  PB_SET(entry->before, revision, revision); /* the deploy waits for this rollout */
+  writer_service_event(w->writer, w->txn, PB_STR(w->deploy->by), "service.rollback", entry->project, entry->name,
+                       "restored as revision %" PRIu64 ", because atomic deploy %s failed", revision, w->deploy->id);
+}
+
+static bool is_successor(const Model__ServiceSpec *deleted, const Model__ServiceSpec *spec) {
+  const char *domain, *path;
+  return spec && (removal_excludes(deleted, spec) || spec_shares_route(deleted, spec, &domain, &path));
+}
+
+/* A service that had to stop before its successor started must not run beside it on the way back either. */
+static bool succeeds_recreated(const struct way_back *w, const Model__Service *service) {
+  for (size_t i = 0; i < w->deploy->n_services; i++) {
+    const Model__Removed *removed = w->deploy->services[i]->returned ? removal_find(w->cache, w->deploy->services[i]) : NULL;
+    if (removed && is_successor(removed->revision->spec, api_service_spec(w->cache, service)))
+      return true;
+  }
+  return false;
+}
+
 static void set_result(Model__DeployedService *entry) {
   if (entry->has_result && (entry->result != MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED || !entry->returned))
     return;
@@ -203,17 +308,50 @@ void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct s
       set_result(entry);
     if (!entry->returned)
       continue;
+
+    const Model__Removed *removed = removal_find(w.cache, entry);
+    if (removed) {
+      recreate(&w, entry, removed);
+      continue;
+    }
+
     note_what_stays(&w, entry, service);
     if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED && entry->before)
       api_set_text(&entry->status, "rolled_back");
-    if (entry->before)
+    if (entry->before) {
       restore(&w, entry, service, mod);
-    else
-      removal_put(writer, service, mod, removal_waits(w.cache, service, handovers, changes, count, false), now_ms, PB_STR(deploy->by),
-                  "the atomic deploy that created it failed", txn);
+      continue;
+    }
+
+    bool waits = removal_waits(w.cache, service, handovers, changes, count, false) && !succeeds_recreated(&w, service);
+    removal_put(writer, service, mod, waits ? REMOVAL_LATER : REMOVAL_NOW, now_ms, PB_STR(deploy->by), "the atomic deploy that created it failed",
+                txn);
   }
   PB_SET(deploy, returning, true);
   writer_serialize_spec_change(writer, txn);
   pb_free(handovers);
   free(changes);
+}
+
+/* ---- the end of a deploy ---- */
+
+static bool has_failed_successor(const struct api_cache *cache, const Model__Deploy *deploy, const Model__ServiceSpec *deleted) {
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *other = deploy->services[i];
+    bool has_failed = !other->job && other->rolls && other->result == MODEL__DEPLOY_RESULT__DEPLOY_FAILED;
+    if (has_failed && is_successor(deleted, api_spec(cache, other->project, other->name, other->revision)))
+      return true;
+  }
+  return false;
+}
+
+void deploy_return_end(const struct api_cache *cache, const Model__Deploy *deploy, Model__DeployedService *entry, struct storec_txn *txn) {
+  if (deploy->atomic && deploy_removes(entry)) {
+    removal_forget(cache, entry, txn);
+    return;
+  }
+
+  const Model__Removed *removed = removal_find(cache, entry);
+  if (removed && has_failed_successor(cache, deploy, removed->revision->spec))
+    deploy_add_note(entry, "it was deleted so that its replacement could start: " HOW_TO_RESTORE);
 }

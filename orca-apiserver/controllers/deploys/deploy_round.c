@@ -259,6 +259,7 @@ static void end(struct round *r, Model__Deploy *deploy) {
     if (!entry->job) {
       note_routes(r, entry);
       check_removal(r, deploy, entry);
+      deploy_return_end(r->cache, deploy, entry, r->txn);
     }
     note_failed_pull(r->cache, entry);
     note_missing_revert(deploy, entry);
@@ -360,7 +361,7 @@ static size_t remove_leaving(struct round *r) {
       staying.has_leaving = staying.leaving = false;
       api_put_service(r->txn, all.mod, &staying);
     } else if (storec_txn_ops(r->txn) < 2 * ROUND_OPS) {
-      removal_put(r->writer, service, all.mod, false, service->updated_ms, NULL, "removed by a deploy", r->txn);
+      removal_put(r->writer, service, all.mod, REMOVAL_NOW, service->updated_ms, NULL, "removed by a deploy", r->txn);
     }
   }
   if (storec_txn_ops(r->txn) != ops) {

@@ -298,7 +298,10 @@ static void put_removal(struct api_write *w, const struct api_plan *plan, const 
   const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
   bool waits = keeps_running(cache, plan, item, p);
   deploy_add_service(p->record, cache, api_change_text(item->change), service, NULL);
-  removal_put(&w->api->writer, service, item->service_mod, waits, w->began_ms, w->request->who.name, "no longer in the infra directory", txn);
+
+  enum removal_mode mode = p->record->atomic && !service->leaving ? REMOVAL_RESTORABLE : REMOVAL_NOW;
+  removal_put(&w->api->writer, service, item->service_mod, waits ? REMOVAL_LATER : mode, w->began_ms, w->request->who.name,
+              "no longer in the infra directory", txn);
 }
 
 static void put_job(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {

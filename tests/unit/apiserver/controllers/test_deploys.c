@@ -304,14 +304,141 @@ static void the_output_of_a_failed_dependency_is_awaited(void **state) {
   assert_false(api_failed_output_is_due(&w->api.cache, "shop", "old"));
 }
 
-static void the_successor_of_a_deleted_service_does_not_return(void **state) {
+#define DATA "'domain':'m.test','volumes':['data:/data']"
+#define BAD SERVICE("bad", "'domain':'bad.test'")
+#define PINNED "x@sha256:1111111111111111111111111111111111111111111111111111111111111111"
+
+static void expect_note(struct world *w, const char *text) {
+  struct api_request *r = ask(w, "GET", "/api/v1/deploys", "secret-admin", NULL, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), text));
+  api_request_unref(r);
+}
+
+static void pin_old_image(struct world *w) {
+  Model__RevisionStatus status = MODEL__REVISION_STATUS__INIT;
+  status.image = TEXT(PINNED);
+  put(w, KEY_REVISION_STATUS "shop/old/0000000001", &status.base);
+}
+
+static void fail_rename(struct world *w, const char *services) {
+  deploy(w, "?atomic&prune", services);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+
+  end_rollout(w, "new", ROLLED_BACK);
+  assert_null(service_by_id(&w->api.cache, "shop/new"));
+  assert_non_null(service_by_id(&w->api.cache, "shop/old"));
+  expect_result(w, 0, "returning");
+
+  end_rollout(w, "old", COMPLETE);
+  expect_removal(w, 0, "returned");
+  expect_routes(w, "old", "m.test/*");
+}
+
+static void a_failed_rename_restores_the_last_good_revision_and_image(void **state) {
   struct world *w = *state;
-  run_old(w, SERVICE("old", "'domain':'m.test','volumes':['data:/data']"));
-  deploy(w, "?atomic&prune", SERVICE("new", "'domain':'m.test','volumes':['data:/data']") "," SERVICE("bad", "'domain':'bad.test'"));
+  run_old(w, SERVICE("old", DATA));
+  pin_old_image(w);
+  deploy(w, "", SERVICE("old", DATA ",'env':{'BROKEN':'1'}"));
+  end_rollout(w, "old", ROLLED_BACK);
+
+  fail_rename(w, SERVICE("new", DATA));
+  assert_string_equal(api_cache_revision_status(&w->api.cache, "shop", "old", 3)->image, PINNED);
+  assert_null(api_cache_revision_status(&w->api.cache, "shop", "old", 1));
+  assert_int_equal(deploy(w, "?prune", SERVICE("old", DATA)), 0);
+}
+
+static void a_failed_rename_restores_a_service_with_a_host_port(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test','host_ports':['8000:80']"));
+  fail_rename(w, SERVICE("new", "'domain':'m.test','host_ports':['8000:80']"));
+}
+
+static void a_restored_service_does_not_run_beside_its_successor(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test','deploy':{'strategy':'recreate'}"));
+  fail_rename(w, SERVICE("new", "'domain':'m.test'"));
+}
+
+static void a_successful_rename_returns_with_its_deploy(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", DATA));
+  deploy(w, "?atomic&prune", SERVICE("new", DATA) "," BAD);
   end_rollout(w, "new", COMPLETE);
+
   end_rollout(w, "bad", ROLLED_BACK);
+  assert_null(service_by_id(&w->api.cache, "shop/new"));
+  expect_routes(w, "old", "m.test/*");
+}
+
+static void a_completed_rename_leaves_no_image_pins(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", DATA));
+  pin_old_image(w);
+
+  deploy(w, "?atomic&prune", SERVICE("new", DATA));
+  end_rollout(w, "new", COMPLETE);
+  assert_null(api_cache_revision_status(&w->api.cache, "shop", "old", 1));
+}
+
+static void the_successor_of_a_service_that_stays_deleted_does_not_return(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", DATA));
+  deploy(w, "?atomic&prune", SERVICE("new", DATA) "," BAD);
+  end_rollout(w, "new", COMPLETE);
+  deploy(w, "", SERVICE("later", "'volumes':['data:/data']"));
+
+  end_rollout(w, "bad", ROLLED_BACK);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+  expect_note(w, "another service has taken over its volume or port");
   expect_routes(w, "new", "m.test/*");
   assert_false(service_by_id(&w->api.cache, "shop/new")->leaving);
+}
+
+static void a_volume_that_was_shared_before_does_not_prevent_a_restore(void **state) {
+  struct world *w = *state;
+  deploy(w, "", SERVICE("reader", "'volumes':['data:/data']"));
+  end_rollout(w, "reader", COMPLETE);
+  run_old(w, SERVICE("old", DATA));
+  fail_rename(w, SERVICE("new", DATA) "," SERVICE("reader", "'volumes':['data:/data']"));
+}
+
+static void a_restore_does_not_race_with_the_rollback_of_a_writer(void **state) {
+  struct world *w = *state;
+  deploy(w, "", SERVICE("web", "'domain':'web.test'"));
+  end_rollout(w, "web", COMPLETE);
+  run_old(w, SERVICE("old", DATA));
+  deploy(w, "?atomic&prune", SERVICE("web", "'domain':'web.test','volumes':['data:/data']") "," BAD);
+  end_rollout(w, "web", COMPLETE);
+
+  end_rollout(w, "bad", ROLLED_BACK);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+  expect_note(w, "another service has taken over its volume or port");
+}
+
+static void a_service_that_was_deleted_by_hand_is_not_restored(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", "'domain':'m.test'"));
+  deploy(w, "?atomic&prune", BAD);
+  json_decref(answer_to(w, "DELETE", "/api/v1/services/old?purge", "secret-admin", NULL, NULL, NULL, 200));
+
+  end_rollout(w, "bad", ROLLED_BACK);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
+static void a_failed_plain_rename_says_how_to_restore(void **state) {
+  struct world *w = *state;
+  run_old(w, SERVICE("old", DATA));
+  deploy(w, "?prune", SERVICE("new", DATA));
+  end_rollout(w, "new", ROLLED_BACK);
+  expect_note(w, "deploy the previous files with `orcactl deploy --prune`");
+}
+
+static void a_deleted_job_is_named(void **state) {
+  struct world *w = *state;
+  put_job(w, "shop", "cron", 1, "x:1");
+  deploy(w, "?atomic&prune", BAD);
+  end_rollout(w, "bad", ROLLED_BACK);
+  expect_note(w, "this job was deleted");
 }
 
 static void a_service_that_an_earlier_deploy_has_removed_is_not_brought_back(void **state) {
@@ -746,7 +873,17 @@ int main(void) {
       TEST(rules_and_numbers_return),
       TEST(a_release_command_is_named),
       TEST(the_output_of_a_failed_dependency_is_awaited),
-      TEST(the_successor_of_a_deleted_service_does_not_return),
+      TEST(a_failed_rename_restores_the_last_good_revision_and_image),
+      TEST(a_failed_rename_restores_a_service_with_a_host_port),
+      TEST(a_restored_service_does_not_run_beside_its_successor),
+      TEST(a_successful_rename_returns_with_its_deploy),
+      TEST(a_completed_rename_leaves_no_image_pins),
+      TEST(the_successor_of_a_service_that_stays_deleted_does_not_return),
+      TEST(a_volume_that_was_shared_before_does_not_prevent_a_restore),
+      TEST(a_restore_does_not_race_with_the_rollback_of_a_writer),
+      TEST(a_service_that_was_deleted_by_hand_is_not_restored),
+      TEST(a_failed_plain_rename_says_how_to_restore),
+      TEST(a_deleted_job_is_named),
       TEST(a_service_that_an_earlier_deploy_has_removed_is_not_brought_back),
       TEST(a_returning_deploy_does_not_delay_a_later_removal),
       TEST(a_second_removal_does_not_delay_the_first),
