@@ -27,7 +27,7 @@ static const Model__Rollout *rollout_of(const struct sched_service *service) {
   return service->rollout_is_old ? NULL : service->rollout;
 }
 
-static bool is_rolling_out(const struct sched_service *service) {
+bool dependencies_is_rolling_out(const struct sched_service *service) {
   const Model__Rollout *rollout = rollout_of(service);
   return !service->record->stopped && (!rollout_is_current(rollout, service->record) || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING);
 }
@@ -48,26 +48,27 @@ static bool is_replica(const struct sched_instance *instance) {
 static bool is_about_to_stop(const struct sched_instance *instance) {
   const Model__Service *record = instance->service->record;
   const struct sched_revision *target = sched_service_revision(instance->service, record->revision);
-  return target && rollout_forbids_overlap(&target->policy) && is_rolling_out(instance->service) &&
+  return target && rollout_replaces_in_place(&target->policy) && dependencies_is_rolling_out(instance->service) &&
          (instance->record->revision != record->revision || instance->record->generation != record->generation);
 }
 
 /* All instances are needed only to order rollouts. Otherwise, the loss of one database member would keep every client from being replaced. */
 static uint32_t needed_instances(const struct sched_service *service, bool client_was_complete) {
   bool is_established = rollout_of(service) && service->rollout->stable_revision;
-  if (is_established && (client_was_complete || !is_rolling_out(service)))
+  if (is_established && (client_was_complete || !dependencies_is_rolling_out(service)))
     return 1;
   return needs_count(service->record);
 }
 
-/* for_job: a run would not survive the gap of a service that is replaced stop-first, so it waits for the new instances. */
-static bool is_ready(const struct sched_service *service, uint32_t needed, bool for_job) {
+/* only_new: instances that a rollout is about to stop do not count. A job's run would not survive the gap, and a client's new revision must not
+ * overtake a rollout that still waits to stop them. */
+static bool is_ready(const struct sched_service *service, uint32_t needed, bool only_new) {
   uint32_t ready = 0;
   for (size_t i = 0; i < service->instance_count; i++) {
     const struct sched_instance *instance = service->instances[i];
     const Model__InstanceStatus *status = sched_instance_status(instance);
     ready +=
-        is_replica(instance) && ((status && status->ready) || sched_instance_has_completed(instance)) && !(for_job && is_about_to_stop(instance));
+        is_replica(instance) && ((status && status->ready) || sched_instance_has_completed(instance)) && !(only_new && is_about_to_stop(instance));
   }
   return ready >= (needed ? needed : 1);
 }
@@ -89,7 +90,7 @@ static bool has_started(const struct sched_service *service) {
 static enum dependency_state prospect_of_service(const struct sched_service *service) {
   if (rollout_of(service) && service->rollout->held)
     return DEPENDENCY_HELD;
-  return is_rolling_out(service) ? DEPENDENCY_COMING : DEPENDENCY_STALLED;
+  return dependencies_is_rolling_out(service) ? DEPENDENCY_COMING : DEPENDENCY_STALLED;
 }
 
 /* ---- a job ---- */
@@ -126,7 +127,7 @@ static bool is_simulated_job(const struct sched_state *state, const struct sched
 static bool awaits_rerun(const struct sched_service *service, const struct sched_revision *revision, const struct sched_service *other) {
   if (!revision->spec->compose || !service->record || service->record->revision != revision->number || !job_of(other))
     return false;
-  return is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
+  return dependencies_is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
 }
 
 /* n: as for spec_dependency(). */
@@ -143,7 +144,7 @@ static bool is_met(const struct sched_state *state, const struct sched_service *
     return has_started(other);
   if (!other->record)
     return outcome_of(other) == JOB_OUTCOME_SUCCEEDED;
-  return is_ready(other, needed_instances(other, was_complete), revision->spec->job);
+  return is_ready(other, needed_instances(other, was_complete), revision->spec->job || !was_complete);
 }
 
 /* The first that the revision waits for; NULL: none, or one that does not exist. */
@@ -155,6 +156,16 @@ static const struct sched_service *first_awaited(const struct sched_state *state
       return other;
   }
   return NULL;
+}
+
+const struct sched_service *dependencies_root(const struct sched_state *state, const struct sched_service *service,
+                                              const struct sched_revision *revision) {
+  const struct sched_service *root = NULL;
+  for (unsigned depth = 0; revision && depth < CHAIN_MAX && (service = first_awaited(state, service, revision)); depth++) {
+    root = service;
+    revision = root->record ? sched_service_revision(root, root->record->revision) : NULL;
+  }
+  return root;
 }
 
 /* A run without a node has no time limit of its own: what it waits for decides. */
@@ -212,7 +223,7 @@ static bool may_still_be_starting(const struct sched_instance *instance, int64_t
   if (revision->spec->job)
     return !*PB_STR(revision->spec->job->schedule);
   if (!instance->first_ready_ms)
-    return instance->service->record && is_rolling_out(instance->service);
+    return instance->service->record && dependencies_is_rolling_out(instance->service);
   return !revision->spec->readiness && !revision->spec->startup && now_ms - instance->first_ready_ms < UNPROBED_START_MS;
 }
 

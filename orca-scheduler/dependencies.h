@@ -27,6 +27,13 @@ struct dependency_wait {
 void dependencies_check(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                         struct dependency_wait *ret);
 
+/* Follows what the revision waits for, and what that waits for, to the end. NULL: it waits for nothing that exists. */
+const struct sched_service *dependencies_root(const struct sched_state *state, const struct sched_service *service,
+                                              const struct sched_revision *revision);
+
+/* Whether the service, which must have a record, has a rollout that is progressing or has not started yet. */
+bool dependencies_is_rolling_out(const struct sched_service *service);
+
 /* Whether crashes of the revision may be due to another service of its project that is still starting. Only for services that are written to rely on
  * their restarts for that, as those of Compose files are. */
 bool dependencies_excuse_crashes(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,

@@ -67,7 +67,7 @@ static struct rollout_instance *next_to_stop(const struct step *s) {
   struct rollout_instance *next = NULL;
   for (size_t k = 0; k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
-    if (keeps_running(i) && (is_outdated(s, i) || i->leaving) &&
+    if (keeps_running(i) && !i->spared && (is_outdated(s, i) || i->leaving) &&
         (!next || rank(i) < rank(next) || (rank(i) == rank(next) && i->member > next->member)))
       next = i;
   }
@@ -143,7 +143,7 @@ void member_rollout_step(const struct member_target *target, struct rollout_inst
   const struct step s = {target, list, count, now_ms, out};
   wait[0] = 0;
   for (size_t k = 0; k < count; k++)
-    if (keeps_running(&list[k]))
+    if (keeps_running(&list[k]) && !list[k].spared)
       end_at_once(&s, &list[k]);
   stop_next(&s, wait);
   start_missing(&s);

@@ -5,6 +5,7 @@
  *     node go first, among them the holder of the service's role last, and otherwise the highest first.
  *   - A member of another revision that is down does not wait. One that was ready when the rollout began counts as down after MEMBER_UNREADY_MS: it
  *     may only be following the change of another member.
+ *   - A member that rollout.c has spared is not stopped.
  *   - A member whose node does not answer is left as it is, and the others wait for it.
  *
  * Threads: a pure function. */

@@ -23,7 +23,8 @@ struct step {
   uint64_t revision, generation;
   uint32_t wanted;
   const struct rollout_policy *policy;
-  bool has_nothing_to_undo; /* the rollout has just failed while it waited for images, before it started an instance */
+  bool has_nothing_to_undo; /* the rollout has just failed while it kept the old instances, before it started one */
+  const char *blocker;      /* of the first spared instance; NULL: none is spared */
   char member_wait[ROLLOUT_TEXT];
 };
 
@@ -154,12 +155,63 @@ static bool waits_for_images(const struct step *s) {
   return false;
 }
 
+static bool runs_only_stable(const struct step *s) {
+  for (size_t k = 0; k < s->count; k++)
+    if (s->list[k].desired != MODEL__DESIRED__DESIRED_STOP && s->list[k].revision != s->rollout->stable_revision)
+      return false;
+  return true;
+}
+
+static bool may_spare(const struct step *s) {
+  const struct rollout *r = s->rollout;
+  if (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE || runs_stable(s))
+    return false;
+
+  bool returns_to_stable = r->revision == r->stable_revision && !runs_only_stable(s);
+  return !returns_to_stable;
+}
+
+static bool is_worth_sparing(const struct step *s, const struct rollout_instance *i) {
+  if (!i->blocker || i->revision != s->rollout->stable_revision || is_wanted(s, i))
+    return false;
+  if (s->policy->members && i->member > s->wanted)
+    return false;
+
+  return keeps_running(i) && rollout_may_serve(i) && !i->leaving && !i->away;
+}
+
+/* Spares at most as many old instances as new ones have yet to be placed, ready ones first. */
+static void spare_instances(struct step *s) {
+  uint32_t covered = 0;
+  s->blocker = NULL;
+  for (size_t k = 0; k < s->count; k++) {
+    struct rollout_instance *i = &s->list[k];
+    i->spared = false;
+    covered += keeps_running(i) && is_wanted(s, i) && i->placed;
+  }
+  if (!may_spare(s))
+    return;
+
+  for (int ready = 1; ready >= 0; ready--)
+    for (size_t k = 0; k < s->count && covered < s->wanted; k++) {
+      struct rollout_instance *i = &s->list[k];
+      if (i->ready != ready || !is_worth_sparing(s, i))
+        continue;
+
+      i->spared = true;
+      covered++;
+      if (!s->blocker)
+        s->blocker = i->blocker;
+    }
+}
+
 static void choose_wanted(struct step *s) {
   bool back = runs_stable(s);
   s->revision = back ? s->rollout->stable_revision : s->in->revision;
   s->generation = back ? s->rollout->stable_generation : s->in->generation;
   s->policy = back ? &s->in->stable_policy : &s->in->policy;
   s->wanted = s->in->stopped ? 0 : s->in->replicas;
+  spare_instances(s);
 }
 
 /* Instances without requests never get any because the service wants another revision meanwhile. */
@@ -273,6 +325,8 @@ static void update_progress(struct step *s) {
 static bool has_to_start(const struct step *s) {
   if (!may_start_target(s))
     return s->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING && !s->in->release_placed;
+  if (s->blocker)
+    return true;
   for (size_t k = 0; k < s->count; k++)
     if (!s->list[k].placed && !s->list[k].completed && keeps_running(&s->list[k]) && is_wanted(s, &s->list[k]))
       return true;
@@ -285,7 +339,7 @@ static void update_held(struct step *s) {
   struct rollout *r = s->rollout;
   bool is_delayed = s->in->waiting && has_to_start(s), held = is_delayed && s->in->waits_for_held;
   bool awaits = is_delayed && s->in->dependency_coming && r->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING;
-  held |= s->in->waits_for_held && waits_for_images(s); /* there may be no new instance yet */
+  held |= (s->in->waits_for_held || s->in->missing_secret) && waits_for_images(s); /* there may be no new instance yet */
   for (size_t k = 0; k < s->count; k++)
     held |= s->list[k].held && keeps_running(&s->list[k]) && is_wanted(s, &s->list[k]);
   if (held == r->held && awaits == r->awaits_dependency)
@@ -388,6 +442,8 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, IMAGE_WAIT_PHASE);
   else if (waits_for_node(s))
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, NODE_WAIT);
+  else if (s->blocker)
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->blocker);
   else if (s->in->waiting)
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->in->waiting);
   else if (i && i->detail && *i->detail)
@@ -404,19 +460,12 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   return true;
 }
 
-static bool runs_only_stable(const struct step *s) {
-  for (size_t k = 0; k < s->count; k++)
-    if (s->list[k].desired != MODEL__DESIRED__DESIRED_STOP && s->list[k].revision != s->rollout->stable_revision)
-      return false;
-  return true;
-}
-
 static void fail(struct step *s, const char *why) {
   struct rollout *r = s->rollout;
   bool lacks_images = waits_for_images(s) || pull_has_failed(s);
-  s->has_nothing_to_undo = lacks_images && runs_only_stable(s);
+  s->has_nothing_to_undo = (lacks_images || s->blocker) && runs_only_stable(s);
 
-  bool may_return = s->in->policy.auto_rollback || s->in->withdrawn || lacks_images;
+  bool may_return = s->in->policy.auto_rollback || s->in->withdrawn || lacks_images || s->has_nothing_to_undo;
   bool back = may_return && r->stable_revision && r->stable_revision != r->revision && s->in->stable_known;
   r->state = back ? MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK : MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
   text_format_elided(r->reason, sizeof r->reason, "%s", why);
@@ -491,13 +540,13 @@ static bool terminates_before(const struct step *s, const struct rollout_instanc
 static struct rollout_instance *next_to_terminate(struct step *s, bool of_wanted, struct rollout_instance *previous) {
   for (struct rollout_instance *i = previous; i && i != &s->list[of_wanted ? 0 : s->count - 1];) {
     i += of_wanted ? -1 : 1;
-    if (keeps_running(i) && is_wanted(s, i) == of_wanted && !terminates_before(s, previous, i, false))
+    if (keeps_running(i) && !i->spared && is_wanted(s, i) == of_wanted && !terminates_before(s, previous, i, false))
       return i;
   }
   struct rollout_instance *least = NULL;
   for (size_t k = 0; k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
-    if (!keeps_running(i) || is_wanted(s, i) != of_wanted)
+    if (!keeps_running(i) || i->spared || is_wanted(s, i) != of_wanted)
       continue;
     if (!least || terminates_before(s, i, least, of_wanted))
       least = i;
@@ -511,7 +560,7 @@ static uint32_t subtract(uint32_t a, uint32_t b) {
 
 static void terminate_all(struct step *s, bool wanted_too, const char *why) {
   for (size_t k = 0; k < s->count; k++)
-    if (keeps_running(&s->list[k]) && (wanted_too || !is_wanted(s, &s->list[k])))
+    if (keeps_running(&s->list[k]) && !s->list[k].spared && (wanted_too || !is_wanted(s, &s->list[k])))
       rollout_terminate(&s->list[k], why);
 }
 
@@ -772,9 +821,11 @@ static void update_state(struct step *s) {
   } else if (s->in->stopped) {
     set_phase(s, "%s", stopped_phase);
   } else if (waits_for_images(s)) {
-    set_phase(s, "%s", IMAGE_WAIT_PHASE);
+    set_phase(s, "%s", s->in->missing_secret ? s->in->missing_secret : IMAGE_WAIT_PHASE);
   } else if (waits_for_node(s)) {
     set_phase(s, "%s", NODE_WAIT);
+  } else if (s->blocker) {
+    set_phase(s, "%s", s->blocker);
   } else if (s->in->waiting && t.current_unavailable + s->out->create > 0) {
     set_phase(s, "%s", s->in->waiting);
   } else {
@@ -795,7 +846,7 @@ void rollout_step(const struct rollout_input *in, struct rollout *rollout, struc
   for (size_t k = 0; k < count; k++) {
     list[k].action = ROLLOUT_KEEP;
     list[k].why = "";
-    list[k].aside = false;
+    list[k].aside = list[k].spared = false;
     step_instance(&s, &list[k]);
   }
   if (!in->exists) {

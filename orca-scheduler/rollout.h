@@ -25,6 +25,9 @@
  * it is rolled back even without auto_rollback, so that the old instances stay. If only the stable revision has instances, it is ROLLED_BACK at once,
  * whether or not they are available.
  *
+ * It also spares the instances of the stable revision whose successors could not start (successor.h), except those that are leaving or surplus. If
+ * it fails meanwhile and no other revision has instances, it is ROLLED_BACK in the same way. If it is FAILED instead, it still spares them.
+ *
  * A canary runs beside the stable revision, which keeps all its replicas: canary_weight percent of as many, at least one. The rollout stays
  * PROGRESSING, without a time limit while the canary is available, until the revision is promoted.
  *
@@ -86,6 +89,7 @@ struct rollout_instance {
   bool held;               /* waits for a missing secret: the rollout does not time out until the secret is set */
   bool cannot_restart;     /* its node could not start it again, so it must not stop before its successor is available */
   bool can_prefetch;       /* its node can get images in advance */
+  const char *blocker;     /* why its successor could not start; borrowed; NULL: it may */
   const char *surplus_why; /* a literal if its replacement has just become unnecessary; else NULL */
   const char *drain_why;   /* why it was told to drain; borrowed; may be NULL */
   uint32_t restarts;
@@ -108,6 +112,7 @@ struct rollout_instance {
   enum rollout_action action;
   const char *why; /* reason for the action: a literal, drain_why, or the output's termination_reason */
   bool aside;      /* used by rollout.c alone: not of the revision that is looked at */
+  bool spared;     /* used by rollout.c and member_rollout.c alone: it is not replaced, because of its blocker */
 };
 
 /* Whether its container runs, or its agent will start it. */
@@ -123,16 +128,17 @@ struct rollout_input {
   uint32_t loading_member;           /* runs for a restore, even if the service is stopped; 0: none */
   bool revision_known, stable_known; /* their records are there */
   struct rollout_policy policy, stable_policy;
-  const char *waiting;    /* "waiting for shop/db"; NULL when every dependency is ready; borrowed */
-  bool waits_for_held;    /* it waits for its first build or a volume, or that dependency is held */
-  bool dependency_coming; /* it is on its way, within its own time limits */
-  bool dependency_failed; /* it is a job that has failed: `waiting` says how */
-  bool waits_for_job;     /* a job of depends_on has not succeeded yet */
-  uint32_t canary_weight; /* percent of the requests that the new revision gets until it is promoted; 0: it replaces the old one at once */
-  bool promoted;          /* the new revision replaces the old one like a rolling update, whatever its strategy */
-  const char *withdrawn;  /* why its analysis has withdrawn the canary; NULL: it has not; borrowed */
-  bool lacks_images;      /* the nodes of the old instances are not known to have the new revision's images */
-  const char *pull_error; /* why they cannot get them; NULL: not known; borrowed */
+  const char *waiting;        /* "waiting for shop/db"; NULL when every dependency is ready; borrowed */
+  bool waits_for_held;        /* it waits for its first build or a volume, or that dependency is held */
+  bool dependency_coming;     /* it is on its way, within its own time limits */
+  bool dependency_failed;     /* it is a job that has failed: `waiting` says how */
+  bool waits_for_job;         /* a job of depends_on has not succeeded yet */
+  uint32_t canary_weight;     /* percent of the requests that the new revision gets until it is promoted; 0: it replaces the old one at once */
+  bool promoted;              /* the new revision replaces the old one like a rolling update, whatever its strategy */
+  const char *withdrawn;      /* why its analysis has withdrawn the canary; NULL: it has not; borrowed */
+  bool lacks_images;          /* the nodes of the old instances are not known to have the new revision's images */
+  const char *pull_error;     /* why they cannot get them; NULL: not known; borrowed */
+  const char *missing_secret; /* the message about a secret that prolongs the wait for images; NULL: none; borrowed */
   enum rollout_release release;
   const char *release_reason; /* why it waits or has failed; borrowed; may be NULL */
   bool release_placed;        /* it has a node, or waits for an earlier one that has: their own time limit applies */

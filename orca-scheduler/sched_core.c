@@ -11,6 +11,7 @@
 #include "common/spec/feature_level.h"
 #include "common/spec/postgres_version.h"
 #include "common/spec/roles.h"
+#include "common/spec/rollout/image_wait.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/image_placement.h"
@@ -28,6 +29,7 @@
 #include "orca-scheduler/sched_jobs.h"
 #include "orca-scheduler/sched_run.h"
 #include "orca-scheduler/stable_history.h"
+#include "orca-scheduler/successor.h"
 #include "orca-scheduler/volume_placement.h"
 
 /* Defaults for an instance whose revision was deleted before this scheduler started. */
@@ -45,8 +47,9 @@ struct sched_core {
   struct rollout_instance *scratch;
   struct sched_instance **scratch_of; /* the instances that `scratch` describes */
   size_t scratch_size, scratch_of_size;
-  bool suspicious;       /* node_loss_is_suspicious() as of this RUN */
-  bool ignore_deadlines; /* a copy for simulations: rollouts do not time out */
+  char blockers[MEMBERS_MAX + 1][ROLLOUT_TEXT]; /* for `scratch`, by member */
+  bool suspicious;                              /* node_loss_is_suspicious() as of this RUN */
+  bool ignore_deadlines;                        /* a copy for simulations: rollouts do not time out */
 };
 
 struct sched_core *sched_core_new(void) {
@@ -415,6 +418,7 @@ static void fill_verdicts(const struct sched_service *service, struct rollout_in
 
   in->lacks_images = record->stepped_revision != in->revision && !reroute_applies(service);
   in->pull_error = failure;
+  in->missing_secret = image_wait_missing_secret(record);
 }
 
 static void fill_input(const struct sched_core *core, const struct sched_service *service, const struct rollout *rollout,
@@ -473,6 +477,39 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->release_reason = release.reason;
 }
 
+static bool has_open_target(const struct rollout *rollout, const struct rollout_input *in) {
+  if (rollout->revision != in->revision || rollout->generation != in->generation)
+    return true;
+  return rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED;
+}
+
+/* Sets the blockers of the old instances, and returns whether there is any. A simulation sets none: its pending instances show what is blocked. */
+static bool describe_blockers(struct sched_core *core, const struct sched_service *service, const struct rollout_input *in, size_t count) {
+  if (!in->revision_known || !rollout_replaces_in_place(&in->policy) || core->ignore_deadlines)
+    return false;
+
+  const struct sched_revision *target = sched_service_revision(service, in->revision);
+  bool is_known[MEMBERS_MAX + 1] = {false}, is_blocked[MEMBERS_MAX + 1] = {false};
+  const char *any = NULL;
+  for (size_t k = 0; k < count; k++) {
+    struct rollout_instance *i = &core->scratch[k];
+    uint32_t member = in->policy.members ? i->member : 0;
+    if (member > MEMBERS_MAX || (i->revision == in->revision && i->generation == in->generation))
+      continue;
+
+    if (!is_known[member])
+      is_blocked[member] = successor_is_blocked(&core->state, service, target, member, core->blockers[member]);
+    is_known[member] = true;
+    i->blocker = is_blocked[member] ? core->blockers[member] : NULL;
+    any = any ? any : i->blocker;
+  }
+
+  /* With this strategy, no member starts while an old one remains. */
+  for (size_t k = 0; in->policy.strategy == MODEL__DEPLOY_STRATEGY__RECREATE && k < count; k++)
+    core->scratch[k].blocker = any;
+  return any != NULL;
+}
+
 static size_t record_count(const struct sched_service *service) {
   size_t count = 0;
   for (size_t i = 0; i < service->instance_count; i++)
@@ -518,6 +555,8 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
 
   service->pending += input.waits_for_job; /* its new instances may not exist yet */
   size_t count = describe_all(core, service, run->now);
+  if (has_open_target(&rollout, &input))
+    service->pending += describe_blockers(core, service, &input, count);
   struct rollout_output out;
   rollout_step(&input, &rollout, core->scratch, count, run->now, &out);
   service->wake_ms = out.next_ms;

@@ -20,8 +20,7 @@ static Model__RolloutState state_of(const struct api_cache *cache, const Model__
 /* Predicts the scheduler's decision to wait for images. */
 static bool stops_first(const Model__ServiceSpec *spec) {
   struct rollout_policy policy = rollout_policy_of(spec);
-  bool runs_beside = policy.strategy == MODEL__DEPLOY_STRATEGY__CANARY || policy.strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN;
-  return !runs_beside && rollout_stops_first(&policy);
+  return rollout_replaces_in_place(&policy);
 }
 
 static bool is_running(const Model__Deploy *deploy) {

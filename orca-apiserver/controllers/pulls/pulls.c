@@ -13,6 +13,8 @@
 #include "common/spec/rollout/image_wait.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
+#include "common/text_elide.h"
+#include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/controllers/platforms/platforms.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/images/atomic_pulls.h"
@@ -26,11 +28,14 @@
 #define LOOKUP_STORED (500 * NS_PER_MS) /* until the cache has a lookup's result */
 #define ABSENCE_MS 30000                /* how long an unreachable node delays the rollout on other nodes */
 #define RESULTS_MAX 100u                /* in one transaction */
+#define MESSAGE_MAX 320
 
 struct pull { /* of one rollout; times are the loop's */
   struct prefetches images;
   enum prefetch_state state;
-  bool is_held; /* it waits for another service of its atomic deploy */
+  bool is_held;                     /* it waits for another service of its atomic deploy */
+  bool must_not_block;              /* it is part of a complete atomic deploy, which a missing secret reverts */
+  char missing_secret[MESSAGE_MAX]; /* the message; "": none is missing */
   int64_t seen_at;
   int64_t fails_at; /* 0: no image has failed, or its lookup is running */
 };
@@ -171,12 +176,28 @@ static enum prefetch_state request_images(const struct controller_context *ctx, 
   return state == PREFETCH_READY && !has_asked_all ? PREFETCH_PENDING : state;
 }
 
+/* Uses the words of the agent, which reports the secret for a rollout that starts first. */
+static void find_missing_secret(const struct api_cache *cache, const Model__Revision *target, char out[MESSAGE_MAX]) {
+  Model__SecretVersion **secrets;
+  size_t count;
+  secrets_versions(cache, target->spec, &secrets, &count);
+
+  out[0] = 0;
+  for (size_t i = 0; i < count && !*out; i++)
+    if (!secrets[i]->version)
+      text_format_elided(out, MESSAGE_MAX, SECRET_WAIT_PREFIX "%s/%s is missing: orcactl secrets set %s --project %s", target->project,
+                         secrets[i]->name, secrets[i]->name, target->project);
+  secrets_versions_free(secrets, count);
+}
+
 /* A failure is final only after a lookup, which can resolve the image to a manual build on another node. */
 static enum prefetch_state step_pull(struct controller *c, struct pull *pull, const Model__Revision *target) {
   int64_t now = loop_now(c->ctx->loop);
   if (!controller_leads(c->ctx) && now < pull->seen_at + LEFT_UNDONE)
     return PREFETCH_PENDING;
   if (spec_awaits_build(target->spec)) /* the build makes another revision */
+    return PREFETCH_PENDING;
+  if (*pull->missing_secret)
     return PREFETCH_PENDING;
 
   enum prefetch_state state = request_images(c->ctx, pull, target);
@@ -198,7 +219,21 @@ static void put_result(struct storec_txn *txn, const Model__Service *service, ui
     changed.withdrawn_reason = PB_BORROW(error);
   } else {
     PB_SET(&changed, stepped_revision, service->revision);
+    if (image_wait_missing_secret(service))
+      changed.withdrawn_reason = NULL;
   }
+  api_put_service(txn, mod, &changed);
+}
+
+/* message: "" once no secret is missing. */
+static void put_missing_secret(struct storec_txn *txn, const Model__Service *service, uint64_t mod, const char *message) {
+  const char *stored = image_wait_missing_secret(service);
+  if (strcmp(stored ? stored : "", message) == 0)
+    return;
+
+  Model__Service changed = *service; /* shares its parts */
+  changed.has_withdrawn_revision = false;
+  changed.withdrawn_reason = *message ? PB_BORROW(message) : NULL;
   api_put_service(txn, mod, &changed);
 }
 
@@ -231,8 +266,9 @@ static void step_service(struct pulls *p, struct api_smap *before, const Model__
     return;
 
   struct pull *pull = keep_pull(p, before, service);
+  find_missing_secret(p->controller.ctx->cache, target, pull->missing_secret);
   pull->state = step_pull(&p->controller, pull, target);
-  pull->is_held = false;
+  pull->is_held = pull->must_not_block = false;
 }
 
 /* ---- all ---- */
@@ -248,7 +284,9 @@ static void step_atomic_deploy(struct pulls *p, struct api_smap *before, const M
       continue;
 
     step_service(p, before, member);
-    holds |= find_pull(p, member)->state != PREFETCH_READY;
+    struct pull *pull = find_pull(p, member);
+    pull->must_not_block = !deploy->partial;
+    holds |= pull->state != PREFETCH_READY;
   }
 
   for (size_t i = 0; holds && i < deploy->n_services; i++) {
@@ -280,10 +318,17 @@ static void put_results(const struct pulls *p, struct storec_txn *txn) {
   struct api_records services = api_records_with_sandboxes(p->controller.ctx->cache, API_SERVICES);
   for (const Model__Service *service; p->running.count && storec_txn_ops(txn) < RESULTS_MAX && (service = api_next(&services));) {
     const struct pull *pull = find_pull(p, service);
-    if (pull && pull->state == PREFETCH_FAILED)
+    if (!pull)
+      continue;
+
+    if (pull->state == PREFETCH_FAILED)
       put_result(txn, service, services.mod, pull->images.error);
-    else if (pull && pull->state == PREFETCH_READY && !pull->is_held)
+    else if (*pull->missing_secret && pull->must_not_block)
+      put_result(txn, service, services.mod, pull->missing_secret);
+    else if (pull->state == PREFETCH_READY && !pull->is_held)
       put_result(txn, service, services.mod, NULL);
+    else
+      put_missing_secret(txn, service, services.mod, pull->missing_secret);
   }
 }
 
@@ -313,7 +358,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   (void)key;
   (void)old;
   const Model__Rollout *rollout = kind == API_ROLLOUTS ? (const void *)now : NULL;
-  bool waits = rollout && strcmp(PB_STR(rollout->phase), IMAGE_WAIT_PHASE) == 0;
+  bool waits = rollout && image_wait_has_phase(rollout->phase);
   if (waits || (kind == API_SERVICES && p->running.count))
     controller_run_within(&p->controller, 0);
 }

@@ -150,6 +150,32 @@ def test_a_failed_pull_does_not_show_the_output_of_an_earlier_crash() -> None:
 
 
 @pytest.mark.long
+def test_the_old_instance_outlasts_a_successor_that_cannot_start() -> None:
+    service = SERVICE.format(APP).replace('min_ready = "0s"', 'min_ready = "0s", timeout = "10s"')
+    with_secret = service + 'env.KEY = "${secrets.KEY}"\n'
+
+    with Cluster() as c:
+        c.deploy("shop", service)
+        before = containers(c)
+
+        too_large = c.deploy("shop", service + 'resources.memory = "512GiB"\n', check=False)
+        assert too_large.returncode == 1 and "no node fits" in too_large.stdout + too_large.stderr
+        assert containers(c) == before
+
+        atomic = c.deploy("shop", with_secret, "--atomic", check=False)
+        assert atomic.returncode == 1 and "secret shop/KEY is missing" in atomic.stdout + atomic.stderr
+        assert containers(c) == before
+
+        c.deploy("shop", with_secret, "--no-wait")
+        time.sleep(12)  # longer than deploy.timeout
+        assert "secret shop/KEY is missing" in c.ctl("explain", "shop/web").stdout
+        assert containers(c) == before
+
+        c.ctl("secrets", "set", "KEY", "value", "-p", "shop")
+        wait_for(lambda: containers(c) not in ([], before), message="the new instance")
+
+
+@pytest.mark.long
 def test_a_manual_build_on_another_node_is_found() -> None:
     with Registry() as registry, PrivateDocker() as engine, Cluster() as c:
         c.deploy("shop", SERVICE.format(APP))

@@ -324,6 +324,51 @@ static void an_atomic_deploy_does_not_wait_for_a_first_build(void **state) {
   assert_true(continues(*state));
 }
 
+/* ---- secrets ---- */
+
+#define MISSING "secret shop/KEY is missing: orcactl secrets set KEY --project shop"
+
+static void require_secret(struct world *w) {
+  char *files[] = {TEXT("KEY")};
+  Model__ServiceSpec spec = *api_spec(&w->api.cache, "shop", "db", 1);
+  spec.secret_files = files;
+  spec.n_secret_files = 1;
+  put_spec(w, 2, &spec);
+}
+
+static const Model__Service *db_of(struct world *w) {
+  return api_cache_service(&w->api.cache, "shop", "db", NULL);
+}
+
+static void a_missing_secret_is_awaited(void **state) {
+  struct world *w = *state;
+  connect_agents(w);
+  require_secret(w);
+  assert_false(continues(w));
+  assert_string_equal(image_wait_missing_secret(db_of(w)), MISSING);
+
+  Model__Secret secret = MODEL__SECRET__INIT;
+  secret.project = TEXT("shop");
+  secret.name = TEXT("KEY");
+  PB_SET(&secret, version, 1);
+  put(w, KEY_SECRETS "shop/KEY", &secret.base);
+  pulls_controller.run(controllers_find(&w->api.controllers, &pulls_controller));
+  assert_int_equal(db_of(w)->stepped_revision, 2);
+  assert_null(image_wait_missing_secret(db_of(w)));
+}
+
+static void a_missing_secret_fails_an_atomic_deploy(void **state) {
+  struct world *w = *state;
+  start_atomic_deploy(w, web_spec(true));
+  set_node(w, (struct node){.name = "n2"});
+  require_secret(w);
+
+  assert_false(continues(w));
+  assert_int_equal(db_of(w)->withdrawn_revision, 2);
+  assert_string_equal(db_of(w)->withdrawn_reason, MISSING);
+  assert_int_equal(api_cache_service(&w->api.cache, "shop", "web", NULL)->stepped_revision, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void) {
@@ -342,6 +387,8 @@ int main(void) {
       TEST(an_atomic_deploy_does_not_wait_for_a_service_that_starts_first),
       TEST(an_atomic_deploy_does_not_wait_for_a_lost_node_of_a_movable_service),
       TEST(an_atomic_deploy_does_not_wait_for_a_first_build),
+      TEST(a_missing_secret_is_awaited),
+      TEST(a_missing_secret_fails_an_atomic_deploy),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
