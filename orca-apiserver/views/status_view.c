@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/engines/engine.h"
 #include "common/spec/members.h"
+#include "common/spec/rollout/image_wait.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
@@ -284,6 +285,12 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       pb_make_utf8(v->member_error);
       error = v->member_error;
     }
+  }
+
+  /* A rollout that stops first has no new instance that could report the secret. */
+  if (image_wait_is_open(service, v->rollout) && image_wait_missing_secret(service) && image_wait_is_for_secret(v->rollout->phase)) {
+    v->waits_for_secret = true;
+    missing = v->rollout->phase;
   }
   v->status = status_word(v, pending, crashing, coming);
   if (!*error && strcmp(v->status, "pending") == 0)

@@ -166,7 +166,8 @@ def test_the_old_instance_outlasts_a_successor_that_cannot_start() -> None:
         assert atomic.returncode == 1 and "secret shop/KEY is missing" in atomic.stdout + atomic.stderr
         assert containers(c) == before
 
-        c.deploy("shop", with_secret, "--no-wait")
+        blocked = c.deploy("shop", with_secret, check=False)
+        assert blocked.returncode == 1 and "will start automatically" in blocked.stdout + blocked.stderr
         time.sleep(12)  # longer than deploy.timeout
         assert "secret shop/KEY is missing" in c.ctl("explain", "shop/web").stdout
         assert containers(c) == before
