@@ -62,12 +62,20 @@ static unsigned rank(const struct rollout_instance *i) {
   return (unsigned)i->away << 3 | (unsigned)i->ready << 2 | (unsigned)i->leaving << 1 | (unsigned)i->goes_last;
 }
 
-/* NULL: all are as they should be. */
+static bool spares_any(const struct step *s) {
+  for (size_t k = 0; k < s->count; k++)
+    if (s->list[k].spared)
+      return true;
+  return false;
+}
+
+/* NULL: all are as they should be. A spared member pauses the whole rollout, so that the role holder is still replaced last. */
 static struct rollout_instance *next_to_stop(const struct step *s) {
+  bool is_paused = spares_any(s);
   struct rollout_instance *next = NULL;
   for (size_t k = 0; k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
-    if (keeps_running(i) && !i->spared && (is_outdated(s, i) || i->leaving) &&
+    if (keeps_running(i) && (i->leaving || (is_outdated(s, i) && !is_paused)) &&
         (!next || rank(i) < rank(next) || (rank(i) == rank(next) && i->member > next->member)))
       next = i;
   }

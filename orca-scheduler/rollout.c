@@ -155,6 +155,11 @@ static bool waits_for_images(const struct step *s) {
   return false;
 }
 
+/* A missing secret has no timeout, so it only spares instances, which lets drains and scale-downs continue. */
+static bool waits_for_pull(const struct step *s) {
+  return waits_for_images(s) && !s->in->missing_secret;
+}
+
 static bool runs_only_stable(const struct step *s) {
   for (size_t k = 0; k < s->count; k++)
     if (s->list[k].desired != MODEL__DESIRED__DESIRED_STOP && s->list[k].revision != s->rollout->stable_revision)
@@ -182,11 +187,14 @@ static bool is_worth_sparing(const struct step *s, const struct rollout_instance
 
 /* Spares at most as many old instances as new ones have yet to be placed, ready ones first. */
 static void spare_instances(struct step *s) {
+  const char *missing_secret = waits_for_images(s) ? s->in->missing_secret : NULL;
   uint32_t covered = 0;
   s->blocker = NULL;
   for (size_t k = 0; k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
     i->spared = false;
+    if (missing_secret)
+      i->blocker = missing_secret;
     covered += keeps_running(i) && is_wanted(s, i) && i->placed;
   }
   if (!may_spare(s))
@@ -650,11 +658,24 @@ static void replace_members(struct step *s) {
                                        .count = s->wanted,
                                        .loading_member = s->in->loading_member,
                                        .recreate = s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE,
-                                       .lacks_images = waits_for_images(s),
+                                       .lacks_images = waits_for_pull(s),
                                        .started_ms = s->rollout->started_ms,
                                        .why_replaced = describe_replacement(s),
                                        .why_surplus = s->in->stopped ? "the service is stopped" : "scaled down"};
   member_rollout_step(&target, s->list, s->count, s->now, s->out, s->member_wait);
+}
+
+/* A successor that was created for a lost instance must not start beside it, now that the instance is back and spared. */
+static void delete_surplus_successors(struct step *s) {
+  uint32_t surplus = subtract(count_instances(s).existing, s->wanted);
+  for (size_t k = 0; surplus && k < s->count; k++) {
+    struct rollout_instance *i = &s->list[k];
+    if (!keeps_running(i) || !is_wanted(s, i) || i->placed)
+      continue;
+
+    set_action(i, ROLLOUT_DELETE, "an old instance must stop first");
+    surplus--;
+  }
 }
 
 static void replace_instances(struct step *s) {
@@ -677,7 +698,7 @@ static void replace_instances(struct step *s) {
   if (!keep && surge)
     keep = 1;
   scale_down(s, recreate ? 0 : keep);
-  bool waits = waits_for_node(s) || waits_for_images(s);
+  bool waits = waits_for_node(s) || waits_for_pull(s);
   if (recreate) {
     if (!waits)
       terminate_all(s, false, describe_replacement(s));
@@ -693,6 +714,8 @@ static void replace_instances(struct step *s) {
   uint32_t at_once = unavailable > surge ? unavailable : surge;
   if (!waits)
     remove_old(s, keep, at_once ? at_once : 1);
+  if (one_by_one && s->blocker)
+    delete_surplus_successors(s);
   struct counts t = count_instances(s);
   uint64_t room = (uint64_t)s->wanted + surge;
   uint64_t taken = one_by_one ? t.existing : (uint64_t)t.running + t.draining;

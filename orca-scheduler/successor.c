@@ -16,7 +16,7 @@ struct trial {
   const struct sched_service *service;
   const struct sched_revision *revision;
   uint32_t member;
-  const struct sched_service *staying; /* its instances keep their resources; may be NULL */
+  bool keeps_running; /* only instances that are already stopping release their resources */
 };
 
 static bool is_outgoing(const struct trial *t, const struct sched_instance *instance) {
@@ -24,7 +24,7 @@ static bool is_outgoing(const struct trial *t, const struct sched_instance *inst
   const Model__Instance *record = instance->record;
   if (record->desired != MODEL__DESIRED__DESIRED_RUN)
     return true;
-  if (record->job || instance->service == t->staying)
+  if (record->job || t->keeps_running)
     return false;
   if (!service || service->leaving || instance->orphan)
     return true;
@@ -39,6 +39,8 @@ static struct place_node *vacate(const struct trial *t, const struct place_node 
   *copy = *node;
   copy->ports = NULL;
   copy->port_count = copy->port_size = 0;
+  if (place_check_node(node, &constraints->request) < PLACE_AVOID) /* stopping instances cannot change this result */
+    return copy;
 
   for (const struct sched_instance *instance = node->first_instance; instance; instance = instance->next_on_node) {
     const struct place_need *need = &instance->counted_as->need;
@@ -107,18 +109,20 @@ static bool may_fit(const struct trial *t, char why[ROLLOUT_TEXT]) {
   return fits;
 }
 
-/* Whether the awaited service has an instance that fits only after the client's old instances have stopped. Waiting would be a deadlock then. */
-static bool needs_room_of(const struct sched_state *state, const struct sched_service *awaited, const struct sched_service *client) {
+/* Whether the awaited service has an instance that fits only after old instances have stopped. If they are its clients', waiting would deadlock. */
+static bool needs_old_resources(const struct sched_state *state, const struct sched_service *awaited) {
   char unused[ROLLOUT_TEXT];
   for (size_t i = 0; awaited && awaited->record && i < awaited->instance_count; i++) {
     const Model__Instance *record = awaited->instances[i]->record;
     if (!record || *PB_STR(record->node) || record->completed || record->desired != MODEL__DESIRED__DESIRED_RUN)
       continue;
 
-    const struct trial after = {state, awaited, sched_instance_revision(awaited->instances[i]), record->member, NULL};
-    const struct trial before = {state, awaited, after.revision, record->member, client};
+    const struct trial after = {state, awaited, sched_instance_revision(awaited->instances[i]), record->member, false};
+    const struct trial before = {state, awaited, after.revision, record->member, true};
     if (after.revision && !may_fit(&before, unused) && may_fit(&after, unused))
       return true;
+    if (!record->member) /* the other replicas have the same result */
+      break;
   }
   return false;
 }
@@ -129,9 +133,9 @@ bool successor_is_blocked(const struct sched_state *state, const struct sched_se
     return false;
 
   struct dependency_wait wait;
-  if (!sched_dependencies_ready(state, service, revision, &wait) && !needs_room_of(state, dependencies_root(state, service, revision), service)) {
+  if (!sched_dependencies_ready(state, service, revision, &wait) && !needs_old_resources(state, dependencies_root(state, service, revision))) {
     text_format_elided(why, ROLLOUT_TEXT, "%s", wait.why);
     return true;
   }
-  return !may_fit(&(struct trial){state, service, revision, member, NULL}, why);
+  return !may_fit(&(struct trial){state, service, revision, member, false}, why);
 }

@@ -28,7 +28,7 @@ static inline bool rollout_stops_first(const struct rollout_policy *policy) {
   return rollout_forbids_overlap(policy) || policy->members || (!policy->max_surge && policy->max_unavailable);
 }
 
-/* Whether it stops first, and does not run the new revision beside the old one. */
+/* Whether the rollout stops first and is neither canary nor blue-green. */
 static inline bool rollout_replaces_in_place(const struct rollout_policy *policy) {
   bool runs_beside = policy->strategy == MODEL__DEPLOY_STRATEGY__CANARY || policy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN;
   return !runs_beside && rollout_stops_first(policy);

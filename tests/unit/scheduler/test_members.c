@@ -160,6 +160,22 @@ static void a_rollout_takes_the_highest_first_and_the_holder_of_the_role_last(vo
   assert_int_equal(rig_service(r, "db")->rollout->state, MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE);
 }
 
+static void a_standby_that_would_not_fit_pauses_the_rollout(void **state) {
+  struct rig *r = *state;
+  three_run(r, 3);
+  rig_put_node(r, "a", true, 1 << 28, 0);
+  rig_put_node(r, "b", true, 1 << 28, 0);
+
+  Model__ServiceSpec spec = *sched_service_revision(rig_service(r, "db"), 1)->spec;
+  Model__Resources resources = MODEL__RESOURCES__INIT;
+  PB_SET(&resources, memory, 1 << 29);
+  spec.resources = &resources;
+  rig_put_revision(r, "db", 2, &spec, 0);
+  put_service(r, 2, 3);
+  assert_string_equal(members(r), "abc");
+  assert_has(rig_service(r, "db")->rollout->phase, "memory");
+}
+
 static void members_that_are_down_do_not_wait(void **state) {
   struct rig *r = *state;
   three_run(r, 0);
@@ -287,6 +303,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(new_members_start_at_once_and_leave_the_node_of_a_volume_to_its_member),
       TEST(a_rollout_takes_the_highest_first_and_the_holder_of_the_role_last),
+      TEST(a_standby_that_would_not_fit_pauses_the_rollout),
       TEST(members_that_are_down_do_not_wait),
       TEST(a_member_that_is_not_ready_for_a_moment_of_a_rollout_stays),
       TEST(a_second_drain_waits_even_for_a_member_that_is_not_ready),

@@ -259,7 +259,62 @@ static void a_client_stops_if_its_dependency_needs_the_room(void **state) {
   serve(r, "web", 2);
 }
 
+static void two_clients_stop_if_either_could_make_room(void **state) {
+  struct rig *r = *state;
+  start(r, "db", RECREATE, MEMORY("200MiB"));
+  start(r, "web", RECREATE NEEDS_DB, MEMORY("400MiB"));
+  start(r, "worker", RECREATE NEEDS_DB, MEMORY("400MiB"));
+  update(r, "db", RECREATE, MEMORY("500MiB"));
+  update(r, "web", RECREATE NEEDS_DB, MEMORY("200MiB"));
+  update(r, "worker", RECREATE NEEDS_DB, MEMORY("200MiB"));
+
+  finish_stop(r, "db");
+  assert_false(runs(r, "web", 1) && runs(r, "worker", 1));
+}
+
+static void a_spared_instance_gets_no_waiting_successor(void **state) {
+  struct rig *r = *state;
+  start(r, "db", "", "");
+  start(r, "web", VOLUME, NEEDS_DB);
+  stop_db(r);
+  update(r, "web", VOLUME, NEEDS_DB);
+
+  Model__Service web = service_at(2);
+  PB_SET(&web, replicas, 2);
+  want(r, "web", web);
+  assert_non_null(rig_instance(r, "web", 2));
+
+  want(r, "web", service_at(2));
+  assert_true(runs(r, "web", 1));
+  assert_true(!rig_instance(r, "web", 2) || !rig_instance(r, "web", 2)->record);
+}
+
+static void a_restored_service_starts_without_its_deleted_job(void **state) {
+  struct rig *r = *state;
+  Model__Service web = service_at(1);
+  PB_SET(&web, promoted_revision, 1);
+  put_revision(r, "web", 1, VOLUME, "depends_on = [\"migrate\"]\n");
+  want(r, "web", web);
+  serve(r, "web", 1);
+}
+
 /* ---- secrets ---- */
+
+static void a_missing_secret_does_not_delay_a_scale_down(void **state) {
+  struct rig *r = *state;
+  Model__Service web = service_at(1);
+  PB_SET(&web, replicas, 2);
+  start(r, "web", RECREATE, "");
+  want(r, "web", web);
+  serve(r, "web", 2);
+
+  PB_SET(&web, revision, 2);
+  PB_SET(&web, replicas, 1);
+  web.withdrawn_reason = text("secret shop/KEY is missing");
+  put_revision(r, "web", 2, RECREATE, "");
+  want(r, "web", web);
+  assert_true(runs(r, "web", 1) && !runs(r, "web", 2));
+}
 
 static void a_missing_secret_suspends_the_timeout(void **state) {
   struct rig *r = *state;
@@ -294,6 +349,10 @@ int main(void) {
       TEST(a_failed_restart_keeps_the_old_instance),
       TEST(a_client_does_not_overtake_the_image_wait_of_its_dependency),
       TEST(a_client_stops_if_its_dependency_needs_the_room),
+      TEST(two_clients_stop_if_either_could_make_room),
+      TEST(a_spared_instance_gets_no_waiting_successor),
+      TEST(a_restored_service_starts_without_its_deleted_job),
+      TEST(a_missing_secret_does_not_delay_a_scale_down),
       TEST(a_missing_secret_suspends_the_timeout),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
