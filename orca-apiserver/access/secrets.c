@@ -288,6 +288,16 @@ void secrets_versions_free(Model__SecretVersion **list, size_t count) {
   free(list);
 }
 
+static int require_secret(void *arg, const char *name, bool file) {
+  (void)file;
+  const struct versions *v = arg;
+  return secrets_find(v->cache, v->project, name) ? 0 : -1;
+}
+
+bool secrets_any_missing(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  return spec && spec_secret_names(spec, require_secret, &(struct versions){.cache = cache, .project = PB_STR(spec->project)}) < 0;
+}
+
 bool secrets_are_newer(const struct api_cache *cache, const char *project, const Model__InstanceStatus *status) {
   for (size_t i = 0; i < status->n_secrets; i++) {
     const Model__SecretVersion *had = status->secrets[i];

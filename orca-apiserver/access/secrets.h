@@ -73,6 +73,7 @@ void secrets_if_key_stays(const struct api_cache *cache, struct storec_txn *txn)
 /* The current versions of the secrets that a spec uses, each once; version 0: missing. The caller frees the list. */
 void secrets_versions(const struct api_cache *cache, const Model__ServiceSpec *spec, Model__SecretVersion ***ret, size_t *ret_count);
 void secrets_versions_free(Model__SecretVersion **list, size_t count);
+bool secrets_any_missing(const struct api_cache *cache, const Model__ServiceSpec *spec); /* accepts NULL */
 /* Whether secrets have changed since the container was created. */
 bool secrets_are_newer(const struct api_cache *cache, const char *project, const Model__InstanceStatus *status);
 bool secrets_is_waiting(const Model__InstanceStatus *status); /* whether the instance waits for a missing secret */

@@ -19,7 +19,7 @@ void api_gc_revisions(const struct api_cache *cache, const char *project, const 
 #define API_REMOVED_KEPT_MS (INT64_C(7) * 24 * 3600 * 1000)
 /* Deletes all records of a service except those that the scheduler writes. Its spec stays among the removed ones, from which older ones go. */
 void api_gc_purge_service(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms, struct storec_txn *txn);
-/* The same, but keeps the revision that this copy of the service names, and the status that pins its images. */
+/* Like api_gc_purge_service(), but saves `service->revision` and keeps the status that pins its images. */
 void api_gc_purge_restorable(const struct api_cache *cache, const Model__Service *service, int64_t now_ms, struct storec_txn *txn);
 /* Deletes all revisions of a service or job. */
 void api_gc_purge_revisions(const struct api_cache *cache, const char *project, const char *name, struct storec_txn *txn);

@@ -88,9 +88,9 @@ static void mark_all(struct search *s) {
   }
   all = api_cache_all(s->cache, API_REMOVED, &count);
   for (size_t i = 0; i < count; i++) {
-    const Model__Removed *removed = API_MSG(&all[i], Model__Removed);
-    if (removed->revision)
-      mark_revision(s, removed->revision, NULL, true);
+    const Model__Revision *r = API_MSG(&all[i], Model__Removed)->revision;
+    if (r)
+      mark_revision(s, r, api_cache_revision_status(s->cache, PB_STR(r->project), PB_STR(r->name), r->number), true);
   }
   struct api_records pushed = api_records(s->cache, API_IMAGES);
   for (const Model__PushedImage *image; (image = api_next(&pushed));)

@@ -15,6 +15,8 @@
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/status_view.h"
+#include "common/spec/rollout/current.h"
+#include "orca-apiserver/images/update_actor.h"
 
 #define ROLLOUT_TIMEOUT_MS UINT64_C(300000)
 #define RELEASE_TIMEOUT_MS UINT64_C(600000)
@@ -64,10 +66,12 @@ static void judge_rollout(const struct api_cache *cache, const struct api_stats 
   v->result = v->final ? FAILED : SUCCEEDED;
   v->status = view.status;
   v->spec = view.spec;
-  v->pending = strcmp(view.status, "pending") == 0;
+
+  bool is_held = rollout_is_current(view.rollout, service) && view.rollout->held; /* a spared instance has no pending successor */
+  v->pending = is_held || strcmp(view.status, "pending") == 0;
   v->held = v->decided ? v->final && !v->busy && !view.ready
                        : view.waits_for_secret || view.build_failed || view.has_ended || (v->pending && has_lost_volume(cache, view.spec));
-  api_message_copy(v->reason, sizeof v->reason, view.last_error);
+  api_message_copy(v->reason, sizeof v->reason, is_held && !*view.last_error ? PB_STR(view.rollout->phase) : view.last_error);
 }
 
 static void judge_job(const struct api_cache *cache, const Model__DeployedService *entry, struct verdict *v) {
@@ -102,6 +106,12 @@ static bool keeps_revision(const Model__DeployedService *entry, const Model__Ser
   return service->revision == entry->revision && service->generation >= entry->generation;
 }
 
+/* Returns whether `[service.update]` has given the entry's revision a newer image. */
+static bool is_auto_updated(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service) {
+  const Model__Revision *wanted = api_cache_revision(cache, service->project, service->name, service->revision);
+  return wanted && wanted->number == entry->revision + 1 && strcmp(PB_STR(wanted->created_by), IMAGE_UPDATE_ACTOR) == 0;
+}
+
 /* The rollout's record still tells how the target had ended, if that was before the service got another one. */
 static void judge_overtaken(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
   const Model__Rollout *r = api_cache_rollout(cache, service->project, service->name);
@@ -114,7 +124,7 @@ static void judge_overtaken(const struct api_cache *cache, const Model__Deployed
     snprintf(reason, sizeof reason, "revision %" PRIu64 " was deployed before this deploy finished", service->revision);
 
   bool has_completed = is_target ? r->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE : is_stable && !entry->was_stable;
-  if (has_completed && keeps_revision(entry, service))
+  if (has_completed && (keeps_revision(entry, service) || is_auto_updated(cache, entry, service)))
     decide(v, SUCCEEDED, service->stopped ? "stopped" : "running", "");
   else if (has_completed)
     decide(v, SUPERSEDED, DEPLOY_STATUS_REPLACED, reason);
@@ -144,13 +154,13 @@ static bool is_at_target(const Model__DeployedService *entry, const Model__Servi
   return service->revision == entry->revision && service->generation == entry->generation;
 }
 
-/* A deploy that did not start the rollout also follows a restart or a build of the service. */
+/* A deploy that did not start the rollout also follows a restart, a build or an image update of the service. */
 static bool is_overtaken(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service) {
   if (service->stopped && !entry->stopped)
     return true;
   if (entry->rolls)
     return !is_at_target(entry, service);
-  return !keeps_revision(entry, service) && !is_built_from_target(cache, entry, service);
+  return !keeps_revision(entry, service) && !is_built_from_target(cache, entry, service) && !is_auto_updated(cache, entry, service);
 }
 
 /* Fails the entry if another atomic deploy started the rollout of its target and has reverted it. Returns whether it did. */
@@ -174,11 +184,25 @@ static bool judge_reverted(const struct api_cache *cache, const Model__Deploy *d
   return false;
 }
 
+static bool may_be_reverted(const struct api_cache *cache, const Model__Service *service) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
+    if (!deploy->atomic || !deploy_is_open(deploy) || deploy->returning)
+      continue;
+
+    const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
+    if (entry && entry->rolls && is_at_target(entry, service))
+      return true;
+  }
+  return false;
+}
+
 static void judge_service(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy,
                           const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
   bool is_removed = !service || service->leaving;
   if (!is_removed && !is_overtaken(cache, entry, service)) {
     judge_rollout(cache, stats, service, v);
+    v->busy |= !entry->rolls && !v->final && is_at_target(entry, service) && may_be_reverted(cache, service);
     return;
   }
   if (judge_reverted(cache, deploy, entry, v))
@@ -390,19 +414,6 @@ enum deploy_step deploy_advance(const struct api_cache *cache, const struct api_
   if (deploy->partial && !timed_out)
     return DEPLOY_WAITS;
   return deploy->returning ? advance_returning(cache, stats, deploy, timed_out) : advance_running(cache, stats, deploy, timed_out);
-}
-
-static bool may_be_reverted(const struct api_cache *cache, const Model__Service *service) {
-  struct api_records all = api_records(cache, API_DEPLOYS);
-  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
-    if (!deploy->atomic || !deploy_is_open(deploy) || deploy->returning)
-      continue;
-
-    const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
-    if (entry && entry->rolls && is_at_target(entry, service))
-      return true;
-  }
-  return false;
 }
 
 bool deploy_service_is_settled(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service) {

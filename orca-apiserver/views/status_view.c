@@ -287,8 +287,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     }
   }
 
-  /* A rollout that stops first has no new instance that could report the secret. */
-  if (image_wait_is_open(service, v->rollout) && image_wait_missing_secret(service) && image_wait_is_for_secret(v->rollout->phase)) {
+  /* A rollout that stops first has no new instance that could report the secret. Its phase may be from before the secret was set. */
+  if (image_wait_is_open(service, v->rollout) && image_wait_is_for_secret(v->rollout->phase) && secrets_any_missing(cache, v->spec)) {
     v->waits_for_secret = true;
     missing = v->rollout->phase;
   }

@@ -142,17 +142,30 @@ static const char *orphaned_route(const struct way_back *w, const Model__Deploye
   return NULL;
 }
 
-static bool has_newer_revision(const struct way_back *w, const Model__Service *service) {
+static bool is_newer_revision(const struct way_back *w, const Model__Service *service, uint64_t number) {
   char key[KEY_MAX];
   uint64_t mod;
-  key_numbered(key, KEY_REVISIONS, service->project, service->name, service->revision);
+  key_numbered(key, KEY_REVISIONS, service->project, service->name, number);
   return api_record_at(w->cache, API_REVISIONS, key, &mod) && mod > w->deploy->planned_at;
+}
+
+/* An instance can still run a revision that the service no longer wants, for example during a manual rollback. */
+static bool has_conflicting_instance(const struct way_back *w, const Model__Service *service, const Model__ServiceSpec *deleted) {
+  struct api_records all = api_records_of(w->cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_spec(w->cache, service->project, service->name, instance->revision);
+    if (spec && removal_excludes(deleted, spec) && is_newer_revision(w, service, instance->revision))
+      return true;
+  }
+  return false;
 }
 
 /* Whether the service has taken a volume or port from a deleted one, and could still use it when that one starts again. */
 static bool is_in_the_way(const struct way_back *w, const Model__Service *service, const Model__ServiceSpec *deleted) {
   const Model__ServiceSpec *spec = api_service_spec(w->cache, service);
-  if (!spec || !removal_excludes(deleted, spec) || !has_newer_revision(w, service))
+  if (!spec || !removal_excludes(deleted, spec))
+    return has_conflicting_instance(w, service, deleted);
+  if (!is_newer_revision(w, service, service->revision))
     return false;
 
   const Model__DeployedService *entry = deploy_find_service(w->deploy, service->project, service->name);
@@ -286,7 +299,7 @@ static void set_result(Model__DeployedService *entry) {
   }
   PB_SET(entry, result, entry->returned ? MODEL__DEPLOY_RESULT__DEPLOY_RETURNED : MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED);
   api_set_text(&entry->status, entry->returned ? "returned" : "not_returned");
-  api_set_text(&entry->reason, "another service in this atomic deploy failed");
+  api_set_text(&entry->reason, "another service in the atomic deploy failed");
 }
 
 void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct storec_txn *txn) {

@@ -144,7 +144,7 @@ static void add_events(struct round *r, const Model__Deploy *stored, const Model
   size_t count = 0;
   for (size_t i = 0; i < deploy->n_services && count < EVENTS_MAX; i++) {
     const Model__DeployedService *entry = deploy->services[i];
-    if (!entry->rolls)
+    if (!entry->rolls && !(deploy->returning && has_failed(deploy, entry)))
       continue;
     if (has_failed(deploy, entry) && !has_failed(stored, stored->services[i]))
       add_failure(r, deploy, entry);

@@ -15,10 +15,10 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/registry_login.h"
+#include "orca-apiserver/images/update_actor.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */
 #define DEFAULT_INTERVAL_MS 300000
-#define ACTOR "update"
 
 struct image_updates {
   struct controller controller;
@@ -54,7 +54,7 @@ static bool store_update(struct image_updates *u, const Model__Service *old, uin
   const struct controller_context *ctx = u->ctx;
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (api_deploy_image(ctx->writer, old, mod, image, ACTOR, txn, &err) < 0) {
+  if (api_deploy_image(ctx->writer, old, mod, image, IMAGE_UPDATE_ACTOR, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }

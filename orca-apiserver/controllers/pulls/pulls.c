@@ -34,7 +34,7 @@ struct pull { /* of one rollout; times are the loop's */
   struct prefetches images;
   enum prefetch_state state;
   bool is_held;                     /* it waits for another service of its atomic deploy */
-  bool must_not_block;              /* it is part of a complete atomic deploy, which a missing secret reverts */
+  bool must_not_block;              /* its atomic deploy is fully submitted, so a missing secret reverts it */
   char missing_secret[MESSAGE_MAX]; /* the message; "": none is missing */
   int64_t seen_at;
   int64_t fails_at; /* 0: no image has failed, or its lookup is running */
@@ -176,7 +176,7 @@ static enum prefetch_state request_images(const struct controller_context *ctx, 
   return state == PREFETCH_READY && !has_asked_all ? PREFETCH_PENDING : state;
 }
 
-/* Uses the words of the agent, which reports the secret for a rollout that starts first. */
+/* Uses the same message as the agent, which reports the secret for a rollout that starts first. */
 static void find_missing_secret(const struct api_cache *cache, const Model__Revision *target, char out[MESSAGE_MAX]) {
   Model__SecretVersion **secrets;
   size_t count;

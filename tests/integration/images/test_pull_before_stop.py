@@ -174,6 +174,23 @@ def test_the_old_instance_outlasts_a_successor_that_cannot_start() -> None:
 
         c.ctl("secrets", "set", "KEY", "value", "-p", "shop")
         wait_for(lambda: containers(c) not in ([], before), message="the new instance")
+        c.deploy("shop", with_secret)
+
+        assert c.deploy("shop", with_secret.replace("secrets.KEY", "secrets.TYPO"), check=False).returncode == 1
+        c.deploy("shop", with_secret + 'env.FIXED = "1"\n', "--atomic")
+
+
+@pytest.mark.long
+def test_a_deploy_is_blocked_by_the_missing_secret_of_a_dependency() -> None:
+    database = f'[[service]]\nname = "db"\nimage = "{APP}"\ndeploy.min_ready = "0s"\nenv.KEY = "${{secrets.KEY}}"\n'
+    with Cluster() as c:
+        c.deploy("shop", SERVICE.format(APP))
+        before = containers(c)
+
+        blocked = c.deploy("shop", database + SERVICE.format(APP) + 'depends_on = ["db"]\n', check=False)
+
+        assert blocked.returncode == 1 and "waiting for db" in blocked.stdout, blocked.stdout
+        assert containers(c) == before
 
 
 @pytest.mark.long

@@ -415,6 +415,19 @@ static void a_restore_does_not_race_with_the_rollback_of_a_writer(void **state) 
   expect_note(w, "another service has taken over its volume or port");
 }
 
+static void a_restore_does_not_race_with_a_manual_rollback(void **state) {
+  struct world *w = *state;
+  deploy(w, "", SERVICE("web", "'domain':'web.test'"));
+  end_rollout(w, "web", COMPLETE);
+  run_old(w, SERVICE("old", DATA));
+  deploy(w, "?atomic&prune", SERVICE("web", "'domain':'web.test','volumes':['data:/data']") "," BAD);
+  end_rollout(w, "web", COMPLETE);
+  json_decref(answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, NULL, NULL, 200));
+
+  end_rollout(w, "bad", ROLLED_BACK);
+  assert_null(service_by_id(&w->api.cache, "shop/old"));
+}
+
 static void a_service_that_was_deleted_by_hand_is_not_restored(void **state) {
   struct world *w = *state;
   run_old(w, SERVICE("old", "'domain':'m.test'"));
@@ -492,8 +505,9 @@ static void a_second_removal_does_not_delay_the_first(void **state) {
 static void a_service_that_another_deploy_keeps_is_reported_as_leaving(void **state) {
   struct world *w = *state;
   run_old(w, SERVICE("old", "'env':{'V':'1'}"));
-  deploy(w, "?atomic&prune", WEB("1") "," SLOW("1"));
+  deploy(w, "", WEB("1"));
   end_rollout(w, "web", COMPLETE);
+  deploy(w, "?atomic&prune", WEB("1") "," SLOW("1"));
 
   deploy(w, "?atomic&prune", WEB("1"));
   expect_removal(w, 0, "leaving");
@@ -669,6 +683,20 @@ static void a_settled_service_that_is_reverted_reverts_the_later_deploy(void **s
   end_rollout(w, "jobs", COMPLETE);
   expect_result(w, 0, "failed");
   assert_int_equal(service_by_id(&w->api.cache, "shop/jobs")->revision, 1);
+}
+
+static void a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "?atomic", DB("2") "," WEB("2"));
+  end_rollout(w, "db", COMPLETE);
+
+  deploy(w, "", DB("2") "," JOBS("2"));
+  end_rollout(w, "jobs", COMPLETE);
+  expect_result(w, 0, "running");
+
+  end_rollout(w, "web", COMPLETE);
+  expect_result(w, 0, "succeeded");
 }
 
 static void an_unfinished_rollout_belongs_to_a_later_atomic_deploy(void **state) {
@@ -881,6 +909,7 @@ int main(void) {
       TEST(the_successor_of_a_service_that_stays_deleted_does_not_return),
       TEST(a_volume_that_was_shared_before_does_not_prevent_a_restore),
       TEST(a_restore_does_not_race_with_the_rollback_of_a_writer),
+      TEST(a_restore_does_not_race_with_a_manual_rollback),
       TEST(a_service_that_was_deleted_by_hand_is_not_restored),
       TEST(a_failed_plain_rename_says_how_to_restore),
       TEST(a_deleted_job_is_named),
@@ -899,6 +928,7 @@ int main(void) {
       TEST(a_return_clears_steps_and_withdrawals),
       TEST(a_deploy_fails_if_an_earlier_one_reverts_its_unchanged_service),
       TEST(a_settled_service_that_is_reverted_reverts_the_later_deploy),
+      TEST(a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service),
       TEST(an_unfinished_rollout_belongs_to_a_later_atomic_deploy),
       TEST(the_failed_rollout_of_a_removed_service_holds_no_pull),
       TEST(an_unhealthy_unchanged_service_reverts_nothing),
