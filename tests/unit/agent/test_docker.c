@@ -438,6 +438,97 @@ static void test_cause_of_an_error_comes_first(void **state) {
   }
 }
 
+/* fields: further members of the response. */
+static struct agent_container inspected(const char *fields) {
+  char text[2048];
+  struct agent_container c;
+  struct err err;
+  snprintf(text, sizeof text, "{\"Id\":\"" ID "\",\"State\":{\"Status\":\"running\"},%s}", fields);
+  json_t *json = json_of(text);
+  assert_int_equal(docker_parse_inspect(json, &self, &c, &err), 0);
+  json_decref(json);
+  return c;
+}
+
+static void test_network_modes(void **state) {
+  (void)state;
+  struct agent_container c = inspected("\"HostConfig\":{\"NetworkMode\":\"host\"},\"NetworkSettings\":{\"Networks\":{\"host\":{}}}");
+  assert_true(c.host_network);
+  assert_string_equal(c.network, "");
+
+  c = inspected("\"HostConfig\":{\"NetworkMode\":\"container:" ID "\"}");
+  assert_false(c.host_network);
+  assert_string_equal(c.joined, ID);
+  assert_string_equal(c.network, "");
+
+  c = inspected("\"HostConfig\":{\"NetworkMode\":\"container:" ID "0\"}");
+  assert_string_equal(c.joined, ""); /* a truncated id would name another container */
+
+  c = inspected("\"HostConfig\":{\"NetworkMode\":\"x\"},"
+                "\"NetworkSettings\":{\"Networks\":{\"x\":{\"IPAMConfig\":{\"IPv4Address\":\"10.1.2.3\"}}}}");
+  assert_string_equal(c.network, "x");
+  assert_int_equal(c.fixed_address, 0x0a010203);
+}
+
+static void test_only_orcas_and_anonymous_volumes_count(void **state) {
+  (void)state;
+  struct agent_container expected = {0};
+  agent_container_add_volume(&expected, "orca-c1-shop.data");
+  agent_container_add_volume(&expected, ID);
+
+  struct agent_container c = inspected("\"Mounts\":[{\"Type\":\"volume\",\"Name\":\"orca-c1-shop.data\"},{\"Type\":\"volume\",\"Name\":\"foreign\"},"
+                                       "{\"Type\":\"bind\",\"Name\":\"orca-c1-shop.bound\"},7,{\"Type\":\"volume\",\"Name\":\"" ID "\"}]");
+  assert_int_equal(c.volume_count, 2);
+  assert_memory_equal(c.volumes, expected.volumes, sizeof c.volumes);
+}
+
+static void test_exposed_ports(void **state) {
+  (void)state;
+  static const uint16_t expected[AGENT_EXPOSED_MAX] = {80, 8080, 65535};
+  struct agent_container c = inspected("\"Config\":{\"ExposedPorts\":{\"80/tcp\":{},\"53/udp\":{},\"8080\":{},\"0/tcp\":{},\"65537/tcp\":{},"
+                                       "\"http\":{},\"65535/tcp\":{}}}");
+  assert_memory_equal(c.exposed, expected, sizeof expected);
+}
+
+static void test_network_list(void **state) {
+  (void)state;
+  struct agent_found_network *list;
+  size_t count;
+  struct err err;
+  json_t *json = json_of("[{\"Name\":\"bridge\",\"Id\":\"" ID "\"},"
+                         "{\"Name\":\"mine\",\"Id\":\"" ID "\",\"Created\":\"2026-11-21T12:00:00Z\",\"EnableIPv6\":true,\"Labels\":{" LABELS "}},"
+                         "{\"Name\":\"bad-id\",\"Id\":\"zz\",\"Labels\":{" LABELS "}},"
+                         "{\"Name\":\"other-cluster\",\"Id\":\"" ID "\",\"Labels\":{\"orca.cluster\":\"c2\",\"orca.node\":\"n1\"}},"
+                         "{\"Name\":\"other-node\",\"Id\":\"" ID "\",\"Labels\":{\"orca.cluster\":\"c1\",\"orca.node\":\"n2\"}}]");
+  assert_int_equal(docker_parse_networks(json, &self, &list, &count, &err), 0);
+  assert_int_equal(count, 2);
+  assert_string_equal(list[0].name, "mine");
+  assert_string_equal(list[0].project, "shop");
+  assert_string_equal(list[0].id, ID);
+  assert_int_equal(list[0].created_ns, INT64_C(1795262400) * NS_PER_SEC);
+  assert_true(list[0].ours && list[0].v6);
+  assert_string_equal(list[1].name, "other-node");
+  assert_false(list[1].ours || list[1].v6);
+  free(list);
+  json_decref(json);
+
+  json = json_of("{\"message\":\"no\"}");
+  assert_int_equal(docker_parse_networks(json, &self, &list, &count, &err), -1);
+  json_decref(json);
+}
+
+static void test_error_codes(void **state) {
+  (void)state;
+  assert_int_equal(docker_error_code(400, ERR_NONE), ERR_INVALID);
+  assert_int_equal(docker_error_code(401, ERR_NONE), ERR_UNAUTHENTICATED);
+  assert_int_equal(docker_error_code(403, ERR_NONE), ERR_DENIED);
+  assert_int_equal(docker_error_code(404, ERR_NONE), ERR_NOT_FOUND);
+  assert_int_equal(docker_error_code(409, ERR_NONE), ERR_CONFLICT);
+  assert_int_equal(docker_error_code(503, ERR_NONE), ERR_UNAVAILABLE);
+  assert_int_equal(docker_error_code(500, ERR_CONFLICT), ERR_CONFLICT);
+  assert_int_equal(docker_error_code(500, ERR_INVALID), ERR_INVALID);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_time),
@@ -453,6 +544,11 @@ int main(void) {
       cmocka_unit_test(test_closing_the_client_ends_its_calls),
       cmocka_unit_test(test_events_after_the_clock_was_set_back),
       cmocka_unit_test(test_outdated_actions_are_dropped),
+      cmocka_unit_test(test_network_modes),
+      cmocka_unit_test(test_only_orcas_and_anonymous_volumes_count),
+      cmocka_unit_test(test_exposed_ports),
+      cmocka_unit_test(test_network_list),
+      cmocka_unit_test(test_error_codes),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -492,6 +492,9 @@ static void test_node_defaults(void **state) {
   spec_faults_free(&faults);
 }
 
+#define INACTIVE_FORM "expected an object of projects, each an array of service names"
+#define SECRETS_FORM "expected an object of projects, each an object of names and strings"
+
 static const struct sample jsons[] = {
     {"{\"services\":[{\"name\":\"a\",\"image\":\"i:1\"}]}", ""},
     {"{\"services\":[],\"jobs\":[]}", ""},
@@ -522,6 +525,15 @@ static const struct sample jsons[] = {
     {"{\"files\":3}", "files: expected an object that maps SHA-256 checksums to base64 content"},
     {"{\"cluster\":3}", "cluster: expected an object"},
     {"{\"jobs\":3}", "jobs: expected an array"},
+    {"{\"inactive\":{}}", ""},
+    {"{\"inactive\":[]}", "inactive: " INACTIVE_FORM},
+    {"{\"inactive\":{\"shop\":\"debug\"}}", "inactive: " INACTIVE_FORM},
+    {"{\"inactive\":{\"shop\":[\"debug\",3]}}", "inactive: " INACTIVE_FORM},
+    {"{\"inactive\":{\"shop\":[],\"blog\":{}}}", "inactive: " INACTIVE_FORM},
+    {"{\"initial_secrets\":\"hunter2\"}", "initial_secrets: " SECRETS_FORM},
+    {"{\"initial_secrets\":{\"shop\":\"hunter2\"}}", "initial_secrets: " SECRETS_FORM},
+    {"{\"initial_secrets\":{\"shop\":{\"A\":\"hunter2\",\"B\":3}}}", "initial_secrets: " SECRETS_FORM},
+    {"{\"secrets\":{\"shop\":[\"hunter2\"]}}", "secrets: " SECRETS_FORM},
     {"{\"cluster\":{\"policy\":{\"allow_caps\":[3]}}}", "cluster.policy.allow_caps[0]: expected a string, found an integer"},
 };
 
@@ -668,6 +680,71 @@ static void test_units(void **state) {
   assert_false(spec_name_valid("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"));
 }
 
+static struct spec_set set_of_json(const char *text) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  json_t *json = json_loads(text, 0, NULL);
+  assert_non_null(json);
+  assert_int_equal(spec_set_from_json(json, &set, &faults), 0);
+  json_decref(json);
+  return set;
+}
+
+static void assert_json(const json_t *json, const char *expected) {
+  char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+  assert_non_null(text);
+  assert_string_equal(text, expected);
+  free(text);
+}
+
+static void test_json_keeps_inactive_services_and_initial_secrets(void **state) {
+  (void)state;
+  struct spec_set set = set_of_json("{\"inactive\":{\"blog\":[],\"shop\":[\"debug\",\"seed\"]},\"initial_secrets\":{\"shop\":{\"KEY\":\"first\"}}}");
+  assert_json(set.inactive, "{\"blog\":[],\"shop\":[\"debug\",\"seed\"]}");
+  assert_json(set.initial_secrets, "{\"shop\":{\"KEY\":\"first\"}}");
+  assert_null(set.secrets);
+
+  json_t *body = spec_set_to_json(&set);
+  assert_true(json_equal(json_object_get(body, "inactive"), set.inactive));
+  assert_true(json_equal(json_object_get(body, "initial_secrets"), set.initial_secrets));
+  json_decref(body);
+  spec_set_free(&set);
+}
+
+static void test_json_files_ahead(void **state) {
+  (void)state;
+  static const struct {
+    const char *text;
+    bool files_ahead;
+  } bodies[] = {{"{\"files_ahead\":true}", true}, {"{\"files_ahead\":false}", false}, {"{\"files_ahead\":null}", false}, {"{}", false}};
+  for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++) {
+    struct spec_set set = set_of_json(bodies[i].text);
+    assert_int_equal(set.files_ahead, bodies[i].files_ahead);
+    spec_set_free(&set);
+  }
+
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  json_t *json = json_pack("{s:s}", "files_ahead", "true");
+  assert_int_equal(spec_set_from_json(json, &set, &faults), -1);
+  assert_int_equal(faults.count, 1);
+  assert_string_equal(faults.list[0].path, "files_ahead");
+  spec_faults_free(&faults);
+  json_decref(json);
+}
+
+static void test_services_by_id(void **state) {
+  (void)state;
+  struct spec_set set = set_of_json("{\"services\":[{\"project\":\"shop\",\"name\":\"api\",\"image\":\"shop:1\"},"
+                                    "{\"project\":\"blog\",\"name\":\"api\",\"image\":\"blog:2\"}]}");
+  json_t *by_id = spec_services_by_id(&set);
+  assert_int_equal(json_object_size(by_id), 2);
+  assert_json(json_object_get(by_id, "shop/api"), "{\"image\":\"shop:1\",\"name\":\"api\",\"project\":\"shop\"}");
+  assert_json(json_object_get(by_id, "blog/api"), "{\"image\":\"blog:2\",\"name\":\"api\",\"project\":\"blog\"}");
+  json_decref(by_id);
+  spec_set_free(&set);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_services),
@@ -680,6 +757,9 @@ int main(void) {
       cmocka_unit_test(test_json_bounds),
       cmocka_unit_test(test_tree_to_json),
       cmocka_unit_test(test_units),
+      cmocka_unit_test(test_json_keeps_inactive_services_and_initial_secrets),
+      cmocka_unit_test(test_json_files_ahead),
+      cmocka_unit_test(test_services_by_id),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -130,12 +130,68 @@ static void test_a_failed_inspect_does_not_delay_reports(void **state) {
   rig_finish();
 }
 
+/* Returns the instance of a container with a volume, which has crashed shortly after the agent's start. */
+static const struct agent_instance *find_crashed_with_volume(bool has_standby) {
+  find_running(4, 2);
+  rig.containers[0].has_standby = has_standby;
+  agent_container_add_volume(&rig.containers[0], "orca-cluster0-shop.data");
+  rig_run_for(1);
+
+  rig_end(&rig.containers[0], 1);
+  const struct agent_instance *i = agent_core_find(&rig.core, "shop/api.1");
+  assert_non_null(i);
+  for (int64_t deadline = rig.now + 4 * NS_PER_SEC; i->phase != MODEL__PHASE__PHASE_WAITING;)
+    assert_true(rig_advance(deadline));
+  return i;
+}
+
+static void test_a_container_with_volumes_waits_briefly_for_a_master(void **state) {
+  (void)state;
+  const struct agent_instance *i = find_crashed_with_volume(false);
+  assert_string_equal(i->reason, "waiting for a master: the volumes may have been restored elsewhere");
+
+  while (rig_advance(rig.core.first_list_ns + AGENT_VOLUMES_WAIT - 1))
+    assert_int_equal(rig.containers[0].state, AGENT_C_EXITED);
+
+  rig_run_for(1);
+  assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
+  rig_finish();
+}
+
+static void test_a_container_with_a_standby_waits_until_a_master_has_its_report(void **state) {
+  (void)state;
+  const struct agent_instance *i = find_crashed_with_volume(true);
+  rig_run_for(100);
+  assert_string_equal(i->reason, "waiting for a master: the service may have failed over to a standby copy");
+  assert_int_equal(rig.containers[0].state, AGENT_C_EXITED);
+
+  Node__VolumeBinding binding = NODE__VOLUME_BINDING__INIT, *bindings[] = {&binding};
+  binding.source = PB_BORROW("data");
+  binding.copy = PB_BORROW("shop.data");
+  PB_SET(&binding, has_standby, true);
+  rig_want(API, 4, 2);
+  Node__Assignment *plain = rig_assignment(API, 0), bound = *plain;
+  bound.volumes = bindings;
+  bound.n_volumes = 1;
+  rig_assign(&bound);
+  pb_free(plain);
+  rig_run_for(10);
+  assert_int_equal(rig.containers[0].state, AGENT_C_EXITED);
+
+  rig_step(&(struct agent_event){.kind = AGENT_EV_REPORTED});
+  rig_run_for(5);
+  assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_without_a_master_containers_are_kept_and_restarted),
       cmocka_unit_test(test_assignment_while_a_list_is_in_flight),
       cmocka_unit_test(test_full_state_in_parts),
       cmocka_unit_test(test_a_failed_inspect_does_not_delay_reports),
+      cmocka_unit_test(test_a_container_with_volumes_waits_briefly_for_a_master),
+      cmocka_unit_test(test_a_container_with_a_standby_waits_until_a_master_has_its_report),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

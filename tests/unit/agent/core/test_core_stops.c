@@ -216,6 +216,107 @@ static void test_a_renamed_service_waits_for_the_stop_of_the_deleted_one(void **
   rig_finish();
 }
 
+#define ANONYMOUS "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+/* Runs shop/db.1 on the copy shop.v1. further: Docker's name of one more volume of its container, or NULL. */
+static void run_with_volumes(const char *further) {
+  rig_wanted(7, STORES);
+  rig_until(AGENT_OP_START);
+  agent_container_add_volume(&rig.containers[0], "orca-cluster0-shop.v1");
+  if (further)
+    agent_container_add_volume(&rig.containers[0], further);
+
+  rig_run_for(5);
+  assert_int_equal(agent_core_find(&rig.core, "shop/db.1")->phase, MODEL__PHASE__PHASE_RUNNING);
+}
+
+static void assign_copy(const char *source, const char *copy) {
+  Node__VolumeBinding binding = NODE__VOLUME_BINDING__INIT, *bindings[] = {&binding};
+  binding.source = PB_BORROW(source);
+  binding.copy = PB_BORROW(copy);
+
+  Node__Assignment *plain = rig_assignment(STORES, 0), bound = *plain;
+  bound.volumes = bindings;
+  bound.n_volumes = 1;
+  rig_assign(&bound);
+  pb_free(plain);
+}
+
+static void test_a_copy_is_in_use_before_its_container_exists(void **state) {
+  (void)state;
+  rig_wanted(7, STORES);
+  rig_until(AGENT_OP_PREPARE);
+  assert_int_equal(rig.container_count, 0);
+  assert_true(agent_core_uses_copy(&rig.core, "shop.v1"));
+  assert_false(agent_core_uses_copy(&rig.core, "shop.v2"));
+  rig_finish();
+}
+
+static void test_a_copy_is_in_use_until_its_container_is_removed(void **state) {
+  (void)state;
+  run_with_volumes(ANONYMOUS);
+  assert_true(agent_core_uses_copy(&rig.core, "shop.v1"));
+  assert_true(agent_core_uses_copy(&rig.core, ANONYMOUS));
+  assert_false(agent_core_uses_copy(&rig.core, "shop.v2"));
+
+  rig.want[STORES][0].stop = true;
+  rig_assign_all();
+  assert_true(agent_core_uses_copy(&rig.core, "shop.v1"));
+
+  rig_run_for(5);
+  assert_int_equal(rig.container_count, 0);
+  assert_false(agent_core_uses_copy(&rig.core, "shop.v1"));
+  rig_finish();
+}
+
+/* An empty copy in place of a lost one would hide the loss. */
+static void test_only_new_and_external_volumes_may_be_created(void **state) {
+  (void)state;
+  Node__VolumeBinding binding = NODE__VOLUME_BINDING__INIT, *bindings[] = {&binding};
+  Node__Assignment assigned = NODE__ASSIGNMENT__INIT;
+  Model__Volume volume = MODEL__VOLUME__INIT;
+  binding.source = volume.source = PB_BORROW("data");
+  assert_true(agent_assignment_may_create(&assigned, &volume));
+
+  assigned.volumes = bindings;
+  assigned.n_volumes = 1;
+  assert_false(agent_assignment_may_create(&assigned, &volume));
+
+  PB_SET(&binding, fill, true);
+  assert_true(agent_assignment_may_create(&assigned, &volume));
+
+  PB_SET(&binding, fill, false);
+  volume.driver = PB_BORROW("rclone");
+  assert_true(agent_assignment_may_create(&assigned, &volume));
+}
+
+static void test_a_container_does_not_restart_on_an_outdated_copy(void **state) {
+  (void)state;
+  for (unsigned outdated = 0; outdated < 2; outdated++) {
+    run_with_volumes(NULL);
+    assign_copy("v1", outdated ? "shop.v1.restored" : "shop.v1");
+    rig_end(&rig.containers[0], 1);
+    rig_run_for(30);
+    assert_int_equal(rig.creates, 1 + outdated);
+    assert_int_equal(rig.container_count, 1);
+    assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
+    rig_finish();
+  }
+}
+
+static void test_a_container_without_its_adopted_image_volume_is_replaced(void **state) {
+  (void)state;
+  for (unsigned lacks = 0; lacks < 2; lacks++) {
+    run_with_volumes(lacks ? NULL : ANONYMOUS);
+    assign_copy("image-volume", ANONYMOUS);
+    rig_run_for(30);
+    assert_int_equal(rig.creates, 1 + lacks);
+    assert_int_equal(rig.container_count, 1);
+    assert_int_equal(rig.containers[0].state, AGENT_C_RUNNING);
+    rig_finish();
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_stop_that_hangs),
@@ -225,6 +326,11 @@ int main(void) {
       cmocka_unit_test(test_an_unconfirmed_volume_is_created_again),
       cmocka_unit_test(test_a_stop_uses_the_containers_grace_period),
       cmocka_unit_test(test_a_renamed_service_waits_for_the_stop_of_the_deleted_one),
+      cmocka_unit_test(test_a_copy_is_in_use_before_its_container_exists),
+      cmocka_unit_test(test_a_copy_is_in_use_until_its_container_is_removed),
+      cmocka_unit_test(test_only_new_and_external_volumes_may_be_created),
+      cmocka_unit_test(test_a_container_does_not_restart_on_an_outdated_copy),
+      cmocka_unit_test(test_a_container_without_its_adopted_image_volume_is_replaced),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

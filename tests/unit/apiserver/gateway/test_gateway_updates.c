@@ -1,7 +1,10 @@
 /* Updates for agents and proxies: desired states and route tables, merged for slow peers, and draining. */
+#include "common/alloc.h"
 #include "orca-apiserver/gateway/desired_state.h"
 #include "orca-apiserver/gateway/gateway_files.h"
+#include "orca-apiserver/gateway/route_derive.h"
 #include "orca-apiserver/gateway/route_table.h"
+#include "orca-apiserver/state/records.h"
 #include "tests/unit/apiserver/world.h"
 
 #define RUN MODEL__DESIRED__DESIRED_RUN
@@ -592,6 +595,303 @@ static void old_removals_are_forgotten(void **state) {
   route_table_fini(&t);
 }
 
+/* ---- routes on a private network ---- */
+
+static Model__ServiceSpec db_spec(void) {
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.project = TEXT("shop");
+  spec.name = TEXT("db");
+  PB_SET(&spec, port, 5432);
+  return spec;
+}
+
+/* Stores shop/db with two replicas, its network, and the nodes n1 and n2. */
+static void put_db(struct world *w, Model__ServiceSpec *spec) {
+  Model__Network network = MODEL__NETWORK__INIT;
+  network.name = TEXT("shop");
+  PB_SET(&network, index, 3);
+  put(w, KEY_NETWORKS "shop", &network.base);
+
+  for (uint32_t index = 1; index <= 2; index++) {
+    char key[KEY_MAX];
+    Model__Node node = MODEL__NODE__INIT;
+    node.name = TEXT(index == 1 ? "n1" : "n2");
+    PB_SET(&node, index, index);
+    key_named(key, KEY_NODES, node.name);
+    put(w, key, &node.base);
+    put_suspected(w, node.name, false);
+  }
+
+  put_spec(w, 1, spec);
+  put_service(w, "shop", "db", 1, 2);
+}
+
+static void put_address(struct world *w, const char *id, uint32_t index) {
+  char key[KEY_MAX];
+  Model__AddressPool pool = MODEL__ADDRESS_POOL__INIT;
+  PB_SET(&pool, by_default, true);
+  put(w, KEY_ADDRESS_POOL, &pool.base);
+
+  Model__ServiceAddress address = MODEL__SERVICE_ADDRESS__INIT;
+  PB_SET(&address, index, index);
+  key_named(key, KEY_ADDRESSES, id);
+  put(w, key, &address.base);
+}
+
+static void put_running(struct world *w, uint64_t number, uint64_t revision, const char *node, bool ready) {
+  put_instance(w, "shop", "db", number, revision, node, RUN);
+  put_status(w, "shop", "db", number, node, RUNNING, ready);
+}
+
+/* Returns a copy of a record of an instance of shop/db, to be passed to put_edited() with the key. */
+static void *edit(struct world *w, enum api_kind kind, uint64_t number, char key[KEY_MAX]) {
+  key_numbered(key, api_kind_prefix(kind), "shop", "db", number);
+  return pb_clone(api_record_at(&w->api.cache, kind, key, NULL));
+}
+
+static void put_edited(struct world *w, const char *key, ProtobufCMessage *record) {
+  put(w, key, record);
+  pb_free(record);
+}
+
+static void put_member(struct world *w, uint64_t number, uint32_t member, const char *node) {
+  char key[KEY_MAX];
+  put_running(w, number, 1, node, false);
+  Model__Instance *instance = edit(w, API_INSTANCES, number, key);
+  PB_SET(instance, member, member);
+  put_edited(w, key, &instance->base);
+}
+
+static void report_role(struct world *w, uint64_t number, const char *role) {
+  char key[KEY_MAX];
+  Model__InstanceStatus *status = edit(w, API_INSTANCE_STATUS, number, key);
+  status->roles = xcalloc(1, sizeof *status->roles);
+  status->roles[status->n_roles++] = xstrdup(role);
+  put_edited(w, key, &status->base);
+}
+
+/* Derives the route that follows `before`, which may be NULL, and frees that one. */
+static Node__Route *next_route(struct world *w, Node__Route *before) {
+  struct route_asked asked = {0};
+  Node__Route *route = route_derive(&w->api.cache, "shop", "db", before, false, &asked);
+  assert_non_null(route);
+  api_smap_clear(&asked.services, NULL);
+  if (before)
+    pb_free(before);
+  return route;
+}
+
+/* numbers: of the instances, like "12". */
+static void assert_instances(Model__Endpoint *const *endpoints, size_t count, const char *numbers) {
+  struct buf text = BUF_INIT(256);
+  for (size_t i = 0; i < count; i++)
+    buf_add_str(&text, strchr(endpoints[i]->instance, '.') + 1);
+  assert_string_equal(buf_str(&text), numbers);
+  buf_free(&text);
+}
+
+static void assert_further_name(const Node__Route *route, size_t at, const char *name, const char *numbers) {
+  assert_true(at < route->n_further_names);
+  assert_string_equal(route->further_names[at]->name, name);
+  assert_instances(route->further_names[at]->endpoints, route->further_names[at]->n_endpoints, numbers);
+}
+
+static void a_member_name_leads_to_its_newest_instance(void **state) {
+  struct world *w = *state;
+  Model__ServiceSpec spec = db_spec();
+  PB_SET(&spec, identity, true);
+  put_db(w, &spec);
+  put_address(w, "shop/db/db-1", 7);
+  put_member(w, 1, 1, "n1");
+  put_member(w, 2, 2, "n2");
+  put_suspected(w, "n2", true);
+
+  Node__Route *route = next_route(w, NULL);
+  assert_int_equal(route->network, 3);
+  assert_int_equal(route->n_endpoints, 0); /* members find each other before they are ready */
+  assert_int_equal(route->n_further_names, 2);
+  assert_further_name(route, 0, "db-1", "1");
+  assert_further_name(route, 1, "db-2", "2");
+  assert_string_equal(route->further_names[0]->address, "10.64.128.7");
+  assert_null(route->further_names[1]->address);
+  assert_false(route->further_names[0]->endpoints[0]->unreachable);
+  assert_true(route->further_names[1]->endpoints[0]->unreachable);
+
+  put_member(w, 3, 2, "n1");
+  route = next_route(w, route);
+  assert_further_name(route, 1, "db-2", "3");
+  pb_free(route);
+}
+
+static void a_role_name_stays_with_a_suspected_holder_until_another_claims_it(void **state) {
+  struct world *w = *state;
+  Model__Probe role = MODEL__PROBE__INIT, *roles[] = {&role};
+  Model__ServiceSpec spec = db_spec();
+  role.name = TEXT("primary");
+  spec.roles = roles;
+  spec.n_roles = 1;
+  put_db(w, &spec);
+  put_running(w, 1, 1, "n1", true);
+  put_running(w, 2, 1, "n2", true);
+  report_role(w, 1, "primary");
+
+  Node__Route *route = next_route(w, NULL);
+  assert_instances(route->endpoints, route->n_endpoints, "12");
+  assert_further_name(route, 0, "primary", "1");
+  assert_true(route->further_names[0]->by_role);
+
+  put_suspected(w, "n1", true);
+  route = next_route(w, route);
+  assert_further_name(route, 0, "primary", "1");
+
+  report_role(w, 2, "primary");
+  route = next_route(w, route);
+  assert_further_name(route, 0, "primary", "2");
+  pb_free(route);
+}
+
+static void names_lead_to_starting_instances_only_on_request(void **state) {
+  struct world *w = *state;
+  Model__ServiceSpec spec = db_spec();
+  put_db(w, &spec);
+  put_address(w, "shop/db", 1);
+  put_running(w, 1, 1, "n1", false);
+  put_running(w, 2, 1, "n2", false);
+  put_suspected(w, "n2", true);
+
+  Node__Route *route = next_route(w, NULL);
+  assert_string_equal(route->address, "10.64.128.1");
+  assert_int_equal(route->n_starting, 0);
+
+  PB_SET(&spec, names_before_ready, true);
+  put_spec(w, 1, &spec);
+  route = next_route(w, route);
+  assert_true(route->names_before_ready);
+  assert_instances(route->starting, route->n_starting, "1");
+
+  put_running(w, 3, 1, "n1", true);
+  route = next_route(w, route);
+  assert_instances(route->endpoints, route->n_endpoints, "3");
+  assert_int_equal(route->n_starting, 0);
+  pb_free(route);
+}
+
+static void compose_rules_are_part_of_the_route(void **state) {
+  struct world *w = *state;
+  Model__ComposeRules compose = MODEL__COMPOSE_RULES__INIT;
+  Model__ServiceSpec spec = db_spec();
+  compose.name = TEXT("shop-db");
+  spec.compose = &compose;
+  put_db(w, &spec);
+  put_address(w, "shop/db", 1);
+  put_running(w, 1, 1, "n1", true);
+  put_running(w, 2, 1, "n2", false);
+
+  Node__Route *route = next_route(w, NULL);
+  assert_string_equal(route->compose->name, "shop-db");
+  assert_int_equal(route->replicas, 2);
+  assert_instances(route->endpoints, route->n_endpoints, "1");
+  assert_instances(route->starting, route->n_starting, "2");
+  pb_free(route);
+}
+
+static bool preserves_client_ip(struct world *w, Model__ServiceSpec spec, bool local_dns) {
+  struct route_asked asked = {0};
+  put_db(w, &spec);
+  Node__Route *route = route_derive(&w->api.cache, "shop", "db", NULL, local_dns, &asked);
+  assert_non_null(route);
+  bool preserves = route->preserve_client_ip;
+  api_smap_clear(&asked.services, NULL);
+  pb_free(route);
+  return preserves;
+}
+
+static void compose_services_get_the_client_ip_where_that_works(void **state) {
+  struct world *w = *state;
+  Model__ComposeRules compose = MODEL__COMPOSE_RULES__INIT;
+  Model__ServiceSpec spec = db_spec();
+  assert_false(preserves_client_ip(w, spec, false));
+
+  spec.compose = &compose;
+  assert_true(preserves_client_ip(w, spec, false));
+  assert_false(preserves_client_ip(w, spec, true));
+
+  Model__ProxyRules proxy = MODEL__PROXY_RULES__INIT;
+  Model__ServiceSpec proxied = spec;
+  PB_SET(&proxy, proxy_protocol, true);
+  proxied.proxy = &proxy;
+  assert_false(preserves_client_ip(w, proxied, false));
+
+  Model__ContainerOptions options = MODEL__CONTAINER_OPTIONS__INIT;
+  Model__ServiceSpec sandboxed = spec;
+  options.oci_runtime = TEXT("runsc");
+  sandboxed.options = &options;
+  assert_false(preserves_client_ip(w, sandboxed, false));
+
+  PB_SET(&compose, preserve_client_ip, false);
+  assert_false(preserves_client_ip(w, spec, false));
+}
+
+static void a_canary_is_weighted_and_an_idle_revision_is_omitted(void **state) {
+  struct world *w = *state;
+  Model__ServiceSpec spec = db_spec();
+  put_db(w, &spec);
+  put_spec(w, 2, &spec);
+  put_service(w, "shop", "db", 2, 2);
+  put_running(w, 1, 1, "n1", true);
+  put_running(w, 2, 2, "n2", true);
+
+  Model__Rollout rollout = MODEL__ROLLOUT__INIT;
+  rollout.project = spec.project;
+  rollout.service = spec.name;
+  PB_SET(&rollout, revision, 2);
+  PB_SET(&rollout, stable_revision, 1);
+  PB_SET(&rollout, canary_weight, 10);
+  put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
+
+  Node__Route *route = next_route(w, NULL);
+  assert_int_equal(route->canary_weight, 10);
+  assert_instances(route->endpoints, route->n_endpoints, "12");
+  assert_false(route->endpoints[0]->canary);
+  assert_true(route->endpoints[1]->canary);
+
+  PB_SET(&rollout, canary_weight, 0);
+  PB_SET(&rollout, idle_revision, 2);
+  put(w, KEY_ROLLOUTS "shop/db", &rollout.base);
+  route = next_route(w, route);
+  assert_false(route->has_canary_weight);
+  assert_instances(route->endpoints, route->n_endpoints, "1");
+  pb_free(route);
+}
+
+static void endpoints_of_a_service_without_port_use_a_node_ports_target(void **state) {
+  struct world *w = *state;
+  Model__PortMap map = MODEL__PORT_MAP__INIT, *maps[] = {&map};
+  Model__ServiceSpec spec = db_spec();
+  PB_SET(&map, host_port, 2222);
+  PB_SET(&map, container_port, 22);
+  PB_SET(&spec, node_port, 15432);
+  spec.node_ports = maps;
+  spec.n_node_ports = 1;
+  put_db(w, &spec);
+  put_running(w, 1, 1, "n1", true);
+
+  Node__Route *route = next_route(w, NULL);
+  assert_int_equal(route->node_port, 15432);
+  assert_int_equal(route->n_node_ports, 1);
+  assert_int_equal(route->node_ports[0]->host_port, 2222);
+  assert_instances(route->endpoints, route->n_endpoints, "1");
+  assert_int_equal(route->endpoints[0]->port, 5432);
+
+  spec.has_port = false;
+  put_spec(w, 1, &spec);
+  route = next_route(w, route);
+  assert_false(route->has_node_port);
+  assert_instances(route->endpoints, route->n_endpoints, "1");
+  assert_int_equal(route->endpoints[0]->port, 22);
+  pb_free(route);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
@@ -615,6 +915,13 @@ int main(void) {
       T(a_proxy_of_another_master_is_waited_for),
       T(a_revision_is_acknowledged_without_a_changed_route),
       T(old_removals_are_forgotten),
+      T(a_member_name_leads_to_its_newest_instance),
+      T(a_role_name_stays_with_a_suspected_holder_until_another_claims_it),
+      T(names_lead_to_starting_instances_only_on_request),
+      T(compose_rules_are_part_of_the_route),
+      T(compose_services_get_the_client_ip_where_that_works),
+      T(a_canary_is_weighted_and_an_idle_revision_is_omitted),
+      T(endpoints_of_a_service_without_port_use_a_node_ports_target),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
