@@ -261,8 +261,11 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
       set->initial_secrets = read_secrets(r, e->value);
     } else if (strcmp(e->key, "inactive") == 0) {
       set->inactive = read_inactive(r, e->value);
-    } else if (strcmp(e->key, "files_ahead") == 0 && e->value->type == TOML_BOOL) {
-      set->files_ahead = e->value->boolean;
+    } else if (strcmp(e->key, "files_ahead") == 0) {
+      if (e->value->type == TOML_BOOL)
+        set->files_ahead = e->value->boolean;
+      else
+        spec_fault(r, e->value, "expected true or false");
     } else {
       spec_fault(r, e->value, "unknown key: valid keys are services, jobs, cluster, files, compose, secrets, initial_secrets");
     }

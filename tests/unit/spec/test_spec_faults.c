@@ -499,6 +499,7 @@ static const struct sample jsons[] = {
     {"{\"services\":[{\"name\":\"a\",\"image\":\"i:1\"}]}", ""},
     {"{\"services\":[],\"jobs\":[]}", ""},
     {"[]", "expected an object with `services` or `jobs`"},
+    {"{\"files_ahead\":1}", "files_ahead: expected true or false"},
     {"{\"service\":[]}", "service: unknown key: valid keys are services, jobs, cluster, files, compose, secrets, initial_secrets"},
     {"{\"services\":{}}", "services: expected an array"},
     {"{\"services\":[3]}", "services[0]: expected a table"},
