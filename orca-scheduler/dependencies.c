@@ -138,8 +138,8 @@ static bool is_met(const struct sched_state *state, const struct sched_service *
     return false;
   if (is_simulated_job(state, other) || (was_complete && (by_start || job_of(other))) || MUTANT(START_OUT_OF_ORDER))
     return true;
-  if (!other || (!other->record && !job_of(other))) /* a revert restores a service, but not a job that the deploy deleted */
-    return service->record && service->record->promoted_revision == revision->number;
+  if (!other || (!other->record && !job_of(other))) /* a rollback does not restore what its deploy has pruned */
+    return was_complete;
   if (by_start)
     return has_started(other);
   if (!other->record)

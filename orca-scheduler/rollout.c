@@ -188,6 +188,8 @@ static bool is_worth_sparing(const struct step *s, const struct rollout_instance
 /* Spares at most as many old instances as new ones have yet to be placed, ready ones first. */
 static void spare_instances(struct step *s) {
   const char *missing_secret = waits_for_images(s) ? s->in->missing_secret : NULL;
+  /* A new instance that waits for the secret replaces nothing. Members and `recreate` never have one beside the old instance. */
+  bool counts_new = !missing_secret || s->policy->members || s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
   uint32_t covered = 0;
   s->blocker = NULL;
   for (size_t k = 0; k < s->count; k++) {
@@ -195,7 +197,7 @@ static void spare_instances(struct step *s) {
     i->spared = false;
     if (missing_secret)
       i->blocker = missing_secret;
-    covered += keeps_running(i) && is_wanted(s, i) && i->placed;
+    covered += counts_new && keeps_running(i) && is_wanted(s, i) && i->placed;
   }
   if (!may_spare(s))
     return;
@@ -665,15 +667,16 @@ static void replace_members(struct step *s) {
   member_rollout_step(&target, s->list, s->count, s->now, s->out, s->member_wait);
 }
 
-/* A successor that was created for a lost instance must not start beside it, now that the instance is back and spared. */
+/* A successor must not start beside a spared instance. It exists if that instance was lost for a while, or after a scale-down. */
 static void delete_surplus_successors(struct step *s) {
+  bool waits_for_secret = s->in->missing_secret && waits_for_images(s);
   uint32_t surplus = subtract(count_instances(s).existing, s->wanted);
   for (size_t k = 0; surplus && k < s->count; k++) {
     struct rollout_instance *i = &s->list[k];
-    if (!keeps_running(i) || !is_wanted(s, i) || i->placed)
+    if (!keeps_running(i) || !is_wanted(s, i) || (i->placed && !waits_for_secret))
       continue;
 
-    set_action(i, ROLLOUT_DELETE, "an old instance must stop first");
+    rollout_terminate(i, "an old instance must stop first");
     surplus--;
   }
 }

@@ -11,12 +11,15 @@
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/volume_placement.h"
 
+/* The running instances that a trial may count as stopped. */
+enum release { RELEASE_NONE, RELEASE_OTHER_SERVICES, RELEASE_ALL };
+
 struct trial {
   const struct sched_state *state;
   const struct sched_service *service;
   const struct sched_revision *revision;
   uint32_t member;
-  bool keeps_running; /* only instances that are already stopping release their resources */
+  enum release release;
 };
 
 static bool is_outgoing(const struct trial *t, const struct sched_instance *instance) {
@@ -24,7 +27,7 @@ static bool is_outgoing(const struct trial *t, const struct sched_instance *inst
   const Model__Instance *record = instance->record;
   if (record->desired != MODEL__DESIRED__DESIRED_RUN)
     return true;
-  if (record->job || t->keeps_running)
+  if (record->job || t->release == RELEASE_NONE || (t->release == RELEASE_OTHER_SERVICES && instance->service == t->service))
     return false;
   if (!service || service->leaving || instance->orphan)
     return true;
@@ -109,7 +112,8 @@ static bool may_fit(const struct trial *t, char why[ROLLOUT_TEXT]) {
   return fits;
 }
 
-/* Whether the awaited service has an instance that fits only after old instances have stopped. If they are its clients', waiting would deadlock. */
+/* Whether the awaited service has an instance that fits only after old instances of other services have stopped. If those belong to its clients,
+ * waiting would deadlock. */
 static bool needs_old_resources(const struct sched_state *state, const struct sched_service *awaited) {
   char unused[ROLLOUT_TEXT];
   for (size_t i = 0; awaited && awaited->record && i < awaited->instance_count; i++) {
@@ -117,8 +121,8 @@ static bool needs_old_resources(const struct sched_state *state, const struct sc
     if (!record || *PB_STR(record->node) || record->completed || record->desired != MODEL__DESIRED__DESIRED_RUN)
       continue;
 
-    const struct trial after = {state, awaited, sched_instance_revision(awaited->instances[i]), record->member, false};
-    const struct trial before = {state, awaited, after.revision, record->member, true};
+    const struct trial after = {state, awaited, sched_instance_revision(awaited->instances[i]), record->member, RELEASE_OTHER_SERVICES};
+    const struct trial before = {state, awaited, after.revision, record->member, RELEASE_NONE};
     if (after.revision && !may_fit(&before, unused) && may_fit(&after, unused))
       return true;
     if (!record->member) /* the other replicas have the same result */
@@ -137,5 +141,5 @@ bool successor_is_blocked(const struct sched_state *state, const struct sched_se
     text_format_elided(why, ROLLOUT_TEXT, "%s", wait.why);
     return true;
   }
-  return !may_fit(&(struct trial){state, service, revision, member, false}, why);
+  return !may_fit(&(struct trial){state, service, revision, member, RELEASE_ALL}, why);
 }

@@ -197,12 +197,20 @@ static bool may_be_reverted(const struct api_cache *cache, const Model__Service 
   return false;
 }
 
+/* Returns whether the entry is unchanged, and its result depends on an earlier atomic deploy. */
+static bool awaits_earlier_deploy(const struct api_cache *cache, const Model__DeployedService *entry) {
+  const Model__Service *service = entry->job || entry->rolls || entry->has_result ? NULL : service_of(cache, entry);
+  return service && !service->leaving && is_at_target(entry, service) && may_be_reverted(cache, service);
+}
+
 static void judge_service(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy,
                           const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
   bool is_removed = !service || service->leaving;
   if (!is_removed && !is_overtaken(cache, entry, service)) {
     judge_rollout(cache, stats, service, v);
-    v->busy |= !entry->rolls && !v->final && is_at_target(entry, service) && may_be_reverted(cache, service);
+    v->busy |= !v->final && awaits_earlier_deploy(cache, entry);
+    if (v->final && !entry->rolls && entry->was_stable && is_auto_updated(cache, entry, service))
+      decide(v, SUPERSEDED, "superseded", "an automatic image update failed during the deploy");
     return;
   }
   if (judge_reverted(cache, deploy, entry, v))
@@ -393,7 +401,7 @@ static uint64_t progress_of(const struct api_cache *cache, const Model__Deploy *
   return sum;
 }
 
-/* A job may run for as long as it needs, and the scheduler limits the time of other dependencies. */
+/* A job may run for as long as it needs, the scheduler limits the time of other dependencies, and an earlier deploy has its own timeout. */
 static bool awaits_dependency(const struct api_cache *cache, const Model__Deploy *deploy) {
   for (size_t i = 0; i < deploy->n_services && api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER); i++) {
     const Model__DeployedService *entry = deploy->services[i];
@@ -402,6 +410,10 @@ static bool awaits_dependency(const struct api_cache *cache, const Model__Deploy
     if (!entry->has_result && (run ? run->state == MODEL__RUN_STATE__RUN_RUNNING : rollout && rollout->awaits_dependency))
       return true;
   }
+
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (awaits_earlier_deploy(cache, deploy->services[i]))
+      return true;
   return false;
 }
 

@@ -300,7 +300,7 @@ static void dependency_json(const struct api_cache *cache, const struct api_stat
   if (other)
     api_view(cache, stats, other, &v);
   uint32_t wanted = v.replicas ? v.replicas : 1;
-  if (was_complete && (by_start || job))
+  if (was_complete && (by_start || job || !other))
     why[0] = 0;
   else if (job)
     why_job_is_awaited(cache, job, by_start, strcmp(in, project) == 0, why);

@@ -1,5 +1,5 @@
 /* Reverts an atomic deploy: its services get their last good revisions, new ones are removed, and removed ones stay or are created again.
- * Routes are reverted too. What can't return gets a note in the record. Threads: the loop's; it only adds to a transaction. */
+ * Routes are reverted too. Anything that cannot be reverted gets a note in the record. Threads: the loop's; it only adds to a transaction. */
 #ifndef ORCA_APISERVER_DEPLOY_RETURN_H
 #define ORCA_APISERVER_DEPLOY_RETURN_H
 

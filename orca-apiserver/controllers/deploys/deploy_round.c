@@ -126,7 +126,7 @@ static void add_failure(struct round *r, const Model__Deploy *deploy, const Mode
   if (entry->returned && entry->before)
     to = entry->before->revision;
 
-  if (rolls_back && to)
+  if (rolls_back && to && (entry->rolls || to != entry->revision))
     add_event(r, deploy, entry, "deploy.rolled_back", "error",
               xasprintf("rolling back from revision %" PRIu64 " to %" PRIu64 ": %s%s", entry->revision, to, PB_STR(entry->reason), others));
   else

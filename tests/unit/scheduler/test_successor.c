@@ -316,6 +316,23 @@ static void a_missing_secret_does_not_delay_a_scale_down(void **state) {
   assert_true(runs(r, "web", 1) && !runs(r, "web", 2));
 }
 
+static void a_scale_down_keeps_the_instance_that_has_its_secrets(void **state) {
+  struct rig *r = *state;
+  start(r, "web", VOLUME, "");
+
+  Model__Service web = service_at(2);
+  PB_SET(&web, stepped_revision, 1);
+  PB_SET(&web, replicas, 2);
+  web.withdrawn_reason = text("secret shop/KEY is missing");
+  put_revision(r, "web", 2, VOLUME, "");
+  want(r, "web", web);
+  assert_non_null(rig_instance(r, "web", 2)->counted);
+
+  PB_SET(&web, replicas, 1);
+  want(r, "web", web);
+  assert_true(runs(r, "web", 1) && !runs(r, "web", 2));
+}
+
 static void a_missing_secret_suspends_the_timeout(void **state) {
   struct rig *r = *state;
   start(r, "web", VOLUME, "");
@@ -353,6 +370,7 @@ int main(void) {
       TEST(a_spared_instance_gets_no_waiting_successor),
       TEST(a_restored_service_starts_without_its_deleted_job),
       TEST(a_missing_secret_does_not_delay_a_scale_down),
+      TEST(a_scale_down_keeps_the_instance_that_has_its_secrets),
       TEST(a_missing_secret_suspends_the_timeout),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -699,6 +699,19 @@ static void a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service(voi
   expect_result(w, 0, "succeeded");
 }
 
+static void waiting_for_an_earlier_deploy_does_not_time_out_as_a_success(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  deploy(w, "?atomic", DB("2") "," SERVICE("web", "'deploy':{'timeout':'1h'}"));
+  end_rollout(w, "db", COMPLETE);
+  deploy(w, "", DB("2") "," JOBS("2"));
+  end_rollout(w, "jobs", COMPLETE);
+
+  clock_ms += 700000;
+  run_controller(w);
+  expect_result(w, 0, "running");
+}
+
 static void an_unfinished_rollout_belongs_to_a_later_atomic_deploy(void **state) {
   struct world *w = *state;
   run_three_services(w);
@@ -929,6 +942,7 @@ int main(void) {
       TEST(a_deploy_fails_if_an_earlier_one_reverts_its_unchanged_service),
       TEST(a_settled_service_that_is_reverted_reverts_the_later_deploy),
       TEST(a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service),
+      TEST(waiting_for_an_earlier_deploy_does_not_time_out_as_a_success),
       TEST(an_unfinished_rollout_belongs_to_a_later_atomic_deploy),
       TEST(the_failed_rollout_of_a_removed_service_holds_no_pull),
       TEST(an_unhealthy_unchanged_service_reverts_nothing),
