@@ -27,7 +27,7 @@ struct dependency_wait {
 void dependencies_check(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                         struct dependency_wait *ret);
 
-/* Follows what the revision waits for, and what that waits for, to the end. NULL: it waits for nothing that exists. */
+/* Returns the last service in the chain of unmet dependencies, or NULL if the revision waits for no existing service. */
 const struct sched_service *dependencies_root(const struct sched_state *state, const struct sched_service *service,
                                               const struct sched_revision *revision);
 

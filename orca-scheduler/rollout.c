@@ -188,7 +188,7 @@ static bool is_worth_sparing(const struct step *s, const struct rollout_instance
 /* Spares at most as many old instances as new ones have yet to be placed, ready ones first. */
 static void spare_instances(struct step *s) {
   const char *missing_secret = waits_for_images(s) ? s->in->missing_secret : NULL;
-  /* A new instance that waits for the secret replaces nothing. Members and `recreate` never have one beside the old instance. */
+  /* New instances that lack a secret cannot serve, so they do not count. Members and `recreate` create none while the old one runs. */
   bool counts_new = !missing_secret || s->policy->members || s->policy->strategy == MODEL__DEPLOY_STRATEGY__RECREATE;
   uint32_t covered = 0;
   s->blocker = NULL;

@@ -11,7 +11,7 @@
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/volume_placement.h"
 
-/* The running instances that a trial may count as stopped. */
+/* Selects the running instances whose resources a simulated placement counts as free. */
 enum release { RELEASE_NONE, RELEASE_OTHER_SERVICES, RELEASE_ALL };
 
 struct trial {

@@ -1,7 +1,7 @@
 /* The removal of a service by a deploy. One that is still needed becomes `leaving` and runs on; controllers/deploys/ deletes it later.
  *
- * One that must stop first is deleted at once, also by an atomic deploy: an agent keeps a volume from a successor only while the container of a
- * deleted service runs. If that deploy fails, it creates the service again from its Removed record. Threads: the loop's. */
+ * A service that must stop before its successor starts is deleted at once, because the agent delays a successor only for the containers of a
+ * deleted service. A failed atomic deploy creates the service again from its Removed record. Threads: the loop's. */
 #ifndef ORCA_APISERVER_REMOVAL_H
 #define ORCA_APISERVER_REMOVAL_H
 

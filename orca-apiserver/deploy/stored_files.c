@@ -260,7 +260,7 @@ static void deleted_keys(const struct storec_txn *txn, struct api_smap *to) {
   }
 }
 
-/* Whether the revision is that of a service which the transaction deletes: `orcactl undo` or an atomic deploy may restore it. */
+/* Whether the revision belongs to a service that the transaction deletes. `orcactl undelete` or an atomic deploy may restore it. */
 static bool is_kept_for_undo(const struct api_cache *cache, const struct api_smap *gone, const Model__Revision *r) {
   const Model__Service *service = api_cache_service(cache, PB_STR(r->project), PB_STR(r->name), NULL);
   const Model__Rollout *rollout = api_cache_rollout(cache, PB_STR(r->project), PB_STR(r->name));

@@ -95,7 +95,7 @@ static const Model__ServiceSpec *spec_afterwards(const struct way_back *w, const
   return entry && entry->returned ? former_spec(w, entry) : service->leaving ? NULL : api_service_spec(w->cache, service);
 }
 
-/* Iterates over the specs that are wanted after the return. */
+/* Iterates over the specs that are wanted after the revert. */
 struct wanted_specs {
   struct api_records services;
   size_t entry;
@@ -280,7 +280,7 @@ static bool is_successor(const Model__ServiceSpec *deleted, const Model__Service
   return spec && (removal_excludes(deleted, spec) || spec_shares_route(deleted, spec, &domain, &path));
 }
 
-/* A service that had to stop before its successor started must not run beside it on the way back either. */
+/* A service that had to stop before its successor started must not run beside it during a revert either. */
 static bool succeeds_recreated(const struct way_back *w, const Model__Service *service) {
   for (size_t i = 0; i < w->deploy->n_services; i++) {
     const Model__Removed *removed = w->deploy->services[i]->returned ? removal_find(w->cache, w->deploy->services[i]) : NULL;
