@@ -100,7 +100,7 @@ static int abandon(const char *from, const char *to, struct err *err) {
 }
 
 static int check_unchanged(const char *from, const char *mark, struct err *err) {
-  struct change_scan scan = {.since_ns = change_mark_since(mark, change_mark_now()), .until_ns = INT64_MAX};
+  struct change_scan scan = {.since_ns = change_mark_since(mark, change_mark_now())};
   if (visit_volumes(from, &scan, err) < 0)
     return -1;
 

@@ -75,8 +75,12 @@ bool change_is_tracked(int fd) {
   return fstatfs(fd, &fs) == 0 && tracks_changes(&fs);
 }
 
+/* The clock is read after the stat: with an earlier time, a write during the scan would hide the writes before it. */
 static bool has_changed(const struct change_scan *scan, const struct stat *st) {
-  return change_time_of(st) >= scan->since_ns && change_time_of(st) <= scan->until_ns;
+  if (change_time_of(st) < scan->since_ns)
+    return false;
+
+  return !scan->ignores_future || change_time_of(st) <= change_mark_now().wall_ns;
 }
 
 /* A rename updates the ctime of the directory and of its new parent. So does adding an entry to each, which the layout tells apart. */

@@ -30,7 +30,8 @@ int64_t change_time_of(const struct stat *st); /* its ctime in nanoseconds */
 bool change_is_tracked(int fd);                /* whether its file system sets ctime as described above */
 
 struct change_scan {
-  int64_t since_ns, until_ns;
+  int64_t since_ns;
+  bool ignores_future; /* a ctime that is still ahead of the clock dates from before the clock was set back */
   void (*found)(void *arg, const char *path, const struct stat *st); /* each regular file that may have changed, as NAME/…; may be NULL */
   void *arg;
   bool wants_layout;

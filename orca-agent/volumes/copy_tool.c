@@ -174,7 +174,7 @@ static int report(const struct volumes *v, bool live, struct change_mark begun, 
   char mark[COPY_MARK_MAX];
   struct change_mark now = change_mark_now();
   change_mark_text(begun, mark);
-  struct change_scan scan = {.since_ns = live ? change_mark_since(mark, now) : begun.wall_ns, .until_ns = live ? INT64_MAX : now.wall_ns};
+  struct change_scan scan = {.since_ns = live ? change_mark_since(mark, now) : begun.wall_ns, .ignores_future = !live};
   if (scan_all(v, &scan, err) < 0)
     return -1;
   fprintf(stderr, "\n" COPY_REPORT "%s %s\n", live ? mark : old_mark, scan.changes || (live && scan.untracked) ? COPY_CHANGING : COPY_STILL);
@@ -210,7 +210,7 @@ static int send_round(const struct volumes *v, const char *kind, const char *mar
   char self[PATH_MAX] = "", rsh[PATH_MAX + 32], to[PATH_MAX];
   bool live = strcmp(kind, COPY_LIVE) == 0;
   struct change_mark begun = change_mark_now();
-  struct change_scan scan = {.since_ns = change_mark_since(mark, begun), .until_ns = INT64_MAX, .found = put_path, .arg = stdout};
+  struct change_scan scan = {.since_ns = change_mark_since(mark, begun), .found = put_path, .arg = stdout};
   if (live && complete_mark(v, &begun, err) < 0)
     return -1;
   if (find_changes(v, mark, &scan, err) < 0)

@@ -143,9 +143,9 @@ static int walk_files(struct walk *walk, const char *root, const char *name) {
 }
 
 int file_sums_read_ahead(struct file_sums *sums, const char *root, const char *name, struct err *err) {
-  return walk_files(&(struct walk){.scan = {.until_ns = INT64_MAX, .found = remember}, .sums = sums, .err = err}, root, name);
+  return walk_files(&(struct walk){.scan = {.found = remember}, .sums = sums, .err = err}, root, name);
 }
 
 int file_sums_print(struct file_sums *sums, const char *root, const char *name, FILE *to, struct err *err) {
-  return walk_files(&(struct walk){.scan = {.until_ns = INT64_MAX, .found = print}, .sums = sums, .to = to, .err = err}, root, name);
+  return walk_files(&(struct walk){.scan = {.found = print}, .sums = sums, .to = to, .err = err}, root, name);
 }

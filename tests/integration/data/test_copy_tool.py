@@ -122,15 +122,19 @@ def test_a_directory_that_replaces_another_and_gains_an_entry_is_copied(pair):
 @pytest.mark.long
 def test_a_round_leaves_unchanged_files_alone_and_reports_a_writer(pair):
     (pair.source / "large").write_bytes(os.urandom(8 * MIB))
+    for number in range(5000):  # the scan reaches the busy file only after further writes
+        (pair.source / f"idle-{number}").touch()
+    busy = pair.source / "folder/busy"
+    busy.parent.mkdir()
     pair.settle()
     written = (pair.target / "large").stat().st_ctime_ns
     ending = threading.Event()
 
     def write():
         while not ending.wait(0.001):
-            change_in_place(pair.source / "busy", 0, time.ctime().encode())
+            change_in_place(busy, 0, time.ctime().encode())
 
-    (pair.source / "busy").write_bytes(bytes(100))
+    busy.write_bytes(bytes(100))
     writer = threading.Thread(target=write)
     writer.start()
     try:
