@@ -209,28 +209,33 @@ roles = [{{ name = "db", exec = ["test", "-e", "/primary"] }}]"""), "--no-wait")
     assert "switchover db-2" in in_first("cat /asked").splitlines()
 
 
+@pytest.fixture
+def postgres_images():
+    """Request it before the cluster, so that the containers are removed before their images."""
+    with plain_images():
+        yield
+
+
 @pytest.mark.timeout(900)
-def test_a_database_is_upgraded_from_its_dialog(b, c):
+def test_a_database_is_upgraded_from_its_dialog(postgres_images, b, c):
     def sql(statement):
         return c.ctl("db", "shell", "shop/db", "--", "-XqAtc", statement).stdout.strip()
 
-    with plain_images():
-        c.deploy("shop", SERVICE % f"{REPOSITORY}:15" + 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }\n')
-        sql("create table orders as select 7 as id")
-        log_in(b, token_of(c, "deployer"))
-        go(b, "databases")
-        b.click("Upgrade shop/db")
-        b.sees("The database is unavailable while its data is copied")
-        assert axe_findings(b) == []
+    c.deploy("shop", SERVICE % f"{REPOSITORY}:15" + 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"], interval_secs = 1 }\n')
+    sql("create table orders as select 7 as id")
+    log_in(b, token_of(c, "deployer"))
+    go(b, "databases")
+    b.click("Upgrade shop/db")
+    b.sees("The database is unavailable while its data is copied")
+    assert axe_findings(b) == []
 
-        b.fill("[name=major]", "14")
-        b.click("Start upgrade")
-        b.sees("must be a later version")
-        b.errors.clear()
+    b.fill("[name=major]", "14")
+    b.click("Start upgrade")
+    b.sees("must be a later version")
+    b.errors.clear()
 
-        b.fill("[name=major]", "17")
-        b.click("Start upgrade")
-        b.sees("db-upgrade-")
-        b.sees("8 of 8 steps", timeout=300)
-        assert sql("select id, left(version(), 13) from orders") == "7|PostgreSQL 17"
-        c.stop()
+    b.fill("[name=major]", "17")
+    b.click("Start upgrade")
+    b.sees("db-upgrade-")
+    b.sees("8 of 8 steps", timeout=300)
+    assert sql("select id, left(version(), 13) from orders") == "7|PostgreSQL 17"
