@@ -319,6 +319,9 @@ void deploy_progress_reply(struct api_request *r, const struct spec_set *set, co
   struct follow *f = follow_new(r, id);
   f->plan = plan;
   f->own = *id ? NULL : pb_new(&model__deploy__descriptor);
+  if (f->own)
+    PB_SET(f->own, planned_at, cache->revision);
+
   for (size_t i = 0; f->own && i < set->service_count; i++) {
     const Model__Service *service = api_cache_service(cache, set->services[i]->project, set->services[i]->name, NULL);
     if (service && !deploy_service_is_settled(cache, &r->api->stats, service))

@@ -699,6 +699,50 @@ static void a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service(voi
   expect_result(w, 0, "succeeded");
 }
 
+#define STICKY_DB(more) SERVICE("db", "'env':{'V':'1'},'domain':'db.test','proxy':{" more "}")
+
+static void change_db_in_place(struct world *w) {
+  run_three_services(w);
+  deploy(w, "", STICKY_DB(""));
+  end_rollout(w, "db", COMPLETE);
+  deploy(w, "?atomic", STICKY_DB("'sticky':true") "," WEB("2"));
+  assert_false(newest_entry(w, "db")->rolls);
+}
+
+static void a_deploy_fails_if_an_earlier_one_reverts_its_settings(void **state) {
+  struct world *w = *state;
+  change_db_in_place(w);
+  deploy(w, "", STICKY_DB("'sticky':true") "," JOBS("2"));
+  end_rollout(w, "jobs", COMPLETE);
+  expect_result(w, 0, "running");
+
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+  assert_non_null(strstr(newest_entry(w, "db")->reason, "reverted its settings"));
+}
+
+static void a_deploy_fails_if_an_earlier_one_overwrites_its_settings(void **state) {
+  struct world *w = *state;
+  change_db_in_place(w);
+  deploy(w, "", STICKY_DB("'sticky':true,'allow':['10.0.0.0/8']"));
+  expect_result(w, 0, "running");
+
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+}
+
+static void settings_that_are_deployed_during_a_revert_stay(void **state) {
+  struct world *w = *state;
+  change_db_in_place(w);
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "returning");
+
+  deploy(w, "", STICKY_DB("'sticky':true") "," JOBS("2"));
+  end_rollout(w, "web", COMPLETE);
+  end_rollout(w, "jobs", COMPLETE);
+  expect_result(w, 0, "succeeded");
+}
+
 static void waiting_for_an_earlier_deploy_does_not_time_out_as_a_success(void **state) {
   struct world *w = *state;
   run_three_services(w);
@@ -942,6 +986,9 @@ int main(void) {
       TEST(a_deploy_fails_if_an_earlier_one_reverts_its_unchanged_service),
       TEST(a_settled_service_that_is_reverted_reverts_the_later_deploy),
       TEST(a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service),
+      TEST(a_deploy_fails_if_an_earlier_one_reverts_its_settings),
+      TEST(a_deploy_fails_if_an_earlier_one_overwrites_its_settings),
+      TEST(settings_that_are_deployed_during_a_revert_stay),
       TEST(waiting_for_an_earlier_deploy_does_not_time_out_as_a_success),
       TEST(an_unfinished_rollout_belongs_to_a_later_atomic_deploy),
       TEST(the_failed_rollout_of_a_removed_service_holds_no_pull),
