@@ -198,11 +198,35 @@ bool deploy_removes(const Model__DeployedService *service) {
   return strcmp(PB_STR(service->action), "remove") == 0;
 }
 
+bool deploy_leaves_unchanged(const Model__DeployedService *service) {
+  return strcmp(PB_STR(service->action), "none") == 0;
+}
+
+bool deploy_changes_in_place(const Model__DeployedService *service) {
+  return !service->rolls && !deploy_leaves_unchanged(service) && !deploy_removes(service);
+}
+
 const Model__DeployedService *deploy_find_service(const Model__Deploy *deploy, const char *project, const char *name) {
   for (size_t i = 0; i < deploy->n_services; i++) {
     const Model__DeployedService *entry = deploy->services[i];
     if (!entry->job && strcmp(PB_STR(entry->name), name) == 0 && strcmp(PB_STR(entry->project), project) == 0)
       return entry;
+  }
+  return NULL;
+}
+
+const Model__Deploy *deploy_find_revert_in_place(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  if (entry->job || entry->rolls || deploy_removes(entry))
+    return NULL;
+
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *other; (other = api_next(&all));) {
+    if (other->planned_at >= deploy->planned_at || other->returned_at < deploy->planned_at)
+      continue;
+
+    const Model__DeployedService *theirs = deploy_find_service(other, entry->project, entry->name);
+    if (theirs && theirs->returned && deploy_changes_in_place(theirs) && theirs->created_ms == entry->created_ms)
+      return other;
   }
   return NULL;
 }

@@ -33,7 +33,11 @@ void deploy_put_single(struct record_writer *writer, const char *kind, const cha
 bool rollout_is_reverted(const Model__Rollout *rollout); /* rolling back or rolled back; may be NULL */
 bool deploy_is_open(const Model__Deploy *deploy);
 bool deploy_removes(const Model__DeployedService *service);
+bool deploy_leaves_unchanged(const Model__DeployedService *service);
+bool deploy_changes_in_place(const Model__DeployedService *service); /* without a rollout, as for the replica count */
 const Model__DeployedService *deploy_find_service(const Model__Deploy *deploy, const char *project, const char *name); /* NULL: not in it */
+/* Returns the earlier atomic deploy that has reverted settings of the entry's service in place since `deploy` was planned, or NULL. */
+const Model__Deploy *deploy_find_revert_in_place(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry);
 /* Whether a deploy was following a rollout of the service at that revision of the store; UINT64_MAX: now. */
 bool deploy_follows(const struct api_cache *cache, const char *project, const char *name, uint64_t store_revision);
 /* All records, newest first. The caller frees the list. */

@@ -184,43 +184,6 @@ static bool judge_reverted(const struct api_cache *cache, const Model__Deploy *d
   return false;
 }
 
-static bool is_unchanged(const Model__DeployedService *entry) {
-  return strcmp(PB_STR(entry->action), "none") == 0;
-}
-
-/* Returns whether the entry changes settings that need no rollout, such as the replica count. */
-static bool changes_in_place(const Model__DeployedService *entry) {
-  return !entry->rolls && !is_unchanged(entry) && !deploy_removes(entry);
-}
-
-/* Fails the entry if an earlier atomic deploy has reverted settings in place since this deploy was planned. Returns whether it did.
- * The record of an open deploy is stored together with its revert. After its end, only a write to the service shows the order. */
-static bool judge_reverted_in_place(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry,
-                                    struct verdict *v) {
-  uint64_t service_mod = 0;
-  api_cache_service(cache, entry->project, entry->name, &service_mod);
-  if (entry->rolls || service_mod <= deploy->planned_at)
-    return false;
-
-  struct api_records all = api_records(cache, API_DEPLOYS);
-  for (const Model__Deploy *other; (other = api_next(&all));) {
-    if (!other->returning || other->planned_at >= deploy->planned_at || all.mod <= deploy->planned_at)
-      continue;
-    if (!deploy_is_open(other) && (!is_unchanged(entry) || other->ended_at <= deploy->planned_at))
-      continue;
-
-    const Model__DeployedService *theirs = deploy_find_service(other, entry->project, entry->name);
-    if (!theirs || !theirs->returned || !changes_in_place(theirs) || theirs->created_ms != entry->created_ms)
-      continue;
-
-    char *reason = xasprintf("atomic deploy %s failed and reverted its settings: deploy again to apply them", PB_STR(other->id));
-    decide(v, FAILED, "rolled_back", reason);
-    free(reason);
-    return true;
-  }
-  return false;
-}
-
 /* Considers only the deploys that were planned before the store revision `planned_at`, so that two deploys never wait for each other. */
 static bool may_be_reverted(const struct api_cache *cache, const Model__Service *service, uint64_t planned_at) {
   struct api_records all = api_records(cache, API_DEPLOYS);
@@ -229,7 +192,7 @@ static bool may_be_reverted(const struct api_cache *cache, const Model__Service 
       continue;
 
     const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
-    if (entry && (entry->rolls || changes_in_place(entry)) && is_at_target(entry, service))
+    if (entry && (entry->rolls || deploy_changes_in_place(entry)) && is_at_target(entry, service))
       return true;
   }
   return false;
@@ -244,10 +207,15 @@ static bool awaits_earlier_deploy(const struct api_cache *cache, const Model__De
 static void judge_service(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy,
                           const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
   bool is_removed = !service || service->leaving;
-  if (!is_removed && !is_overtaken(cache, entry, service)) {
-    if (judge_reverted_in_place(cache, deploy, entry, v))
-      return;
+  const Model__Deploy *reverter = is_removed ? NULL : deploy_find_revert_in_place(cache, deploy, entry);
+  if (reverter) {
+    char *reason = xasprintf("atomic deploy %s failed and reverted the settings of this service: deploy again to apply them", PB_STR(reverter->id));
+    decide(v, FAILED, "rolled_back", reason);
+    free(reason);
+    return;
+  }
 
+  if (!is_removed && !is_overtaken(cache, entry, service)) {
     judge_rollout(cache, stats, service, v);
     v->busy |= !v->final && awaits_earlier_deploy(cache, deploy, entry);
     if (v->final && !entry->rolls && entry->was_stable && is_auto_updated(cache, entry, service))
@@ -336,7 +304,7 @@ static void set_last_result(Model__DeployedService *entry, const struct verdict 
 static bool causes_return(const Model__DeployedService *entry) {
   if (!entry->has_result || entry->result < BLOCKED)
     return false;
-  return !is_unchanged(entry) || !entry->was_stable || strcmp(PB_STR(entry->status), "rolled_back") == 0;
+  return !deploy_leaves_unchanged(entry) || !entry->was_stable || strcmp(PB_STR(entry->status), "rolled_back") == 0;
 }
 
 static bool has_to_return(const Model__Deploy *deploy) {

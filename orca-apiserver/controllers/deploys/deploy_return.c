@@ -59,7 +59,7 @@ static bool may_recreate(const struct way_back *w, Model__DeployedService *entry
 static bool may_return(const struct way_back *w, Model__DeployedService *entry) {
   const Model__Service *service = service_of(w, entry, NULL);
   struct err err;
-  if (strcmp(PB_STR(entry->action), "none") == 0)
+  if (deploy_leaves_unchanged(entry))
     return false;
   if (!service && deploy_removes(entry) && entry->before && entry->before->leaving) /* an earlier deploy has removed it */
     return false;
@@ -74,6 +74,8 @@ static bool may_return(const struct way_back *w, Model__DeployedService *entry) 
     deploy_add_note(entry, "jobs are not rolled back");
   else if (!service || service->revision != entry->revision || service->generation != entry->generation || !service->leaving == deploy_removes(entry))
     deploy_add_note(entry, "not rolled back: it was changed after this deploy");
+  else if (deploy_find_revert_in_place(w->cache, w->deploy, entry)) /* `before` holds the settings that the other deploy has reverted */
+    deploy_add_note(entry, "it keeps the settings that an earlier atomic deploy has restored");
   else if (entry->before && !deploy_removes(entry) && api_revision_allowed(w->cache, service, entry->before->revision, &err) < 0)
     deploy_add_note(entry, "not rolled back: %s", err.msg);
   else
@@ -317,7 +319,7 @@ void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct s
     Model__DeployedService *entry = deploy->services[i];
     uint64_t mod;
     const Model__Service *service = service_of(&w, entry, &mod);
-    if (strcmp(PB_STR(entry->action), "none") != 0)
+    if (!deploy_leaves_unchanged(entry))
       set_result(entry);
     if (!entry->returned)
       continue;
@@ -341,6 +343,7 @@ void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct s
                 txn);
   }
   PB_SET(deploy, returning, true);
+  PB_SET(deploy, returned_at, w.cache->revision);
   writer_serialize_spec_change(writer, txn);
   pb_free(handovers);
   free(changes);

@@ -718,7 +718,7 @@ static void a_deploy_fails_if_an_earlier_one_reverts_its_settings(void **state) 
 
   end_rollout(w, "web", ROLLED_BACK);
   expect_result(w, 0, "failed");
-  assert_non_null(strstr(newest_entry(w, "db")->reason, "reverted its settings"));
+  assert_non_null(strstr(newest_entry(w, "db")->reason, "reverted the settings"));
 }
 
 static void a_deploy_fails_if_an_earlier_one_overwrites_its_settings(void **state) {
@@ -728,6 +728,34 @@ static void a_deploy_fails_if_an_earlier_one_overwrites_its_settings(void **stat
   expect_result(w, 0, "running");
 
   end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+}
+
+/* The earlier deploy has nothing to wait for after its revert, so it can end before the later one is judged. */
+static void two_reverts_restore_the_settings_from_before_both(void **state) {
+  struct world *w = *state;
+  static const char guarded[] = STICKY_DB("'allow':['10.0.0.0/8']");
+  deploy(w, "", guarded);
+  end_rollout(w, "db", COMPLETE);
+  deploy(w, "?atomic", STICKY_DB("") "," WEB("1"));
+  deploy(w, "?atomic", STICKY_DB("'sticky':true"));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+  expect_result(w, 1, "failed");
+  assert_int_equal(deploy(w, "", guarded), 0);
+}
+
+static void a_deploy_fails_if_an_earlier_one_stops_its_service_again(void **state) {
+  struct world *w = *state;
+  run_three_services(w);
+  json_decref(answer_to(w, "POST", "/api/v1/services/db/stop?project=shop", "secret-admin", NULL, NULL, NULL, 200));
+  deploy(w, "?atomic", DB("1") "," WEB("2"));
+  deploy(w, "", DB("1") "," JOBS("2"));
+  end_rollout(w, "jobs", COMPLETE);
+
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_true(service_by_id(&w->api.cache, "shop/db")->stopped);
   expect_result(w, 0, "failed");
 }
 
@@ -988,6 +1016,8 @@ int main(void) {
       TEST(a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service),
       TEST(a_deploy_fails_if_an_earlier_one_reverts_its_settings),
       TEST(a_deploy_fails_if_an_earlier_one_overwrites_its_settings),
+      TEST(two_reverts_restore_the_settings_from_before_both),
+      TEST(a_deploy_fails_if_an_earlier_one_stops_its_service_again),
       TEST(settings_that_are_deployed_during_a_revert_stay),
       TEST(waiting_for_an_earlier_deploy_does_not_time_out_as_a_success),
       TEST(an_unfinished_rollout_belongs_to_a_later_atomic_deploy),
