@@ -75,7 +75,7 @@ bool change_is_tracked(int fd) {
   return fstatfs(fd, &fs) == 0 && tracks_changes(&fs);
 }
 
-/* The clock is read after the stat: with an earlier time, a write during the scan would hide the writes before it. */
+/* Reads the clock after the stat. Otherwise a file that is written during the scan would have a future ctime, and count as unchanged. */
 static bool has_changed(const struct change_scan *scan, const struct stat *st) {
   if (change_time_of(st) < scan->since_ns)
     return false;

@@ -31,7 +31,7 @@ bool change_is_tracked(int fd);                /* whether its file system sets c
 
 struct change_scan {
   int64_t since_ns;
-  bool ignores_future; /* a ctime that is still ahead of the clock dates from before the clock was set back */
+  bool ignores_future; /* Files with a future ctime count as unchanged: they were written before the clock was set back. */
   void (*found)(void *arg, const char *path, const struct stat *st); /* each regular file that may have changed, as NAME/…; may be NULL */
   void *arg;
   bool wants_layout;

@@ -184,7 +184,8 @@ static bool judge_reverted(const struct api_cache *cache, const Model__Deploy *d
   return false;
 }
 
-/* Considers only the deploys that were planned before the store revision `planned_at`, so that two deploys never wait for each other. */
+/* Returns whether an open atomic deploy can still revert the service. Only deploys that were planned before the store revision `planned_at` count,
+ * so that two deploys never wait for each other. */
 static bool may_be_reverted(const struct api_cache *cache, const Model__Service *service, uint64_t planned_at) {
   struct api_records all = api_records(cache, API_DEPLOYS);
   for (const Model__Deploy *deploy; (deploy = api_next(&all));) {

@@ -699,20 +699,20 @@ static void a_deploy_waits_for_the_atomic_deploy_that_can_revert_its_service(voi
   expect_result(w, 0, "succeeded");
 }
 
-#define STICKY_DB(more) SERVICE("db", "'env':{'V':'1'},'domain':'db.test','proxy':{" more "}")
+#define PROXIED_DB(more) SERVICE("db", "'env':{'V':'1'},'domain':'db.test','proxy':{" more "}")
 
 static void change_db_in_place(struct world *w) {
   run_three_services(w);
-  deploy(w, "", STICKY_DB(""));
+  deploy(w, "", PROXIED_DB(""));
   end_rollout(w, "db", COMPLETE);
-  deploy(w, "?atomic", STICKY_DB("'sticky':true") "," WEB("2"));
+  deploy(w, "?atomic", PROXIED_DB("'sticky':true") "," WEB("2"));
   assert_false(newest_entry(w, "db")->rolls);
 }
 
 static void a_deploy_fails_if_an_earlier_one_reverts_its_settings(void **state) {
   struct world *w = *state;
   change_db_in_place(w);
-  deploy(w, "", STICKY_DB("'sticky':true") "," JOBS("2"));
+  deploy(w, "", PROXIED_DB("'sticky':true") "," JOBS("2"));
   end_rollout(w, "jobs", COMPLETE);
   expect_result(w, 0, "running");
 
@@ -724,7 +724,7 @@ static void a_deploy_fails_if_an_earlier_one_reverts_its_settings(void **state) 
 static void a_deploy_fails_if_an_earlier_one_overwrites_its_settings(void **state) {
   struct world *w = *state;
   change_db_in_place(w);
-  deploy(w, "", STICKY_DB("'sticky':true,'allow':['10.0.0.0/8']"));
+  deploy(w, "", PROXIED_DB("'sticky':true,'allow':['10.0.0.0/8']"));
   expect_result(w, 0, "running");
 
   end_rollout(w, "web", ROLLED_BACK);
@@ -734,11 +734,11 @@ static void a_deploy_fails_if_an_earlier_one_overwrites_its_settings(void **stat
 /* The earlier deploy has nothing to wait for after its revert, so it can end before the later one is judged. */
 static void two_reverts_restore_the_settings_from_before_both(void **state) {
   struct world *w = *state;
-  static const char guarded[] = STICKY_DB("'allow':['10.0.0.0/8']");
+  static const char guarded[] = PROXIED_DB("'allow':['10.0.0.0/8']");
   deploy(w, "", guarded);
   end_rollout(w, "db", COMPLETE);
-  deploy(w, "?atomic", STICKY_DB("") "," WEB("1"));
-  deploy(w, "?atomic", STICKY_DB("'sticky':true"));
+  deploy(w, "?atomic", PROXIED_DB("") "," WEB("1"));
+  deploy(w, "?atomic", PROXIED_DB("'sticky':true"));
 
   end_rollout(w, "web", ROLLED_BACK);
   expect_result(w, 0, "failed");
@@ -765,7 +765,7 @@ static void settings_that_are_deployed_during_a_revert_stay(void **state) {
   end_rollout(w, "web", ROLLED_BACK);
   expect_result(w, 0, "returning");
 
-  deploy(w, "", STICKY_DB("'sticky':true") "," JOBS("2"));
+  deploy(w, "", PROXIED_DB("'sticky':true") "," JOBS("2"));
   end_rollout(w, "web", COMPLETE);
   end_rollout(w, "jobs", COMPLETE);
   expect_result(w, 0, "succeeded");
