@@ -539,7 +539,42 @@ static bool advance(struct run *run, struct sched_service *service, struct rollo
   return placed;
 }
 
+/* Returns whether a terminated instance turns out to have done the work that the service still wants. */
+static bool has_completed_late(const struct sched_instance *instance) {
+  const Model__Instance *record = instance->record;
+  const Model__Service *service = instance->service->record;
+  if (!record || record->job || record->member || record->completed || record->desired == MODEL__DESIRED__DESIRED_RUN || instance->orphan)
+    return false;
+  if (!service || service->stopped || record->revision != service->revision || record->generation != service->generation)
+    return false;
+  if (!sched_instance_has_completed(instance))
+    return false;
+
+  return !instance->counted_as->spec->restart_with_anchor && !instance->counted_as->spec->restart_on_anchor_crash;
+}
+
+/* Keeps one such instance as completed, which makes its replacement surplus. Returns whether there was one. */
+static bool keep_late_completion(struct run *run, struct sched_service *service) {
+  for (size_t i = 0; i < service->instance_count; i++) {
+    struct sched_instance *instance = service->instances[i];
+    if (!has_completed_late(instance))
+      continue;
+
+    PB_SET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN);
+    run_set_text(&instance->record->reason, "");
+    run_complete_instance(run, instance, true);
+    return true;
+  }
+  return false;
+}
+
 static void step_service(struct sched_core *core, struct run *run, struct sched_service *service) {
+  if (keep_late_completion(run, service)) {
+    run->actions->more = true;
+    sched_state_touch(&core->state, service);
+    return;
+  }
+
   service->pending = 0;
   struct rollout rollout;
   read_rollout(service, &rollout);

@@ -68,7 +68,7 @@ static void on_exited(struct agent_step *s, struct agent_instance *i, int32_t co
   i->exit_handled_ns = at_ns;
   i->restart_timed_out = false;
   i->completed |= code == 0 && !i->c.interrupted && !i->restart_wanted && !i->forced_restart && !agent_instance_mismatch(i) &&
-                  agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
+                  i->want != AGENT_WANT_STOP && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
   i->failed_by_itself |= code != 0 && !i->c.interrupted && !i->restart_wanted && !i->forced_restart && !agent_instance_mismatch(i);
   if (i->restart_wanted)
     agent_copy(i->ended_by, sizeof i->ended_by, i->restart_reason);

@@ -230,6 +230,31 @@ static void a_completed_one_does_not_run_again(void **state) {
   assert_int_equal(placed(r, "seed"), 2);
 }
 
+static void a_late_report_of_completion_cancels_the_replacement(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "seed", 1, 1, "restart = \"never\"");
+  report(r, "seed", in_phase(PHASE(RUNNING), false, 0));
+
+  Model__Node drained = MODEL__NODE__INIT;
+  drained.name = text("n1");
+  PB_SET(&drained, drain, true);
+  rig_put_node(r, "n2", true, 1 << 30, 0);
+  rig_put(r, "/nodes/n1", &drained.base);
+  report(r, "seed", in_phase(PHASE(RUNNING), true, 0));
+  state_after(r, "seed", 5000);
+  assert_int_equal(placed(r, "seed"), 2);
+  assert_int_not_equal(rig_instance(r, "seed", 1)->record->desired, MODEL__DESIRED__DESIRED_RUN);
+
+  Model__InstanceStatus late = ended(0, true);
+  late.node = text("n1");
+  PB_SET(&late, epoch, 1);
+  PB_SET(&late, number, 1);
+  rig_put_instance_status(r, "seed", &late);
+  state_after(r, "seed", MINUTE);
+  assert_false(placed(r, "seed"));
+  assert_true(rig_instance(r, "seed", 1)->record->completed);
+}
+
 static void what_has_ended_otherwise_fails_at_once(void **state) {
   struct rig *r = *state;
   deploy(r, "service", "web", 1, 1, "restart = \"on-failure\"\nport = 80");
@@ -296,6 +321,7 @@ int main(void) {
       TEST(started_is_not_ready),
       TEST(crashes_are_excused_while_the_database_starts),
       TEST(a_completed_one_does_not_run_again),
+      TEST(a_late_report_of_completion_cancels_the_replacement),
       TEST(what_has_ended_otherwise_fails_at_once),
       TEST(limits_need_not_reserve),
       TEST(an_established_dependency_needs_only_one_ready_instance),

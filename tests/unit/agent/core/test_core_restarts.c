@@ -245,6 +245,21 @@ static void test_a_late_restart_does_not_repeat_a_completed_run(void **state) {
   rig_finish();
 }
 
+static void test_a_graceful_stop_is_not_a_completed_run(void **state) {
+  (void)state;
+  const struct agent_instance *i = rig_running();
+  rig.want[API][0].stop = true;
+  rig_assign_all();
+  PB_SET(i->assigned->revision->spec, restart, MODEL__RESTART_POLICY__RESTART_ON_FAILURE);
+
+  rig_end(&rig.containers[0], 0);
+  while (!i->exit_handled_ns)
+    assert_true(rig_advance(rig.now + NS_PER_SEC));
+  assert_int_equal(i->last_exit, 0);
+  assert_false(i->completed);
+  rig_finish();
+}
+
 static void test_a_late_restart_keeps_a_long_running_container(void **state) {
   (void)state;
   delay_restart(rig_running());
@@ -264,6 +279,7 @@ int main(void) {
       cmocka_unit_test(test_out_of_memory_is_reported),
       cmocka_unit_test(test_what_cannot_start_delays_no_others),
       cmocka_unit_test(test_a_late_restart_does_not_repeat_a_completed_run),
+      cmocka_unit_test(test_a_graceful_stop_is_not_a_completed_run),
       cmocka_unit_test(test_a_late_restart_keeps_a_long_running_container),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
