@@ -176,6 +176,10 @@ static bool is_second_on_node(const struct sched_instance *instance) {
   return false;
 }
 
+static bool reruns_with_anchor(const struct sched_revision *revision) {
+  return revision && (revision->spec->restart_with_anchor || revision->spec->restart_on_anchor_crash);
+}
+
 /* It counts as available, and where another instance would be replaced for the sake of its node or volume, it only leaves the node. Only a new start
  * of its anchor runs it again. */
 static void describe_completed(const struct sched_revision *revision, bool by_anchor, struct rollout_instance *ret) {
@@ -184,8 +188,7 @@ static void describe_completed(const struct sched_revision *revision, bool by_an
   ret->suspected = false;
   ret->ready_since_ms = 0;
   ret->min_ready_ms = 0;
-  if (ret->desired != MODEL__DESIRED__DESIRED_RUN || MUTANT(RUN_COMPLETED) ||
-      (by_anchor && revision && (revision->spec->restart_with_anchor || revision->spec->restart_on_anchor_crash)))
+  if (ret->desired != MODEL__DESIRED__DESIRED_RUN || MUTANT(RUN_COMPLETED) || (by_anchor && reruns_with_anchor(revision)))
     return;
   ret->leaves_node = ret->lost || ret->leaving || ret->evicted;
   ret->lost = ret->fenced = ret->leaving = false;
@@ -195,7 +198,9 @@ static void describe_completed(const struct sched_revision *revision, bool by_an
 /* An instance that no longer needs its replacement leaves the service with one instance too many. */
 static void describe_surplus(struct sched_instance *instance, struct rollout_instance *ret) {
   bool stays = ret->desired == MODEL__DESIRED__DESIRED_RUN && !ret->lost && !ret->leaving;
-  if (stays && instance->was_lost)
+  if (stays && ret->completed && (instance->was_lost || instance->was_leaving))
+    ret->surplus_why = "duplicate: the replaced instance has completed";
+  else if (stays && instance->was_lost)
     ret->surplus_why = "duplicate: a lost node has returned";
   else if (stays && instance->was_leaving)
     ret->surplus_why = "duplicate: a move or node drain was canceled";
@@ -539,7 +544,7 @@ static bool advance(struct run *run, struct sched_service *service, struct rollo
   return placed;
 }
 
-/* Returns whether a terminated instance turns out to have done the work that the service still wants. */
+/* Returns whether a terminated instance of the current revision has reported its completion. */
 static bool has_completed_late(const struct sched_instance *instance) {
   const Model__Instance *record = instance->record;
   const Model__Service *service = instance->service->record;
@@ -547,10 +552,10 @@ static bool has_completed_late(const struct sched_instance *instance) {
     return false;
   if (!service || service->stopped || record->revision != service->revision || record->generation != service->generation)
     return false;
-  if (!sched_instance_has_completed(instance))
+  if (service->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE) /* Its run counts for no other node. */
     return false;
 
-  return !instance->counted_as->spec->restart_with_anchor && !instance->counted_as->spec->restart_on_anchor_crash;
+  return sched_instance_has_completed(instance) && !reruns_with_anchor(instance->counted_as);
 }
 
 /* Keeps one such instance as completed, which makes its replacement surplus. Returns whether there was one. */

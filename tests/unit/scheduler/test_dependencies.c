@@ -255,6 +255,29 @@ static void a_late_report_of_completion_cancels_the_replacement(void **state) {
   assert_true(rig_instance(r, "seed", 1)->record->completed);
 }
 
+static void scaling_down_keeps_a_running_instance_before_a_drained_completed_one(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "seed", 1, 1, "restart = \"never\"");
+  report(r, "seed", ended(0, true));
+
+  Model__Node drained = MODEL__NODE__INIT;
+  drained.name = text("n1");
+  PB_SET(&drained, drain, true);
+  rig_put_node(r, "n2", true, 1 << 30, 0);
+  rig_put(r, "/nodes/n1", &drained.base);
+
+  Model__Service scaled = MODEL__SERVICE__INIT;
+  PB_SET(&scaled, revision, 1);
+  PB_SET(&scaled, generation, 1);
+  PB_SET(&scaled, replicas, 2);
+  rig_put_service(r, "seed", &scaled);
+  serve(r, "seed");
+
+  PB_SET(&scaled, replicas, 1);
+  rig_put_service(r, "seed", &scaled);
+  assert_int_equal(placed(r, "seed"), 2);
+}
+
 static void what_has_ended_otherwise_fails_at_once(void **state) {
   struct rig *r = *state;
   deploy(r, "service", "web", 1, 1, "restart = \"on-failure\"\nport = 80");
@@ -322,6 +345,7 @@ int main(void) {
       TEST(crashes_are_excused_while_the_database_starts),
       TEST(a_completed_one_does_not_run_again),
       TEST(a_late_report_of_completion_cancels_the_replacement),
+      TEST(scaling_down_keeps_a_running_instance_before_a_drained_completed_one),
       TEST(what_has_ended_otherwise_fails_at_once),
       TEST(limits_need_not_reserve),
       TEST(an_established_dependency_needs_only_one_ready_instance),
