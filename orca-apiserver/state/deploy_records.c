@@ -221,7 +221,9 @@ const Model__Deploy *deploy_find_revert_in_place(const struct api_cache *cache, 
 
   struct api_records all = api_records(cache, API_DEPLOYS);
   for (const Model__Deploy *other; (other = api_next(&all));) {
-    if (other->planned_at >= deploy->planned_at || other->returned_at < deploy->planned_at)
+    /* A deploy without changes stores nothing, so it can be planned between the planning and the commit of a revert. */
+    bool was_stored_later = other->returning && deploy_is_open(other) && all.mod > deploy->planned_at;
+    if (other->planned_at >= deploy->planned_at || (other->returned_at < deploy->planned_at && !was_stored_later))
       continue;
 
     const Model__DeployedService *theirs = deploy_find_service(other, entry->project, entry->name);

@@ -240,10 +240,27 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
     deploy_add_note(entry, "volume %s keeps any data that containers of revision %" PRIu64 " wrote", use.name, entry->revision);
 }
 
+static void put_rules_before(const struct way_back *w, const Model__DeployedService *entry) {
+  char key[KEY_MAX];
+  key_numbered(key, KEY_REVISIONS, entry->project, entry->name, entry->rules_before->number);
+  storec_put_message(w->txn, key, &entry->rules_before->base, 0);
+}
+
+/* Returns whether the entry's rules are still in effect, because an earlier deploy has reverted only other settings of the service. */
+static bool has_rules_left(const struct way_back *w, const Model__DeployedService *entry, const Model__Service *service) {
+  if (!entry->rules_before || !service || service->revision != entry->revision)
+    return false;
+
+  const Model__Deploy *reverter = deploy_find_revert_in_place(w->cache, w->deploy, entry);
+  char key[KEY_MAX];
+  uint64_t mod;
+  key_numbered(key, KEY_REVISIONS, entry->project, entry->name, entry->revision);
+  return reverter && api_record_at(w->cache, API_REVISIONS, key, &mod) && mod <= reverter->returned_at;
+}
+
 static void restore(const struct way_back *w, const Model__DeployedService *entry, const Model__Service *service, uint64_t mod) {
   const Model__Service *before = entry->before;
   Model__Service s = *service; /* shares its parts */
-  char key[KEY_MAX];
   PB_SET(&s, revision, before->revision);
   PB_SET(&s, generation, before->generation);
   PB_SET(&s, updated_ms, writer_now_ms(w->writer));
@@ -262,10 +279,8 @@ static void restore(const struct way_back *w, const Model__DeployedService *entr
     s.scale = before->scale;
   }
   api_put_service(w->txn, mod, &s);
-  if (entry->rules_before) {
-    key_numbered(key, KEY_REVISIONS, entry->project, entry->name, entry->rules_before->number);
-    storec_put_message(w->txn, key, &entry->rules_before->base, 0);
-  }
+  if (entry->rules_before)
+    put_rules_before(w, entry);
   writer_service_event(w->writer, w->txn, PB_STR(w->deploy->by), "service.rollback", entry->project, entry->name,
                        "to revision %" PRIu64 ", because atomic deploy %s failed", before->revision, w->deploy->id);
 }
@@ -321,6 +336,8 @@ void deploy_return(struct record_writer *writer, Model__Deploy *deploy, struct s
     const Model__Service *service = service_of(&w, entry, &mod);
     if (!deploy_leaves_unchanged(entry))
       set_result(entry);
+    if (!entry->returned && has_rules_left(&w, entry, service))
+      put_rules_before(&w, entry);
     if (!entry->returned)
       continue;
 

@@ -746,6 +746,34 @@ static void two_reverts_restore_the_settings_from_before_both(void **state) {
   assert_int_equal(deploy(w, "", guarded), 0);
 }
 
+static void two_reverts_restore_both_replicas_and_rules(void **state) {
+  struct world *w = *state;
+  static const char guarded[] = PROXIED_DB("'allow':['10.0.0.0/8']");
+  deploy(w, "", guarded);
+  end_rollout(w, "db", COMPLETE);
+  deploy(w, "?atomic", SERVICE("db", "'env':{'V':'1'},'domain':'db.test','replicas':2,'proxy':{'allow':['10.0.0.0/8']}") "," WEB("1"));
+  deploy(w, "?atomic", SERVICE("db", "'env':{'V':'1'},'domain':'db.test','replicas':2,'proxy':{}"));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+  assert_int_equal(deploy(w, "", guarded), 0);
+}
+
+static void a_deploy_without_changes_notices_a_revert_in_flight(void **state) {
+  struct world *w = *state;
+  change_db_in_place(w);
+  put_rollout(w, "shop", "web", ROLLED_BACK, 2, 1);
+  struct storec_txn *revert = storec_txn_new();
+  deploy_round(&w->api.writer, &w->api.keyring, &w->api.stats, &memory, clock_ms, revert);
+
+  put_token(w, "other", "secret-other", "viewer", NULL, 0);
+  AUTO_PB Model__Deploy *unchanged = deploy_new(&w->api.writer, "deploy", "admin");
+  const Model__DeployedService *entry = deploy_add_service(unchanged, &w->api.cache, "none", service_by_id(&w->api.cache, "shop/db"), NULL);
+
+  world_commit(w, revert, api_ignore_commit, NULL);
+  assert_non_null(deploy_find_revert_in_place(&w->api.cache, unchanged, entry));
+}
+
 static void a_deploy_fails_if_an_earlier_one_stops_its_service_again(void **state) {
   struct world *w = *state;
   run_three_services(w);
@@ -1017,6 +1045,8 @@ int main(void) {
       TEST(a_deploy_fails_if_an_earlier_one_reverts_its_settings),
       TEST(a_deploy_fails_if_an_earlier_one_overwrites_its_settings),
       TEST(two_reverts_restore_the_settings_from_before_both),
+      TEST(two_reverts_restore_both_replicas_and_rules),
+      TEST(a_deploy_without_changes_notices_a_revert_in_flight),
       TEST(a_deploy_fails_if_an_earlier_one_stops_its_service_again),
       TEST(settings_that_are_deployed_during_a_revert_stay),
       TEST(waiting_for_an_earlier_deploy_does_not_time_out_as_a_success),
