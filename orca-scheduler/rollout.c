@@ -522,7 +522,7 @@ static struct counts count_instances(const struct step *s) {
  * revision), then those furthest from being available; ties go to the oldest of the old and to the newest of the wanted revision. */
 static int keep_priority(const struct step *s, const struct rollout_instance *i) {
   int value = 0;
-  if (i->completed && i->surplus_why && is_wanted(s, i)) /* It outranks its replacement, which would repeat its work. */
+  if (i->completed && i->surplus_why && is_wanted(s, i)) /* Keep it, because its replacement would run the command again. */
     value += 32;
   if (i->placed || i->completed)
     value += 16;

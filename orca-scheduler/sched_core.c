@@ -544,7 +544,7 @@ static bool advance(struct run *run, struct sched_service *service, struct rollo
   return placed;
 }
 
-/* Returns whether a terminated instance of the current revision has reported its completion. */
+/* Returns whether an instance that the scheduler is stopping has already completed, so that its replacement need not run. */
 static bool has_completed_late(const struct sched_instance *instance) {
   const Model__Instance *record = instance->record;
   const Model__Service *service = instance->service->record;
@@ -552,7 +552,7 @@ static bool has_completed_late(const struct sched_instance *instance) {
     return false;
   if (!service || service->stopped || record->revision != service->revision || record->generation != service->generation)
     return false;
-  if (service->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE) /* Its run counts for no other node. */
+  if (service->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE) /* Each node must run its own instance. */
     return false;
 
   return sched_instance_has_completed(instance) && !reruns_with_anchor(instance->counted_as);

@@ -221,7 +221,7 @@ const Model__Deploy *deploy_find_revert_in_place(const struct api_cache *cache, 
 
   struct api_records all = api_records(cache, API_DEPLOYS);
   for (const Model__Deploy *other; (other = api_next(&all));) {
-    /* A deploy without changes stores nothing, so it can be planned between the planning and the commit of a revert. */
+    /* A deploy without changes writes no transaction, so it can read the service while another deploy's revert is not yet committed. */
     bool was_stored_later = other->returning && deploy_is_open(other) && all.mod > deploy->planned_at;
     if (other->planned_at >= deploy->planned_at || (other->returned_at < deploy->planned_at && !was_stored_later))
       continue;

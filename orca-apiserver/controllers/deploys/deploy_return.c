@@ -246,7 +246,7 @@ static void put_rules_before(const struct way_back *w, const Model__DeployedServ
   storec_put_message(w->txn, key, &entry->rules_before->base, 0);
 }
 
-/* Returns whether the entry's rules are still in effect, because an earlier deploy has reverted only other settings of the service. */
+/* Returns whether this deploy's proxy and build settings still need a revert: an earlier atomic deploy reverted the service, but left them. */
 static bool has_rules_left(const struct way_back *w, const Model__DeployedService *entry, const Model__Service *service) {
   if (!entry->rules_before || !service || service->revision != entry->revision)
     return false;
