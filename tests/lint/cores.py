@@ -8,6 +8,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = {
+    "common/procfile": ["procfile.o"],
     "common/spec/engines": ["engine.o", "backup_rules.o", "template_hooks.o"],
     "common/spec/rollout": ["policy.o"],
     "orca-apiserver/helpers/acme": ["preflight.o", "dns_answer.o", "lego_error.o"],
