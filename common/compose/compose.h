@@ -25,6 +25,7 @@ struct compose_input {
   const char *const *files;     /* none: those that Compose finds by itself */
   const char *const *env_files; /* in place of .env */
   const char *const *profiles;  /* none: COMPOSE_PROFILES */
+  const char *const *services;  /* named on the command line, in orca's spelling: their profiles are on as well */
   const char *layer;            /* compose.LAYER.yaml goes on top of the others, if it is there */
   /* For an import, which people read before they deploy it: what Compose refuses becomes a note where the rest makes sense without it, and services
    * whose profiles are off are kept. */

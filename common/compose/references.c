@@ -1,9 +1,22 @@
 /* Which services are on, and whether what they name exists. */
+#include <ctype.h>
 #include <string.h>
 
 #include "common/compose/reader.h"
 
-static const struct tree_node *active_profiles(struct compose *c) {
+/* orca writes the service My_Tool as my-tool. */
+static bool is_named(const struct compose *c, const char *service) {
+  for (const char *const *name = c->input->services; name && *name; name++) {
+    size_t i = 0;
+    while (service[i] && (*name)[i] == (service[i] == '_' ? '-' : tolower((unsigned char)service[i])))
+      i++;
+    if (!service[i] && !(*name)[i])
+      return true;
+  }
+  return false;
+}
+
+static const struct tree_node *active_profiles(struct compose *c, const struct tree_node *services) {
   struct tree_node *on = tree_new(c->tree, TREE_MAP, NULL);
   for (const char *const *profile = c->input->profiles; profile && *profile; profile++)
     tree_set_text(c->tree, on, *profile, "");
@@ -12,6 +25,11 @@ static const struct tree_node *active_profiles(struct compose *c) {
     tree_set_text(c->tree, on, tree_copy(c->tree, list, len = strcspn(list, ", ")), "");
   if (!on->count) /* the profile "" is on while no other is */
     tree_set_text(c->tree, on, "", "");
+
+  tree_each(service, services) {
+    const struct tree_node *profiles = is_named(c, service->key) ? tree_get(service->value, "profiles") : NULL;
+    tree_each(e, profiles) tree_set_text(c->tree, on, e->value->text, "");
+  }
   return on;
 }
 
@@ -86,7 +104,7 @@ static int check_declared(struct compose *c, const struct tree_node *project, co
 }
 
 const struct tree_node *references_check(struct compose *c, const struct tree_node *project) {
-  const struct tree_node *services = tree_get(project, "services"), *active = active_profiles(c);
+  const struct tree_node *services = tree_get(project, "services"), *active = active_profiles(c, services);
   struct tree_node *kept = tree_new(c->tree, TREE_MAP, services);
   c->inactive = tree_new(c->tree, TREE_MAP, services);
   tree_each(e, services) {

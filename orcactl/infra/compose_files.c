@@ -130,7 +130,16 @@ static int open_files(struct ctl *ctl, struct local_input *local, struct err *er
 
 int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err) {
   AUTO(local_input_close) struct local_input local = {.folder.fd = -1};
-  return open_files(ctl, &local, err) < 0 ? -1 : read_input(ctl, &local.input, ret, faults, err);
+  if (open_files(ctl, &local, err) < 0)
+    return -1;
+
+  AUTO_FREE const char **services = xcalloc((size_t)ctl->argc + 1, sizeof *services);
+  for (int i = 0; i < ctl->argc; i++) {
+    const char *slash = strchr(ctl->argv[i], '/');
+    services[i] = slash ? slash + 1 : ctl->argv[i];
+  }
+  local.input.services = services;
+  return read_input(ctl, &local.input, ret, faults, err);
 }
 
 int compose_files_project(struct ctl *ctl, char ret[64], struct err *err) {

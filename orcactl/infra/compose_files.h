@@ -9,7 +9,7 @@
 bool compose_files_are_meant(struct ctl *ctl);
 /* Returns whether the current directory itself has a Compose file. */
 bool compose_files_are_here(void);
-/* -1: faults has lines of the files, or err says what could not be read. */
+/* Enables the profiles of the services that the arguments name. -1: faults has lines of the files, or err says what could not be read. */
 int compose_files_read(struct ctl *ctl, struct spec_set *ret, struct spec_faults *faults, struct err *err);
 /* Finds the name of the Compose project of --file, or around the current directory. Returns 1, or 0 if there is none. */
 int compose_files_project(struct ctl *ctl, char ret[64], struct err *err);
