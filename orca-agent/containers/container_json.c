@@ -359,6 +359,15 @@ static struct container_network network_of(const struct agent_core *core, const 
   return ret;
 }
 
+/* With StdinOnce, the end of the client's input closes the container's stdin. The output may contain secrets and data, so it is not logged. */
+static void add_attachment(json_t *root, const Model__OneOff *one_off, bool *ok) {
+  json_t *host = json_object_get(root, "HostConfig");
+  put(root, "StdinOnce", json_true(), ok);
+  put(host, "LogConfig", json_pack("{s:s}", "Type", "none"), ok);
+  if (one_off->rows && one_off->cols)
+    put(host, "ConsoleSize", json_pack("[I, I]", (json_int_t)one_off->rows, (json_int_t)one_off->cols), ok);
+}
+
 static json_t *container_json(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
                               const struct agent_container_source *from, struct err *err) {
   char network[AGENT_NAME_MAX], name[MEMBER_NAME_MAX];
@@ -414,6 +423,8 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   put(root, "StopTimeout", json_integer((json_int_t)((PB_GET(spec, stop_grace_ms, 10000) + 999) / 1000)), &ok);
   put(root, "ExposedPorts", exposed, &ok);
   put(root, "HostConfig", host_config(core, i, spec, from, network, bindings, &ok), &ok);
+  if (agent_instance_needs_client(i))
+    add_attachment(root, agent_instance_one_off(i), &ok);
   const struct container_network decided = network_of(core, i, spec, from, network);
   ok = ok && container_options_add(root, spec, &decided);
   return whole_or_null(root, ok);

@@ -434,6 +434,11 @@ void agent_core_step(struct agent_core *core, const struct agent_event *ev, stru
     core->cut_off = false;
     reconcile_all(&s);
     break;
+  case AGENT_EV_ATTACHED:
+    i = agent_core_find(core, ev->instance);
+    if (i)
+      agent_copy(i->attached_to, sizeof i->attached_to, ev->container_id);
+    break;
   case AGENT_EV_TICK:
     core->cut_off |= core->cut_off_at && now.mono_ns >= core->cut_off_at;
     core->counted &= !core->cut_off;

@@ -15,6 +15,8 @@
  *                       (a job's container is kept: its exit is the result)
  *   BROKEN              remove                                               remove
  *
+ * The container of an attached one-off starts once a client has attached to it, and is stopped when that client is gone.
+ *
  * Ownership: events are borrowed for the step; actions hold copies. */
 #ifndef ORCA_AGENT_CORE_CORE_H
 #define ORCA_AGENT_CORE_CORE_H
@@ -98,6 +100,8 @@ struct agent_instance {
 
   uint32_t fixed_address;   /* of its containers in the private network; 0: none */
   bool fixed_address_taken; /* by a container that is not an instance's */
+
+  char attached_to[AGENT_CONTAINER_ID]; /* of an attached one-off: the container whose streams a client has; "": none */
 
   bool past_restored; /* the status reported by an earlier process was restored, or there was none */
   bool checked;       /* the assigned spec is valid */
@@ -243,6 +247,7 @@ enum agent_event_kind {
   AGENT_EV_NAMED_VERDICT,   /* instance: the key of its target; container_id, started_ms, named; restored */
   AGENT_EV_MASTERS,         /* live: a master is connected; else time_ns: none is, since then (mono) */
   AGENT_EV_REPORTED,        /* a master has stored a report */
+  AGENT_EV_ATTACHED,        /* instance, container_id: a client has attached to it; "": the client is gone */
   AGENT_EV_TICK,
 };
 
@@ -361,6 +366,10 @@ bool agent_instance_runs_once(const struct agent_instance *i); /* see run_once i
 /* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */
 bool agent_instance_was_interrupted(const struct agent_instance *i);
 bool agent_instance_is_job(const struct agent_instance *i);
+/* Returns NULL unless the instance is a one-off container of a service or job. Borrowed. */
+const Model__OneOff *agent_instance_one_off(const struct agent_instance *i);
+/* Returns whether its container may run only while a client is attached. Such a container has no log. */
+bool agent_instance_needs_client(const struct agent_instance *i);
 /* Returns whether it may run only while a master answers: on_partition = "stop". */
 bool agent_instance_stops_on_partition(const struct agent_instance *i);
 /* Returns a secret that the spec refers to and that is not set; NULL: none is missing. */

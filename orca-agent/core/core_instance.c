@@ -354,6 +354,19 @@ static void replace_unstarted(struct agent_step *s, struct agent_instance *i) {
   act->started_ns = i->c.state == AGENT_C_EXITED ? i->c.started_ns : 0;
 }
 
+const Model__OneOff *agent_instance_one_off(const struct agent_instance *i) {
+  return i->assigned && i->assigned->revision ? i->assigned->revision->one_off : NULL;
+}
+
+bool agent_instance_needs_client(const struct agent_instance *i) {
+  const Model__OneOff *one_off = agent_instance_one_off(i);
+  return one_off && one_off->attached;
+}
+
+static bool lacks_client(const struct agent_instance *i) {
+  return agent_instance_needs_client(i) && strcmp(i->attached_to, i->c.id) != 0;
+}
+
 static void start(struct agent_step *s, struct agent_instance *i) {
   if (agent_instance_waits_for_masters(s, i) || agent_instance_waits_for_volume(s, i, false) || agent_instance_waits_for_predecessor(s, i))
     return;
@@ -370,6 +383,10 @@ static void start(struct agent_step *s, struct agent_instance *i) {
                              s->core->overlay.error);
     if (i->want == AGENT_WANT_RUN && !i->log_tail_ns && !s->core->overlay.pending) /* it is created again, on the network that there is now */
       begin_op(s, i, AGENT_OP_REMOVE);
+    return;
+  }
+  if (lacks_client(i)) {
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_CREATING, "waiting for its client to attach");
     return;
   }
   if (!acquire_slot(s, i))
@@ -490,6 +507,10 @@ static void run_instance(struct agent_step *s, struct agent_instance *i) {
     }
     return;
   case AGENT_C_RUNNING:
+    if (lacks_client(i)) {
+      i->restart_wanted = true; /* a job is stopped, and never started again */
+      agent_copy(i->restart_reason, sizeof i->restart_reason, "its client has disconnected");
+    }
     if (i->restart_wanted) {
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_STOPPING, "%s", i->restart_reason);
       agent_instance_stop(s, i);

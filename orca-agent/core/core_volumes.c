@@ -143,13 +143,27 @@ static bool may_precede(const struct agent_instance *other, const struct agent_i
   return is_deleted || (other->want == AGENT_WANT_STOP && strcmp(other->service, i->service) == 0);
 }
 
+/* Returns whether `i` is a one-off container that can write to the files of the database that `other` runs, or can write to as well. */
+static bool excludes(const struct agent_instance *i, const struct agent_instance *other) {
+  const Model__OneOff *own = agent_instance_one_off(i), *others = agent_instance_one_off(other);
+  if (!own || !own->exclusive || i == other || strcmp(i->project, other->project) != 0)
+    return false;
+
+  const char *database = others && others->exclusive ? PB_STR(others->source) : other->service;
+  return strcmp(PB_STR(own->source), database) == 0;
+}
+
 /* Prevents two containers from writing to one volume. The scheduler normally stops an instance before it starts the replacement, but cannot do so
  * for an instance that is missing from a restored cluster state, or whose node was lost and has returned. */
 bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i) {
-  for (size_t n = 0; i->assigned && i->assigned->n_volumes && n < s->core->count; n++) {
+  for (size_t n = 0; n < s->core->count; n++) {
     const struct agent_instance *other = s->core->instances[n];
     bool may_run = other->c.state == AGENT_C_RUNNING || other->c.state == AGENT_C_UNKNOWN || other->op == AGENT_OP_START;
-    if (may_run && may_precede(other, i) && shares_own_volume(s->core, i, other)) {
+    if (!may_run)
+      continue;
+
+    bool precedes = i->assigned && i->assigned->n_volumes && may_precede(other, i) && shares_own_volume(s->core, i, other);
+    if (precedes || excludes(i, other) || excludes(other, i)) {
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "waiting for %.100s to stop: it uses the same volume", other->id);
       i->next_try = s->now.mono_ns + AGENT_LOST_RETRY;
       return true;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/http/http.h"
 #include "common/json.h"
 
 #define SIDE_MAX 10000u
@@ -47,4 +48,13 @@ void exec_request_start(const char *api, const char *exec_id, bool tty, struct b
              "POST %s/exec/%s/start HTTP/1.1\r\nHost: docker\r\nContent-Type: application/json\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
              "Content-Length: %zu\r\n\r\n%s",
              api, exec_id, strlen(body), body);
+}
+
+void exec_request_attach(const char *api, const char *container, bool with_stdin, struct buf *out) {
+  char keys[3 * sizeof NO_DETACH_KEYS];
+  out->failed |= http_escape(NO_DETACH_KEYS, keys, sizeof keys) < 0;
+  buf_printf(out,
+             "POST %s/containers/%s/attach?stream=1&stdin=%d&stdout=1&stderr=1&detachKeys=%s HTTP/1.1\r\nHost: docker\r\n"
+             "Connection: Upgrade\r\nUpgrade: tcp\r\nContent-Length: 0\r\n\r\n",
+             api, container, with_stdin, keys);
 }

@@ -17,5 +17,7 @@ int exec_request_check(const Node__StartExec *m, struct err *err);
 json_t *exec_request_json(const Node__StartExec *m); /* body of POST /containers/ID/exec */
 /* the whole HTTP request POST /exec/ID/start. api: "/v1.41" */
 void exec_request_start(const char *api, const char *exec_id, bool tty, struct buf *out);
+/* The whole HTTP request POST /containers/ID/attach. */
+void exec_request_attach(const char *api, const char *container, bool with_stdin, struct buf *out);
 
 #endif

@@ -1,8 +1,9 @@
 /* States of a session:
  *
- *   WAITING   a command of an operation waits until the container's abandoned commands have ended
+ *   WAITING   a command of an operation waits until the container's abandoned commands have ended; or a one-off container does not exist yet
  *   CREATING  Docker makes the exec
  *   STARTING  the raw connection is open, its answer's head has not come
+ *   ATTACHED  the connection to a one-off container is ready, and the core starts that container
  *   RUNNING   bytes go both ways
  *   ENDED     Docker has closed the stream: its exit code is asked for until there is one, then said
  *   HANGUP    nobody listens any more (call is NULL): the process is ended, in all states it may have got into */
@@ -24,6 +25,8 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/spec/rules/spec_options.h"
+#include "orca-agent/exec/attach_step.h"
 #include "orca-agent/exec/exec_context.h"
 #include "orca-agent/docker/docker_frames.h"
 #include "orca-agent/exec/exec_fault.h"
@@ -50,11 +53,12 @@
 #define BLOCKED_EVERY (200 * NS_PER_MS)
 #define DRAIN_MAX ((size_t)8 << 20) /* half of it exceeds the buffers between a command and the agent */
 #define WAITING_EVERY (50 * NS_PER_MS)
+#define ATTACHED_EVERY (10 * NS_PER_MS)
 #define DETACHED_MAX (600 * NS_PER_SEC)
 #define OUT_HISTORY (2 * PIECE * BUS_STREAM_CREDIT) /* covers the items in flight and the master's buffer */
 #define ERR_HISTORY ((size_t)4 << 10)
 
-enum state { WAITING, CREATING, STARTING, RUNNING, ENDED, HANGUP };
+enum state { WAITING, CREATING, STARTING, ATTACHED, RUNNING, ENDED, HANGUP };
 
 struct session {
   struct exec_sessions *execs;
@@ -87,6 +91,8 @@ struct session {
   int item_stream;
   size_t drain_limit;         /* bytes to read without credit, because the process has exited or may have */
   bool start_sent, exit_sent; /* on the current stream */
+
+  char *one_off; /* the instance, if the session is with its container's own process; NULL for an exec */
 
   json_t *creation_request; /* while WAITING */
   char *operation;          /* NULL: none */
@@ -152,6 +158,7 @@ static void session_free(struct session *s) {
   loop_timer_cancel(execs->ctx->agent->loop, &s->detached);
   json_decref(s->creation_request);
   free(s->operation);
+  free(s->one_off);
   exec_history_fini(&s->history[0]);
   exec_history_fini(&s->history[1]);
   http_upgrade_fini(&s->head);
@@ -213,8 +220,26 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
   set_timer(s, HANGUP_EVERY);
 }
 
+/* The path in Docker's API of the exec or container. */
+static const char *resource_kind(const struct session *s) {
+  return s->one_off ? "containers" : "exec";
+}
+
+static const char *resource_id(const struct session *s) {
+  return s->one_off ? s->container : s->exec_id;
+}
+
 static void inspect(struct session *s, docker_done_fn *done) {
-  s->docker = docker_ask(s->execs->ctx->agent->docker, done, s, QUICK, NULL, "GET", "/exec/%s/json", s->exec_id);
+  s->docker = docker_ask(s->execs->ctx->agent->docker, done, s, QUICK, NULL, "GET", "/%s/%s/json", resource_kind(s), resource_id(s));
+}
+
+/* Returns the part of an inspection that has Running, Pid and ExitCode. */
+static const json_t *process_state(const struct session *s, const struct docker_reply *reply) {
+  return s->one_off ? json_object_get(reply->json, "State") : reply->json;
+}
+
+static void report_attachment(const struct session *s, const char *container) {
+  agent_event(s->execs->ctx->agent, &(struct agent_event){.kind = AGENT_EV_ATTACHED, .instance = s->one_off, .container_id = container});
 }
 
 static void hang_up(struct session *s) {
@@ -226,6 +251,11 @@ static void hang_up(struct session *s) {
   close_stream(s);
   loop_timer_cancel(s->execs->ctx->agent->loop, &s->timer);
   loop_timer_cancel(s->execs->ctx->agent->loop, &s->detached);
+  if (s->one_off) {
+    report_attachment(s, ""); /* the core stops the container */
+    session_free(s);
+    return;
+  }
   if (was == WAITING || was == CREATING || (was == ENDED && s->have_exit)) {
     session_free(s); /* nothing runs */
     return;
@@ -256,8 +286,9 @@ static void update_events(struct session *s) {
   if (s->state == RUNNING && s->unsent.len && !s->drain_limit && !loop_timer_is_set(&s->timer))
     set_timer(s, BLOCKED_EVERY);
 
-  bool writes = s->state == STARTING ? s->request.len > 0 : s->to_docker.len > 0;
-  uint32_t events = (may_read(s) ? (uint32_t)EPOLLIN : 0u) | (writes ? (uint32_t)EPOLLOUT : 0u);
+  bool writes = s->state == STARTING ? s->request.len > 0 : s->state != ATTACHED && s->to_docker.len > 0;
+  bool reads = s->state != ATTACHED && may_read(s);
+  uint32_t events = (reads ? (uint32_t)EPOLLIN : 0u) | (writes ? (uint32_t)EPOLLOUT : 0u);
   if (s->fd >= 0 && loop_io_set(s->execs->ctx->agent->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("failed to add a Docker stream to epoll");
 }
@@ -379,6 +410,12 @@ static void on_ready(void *arg) {
 
 /* ---- exit code ---- */
 
+/* Many programs exit with 0 on SIGTERM, which must not look like a success after a timeout or `orcactl job stop`. */
+static bool was_stopped(const struct session *s) {
+  const struct agent_instance *i = s->one_off ? agent_core_find(s->execs->ctx->agent->core, s->one_off) : NULL;
+  return i && i->want != AGENT_WANT_RUN && !i->completed;
+}
+
 static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->docker = NULL;
@@ -390,11 +427,16 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
     give_up(s, reply->code, reply->message);
     return;
   }
-  json_int_t code = json_int(reply->json, "ExitCode");
-  if (json_flag(reply->json, "Running")) { /* the command has closed its output and still runs */
-    s->pid = exec_process_pid(reply->json);
+  const json_t *state = process_state(s, reply);
+  json_int_t code = json_int(state, "ExitCode");
+  if (json_flag(state, "Running")) { /* the command has closed its output and still runs */
+    s->pid = exec_process_pid(state);
     set_timer(s, s->wait);
     s->wait = s->wait * 2 < EXIT_MAX ? s->wait * 2 : EXIT_MAX;
+    return;
+  }
+  if (!code && was_stopped(s)) {
+    give_up(s, ERR_CANCELLED, "the one-off container was stopped before its command had finished");
     return;
   }
   s->have_exit = true;
@@ -430,8 +472,8 @@ static void resize(struct session *s) {
   if (!s->resized || s->resizing || s->state != RUNNING)
     return;
   s->resized = false;
-  s->resizing =
-      docker_ask(s->execs->ctx->agent->docker, on_resized, s, QUICK, NULL, "POST", "/exec/%s/resize?h=%u&w=%u", s->exec_id, s->rows, s->cols);
+  s->resizing = docker_ask(s->execs->ctx->agent->docker, on_resized, s, QUICK, NULL, "POST", "/%s/%s/resize?h=%u&w=%u", resource_kind(s),
+                           resource_id(s), s->rows, s->cols);
 }
 
 static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
@@ -446,7 +488,8 @@ static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
 /* ---- Docker's stream ---- */
 
 static void input_taken(struct session *s) {
-  if (s->eof && !s->half_closed && s->state == RUNNING) {
+  bool closes_output = s->one_off && s->tty; /* Docker would detach from the terminal */
+  if (s->eof && !s->half_closed && s->state == RUNNING && !closes_output) {
     s->half_closed = true;
     shutdown(s->fd, SHUT_WR);
   }
@@ -477,6 +520,12 @@ static void on_started(struct session *s) {
   write_out(s);
 }
 
+static void on_attached(struct session *s) {
+  s->state = ATTACHED;
+  set_timer(s, ATTACHED_EVERY);
+  report_attachment(s, s->container);
+}
+
 static void refused(struct session *s) {
   enum err_code code = s->head.status == 404   ? ERR_NOT_FOUND
                        : s->head.status == 409 ? ERR_CONFLICT
@@ -495,6 +544,10 @@ static bool take_head(struct session *s, const uint8_t *data, size_t len) {
   case HTTP_UPGRADE_MORE:
     return true;
   case HTTP_UPGRADE_DONE:
+    if (s->one_off) { /* its container has not started, so no output follows yet */
+      on_attached(s);
+      return true;
+    }
     on_started(s);
     take_output(s, data + used, len - used);
     return true;
@@ -534,9 +587,27 @@ static void on_io(void *arg, uint32_t events) {
   update_events(s);
 }
 
+static void open_stream(struct session *s) {
+  struct err err;
+  s->fd = docker_connect(s->execs->ctx->agent->daemon->config.docker, &err);
+  if (s->fd < 0 || loop_io_add(s->execs->ctx->agent->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err) < 0) {
+    give_up(s, ERR_UNAVAILABLE, err.msg);
+    return;
+  }
+  s->state = STARTING;
+  char api[DOCKER_API_PREFIX];
+  docker_api_prefix(s->execs->ctx->agent->docker, api);
+  if (s->one_off)
+    exec_request_attach(api, s->container, s->stdin_open, &s->request);
+  else
+    exec_request_start(api, s->exec_id, s->tty, &s->request);
+  set_timer(s, QUICK);
+  if (write_out(s))
+    update_events(s);
+}
+
 static void on_created(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
-  struct err err;
   const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE) {
     bool ended = reply->code == ERR_CONFLICT && strstr(reply->message, "is not running"); /* since find() */
@@ -549,27 +620,16 @@ static void on_created(void *arg, const struct docker_reply *reply) {
   }
   snprintf(s->exec_id, sizeof s->exec_id, "%s", id);
   exec_mark(s->execs->ctx->marks, s->exec_id, s->container);
-  s->fd = docker_connect(s->execs->ctx->agent->daemon->config.docker, &err);
-  if (s->fd < 0 || loop_io_add(s->execs->ctx->agent->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err) < 0) {
-    give_up(s, ERR_UNAVAILABLE, err.msg);
-    return;
-  }
-  s->state = STARTING;
-  char api[DOCKER_API_PREFIX];
-  docker_api_prefix(s->execs->ctx->agent->docker, api);
-  exec_request_start(api, s->exec_id, s->tty, &s->request);
-  set_timer(s, QUICK);
-  if (write_out(s))
-    update_events(s);
+  open_stream(s);
 }
 
 static void on_pid_known(void *arg, const struct docker_reply *reply) {
   struct session *s = arg;
   s->docker = NULL;
   if (reply->code == ERR_NONE)
-    s->pid = exec_process_pid(reply->json);
+    s->pid = exec_process_pid(process_state(s, reply));
 
-  s->drain_limit = reply->code == ERR_NONE && !json_flag(reply->json, "Running") ? DRAIN_MAX : 0;
+  s->drain_limit = reply->code == ERR_NONE && !json_flag(process_state(s, reply), "Running") ? DRAIN_MAX : 0;
   update_events(s);
 }
 
@@ -611,11 +671,46 @@ static void create_when_alone(struct session *s) {
   s->creation = exec_create_start(s->execs->ctx, s->container, TAKE(s->creation_request), on_created, s);
 }
 
+/* ---- one-off containers ---- */
+
+static void connect_container(struct session *s, const char *container) {
+  close_stream(s);
+  http_upgrade_fini(&s->head);
+  http_upgrade_init(&s->head);
+  snprintf(s->container, sizeof s->container, "%s", container);
+  open_stream(s);
+}
+
+static void follow_start(struct session *s) {
+  struct err err;
+  const struct agent_instance *i = agent_core_find(s->execs->ctx->agent->core, s->one_off);
+
+  switch (attach_step(i, s->container, &err)) {
+  case ATTACH_WAIT:
+    set_timer(s, s->state == ATTACHED ? ATTACHED_EVERY : WAITING_EVERY);
+    break;
+  case ATTACH_CONNECT:
+    connect_container(s, i->c.id);
+    break;
+  case ATTACH_STARTED:
+    on_started(s);
+    update_events(s);
+    break;
+  case ATTACH_FAILED:
+    give_up(s, err.code, err.msg);
+    break;
+  }
+}
+
 static void on_timer(void *arg) {
   struct session *s = arg;
   switch (s->state) {
   case WAITING:
-    create_when_alone(s);
+  case ATTACHED:
+    if (s->one_off)
+      follow_start(s);
+    else
+      create_when_alone(s);
     break;
   case CREATING: /* has no timer */
     break;
@@ -669,8 +764,40 @@ static void attach(struct session *s, struct bus_call *call, uint64_t id) {
   bus_answer_on(call, &ops, s);
 }
 
+static int check_limit(const struct exec_sessions *execs, struct err *err) {
+  if (execs->count >= EXEC_SESSIONS_MAX)
+    return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", execs->ctx->agent->core->node, EXEC_SESSIONS_MAX);
+  return 0;
+}
+
+static int start_one_off(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
+  const struct agent_instance *i = agent_core_find(execs->ctx->agent->core, PB_STR(m->instance));
+  if (!i || !agent_instance_spec(i) || !agent_instance_needs_client(i))
+    return err_set(err, ERR_NOT_FOUND, "one-off container %.120s not found on this node", PB_STR(m->instance));
+  if (!m->session || by_id(execs, bus_call_conn(call), m->session))
+    return err_set(err, ERR_INVALID, "attaching requires a new session");
+  for (const struct session *other = execs->list; other; other = other->next)
+    if (other->one_off && strcmp(other->one_off, i->id) == 0)
+      return err_set(err, ERR_CONFLICT, "another client is attached to %s", i->id);
+  if (check_limit(execs, err) < 0)
+    return -1;
+
+  const Model__ContainerOptions *options = spec_options(agent_instance_spec(i));
+  struct session *s = session_new(execs, "");
+  s->one_off = xstrdup(i->id);
+  s->tty = options->tty;
+  s->stdin_open = options->stdin_open;
+  want_size(s, agent_instance_one_off(i)->rows, agent_instance_one_off(i)->cols);
+
+  attach(s, call, m->session);
+  follow_start(s);
+  return 0;
+}
+
 static int start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
   struct exec_context *ctx = execs->ctx;
+  if (m->attach)
+    return start_one_off(execs, call, m, err);
   if (!pipe_session_wanted(m) && exec_request_check(m, err) < 0)
     return -1;
   const char *held = m->volumes ? volume_hold_container(ctx->volumes, m->volumes) : NULL;
@@ -687,8 +814,8 @@ static int start(struct exec_sessions *execs, struct bus_call *call, const Node_
   const char *container = held ? held : i->c.id;
   if (m->operation)
     end_earlier_commands(execs, m->operation, container);
-  if (execs->count >= EXEC_SESSIONS_MAX)
-    return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", ctx->agent->core->node, EXEC_SESSIONS_MAX);
+  if (check_limit(execs, err) < 0)
+    return -1;
 
   struct session *s = session_new(execs, container);
   s->tty = PB_GET(m, tty, 0);
@@ -791,7 +918,7 @@ void exec_sessions_close(struct exec_sessions *execs) {
   while (execs->list) {
     struct session *s = execs->list;
     reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->ctx->agent->core->node);
-    if (exec_process_must_reap(s->pid))
+    if (!s->one_off && exec_process_must_reap(s->pid))
       exec_process_signal_leaves(s->container, s->pid, SIGINT); /* the next agent finds its mark */
     else
       exec_process_signal(s->container, s->pid, s->state == HANGUP ? SIGKILL : SIGHUP);

@@ -6,7 +6,10 @@
  * one does so (exec_marks.h). Processes that have left the group (setsid) run until the container stops.
  *
  * A command with StartExec.attempt is resumable: without a stream it keeps running, blocked on its input or output, until ResumeExec attaches another
- * one. It is ended by its operation's next command in the container, or after ten minutes without a stream. Threads: the loop's. */
+ * one. It is ended by its operation's next command in the container, or after ten minutes without a stream.
+ *
+ * With StartExec.attach, the session is with the main process of a one-off container. It attaches before the container starts, so that no output is
+ * lost, and tells the core when it has attached and when its client is gone. Threads: the loop's. */
 #ifndef ORCA_AGENT_EXEC_EXEC_SESSION_H
 #define ORCA_AGENT_EXEC_EXEC_SESSION_H
 

@@ -550,7 +550,7 @@ void forwarder_changed(struct forwarder *f) {
   for (struct target *t = f->targets; t; t = t->next) {
     drop_sources(t, false);
     for (size_t i = 0; i < core->count; i++)
-      if (core->instances[i]->c.id[0] && !has_source(t, core->instances[i]->id))
+      if (core->instances[i]->c.id[0] && !agent_instance_needs_client(core->instances[i]) && !has_source(t, core->instances[i]->id))
         open_source(t, core->instances[i]);
   }
 }

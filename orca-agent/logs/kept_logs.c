@@ -94,7 +94,7 @@ static void on_end(void *arg, const struct err *why) {
 void kept_logs_save(struct kept_logs *k, const struct agent_action *removal) {
   static const struct log_sink_ops ops = {.push = on_lines, .end = on_end};
   const struct agent_instance *i = agent_core_find(k->agent->core, removal->instance);
-  if (!i || !i->assigned || !i->assigned->instance || i->c.state == AGENT_C_CREATED)
+  if (!i || !i->assigned || !i->assigned->instance || i->c.state == AGENT_C_CREATED || agent_instance_needs_client(i))
     return;
   struct saving *s = xmalloc(sizeof *s);
   struct err err;

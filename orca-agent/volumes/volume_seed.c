@@ -199,7 +199,9 @@ static int64_t deployed_ms(const struct seeding *s) {
   const Node__VolumeBinding *binding = agent_assignment_binding(s->assigned, PB_STR(s->volume->source));
   if (binding && binding->seed_superseded)
     return SEED_SUPERSEDED;
-  return s->assigned->revision->created_ms;
+
+  const Model__Revision *revision = s->assigned->revision;
+  return revision->one_off ? revision->one_off->source_created_ms : revision->created_ms;
 }
 
 static int write_order(struct seeding *s, const char *user, struct err *err) {
@@ -222,7 +224,8 @@ static int write_order(struct seeding *s, const char *user, struct err *err) {
   PB_SET(order, folder_absent, spec_seed_is_absent(v));
   PB_SET(order, streamed, spec_seed_is_streamed(v));
   order->user = pb_new(&model__seed_user__descriptor);
-  order->user->name = xstrdup(PB_STR(s->assigned->instance->service));
+  const Model__OneOff *one_off = s->assigned->revision->one_off;
+  order->user->name = xstrdup(one_off ? PB_STR(one_off->source) : PB_STR(s->assigned->instance->service));
   order->user->digest = spec_seed_version(v);
   PB_SET(order->user, revision_ms, deployed_ms(s));
   order->files = xcalloc(v->n_seed_files, sizeof(Model__MountFile *));
@@ -262,7 +265,8 @@ void volume_seed_start(struct volume_context *ctx, const char *instance, const N
                        volume_copy_fn *done, void *arg) {
   const struct agent_instance *i = agent_core_find(ctx->agent->core, instance);
   const struct agent_image *image = i ? agent_core_image(ctx->agent->core, i) : NULL;
-  const char *user = PB_STR(assigned->revision->spec->user);
+  const Model__OneOff *one_off = assigned->revision->one_off;
+  const char *user = one_off ? PB_STR(one_off->source_user) : PB_STR(assigned->revision->spec->user);
   struct seeding *s = xmalloc(sizeof *s);
   *s = (struct seeding){.ctx = ctx, .assigned = assigned, .volume = volume, .done = done, .arg = arg};
   if (!image) {
