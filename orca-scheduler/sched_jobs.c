@@ -304,13 +304,19 @@ static const char *event_kind(const struct job_run *run, const char *kind, char 
   return out;
 }
 
+/* The client of an attached one-off container gets the result, and its exit code must not notify anybody. */
+static bool has_client(const struct sched_service *service, const struct job_run *run) {
+  const struct sched_revision *revision = sched_service_revision(service, run->revision);
+  return revision && revision->record->one_off && revision->record->one_off->attached;
+}
+
 static void record_job_event(struct run *run, const struct sched_service *service, const struct job_run *runs, size_t count,
                              const struct job_event *event) {
   const struct job_run *r = NULL;
   for (size_t i = 0; i < count; i++)
     if (runs[i].number == event->run)
       r = &runs[i];
-  if (!r)
+  if (!r || has_client(service, r))
     return;
   uint64_t n = r->number;
   char kind[32];

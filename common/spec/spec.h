@@ -211,6 +211,8 @@ void spec_fill_defaults(Model__ServiceSpec *spec);
 /* The job that runs the service's release command: its image, environment and volumes, without ports, domains and probes. The caller frees. NULL:
  * there is no release command, or no memory. */
 Model__ServiceSpec *spec_release_job(const Model__ServiceSpec *spec);
+/* A copy without the keys that only a service can have, and with default job rules. The caller frees it. */
+Model__ServiceSpec *spec_as_job(const Model__ServiceSpec *spec);
 /* The n-th of [[service.containers]] as a service that runs its container alone: without ports, domains and probes. The caller frees. NULL: no
  * memory. */
 /* The nth mount of the service and, after its own, of its sidecars. NULL: there are no more. */

@@ -25,8 +25,8 @@ static bool parse_one(const char *key, const json_t *value, struct exec_control 
     *c = (struct exec_control){.kind = EXEC_EXIT, .exit_code = (int32_t)code};
     return json_is_integer(value) && code >= INT32_MIN && code <= INT32_MAX;
   }
-  if (strcmp(key, "error") == 0 && json_is_string(value)) {
-    *c = (struct exec_control){.kind = EXEC_ERROR};
+  if ((strcmp(key, "error") == 0 || strcmp(key, "waiting") == 0) && json_is_string(value)) {
+    *c = (struct exec_control){.kind = *key == 'e' ? EXEC_ERROR : EXEC_WAITING};
     snprintf(c->text, sizeof c->text, "%s", json_string_value(value));
     return true;
   }
@@ -69,6 +69,11 @@ void exec_control_write(const struct exec_control *c, struct buf *out) {
     break;
   case EXEC_STARTED:
     buf_add_str(out, "{\"started\":true}");
+    break;
+  case EXEC_WAITING:
+    buf_add_str(out, "{\"waiting\":");
+    write_string(c->text, out);
+    buf_add_byte(out, '}');
     break;
   case EXEC_EXIT:
     buf_printf(out, "{\"exit\":%d}", c->exit_code);

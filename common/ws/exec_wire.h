@@ -19,6 +19,7 @@ enum exec_control_kind {
   EXEC_RESIZE,  /* → {"resize":[rows,cols]} */
   EXEC_EOF,     /* → {"eof":true} */
   EXEC_STARTED, /* ← {"started":true} */
+  EXEC_WAITING, /* ← {"waiting":"pulling shop/web:2"} */
   EXEC_EXIT,    /* ← {"exit":42} */
   EXEC_ERROR,   /* ← {"error":"…","code":"unavailable"} */
 };
@@ -26,7 +27,7 @@ struct exec_control {
   enum exec_control_kind kind;
   uint32_t rows, cols;
   int32_t exit_code;
-  char text[512], code[32]; /* of an error */
+  char text[512], code[32]; /* of an error; `text` also of EXEC_WAITING */
 };
 /* What follows the channel byte. false: not one of ours. */
 bool exec_control_parse(const uint8_t *data, size_t len, struct exec_control *ret);

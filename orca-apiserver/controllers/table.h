@@ -16,6 +16,7 @@
   X(rebalancing)                                                                                                                                     \
   X(maintenance)                                                                                                                                     \
   X(deploys)                                                                                                                                         \
+  X(one_offs)                                                                                                                                        \
   X(pulls)                                                                                                                                           \
   X(git)                                                                                                                                             \
   X(alerts)                                                                                                                                          \

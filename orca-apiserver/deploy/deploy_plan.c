@@ -485,6 +485,8 @@ static void add_unsent(struct unsent_list *to, const struct api_cache *cache, bo
     if (project_is_sandbox(u.project))
       continue;
     const Model__Revision *r = api_cache_revision(cache, u.project, u.name, jobs ? job->revision : service->revision);
+    if (r && r->one_off && !api_smap_has(sent, sent_key(key, false, u.project, u.name))) /* a copy must not block changes of its source */
+      continue;
     u.spec = r ? r->spec : NULL;
     u.mod = ((const struct api_object *)all[i].value)->mod;
     u.successor = api_smap_get(sent, sent_key(key, !jobs, u.project, u.name));

@@ -120,10 +120,11 @@ void api_post_job_stop(struct api_request *request);
 void api_post_job_start(struct api_request *request);
 void api_delete_job(struct api_request *request);
 void api_post_task(struct api_request *request);
-void api_get_events(struct api_request *request); /* api_events.c */
-void api_get_top(struct api_request *request);    /* api_top.c */
-void api_get_doctor(struct api_request *request); /* api_doctor.c */
-void api_get_logs(struct api_request *request);   /* log_relay.c */
+void api_post_one_off(struct api_request *request); /* api_one_off.c */
+void api_get_events(struct api_request *request);   /* api_events.c */
+void api_get_top(struct api_request *request);      /* api_top.c */
+void api_get_doctor(struct api_request *request);   /* api_doctor.c */
+void api_get_logs(struct api_request *request);     /* log_relay.c */
 void api_put_certificate(struct api_request *request);
 void api_delete_certificate(struct api_request *request);
 void api_get_certificates(struct api_request *request); /* api_certificates.c */
@@ -213,6 +214,7 @@ void api_post_volume_failover(struct api_request *request);
 void api_post_volume_rename(struct api_request *request);
 void api_delete_volume(struct api_request *request);
 void api_get_exec(struct api_request *request); /* api_exec.c */
+void api_get_attach(struct api_request *request);
 void api_get_port_forward(struct api_request *request);
 void api_get_files(struct api_request *request);
 

@@ -1932,6 +1932,38 @@ schemas:
       user: {type: string}
       workdir: {type: string}
 
+  OneOff:
+    type: object
+    additionalProperties: false
+    properties:
+      command: *strings
+      entrypoint: *strings
+      env: {type: object, additionalProperties: {type: string}}
+      user: {type: string}
+      workdir: {type: string}
+      name: {type: string}
+      memory: {type: [string, integer]}
+      cpu: {type: number}
+      timeout: {type: string}
+      node: {type: string}
+      revision: {type: integer}
+      volumes: {type: boolean}
+      init: {type: boolean}
+      stdin: {type: boolean}
+      tty: {type: boolean}
+      rows: {type: integer}
+      cols: {type: integer}
+      detach: {type: boolean}
+
+  OneOffTask:
+    type: object
+    required: [project, name, revision, notes]
+    properties:
+      project: {type: string}
+      name: {type: string}
+      revision: {type: integer}
+      notes: *strings
+
   NewToken:
     type: object
     required: [name, role]
@@ -2824,6 +2856,12 @@ responses:
           x-events:
             run: {$ref: "#/components/schemas/Run"}
             done: {$ref: "#/components/schemas/Run"}
+
+  OneOffCreated:
+    "202":
+      description: The task of the one-off container
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/OneOffTask"}}
 
   RunAccepted:
     "200":

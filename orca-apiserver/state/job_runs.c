@@ -48,6 +48,23 @@ bool api_run_is_over(const Model__JobRun *run) {
   return run->state != MODEL__RUN_STATE__RUN_PENDING && run->state != MODEL__RUN_STATE__RUN_RUNNING;
 }
 
+size_t api_live_runs(const struct api_cache *cache, const Model__Job *job) {
+  size_t live = 0;
+  struct api_records list = api_records_of(cache, API_JOB_RUNS, job->project, job->name);
+  for (const Model__JobRun *run; (run = api_next(&list));)
+    live += !api_run_is_over(run);
+  return live;
+}
+
+bool api_task_has_ended(const struct api_cache *cache, const Model__Job *job) {
+  return api_records_of(cache, API_JOB_RUNS, job->project, job->name).count && !api_live_runs(cache, job);
+}
+
+const Model__OneOff *api_job_one_off(const struct api_cache *cache, const Model__Job *job) {
+  const Model__Revision *revision = job->task ? api_cache_revision(cache, job->project, job->name, job->revision) : NULL;
+  return revision ? revision->one_off : NULL;
+}
+
 const char *api_run_state_text(Model__RunState state) {
   switch (state) {
   case MODEL__RUN_STATE__RUN_PENDING:

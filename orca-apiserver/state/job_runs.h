@@ -16,6 +16,11 @@ const Model__JobRun *api_run_by_number(const struct api_cache *cache, const char
 /* The newest run that wasn't skipped; with `over`, the newest of those that have ended. NULL: none. */
 const Model__JobRun *api_last_run(const struct api_cache *cache, const char *project, const char *name, bool over);
 
+size_t api_live_runs(const struct api_cache *cache, const Model__Job *job); /* that are pending or running */
+bool api_task_has_ended(const struct api_cache *cache, const Model__Job *job);
+/* Returns NULL unless the job is a one-off container of a service or job. */
+const Model__OneOff *api_job_one_off(const struct api_cache *cache, const Model__Job *job);
+
 /* The newest run of the release command of the revision that the service wants, started for its present generation. NULL: none. */
 const Model__JobRun *api_release_run(const struct api_cache *cache, const Model__Service *service);
 

@@ -170,7 +170,8 @@ const Model__Instance *exec_query_instance(const struct api_cache *cache, const 
   if (!best && wanted && *wanted)
     err_set(err, ERR_NOT_FOUND, "instance not found: %s/%s.%" PRIu64, project, service, number);
   else if (!best)
-    err_set(err, ERR_CONFLICT, "no instance of %s/%s is running", project, service);
+    err_set(err, ERR_CONFLICT, "no instance of %s/%s is running: for a new container, use `orcactl run --service %s/%s -it -- sh`", project, service,
+            project, service);
   return best;
 }
 

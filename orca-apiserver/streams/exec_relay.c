@@ -17,18 +17,22 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/log.h"
+#include "common/spec/rules/spec_options.h"
 #include "common/text_elide.h"
 #include "common/ws/exec_wire.h"
 #include "common/ws/ws.h"
+#include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/streams/attach_target.h"
 
 #define SESSIONS_MAX 128u
 #define SESSIONS_PER_TOKEN 32u
 #define QUEUE_HIGH ((size_t)256 << 10) /* buffered output for the client above which the agent's stream is paused */
 #define QUEUE_LOW ((size_t)64 << 10)
 #define TICK NS_PER_SEC
+#define START_POLL (20 * NS_PER_MS)
 #define PING_TICKS 15u
 #define SILENT_TICKS 50u /* without a sign of the client: it has disconnected */
 #define CLOSING_TICKS 5u /* time for the client's close message after all output is written */
@@ -49,6 +53,13 @@ struct exec_relay {
   int64_t began;
   unsigned silent, ticks, closing; /* closing: ticks since all output was written, plus one */
   bool started, deaf;              /* deaf: the command accepts no more input */
+
+  /* Of a one-off container: */
+  char task[64];     /* "": the session is no attachment, or the task is another client's */
+  uint64_t task_mod; /* of its record */
+  struct loop_timer start_poll;
+  char waiting[sizeof((struct attach_target *)0)->waiting]; /* the last reason that the client got */
+
   LIST_ENTRY(exec_relay) link;
 };
 
@@ -97,6 +108,8 @@ struct exec_relay *exec_relay_new(struct api_request *r, const char *project, co
   snprintf(x->node, sizeof x->node, "%s", node);
   if (start->port)
     snprintf(x->command, sizeof x->command, "port %u", start->port);
+  else if (start->attach)
+    snprintf(x->command, sizeof x->command, "one-off container");
   else if (start->path)
     snprintf(x->command, sizeof x->command, "copies files %s %.100s", start->write ? "to" : "from", start->path);
   else
@@ -105,11 +118,40 @@ struct exec_relay *exec_relay_new(struct api_request *r, const char *project, co
   return x;
 }
 
+struct exec_relay *exec_relay_attach(struct api_request *r, const Model__Revision *task, uint64_t mod, struct err *err) {
+  char id[INSTANCE_ID_MAX];
+  snprintf(id, sizeof id, "%s/%s", task->project, task->name);
+  Node__StartExec *start = pb_new(&node__start_exec__descriptor);
+  PB_SET(start, attach, true);
+  PB_SET(start, stdin, spec_options(task->spec)->stdin_open);
+  PB_SET(start, tty, spec_options(task->spec)->tty);
+
+  struct exec_relay *x = exec_relay_new(r, task->project, PB_STR(task->one_off->source), id, "", start, err);
+  if (!x)
+    return NULL;
+
+  snprintf(x->task, sizeof x->task, "%s", task->name);
+  x->task_mod = mod;
+  return x;
+}
+
 const char *exec_relay_command(const struct exec_relay *relay) {
   return relay->command;
 }
 
+/* If this fails, the agent still stops the container, and the controller of one-offs deletes the task. */
+static void release_task(struct exec_relay *x) {
+  loop_timer_cancel(x->api->loop, &x->start_poll);
+  if (*x->task && x->api->store_connected) {
+    struct storec_txn *txn = storec_txn_new();
+    api_job_purge(&x->api->cache, x->project, x->task, x->task_mod, txn);
+    api_commit(x->api, txn, api_ignore_commit, NULL);
+  }
+  *x->task = 0;
+}
+
 static void relay_free(struct exec_relay *x) {
+  release_task(x);
   bus_call_cancel(x->stream);
   bus_call_cancel(x->input);
   if (x->io.active)
@@ -143,6 +185,7 @@ static void finish(struct exec_relay *x, enum ws_code code, const char *reason, 
   ws_close(x->ws, code, reason);
   ws_resume(x->ws);
   record_event(x, "exec.ended", what);
+  release_task(x);
 }
 
 static void fail(struct exec_relay *x, enum ws_code close_code, enum err_code code, const char *why) {
@@ -213,6 +256,8 @@ static void on_stream_failed(void *arg, const struct err *why) {
   struct exec_relay *x = arg;
   char text[512];
   x->stream = NULL;
+  if (why->code == ERR_CONFLICT) /* another client is attached */
+    *x->task = 0;
   if (why->code == ERR_UNAVAILABLE || why->code == ERR_TIMEOUT)
     text_format_elided(text, sizeof text, "lost the connection to the agent on node %s: %s", x->node, why->msg);
   else
@@ -257,6 +302,10 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
   struct exec_control control;
   if (x->closing)
     return;
+  if (x->start->attach && !x->started) {
+    fail(x, WS_POLICY, ERR_INVALID, "the container has not started: wait for {\"started\":true} before sending messages");
+    return;
+  }
   if (len && data[0] == EXEC_STDIN && PB_GET(x->start, stdin, false)) {
     ProtobufCBinaryData bytes = {len - 1, (uint8_t *)(uintptr_t)data + 1};
     PB_SET(&input, data, bytes);
@@ -385,6 +434,39 @@ static void start_stream(struct exec_relay *x) {
     x->stream = bus_call(conn, NODE_CALL(START_EXEC, start_exec, x->start), 0, &ops, x);
 }
 
+static void report_waiting(struct exec_relay *x, const char *reason) {
+  struct exec_control control = {.kind = EXEC_WAITING};
+  if (!*reason || strcmp(reason, x->waiting) == 0)
+    return;
+
+  snprintf(x->waiting, sizeof x->waiting, "%s", reason);
+  snprintf(control.text, sizeof control.text, "%s", reason);
+  send_control(x, &control);
+}
+
+/* Follows a one-off container until its node has it. From then on, the agent reports failures. */
+static void on_start_poll(void *arg) {
+  struct exec_relay *x = arg;
+  struct attach_target target;
+  struct err err;
+  if (x->started)
+    return;
+
+  int rc = attach_target_find(&x->api->cache, x->project, x->task, &target, &err);
+  loop_timer_in(x->api->loop, &x->start_poll, START_POLL);
+  if (rc < 0 && !x->stream)
+    fail(x, WS_INTERNAL, err.code, err.msg);
+  if (rc == 0 && x->ticks) /* a short wait is normal */
+    report_waiting(x, target.waiting);
+
+  if (rc == 0 && target.instance && !x->stream) {
+    instance_id(x->instance, x->project, x->task, target.instance->number);
+    snprintf(x->node, sizeof x->node, "%s", target.instance->node);
+    start_stream(x);
+  }
+  update_client_io(x);
+}
+
 static void on_open(void *arg, struct api_socket *socket, int fd, const void *early, size_t len) {
   static const struct ws_ops ops = {.read = on_read, .write = on_write, .message = on_message};
   struct exec_relay *x = arg;
@@ -402,7 +484,11 @@ static void on_open(void *arg, struct api_socket *socket, int fd, const void *ea
     return;
   }
   loop_timer_in(x->api->loop, &x->tick, TICK);
-  start_stream(x);
+  x->start_poll = (struct loop_timer){.cb = on_start_poll, .arg = x};
+  if (x->start->attach)
+    loop_timer_in(x->api->loop, &x->start_poll, 0);
+  else
+    start_stream(x);
   record_event(x, "exec.started", PB_GET(x->start, tty, false) ? "on a terminal" : "");
   if (len && !ws_read(x->ws)) {
     record_event(x, "exec.ended", "the client disconnected");

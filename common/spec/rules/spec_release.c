@@ -1,4 +1,4 @@
-/* The release command of a service as the job that it runs as. */
+/* A service's container as a job, for its release command and for one-off commands. */
 #include <string.h>
 
 #include "common/bus/pb.h"
@@ -19,6 +19,14 @@ static void clear_service_keys(Model__ServiceSpec *spec) {
     if (fd->quantifier_offset)
       memset((char *)spec + fd->quantifier_offset, 0, fd->label == PROTOBUF_C_LABEL_REPEATED ? sizeof(size_t) : sizeof(protobuf_c_boolean));
   }
+}
+
+Model__ServiceSpec *spec_as_job(const Model__ServiceSpec *spec) {
+  Model__ServiceSpec job = *spec; /* borrows from spec until it is cloned */
+  Model__JobRules rules = MODEL__JOB_RULES__INIT;
+  clear_service_keys(&job);
+  job.job = &rules;
+  return (Model__ServiceSpec *)pb_clone(&job.base);
 }
 
 Model__ServiceSpec *spec_release_job(const Model__ServiceSpec *spec) {

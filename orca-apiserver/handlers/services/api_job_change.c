@@ -10,6 +10,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
+#include "orca-apiserver/deploy/runtime/task_limits.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/rest/api.h"
@@ -20,9 +21,6 @@
 #include "orca-apiserver/streams/run_relay.h"
 
 #define WAITING_MAX 100u /* unfinished requested runs of a job */
-#define TASKS_KEPT 100u  /* finished tasks that are kept */
-#define TASKS_TRIM 10u   /* finished tasks deleted at once */
-#define TASKS_RUNNING 1000u
 
 enum verb { VERB_RUN, VERB_STOP, VERB_START, VERB_REMOVE };
 
@@ -32,14 +30,6 @@ struct change {
   uint64_t requested, revision;
   bool changed;
 };
-
-static size_t live_runs(const struct api_cache *cache, const Model__Job *job) {
-  size_t live = 0;
-  struct api_records list = api_records_of(cache, API_JOB_RUNS, job->project, job->name);
-  for (const Model__JobRun *run; (run = api_next(&list));)
-    live += !api_run_is_over(run);
-  return live;
-}
 
 /* Checks the job against the current policy. */
 static int still_allowed(const struct api_cache *cache, const Model__Job *job, struct err *err) {
@@ -56,9 +46,11 @@ static int apply(struct api_write *w, Model__Job *job, struct storec_txn *txn, s
   uint64_t handled = state && state->created_ms == job->created_ms ? state->handled : 0;
   switch (c->verb) {
   case VERB_RUN:
+    if (api_job_one_off(&api->cache, job))
+      return err_set(err, ERR_CONFLICT, "%s/%s is a one-off container: start another with `orcactl run --service`", job->project, job->name);
     if (job->suspended)
       return err_set(err, ERR_CONFLICT, "%s/%s is stopped: start it first", job->project, job->name);
-    if (live_runs(&api->cache, job) + (job->requested > handled ? job->requested - handled : 0) >= WAITING_MAX)
+    if (api_live_runs(&api->cache, job) + (job->requested > handled ? job->requested - handled : 0) >= WAITING_MAX)
       return err_set(err, ERR_BUSY, "%u runs of %s/%s are still active", WAITING_MAX, job->project, job->name);
     if (still_allowed(&api->cache, job, err) < 0)
       return -1;
@@ -251,37 +243,6 @@ static json_t *service_to_job(const struct api_request *r, struct spec_faults *f
   return NULL;
 }
 
-static bool has_ended(const struct api_cache *cache, const Model__Job *job) {
-  return api_records_of(cache, API_JOB_RUNS, job->project, job->name).count && !live_runs(cache, job);
-}
-
-/* Deletes the oldest finished tasks to make room for one. -1: too many are active. */
-static int trim_tasks(const struct api_cache *cache, struct storec_txn *txn, struct err *err) {
-  size_t count, ended = 0, tasks = 0, trimmed = 0;
-  const struct api_smap_entry *all = api_cache_all(cache, API_JOBS, &count);
-  for (size_t i = 0; i < count; i++) {
-    tasks += API_MSG(&all[i], Model__Job)->task;
-    ended += API_MSG(&all[i], Model__Job)->task && has_ended(cache, API_MSG(&all[i], Model__Job));
-  }
-  if (tasks - ended >= TASKS_RUNNING)
-    return err_set(err, ERR_BUSY, "%u tasks are still active", TASKS_RUNNING);
-  for (int64_t after = INT64_MIN; ended >= TASKS_KEPT && trimmed < TASKS_TRIM; trimmed++, ended--) {
-    size_t oldest = SIZE_MAX;
-    for (size_t i = 0; i < count; i++) {
-      const Model__Job *job = API_MSG(&all[i], Model__Job);
-      if (job->task && job->created_ms > after && has_ended(cache, job) &&
-          (oldest == SIZE_MAX || job->created_ms < API_MSG(&all[oldest], Model__Job)->created_ms))
-        oldest = i;
-    }
-    if (oldest == SIZE_MAX)
-      break;
-    const Model__Job *job = API_MSG(&all[oldest], Model__Job);
-    after = job->created_ms;
-    api_job_purge(cache, job->project, job->name, ((const struct api_object *)all[oldest].value)->mod, txn);
-  }
-  return 0;
-}
-
 static int build_task(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct task *t = w->ctx;
   const struct api_cache *cache = &w->api->cache;
@@ -295,7 +256,7 @@ static int build_task(struct api_write *w, struct storec_txn *txn, struct err *e
   const char *key;
   if (daemon_ports_check(w->api->config, api_cache_cluster(cache, NULL), spec, &key, err) < 0)
     return err_context(err, "%s", key);
-  if (spec_check_all(spec, api_cache_cluster(cache, NULL), err) < 0 || trim_tasks(cache, txn, err) < 0)
+  if (spec_check_all(spec, api_cache_cluster(cache, NULL), err) < 0 || tasks_make_room(cache, txn, err) < 0)
     return -1;
   struct project_edit project = {
       .cache = cache, .by = w->request->who.name, .now_ms = api_now_ms(w->api), .for_all_projects = !api_auth_is_limited(cache, &w->request->who)};

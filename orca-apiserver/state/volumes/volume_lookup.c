@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_files.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 const Model__VolumeRecord *volume_get(const struct api_cache *cache, const char *project, const char *name, const char *slot, uint64_t *mod) {
@@ -70,6 +71,9 @@ const Model__ServiceSpec *next_spec(struct spec_walk *walk) {
       return spec;
   }
   for (const Model__Job *job; (job = api_next(&walk->jobs));) {
+    if (api_job_one_off(walk->cache, job) && api_task_has_ended(walk->cache, job))
+      continue;
+
     walk->name = PB_STR(job->name);
     if ((spec = api_spec(walk->cache, job->project, job->name, job->revision)))
       return spec;
