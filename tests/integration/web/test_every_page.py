@@ -9,7 +9,7 @@ from web_page import HOSTILE, addresses, axe_findings, go, log_in, tabs, token_o
 pytestmark = pytest.mark.long
 
 # Of buttons and links that change something.
-VERBS = ("add", "back up", "build and", "commit", "create", "delete", "deploy", "drain", "edit", "move", "silence", "new", "paste", "promote", "reboot", "redeploy", "remove",
+VERBS = ("add", "back up", "build and", "commit", "console", "create", "delete", "deploy", "drain", "edit", "move", "silence", "new", "paste", "promote", "reboot", "redeploy", "remove",
          "renew", "restart", "restore", "resume", "revert", "revoke", "roll back", "run now", "scale", "set", "shell", "start", "stop", "undrain", "verify")
 CONTROLS = "[...document.querySelectorAll('main button:not([aria-expanded]), main a.button, .tabs a')].map(e => (e.innerText.trim() || e.ariaLabel).toLowerCase())"
 

@@ -71,6 +71,21 @@ def test_a_shell(b, c):
     b.sees("\n42")
 
 
+@pytest.mark.long
+def test_a_console(b, c):
+    log_in(b, c.token())
+    go(b, "service/shop/box/console")
+    b.sees("Run a command in a new container")
+    b.click("Start console")
+    b.sees("connected")
+    b.type("echo $((6*7)) in $HOSTNAME")
+    b.press("Enter")
+    b.sees("42 in box-run-")
+
+    go(b, "services")
+    wait_for(lambda: not c.api("GET", "/api/v1/tasks").json()["tasks"], message="leaving the page removes the container")
+
+
 def test_a_viewer_changes_nothing(b, c):
     log_in(b, token_of(c, "viewer"))
     go(b, "service/shop/box")

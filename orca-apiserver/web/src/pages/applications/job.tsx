@@ -1,6 +1,7 @@
 /** One job: its runs with their results, and the log of one. */
 import type { VNode } from "preact";
 import { send } from "../../api/client.js";
+import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { address, navigate, setQuery, type PageProps } from "../../ui/address.js";
@@ -12,6 +13,7 @@ import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive, type Live } from "../../ui/use_live.js";
 import { Log } from "../service/logs.js";
+import { Console } from "../service/shell.js";
 import { RunNow } from "./jobs.js";
 import { idOf } from "./service_table.js";
 
@@ -55,7 +57,7 @@ export function Job({ parts: [project = "", name = ""], query }: PageProps): VNo
         {job && <Actions job={job} />}
       </PageHeader>
       <Loaded of={detail}>
-        {({ job: { error, schedule, tz, next, last_success: lastSuccess, image, runs } }) => (
+        {({ job: { error, schedule, tz, next, last_success: lastSuccess, image, runs, task } }) => (
           <>
             {error && <Notice tone="bad"><Words text={error} /></Notice>}
             <Card>
@@ -63,6 +65,7 @@ export function Job({ parts: [project = "", name = ""], query }: PageProps): VNo
             </Card>
             {run && <Card title={`Logs for run ${run}`}><Log key={run} label={`Logs for run ${run}`} source={{ name, project, run }} short /></Card>}
             <Card title="Runs" flush><Table label="Runs" columns={COLUMNS} rows={runs} rowKey={(r) => r.run ?? 0} empty="No runs yet." /></Card>
+            {!task && may("deployer") && <Card title="Console"><Console key={`${project}/${name}`} at={{ project, name }} /></Card>}
           </>
         )}
       </Loaded>

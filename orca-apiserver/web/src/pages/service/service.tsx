@@ -17,7 +17,7 @@ import { DomainsTab } from "./domains.js";
 import { GraphsTab } from "./graphs.js";
 import { LogsTab } from "./logs.js";
 import { OverviewTab } from "./overview.js";
-import { ShellTab } from "./shell.js";
+import { Console, ShellTab } from "./shell.js";
 import type { TabProps } from "./tab.js";
 import { VariablesTab } from "./variables.js";
 
@@ -31,6 +31,7 @@ const TABS: readonly { readonly name: string; readonly title: string; readonly C
   { name: "domains", title: "Domains", Content: DomainsTab },
   { name: "volumes", title: "Volumes", Content: ({ at }) => <ServiceData project={at.project} service={at.name} /> },
   { name: "shell", title: "Shell", Content: ShellTab, role: "deployer" },
+  { name: "console", title: "Console", Content: Console, role: "deployer" },
 ];
 
 function Actions({ id, at, detail: { service }, spec }: TabProps): VNode {
