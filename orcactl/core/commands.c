@@ -118,17 +118,29 @@ const struct ctl_command ctl_commands[] = {
    "names, restores all services from the most recent deletion. Jobs are not restored. To revert a deploy, use `orcactl rollback`.",
    "orcactl undelete -p shop\norcactl undelete shop/web",
    {{"project", 'p', "PROJECT", "restore only this project's services (default: the current directory's project, except with `undo`)"}}},
-  {"run", "IMAGE [--] [COMMAND...]", 1, -1, cmd_run, "run a one-off task in a new container",
-   "Streams the output and waits for the container to exit. The output is line-based, and the container's stderr is merged into\n"
-   "stdout. Stdin is not passed to the container. Ctrl-C or a closed stdout stops the container. Use `orcactl job history` to view the result\n"
-   "later. Exits with the command's exit code, 1 if the command could not be started, or 130 after Ctrl-C or a closed stdout.",
-   "orcactl run alpine -- echo hello\norcactl run -e MODE=full -m 512Mi shop/import:2",
-   {{"name", 0, "NAME", "task name (default: generated)"},
+  {"run", "[IMAGE] [--] [COMMAND...]", 0, -1, cmd_run, "run a one-off command in a new container",
+   "With --service instead of IMAGE, the container gets the image, environment, secrets, network and mounts of a service or job, even if that\n"
+   "is not running. The container receives no traffic, and is stopped when orcactl disconnects. Exit codes are those of `orcactl exec`.\n"
+   "With IMAGE, the output is line-based, stderr is merged into stdout, and stdin is not attached. Ctrl-C or a closed stdout stops the\n"
+   "container. Use `orcactl job history` to view the result later. Exits with the command's exit code, 1 if the command could not be started,\n"
+   "or 130 after Ctrl-C or a closed stdout.",
+   "orcactl run --service web -it -- bin/rails console\norcactl run alpine -- echo hello\norcactl run -e MODE=full -m 512Mi shop/import:2",
+   {{"service", 0, "NAME", "use the settings of this service or job; without COMMAND, run its own command"},
+    {"stdin", 'i', NULL, "attach stdin to the command (with --service)"},
+    {"tty", 't', NULL, "allocate a terminal (with --service)"},
+    {"env", 'e', "KEY=VALUE", "set an environment variable (repeatable)"},
+    {"entrypoint", 0, "PROGRAM", "replace the entrypoint; an empty value removes it"},
+    {"user", 'u', "USER", "run as this user"},
+    {"workdir", 'w', "DIR", "working directory in the container"},
+    {"name", 0, "NAME", "task name (default: generated)"},
     {"memory", 'm', "SIZE", "memory limit and reservation, such as 512Mi"},
     {"cpu", 0, "CORES", "CPU limit and reservation, such as 0.5"},
-    {"env", 'e', "KEY=VALUE", "set an environment variable (repeatable)"},
-    {"project", 'p', "PROJECT", "project to run the task in (default: \"default\")"},
-    {"no-reschedule", 0, NULL, "do not restart the task if its node fails"},
+    {"project", 'p', "PROJECT", "project to run the task in (default: \"default\"; with --service, the current directory's project)"},
+    {"revision", 0, "NUMBER", "use this revision of the service (with --service)"},
+    {"node", 0, "NAME", "run on this node, with its copy of per-node volumes (with --service)"},
+    {"no-volumes", 0, NULL, "do not mount the service's volumes and host paths (with --service)"},
+    {"no-init", 0, NULL, "run the command as PID 1, as images with s6-overlay require (with --service)"},
+    {"no-reschedule", 0, NULL, "do not restart the task if its node fails; implied by --service"},
     {"timeout", 0, "DURATION", "stop the container after this duration, such as 10m"},
     {"detach", 'd', NULL, "run in the background"},
     {"rm", 0, NULL, "ignored (for Docker compatibility); the container is always removed when it exits"}}},

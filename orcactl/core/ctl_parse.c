@@ -270,7 +270,11 @@ static int parse_word(struct ctl *ctl, char *word) {
 
 /* Whether the rest belongs to the command: in `orcactl exec api ls -l`, -l is an option of ls. */
 static bool after_command(const struct ctl *ctl) {
-  return ctl->command && ctl->argc > 1 && strstr(ctl->command->args, "COMMAND...");
+  if (!ctl->command || !strstr(ctl->command->args, "COMMAND..."))
+    return false;
+
+  int before_command = ctl_flag(ctl, "service") ? 0 : 1; /* NAME or IMAGE */
+  return ctl->argc > before_command;
 }
 
 int ctl_parse(struct ctl *ctl, int argc, char **argv, bool *ret_stop) {

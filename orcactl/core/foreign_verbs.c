@@ -47,7 +47,9 @@ const struct foreign_hint foreign_hints[] = {
     {"unpause", "use `orcactl resume NAME`"},
     {"maintenance suspend", "use `orcactl pause NAME`, or set `maintenance = true` in service.toml to serve a maintenance page"},
     {"ps:scale job:scale autoscale resize", "use `orcactl scale NAME N`; configure autoscaling and resource limits in service.toml"},
-    {"console ssh sh bash terminal debug ps:exec", "use `orcactl shell NAME`, or `orcactl exec NAME -- COMMAND` for a single command"},
+    {"console ssh sh bash terminal debug ps:exec",
+     "use `orcactl shell NAME` for a running container, `orcactl exec NAME -- COMMAND` for a single command, or "
+     "`orcactl run --service NAME -it -- sh` for a new container"},
     {"attach tail logs:tail job:logs", "use `orcactl logs -f NAME` to follow the output, or `orcactl shell NAME` to open a shell"},
     {"sftp scp copy ps:copy", "use `orcactl cp NAME:/PATH .`"},
     {"proxy tunnel forward ps:forward",

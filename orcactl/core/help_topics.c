@@ -21,7 +21,7 @@ const struct ctl_help_entry ctl_topics[] = {
                         "PROJECT/NAME for other projects. A name that exists in only one other project is accepted with a warning, "
                         "except by `shell` and `open` or if the service was recently deleted from this project. The project is also the default for "
                         "volume names, `logs`, `open`, `undelete`, `image push`, `image rm` and `preview create`. These commands do not default to "
-                        "it: `secrets`, `run`, `undo`, `stop --all`, and `deploy` in an infra directory."},
+                        "it: `secrets`, `run IMAGE`, `undo`, `stop --all`, and `deploy` in an infra directory."},
     {"Durations", "Write a duration as a number with a unit: 500ms, 30s, 10m, 1h30m or 7d."},
     {0},
 };

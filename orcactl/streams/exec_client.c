@@ -18,6 +18,7 @@
 #include "common/ws/ws.h"
 #include "orcactl/core/api_curl.h"
 #include "orcactl/terminal/terminal.h"
+#include "orcactl/terminal/text.h"
 
 #define REQUEST_MAX ((size_t)30 << 10) /* the apiserver accepts heads of 32 KiB */
 #define HANDSHAKE_MS 30000
@@ -166,6 +167,12 @@ static void fail_connection(struct client *c, enum err_code code, const char *wh
   err_set(&c->why, code, "%s", why);
 }
 
+static bool may_send(const struct client *c) {
+  return c->started || !c->options->attaches;
+}
+
+static void begin_input(struct client *c);
+
 static void on_message(void *arg, const uint8_t *data, size_t len) {
   struct client *c = arg;
   struct exec_control control;
@@ -186,6 +193,11 @@ static void on_message(void *arg, const uint8_t *data, size_t len) {
   switch (control.kind) {
   case EXEC_STARTED:
     c->started = true;
+    if (c->options->attaches)
+      begin_input(c);
+    break;
+  case EXEC_WAITING:
+    fprintf(stderr, "waiting: %s\n", CLEAN(control.text));
     break;
   case EXEC_EXIT:
     c->ended = true;
@@ -210,8 +222,14 @@ static void send_control(struct client *c, const struct exec_control *control) {
 
 static void send_size(struct client *c) {
   struct exec_control control = {.kind = EXEC_RESIZE};
-  if (c->options->tty && terminal_size(&control.rows, &control.cols))
+  if (c->options->tty && may_send(c) && terminal_size(&control.rows, &control.cols))
     send_control(c, &control);
+}
+
+static void begin_input(struct client *c) {
+  if (c->options->raw && may_send(c))
+    terminal_raw();
+  send_size(c); /* the size may have changed since the request */
 }
 
 /* ---- stdin, stdout, stderr, signals ---- */
@@ -252,9 +270,11 @@ static void on_signal(struct client *c) {
   struct signalfd_siginfo info;
   if (read(c->signals, &info, sizeof info) != (ssize_t)sizeof info)
     return;
-  if (info.ssi_signo == SIGCONT && c->options->raw)
-    terminal_raw();
-  if (info.ssi_signo == SIGWINCH || info.ssi_signo == SIGCONT) {
+  if (info.ssi_signo == SIGCONT) {
+    begin_input(c);
+    return;
+  }
+  if (info.ssi_signo == SIGWINCH) {
     send_size(c);
     return;
   }
@@ -283,7 +303,7 @@ static bool has_output(const struct client *c) {
 
 static void transfer(struct client *c) {
   int64_t alive = monotonic_ms() + ALIVE_MS;
-  send_size(c);              /* the size may have changed since the request */
+  begin_input(c);
   c->over = !ws_read(c->ws); /* poll() doesn't report data that TLS has already read */
   while (!c->ended || has_output(c)) {
     c->mute = c->mute || !ws_write(c->ws);
@@ -291,7 +311,7 @@ static void transfer(struct client *c) {
       fail_connection(c, ERR_UNAVAILABLE, "the connection to the cluster was lost");
       continue;
     }
-    bool reads_stdin = !c->ended && !c->mute && c->options->stdin_open && !c->stdin_over && ws_queued(c->ws) < 2 * PIECE;
+    bool reads_stdin = !c->ended && !c->mute && may_send(c) && c->options->stdin_open && !c->stdin_over && ws_queued(c->ws) < 2 * PIECE;
     struct pollfd p[] = {{.fd = c->signals, .events = POLLIN},
                          {.fd = c->ended || c->over || (c->mute && ws_is_held(c->ws)) ? -1 : c->fd,
                           .events = (short)((ws_wants_read(c->ws) ? POLLIN : 0) | (!c->mute && ws_wants_write(c->ws) ? POLLOUT : 0))},
@@ -372,8 +392,6 @@ int exec_client_run(struct ctl *ctl, const char *path, const struct exec_options
     c.sinks[i] = (struct sink){.fd = i ? STDERR_FILENO : options->redirected ? options->out : STDOUT_FILENO, .out = BUF_INIT((size_t)8 << 20)};
   int rc = start(&c, path, &err);
   if (rc == 0) {
-    if (options->raw)
-      terminal_raw();
     transfer(&c);
     send_close(&c);
     if (c.signals >= 0)

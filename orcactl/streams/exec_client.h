@@ -12,6 +12,7 @@
 struct exec_options {
   bool stdin_open, tty; /* tty: stdin's terminal is in raw mode */
   bool raw;
+  bool attaches; /* to a one-off container: until it has started, nothing is sent, and Ctrl-C cancels */
   /* For streams of bytes: instead of stdin and stdout. -1: none. Signals then end the process as by default. */
   bool redirected;
   int in, out;

@@ -99,6 +99,9 @@ static void test_exec_arguments(void **state) {
   assert_string_equal(ctl.argv[2], "-t");
   assert_string_equal(ctl.argv[3], "--");
   assert_string_equal(ctl.argv[4], "--help");
+  assert_int_equal(PARSE(&ctl, &stop, "run", "--service", "web", "ls", "-d"), CTL_OK);
+  assert_int_equal(ctl.argc, 2);
+  assert_false(ctl_flag(&ctl, "detach"));
   assert_int_equal(PARSE(&ctl, &stop, "run", "image:1", "--timeout", "3s", "echo", "-d"), CTL_OK);
   assert_string_equal(ctl_value(&ctl, "timeout"), "3s");
   assert_false(ctl_flag(&ctl, "detach"));
