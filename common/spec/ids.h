@@ -35,6 +35,7 @@
 #define KEY_IMAGES "/images/"
 #define KEY_IMAGE_COPIES "/image-copies/"
 #define KEY_OPERATIONS "/operations/"
+#define KEY_COMMANDS "/commands/"
 #define KEY_PROJECTS "/projects/"
 #define KEY_PREVIEWS "/previews/"
 #define KEY_REMOVED "/removed/"

@@ -48,7 +48,8 @@ struct spec_set {
   size_t service_count;
   struct spec_place *places; /* of the services as they were read; whoever changes their list loses the places, and faults then go without */
   size_t place_count;
-  Model__ClusterSpec *cluster; /* NULL when absent */
+  Model__ClusterSpec *cluster;  /* NULL when absent */
+  Model__CommandFile *commands; /* of commands.toml; NULL when absent */
   struct spec_file *files;
   size_t file_count;
   bool files_ahead; /* of a request: files that it lacks are sent before the deploy, so a dry run does without them */

@@ -37,6 +37,7 @@ void spec_set_free(struct spec_set *set) {
   free(set->services);
   free(set->places);
   pb_free(set->cluster);
+  pb_free(set->commands);
   for (size_t i = 0; i < set->file_count; i++)
     free(set->files[i].content);
   free(set->files);

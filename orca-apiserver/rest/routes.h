@@ -99,6 +99,8 @@ void api_post_operation_cancel(struct api_request *request);
 void api_post_operation_retry(struct api_request *request);
 void api_post_database_upgrade(struct api_request *request); /* api_database_operations.c */
 void api_post_database_import(struct api_request *request);
+void api_post_database_attach(struct api_request *request); /* api_attach.c */
+void api_get_commands(struct api_request *request);         /* api_commands.c */
 void api_post_database_restore(struct api_request *request);
 void api_post_backups_restore(struct api_request *request); /* api_backup_series.c */
 void api_post_backups_drill(struct api_request *request);
@@ -183,6 +185,7 @@ void api_post_mcp(struct api_request *request);            /* api_mcp.c */
 void api_get_metrics_nodes(struct api_request *request);   /* metrics_nodes.c */
 void api_get_metrics_history(struct api_request *request); /* api_metrics_history.c */
 void api_get_changes(struct api_request *request);         /* api_changes.c */
+void api_get_crashes(struct api_request *request);         /* api_crashes.c */
 void api_post_cleanup(struct api_request *request);        /* api_cleanup.c */
 void api_get_update(struct api_request *request);          /* api_update.c */
 void api_post_update(struct api_request *request);

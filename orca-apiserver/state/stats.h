@@ -14,6 +14,11 @@
 
 #define API_LATENCY_BUCKETS 20 /* of ServiceStats.latency: bucket i counts answers under 2^i × 64 µs */
 
+struct api_sidecar_usage {
+  char name[64];
+  uint32_t cpu_milli;
+  uint64_t memory;
+};
 struct api_usage {
   uint64_t cpu_ns, memory;
   uint32_t cpu_milli, pids;
@@ -23,6 +28,8 @@ struct api_usage {
   uint64_t net_rx, net_tx;            /* bytes since the container's start */
   uint64_t rx_rate, tx_rate;          /* bytes/s, over the last interval */
   int64_t at_ms;
+  struct api_sidecar_usage *sidecars; /* their parts of the totals; owned by the statistics */
+  size_t sidecar_count;
 };
 struct api_node_use {
   uint64_t cpu_ns, memory;
