@@ -41,7 +41,7 @@ HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
 # What is not asked thousands of times a second is made small instead of fast.
-SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(addprefix common/,cron daemon doctor envfile spec tls toml))
+SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(addprefix common/,application cron daemon doctor envfile spec tls toml))
 FAST := orca-agent/helpers/wasm/%
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
@@ -107,6 +107,7 @@ COMMON_C := $(filter-out %/main.c,$(call below,common,*.c))
 COMMON_O := $(COMMON_C:%.c=$(B)/%.o) $(GEN_O) $(addprefix $(B)/llhttp/,llhttp.o api.o http.o)
 $(B)/common/spec/engines/engine.o $(B)/fuzz/obj/common/spec/engines/engine.o: $(wildcard common/spec/engines/*.sh)
 $(B)/orca-apiserver/rest/openapi.o $(B)/fuzz/obj/orca-apiserver/rest/openapi.o: orca-apiserver/rest/schemas.yaml
+$(foreach l,node python go,$(B)/common/application/language_$(l).o $(B)/fuzz/obj/common/application/language_$(l).o): $(wildcard common/application/templates/*)
 $(B)/libcommon.a: $(COMMON_O)
 	@rm -f $@
 	$(call say,AR)
@@ -183,6 +184,7 @@ help:
 	  'make picture       regenerate the screenshots of the TUI and web UI' \
 	  'make install       install programs, systemd units, man pages, completions and documentation (options: DESTDIR, PREFIX)' \
 	  'make deb           build Debian packages in build/deb (option: ARCH=arm64)' \
+	  'make nixpacks      build Nixpacks with cargo, so that make deb also builds orca-nixpacks (option: ARCH=arm64)' \
 	  'make apt-repo      build a signed APT repository and install.sh in build/apt (URL=https://...)' \
 	  'make release       build the APT repository and all other downloads in build/release (URL=https://...)' \
 	  'make clean         remove build/'
