@@ -41,7 +41,7 @@ install: all $(if $(filter $(shell uname -m)-%,$(MACHINE)),manuals)
 	cp -r --no-preserve=mode,ownership orcactl/templates/. $(DESTDIR)$(PREFIX)/share/orca/templates/
 	cp -r --no-preserve=mode,ownership README.md docs examples $(DESTDIR)$(DOCDIR)/
 
-# Packages for Debian, in DEBDIR: orca-common, orca-master, orca-worker, orcactl; and orca-wasm, after `make wasm`.
+# Packages for Debian, in DEBDIR: orca-common, orca-master, orca-worker, orcactl; orca-wasm, after `make wasm`; and orca-nixpacks, after `make nixpacks`.
 # ARCH=arm64: for that architecture, in build/deb-arm64, by a cross compiler; what runs while it builds is this machine's.
 DEB_REVISION ?= 1
 ARCH ?=
@@ -49,13 +49,19 @@ CROSS := $(if $(filter-out $(if $(ARCH),$(shell dpkg --print-architecture)),$(AR
 DEBDIR ?= $(B)/deb$(CROSS:%=-%)
 TRIPLET := $(patsubst arm64,aarch64-linux-gnu,$(CROSS))
 BUILT = $(B)$(CROSS:%=/%)
-.PHONY: deb cross
+NIXPACKS = $(BUILT)/nixpacks/release
+.PHONY: deb cross nixpacks
+nixpacks:
+	@$(if $(CROSS),deploy/local/deps cross-$(CROSS))
+	@deploy/nixpacks/build $(NIXPACKS) $(TRIPLET)
+
 deb:
 	@deploy/local/deps build deb $(CROSS:%=cross-%)
 	@$(MAKE) --no-print-directory all manuals web
 	@$(if $(CROSS),$(MAKE) --no-print-directory cross)
 	@rm -rf $(DEBDIR) && mkdir -p $(DEBDIR)
 	@$(MAKE) --no-print-directory install B=$(BUILT) $(if $(CROSS),$(CROSS_CC)) DESTDIR=$(abspath $(DEBDIR))/stage PREFIX=/usr UNITDIR=/lib/systemd/system ZSHDIR=/usr/share/zsh/vendor-completions DOCDIR=/usr/share/doc/orca-common >/dev/null
+	@[ ! -e $(NIXPACKS)/bin/nixpacks ] || install -m 0755 $(NIXPACKS)/bin/nixpacks $(DEBDIR)/stage/usr/bin
 	@deploy/debian/build $(DEBDIR)/stage $(DEBDIR) $(VERSION) $(DEB_REVISION) $(CROSS) $(if $(CROSS),$(B)/bin)
 	@rm -rf $(DEBDIR)/stage
 
@@ -106,6 +112,7 @@ withdraw:
 # A cross build also needs this machine's wasmtime, to find the dependencies of orca-wasm.
 release-architecture:
 	@$(if $(filter-out amd64 arm64,$(ARCH)),echo 'ARCH=$(ARCH): use amd64 or arm64' >&2; false)
+	@[ -e $(NIXPACKS)/bin/nixpacks ] || echo 'warning: the release will lack orca-nixpacks: run `make nixpacks ARCH=$(ARCH)` first' >&2
 	@deploy/wasm/fetch $(B)/bin
 	@$(if $(CROSS),deploy/wasm/fetch $(BUILT)/bin $(firstword $(subst -, ,$(TRIPLET))))
 	@$(MAKE) --no-print-directory deb DEBDIR=$(RELEASE_INPUT)/$(ARCH)/deb

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2016 # commands in messages stand in backticks
 # Installs orca, creates a cluster and prints a login link:  curl -fsS @URL@/@SCRIPT@ | sudo sh
 #   … | sudo sh -s -- --public-address IP   the same, for a server behind NAT (also: --network CIDR)
-#   … | sudo sh -s PACKAGE…                 only installs orca-master, orca-worker, orca-wasm or orcactl
+#   … | sudo sh -s PACKAGE…                 only installs orca-master, orca-worker, orca-wasm, orca-nixpacks or orcactl
 #   … | sh -s orcactl                       installs the client on any Linux, or its Docker wrapper on macOS
 # The script is safe to rerun. It never upgrades a node: `orcactl update` does that.
 set -eu
@@ -217,9 +217,9 @@ install_only() { # PACKAGE…
   daemons='' tools=''
   for package; do
     case $package in
-    orca-master | orca-worker | orca-wasm) daemons=1 ;;
+    orca-master | orca-worker | orca-wasm | orca-nixpacks) daemons=1 ;;
     orcactl) ;;
-    *) fail "unknown package $package" 'Specify one or more of orca-master, orca-worker, orca-wasm, orcactl.' ;;
+    *) fail "unknown package $package" 'Specify one or more of orca-master, orca-worker, orca-wasm, orca-nixpacks, orcactl.' ;;
     esac
   done
   if [ -z "$daemons" ] && ! { [ "$(id -u)" = 0 ] && supports_packages; }; then
@@ -237,7 +237,7 @@ install_only() { # PACKAGE…
   *' orca-master '*) echo 'orca is installed. To create a cluster, run `orcactl setup --local`. To join one, run `orcactl token create --join` on its master.' ;;
   *' orca-worker '*) echo 'orca is installed. To join a cluster, run `orcactl token create --join` on its master.' ;;
   *' orcactl '*) echo 'orcactl is installed. To use a cluster: orcactl login HOST' ;;
-  *) echo 'orca-wasm is installed.' ;;
+  *) echo "$* is installed." ;;
   esac
 }
 

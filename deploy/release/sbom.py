@@ -52,6 +52,11 @@ def wasmtime(build: pathlib.Path) -> Component:
     return library(f"pkg:pypi/wasmtime@{version}", "wasmtime", "bundled", version=version, licenses=[{"expression": "Apache-2.0 WITH LLVM-exception"}])
 
 
+def nixpacks() -> Component:
+    version = (pathlib.Path(__file__).parents[1] / "nixpacks/version").read_text().strip()
+    return library(f"pkg:cargo/nixpacks@{version}", "nixpacks", "bundled", version=version, licenses=[{"expression": "MIT"}])
+
+
 class Bill:
     def __init__(self, version: str, architecture: str, epoch: int, build: pathlib.Path) -> None:
         self.version, self.architecture, self.epoch, self.build = version, architecture, epoch, build
@@ -87,6 +92,8 @@ class Bill:
     def _parts_of_file(self, path: pathlib.PurePath) -> list[Component]:
         if path.name == "libwasmtime.so":
             return [wasmtime(self.build)]
+        if path.name == "nixpacks":
+            return [nixpacks()]
         if str(path) == "usr/share/orca/web/index.html":
             return web_libraries(self.build)
         if str(path.parent) in ("usr/bin", "usr/libexec/orca"):

@@ -3,7 +3,7 @@ import pathlib
 import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-VERSION = "1.41.0"
+VERSION = (ROOT / "deploy/nixpacks/version").read_text().strip()
 
 
 def nixpacks_program() -> pathlib.Path:
