@@ -13,9 +13,13 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/application/application.h"
 #include "common/buf.h"
+#include "common/cleanup.h"
+#include "common/context/builder.h"
 #include "common/context/context_filter.h"
 #include "common/context/context_plan.h"
+#include "common/context/private_files.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
 #include "common/file_tree.h"
@@ -24,7 +28,12 @@
 #define CONTENT_MAX (UINT64_C(256) << 20) /* a master takes no larger archive */
 
 /* Appends the names of all files and folders that belong to the context, each with a NUL behind it. */
-static int list_files(const char *folder, const struct context_filter *filter, struct buf *names, struct err *err) {
+static int list_files(const struct context_source *source, const struct context_filter *filter, struct buf *names, struct err *err) {
+  AUTO(private_files_free) struct private_files private = {0};
+  const char *folder = source->folder;
+  if (source->omits_private && private_files_read(&private, folder, err) < 0)
+    return -1;
+
   FTS *tree = file_tree_open(folder, err);
   if (!tree)
     return -1;
@@ -34,7 +43,7 @@ static int list_files(const char *folder, const struct context_filter *filter, s
     const char *path = e->fts_pathlen >= skip ? e->fts_path + skip : "";
     if (e->fts_info == FTS_DP || !*path)
       continue;
-    if (!context_filter_takes(filter, path, e->fts_info == FTS_D)) {
+    if (!context_filter_takes(filter, path, e->fts_info == FTS_D) || (private_files_contain(&private, path) && !context_filter_needs(filter, path))) {
       fts_set(tree, e, FTS_SKIP);
       continue;
     }
@@ -135,10 +144,30 @@ static int read_filter(struct context_filter *filter, const struct context_sourc
                  filter->adds_dockerfile ? "outside" : "in");
 }
 
-static int make_plan(const char *folder, struct context_filter *filter, struct build_files *files, struct err *err) {
+bool context_is_generated(const struct context_source *source) {
+  if (!builder_may_generate(source->builder))
+    return false;
+
+  /* Packing reports what cannot be read. */
+  AUTO(context_filter_free) struct context_filter filter = {0};
+  AUTO(folder_source_close) struct folder_source folder = {.fd = -1};
+  struct err err;
+  if (read_filter(&filter, source, &err) < 0 || filter.has_dockerfile || folder_source_open(&folder, source->folder, true, &err) < 0)
+    return false;
+
+  return application_is_supported(&folder.source, builder_is(source->builder, BUILDER_GENERATED));
+}
+
+/* A nixpacks.toml asks for nixpacks, where that is installed. */
+static bool may_use_nixpacks(const struct context_source *source) {
+  AUTO_FREE char *settings = xasprintf("%s/" APPLICATION_NIXPACKS_FILE, source->folder);
+  return !builder_is(source->builder, BUILDER_GENERATED) && (!context_is_generated(source) || access(settings, F_OK) == 0);
+}
+
+static int make_plan(const struct context_source *source, struct context_filter *filter, struct build_files *files, struct err *err) {
   if (make_folder(files, err) < 0)
     return -1;
-  int rc = context_plan_write(folder, buf_str(&filter->rules), files->plan, err);
+  int rc = context_plan_write(source->folder, buf_str(&filter->rules), may_use_nixpacks(source), files->plan, err);
   if (rc) {
     remove_plan(files);
     return rc < 0 ? -1 : 0;
@@ -154,11 +183,11 @@ int context_pack(const struct context_source *source, int out, struct build_file
   *ret->plan = '\0';
   int rc = read_filter(&filter, source, err);
   if (rc == 0 && !filter.has_dockerfile)
-    rc = make_plan(folder, &filter, ret, err);
+    rc = make_plan(source, &filter, ret, err);
   else if (rc == 0 && filter.adds_dockerfile)
     rc = add_dockerfile(&filter, ret, err);
   if (rc == 0)
-    rc = list_files(folder, &filter, &names, err);
+    rc = list_files(source, &filter, &names, err);
   if (rc == 0)
     rc = start_tar(folder, &names, ret->plan, out, &ret->pid, err);
   if (rc < 0)
@@ -228,7 +257,7 @@ int context_digest(const struct context_source *source, char out[65], struct err
   size_t count = 0, size = 0;
   uint64_t total = 0;
   uint8_t digest[32];
-  int rc = read_filter(&filter, source, err) < 0 ? -1 : list_files(source->folder, &filter, &names, err);
+  int rc = read_filter(&filter, source, err) < 0 ? -1 : list_files(source, &filter, &names, err);
   for (size_t at = 0; rc == 0 && at < names.len; at += strlen((const char *)names.data + at) + 1)
     ARRAY_PUSH(sorted, count, size) = (const char *)names.data + at;
   if (count)

@@ -20,6 +20,9 @@ int context_pack(const struct context_source *source, int out, struct build_file
 /* Waits for tar. -1: it could not read everything. */
 int context_packed(struct build_files *files, struct err *err);
 
+/* Returns whether the context has no Dockerfile, and its `builder` generates one on the node. */
+bool context_is_generated(const struct context_source *source);
+
 /* Hex SHA-256 of the names, modes and content of what the archive would have: not of their times. */
 int context_digest(const struct context_source *source, char out[65], struct err *err);
 

@@ -115,9 +115,14 @@ void context_filter_free(struct context_filter *filter) {
   *filter = (struct context_filter){0};
 }
 
-bool context_filter_takes(const struct context_filter *filter, const char *path, bool is_folder) {
+bool context_filter_needs(const struct context_filter *filter, const char *path) {
   for (size_t i = 0; i < sizeof filter->needed / sizeof *filter->needed; i++)
     if (filter->needed[i] && context_path_is_within(filter->needed[i], path))
       return true;
-  return !ignore_matches(&filter->ignore, path) || (is_folder && ignore_may_differ_below(&filter->ignore, path));
+  return false;
+}
+
+bool context_filter_takes(const struct context_filter *filter, const char *path, bool is_folder) {
+  return context_filter_needs(filter, path) || !ignore_matches(&filter->ignore, path) ||
+         (is_folder && ignore_may_differ_below(&filter->ignore, path));
 }

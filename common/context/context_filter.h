@@ -16,6 +16,8 @@ struct context_source {
   const char *dockerfile; /* relative to it; NULL or "": "Dockerfile" */
   const char *text;       /* of the Dockerfile, instead; NULL or "": it is a file */
   const char *top;        /* the folder that a Dockerfile outside of the context must be in; NULL: there may be none */
+  const char *builder;    /* for a context without a Dockerfile: builder.h; may be NULL */
+  bool omits_private;     /* the folder is somebody's working directory: private_files.h */
 };
 /* The name that the Dockerfile has in the archive. Borrowed from the argument. */
 const char *context_dockerfile_name(const char *dockerfile, const char *text);
@@ -34,6 +36,8 @@ int context_filter_read(struct context_filter *ret, const struct context_source 
 void context_filter_free(struct context_filter *filter);
 /* path: relative to the folder. A folder is taken when something in it may be. */
 bool context_filter_takes(const struct context_filter *filter, const char *path, bool is_folder);
+/* Returns whether the path is the Dockerfile or its ignore file, or a folder above them. */
+bool context_filter_needs(const struct context_filter *filter, const char *path);
 
 /* Whether `path` is `folder` or lies below it. Every path lies below "". */
 bool context_path_is_within(const char *path, const char *folder);

@@ -44,7 +44,7 @@ static bool has_file(const char *folder, const char *name) {
 bool context_plan_is_static(const char *folder) {
   static const char *const sources[] = {"package.json",   "deno.json",   "composer.json", "index.php",  "requirements.txt",
                                         "pyproject.toml", "Gemfile",     "go.mod",        "Cargo.toml", "pom.xml",
-                                        "build.gradle",   "_config.yml", "nixpacks.toml"};
+                                        "build.gradle",   "_config.yml", "nixpacks.toml", "manage.py"};
   for (size_t i = 0; i < sizeof sources / sizeof *sources; i++)
     if (has_file(folder, sources[i]))
       return false;
@@ -63,7 +63,7 @@ static int plan_static(const char *folder, const char *rules, const char *plan, 
       "CMD [\"httpd\", \"-f\", \"-p\", \"8080\", \"-h\", \"/site\", \"-c\", \"/httpd.conf\"]\n";
   if (!context_plan_is_static(folder))
     return 1;
-  return write_files(plan, dockerfile, "**/.*\n!.well-known", rules, "cgi-bin", err); /* httpd would run what is in cgi-bin */
+  return write_files(plan, dockerfile, "**/.*\n!.well-known\nservice.toml", rules, "cgi-bin", err); /* httpd would run what is in cgi-bin */
 }
 
 /* ---- nixpacks ---- */
@@ -129,7 +129,10 @@ static int refused(const char *output, struct err *err) {
                  error ? (int)strcspn(error + 7, "\n") : 0, error ? error + 7 : "");
 }
 
-int context_plan_write(const char *folder, const char *rules, const char *plan, struct err *err) {
+int context_plan_write(const char *folder, const char *rules, bool may_use_nixpacks, const char *plan, struct err *err) {
+  if (!may_use_nixpacks)
+    return plan_static(folder, rules, plan, err);
+
   const char *const argv[] = {"nixpacks", "build", folder, "--out", plan, NULL};
   struct subprocess nixpacks;
   if (subprocess_start(&nixpacks, &(struct subprocess_options){.argv = argv, .output_max = TEXT_MAX, .errors_too = true}, err) < 0)

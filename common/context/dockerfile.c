@@ -294,3 +294,32 @@ void dockerfile_images_free(struct dockerfile_images *images) {
   free(images->list);
   *images = (struct dockerfile_images){0};
 }
+
+/* ---- EXPOSE ---- */
+
+static bool starts_instruction(const char *line, const char *name) {
+  size_t len = strlen(name);
+  return strncasecmp(line, name, len) == 0 && (line[len] == ' ' || line[len] == '\t');
+}
+
+static unsigned first_port(const char *words) {
+  for (; *(words += strspn(words, " \t")) && !strchr("\r\n", *words); words += strcspn(words, " \t\r\n")) {
+    char *end;
+    unsigned long port = *words >= '1' && *words <= '9' ? strtoul(words, &end, 10) : 0;
+    if (port && port <= 65535 && (strchr(" \t\r\n", *end) || strncasecmp(end, "/tcp", 4) == 0))
+      return (unsigned)port;
+  }
+  return 0;
+}
+
+unsigned dockerfile_exposed_port(const char *dockerfile) {
+  unsigned port = 0, of_stage = 0;
+  for (const char *line = dockerfile; *(line += strspn(line, " \t\r\n")); line += strcspn(line, "\n")) {
+    if (starts_instruction(line, "FROM"))
+      of_stage = 0;
+    else if (!of_stage && starts_instruction(line, "EXPOSE"))
+      of_stage = first_port(line + strlen("EXPOSE"));
+    port = of_stage ? of_stage : port;
+  }
+  return port;
+}

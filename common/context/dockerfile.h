@@ -25,4 +25,7 @@ struct dockerfile_images {
 struct dockerfile_images dockerfile_images_find(const char *text, size_t len, const json_t *args);
 void dockerfile_images_free(struct dockerfile_images *images);
 
+/* Returns the first TCP port that the last stage with an EXPOSE names by a number, or 0. */
+unsigned dockerfile_exposed_port(const char *dockerfile);
+
 #endif

@@ -108,14 +108,11 @@ static void on_started(void *arg, const char *id, const char *error) {
   }
 }
 
-struct build_planner *build_planner_start(struct agent_context *agent, const char *archive, uint64_t memory, build_planner_fn *done, void *arg,
-                                          struct err *err) {
-  if (access("/usr/local/bin/nixpacks", X_OK) < 0 && access("/usr/bin/nixpacks", X_OK) < 0) {
-    err_set(err, ERR_NOT_FOUND,
-            "the build context has no Dockerfile and is not a static site: add a Dockerfile, or install nixpacks in /usr/local/bin on node %s",
-            agent->core->node);
-    return NULL;
-  }
+bool build_planner_is_installed(void) {
+  return access("/usr/local/bin/nixpacks", X_OK) == 0 || access("/usr/bin/nixpacks", X_OK) == 0;
+}
+
+struct build_planner *build_planner_start(struct agent_context *agent, const char *archive, uint64_t memory, build_planner_fn *done, void *arg) {
   struct build_planner *p = xcalloc(1, sizeof *p);
   *p = (struct build_planner){.agent = agent, .done = done, .arg = arg, .archive = archive, .timer = {.cb = on_timer, .arg = p}};
   snprintf(p->name, sizeof p->name, "orca-%s-%s-build-plan-%" PRId64, agent->core->cluster8, agent->core->node, loop_now(agent->loop) / NS_PER_MS);

@@ -10,9 +10,9 @@
 /* error: NULL when the archive has a Dockerfile now. The container has ended. Call build_planner_stop() then, too. */
 typedef void build_planner_fn(void *arg, const char *error);
 struct build_planner;
+bool build_planner_is_installed(void);
 /* archive: the file, which is rewritten. memory: bytes, with the unpacked sources. Never calls back before it returns. */
-struct build_planner *build_planner_start(struct agent_context *agent, const char *archive, uint64_t memory, build_planner_fn *done, void *arg,
-                                          struct err *err);
+struct build_planner *build_planner_start(struct agent_context *agent, const char *archive, uint64_t memory, build_planner_fn *done, void *arg);
 void build_planner_stop(struct build_planner *planner); /* takes NULL */
 
 /* `orca-agent plan-build`: what runs in the container. Returns the exit code. */

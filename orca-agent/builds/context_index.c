@@ -282,9 +282,10 @@ static void mark_visible(struct reader *r, const struct context_file *rules) {
   ignore_free(&ignore);
 }
 
-static int make_index(struct context_index *ret, struct reader *r, const char *dockerfile, struct err *err) {
-  const struct context_file *file = open_file(r, dockerfile, ""), *rules = open_file(r, dockerfile, IGNORE_FILE);
-  const char *slash = strrchr(dockerfile, '/');
+static int make_index(struct context_index *ret, struct reader *r, const char *name, struct err *err) {
+  static const struct context_file none;
+  const char *dockerfile = name ? name : "Dockerfile", *slash = strrchr(dockerfile, '/');
+  const struct context_file *file = name ? open_file(r, dockerfile, "") : &none, *rules = open_file(r, dockerfile, IGNORE_FILE);
   if (!file && strcmp(dockerfile, "Dockerfile") == 0)
     file = open_file(r, "dockerfile", "");
   if (!file)

@@ -25,7 +25,8 @@ struct context_index {
   struct context_file dockerfile; /* also when it is ignored; its path is its name without folders */
 };
 
-/* dockerfile: its path in the archive. The result borrows the archive. ERR_NOT_FOUND: it has no such file. */
+/* dockerfile: its path in the archive, or NULL to read only the files. The result borrows the archive.
+ * ERR_NOT_FOUND: it has no such file. */
 int context_index_read(struct context_index *ret, const uint8_t *archive, size_t size, const char *dockerfile, struct err *err);
 void context_index_free(struct context_index *index);
 const struct context_file *context_index_find(const struct context_index *index, const char *path); /* NULL: there is none */

@@ -15,7 +15,7 @@ void context_spool_add(struct context_spool *spool, const void *data, size_t len
 /* Unpacks and stores at most 64 KiB. Returns 1 if the piece needs another step, 0 if it is stored, and -1 on an error. */
 int context_spool_step(struct context_spool *spool, struct err *err);
 const char *context_spool_path(const struct context_spool *spool); /* borrowed */
-/* Reads the file as it is now; after success, nothing may change it any more. The spool owns the result. */
+/* Reads the file as it is now; nothing may change it while the result is in use. The spool owns the result. */
 const struct context_index *context_spool_index(struct context_spool *spool, const char *dockerfile, struct err *err);
 void context_spool_free(struct context_spool *spool); /* removes the file; takes NULL */
 

@@ -4,14 +4,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/context/builder.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "orca-agent/builds/build_generator.h"
 #include "orca-agent/builds/build_limiter.h"
 #include "orca-agent/builds/build_output.h"
 #include "orca-agent/builds/build_planner.h"
@@ -42,6 +45,8 @@ struct image_build {
   struct bus_call *input; /* acknowledged when its piece is unpacked */
   bool unpacking, last_input;
   const struct context_index *context; /* NULL until all files are here */
+  struct buf generated;                /* the Dockerfile, if the archive has none */
+  struct context_index completed;      /* the archive's files with that Dockerfile; it owns nothing */
   struct build_planner *planner;
   struct build_tags *tags;
   json_t *names;               /* from build_tags.h */
@@ -98,6 +103,7 @@ static void build_free(struct image_build *b) {
   buf_free(&b->text);
   buf_free(&b->query);
   buf_free(&b->dockerfile);
+  buf_free(&b->generated);
   json_decref(b->names);
   ctx->build = NULL;
   free(b);
@@ -109,6 +115,13 @@ static void on_cancelled(void *arg) {
 }
 
 /* ---- to the master ---- */
+
+/* Whoever ran nixpacks, here or before the upload, added its directory to the context. */
+static const char *used_builder(const struct image_build *b) {
+  if (b->generated.len)
+    return BUILDER_GENERATED;
+  return context_index_find(b->context, ".nixpacks") ? BUILDER_NIXPACKS : BUILDER_DOCKERFILE;
+}
 
 /* Sends what there is, then the result. It may free b. */
 static void flush(struct image_build *b) {
@@ -125,10 +138,12 @@ static void flush(struct image_build *b) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   bool ok = !b->output.error[0];
   PB_SET(&out, exit_code, ok ? 0 : 1);
-  if (ok)
+  if (ok) {
     out.image = b->output.image;
-  else
+    out.builder = PB_BORROW(used_builder(b));
+  } else {
     out.failure = b->output.error;
+  }
   if (bus_push(b->call, NODE_ITEM(EXEC, .exec = &out)) == 1)
     return;
   bus_reply(b->call, NULL);
@@ -289,14 +304,61 @@ static void on_planned(void *arg, const char *error) {
     open_session(b);
 }
 
+/* Returns 1 when `context` is set, 0 if the context is left to nixpacks, or -1. */
+static int generate_dockerfile(struct image_build *b, struct err *err) {
+  const struct context_index *files = context_spool_index(b->spool, NULL, err);
+  int rc = files ? build_generate(files, b->order, build_planner_is_installed(), &b->generated, &b->text, err) : -1;
+  if (rc <= 0)
+    return rc;
+
+  /* BuildKit may reuse an earlier file that has the same size and time. */
+  b->completed = *files;
+  b->completed.dockerfile.mode = S_IFREG | 0644;
+  b->completed.dockerfile.data = b->generated.data;
+  b->completed.dockerfile.size = b->generated.len;
+  b->completed.dockerfile.modified_s = crypto_crc32c(0, b->generated.data, b->generated.len) >> 1;
+  b->context = &b->completed;
+  return 1;
+}
+
+static int explain_missing_nixpacks(const struct image_build *b, struct err *err) {
+  const char *node = b->ctx->agent->core->node;
+  if (builder_is(b->order->builder, BUILDER_NIXPACKS))
+    return err_set(err, ERR_NOT_FOUND,
+                   "no Dockerfile was found, and this service's builder is nixpacks, which node %s does not have: install the orca-nixpacks package "
+                   "there, or set `builder = \"generated\"` in [service.build] for Node.js, Python or Go",
+                   node);
+  if (builder_may_generate(b->order->builder))
+    return err_set(err, ERR_NOT_FOUND,
+                   "no Dockerfile, static site or supported Node.js, Python or Go application was found: add a Dockerfile, or install the "
+                   "orca-nixpacks package on node %s to build other languages",
+                   node);
+  return err_set(
+      err, ERR_NOT_FOUND,
+      "no Dockerfile or static site was found: add a Dockerfile, upgrade all masters to generate one, or install the orca-nixpacks package "
+      "on node %s",
+      node);
+}
+
 static int read_context(struct image_build *b, struct err *err) {
   const char *dockerfile = *PB_STR(b->order->dockerfile) ? b->order->dockerfile : DOCKERFILE;
   while (strncmp(dockerfile, "./", 2) == 0)
     dockerfile += 2;
+
   b->context = context_spool_index(b->spool, dockerfile, err);
-  if (!b->context && err->code == ERR_NOT_FOUND && strcmp(dockerfile, DOCKERFILE) == 0)
-    b->planner = build_planner_start(b->ctx->agent, context_spool_path(b->spool), b->memory, on_planned, b, err);
-  return b->context || b->planner ? 0 : -1;
+  if (b->context)
+    return 0;
+  if (err->code != ERR_NOT_FOUND || strcmp(dockerfile, DOCKERFILE) != 0)
+    return -1;
+
+  int generated = generate_dockerfile(b, err);
+  if (generated)
+    return generated < 0 ? -1 : 0;
+  if (!build_planner_is_installed())
+    return explain_missing_nixpacks(b, err);
+
+  b->planner = build_planner_start(b->ctx->agent, context_spool_path(b->spool), b->memory, on_planned, b);
+  return 0;
 }
 
 /* One step per loop round, because a piece can expand to the whole size limit. It may free b. */
@@ -442,6 +504,7 @@ void image_build_start(struct build_context *ctx, struct bus_call *call, const N
                             .lines = DOCKER_LINES_INIT,
                             .text = BUF_INIT(2 * TEXT_HIGH),
                             .dockerfile = BUF_INIT(TEXT_HIGH),
+                            .generated = BUF_INIT(TEXT_HIGH),
                             .query = BUF_INIT(URL_MAX)};
   b->deadline = (struct loop_timer){.cb = on_deadline, .arg = b};
   ctx->build = b;

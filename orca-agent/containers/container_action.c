@@ -218,7 +218,7 @@ static void do_create(struct container_context *ctx, const struct agent_action *
                                 &(struct agent_container_source){image->run, node_listen_address(&ctx->agent->daemon->config), sources, secrets,
                                                                  secrets_dir, image->health, files_dir(ctx->agent->files), local_dns,
                                                                  wasm ? compiled_dir : NULL, balancer_has_addresses(ctx->balancer),
-                                                                 docker_engine(ctx->agent->docker)->cores, own},
+                                                                 docker_engine(ctx->agent->docker)->cores, own, image->generated},
                                 &err);
   agent_secrets_drop(ctx, act->instance);
   json_decref(own);

@@ -368,6 +368,17 @@ static void add_attachment(json_t *root, const Model__OneOff *one_off, bool *ok)
     put(host, "ConsoleSize", json_pack("[I, I]", (json_int_t)one_off->rows, (json_int_t)one_off->cols), ok);
 }
 
+/* A generated image listens on $PORT, and its program may not expect to be process 1, which ignores SIGTERM by default. */
+static void add_generated_defaults(json_t *root, const Model__ServiceSpec *spec, bool *ok) {
+  put(json_object_get(root, "HostConfig"), "Init", json_true(), ok);
+
+  for (size_t n = 0; n < spec->n_env; n++)
+    if (strcmp(PB_STR(spec->env[n]->key), "PORT") == 0)
+      return;
+  if (PB_GET(spec, port, 0))
+    add(json_object_get(root, "Env"), json_sprintf("PORT=%" PRIu32, spec->port), ok);
+}
+
 static json_t *container_json(const struct agent_core *core, const struct agent_instance *i, const Model__ServiceSpec *spec,
                               const struct agent_container_source *from, struct err *err) {
   char network[AGENT_NAME_MAX], name[MEMBER_NAME_MAX];
@@ -425,6 +436,8 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   put(root, "HostConfig", host_config(core, i, spec, from, network, bindings, &ok), &ok);
   if (agent_instance_needs_client(i))
     add_attachment(root, agent_instance_one_off(i), &ok);
+  if (ok && from->generated)
+    add_generated_defaults(root, spec, &ok);
   const struct container_network decided = network_of(core, i, spec, from, network);
   ok = ok && container_options_add(root, spec, &decided);
   return whole_or_null(root, ok);

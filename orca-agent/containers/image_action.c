@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/application/application.h"
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/json.h"
@@ -59,6 +60,7 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   ev.image_was_pulled = *id && image_copies_was_pulled(files_dir(d->ctx->agent->files), id);
   agent_health_label(reply->json, health);
   ev.image_health = health;
+  ev.image_generated = *json_text(json_object_get(json_object_get(reply->json, "Config"), "Labels"), APPLICATION_LABEL);
   agent_event(d->ctx->agent, &ev);
   free(d);
 }

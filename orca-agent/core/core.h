@@ -164,6 +164,7 @@ struct agent_image { /* of one revision, or of one sidecar of it */
   uint64_t op_id;
   char run[AGENT_IMAGE_MAX];     /* what containers are created from */
   char health[AGENT_HEALTH_MAX]; /* AGENT_LABEL_HEALTH of its containers */
+  bool generated;                /* it has APPLICATION_LABEL */
   char progress[64], error[256];
   struct agent_backoff failure;
   int64_t next_try;
@@ -279,6 +280,7 @@ struct agent_event {
   int32_t exit_code;
   const char *image_id, *image_digest; /* "sha256:…"; "NAME@sha256:…" or NULL for a local image */
   bool image_was_pulled;               /* by this node, at any time */
+  bool image_generated;                /* it has APPLICATION_LABEL */
   const char *image_health;            /* AGENT_LABEL_HEALTH of its containers */
   bool ours;
   const char *instance;

@@ -1607,6 +1607,7 @@ schemas:
       build: {type: integer}
       image: {type: string}
       accepts_secrets: {type: boolean}
+      builder: {type: string}
 
   BuildNumber:
     type: object
@@ -2242,7 +2243,10 @@ schemas:
       branch: {type: string}
       commit: {type: string}
       subject: {type: string}
-      builder: {type: string, enum: [dockerfile, static, nixpacks]}
+      builder: {type: string, enum: [dockerfile, generated, static, nixpacks]}
+      stack: {type: string}
+      warnings: *strings
+      problem: {type: string}
       port: {type: integer}
 
   Template:

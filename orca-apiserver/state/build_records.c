@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/context/builder.h"
 #include "common/crypto/crypto.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/image_copies.h"
@@ -149,6 +150,31 @@ const Model__Build *build_of_sources(const struct api_cache *cache, const Model_
   return found;
 }
 
+static bool output_contains(const Model__Build *build, const char *text) {
+  return build->output.len && memmem(build->output.data, build->output.len, text, strlen(text));
+}
+
+/* Earlier releases recorded no builder. Only a complete log can show that it was not nixpacks, whose base image has that name. */
+static const char *builder_from_output(const Model__Build *build) {
+  bool is_complete = PB_GET(build, written, 0) <= build->output.len && output_contains(build, "Successfully built");
+  return is_complete && !output_contains(build, "nixpacks") ? BUILDER_DOCKERFILE : BUILDER_NIXPACKS;
+}
+
+const char *build_last_builder(const struct api_cache *cache, const char *project, const char *name) {
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(cache, API_BUILDS, project, name, &count);
+  const char *inherited = "";
+
+  for (size_t i = count; i-- > 0;) {
+    const Model__Build *build = API_MSG(&list[i], Model__Build);
+    if (build->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED)
+      return *PB_STR(build->builder) ? build->builder : builder_from_output(build);
+    if (!*inherited)
+      inherited = PB_STR(build->builder);
+  }
+  return inherited;
+}
+
 void build_settings(const Model__ServiceBuild *build, uint8_t out[32]) {
   struct buf packed = BUF_INIT((size_t)1 << 20);
   pb_pack(&build->base, &packed);
@@ -165,6 +191,7 @@ Model__Build *build_record_new(const struct api_cache *cache, const Model__Servi
   b->project = xstrdup(spec->project);
   b->service = xstrdup(spec->name);
   b->by = xstrdup(by);
+  b->builder = xstrdup(build_last_builder(cache, spec->project, spec->name)); /* outlives the last successful build's record */
   PB_SET(b, number, last ? last->number + 1 : 1);
   PB_SET(b, created_ms, now_ms);
   return b;

@@ -23,6 +23,8 @@ bool build_image_is_used(const struct api_cache *cache, const char *project, con
 bool build_image_is_unavailable(const struct api_cache *cache, const Model__Build *build); /* no reachable node has it */
 /* The build of these sources whose image a deploy of the spec can name: its own image, another one in use, or a recent one. NULL: there is none. */
 const Model__Build *build_of_sources(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms);
+/* Returns what built the service's newest image (common/context/builder.h), or "" if it has none. */
+const char *build_last_builder(const struct api_cache *cache, const char *project, const char *name);
 /* SHA-256 of [service.build]: another one needs a new build. */
 void build_settings(const Model__ServiceBuild *build, uint8_t out[32]);
 /* The record of a new build, which waits. The caller frees it. */

@@ -55,10 +55,11 @@ struct ctl {
   const char *context_name, *dir;
   enum ctl_output output;
   bool yes;
-  char source[200];      /* HOST:DIRECTORY of the files that are deployed; "": none */
-  bool without_infra;    /* Compose files are deployed, whatever infra directory is around them */
-  bool applies_secrets;  /* deploys replace the instances that run with older values */
-  bool tty, live, color; /* properties of stdout; live: the cursor can be moved */
+  char source[200];         /* HOST:DIRECTORY of the files that are deployed; "": none */
+  bool without_infra;       /* Compose files are deployed, whatever infra directory is around them */
+  bool omits_private_files; /* builds upload neither .env nor what Git ignores */
+  bool applies_secrets;     /* deploys replace the instances that run with older values */
+  bool tty, live, color;    /* properties of stdout; live: the cursor can be moved */
   bool complain_color;
   unsigned width; /* of the terminal; 0: not a terminal, print full lines */
   struct context context;
@@ -101,7 +102,7 @@ int ctl_confirm(struct ctl *ctl, const char *question);
 int ctl_confirm_arguments(struct ctl *ctl, const char *before, const char *after); /* asks "BEFORE a, bAFTER" */
 /* printf(), unless the output is JSON. */
 void ctl_say(const struct ctl *ctl, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Returns the infra directory: -C, $ORCA_DIR, or the nearest parent with a cluster.toml. The caller frees it. */
+/* Returns the infra directory: -C, $ORCA_DIR, the nearest parent with a cluster.toml, or ./infra. The caller frees it. */
 char *ctl_infra_dir(struct ctl *ctl, struct err *err);
 /* Prints JSON to stdout, indented. */
 int ctl_print_json(struct ctl *ctl, const json_t *json);
@@ -123,6 +124,7 @@ const char *ctl_nearest(const char *text, const char *(*name)(const void *list, 
 
 int cmd_deploy(struct ctl *ctl);
 int cmd_plan(struct ctl *ctl);
+int cmd_launch(struct ctl *ctl);
 int cmd_status(struct ctl *ctl);
 int cmd_ps(struct ctl *ctl);
 int cmd_inspect(struct ctl *ctl);

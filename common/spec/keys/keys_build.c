@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/context/builder.h"
 #include "common/image_ref.h"
 #include "common/spec/keys/service_key.h"
 
@@ -27,6 +28,10 @@ static const char *check_dockerfile(const char *path) {
 
 static const char *check_inline(const char *text) {
   return !*text ? "must not be empty" : strlen(text) > INLINE_MAX ? "must not be longer than 64 KiB" : NULL;
+}
+
+static const char *check_builder(const char *text) {
+  return builder_is(text, BUILDER_GENERATED) || builder_is(text, BUILDER_NIXPACKS) ? NULL : "must be `generated` or `nixpacks`";
 }
 
 static size_t depth_of(const char *folder) {
@@ -68,6 +73,8 @@ static const struct spec_key build_keys[] = {
      .help = "Path to the Dockerfile, relative to `context`. It may be outside the context, like `../docker/Dockerfile`."},
     {KEY("dockerfile_inline", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_inline,
      .help = "Inline Dockerfile content, as an alternative to `dockerfile`."},
+    {KEY("builder", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_builder, .level = FEATURE_LEVEL_APPLICATIONS,
+     .otherwise = "(detected)", .help = "Builder for sources without a Dockerfile: `generated` (Node.js, Python and Go) or `nixpacks`."},
     {KEY("context", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = check_context, .otherwise = "\".\"",
      .help = "Build context: a directory in the repository. Files that match its `.dockerignore` are excluded."},
     {KEY("in_infra", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
@@ -76,7 +83,8 @@ static const struct spec_key build_keys[] = {
      .help = "Watch paths, relative to the repository root, in `.dockerignore` syntax. A push triggers a build only if it changes a matching file."},
     {KEY("target", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_nonempty, .otherwise = "(the last stage)",
      .help = "Target stage of a multi-stage Dockerfile."},
-    {KEY("args", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_env_name, .help = "Build arguments (`ARG` in the Dockerfile)."},
+    {KEY("args", REACH_NOTHING), .kind = SPEC_MAP, .check_name = spec_check_env_name,
+     .help = "Build arguments: `ARG` in your Dockerfile, and environment variables in a generated one."},
     {KEY("images", REACH_NOTHING), .kind = SPEC_MAP, .flags = SPEC_NO_REFS, .check_name = spec_check_image, .check = spec_check_name,
      .level = FEATURE_LEVEL_SAFE_DEPLOYS, .help = "Maps image names in the Dockerfile to the services or jobs of the project that build them."},
     {KEY("secrets", REACH_BUILD_SECRET), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .check = spec_check_secret_name,

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
 #include "common/spec/volume_record.h"
+#include "orca-apiserver/controllers/builds/builder_choice.h"
 #include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
@@ -103,7 +104,7 @@ static bool is_bound(const struct api_cache *cache, const Model__Node *node, con
 
 static bool may_build(const struct api_cache *cache, const Model__Node *node, const Model__ServiceSpec *spec) {
   return node_takes_project(node, PB_STR(spec->project)) && node_has_labels(node, spec->build->node, spec->build->n_node) &&
-         !PB_GET(node, drain, false) && api_node_is_ready(cache, node->name);
+         !PB_GET(node, drain, false) && api_node_is_ready(cache, node->name) && builder_is_on_node(cache, spec, node->name);
 }
 
 /* The architectures to build for. Of those that would do, the service keeps the one that it runs on. */

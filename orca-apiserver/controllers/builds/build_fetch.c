@@ -6,6 +6,7 @@
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/builds/builder_choice.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_task.h"
@@ -60,11 +61,12 @@ static json_t *task_new(const struct api_cache *cache, const Model__ServiceSpec 
   const Model__Build *last = record ? NULL : api_build_get(cache, spec->project, spec->name, 0, NULL);
   const Model__Build *baseline = build_fetch_baseline(cache, spec, record);
   const Model__Preview *preview = preview_get(cache, spec->project, NULL);
-  return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:o, s:s, s:s}", "home", home, "repo", PB_STR(build->repo), "branch",
+  return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:o, s:s, s:s, s:s}", "home", home, "repo", PB_STR(build->repo), "branch",
                    *PB_STR(build->branch) ? build->branch : "main", "key", key, "known_hosts", known_hosts(cache, spec), "context",
                    *PB_STR(build->context) ? build->context : ".", "dockerfile", *PB_STR(build->dockerfile) ? build->dockerfile : "Dockerfile",
                    "last", last ? PB_STR(last->commit) : "", "fork", preview && preview->fork, "watch", strings(build->watch, build->n_watch),
-                   "watched", baseline ? baseline->watched : "", "dockerfile_inline", PB_STR(build->dockerfile_inline));
+                   "watched", baseline ? baseline->watched : "", "dockerfile_inline", PB_STR(build->dockerfile_inline), "builder",
+                   builder_choose(cache, spec));
 }
 
 json_t *build_fetch_request(const struct controller_context *ctx, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err) {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/application/application.h"
 #include "common/bus/pb.h"
 #include "common/context/context_filter.h"
 #include "common/crypto/crypto.h"
@@ -22,6 +23,7 @@
 #include "orca-apiserver/controllers/builds/build_fetch.h"
 #include "orca-apiserver/controllers/builds/build_order.h"
 #include "orca-apiserver/controllers/builds/build_secrets.h"
+#include "orca-apiserver/controllers/builds/builder_choice.h"
 #include "orca-apiserver/controllers/builds/preview_build.h"
 #include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
@@ -497,6 +499,8 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       const Model__ServiceSpec *deployed = run->spec && ok ? build_spec(run->ctx->cache, run->project, run->name) : NULL;
       if (deployed && image_ref_is_built(PB_STR(deployed->image)) && strcmp(strchr(deployed->image, '@') + 1, out->image) == 0)
         snprintf(image, sizeof image, "%.299s", deployed->image); /* only files that it does not use have changed: no new revision */
+      if (ok)
+        api_set_text(&run->record->builder, PB_STR(out->builder));
       finish(run, ok ? image : "", ok ? "" : *failure ? failure : "the build produced no image");
     }
   }
@@ -532,6 +536,16 @@ struct build_run *build_run_waiting(const struct build_runs *all, const Model__S
   return found;
 }
 
+/* BuildKit ignores an argument that the Dockerfile does not declare, so it costs no cached layer. */
+static void add_commit_argument(Model__ServiceBuild *build, const char *commit) {
+  for (size_t i = 0; i < build->n_args; i++)
+    if (strcmp(PB_STR(build->args[i]->key), APPLICATION_COMMIT_ARG) == 0)
+      return;
+
+  if (*commit)
+    spec_pairs_add(&build->base, "args", APPLICATION_COMMIT_ARG, commit);
+}
+
 static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, struct err *err) {
   static const struct bus_call_ops ops = {.done = on_stream_done, .failed = on_stream_failed, .item = on_item};
   const Model__BuildPolicy *limits = api_settings(run->ctx->cache)->build;
@@ -549,6 +563,10 @@ static int call_agent(struct build_run *run, const Model__ServiceSpec *spec, str
   Model__ServiceSpec *plain = spec_unescaped_copy(spec);
   build.dockerfile = PB_BORROW(context_dockerfile_name(spec->build->dockerfile, spec->build->dockerfile_inline));
   build.target = spec->build->target;
+  build.builder = PB_BORROW(builder_choose(run->ctx->cache, spec));
+  PB_SET(&build, port, PB_GET(spec, port, 0));
+  PB_SET(&build, sets_command, spec->n_command || spec->n_entrypoint);
+  add_commit_argument(plain->build, PB_STR(run->record->commit));
   build.args = plain->build->args;
   build.n_args = plain->build->n_args;
   build.bases = run->record->bases;

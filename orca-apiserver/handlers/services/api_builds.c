@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "orca-apiserver/git/encrypted_file.h"
 #include "orca-apiserver/state/build_bases.h"
+#include "orca-apiserver/controllers/builds/builder_choice.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
@@ -287,6 +288,7 @@ void api_post_builds(struct api_request *r) {
     api_audit_skip(r);
     struct api_json json = api_reply_json(r, 200);
     api_json_str(&json, "image", builds_find_image(&r->api->cache, a->set.services[0], inputs->sources, api_now_ms(r->api)));
+    api_json_str(&json, "builder", builder_choose(&r->api->cache, a->set.services[0]));
     if (a->set.services[0]->build->n_secrets)
       api_json_bool(&json, "accepts_secrets", true);
     api_reply_end(r);

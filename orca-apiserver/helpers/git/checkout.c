@@ -63,7 +63,11 @@ static int check_no_links(const char *path, struct err *err) {
 /* ---- what the build needs ---- */
 
 struct context_source checkout_source(const json_t *request, const char *folder) {
-  return (struct context_source){folder, json_text(request, "dockerfile"), json_text(request, "dockerfile_inline"), "files"};
+  return (struct context_source){.folder = folder,
+                                 .dockerfile = json_text(request, "dockerfile"),
+                                 .text = json_text(request, "dockerfile_inline"),
+                                 .top = "files",
+                                 .builder = json_text(request, "builder")};
 }
 
 /* After each repository, since the context or its ignore file may be in a submodule. */

@@ -35,7 +35,7 @@ static int check_one(const FTSENT *e, size_t skip, struct err *err) {
   if (link_stays_inside(target, (unsigned)e->fts_level - 1))
     return 0;
   return err_set(err, ERR_UNPROCESSABLE,
-                 "the symlink %.200s may point outside the repository, which is not allowed with nixpacks: remove it, or add a Dockerfile",
+                 "the symlink %.200s may point outside the repository, which is not allowed without a Dockerfile: remove it, or add a Dockerfile",
                  e->fts_path + skip);
 }
 

@@ -2,12 +2,15 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/application/application.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/context/builder.h"
 #include "common/context/context_plan.h"
+#include "common/context/dockerfile.h"
 #include "common/file.h"
 #include "common/file_source.h"
 #include "common/json.h"
@@ -15,33 +18,27 @@
 #include "orca-apiserver/helpers/git/git.h"
 
 #define SECONDS_MAX 40
-#define DOCKERFILE_MAX ((size_t)1 << 20)
 
-static bool is_instruction(const char *line, const char *name) {
-  size_t len = strlen(name);
-  return strncasecmp(line, name, len) == 0 && (line[len] == ' ' || line[len] == '\t');
-}
+static int describe_generated(const char *directory, json_t *answer, struct err *err) {
+  AUTO(folder_source_close) struct folder_source folder = {.fd = -1};
+  if (folder_source_open(&folder, directory, true, err) < 0)
+    return -1;
+  if (!application_is_supported(&folder.source, false))
+    return 0;
 
-static unsigned first_port(const char *words) {
-  for (; *(words += strspn(words, " \t")) && !strchr("\r\n", *words); words += strcspn(words, " \t\r\n")) {
-    char *end;
-    unsigned long port = *words >= '1' && *words <= '9' ? strtoul(words, &end, 10) : 0;
-    if (port && port <= 65535 && (strchr(" \t\r\n", *end) || strncasecmp(end, "/tcp", 4) == 0))
-      return (unsigned)port;
+  AUTO(application_free) struct application application = {0};
+  struct err problem;
+  json_object_set_new(answer, "builder", json_string(BUILDER_GENERATED));
+  if (application_generate(&folder.source, &(struct application_settings){0}, &application, &problem) < 0) {
+    pb_make_utf8(problem.msg);
+    json_object_set_new(answer, "problem", json_string(problem.msg));
+    return 0;
   }
+
+  json_object_set_new(answer, "stack", json_string(application.summary));
+  json_object_set(answer, "warnings", application.warnings);
+  json_object_set_new(answer, "port", json_integer(application.port));
   return 0;
-}
-
-unsigned repo_outline_port(const char *dockerfile) {
-  unsigned port = 0, of_stage = 0;
-  for (const char *line = dockerfile; *(line += strspn(line, " \t\r\n")); line += strcspn(line, "\n")) {
-    if (is_instruction(line, "FROM"))
-      of_stage = 0;
-    else if (!of_stage && is_instruction(line, "EXPOSE"))
-      of_stage = first_port(line + strlen("EXPOSE"));
-    port = of_stage ? of_stage : port;
-  }
-  return port;
 }
 
 /* The checkout has no links, and the apiserver has checked that `context` stays in it. */
@@ -53,7 +50,9 @@ static int describe(const char *context, json_t *answer, struct err *err) {
            : has_dockerfile         ? file_read(path, 0, &text, err)
                                     : 0;
   json_object_set_new(answer, "builder", json_string(has_dockerfile ? "dockerfile" : context_plan_is_static(folder) ? "static" : "nixpacks"));
-  json_object_set_new(answer, "port", json_integer(repo_outline_port(buf_str(&text))));
+  json_object_set_new(answer, "port", json_integer(dockerfile_exposed_port(buf_str(&text))));
+  if (rc == 0 && !has_dockerfile)
+    rc = describe_generated(folder, answer, err);
   buf_free(&text);
   free(path);
   free(folder);

@@ -4,10 +4,8 @@
 
 #include <jansson.h>
 
-/* request: see main.c. The answer is {"branch", "commit", "subject", "builder", "port"}, or {"error"}. */
+/* request: see main.c. The answer is {"branch", "commit", "subject", "builder", "port"}, or {"error"}. A generated Dockerfile adds
+ * "stack" and "warnings", or "problem". */
 json_t *repo_outline_read(const json_t *request);
-
-/* The first TCP port that the last stage with an EXPOSE names by a number; 0: none. Pure. */
-unsigned repo_outline_port(const char *dockerfile);
 
 #endif

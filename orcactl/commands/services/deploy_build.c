@@ -11,6 +11,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/context/builder.h"
 #include "common/context/context.h"
 #include "common/crypto/crypto.h"
 #include "common/file.h"
@@ -28,10 +29,11 @@ struct built {
   Model__ServiceSpec *spec;
   char id[130]; /* PROJECT/NAME */
   char *folder;
-  const char *top;
   struct context_source source;
-  char files[65]; /* their digest */
-  json_t *head;   /* the line that the request begins with */
+  char builder[16]; /* that the cluster has chosen, if the sources have no Dockerfile */
+  bool generated;   /* the cluster generates their Dockerfile */
+  char files[65];   /* their digest */
+  json_t *head;     /* the line that the request begins with */
   bool started, done, outdated;
 };
 
@@ -52,10 +54,11 @@ struct builder {
 static void add_built(struct builder *b, Model__ServiceSpec *spec, const char *top, const char *context, bool may_be_top) {
   struct built *one = &ARRAY_PUSH(b->list, b->count, b->size);
   struct stat st;
-  *one = (struct built){.spec = spec, .top = top, .folder = xasprintf("%s/%s", top, context)};
+  *one = (struct built){.spec = spec, .folder = xasprintf("%s/%s", top, context)};
   if (may_be_top && (stat(one->folder, &st) < 0 || !S_ISDIR(st.st_mode)))
     one->folder[strlen(top)] = 0;
-  one->source = (struct context_source){one->folder, spec->build->dockerfile, spec->build->dockerfile_inline, top};
+  one->source =
+      (struct context_source){.folder = one->folder, .dockerfile = spec->build->dockerfile, .text = spec->build->dockerfile_inline, .top = top};
   snprintf(one->id, sizeof one->id, "%.64s/%.64s", spec->project, spec->name);
 }
 
@@ -103,7 +106,8 @@ static int apply_edits(struct built *one, json_t *merged, struct err *err) {
   void *replaced = one->spec->build;
   one->spec->build = edited->build;
   edited->build = replaced;
-  one->source = (struct context_source){one->folder, one->spec->build->dockerfile, one->spec->build->dockerfile_inline, one->top};
+  one->source.dockerfile = one->spec->build->dockerfile;
+  one->source.text = one->spec->build->dockerfile_inline;
   return 0;
 }
 
@@ -126,7 +130,7 @@ static int fetch_edits(struct builder *b) {
 static int digest_files(const struct builder *b, struct built *one, struct err *err) {
   for (const struct built *other = b->list; other < one; other++)
     if (strcmp(other->folder, one->folder) == 0 && strcmp(PB_STR(other->source.dockerfile), PB_STR(one->source.dockerfile)) == 0 &&
-        strcmp(PB_STR(other->source.text), PB_STR(one->source.text)) == 0) {
+        strcmp(PB_STR(other->source.text), PB_STR(one->source.text)) == 0 && other->source.omits_private == one->source.omits_private) {
       memcpy(one->files, other->files, sizeof one->files);
       return 0;
     }
@@ -140,6 +144,10 @@ static int make_head(const struct builder *b, struct built *one, struct err *err
   json_t *spec = spec_service_to_json(one->spec), *build = json_object_get(spec, "build");
   json_t *how = json_pack("[s, O?, O?, O?, O?]", one->files, json_object_get(build, "target"), json_object_get(build, "args"),
                           json_object_get(build, "secrets"), json_object_get(build, "node"));
+  if (one->generated)
+    json_array_append_new(how, json_pack("[s, b]", BUILDER_GENERATED, one->spec->n_command || one->spec->n_entrypoint));
+  else if (one->spec->build->builder)
+    json_array_append_new(how, json_string(one->spec->build->builder));
   char *text = allocated(json_dumps(how, JSON_COMPACT | JSON_SORT_KEYS)), sources[65];
   uint8_t digest[32];
   crypto_sha256(text, strlen(text), digest);
@@ -180,6 +188,34 @@ static int upload(struct ctl *ctl, const char *path, const char *head, const str
   if (fd >= 0)
     close(fd);
   return rc;
+}
+
+/* The builder decides which files are uploaded, and only the cluster knows whether the service was built by nixpacks. */
+static int choose_builder(const struct builder *b, struct built *one) {
+  struct context_source candidate = one->source;
+  candidate.builder = one->spec->build->builder ? one->spec->build->builder : BUILDER_AUTO;
+  one->source.builder = one->spec->build->builder;
+  one->source.omits_private = b->ctl->omits_private_files;
+  if (!context_is_generated(&candidate))
+    return CTL_OK;
+
+  /* A lookup fails for a base image that is still to be built. */
+  json_t *spec = allocated(spec_service_to_json(one->spec));
+  json_object_del(json_object_get(spec, "build"), "images");
+  AUTO_FREE char *no_sources = xasprintf("%064d", 0);
+  AUTO_JSON json_t *head = allocated(json_pack("{s:s, s:{s:[o]}}", "sources", no_sources, "deploy", one->spec->job ? "jobs" : "services", spec));
+  AUTO_FREE char *lookup = allocated(json_dumps(head, JSON_COMPACT));
+
+  AUTO_JSON json_t *reply = NULL;
+  struct err err;
+  if (upload(b->ctl, BUILDS_PATH, lookup, NULL, &reply, &err) < 0 && err.code != ERR_NOT_FOUND && (!b->outdated || b->ctl->unreachable))
+    return ctl_fail(b->ctl, &err);
+
+  snprintf(one->builder, sizeof one->builder, "%s", json_text(reply, "builder"));
+  one->source.builder = one->builder;
+  one->generated = builder_may_generate(one->builder);
+  one->source.omits_private |= one->generated;
+  return CTL_OK;
 }
 
 /* A changed cluster.toml comes first: it has the limits of builds and the labels of nodes. */
@@ -353,6 +389,8 @@ int deploy_build(struct ctl *ctl, struct spec_set *set, json_t *body, json_t *ou
                           "directory, specify its name");
   if (b.count)
     rc = fetch_edits(&b);
+  for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
+    rc = choose_builder(&b, &b.list[i]);
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)
     rc = read_sources(&b, &b.list[i]);
   for (size_t i = 0; rc == CTL_OK && i < b.count; i++)

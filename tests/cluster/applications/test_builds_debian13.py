@@ -85,7 +85,7 @@ def test_nixpacks_gives_the_sources_and_variables_to_the_image(n):
     n.write("/root/made/.dockerignore", ".*")
     deploy = "orcactl -C /root/infra deploy made/web --build /root/made 2>&1"
     only_on_the_node = f"PATH=/usr/bin {deploy}"
-    assert "install nixpacks in /usr/local/bin on node n1" in n.sh(deploy, check=False)
+    assert "install the orca-nixpacks package on node n1" in n.sh(deploy, check=False)
     n.copy(nixpacks_program(), "/usr/local/bin/nixpacks")
     assert "failed: there is no Dockerfile in the build context, and nixpacks does not know how" in n.sh(only_on_the_node, check=False)
     n.write("/root/made/nixpacks.toml", NIXPACKS_TOML)

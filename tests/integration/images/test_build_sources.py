@@ -202,6 +202,6 @@ def test_static_files_need_no_dockerfile(c, tmp_path, monkeypatch):
     assert [c.get("site.test", path).text for path in ("/", "/docs/", "/.well-known/security.txt")] == ["index.html", "docs/index.html", ".well-known/security.txt"]
     assert {name.lower(): value for name, value in c.get("site.test", "/app.mjs").headers.items()}["content-type"] == "text/javascript"
     assert {c.get("site.test", path).status for path in ("/.env", "/.git/config", "/cgi-bin/x", "/draft.html", "/Dockerfile")} == {404}
-    (tmp_path / "package.json").write_text("{}")
+    (tmp_path / "composer.json").write_text("{}")
     refused = build_folder(c, "site", tmp_path, check=False)
     assert refused.returncode == 1 and "nixpacks" in refused.stderr, refused.stderr

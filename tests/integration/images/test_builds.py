@@ -141,7 +141,7 @@ def test_a_working_directory_is_built(cluster, tmp_path):
     (work / "Dockerfile").rename(tmp_path / "made")
     c.env["PATH"] = "/usr/bin:/bin"
     missing = c.ctl("-C", str(c.infra), "deploy", "--build", str(work), check=False)
-    assert missing.returncode == 1 and "has no Dockerfile" in missing.stderr
+    assert missing.returncode == 1 and "install the orca-nixpacks package" in missing.stderr
     # As `nixpacks build FOLDER --out PLAN` does, it copies no sources, and has the values of variables only in a command.
     (tmp_path / "nixpacks").write_text(f"""#!/bin/sh -e
 mkdir "$4/.nixpacks"

@@ -91,7 +91,7 @@ def test_a_build_stays_in_its_folder_and_project(c, tmp_path):
         head = {"sources": "0" * 64, "deploy": {"services": [{"name": "web", "project": project, "build": build}]}}
         return c.api("POST", "/api/v1/builds", json.dumps(head) + "\n" + archive, token)
 
-    assert ask("bounds", {}).json() == {"image": ""}
+    assert ask("bounds", {}).json() == {"image": "", "builder": "auto"}
     assert ask("bank", {}).status == ask("bank", {}, "x").status == 403
     assert ask("bounds", {"node": {"orca.service/bank/admin": "true"}}, "x").status == 422
     assert c.api("POST", "/api/v1/builds", "{}\n").status == 400

@@ -4,6 +4,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/context/builder.h"
+#include "orca-apiserver/controllers/builds/builder_choice.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/build_records.h"
@@ -45,7 +47,52 @@ static void a_running_build_is_not_started_again(void **state) {
   assert_string_equal(build->master, "n1");
 }
 
+/* builder NULL: the record of an earlier release. */
+static void put_finished_build(struct world *w, uint64_t number, bool succeeded, const char *builder, const char *output) {
+  char key[KEY_MAX];
+  Model__Build build = MODEL__BUILD__INIT;
+  build.project = TEXT("shop");
+  build.service = TEXT("web");
+  build.builder = PB_BORROW(builder);
+  PB_SET(&build, number, number);
+  PB_SET(&build, state, succeeded ? MODEL__BUILD_STATE__BUILD_SUCCEEDED : MODEL__BUILD_STATE__BUILD_FAILED);
+  PB_SET(&build, output, ((ProtobufCBinaryData){strlen(output), (uint8_t *)PB_BORROW(output)}));
+  key_numbered(key, KEY_BUILDS, "shop", "web", number);
+  put(w, key, &build.base);
+}
+
+static void a_service_keeps_nixpacks_after_an_upgrade(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  Model__ServiceBuild source = MODEL__SERVICE_BUILD__INIT;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.project = TEXT("shop");
+  spec.name = TEXT("web");
+  spec.build = &source;
+  assert_string_equal(build_last_builder(cache, "shop", "web"), "");
+
+  /* The record of the last successful build has been deleted. */
+  put_finished_build(w, 1, false, BUILDER_NIXPACKS, "");
+  assert_string_equal(builder_choose(cache, &spec), BUILDER_NIXPACKS);
+
+  put_finished_build(w, 2, true, NULL, "load metadata for docker.io/library/node:22\nSuccessfully built 1\n");
+  assert_string_equal(build_last_builder(cache, "shop", "web"), BUILDER_DOCKERFILE);
+
+  put_finished_build(w, 3, true, NULL, "load metadata for ghcr.io/railwayapp/nixpacks:ubuntu\nSuccessfully built 1\n");
+  put_finished_build(w, 4, false, NULL, "");
+  assert_string_equal(builder_choose(cache, &spec), BUILDER_NIXPACKS);
+
+  source.builder = TEXT(BUILDER_GENERATED);
+  assert_string_equal(builder_choose(cache, &spec), BUILDER_GENERATED);
+
+  source.builder = NULL;
+  put_finished_build(w, 5, true, BUILDER_GENERATED, "");
+  assert_string_equal(builder_choose(cache, &spec), BUILDER_AUTO);
+  assert_false(builder_is_on_node(cache, &spec, "not-upgraded"));
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(a_running_build_is_not_started_again, world_setup, world_teardown)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(a_running_build_is_not_started_again, world_setup, world_teardown),
+                                     cmocka_unit_test_setup_teardown(a_service_keeps_nixpacks_after_an_upgrade, world_setup, world_teardown)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

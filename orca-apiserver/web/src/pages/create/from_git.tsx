@@ -17,8 +17,14 @@ type Outline = Schema<"RepositoryOutline">;
 const USUAL_PORT = 8080;
 const BUILDERS: Readonly<Record<Outline["builder"], string>> = {
   dockerfile: "Dockerfile detected.",
+  generated: "No Dockerfile found. The cluster will generate one.",
   static: "No Dockerfile found. The repository will be served as a static site.",
-  nixpacks: "No Dockerfile found. The build will use nixpacks, which must be installed on the node.",
+  nixpacks: "No Dockerfile found. The build will use nixpacks, which requires the orca-nixpacks package on the build node.",
+};
+
+const PORT_SOURCES: Readonly<Partial<Record<Outline["builder"], string>>> = {
+  dockerfile: "From EXPOSE in the Dockerfile.",
+  generated: "From the start command.",
 };
 
 interface Look {
@@ -66,15 +72,15 @@ export function FromGit(): VNode {
     const { name, project, domain } = names;
     const port = Number(typedPort ?? (outline.port || USUAL_PORT));
     const { env, secrets } = environmentOf(variables, names);
-    /* What nixpacks builds listens where PORT says. */
-    const withPort = outline.builder === "dockerfile" || !port ? env : { PORT: String(port), ...env };
+    /* A generated image gets PORT from the agent, and a Dockerfile with EXPOSE has a fixed port. */
+    const withPort = outline.builder === "generated" || outline.port || !port ? env : { PORT: String(port), ...env };
     const text = serviceText({ name, port, domain, build: { ...build, branch: outline.branch }, env: withPort });
     return { draft: { project, format: "toml", text, secrets }, next: <WebhookOffer repo={repo} branch={outline.branch} project={project} name={name} /> };
   };
 
   const outline = look?.outline;
   const ssh = look?.error !== undefined && /SSH address|private/.test(errorText(look.error)) ? sshAddressOf(repo) : undefined;
-  const portHint = !outline || typedPort !== undefined ? undefined : outline.port ? "From EXPOSE in the Dockerfile."
+  const portHint = !outline || typedPort !== undefined ? undefined : outline.port ? PORT_SOURCES[outline.builder]
     : outline.builder === "dockerfile" ? "The Dockerfile has no EXPOSE. Enter the port that your application listens on." : "Passed to your application as the PORT environment variable.";
   return (
     <Flow title="From a git repository" description="The cluster builds the image, now and after each push." names={names} propose={propose}>
@@ -90,6 +96,7 @@ export function FromGit(): VNode {
         {!look && <Notice title="Enter a repository URL">orca detects the default branch, build method and port.</Notice>}
         {look && !outline && look.error === undefined && <Notice tone="busy" title="Reading the repository …">orca detects the default branch, build method and port.</Notice>}
         {outline && <Notice tone="good" title={BUILDERS[outline.builder]}>{outline.branch} is at <code>{outline.commit.slice(0, 10)}</code> {outline.subject}</Notice>}
+        {outline?.problem && <Notice tone="bad"><Words text={outline.problem} /></Notice>}
         {look?.error !== undefined && (
           <Notice tone="bad" actions={ssh ? <button type="button" class="small" onClick={() => { setRepo(ssh); }}>Use SSH URL</button>
             : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Retry</button>}>
