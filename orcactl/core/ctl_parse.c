@@ -16,7 +16,7 @@
 /* Accepted before and after the verb. */
 const struct ctl_option ctl_globals[] = {
     {"context", 0, "NAME", "cluster to connect to (default: $ORCA_URL, $ORCA_CONTEXT, then the current context)"},
-    {"directory", 'C', "DIR", "infra directory (default: $ORCA_DIR, then the nearest directory with a cluster.toml, searching upward)"},
+    {"directory", 'C', "DIR", "infra directory (default: $ORCA_DIR, then the nearest directory with a cluster.toml, searching upward, then ./infra)"},
     {"output", 'o', "FORMAT", "output format: table, wide or json"},
     {"yes", 'y', NULL, "skip confirmation prompts"},
     {"help", 'h', NULL, "show help for a command"},
@@ -378,9 +378,11 @@ char *ctl_infra_dir(struct ctl *ctl, struct err *err) {
     return NULL;
   }
   char cwd[PATH_MAX], *dir = given ? xstrdup(given) : getcwd(cwd, sizeof cwd) ? spec_find_infra(cwd) : NULL;
+  if (!dir && access("infra/cluster.toml", F_OK) == 0)
+    dir = realpath("infra", NULL); /* where `orcactl setup` creates it */
   if (!dir)
     err_set(err, ERR_NOT_FOUND,
             "no cluster.toml found in this directory or its parents: specify the infra directory with -C DIR or $ORCA_DIR. "
-            "To deploy a Compose file, run `orcactl deploy -f FILE`");
+            "To deploy a Compose file, run `orcactl deploy -f FILE`. To deploy an application from its sources, run `orcactl launch`");
   return dir;
 }

@@ -22,7 +22,7 @@ const struct foreign_hint foreign_hints[] = {
     {"containers container instances machine machines alloc dyno dynos", "use `orcactl ps` to list instances"},
     {"delete remove destroy purge teardown uninstall apps:destroy",
      "use `orcactl rm --purge NAME` to delete a service, or `orcactl down` for a whole project"},
-    {"create new launch apps:create",
+    {"create new apps:create",
      "define the service in services/PROJECT/service.toml or a Compose file and run `orcactl deploy`, or start from `orcactl template list`"},
     {"edit set patch replace annotate", "edit services/PROJECT/service.toml and run `orcactl deploy`; for secrets, use `orcactl secrets set`"},
     {"config var vars variables configmap envify preview:set preview:get preview:unset preview:push preview:pull",

@@ -14,6 +14,7 @@
 #include "common/download.h"
 #include "common/json.h"
 #include "common/spec/formats/misplaced_files.h"
+#include "common/spec/formats/mount_files.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/compose_files.h"
@@ -370,36 +371,72 @@ void infra_set_source(struct ctl *ctl, const char *path) {
       *c = '?';
 }
 
-int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
+/* Moves `set`, which was read from `dir`, to *ret on success. */
+static int finish_loading(struct ctl *ctl, const char *dir, size_t unread, struct spec_set *set, struct spec_set *ret, json_t **body) {
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
   struct err err;
-  struct spec_set set = {0};
-  struct spec_faults faults = {0};
-  char *dir = NULL;
+  infra_set_source(ctl, ctl->without_infra && !ctl_flag(ctl, "file") ? "." : dir);
+  compose_files_print_notes(set);
+  if (spec_resolve_env(set, infra_variable, &faults) < 0 || faults.count)
+    return report_conflict(ctl, dir, &faults, &err);
+
+  int rc = check_prune(ctl, set, unread);
+  if (rc != CTL_OK)
+    return rc;
+
+  compose_files_fit_master(ctl, set);
+  if (spec_get_modules(set, get_module, ctl, &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (!(*body = module_upload_body(set)))
+    return ctl_error(ctl, ERR_MEMORY, "out of memory");
+
+  *ret = *set;
+  *set = (struct spec_set){0};
+  return CTL_OK;
+}
+
+int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO_FREE char *dir = NULL;
   size_t unread = 0;
   *body = NULL;
+
   int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, &dir) : read_infra(ctl, &set, &dir, &unread);
-  if (rc == CTL_OK) {
-    assert(dir);
-    infra_set_source(ctl, ctl->without_infra && !ctl_flag(ctl, "file") ? "." : dir);
-    compose_files_print_notes(&set);
-    bool resolved = spec_resolve_env(&set, infra_variable, &faults) >= 0 && !faults.count;
-    rc = resolved ? check_prune(ctl, &set, unread) : report_conflict(ctl, dir, &faults, &err);
-  }
-  if (rc == CTL_OK)
-    compose_files_fit_master(ctl, &set);
-  if (rc != CTL_OK) {
-    /* said */
-  } else if (spec_get_modules(&set, get_module, ctl, &err) < 0) {
-    rc = ctl_fail(ctl, &err);
-  } else if (!(*body = module_upload_body(&set))) {
-    rc = ctl_error(ctl, ERR_MEMORY, "out of memory");
-  } else {
-    *ret = set;
-    set = (struct spec_set){0};
-    rc = CTL_OK;
-  }
-  spec_set_free(&set);
-  spec_faults_free(&faults);
-  free(dir);
-  return rc;
+  if (rc != CTL_OK)
+    return rc;
+
+  assert(dir);
+  return finish_loading(ctl, dir, unread, &set, ret, body);
+}
+
+/* The current directory stands for the infra directory: mounts and builds start there. */
+static int read_service_file(struct ctl *ctl, const struct buf *text, const char *project, struct spec_set *set, char **ret_dir) {
+  AUTO(folder_source_close) struct folder_source folder = {.fd = -1};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  struct err err = {0};
+  *ret_dir = xstrdup("service.toml");
+  ctl->without_infra = true;
+  if (folder_source_open(&folder, ".", true, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  struct mount_files files = {.source = &folder.source, .set = set};
+  struct spec_reader reader = {.faults = &faults, .file = "service.toml", .project = project};
+  mount_files_attach(&files, &reader);
+  if (spec_parse_file(&reader, text->len ? (const char *)text->data : "", text->len, &spec_service_file, set) == 0)
+    spec_check_names(set, &faults);
+  if (faults.count)
+    return report_conflict(ctl, *ret_dir, &faults, &err);
+
+  for (size_t i = 0; i < set->place_count; i++)
+    set->places[i].build_folder = xstrdup(folder.path);
+  return CTL_OK;
+}
+
+int infra_load_application(struct ctl *ctl, const struct buf *service_file, const char *project, struct spec_set *ret, json_t **body) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO_FREE char *dir = NULL;
+  *body = NULL;
+
+  int rc = service_file ? read_service_file(ctl, service_file, project, &set, &dir) : read_compose(ctl, &set, &dir);
+  return rc == CTL_OK ? finish_loading(ctl, dir, 0, &set, ret, body) : rc;
 }

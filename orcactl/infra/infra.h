@@ -8,6 +8,9 @@
 /* Reads the infra directory, prints all errors as file:line:column, keeps only the services named in ctl->argv (all if empty) and replaces ${env.X}.
  * Returns an exit code; CTL_OK: the caller frees *ret and *body. */
 int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body);
+/* The same for the application in the current directory. service_file: the text of its service.toml, whose services are in `project` by default;
+ * NULL: it has a Compose file. */
+int infra_load_application(struct ctl *ctl, const struct buf *service_file, const char *project, struct spec_set *ret, json_t **body);
 /* Marks the following deploys as deploys of the files at `path`, which keep edits made in the web UI. */
 void infra_set_source(struct ctl *ctl, const char *path);
 const char *infra_variable(const char *name); /* the value of ${env.NAME}, or NULL */

@@ -8,6 +8,8 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = {
+    "common/application": ["application.o", "detection.o", "dockerfile_template.o", "language_go.o", "language_node.o", "language_python.o", "version_range.o"],
+    "orcactl/commands": ["launch_file.o"],
     "common/procfile": ["procfile.o"],
     "common/spec/engines": ["engine.o", "backup_rules.o", "template_hooks.o"],
     "common/spec/rollout": ["policy.o"],

@@ -7,6 +7,8 @@
 
 /* Deploys what infra_load() has read, with its builds, and shows the progress. Returns the exit code. */
 int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body);
+/* Prints what deploy_set() would change. Returns the exit code. */
+int deploy_show_plan(struct ctl *ctl, struct spec_set *set, json_t *body);
 
 /* Shows the progress of the deploy that `reply` names, until it ends, and returns the exit code. Adds the result to reply, which the caller prints
  * for -o json. reply: with "deploy"; from an apiserver of an earlier release, only with "service". */

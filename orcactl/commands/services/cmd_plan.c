@@ -1,6 +1,7 @@
 
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/encrypted_files.h"
@@ -9,7 +10,7 @@
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/plan_view.h"
 
-static int show_plan(struct ctl *ctl, struct spec_set *set, json_t *body) {
+int deploy_show_plan(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct err err;
   AUTO_JSON json_t *seeds = NULL;
   if (seeds_check(ctl, set, true, body, &seeds, NULL, &err) < 0)
@@ -51,7 +52,7 @@ int cmd_plan(struct ctl *ctl) {
     return rc;
 
   infra_choose_secrets(ctl, &set, body);
-  rc = show_plan(ctl, &set, body);
+  rc = deploy_show_plan(ctl, &set, body);
   json_decref(body);
   spec_set_free(&set);
   return rc;
