@@ -21,6 +21,7 @@ struct compose_input {
   const char *folder_name;          /* its last part, which names a project that has no other name */
   const char *name;                 /* the project's name, whatever its files say; may be NULL */
   const json_t *environment;        /* {NAME: VALUE}: variables, which go before those of .env */
+  bool has_references;              /* ${secrets.NAME} in the value of a variable refers to a project secret */
   /* Lists that end with NULL; each may be NULL itself. */
   const char *const *files;     /* none: those that Compose finds by itself */
   const char *const *env_files; /* in place of .env */

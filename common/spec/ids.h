@@ -38,6 +38,7 @@
 #define KEY_COMMANDS "/commands/"
 #define KEY_PROJECTS "/projects/"
 #define KEY_PREVIEWS "/previews/"
+#define KEY_REPOSITORIES "/repositories/"
 #define KEY_REMOVED "/removed/"
 #define KEY_ALERTS "/alerts/"
 #define KEY_NOTICES "/notices"

@@ -216,6 +216,14 @@ static json_t *with_secrets(struct writer *w, const struct tree_node *node, size
       continue;
 
     const char *value = tree_copy(&m->im->tree, text + use->start, use->len);
+    if (m->im->compose.input->has_references && use->state == VARIABLE_SET && strstr(value, "${secrets.")) {
+      add_plain(w, text, done, text + use->start, searches);
+      done = text + use->start + use->len;
+      buf_add_str(&w->out, value);
+      w->has_references = true;
+      continue;
+    }
+
     const char *secret = secret_of(w, use, value);
     bool is_gap = w->gaps && is_unset(use);
     if (!secret && !is_gap && use->state != VARIABLE_REQUIRED)
