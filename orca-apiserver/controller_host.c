@@ -61,6 +61,7 @@ static struct own_request *start_request(void *host, const struct controller_req
   if (own) {
     own_request_of(own)->by_git = r->by_git;
     own_request_of(own)->by_preview = r->by_preview;
+    api_text_copy(own_request_of(own)->by_repository, sizeof own_request_of(own)->by_repository, r->by_repository ? r->by_repository : "");
     own_request_of(own)->stopped_ms = r->stopped_ms;
     api_text_copy(own_request_of(own)->stopped_service, sizeof own_request_of(own)->stopped_service, r->stopped_service ? r->stopped_service : "");
   }

@@ -159,6 +159,15 @@ void project_edit_copy_secrets(struct project_edit *edit, const char *project) {
     PB_SET(record, no_production_secrets, false);
 }
 
+void project_edit_set_status_host(struct project_edit *edit, const char *project, const char *host, const char *url) {
+  Model__Project *record = edited(edit, project);
+  if (!record)
+    return;
+
+  api_set_text(&record->status_host, host);
+  api_set_text(&record->status_url, url);
+}
+
 void project_edit_add_name(struct project_edit *edit, const char *project) {
   if (api_records_of_project(edit->cache, API_REVISIONS, project).count)
     edited(edit, project);

@@ -32,6 +32,8 @@ void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *
 void project_edit_isolate_new(struct project_edit *edit, const struct spec_set *set);
 /* Clears the stored copy_secrets = false. */
 void project_edit_copy_secrets(struct project_edit *edit, const char *project);
+/* Sets where its commit statuses go. NULL for both removes the setting. */
+void project_edit_set_status_host(struct project_edit *edit, const char *project, const char *host, const char *url);
 /* Notes what an earlier version's project uses, before a change of its secrets can alter that. */
 void project_edit_add_name(struct project_edit *edit, const char *project);
 /* Adds the records that differ to txn, and frees the edit. false: they were too many, and the rest needs another transaction. */

@@ -46,6 +46,8 @@ struct controller_request { /* see own_request_new() */
   const char *const *query;
   bool by_git;     /* the deploy of a push: prune removes only what an earlier push had */
   bool by_preview; /* the deploy that makes a preview: no other may write into one */
+  /* The project whose application repository this deploy is from, or NULL. Prune removes only what came from that repository. */
+  const char *by_repository;
   /* PROJECT/NAME, or NULL. The request fails unless that service is stopped and its updated_ms is stopped_ms. */
   const char *stopped_service;
   int64_t stopped_ms;

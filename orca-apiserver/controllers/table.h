@@ -27,6 +27,7 @@
   X(platforms)                                                                                                                                       \
   X(builds)                                                                                                                                          \
   X(previews)                                                                                                                                        \
+  X(repositories)                                                                                                                                    \
   X(scaling)                                                                                                                                         \
   X(history)                                                                                                                                         \
   X(certificates)                                                                                                                                    \

@@ -2,6 +2,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 
 /* inputs: NULL unless it is for a deploy to come. */
 static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec, const char *by, const char *master, const Model__Build *inputs,
@@ -15,6 +16,10 @@ static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec
     led.sources = inputs->sources;
     led.bases = inputs->bases;
     led.n_bases = inputs->n_bases;
+    led.spec = inputs->spec;
+    led.commit = inputs->commit;
+    led.subject = inputs->subject;
+    led.known_hosts = inputs->known_hosts;
   }
   key_numbered(key, KEY_BUILDS, spec->project, spec->name, number);
   storec_if_mod_revision(txn, key, 0);
@@ -26,6 +31,11 @@ static uint64_t add(struct record_writer *writer, const Model__ServiceSpec *spec
 uint64_t build_request(struct record_writer *writer, const char *project, const char *name, const char *by, struct storec_txn *txn, struct err *err) {
   const Model__ServiceSpec *spec = build_spec(writer->cache, project, name);
   const Model__Build *last = api_build_get(writer->cache, project, name, 0, NULL);
+  if (spec && !*PB_STR(spec->build->repo) && repository_owns(repository_link_get(writer->cache, project, NULL), name)) {
+    err_set(err, ERR_UNPROCESSABLE, "%s/%s is built with the other services of its repository: run `orcactl repo sync -p %s`", project, name,
+            project);
+    return 0;
+  }
   if (!spec || !*PB_STR(spec->build->repo)) {
     err_set(err, ERR_UNPROCESSABLE,
             "%s/%s has no repository to build, or is stopped: set [service.build] repo, or build local files with `orcactl deploy`", project, name);

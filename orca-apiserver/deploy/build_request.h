@@ -10,7 +10,8 @@ uint64_t build_request(struct record_writer *writer, const char *project, const 
 uint64_t build_request_of_files(struct record_writer *writer, const char *project, const char *name, const char *by, const char *master,
                                 struct storec_txn *txn, struct err *err);
 
-/* Likewise for a spec that is not deployed yet. Its image is not rolled out: the deploy names it. inputs: has `sources` and `bases`. */
+/* Likewise for a spec that is not deployed yet. Its image is not rolled out: the deploy names it. inputs: has `sources` and `bases`.
+ * If it also has `spec` and `commit`, master is NULL, and the leading master fetches that commit. */
 uint64_t build_request_for_deploy(struct record_writer *writer, const Model__ServiceSpec *spec, const Model__Build *inputs, const char *by,
                                   const char *master, struct storec_txn *txn);
 

@@ -262,7 +262,7 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   preview_warnings(cache, plan, json);
   for (size_t i = 0; i < plan->count; i++)
     host_paths_warn(cache, &(struct path_user){plan->items[i].project, plan->items[i].name, plan->items[i].host_paths}, json);
-  if (!r->by_git) /* a push omits unchanged services, and removes orphans itself */
+  if (!r->by_git && !*r->by_repository) /* a push omits unchanged services, and removes orphans itself */
     compose_deploy_warn(cache, set, api_request_flag(r, "prune"), json);
   if (*unchecked_volume) {
     char *text =

@@ -12,6 +12,7 @@
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 
 #define PREVIEWS_MAX 100u
 
@@ -37,6 +38,10 @@ static bool has_services(const struct api_cache *cache, const struct preview_wis
     if (preview_builds(r->spec, &preview))
       *ret_repo = r->spec->build->repo;
   }
+
+  const Model__RepositoryLink *link = repository_link_get(cache, wish->from, NULL);
+  if (repository_link_matches(link, wish->repo))
+    *ret_repo = link->repo;
   return found != 0;
 }
 
@@ -50,6 +55,8 @@ static int build_again(struct record_writer *writer, const char *name, struct st
     if (spec && *PB_STR(spec->build->repo) && !build_request(writer, name, s->name, "pull request", txn, err))
       return -1;
   }
+
+  repository_link_put_request(writer->cache, name, txn);
   return 0;
 }
 
@@ -126,5 +133,8 @@ int preview_end(struct record_writer *writer, const char *name, struct storec_tx
   PB_SET(&preview, state, MODEL__PREVIEW_STATE__PREVIEW_REMOVING);
   PB_SET(&preview, ended_ms, writer_now_ms(writer));
   put(&preview, mod, txn);
+
+  if (repository_link_get(writer->cache, name, &mod)) /* stops its builds and deploys */
+    api_put(txn, API_REPOSITORIES, name, mod, NULL);
   return 0;
 }

@@ -375,6 +375,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_OPERATIONS:
   case API_PROJECTS:
   case API_PREVIEWS:
+  case API_REPOSITORIES:
   case API_ALERTS:
   case API_NOTICES:
   case API_HEARTBEAT:

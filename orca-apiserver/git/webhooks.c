@@ -9,12 +9,13 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
-#include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/push_requests.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 
 #define LISTED_MAX 20u
 #define SUCCEEDED_MAX 200u
@@ -40,9 +41,15 @@ static bool has_succeeded(const Model__Webhook *hook, const uint8_t digest[32]) 
   return false;
 }
 
+static bool handles(const Model__Webhook *hook, const struct push_event *event) {
+  if (event->is_pull_request)
+    return hook->previews;
+  return event->is_push && (hook->whole_project || !hook->previews);
+}
+
 /* Why the delivery is not for this webhook. false: it is. */
 static bool is_ignored(const Model__Webhook *hook, const struct webhook_delivery *d, char why[300]) {
-  if (PB_GET(hook, previews, false) ? !d->event.is_pull_request : !d->event.is_push)
+  if (!handles(hook, &d->event))
     snprintf(why, 300, "%s", d->event.is_push ? "a push, but this webhook handles pull requests" : d->event.other);
   else if (strcasecmp(d->event.repo, PB_STR(hook->repo)) != 0)
     snprintf(why, 300, "the repository is %.120s, not %.120s", d->event.repo, PB_STR(hook->repo));
@@ -55,21 +62,62 @@ static bool is_ignored(const Model__Webhook *hook, const struct webhook_delivery
   return true;
 }
 
-static bool has_repository(const struct api_cache *cache, const Model__Service *service) {
-  const Model__ServiceSpec *spec = build_spec(cache, service->project, service->name);
-  return spec && *PB_STR(spec->build->repo);
+/* Returns the spec whose build gives the webhook's service or job its image, or NULL. */
+static const Model__ServiceSpec *find_build(const struct api_cache *cache, const Model__Webhook *hook) {
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, hook->project, hook->service);
+  return build_spec(cache, hook->project, spec && spec->inherit ? spec->inherit : hook->service);
 }
 
-static int redeploy(struct api_write *w, const Model__Webhook *hook, struct storec_txn *txn, char done[300], struct err *err) {
+/* The project's other builds of the pushed branch would find the commit at their next poll anyway. */
+static int build_service(struct api_write *w, const Model__ServiceSpec *spec, struct webhook_delivery *d, struct storec_txn *txn, char done[300],
+                         struct err *err) {
+  const struct push_requests requests = {&w->api->writer, txn, &d->requested};
+  uint64_t number = push_request_build(&requests, spec, err);
+  if (!number)
+    return -1;
+
+  const char *branch = spec->build->branch ? spec->build->branch : "main";
+  size_t count = 0;
+  if (!*d->event.branch || strcmp(d->event.branch, branch) == 0)
+    count = push_request_builds(&requests, spec->project, d->event.repo, branch, spec->name);
+
+  int len = snprintf(done, 300, "%.63s/%.63s: build %" PRIu64 " started", spec->project, spec->name, number);
+  if (count)
+    snprintf(done + len, 300 - (size_t)len, ", and %zu more of this branch", count);
+  return 0;
+}
+
+/* Returns 1 if the project has nothing from the pushed branch. */
+static int deploy_project(struct api_write *w, const Model__Webhook *hook, struct webhook_delivery *d, struct storec_txn *txn, char done[300]) {
+  const struct push_requests requests = {&w->api->writer, txn, &d->requested};
+  size_t syncs = push_request_syncs(&requests, hook->project, d->event.repo, d->event.branch);
+  size_t builds = push_request_builds(&requests, hook->project, d->event.repo, d->event.branch, "");
+
+  if (syncs)
+    snprintf(done, 300, "fetching the repository: run `orcactl repo status -p %s` for the result", hook->project);
+  else if (builds)
+    snprintf(done, 300, "%s: %zu build%s started", hook->project, builds, builds == 1 ? "" : "s");
+  else
+    snprintf(done, 300, "nothing in %.63s is deployed from branch %.120s", hook->project, d->event.branch);
+  return syncs || builds ? 0 : 1;
+}
+
+static int redeploy(struct api_write *w, const Model__Webhook *hook, struct webhook_delivery *d, struct storec_txn *txn, char done[300],
+                    struct err *err) {
+  const struct api_cache *cache = &w->api->cache;
+  const Model__ServiceSpec *built = find_build(cache, hook);
+  if (built && *PB_STR(built->build->repo))
+    return build_service(w, built, d, txn, done, err);
+  if (built && repository_owns(repository_link_get(cache, hook->project, NULL), built->name))
+    return deploy_project(w, hook, d, txn, done);
+
   uint64_t mod;
-  const Model__Service *old = api_cache_service(&w->api->cache, hook->project, hook->service, &mod);
+  const Model__Service *old = api_cache_service(cache, hook->project, hook->service, &mod);
+  if (!old && api_cache_job(cache, hook->project, hook->service, NULL))
+    return err_set(err, ERR_UNPROCESSABLE, "job %s/%s is stopped, or has no [job.build] repo", hook->project, hook->service);
   if (!old)
     return err_set(err, ERR_NOT_FOUND, "service %s/%s does not exist", hook->project, hook->service);
-  if (has_repository(&w->api->cache, old)) {
-    uint64_t number = build_request(&w->api->writer, old->project, old->name, "webhook", txn, err);
-    snprintf(done, 300, "%s/%s: build %" PRIu64 " started", hook->project, hook->service, number);
-    return number ? 0 : -1;
-  }
+
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = api_redeploy(&w->api->writer, w->request->who.name, s, txn, NULL, err);
@@ -112,8 +160,22 @@ static int preview(struct api_write *w, const Model__Webhook *hook, const struct
   return rc;
 }
 
+/* Returns 0, 1 if there is nothing to do, or -1. */
+static int carry_out(struct api_write *w, const Model__Webhook *hook, struct webhook_delivery *d, struct storec_txn *txn, char done[300],
+                     struct err *err) {
+  if (hook->infra)
+    return fetch(w->api, d, done, err);
+  if (d->event.is_pull_request)
+    return preview(w, hook, d, txn, done, err);
+  if (hook->whole_project)
+    return deploy_project(w, hook, d, txn, done);
+  return redeploy(w, hook, d, txn, done, err);
+}
+
 void webhook_target(const Model__Webhook *hook, char out[WEBHOOK_TARGET_MAX]) {
-  if (PB_GET(hook, previews, false))
+  if (hook->whole_project)
+    snprintf(out, WEBHOOK_TARGET_MAX, "project %s%s", PB_STR(hook->project), hook->previews ? " and its previews" : "");
+  else if (PB_GET(hook, previews, false))
     snprintf(out, WEBHOOK_TARGET_MAX, "previews of %s", PB_STR(hook->project));
   else
     snprintf(out, WEBHOOK_TARGET_MAX, hook->infra ? WEBHOOK_INFRA : "%s/%s", PB_STR(hook->project), PB_STR(hook->service));
@@ -157,10 +219,10 @@ void webhook_deliver(struct api_write *w, const char *id, struct webhook_deliver
     return;
   const char *result = "ignored";
   if (!is_ignored(old, d, message)) {
-    bool ok = (old->infra                     ? fetch(w->api, d, message, &why)
-               : PB_GET(old, previews, false) ? preview(w, old, d, txn, message, &why)
-                                              : redeploy(w, old, txn, message, &why)) == 0;
-    result = ok ? "deployed" : "failed";
+    int rc = carry_out(w, old, d, txn, message, &why);
+    bool ok = rc >= 0;
+    if (rc <= 0)
+      result = ok ? "deployed" : "failed";
     if (!ok) {
       text_format_elided(message, sizeof message, "%s", why.msg);
       api_service_event(w->api, txn, w->request, "webhook.failed", PB_STR(old->project), PB_STR(old->service), "a delivery for %s: %s", old->repo,

@@ -15,14 +15,15 @@
 struct webhook_delivery {
   const char *host; /* "github": static text */
   struct push_event event;
-  uint8_t digest[32]; /* SHA-256 of the body */
-  bool is_test;       /* asked for by a user: has no body, and may be repeated */
-  bool fetches;       /* result: the infra repository is to be fetched */
+  uint8_t digest[32];        /* SHA-256 of the body */
+  bool is_test;              /* asked for by a user: has no body, and may be repeated */
+  bool fetches;              /* result: the infra repository is to be fetched */
+  struct api_smap requested; /* see push_requests.h; clear it for each transaction */
 };
 
 #define WEBHOOK_INFRA "__infra__" /* in place of a service: the infra repository */
 #define WEBHOOK_TARGET_MAX 132
-/* "shop/api", or WEBHOOK_INFRA */
+/* "shop/api", "project shop", "previews of shop", or WEBHOOK_INFRA */
 void webhook_target(const Model__Webhook *hook, char out[WEBHOOK_TARGET_MAX]);
 
 const Model__Webhook *webhook_get(const struct api_cache *cache, const char *id, uint64_t *mod);

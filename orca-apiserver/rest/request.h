@@ -73,6 +73,7 @@ struct api_request {
 
   bool by_git;               /* the deploy of a push: prune removes only what an earlier push had */
   bool by_preview;           /* the deploy that makes a preview: no other may write into one */
+  char by_repository[64];    /* the project whose application repository this deploy is from; "": none */
   char stopped_service[130]; /* as in struct controller_request; "": none */
   int64_t stopped_ms;
   bool answered;

@@ -163,7 +163,16 @@ void api_get_git_project(struct api_request *request);
 void api_post_git_backup_target(struct api_request *request);
 void api_post_git_project(struct api_request *request);
 void api_post_git_outline(struct api_request *request); /* api_git_outline.c */
-void api_get_templates(struct api_request *request);    /* api_templates.c */
+void api_get_repositories(struct api_request *request); /* api_repositories.c */
+void api_get_repository(struct api_request *request);
+void api_put_repository(struct api_request *request);
+void api_delete_repository(struct api_request *request);
+void api_post_repository_sync(struct api_request *request);
+void api_post_repository_inspect(struct api_request *request); /* api_repository_inspect.c */
+void api_get_commit_statuses(struct api_request *request);     /* api_commit_statuses.c */
+void api_put_commit_statuses(struct api_request *request);
+void api_delete_commit_statuses(struct api_request *request);
+void api_get_templates(struct api_request *request); /* api_templates.c */
 void api_post_template(struct api_request *request);
 void api_post_database_template(struct api_request *request);
 void api_post_env_file(struct api_request *request);        /* api_env_file.c */

@@ -2101,12 +2101,13 @@ schemas:
       project: {type: string}
       branch: {type: string}
       infra: {type: boolean}
+      whole_project: {type: boolean, description: "A push deploys everything that `project` has from the pushed branch. May be combined with previews."}
       secret: {type: string, minLength: 16, maxLength: 256}
       new_secret: {type: boolean}
 
   WebhookChange:
     type: object
-    description: "Set service_name, previews or infra to change the target. An empty branch matches all branches."
+    description: "Set service_name, whole_project, previews or infra to change the target. An empty branch matches all branches."
     additionalProperties: false
     properties:
       previews: {type: string}
@@ -2115,6 +2116,7 @@ schemas:
       project: {type: string}
       branch: {type: string}
       infra: {type: boolean}
+      whole_project: {type: boolean, description: "A push deploys everything that `project` has from the pushed branch. May be combined with previews."}
       secret: {type: string, minLength: 16, maxLength: 256}
       new_secret: {type: boolean}
 
@@ -2134,12 +2136,14 @@ schemas:
 
   Webhook:
     type: object
-    required: [id, repo, service, infra, previews, branch, created, created_by, deliveries]
+    required: [id, repo, service, infra, whole_project, project, previews, branch, created, created_by, deliveries]
     properties:
       id: {type: string}
       repo: {type: string}
       service: {type: string}
       infra: {type: boolean}
+      whole_project: {type: boolean}
+      project: {type: [string, "null"]}
       previews: {type: [string, "null"]}
       branch: {type: [string, "null"]}
       created: *time
@@ -2224,6 +2228,110 @@ schemas:
       secrets: {type: object, additionalProperties: {type: string}}
       initial_secrets: {type: object, additionalProperties: {type: string}}
       message: {type: string}
+
+  AppRepositorySettings:
+    type: object
+    description: "An empty string, or a port of 0, selects the default."
+    additionalProperties: false
+    required: [repo]
+    properties:
+      repo: {type: string}
+      branch: {type: string}
+      directory: {type: string}
+      file: {type: string}
+      service: {type: string, description: "The service that gets domain and port."}
+      domain: {type: string}
+      port: {type: integer}
+      variables: {type: object, additionalProperties: {type: string}}
+
+  AppRepository:
+    type: object
+    required: [project, settings, connected, connected_by, webhook, state, message, commit, subject, updated, deploy, services, missing_secrets, notes, build]
+    properties:
+      project: {type: string}
+      settings:
+        type: object
+        required: [repo, branch, directory, file, service, domain, port, variables]
+        properties:
+          repo: {type: string}
+          branch: {type: string}
+          directory: {type: string}
+          file: {type: string}
+          service: {type: string}
+          domain: {type: string}
+          port: {type: integer}
+          variables: {type: object, additionalProperties: {type: string}}
+      connected: *time
+      connected_by: {type: string}
+      webhook: {type: [string, "null"]}
+      state: {type: string, enum: [pending, building, deploying, deployed, rolled_back, superseded, held, failed, unreachable]}
+      message: {type: string}
+      commit: {type: string}
+      subject: {type: string}
+      updated: *time
+      deploy: {type: [string, "null"]}
+      services: *strings
+      missing_secrets: *strings
+      notes: *strings
+      build:
+        type: [object, "null"]
+        description: "The build that is running or has failed."
+        required: [service, number]
+        properties:
+          service: {type: string}
+          number: {type: integer}
+
+  AppRepositories:
+    type: object
+    required: [repositories]
+    properties:
+      repositories: {type: array, items: {$ref: "#/components/schemas/AppRepository"}}
+
+  AppRepositoryContents:
+    type: object
+    required: [branch, commit, subject, file, format, builder, files, services, missing_secrets, notes, errors]
+    properties:
+      branch: {type: string}
+      commit: {type: string}
+      subject: {type: string}
+      file: {type: string}
+      format: {type: string, enum: ["", toml, procfile, compose]}
+      builder: {type: string}
+      files: *strings
+      services:
+        type: array
+        items:
+          type: object
+          required: [name, job, image, build, inherit, port, domains, release, replaces]
+          properties:
+            name: {type: string}
+            job: {type: boolean}
+            image: {type: [string, "null"]}
+            build: {type: [string, "null"], description: "The build context."}
+            inherit: {type: [string, "null"]}
+            port: {type: integer}
+            domains: *strings
+            release: {type: boolean}
+            replaces: {type: boolean, description: "The project has a service or job with this name that did not come from the repository."}
+      missing_secrets: *strings
+      notes: *strings
+      errors: *strings
+
+  CommitStatusSettings:
+    type: object
+    additionalProperties: false
+    required: [host, repo, token]
+    properties:
+      host: {type: string, enum: [github, gitlab, gitea]}
+      repo: {type: string, description: "The URL of a repository. The token is sent only to its host."}
+      token: {type: string}
+
+  CommitStatuses:
+    type: object
+    required: [host, url]
+    properties:
+      host: {type: [string, "null"]}
+      url: {type: [string, "null"]}
 
   RepositoryQuestion:
     type: object

@@ -60,6 +60,7 @@
   X(API_COMMANDS, KEY_COMMANDS, model__command_run__descriptor, API_KEEP_MESSAGE)                                                                    \
   X(API_PROJECTS, KEY_PROJECTS, model__project__descriptor, API_KEEP_MESSAGE)                                                                        \
   X(API_PREVIEWS, KEY_PREVIEWS, model__preview__descriptor, API_KEEP_MESSAGE)                                                                        \
+  X(API_REPOSITORIES, KEY_REPOSITORIES, model__repository_link__descriptor, API_KEEP_MESSAGE)                                                        \
   X(API_GIT, KEY_GIT, model__git_state__descriptor, API_KEEP_MESSAGE)                                                                                \
   X(API_REGISTRIES, KEY_REGISTRIES, model__registry__descriptor, API_KEEP_MESSAGE)                                                                   \
   X(API_AUDIT, KEY_AUDIT, model__audit_entry__descriptor, API_KEEP_BYTES)                                                                            \

@@ -9,6 +9,7 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/addresses.h"
+#include "orca-apiserver/views/repository_view.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
@@ -33,6 +34,17 @@ static void fail(struct preview_state *ret, const Model__Service *s, const char 
   text_format_elided(ret->text, sizeof ret->text, "%.63s: %s", s->name, why);
 }
 
+/* Its services may still run an earlier commit, so the state of its branch comes first. */
+static void follow_branch(const Model__RepositoryLink *link, struct preview_state *ret) {
+  const char *state = repository_state_text(link);
+  if (strcmp(state, "deployed") == 0 || strcmp(state, "superseded") == 0)
+    return;
+
+  bool is_busy = repository_is_busy(link);
+  ret->word = is_busy ? "pending" : "failure";
+  text_format_elided(ret->text, sizeof ret->text, "%s", is_busy ? "deploying the branch" : repository_problem(link));
+}
+
 void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
                    struct preview_state *ret) {
   struct api_records all = api_records(cache, API_SERVICES);
@@ -45,16 +57,21 @@ void preview_state(const struct api_cache *cache, const struct api_stats *stats,
                                                                                 : "creating the preview");
     return;
   }
+
+  const Model__RepositoryLink *link = repository_link_get(cache, preview->name, NULL);
+  if (link)
+    follow_branch(link, ret);
+
   for (const Model__Service *s; (s = api_next(&all));) {
     struct api_view v;
     bool ok;
     if (strcmp(s->project, preview->name) != 0)
       continue;
     api_view(cache, stats, s, &v);
-    const Model__Build *build = v.spec && v.spec->build ? api_build_get(cache, s->project, s->name, 0, NULL) : NULL;
+    const Model__Build *build = v.spec && v.spec->build && (!link || v.spec->build->repo) ? api_build_get(cache, s->project, s->name, 0, NULL) : NULL;
     bool settled = api_view_settled(&v, &ok);
     set_url(cache, config, v.spec, ret);
-    if (strcmp(ret->word, "failure") == 0)
+    if (strcmp(ret->word, "failure") == 0 || (link && repository_is_busy(link)))
       continue;
     if (build && build->state == MODEL__BUILD_STATE__BUILD_FAILED)
       fail(ret, s, PB_STR(build->error));

@@ -62,6 +62,7 @@ static const char *const *const may_write[ACL_ROLE_COUNT] = {
                                             "/history/apiserver/",
                                             "/volumes/",
                                             "/storage",
+                                            "/repositories/",
                                             NULL},
     [ACL_SCHEDULER] =
         (const char *const[]){"/instances/", "/rollouts/", "/job-state/", "/job-runs/", "/leader/scheduler", "/history/scheduler/", NULL},

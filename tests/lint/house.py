@@ -27,7 +27,7 @@ INTERFACES = {
     "alerts/alerts.h": (HANDLERS,),
     "alerts/notifier.h": (CONTROLLERS + "notices/", CONTROLLERS + "heartbeat/"),
     "backups/backups.h": (HANDLERS,),
-    "builds/builds.h": (HANDLERS,),
+    "builds/builds.h": (HANDLERS, CONTROLLERS + "repositories/"),
     "git/infra_sync.h": (HANDLERS,),
     "history/recorder.h": (HANDLERS, CONTROLLERS + "alerts/"),
     "platforms/platforms.h": (CONTROLLERS + "pulls/",),

@@ -14,6 +14,7 @@
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/views/expiry.h"
+#include "orca-apiserver/views/repository_view.h"
 #include "orca-apiserver/views/role_view.h"
 #include "orca-apiserver/views/status_view.h"
 
@@ -98,6 +99,24 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
   }
 }
 
+static void look_at_repositories(const struct search *s) {
+  struct api_records all = api_records(s->cache, API_REPOSITORIES);
+  for (const Model__RepositoryLink *link; (link = api_next(&all));) {
+    const Model__RepositoryStatus *status = repository_status(link);
+    if (link->preview_of)
+      continue;
+
+    if (*PB_STR(status->fetch_error))
+      report(s, "repository-unreachable", link->project, "repository", 10 * MINUTE_MS, "the repository of %s cannot be fetched: %s", link->project,
+             status->fetch_error);
+    if (repository_commit_is_stuck(link)) {
+      char name[SHORT_COMMIT + 1];
+      snprintf(name, sizeof name, "%s", PB_STR(status->commit));
+      report(s, "commit-not-deployed", link->project, name, 0, "commit %s of %s was not deployed: %s", name, link->project, PB_STR(status->message));
+    }
+  }
+}
+
 static void look_at_volumes(const struct search *s) {
   struct api_records all = api_records(s->cache, API_VOLUMES);
   char name[VOLUME_NAME_MAX + MEMBER_SLOT_MAX], id[VOLUME_ID_MAX];
@@ -166,6 +185,7 @@ void alert_conditions(const struct api_cache *cache, const struct api_stats *sta
   look_at_nodes(&s); /* first: the number of alerts is limited, and these explain the others */
   look_at_services(&s, stats);
   look_at_volumes(&s);
+  look_at_repositories(&s);
   look_at_standby_copies(&s);
   look_at_certificates(&s);
   look_at_backups_of_jobs(&s);

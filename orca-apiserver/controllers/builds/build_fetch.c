@@ -77,6 +77,8 @@ json_t *build_fetch_request(const struct controller_context *ctx, const Model__S
       !(request = json_pack("{s:o}", "build", task_new(ctx->cache, spec, record, home, buf_str(&key)))))
     err_set(err, ERR_MEMORY, "not enough memory for a build");
   buf_wipe(&key);
+  if (request && record && record->spec)
+    json_object_set_new(json_object_get(request, "build"), "commit", json_string(PB_STR(record->commit)));
   if (request && add_submodule_key(ctx, spec, json_object_get(request, "build"), err) < 0) {
     json_decref(request);
     return NULL;

@@ -11,6 +11,7 @@
 #include "common/alloc.h"
 #include "common/application/application.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/context/context_filter.h"
 #include "common/crypto/crypto.h"
 #include "common/image_ref.h"
@@ -131,7 +132,8 @@ static void report_status(struct build_run *run, const char *state, const char *
   const Model__Preview *preview = preview_get(run->ctx->cache, run->project, NULL); /* of a pull request: the token is for that repository */
   char context[160];
   snprintf(context, sizeof context, "orca/%s/%s", run->project, run->name);
-  status_report_send(&run->all->statuses, &(struct status_report){.repo = preview && *PB_STR(preview->repo) ? preview->repo : run->repo,
+  status_report_send(&run->all->statuses, &(struct status_report){.project = run->project,
+                                                                  .repo = preview && *PB_STR(preview->repo) ? preview->repo : run->repo,
                                                                   .commit = PB_STR(run->record->commit),
                                                                   .context = context,
                                                                   .state = state,
@@ -328,7 +330,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
     run->record = build_record_new(run->ctx->cache, spec, "git", controller_now_ms(run->ctx));
     run->new = true;
   }
-  if (run->record) {
+  if (run->record && !run->spec) { /* else the record already has its commit */
     api_set_text(&run->record->commit, json_text(answer, "commit"));
     api_set_text(&run->record->subject, json_text(answer, "subject"));
     api_set_text(&run->record->known_hosts, json_text(answer, "known_hosts"));
@@ -348,7 +350,11 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
 
 int build_run_fetch(struct build_runs *all, const Model__ServiceSpec *spec, const Model__Build *record, struct err *err) {
   struct build_run *run = run_new(all, spec, record);
-  run->context = build_file_new(err);
+  if (run->record)
+    run->spec = TAKE(run->record->spec);
+
+  AUTO_FREE int *pack = run->spec ? api_smap_take(&all->packs, run->project) : NULL;
+  run->context = pack ? *pack : build_file_new(err);
   json_t *request = run->context < 0 ? NULL : build_fetch_request(all->ctx, spec, record, err);
   run->fetch = request ? git_task_start_with_file(all->ctx->loop, request, run->context, on_fetched, run, err) : NULL;
   if (run->fetch)
@@ -417,7 +423,7 @@ static void follow_prerequisites(struct build_run *run, const Model__ServiceSpec
 
 void build_runs_follow_prerequisites(struct build_runs *all) {
   for (struct build_run *run = all->list; run; run = run->next) /* new runs come before this one, and none ends in here */
-    if (run->stage == WAITING && !run->upload.bytes && spec_of(run))
+    if (run->stage == WAITING && !run->upload.bytes && !run->spec && spec_of(run))
       follow_prerequisites(run, spec_of(run));
     else
       run->blocked = false;
@@ -668,8 +674,21 @@ size_t build_runs_count(const struct build_runs *all, const Model__ServiceSpec *
   return count;
 }
 
+static void close_pack(void *pack) {
+  if (pack)
+    close(*(int *)pack);
+  free(pack);
+}
+
+void build_runs_offer_pack(struct build_runs *all, const char *project, int pack) {
+  close_pack(api_smap_take(&all->packs, project));
+  if (pack >= 0)
+    *(int *)api_smap_record(&all->packs, project, sizeof pack) = pack;
+}
+
 void build_runs_close(struct build_runs *all) {
   status_reports_close(&all->statuses);
+  api_smap_clear(&all->packs, close_pack);
   while (all->list) {
     struct build_run *run = all->list;
     all->list = run->next;

@@ -78,7 +78,7 @@ static bool put_record(struct builds *b, const struct api_smap_entry *entry, boo
 /* A waiting build first gets the name of the master that leads it, then that master starts it. */
 static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   const Model__Build *build = API_MSG(entry, Model__Build);
-  const Model__ServiceSpec *spec = build_spec(b->ctx->cache, build->project, build->service);
+  const Model__ServiceSpec *spec = build->spec ? build->spec : build_spec(b->ctx->cache, build->project, build->service);
   struct err err;
   if (build->state != MODEL__BUILD_STATE__BUILD_QUEUED || *PB_STR(build->master) || !controller_leads(b->ctx))
     return false;
@@ -179,6 +179,14 @@ int builds_take(const struct controller_set *set, const Model__ServiceSpec *spec
   }
   close(archive);
   return size > 0 ? err_set(err, ERR_NOT_FOUND, "the service was removed") : err_set(err, ERR_IO, "failed to read the build context");
+}
+
+void builds_offer_pack(const struct controller_set *set, const char *project, int pack) {
+  struct builds *b = controllers_find(set, &builds_controller);
+  if (b)
+    build_runs_offer_pack(&b->runs, project, pack);
+  else if (pack >= 0)
+    close(pack);
 }
 
 const char *builds_find_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *sources, int64_t now_ms) {

@@ -6,21 +6,22 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
-#include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/preview_request.h"
+#include "orca-apiserver/deploy/previews/preview_body.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/deploy_records.h"
-#include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/preview_view.h"
@@ -89,59 +90,36 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
     controller_run_within(&p->controller, SOON);
 }
 
-/* Appends the preview's copy of the spec to "services" or "jobs", and the jobs that it waits for. seen: the names of those that are there. */
-static void add_spec(const struct api_cache *cache, const Model__Preview *preview, const Model__ServiceSpec *first, struct api_smap *seen,
-                     const struct api_smap *servers, json_t *body) {
-  const Model__ServiceSpec **left = NULL;
-  size_t count = 0, size = 0;
-  ARRAY_PUSH(left, count, size) = first;
-  while (count) {
-    const Model__ServiceSpec *from = left[--count];
-    Model__ServiceSpec *spec = preview_spec(from, preview);
-    preview_deny_servers(spec, from->preview, servers);
-    json_array_append_new(json_object_get(body, from->job ? "jobs" : "services"), spec_service_to_json(spec));
-    pb_free(spec);
-    for (size_t i = 0; spec_dependency(from, i); i++) {
-      const Model__Job *job = api_job_referenced(cache, preview->from, spec_dependency(from, i));
-      const Model__Revision *r =
-          job && strcmp(job->project, preview->from) == 0 ? api_cache_revision(cache, job->project, job->name, job->revision) : NULL;
-      if (!r || !r->spec || api_smap_has(seen, job->name))
-        continue;
-      api_smap_slot(seen, job->name);
-      ARRAY_PUSH(left, count, size) = r->spec;
-    }
-  }
-  free(left);
-}
+/* The controller of repositories then deploys the branch, with copies of the project's other services. */
+static void link_branch(struct previews *p, const Model__Preview *preview, const Model__RepositoryLink *origin) {
+  uint64_t mod;
+  AUTO_PB Model__RepositoryLink *link = api_copy_or_new(repository_link_get(p->ctx->cache, preview->name, &mod), &model__repository_link__descriptor);
+  api_set_text(&link->project, preview->name);
+  api_set_text(&link->preview_of, preview->from);
+  api_set_text(&link->repo, origin->repo);
+  api_set_text(&link->branch, preview->branch);
+  repository_link_configure(link, PB_STR(preview->by), controller_now_ms(p->ctx));
 
-static json_t *body_of(const struct previews *p, const Model__Preview *preview, struct err *err) {
-  if (preview_check_env_files(p->ctx->cache, preview, err) < 0)
-    return NULL;
+  Model__Preview changed = *preview;
+  PB_SET(&changed, state, MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED);
 
-  struct api_smap servers = {0};
-  if (preview_find_servers(p->ctx->cache, p->ctx->keyring, preview->from, &servers, err) < 0) {
-    api_smap_clear(&servers, NULL);
-    return NULL;
-  }
-
-  const struct api_cache *cache = p->ctx->cache;
-  struct api_records all = api_records(cache, API_SERVICES);
-  struct api_smap jobs = {0};
-  json_t *body = json_pack("{s:[], s:[]}", "services", "jobs");
-  for (const Model__Service *s; (s = api_next(&all));) {
-    const Model__Revision *r = api_cache_revision(cache, s->project, s->name, s->revision);
-    if (strcmp(s->project, preview->from) == 0 && !s->stopped && !s->leaving && r && r->spec)
-      add_spec(cache, preview, r->spec, &jobs, &servers, body);
-  }
-  api_smap_clear(&jobs, NULL);
-  api_smap_clear(&servers, NULL);
-  return body;
+  struct storec_txn *txn = storec_txn_new();
+  api_put(txn, API_REPOSITORIES, link->project, mod, &link->base);
+  put(p, &changed, txn);
+  controller_commit(&p->controller, txn);
 }
 
 static void deploy(struct previews *p, const Model__Preview *preview) {
   static const char *const query[] = {NULL};
+  const Model__RepositoryLink *origin = repository_link_get(p->ctx->cache, preview->from, NULL);
+  if (*PB_STR(preview->branch) && repository_link_matches(origin, preview->repo)) {
+    link_branch(p, preview, origin);
+    return;
+  }
+
   struct err err;
-  json_t *body = body_of(p, preview, &err);
+  AUTO_FREE const Model__ServiceSpec **sources = preview_active_specs(p->ctx->cache, preview->from);
+  json_t *body = preview_body(p->ctx->cache, p->ctx->keyring, preview, sources, &err);
   if (!body) {
     store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
     return;
@@ -213,6 +191,8 @@ static void forget(struct previews *p, const Model__Preview *preview) {
   deploys_forget_project(p->ctx->cache, preview->name, txn);
   key_named(key, KEY_PREVIEWS, preview->name);
   storec_delete(txn, key);
+  key_named(key, KEY_REPOSITORIES, preview->name);
+  storec_delete(txn, key);
   key_named(key, KEY_PROJECTS, preview->name);
   storec_delete(txn, key);
   writer_service_event(p->ctx->writer, txn, NULL, "preview.removed", preview->name, "", "removed with its secrets and volumes");
@@ -258,7 +238,8 @@ static bool report(struct previews *p, const Model__Preview *preview) {
   snprintf(reported, sizeof reported, "%.100s %s", preview->commit, state.word);
   if (strcmp(reported, PB_STR(preview->reported)) == 0)
     return false;
-  status_report_send(&p->statuses, &(struct status_report){.repo = preview->repo,
+  status_report_send(&p->statuses, &(struct status_report){.project = preview->name,
+                                                           .repo = preview->repo,
                                                            .commit = preview->commit,
                                                            .context = "orca/preview",
                                                            .state = state.word,

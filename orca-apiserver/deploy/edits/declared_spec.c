@@ -33,6 +33,11 @@ struct declared declared_find(const struct api_cache *cache, const char *project
   return found;
 }
 
+struct declared declared_of_same_kind(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct declared found = declared_find(cache, spec->project, spec->name);
+  return !found.job == !spec->job ? found : (struct declared){0};
+}
+
 json_t *declared_json(const Model__ServiceSpec *spec, const Model__Service *service) {
   const Model__ServiceSpec declared = spec_with_declared_replicas(spec, service);
   return allocated(spec_service_to_json(&declared));

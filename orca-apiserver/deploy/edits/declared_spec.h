@@ -17,6 +17,8 @@ struct declared {
 };
 
 struct declared declared_find(const struct api_cache *cache, const char *project, const char *name);
+/* Finds what the spec replaces. A job that takes the name of a service, or the reverse, replaces nothing. */
+struct declared declared_of_same_kind(const struct api_cache *cache, const Model__ServiceSpec *spec);
 
 /* service: NULL for a job. The caller decrefs the results. */
 json_t *declared_json(const Model__ServiceSpec *spec, const Model__Service *service);

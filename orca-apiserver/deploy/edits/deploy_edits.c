@@ -6,13 +6,12 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
-#include "common/spec/edits/spec_fields.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
+#include "orca-apiserver/deploy/edits/kept_edits.h"
 #include "orca-apiserver/deploy/edits/unset_variables.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 
-#define REMEDY "review them with `orcactl drift`, and change the file or discard them with `orcactl deploy --overwrite`"
 #define WRITES_MAX 200 /* events and records in one transaction; the next deploy writes the remaining records */
 
 struct edited_spec {
@@ -31,6 +30,10 @@ static struct author author_of(struct api_request *request) {
   } else if (request->by_git) {
     author.kind = AUTHOR_FILE;
     source = "the infra repository";
+  } else if (*request->by_repository) {
+    author.kind = AUTHOR_FILE;
+    author.from_repository = true;
+    source = "the application's repository";
   } else if (*PB_STR(request->source)) {
     author.kind = AUTHOR_FILE;
     source = request->source;
@@ -74,49 +77,13 @@ static void swap_specs(Model__ServiceSpec *a, Model__ServiceSpec *b) {
   *b = first;
 }
 
-/* A job that takes the name of a service, or the reverse, inherits nothing. */
-static struct declared find_same_kind(const struct api_cache *cache, const Model__ServiceSpec *spec) {
-  struct declared found = declared_find(cache, spec->project, spec->name);
-  return !found.job == !spec->job ? found : (struct declared){0};
-}
+static int merge_spec(const struct deploy_edits *edits, Model__ServiceSpec *spec, struct edited_spec *edited, struct err *err) {
+  edited->kept = allocated(json_object());
+  if (kept_edits_apply(edits->cache, spec, edits->author.from_repository, edited->kept, &edited->sent, err) < 0)
+    return -1;
 
-static json_t *find_kept(const Model__FieldOrigins *origins, const json_t *file, const json_t *cluster) {
-  AUTO_JSON json_t *file_fields = spec_fields(file);
-  AUTO_JSON json_t *cluster_fields = spec_fields(cluster);
-  AUTO_JSON json_t *changed = spec_fields_changed(cluster_fields, file_fields);
-
-  json_t *kept = allocated(json_object());
-  json_each(name, changed) {
-    const Model__FieldOrigin *origin = field_origin(origins, cluster_fields, json_as_text(name));
-    if (origin && origin->edit && field_origin_replaced(origin, file_fields))
-      json_object_set_new(kept, json_as_text(name), json_true());
-  }
-  return kept;
-}
-
-static int merge_spec(const struct api_cache *cache, Model__ServiceSpec *spec, struct edited_spec *edited, struct err *err) {
-  struct declared current = find_same_kind(cache, spec);
-  if (!current.spec || !field_origins_have_edits(current.origins))
-    return 0;
-
-  /* Keeping an edit that was rolled back would make every later deploy fail. */
-  AUTO_JSON json_t *cluster = declared_json(current.fallback ? current.fallback : current.spec, current.service);
-  AUTO_JSON json_t *file = allocated(spec_service_to_json(spec));
-  edited->kept = find_kept(current.origins, file, cluster);
-  if (!json_object_size(edited->kept))
-    return 0;
-
-  AUTO_JSON json_t *body = allocated(json_pack("{s:[o]}", spec->job ? "jobs" : "services", spec_fields_merge(file, cluster, edited->kept)));
-  AUTO(spec_set_free) struct spec_set merged = {0};
-  AUTO(spec_faults_free) struct spec_faults faults = {0};
-  if (spec_set_from_json(body, &merged, &faults) < 0) {
-    const char *key = strchr(faults.list[0].path, '.');
-    return err_set(err, ERR_UNPROCESSABLE, "%s/%s: the file conflicts with edits in the web UI (%s: %s): " REMEDY, spec->project, spec->name,
-                   key ? key + 1 : spec->name, faults.list[0].message);
-  }
-
-  edited->sent = TAKE(merged.services[0]);
-  swap_specs(spec, edited->sent);
+  if (edited->sent)
+    swap_specs(spec, edited->sent);
   return 0;
 }
 
@@ -130,7 +97,7 @@ int deploy_edits_merge(struct deploy_edits *edits, struct err *err) {
       swap_specs(edits->set->services[i], edited->sent);
     clear_spec(edited);
 
-    if (keeps_edits(&edits->author) && merge_spec(edits->cache, edits->set->services[i], edited, err) < 0)
+    if (keeps_edits(&edits->author) && merge_spec(edits, edits->set->services[i], edited, err) < 0)
       return -1;
   }
   return 0;
@@ -143,7 +110,8 @@ void deploy_edits_explain(const struct deploy_edits *edits, struct spec_faults *
       continue;
 
     AUTO_FREE char *id = xasprintf("%s/%s", sent->project, sent->name);
-    spec_fault_add(faults, "", 0, 0, id, "was checked together with its edits in the web UI: if they are the cause, " REMEDY);
+    spec_fault_add(faults, "", 0, 0, id, "was checked together with its edits in the web UI: if they are the cause, %s",
+                   kept_edits_remedy(edits->author.from_repository));
   }
 }
 
@@ -190,7 +158,7 @@ static const Model__FieldOrigins *origins_before_removal(const struct api_cache 
 }
 
 static void record_item(const struct deploy_edits *edits, const Model__ServiceSpec *spec, struct edited_spec *edited, struct api_plan_item *item) {
-  struct declared current = find_same_kind(edits->cache, spec);
+  struct declared current = declared_of_same_kind(edits->cache, spec);
   if (item->change == API_CHANGE_NONE && !field_origins_have_edits(current.origins))
     return;
 

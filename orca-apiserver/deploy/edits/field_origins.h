@@ -18,7 +18,8 @@ enum author_kind {
 
 struct author {
   enum author_kind kind;
-  bool overwrite; /* AUTHOR_FILE discards edits */
+  bool overwrite;       /* AUTHOR_FILE discards edits */
+  bool from_repository; /* AUTHOR_FILE deploys an application's repository */
   const char *name;
   char source[200];
 };

@@ -25,6 +25,7 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/operations/database_work.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -479,11 +480,18 @@ static int build_many(struct api_write *w, struct storec_txn *txn, struct err *e
     rc = build_jobs(w, txn, &meant);
   if (rc < 0)
     return -1;
-  if (!m->all && !meant && !m->done.count)
+
+  /* Otherwise the next push would create the project again. */
+  uint64_t mod;
+  bool disconnects = m->purge && repository_link_get(&w->api->cache, m->project, &mod) && in_scope(w, m->project);
+  if (disconnects)
+    api_put(txn, API_REPOSITORIES, m->project, mod, NULL);
+
+  if (!m->all && !meant && !m->done.count && !disconnects)
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->project);
   if (m->purge)
     api_files_sweep(&w->api->cache, NULL, txn);
-  return rc == 2 ? 2 : m->part.count || m->done.count ? 0 : 1;
+  return rc == 2 ? 2 : m->part.count || m->done.count || disconnects ? 0 : 1;
 }
 
 static void answer_many(struct api_write *w) {

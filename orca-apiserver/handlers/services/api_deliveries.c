@@ -38,6 +38,7 @@ struct carried_out {
 static void carried_out_free(void *ctx) {
   struct carried_out *c = ctx;
   buf_free(&c->results);
+  api_smap_clear(&c->delivery.requested, NULL);
   free(c);
 }
 
@@ -54,6 +55,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   c->results.len = c->stored.results_len;
   c->failed = c->stored.failed;
   c->delivery.fetches = c->stored.fetches;
+  api_smap_clear(&c->delivery.requested, NULL);
 
   size_t end = MIN(c->stored.count + BATCH, c->count);
   for (size_t i = c->stored.count; i < end; i++) {

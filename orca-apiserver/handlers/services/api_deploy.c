@@ -41,6 +41,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/streams/deploy_progress.h"
 #include "orca-apiserver/views/deploy_result.h"
 
@@ -82,6 +83,11 @@ static void deploy_free(void *ctx) {
 static bool came_from_git(void *arg, const char *project, const char *name) {
   const struct deploy *d = arg;
   return git_state_removes(git_state(d->edits.cache, NULL), project, name);
+}
+
+static bool came_from_repository(void *arg, const char *project, const char *name) {
+  const struct deploy *d = arg;
+  return strcmp(project, d->request->by_repository) == 0 && repository_owns(repository_link_get(d->edits.cache, project, NULL), name);
 }
 
 static bool is_protected(void *arg, const char *project, const char *name) {
@@ -174,6 +180,8 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
                                      .now_ms = api_now_ms(r->api),
                                      .may_prune = r->by_git ? came_from_git : NULL,
                                      .arg = d};
+  if (*r->by_repository)
+    options.may_prune = came_from_repository;
   if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0) {
     deploy_edits_explain(&d->edits, faults);
     return -1;
@@ -242,6 +250,12 @@ static void begin_part(struct api_write *w, const struct api_plan *plan, struct 
   PB_SET(p->record, atomic, d->atomic);
   api_set_text(&p->record->commit, git ? git->commit : NULL);
   api_set_text(&p->record->subject, git ? git->subject : NULL);
+
+  const Model__RepositoryLink *link = repository_link_get(cache, w->request->by_repository, NULL);
+  if (link) {
+    api_set_text(&p->record->commit, repository_status(link)->commit);
+    api_set_text(&p->record->subject, repository_status(link)->subject);
+  }
 }
 
 /* The deploy also waits for the services that it leaves unchanged, if they have not settled. */
@@ -293,6 +307,10 @@ static void write_leaving(const struct api_cache *cache, const struct api_plan *
   api_json_array_end(json);
 }
 
+static const char *removal_reason(const struct api_write *w) {
+  return *w->request->by_repository ? "no longer in the repository" : "no longer in the infra directory";
+}
+
 static void put_removal(struct api_write *w, const struct api_plan *plan, const struct api_plan_item *item, struct part *p, struct storec_txn *txn) {
   const struct api_cache *cache = &w->api->cache;
   const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
@@ -300,14 +318,13 @@ static void put_removal(struct api_write *w, const struct api_plan *plan, const 
   deploy_add_service(p->record, cache, api_change_text(item->change), service, NULL);
 
   enum removal_mode mode = p->record->atomic && !service->leaving ? REMOVAL_RESTORABLE : REMOVAL_NOW;
-  removal_put(&w->api->writer, service, item->service_mod, waits ? REMOVAL_LATER : mode, w->began_ms, w->request->who.name,
-              "no longer in the infra directory", txn);
+  removal_put(&w->api->writer, service, item->service_mod, waits ? REMOVAL_LATER : mode, w->began_ms, w->request->who.name, removal_reason(w), txn);
 }
 
 static void put_job(struct api_write *w, const struct api_plan_item *item, struct storec_txn *txn) {
   api_plan_put_job(&w->api->cache, item, txn);
   if (item->change == API_CHANGE_REMOVE)
-    api_service_event(w->api, txn, w->request, "job.removed", item->project, item->name, "no longer in the infra directory");
+    api_service_event(w->api, txn, w->request, "job.removed", item->project, item->name, "%s", removal_reason(w));
   else if (item->change == API_CHANGE_RETRY)
     api_service_event(w->api, txn, w->request, "job.deployed", item->project, item->name, "retrying revision %" PRIu64 "", item->job->revision);
   else if (!item->revision)
@@ -689,7 +706,8 @@ static void on_paths_found(void *arg, Model__HostPaths *result) {
   d->host_paths = result;
 
   /* `orcactl plan` and `drift` list conflicts themselves, and still need the plan. */
-  bool is_local_plan = d->edits.author.kind == AUTHOR_FILE && !d->request->by_git && api_request_flag(d->request, "dry_run");
+  bool is_push = d->request->by_git || *d->request->by_repository;
+  bool is_local_plan = d->edits.author.kind == AUTHOR_FILE && !is_push && api_request_flag(d->request, "dry_run");
   if (is_local_plan || api_request_flag(d->request, "synced"))
     api_rebuilt_find(d->request->api, &d->set, continue_deploy, d);
   else

@@ -24,6 +24,7 @@
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/operation_view.h"
 #include "orca-apiserver/views/recovery_health.h"
+#include "orca-apiserver/views/repository_view.h"
 #include "orca-apiserver/views/status_view.h"
 #include "orca-apiserver/views/volume_view.h"
 
@@ -132,6 +133,7 @@ void api_get_status(struct api_request *r) {
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);
   if (!limited)
     recovery_health_summary(&h, cache);
+  repositories_health(&h, cache, &r->who);
   operations_health_summary(&h, cache, &r->who, api_now_ms(r->api));
   backup_health_summary(&h, cache, api_now_ms(r->api), limited ? api_request_sees : NULL, r);
   summary_json(r->api, &h, &json);

@@ -14,6 +14,7 @@
 #include "orca-apiserver/git/webhooks.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/feature_levels.h"
 
 static void webhook_json(const Model__Webhook *hook, const char *key, struct api_json *json) {
   char service[WEBHOOK_TARGET_MAX];
@@ -23,6 +24,8 @@ static void webhook_json(const Model__Webhook *hook, const char *key, struct api
   api_json_str(json, "repo", PB_STR(hook->repo));
   api_json_str(json, "service", service);
   api_json_bool(json, "infra", hook->infra);
+  api_json_bool(json, "whole_project", hook->whole_project);
+  api_json_str(json, "project", hook->infra ? NULL : PB_STR(hook->project));
   api_json_str(json, "previews", hook->previews ? PB_STR(hook->project) : NULL);
   api_json_str(json, "branch", *PB_STR(hook->branch) ? hook->branch : NULL);
   api_json_time(json, "created", hook->created_ms);
@@ -124,17 +127,31 @@ static void read_keys(json_t *body, struct making *m, struct spec_faults *faults
   const char *key;
   json_t *value;
   json_object_foreach(body, key, value) {
-    bool is_text = false, is_flag = strcmp(key, "infra") == 0 || strcmp(key, "new_secret") == 0;
+    bool is_text = false, is_flag = strcmp(key, "infra") == 0 || strcmp(key, "new_secret") == 0 || strcmp(key, "whole_project") == 0;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
       is_text |= strcmp(key, texts[i]) == 0;
     if (!is_text && !is_flag)
       api_fault(faults, pb_utf8_valid(key, strlen(key)) ? key : "?",
-                "unknown key: expected repo, service_name, project, branch, infra, previews, secret or new_secret");
+                "unknown key: expected repo, service_name, project, branch, infra, previews, whole_project, secret or new_secret");
     else if (is_flag ? !json_is_boolean(value) : !json_is_string(value))
       api_fault(faults, key, is_flag ? "must be true or false" : "must be a string");
     else if (is_text)
       read_text(m, key, json_string_value(value), faults);
   }
+}
+
+static void read_whole_project(struct api_request *r, struct making *m, struct spec_faults *faults) {
+  const char *project = json_text(r->json, "project");
+  PB_SET(m->sent, whole_project, 1);
+
+  if (*json_text(r->json, "service_name") || m->sent->infra)
+    api_fault(faults, "whole_project", "cannot be combined with service_name or infra");
+  else if (!spec_name_valid(project))
+    api_fault(faults, "project", "must be the project that a push deploys");
+  else if (m->sent->previews && strcmp(m->sent->project, project) != 0)
+    api_fault(faults, "previews", "must be the same as project");
+  else
+    api_set_text(&m->sent->project, project);
 }
 
 static void read_target(struct api_request *r, struct making *m, struct spec_faults *faults) {
@@ -148,6 +165,8 @@ static void read_target(struct api_request *r, struct making *m, struct spec_fau
     m->sent->repo = xstrdup(name);
   if (!m->sent->repo && (m->is_new || infra))
     api_fault(faults, "repo", infra ? "is required unless [git] repo is set in cluster.toml" : "is missing");
+  else if (json_flag(r->json, "whole_project"))
+    read_whole_project(r, m, faults);
   else if (!m->is_new && (*service && !names_infra) + infra + (m->sent->previews != 0) > 1)
     api_fault(faults, "service_name", "service_name, previews and infra are mutually exclusive");
   else if (infra || m->sent->previews)
@@ -161,7 +180,7 @@ static void read_target(struct api_request *r, struct making *m, struct spec_fau
 static void read_body(struct api_request *r, struct making *m, struct spec_faults *faults) {
   m->made_secret = json_flag(r->json, "new_secret");
   m->has_target = m->is_new || json_object_get(r->json, "service_name") || json_object_get(r->json, "project") ||
-                  json_object_get(r->json, "previews") || json_object_get(r->json, "infra");
+                  json_object_get(r->json, "previews") || json_object_get(r->json, "infra") || json_object_get(r->json, "whole_project");
   read_keys(r->json, m, faults);
   if (!faults->count && m->has_target)
     read_target(r, m, faults);
@@ -171,19 +190,33 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     api_fault(faults, "secret", "is required to verify delivery signatures");
 }
 
+/* A name that does not exist is reported as a missing service. */
+static int find_target(struct api_request *r, struct api_subject *ret, struct err *err) {
+  if (api_find_subject(r, ret, err) == 0)
+    return 0;
+
+  if (err->code == ERR_NOT_FOUND)
+    api_find_service_err(r, NULL, err);
+  return -1;
+}
+
 static int set_target(struct api_write *w, const Model__Webhook *sent, Model__Webhook *hook, struct err *err) {
-  const Model__Service *s = sent->infra || sent->previews ? NULL : api_find_service_err(w->request, NULL, err);
-  if (!s && !sent->infra && !sent->previews)
+  bool names_project = sent->previews || sent->whole_project;
+  struct api_subject subject = {.project = names_project ? sent->project : "", .name = ""};
+  if (!sent->infra && !names_project && find_target(w->request, &subject, err) < 0)
     return -1;
-  if (sent->previews && !api_auth_sees(&w->api->cache, &w->request->who, sent->project))
+  if (names_project && !api_auth_sees(&w->api->cache, &w->request->who, sent->project))
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", sent->project);
+  if ((sent->whole_project || subject.job) && !masters_have_feature_level(&w->api->cache, FEATURE_LEVEL_APPLICATIONS))
+    return err_set(err, ERR_UNPROCESSABLE, "a master runs an earlier release, which has no webhooks for projects or jobs: finish `orcactl update`");
   if (sent->infra && api_auth_is_limited(&w->api->cache, &w->request->who))
     return err_set(err, ERR_DENIED, "token %s is limited to some projects: the infra repository requires a token for all projects",
                    w->request->who.name);
   hook->has_infra = hook->infra = sent->infra;
   hook->has_previews = hook->previews = sent->previews;
-  api_set_text(&hook->project, sent->previews ? sent->project : s ? s->project : "");
-  api_set_text(&hook->service, s ? s->name : "");
+  hook->has_whole_project = hook->whole_project = sent->whole_project;
+  api_set_text(&hook->project, subject.project);
+  api_set_text(&hook->service, subject.name);
   return 0;
 }
 
@@ -207,7 +240,7 @@ static int put_webhook(struct api_write *w, const Model__Webhook *old, uint64_t 
     return -1;
   api_put(txn, API_WEBHOOKS, m->id, mod, &hook->base);
   api_service_event(w->api, txn, w->request, old ? "webhook.changed" : "webhook.created", PB_STR(hook->project), PB_STR(hook->service),
-                    hook->previews ? "pull requests in %s create previews%s" : "pushes to %s trigger a deploy%s", hook->repo,
+                    hook->previews && !hook->whole_project ? "pull requests in %s create previews%s" : "pushes to %s trigger a deploy%s", hook->repo,
                     old && m->secret.len ? "; the secret was changed" : "");
   return 0;
 }

@@ -78,7 +78,7 @@ static int fetch(const json_t *request, unsigned commits, struct err *err) {
   char ref[REF_MAX], refs[REF_MAX + 32];
   struct buf output = BUF_INIT(TEXT_MAX);
   ref_of(request, ref);
-  snprintf(refs, sizeof refs, "+%s:" REF, ref);
+  snprintf(refs, sizeof refs, "+%.511s:" REF, *json_text(request, "commit") ? json_text(request, "commit") : ref);
   int rc = git_fetch(json_text(request, "repo"), refs, commits, &output, err);
   if (rc > 0)
     rc = git_explain(json_text(request, "repo"), json_text(request, "branch"), &output, err);

@@ -12,7 +12,8 @@
 
 #define GIT_COMMIT_MAX 80
 
-/* request: {"repo", "branch", "key", "known_hosts"}. Fetches the newest `commits` commits; adds "commit" and "known_hosts" to the answer. */
+/* request: {"repo", "branch", "key", "known_hosts"}. Fetches the newest `commits` commits; adds "commit" and "known_hosts" to the answer.
+ * If the request has "commit", that commit replaces the branch's head. */
 int branch_fetch(const json_t *request, unsigned commits, json_t *answer, char commit[GIT_COMMIT_MAX], struct err *err);
 /* Asks the host without fetching. 1: `commit` is the branch's newest, and the answer has the same as after a fetch. 0: it is not, or is "". */
 int branch_is_at(const json_t *request, const char *commit, json_t *answer, struct err *err);

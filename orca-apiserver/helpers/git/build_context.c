@@ -12,6 +12,7 @@
 #include "common/json.h"
 #include "orca-apiserver/helpers/git/branch.h"
 #include "orca-apiserver/helpers/git/checkout.h"
+#include "orca-apiserver/helpers/git/commit_pack.h"
 #include "orca-apiserver/helpers/git/git.h"
 #include "orca-apiserver/helpers/git/links.h"
 #include "orca-apiserver/helpers/git/watched_files.h"
@@ -61,7 +62,8 @@ static int read_context(const json_t *request, json_t *answer, struct err *err) 
   int unchanged = branch_is_at(request, json_text(request, "last"), answer, err);
   if (unchanged)
     return unchanged < 0 ? -1 : 0;
-  if (branch_fetch(request, 1, answer, commit, err) < 0)
+  int restored = commit_pack_restore(request, HELPER_FIRST_FILE, answer, commit, err);
+  if (restored < 0 || (!restored && branch_fetch(request, 1, answer, commit, err) < 0))
     return -1;
   if (strcmp(commit, json_text(request, "last")) == 0)
     return 0;

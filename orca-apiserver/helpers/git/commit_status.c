@@ -19,7 +19,7 @@ int commit_status_url(const char *host, const char *repo, const char *commit, ch
   char web[GIT_NAME_MAX], name[GIT_NAME_MAX], escaped[3 * GIT_NAME_MAX];
   int n = COMMIT_STATUS_URL_MAX;
   if (!git_address_web(repo, web) || !git_address_name(repo, name))
-    return err_set(err, ERR_INVALID, "[git] repo must include a host and a repository name");
+    return err_set(err, ERR_INVALID, "the repository URL must include a host and a repository name");
   if (strcmp(host, "gitlab") == 0 && http_escape(name, escaped, sizeof escaped) == 0)
     n = snprintf(out, COMMIT_STATUS_URL_MAX, "%s/api/v4/projects/%s/statuses/%s", web, escaped, commit);
   else if (strcmp(host, "gitea") == 0)
@@ -28,7 +28,7 @@ int commit_status_url(const char *host, const char *repo, const char *commit, ch
     n = snprintf(out, COMMIT_STATUS_URL_MAX, "https://api.github.com/repos/%s/statuses/%s", name, commit);
   else if (strcmp(host, "github") == 0)
     n = snprintf(out, COMMIT_STATUS_URL_MAX, "%s/api/v3/repos/%s/statuses/%s", web, name, commit);
-  return n < COMMIT_STATUS_URL_MAX ? 0 : err_set(err, ERR_INVALID, "[git] repo is too long");
+  return n < COMMIT_STATUS_URL_MAX ? 0 : err_set(err, ERR_INVALID, "the repository URL is too long");
 }
 
 const char *commit_status_state(const char *host, const char *state) {
@@ -76,7 +76,7 @@ static int send_status(CURL *curl, const char *url, const char *body, struct cur
   if (rc != CURLE_OK)
     return err_set(err, ERR_UNAVAILABLE, "%.200s: %.200s", url, *why ? why : curl_easy_strerror(rc));
   if (status == 401 || status == 403 || status == 404)
-    return err_set(err, ERR_DENIED, "%.200s: %ld: check that [git] status_token has permission to set commit statuses", url, status);
+    return err_set(err, ERR_DENIED, "%.200s: %ld: check that the status token has permission to set commit statuses", url, status);
   return status / 100 == 2 || in_progress ? 0 : err_set(err, ERR_UNAVAILABLE, "%.200s: %ld", url, status);
 }
 

@@ -53,7 +53,7 @@ static const char *from_environment(const char *name) {
   return json_string_value(json_object_get(environment, name));
 }
 
-static void list_faults(const struct spec_faults *faults, json_t *answer) {
+void answer_add_faults(const struct spec_faults *faults, json_t *answer) {
   json_t *list = json_array();
   for (size_t i = 0; i < faults->count && i < FAULTS_LISTED; i++) {
     struct buf text = BUF_INIT(TEXT_MAX);
@@ -156,7 +156,7 @@ static int read_deploy(const json_t *request, json_t *answer, struct err *err) {
     json_object_set_new(answer, "deploy", deploy);
   if (encrypted)
     json_object_set_new(answer, "encrypted", encrypted);
-  list_faults(&faults, answer);
+  answer_add_faults(&faults, answer);
   sum_up_notes(set.notes, answer);
   buf_free(&unread);
   spec_faults_free(&faults);

@@ -8,7 +8,9 @@
  *            {"tags": {"registry", "path", "username", "password"}}: list the tags of an image
  *            {"module": {"image", "username", "password"}}: fetch a WebAssembly module from a registry
  *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last", "fork", "submodules", "watch", "watched"}}:
- * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched"
+ * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched". With "commit", that
+ * commit is built, and descriptor 3 may already contain its pack
+ *            {"application": {...}}: read the services of an application's repository; see app_repo.h
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service
  *              For If-Match also "base", the cluster's spec; "deployed", the commit that the cluster has; "environment" and "env"
  *            {"addition": {"home", "repo", "branch", "key", "known_hosts", "project", "author", "message", "environment", "env", "files", "compose",
@@ -28,6 +30,7 @@
 
 #include "common/buf.h"
 #include "common/packages/version.h"
+#include "orca-apiserver/helpers/git/app_repo.h"
 #include "orca-apiserver/helpers/git/build_context.h"
 #include "orca-apiserver/helpers/git/commit_status.h"
 #include "orca-apiserver/helpers/git/encrypted_secrets.h"
@@ -83,18 +86,19 @@ int main(int argc, char **argv) {
                *encrypted = json_object_get(request, "decrypt"), *module = json_object_get(request, "module"),
                *build = json_object_get(request, "build"), *change = json_object_get(request, "change"),
                *addition = json_object_get(request, "addition"), *target = json_object_get(request, "target"),
-               *outline = json_object_get(request, "outline");
-  json_t *answer = !request    ? json_pack("{s:s}", "error", "orca-git received no request")
-                   : status    ? commit_status_post(status)
-                   : tags      ? registry_tags_read(tags)
-                   : module    ? registry_module_read(module)
-                   : build     ? build_context_read(build)
-                   : change    ? service_change_push(change)
-                   : addition  ? service_addition_push(addition)
-                   : outline   ? repo_outline_read(outline)
-                   : target    ? target_change_push(target)
-                   : encrypted ? encrypted_secrets_read(encrypted)
-                               : infra_repo_read(request);
+               *outline = json_object_get(request, "outline"), *application = json_object_get(request, "application");
+  json_t *answer = !request      ? json_pack("{s:s}", "error", "orca-git received no request")
+                   : status      ? commit_status_post(status)
+                   : tags        ? registry_tags_read(tags)
+                   : module      ? registry_module_read(module)
+                   : build       ? build_context_read(build)
+                   : change      ? service_change_push(change)
+                   : addition    ? service_addition_push(addition)
+                   : outline     ? repo_outline_read(outline)
+                   : application ? app_repo_read(application)
+                   : target      ? target_change_push(target)
+                   : encrypted   ? encrypted_secrets_read(encrypted)
+                                 : infra_repo_read(request);
   int rc = answer && json_dumpf(answer, stdout, JSON_COMPACT) == 0 && fflush(stdout) == 0 ? 0 : 1;
   json_decref(answer);
   json_decref(request);

@@ -42,7 +42,7 @@ static int describe_generated(const char *directory, json_t *answer, struct err 
 }
 
 /* The checkout has no links, and the apiserver has checked that `context` stays in it. */
-static int describe(const char *context, json_t *answer, struct err *err) {
+int repo_outline_describe(const char *context, json_t *answer, struct err *err) {
   char *folder = path_join("files", context), *path = path_join(folder, "Dockerfile");
   struct buf text = BUF_INIT(DOCKERFILE_MAX);
   bool has_dockerfile = access(path, F_OK) == 0;
@@ -73,7 +73,7 @@ static int read_outline(json_t *request, json_t *answer, struct err *err) {
   if (branch_fetch(request, 1, answer, commit, err) < 0 || commit_write_files(commit, err) < 0)
     return -1;
   commit_add_subject(commit, answer);
-  return describe(json_text(request, "context"), answer, err);
+  return repo_outline_describe(json_text(request, "context"), answer, err);
 }
 
 json_t *repo_outline_read(const json_t *request) {

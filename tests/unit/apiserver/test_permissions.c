@@ -118,6 +118,15 @@ static const struct {
     {"POST /api/v1/git/deploy", 'a', CLUSTER, "/api/v1/git/deploy", NULL, NULL},
     {"GET /api/v1/git/projects/{name}", 'v', MAKES, "/api/v1/git/projects/shop", NULL, NULL},
     {"POST /api/v1/git/projects/{name}", 'd', MAKES, "/api/v1/git/projects/shop", NULL, NULL},
+    {"GET /api/v1/repositories", 'v', LIST, "/api/v1/repositories", NULL, NULL},
+    {"GET /api/v1/projects/{name}/repository", 'v', NAMED, "/api/v1/projects/shop/repository", NULL, NULL},
+    {"PUT /api/v1/projects/{name}/repository", 'd', NAMED, "/api/v1/projects/shop/repository", NULL, "{\"repo\":\"https://git.test/acme/app\"}"},
+    {"DELETE /api/v1/projects/{name}/repository", 'd', NAMED, "/api/v1/projects/shop/repository", NULL, NULL},
+    {"POST /api/v1/projects/{name}/repository/inspect", 'd', NAMED, "/api/v1/projects/shop/repository/inspect", NULL, NULL},
+    {"POST /api/v1/projects/{name}/repository/sync", 'd', NAMED, "/api/v1/projects/shop/repository/sync", NULL, NULL},
+    {"GET /api/v1/projects/{name}/commit-statuses", 'v', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
+    {"PUT /api/v1/projects/{name}/commit-statuses", 'a', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
+    {"DELETE /api/v1/projects/{name}/commit-statuses", 'a', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
     {"POST /api/v1/git/outline", 'd', MAKES, "/api/v1/git/outline", NULL,
      "{\"project\":\"shop\",\"build\":{\"repo\":\"https://git.invalid/a.git\"}}"},
     {"GET /api/v1/templates", 'v', SAME, "/api/v1/templates", NULL, NULL},
@@ -360,6 +369,10 @@ static void fill(struct world *w) {
   preview.name = TEXT("pr-1");
   preview.from = TEXT("shop");
   put(w, KEY_PREVIEWS "pr-1", &preview.base);
+  Model__RepositoryLink link = MODEL__REPOSITORY_LINK__INIT;
+  link.project = TEXT("shop");
+  link.repo = TEXT("https://git.test/acme/app");
+  put(w, KEY_REPOSITORIES "shop", &link.base);
   put(w, KEY_SECRETS ".git/key.shop", &(Model__Secret)MODEL__SECRET__INIT.base); /* without one, its deployers' encrypted files are refused */
   Model__Build build = MODEL__BUILD__INIT;
   build.project = TEXT("shop");

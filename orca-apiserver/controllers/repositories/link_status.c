@@ -1,0 +1,75 @@
+#include "orca-apiserver/controllers/repositories/link_status.h"
+
+#include <assert.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/json.h"
+#include "common/spec/spec_table.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
+
+Model__RepositoryLink *link_edit(const Model__RepositoryLink *link) {
+  Model__RepositoryLink *copy = api_copy_or_new(link, &model__repository_link__descriptor);
+  if (!copy->status)
+    copy->status = pb_new(&model__repository_status__descriptor);
+  return copy;
+}
+
+void link_set_strings(char ***list, size_t *count, const json_t *array) {
+  free_strings(*list, *count);
+  *count = json_array_size(array);
+  *list = xcalloc(*count, sizeof **list);
+
+  for (size_t i = 0; i < *count; i++)
+    (*list)[i] = xstrdup(json_as_text(json_array_get(array, i)));
+}
+
+void link_set_images(Model__RepositoryStatus *status, json_t *images) {
+  while (status->n_images)
+    pb_free(status->images[--status->n_images]);
+
+  const char *name;
+  json_t *image;
+  json_object_foreach(images, name, image) {
+    spec_pairs_add(&status->base, "images", name, json_as_text(image));
+  }
+}
+
+/* Otherwise a push could remove a service that somebody creates later with the same name. */
+static void forget_removed_services(const struct api_cache *cache, const char *project, Model__RepositoryStatus *status) {
+  size_t kept = 0;
+  for (size_t i = 0; i < status->n_services; i++) {
+    const Model__Service *service = api_cache_service(cache, project, status->services[i], NULL);
+    if ((service && !service->leaving) || api_cache_job(cache, project, status->services[i], NULL))
+      status->services[kept++] = status->services[i];
+    else
+      free(status->services[i]);
+  }
+  status->n_services = kept;
+}
+
+static const char *event_kind(Model__RepositoryState state) {
+  switch (state) {
+  case MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED:
+    return "repository.deployed";
+  case MODEL__REPOSITORY_STATE__REPOSITORY_HELD:
+    return "repository.held";
+  case MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED:
+    return "repository.superseded";
+  default:
+    assert(state == MODEL__REPOSITORY_STATE__REPOSITORY_FAILED);
+    return "repository.failed";
+  }
+}
+
+void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *message,
+                 struct storec_txn *txn) {
+  Model__RepositoryStatus *status = link->status;
+  PB_SET(status, state, state);
+  PB_SET(status, updated_ms, writer_now_ms(writer));
+  api_set_text(&status->message, message);
+  forget_removed_services(writer->cache, link->project, status);
+
+  writer_service_event(writer, txn, NULL, event_kind(state), link->project, "", "commit %.*s%s%s", SHORT_COMMIT, PB_STR(status->commit),
+                       *message ? ": " : "", message);
+}

@@ -1,0 +1,19 @@
+/* Changes of a link's status, on a copy of its record. Threads: the loop's. */
+#ifndef ORCA_APISERVER_CONTROLLERS_REPOSITORIES_LINK_STATUS_H
+#define ORCA_APISERVER_CONTROLLERS_REPOSITORIES_LINK_STATUS_H
+
+#include <jansson.h>
+
+#include "orca-apiserver/state/record_writer.h"
+
+/* Returns a copy that has a status. The caller frees it. */
+Model__RepositoryLink *link_edit(const Model__RepositoryLink *link);
+/* Replaces a list of the status with the strings of an array, which may be NULL. */
+void link_set_strings(char ***list, size_t *count, const json_t *array);
+void link_set_images(Model__RepositoryStatus *status, json_t *images); /* {SERVICE: IMAGE} */
+
+/* Sets the final state of the status's commit, and adds an event to txn. Services that no longer exist stop belonging to the repository. */
+void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *message,
+                 struct storec_txn *txn);
+
+#endif

@@ -1,0 +1,28 @@
+#include "orca-apiserver/controllers/repositories/sync_due.h"
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
+
+static bool was_interrupted(const Model__RepositoryStatus *status) {
+  return status->state == MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING ||
+         (status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING && !status->applied);
+}
+
+static bool has_received_secrets(const struct api_cache *cache, const char *project, const Model__RepositoryStatus *status) {
+  for (size_t i = 0; i < status->n_missing_secrets; i++)
+    if (!secrets_find(cache, project, status->missing_secrets[i]))
+      return false;
+  return status->state == MODEL__REPOSITORY_STATE__REPOSITORY_HELD && status->n_missing_secrets;
+}
+
+enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLink *link, int64_t idle_ms) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  bool is_unfinished = was_interrupted(status) || has_received_secrets(cache, link->project, status) || link->configured > status->fetched;
+  bool poll_is_due = idle_ms >= (link->preview_of ? SYNC_PREVIEW_POLL_MS : SYNC_POLL_MS);
+
+  /* After a failed fetch, unfinished work waits for the next poll. */
+  if (!repository_is_requested(link) && !poll_is_due && !(is_unfinished && !*PB_STR(status->fetch_error)))
+    return SYNC_NOT_DUE;
+  return is_unfinished || link->forced > status->handled ? SYNC_FORCED : SYNC_IF_NEW;
+}

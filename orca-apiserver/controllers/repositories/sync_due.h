@@ -1,0 +1,19 @@
+/* Decides when a linked branch is read. Threads: pure function of the cache. */
+#ifndef ORCA_APISERVER_CONTROLLERS_REPOSITORIES_SYNC_DUE_H
+#define ORCA_APISERVER_CONTROLLERS_REPOSITORIES_SYNC_DUE_H
+
+#include "orca-apiserver/state/cache.h"
+
+#define SYNC_POLL_MS INT64_C(60000)
+#define SYNC_PREVIEW_POLL_MS INT64_C(300000)
+
+enum sync_due {
+  SYNC_NOT_DUE,
+  SYNC_IF_NEW, /* deploy only a commit other than the last one, so that a rollback stays */
+  SYNC_FORCED,
+};
+
+/* For a link without a running sync. idle_ms: the time since this master's last one. */
+enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLink *link, int64_t idle_ms);
+
+#endif

@@ -1,0 +1,56 @@
+#include "orca-apiserver/state/repositories/repository_link.h"
+
+#include <strings.h>
+
+#include "common/cleanup.h"
+#include "common/spec/git_address.h"
+
+const Model__RepositoryLink *repository_link_get(const struct api_cache *cache, const char *project, uint64_t *mod) {
+  return api_record(cache, API_REPOSITORIES, project, mod);
+}
+
+const Model__RepositoryStatus *repository_status(const Model__RepositoryLink *link) {
+  static const Model__RepositoryStatus none = MODEL__REPOSITORY_STATUS__INIT;
+  return link && link->status ? link->status : &none;
+}
+
+bool repository_owns(const Model__RepositoryLink *link, const char *name) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  return names_contain(status->services, status->n_services, name);
+}
+
+bool repository_link_matches(const Model__RepositoryLink *link, const char *repo) {
+  if (!link || !*PB_STR(repo))
+    return link != NULL;
+
+  char own[GIT_NAME_MAX], other[GIT_NAME_MAX];
+  return git_address_name(PB_STR(link->repo), own) && git_address_name(repo, other) && strcasecmp(own, other) == 0;
+}
+
+bool repository_is_requested(const Model__RepositoryLink *link) {
+  return link && link->requested > repository_status(link)->handled;
+}
+
+void repository_link_request(Model__RepositoryLink *link, bool force) {
+  PB_SET(link, requested, link->requested + 1);
+  if (force)
+    PB_SET(link, forced, link->requested);
+}
+
+void repository_link_configure(Model__RepositoryLink *link, const char *by, int64_t now_ms) {
+  repository_link_request(link, true);
+  PB_SET(link, configured, link->requested);
+  PB_SET(link, connected_ms, now_ms);
+  api_set_text(&link->connected_by, by);
+}
+
+void repository_link_put_request(const struct api_cache *cache, const char *project, struct storec_txn *txn) {
+  uint64_t mod;
+  const Model__RepositoryLink *stored = repository_link_get(cache, project, &mod);
+  if (!stored)
+    return;
+
+  Model__RepositoryLink link = *stored; /* shares its parts */
+  repository_link_request(&link, false);
+  api_put(txn, API_REPOSITORIES, project, mod, &link.base);
+}

@@ -1,0 +1,199 @@
+#include "orca-apiserver/views/repository_view.h"
+
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "common/text_elide.h"
+
+#define NOT_DEPLOYED 45 /* weights in the health summary: what runs is unaffected */
+#define UNREACHABLE 35
+#define SETTLE_MAX_MS (INT64_C(10) * 60 * 1000)
+
+/* ---- the state ---- */
+
+const char *repository_state_text(const Model__RepositoryLink *link) {
+  static const char *const texts[] = {
+      [MODEL__REPOSITORY_STATE__REPOSITORY_NEW] = "pending",           [MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING] = "building",
+      [MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING] = "deploying",   [MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED] = "deployed",
+      [MODEL__REPOSITORY_STATE__REPOSITORY_FAILED] = "failed",         [MODEL__REPOSITORY_STATE__REPOSITORY_HELD] = "held",
+      [MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED] = "superseded",
+  };
+  const Model__RepositoryStatus *status = repository_status(link);
+  bool in_progress = status->state == MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING || status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+
+  if (repository_is_requested(link) && !in_progress)
+    return "pending";
+  if (!repository_is_requested(link) && *PB_STR(status->fetch_error))
+    return "unreachable";
+  return (size_t)status->state < sizeof texts / sizeof *texts ? texts[status->state] : "pending";
+}
+
+bool repository_is_busy(const Model__RepositoryLink *link) {
+  const char *state = repository_state_text(link);
+  return strcmp(state, "pending") == 0 || strcmp(state, "building") == 0 || strcmp(state, "deploying") == 0;
+}
+
+bool repository_commit_is_stuck(const Model__RepositoryLink *link) {
+  Model__RepositoryState state = repository_status(link)->state;
+  return state == MODEL__REPOSITORY_STATE__REPOSITORY_FAILED || state == MODEL__REPOSITORY_STATE__REPOSITORY_HELD;
+}
+
+const char *repository_problem(const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  return *PB_STR(status->fetch_error) ? status->fetch_error : PB_STR(status->message);
+}
+
+/* ---- the result of a deploy ---- */
+
+Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, char message[REPOSITORY_MESSAGE_MAX]) {
+  *message = 0;
+  if (deploy_is_open(deploy))
+    return MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+
+  const Model__DeployedService *worst = NULL;
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (deploy->services[i]->result > (worst ? worst->result : MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED))
+      worst = deploy->services[i];
+
+  if (!worst && !deploy->partial && !deploy->returning)
+    return MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+  if (!worst) {
+    text_format_elided(message, REPOSITORY_MESSAGE_MAX, "deploy %s did not finish: run `orcactl repo sync` to retry", PB_STR(deploy->id));
+    return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
+  }
+  if (worst->result == MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED && !deploy->returning) {
+    text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s was changed again before this deploy finished", PB_STR(worst->name));
+    return MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED;
+  }
+
+  text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s failed to deploy: %s%s; push a fix, or run `orcactl repo sync` to retry",
+                     PB_STR(worst->name), *PB_STR(worst->reason) ? worst->reason : PB_STR(worst->status),
+                     deploy->returning ? "; the deploy was rolled back" : "");
+  return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
+}
+
+Model__RepositoryState repository_result(const struct api_cache *cache, const struct api_stats *stats, const Model__RepositoryLink *link,
+                                         int64_t now_ms, char message[REPOSITORY_MESSAGE_MAX]) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  const Model__Deploy *deploy = status->deploy ? api_record(cache, API_DEPLOYS, status->deploy, NULL) : NULL;
+  if (deploy)
+    return repository_deploy_result(deploy, message);
+
+  Model__RepositoryState state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+  *message = 0;
+  for (size_t i = 0; i < status->n_services; i++) {
+    const Model__Service *service = api_cache_service(cache, link->project, status->services[i], NULL);
+    if (!service)
+      continue;
+
+    struct api_view view;
+    bool ok;
+    api_view(cache, stats, service, &view);
+    bool settled = api_view_settled(&view, &ok);
+    if (settled ? !ok : now_ms - status->updated_ms > SETTLE_MAX_MS) {
+      text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s is %s%s%s", service->name, view.status, *view.last_error ? ": " : "", view.last_error);
+      return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
+    }
+    if (!settled)
+      state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+  }
+  return state;
+}
+
+/* ---- JSON ---- */
+
+static void webhook_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
+  struct api_records hooks = api_records(cache, API_WEBHOOKS);
+  const char *id = NULL;
+
+  for (const Model__Webhook *hook; !id && (hook = api_next(&hooks));)
+    if (hook->whole_project && strcmp(PB_STR(hook->project), link->project) == 0 && repository_link_matches(link, hook->repo))
+      id = hook->id;
+  api_json_str(json, "webhook", id);
+}
+
+static void settings_json(const Model__RepositoryLink *link, struct api_json *json) {
+  api_json_object(json, "settings");
+  api_json_str(json, "repo", PB_STR(link->repo));
+  api_json_str(json, "branch", PB_STR(link->branch));
+  api_json_str(json, "directory", PB_STR(link->directory));
+  api_json_str(json, "file", PB_STR(link->file));
+  api_json_str(json, "service", PB_STR(link->service));
+  api_json_str(json, "domain", PB_STR(link->domain));
+  api_json_u64(json, "port", link->port);
+
+  api_json_object(json, "variables");
+  for (size_t i = 0; i < link->n_variables; i++)
+    api_json_str(json, link->variables[i]->key, PB_STR(link->variables[i]->value));
+  api_json_object_end(json);
+  api_json_object_end(json);
+}
+
+/* Returns a service that no longer has the image of the deployed commit, or NULL. */
+static const char *find_rolled_back(const struct api_cache *cache, const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  for (size_t i = 0; i < status->n_images; i++) {
+    const Model__ServiceSpec *spec = api_deployed_spec(cache, link->project, PB_STR(status->images[i]->key));
+    if (spec && strcmp(PB_STR(spec->image), PB_STR(status->images[i]->value)) != 0)
+      return status->images[i]->key;
+  }
+  return NULL;
+}
+
+static void state_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
+  const char *state = repository_state_text(link);
+  const char *rolled_back = strcmp(state, "deployed") == 0 ? find_rolled_back(cache, link) : NULL;
+  if (!rolled_back) {
+    api_json_str(json, "state", state);
+    api_json_str(json, "message", strcmp(state, "pending") == 0 ? "" : repository_problem(link));
+    return;
+  }
+
+  char message[REPOSITORY_MESSAGE_MAX];
+  text_format_elided(message, sizeof message, "%s runs another image until the next push or `orcactl repo sync`", rolled_back);
+  api_json_str(json, "state", "rolled_back");
+  api_json_str(json, "message", message);
+}
+
+void repository_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  api_json_str(json, "project", link->project);
+  settings_json(link, json);
+  api_json_time(json, "connected", link->connected_ms);
+  api_json_str(json, "connected_by", PB_STR(link->connected_by));
+  webhook_json(cache, link, json);
+
+  state_json(cache, link, json);
+  api_json_str(json, "commit", PB_STR(status->commit));
+  api_json_str(json, "subject", PB_STR(status->subject));
+  api_json_time(json, "updated", status->updated_ms);
+  api_json_str(json, "deploy", status->deploy);
+  api_json_strings(json, "services", status->services, status->n_services);
+  api_json_strings(json, "missing_secrets", status->missing_secrets, status->n_missing_secrets);
+  api_json_strings(json, "notes", status->notes, status->n_notes);
+
+  if (!status->build_service) {
+    api_json_null(json, "build");
+    return;
+  }
+  api_json_object(json, "build");
+  api_json_str(json, "service", status->build_service);
+  api_json_u64(json, "number", status->build_number);
+  api_json_object_end(json);
+}
+
+void repositories_health(struct health_summary *summary, const struct api_cache *cache, const struct api_principal *who) {
+  struct api_records links = api_records(cache, API_REPOSITORIES);
+  for (const Model__RepositoryLink *link; (link = api_next(&links));) {
+    const Model__RepositoryStatus *status = repository_status(link);
+    bool is_selected = summary->project ? strcmp(summary->project, link->project) == 0 : !link->preview_of;
+    if (!is_selected || !api_auth_sees(cache, who, link->project))
+      continue;
+
+    if (repository_commit_is_stuck(link))
+      health_summary_add(summary, NOT_DEPLOYED, "commit %.*s of %s was not deployed: %s", SHORT_COMMIT, PB_STR(status->commit), link->project,
+                         PB_STR(status->message));
+    if (*PB_STR(status->fetch_error))
+      health_summary_add(summary, UNREACHABLE, "the repository of %s cannot be fetched: %s", link->project, status->fetch_error);
+  }
+}

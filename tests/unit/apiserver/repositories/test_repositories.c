@@ -1,0 +1,253 @@
+/* The decisions about an application repository: when it is read, what a commit deploys, and what a push requests. */
+#include "tests/unit/apiserver/world.h"
+
+#include "common/cleanup.h"
+#include "common/json.h"
+#include "orca-apiserver/controllers/repositories/commit_plan.h"
+#include "orca-apiserver/controllers/repositories/sync_due.h"
+#include "orca-apiserver/git/push_requests.h"
+#include "orca-apiserver/state/build_records.h"
+
+#define REPO "https://git.test/acme/shop.git"
+#define WEB "{'name': 'web', 'project': 'shop', 'build': {'context': '.'}}"
+
+static Model__RepositoryLink link_with(Model__RepositoryStatus *status) {
+  Model__RepositoryLink link = MODEL__REPOSITORY_LINK__INIT;
+  link.project = TEXT("shop");
+  link.repo = TEXT(REPO);
+  link.branch = TEXT("main");
+  link.status = status;
+  return link;
+}
+
+/* Parses JSON with single quotes. */
+static json_t *parse(const char *text) {
+  AUTO_FREE char *copy = strdup(text);
+  for (char *c = copy; (c = strchr(c, '\''));)
+    *c = '"';
+
+  json_t *json = json_loads(copy, 0, NULL);
+  assert_non_null(json);
+  return json;
+}
+
+static int plan_of(struct world *w, const Model__RepositoryLink *link, const char *text, struct commit_plan *plan, struct err *err) {
+  AUTO_JSON json_t *answer = parse(text);
+  return commit_plan_init(plan, &w->api.cache, &w->api.keyring, link, answer, false, err);
+}
+
+static void only_a_user_or_unfinished_work_deploys_a_known_commit(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
+  Model__RepositoryLink link = link_with(&status);
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+
+  assert_int_equal(sync_due(cache, &link, 0), SYNC_NOT_DUE);
+  assert_int_equal(sync_due(cache, &link, SYNC_POLL_MS), SYNC_IF_NEW);
+  repository_link_request(&link, false);
+  assert_int_equal(sync_due(cache, &link, 0), SYNC_IF_NEW);
+  repository_link_request(&link, true);
+  assert_int_equal(sync_due(cache, &link, 0), SYNC_FORCED);
+  status.handled = link.requested;
+  assert_int_equal(sync_due(cache, &link, SYNC_POLL_MS), SYNC_IF_NEW);
+
+  /* After a failover. */
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+  assert_int_equal(sync_due(cache, &link, 0), SYNC_FORCED);
+  status.fetch_error = TEXT("timed out");
+  assert_int_equal(sync_due(cache, &link, 0), SYNC_NOT_DUE);
+  status.applied = true;
+  assert_int_equal(sync_due(cache, &link, INT64_MAX), SYNC_IF_NEW);
+}
+
+static void a_commit_waits_for_its_secrets(void **state) {
+  struct world *w = *state;
+  Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
+  Model__RepositoryLink link = link_with(&status);
+  AUTO(commit_plan_fini) struct commit_plan plan = {0};
+  struct err err;
+  assert_int_equal(plan_of(w, &link,
+                           "{'deploy': {'secrets': {'shop': {'OWN': 'x'}}, 'services': [{'name': 'web', 'project': 'shop', 'image': 'x',"
+                           " 'env': {'A': '${secrets.KEY}', 'B': '${secrets.KEY}${secrets.OWN}'}}]}}",
+                           &plan, &err),
+                   0);
+
+  AUTO_JSON json_t *missing = commit_plan_missing_secrets(&plan, &w->api.cache);
+  AUTO_JSON json_t *expected = parse("['KEY']");
+  assert_true(json_equal(missing, expected));
+
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_HELD;
+  status.missing_secrets = (char *[]){TEXT("KEY")};
+  status.n_missing_secrets = 1;
+  assert_int_equal(sync_due(&w->api.cache, &link, 0), SYNC_NOT_DUE);
+  put(w, KEY_SECRETS "shop/KEY", &(Model__Secret)MODEL__SECRET__INIT.base);
+  assert_int_equal(sync_due(&w->api.cache, &link, 0), SYNC_FORCED);
+}
+
+static void the_helper_cannot_name_another_project_or_the_cluster(void **state) {
+  static const char *const answers[] = {"{'deploy': {'services': [{'name': 'web', 'project': 'bank', 'image': 'x'}]}}",
+                                        "{'deploy': {'services': [" WEB "], 'cluster': {}}}"};
+  const Model__RepositoryLink link = link_with(NULL);
+
+  for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
+    AUTO(commit_plan_fini) struct commit_plan plan = {0};
+    struct err err;
+    assert_int_equal(plan_of(*state, &link, answers[i], &plan, &err), -1);
+    assert_int_equal(err.code, ERR_DENIED);
+  }
+}
+
+static void replacing_another_service_needs_a_confirmation(void **state) {
+  struct world *w = *state;
+  Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
+  Model__RepositoryLink link = link_with(&status);
+  AUTO(commit_plan_fini) struct commit_plan plan = {0};
+  char why[REPOSITORY_MESSAGE_MAX];
+  struct err err;
+  assert_int_equal(plan_of(w, &link, "{'commit': 'c2', 'deploy': {'services': [" WEB "]}}", &plan, &err), 0);
+  assert_false(commit_plan_needs_confirmation(&plan, &w->api.cache, &link, why));
+
+  put_service(w, "shop", "web", 1, 1);
+  put_revision(w, "shop", "web", 1, "x:1", NULL);
+  link.confirmed = TEXT("c1");
+  assert_true(commit_plan_needs_confirmation(&plan, &w->api.cache, &link, why));
+  assert_non_null(strstr(why, "shop/web exists"));
+
+  link.confirmed = TEXT("c2");
+  assert_false(commit_plan_needs_confirmation(&plan, &w->api.cache, &link, why));
+
+  link.confirmed = NULL;
+  status.services = (char *[]){TEXT("web")};
+  status.n_services = 1;
+  assert_false(commit_plan_needs_confirmation(&plan, &w->api.cache, &link, why));
+}
+
+/* Returns {SERVICE: SOURCES}. */
+static json_t *sources_of(struct world *w, const char *commit) {
+  const Model__RepositoryLink link = link_with(NULL);
+  char text[600];
+  snprintf(text, sizeof text,
+           "{'commit': '%s', 'watched': {'db': 'same'}, 'deploy': {'services': [" WEB
+           ", {'name': 'worker', 'project': 'shop', 'build': {'context': '.'}},"
+           " {'name': 'db', 'project': 'shop', 'build': {'context': 'db'}}, {'name': 'cache', 'project': 'shop', 'image': 'redis'}]}}",
+           commit);
+
+  AUTO(commit_plan_fini) struct commit_plan plan = {0};
+  struct err err;
+  assert_int_equal(plan_of(w, &link, text, &plan, &err), 0);
+
+  json_t *sources = json_object();
+  for (;;) {
+    const Model__ServiceSpec *spec;
+    AUTO_PB Model__Build *inputs = pb_new(&model__build__descriptor);
+    assert_int_equal(commit_plan_next_build(&plan, &w->api.cache, &spec, inputs, &err), 0);
+    if (!spec)
+      return sources;
+
+    json_object_set_new(sources, spec->name, json_string(inputs->sources));
+    commit_plan_set_image(&plan, spec->name, "built");
+  }
+}
+
+static void equal_builds_share_their_sources(void **state) {
+  AUTO_JSON json_t *first = sources_of(*state, "c1");
+  AUTO_JSON json_t *second = sources_of(*state, "c2");
+
+  assert_int_equal(json_object_size(first), 3);
+  assert_string_equal(json_text(first, "web"), json_text(first, "worker"));
+  assert_string_not_equal(json_text(first, "web"), json_text(first, "db"));
+  assert_string_not_equal(json_text(first, "web"), json_text(second, "web"));
+  assert_string_equal(json_text(first, "db"), json_text(second, "db"));
+}
+
+static void a_refusal_names_file_and_line(void **state) {
+  const Model__RepositoryLink link = link_with(NULL);
+  AUTO(commit_plan_fini) struct commit_plan plan = {0};
+  struct err err;
+  assert_int_equal(plan_of(*state, &link,
+                           "{'deploy': {'services': [" WEB "]}, 'places': {'web': {'file': 'compose.yaml', 'line': 2,"
+                           " 'keys': {'privileged': {'file': 'compose.yaml', 'line': 7}}}}}",
+                           &plan, &err),
+                   0);
+
+  char text[REPOSITORY_MESSAGE_MAX];
+  AUTO_JSON json_t *refusal = parse("{'details': [{'path': 'services[0].privileged', 'message': 'is denied'}]}");
+  commit_plan_explain(&plan, refusal, text);
+  assert_string_equal(text, "compose.yaml:7: web.privileged: is denied");
+}
+
+static void a_reverted_deploy_is_not_deployed(void **state) {
+  (void)state;
+  Model__DeployedService web = MODEL__DEPLOYED_SERVICE__INIT, worker = web, *entries[] = {&web, &worker};
+  Model__Deploy deploy = MODEL__DEPLOY__INIT;
+  char message[REPOSITORY_MESSAGE_MAX];
+  deploy.services = entries;
+  deploy.n_services = 2;
+  assert_int_equal(repository_deploy_result(&deploy, message), MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING);
+
+  PB_SET(&deploy, ended_ms, T0);
+  assert_int_equal(repository_deploy_result(&deploy, message), MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED);
+
+  PB_SET(&web, result, MODEL__DEPLOY_RESULT__DEPLOY_RETURNED);
+  PB_SET(&worker, result, MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
+  PB_SET(&deploy, returning, true);
+  worker.name = TEXT("worker");
+  worker.reason = TEXT("exit code 1");
+  assert_int_equal(repository_deploy_result(&deploy, message), MODEL__REPOSITORY_STATE__REPOSITORY_FAILED);
+  assert_non_null(strstr(message, "worker failed to deploy: exit code 1; the deploy was rolled back"));
+}
+
+static void put_built(struct world *w, const char *project, const char *name, const char *branch) {
+  Model__ServiceBuild build = MODEL__SERVICE_BUILD__INIT;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  build.repo = TEXT(REPO);
+  build.branch = TEXT(branch);
+  spec.project = TEXT(project);
+  spec.name = TEXT(name);
+  spec.build = &build;
+  put_service(w, project, name, 1, 1);
+  put_spec(w, 1, &spec);
+}
+
+static void a_push_requests_each_build_of_its_branch_once(void **state) {
+  struct world *w = *state;
+  const Model__RepositoryLink link = link_with(NULL);
+  put(w, KEY_REPOSITORIES "shop", &link.base);
+  put_built(w, "shop", "web", NULL);
+  put_built(w, "shop", "worker", "main");
+  put_built(w, "shop", "staging", "next");
+  put_built(w, "bank", "web", "main");
+
+  struct api_smap added = {0};
+  const struct push_requests requests = {&w->api.writer, storec_txn_new(), &added};
+  for (int webhook = 0; webhook < 2; webhook++) {
+    assert_int_equal(push_request_builds(&requests, "shop", "acme/shop", "main", ""), 2);
+    assert_int_equal(push_request_syncs(&requests, "shop", "acme/shop", "main"), 1);
+  }
+  assert_int_equal(push_request_syncs(&requests, "shop", "acme/shop", "next"), 0);
+  assert_int_equal(push_request_syncs(&requests, "bank", "acme/shop", "main"), 0);
+  assert_int_equal(storec_txn_request(requests.txn)->n_success, 3);
+
+  world_commit(w, requests.txn, api_ignore_commit, NULL);
+  api_smap_clear(&added, NULL);
+  assert_non_null(api_build_get(&w->api.cache, "shop", "worker", 1, NULL));
+  assert_null(api_build_get(&w->api.cache, "bank", "web", 0, NULL));
+  assert_true(repository_is_requested(repository_link_get(&w->api.cache, "shop", NULL)));
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      TEST(only_a_user_or_unfinished_work_deploys_a_known_commit),
+      TEST(a_commit_waits_for_its_secrets),
+      TEST(the_helper_cannot_name_another_project_or_the_cluster),
+      TEST(replacing_another_service_needs_a_confirmation),
+      TEST(equal_builds_share_their_sources),
+      TEST(a_refusal_names_file_and_line),
+      TEST(a_reverted_deploy_is_not_deployed),
+      TEST(a_push_requests_each_build_of_its_branch_once),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
