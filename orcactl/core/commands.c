@@ -31,6 +31,14 @@
     {"role", 0, "NAME", "select an instance that has this role"}, CONTAINER, \
     {"user", 'u', "USER", "username or UID:GID to run as (default: the container's user)"}, \
     {"workdir", 'w', "DIR", "working directory inside the container"}, {"env", 'e', "KEY=VALUE", "set an environment variable (repeatable)"}
+#define CONNECTED {"project", 'p', "PROJECT", "project (default: the only connected one)"}
+#define REPO_SETTINGS {"project", 'p', "PROJECT", "project to deploy to (default: the repository's name)"}, \
+    {"branch", 0, "BRANCH", "branch to deploy (default: the repository's default branch)"}, \
+    {"path", 0, "DIR", "the application's directory in the repository (default: the root)"}, \
+    {"file", 0, "NAME", "file in that directory (default: service.toml, Procfile or compose.yaml)"}, \
+    {"domain", 0, "DOMAIN", "domain of the web service"}, {"port", 0, "PORT", "port that the web service listens on"}, \
+    {"service", 0, "NAME", "service that gets --domain and --port (default: web, or the first one with a port)"}, \
+    {"env", 'e', "NAME=VALUE", "set a variable; NAME alone removes it (repeatable)"}
 #define IMPORT_OPTIONS {"project", 'p', "PROJECT", "project name (default: the original name)"}, \
     {"force", 'f', NULL, "overwrite existing files"}, {"dry-run", 'n', NULL, "print the files without writing them"}
 
@@ -473,13 +481,37 @@ const struct ctl_command ctl_commands[] = {
    "orcactl export\norcactl export shop/web --dry-run",
    {PROJECT, {"dry-run", 'n', NULL, "list the changes without writing them"}, {"overwrite", 0, NULL, "also replace undeployed local edits"},
     {"all-environments", 0, NULL, "write service.toml even if the project has environment overlays"}}},
+  {"repo", "COMMAND", 0, 0, NULL, "deploy a project from its application's repository",
+   "Each push deploys the repository's service.toml, Procfile or compose.yaml, with the permissions of the project's deployer.",
+   NULL, {{0}}},
+  {"repo inspect", "[URL]", 0, 1, cmd_repo_inspect, "show the services that a repository would deploy",
+   "Changes nothing. Exits with 1 if the file has errors.",
+   "orcactl repo inspect https://github.com/acme/shop", {REPO_SETTINGS}},
+  {"repo connect", "[URL]", 0, 1, cmd_repo_connect, "connect a repository to a project and deploy it",
+   "With an admin token, also creates a webhook and prints its URL and secret. If the project is already connected, only the specified settings\n"
+   "change. Exits with 1 if the commit is not deployed.",
+   "orcactl repo connect https://github.com/acme/shop --domain shop.example.com\norcactl repo connect -p shop --branch release",
+   {REPO_SETTINGS, {"previews", 0, NULL, "create a preview for each pull request"}, {"no-wait", 0, NULL, "do not wait for the deploy"}}},
+  {"repo status", "", 0, 0, cmd_repo_status, "show the latest commits and their deploy results", NULL,
+   "orcactl repo status\norcactl repo status -p shop", {PROJECT}},
+  {"repo sync", "", 0, 0, cmd_repo_sync, "deploy the branch now, even if it has no new commits",
+   "Retries a failed commit, and undoes a rollback. Exits with 1 if the commit is not deployed.",
+   "orcactl repo sync -p shop",
+   {CONNECTED, {"confirm", 0, NULL, "deploy a held commit"}, {"overwrite", 0, NULL, "discard web UI edits"},
+    {"no-wait", 0, NULL, "do not wait for the deploy"}}},
+  {"repo disconnect", "", 0, 0, cmd_repo_disconnect, "stop deploying from the repository", "The project's services keep running.",
+   "orcactl repo disconnect -p shop", {CONNECTED}},
+  {"repo statuses", "[HOST]", 0, 1, cmd_repo_statuses, "report builds and deploys as commit statuses",
+   "HOST is github, gitlab, gitea or off. Reads an access token from a prompt or stdin. Without HOST, shows the current setting.",
+   "orcactl repo statuses github -p shop",
+   {CONNECTED, {"repo", 0, "URL", "a repository on the Git host (default: the connected one)"}}},
   {"webhooks", "COMMAND", 0, 0, NULL, "manage webhooks that deploy on git push", NULL, NULL, {{0}}},
-  {"webhooks add", "", 0, 0, cmd_webhooks_add, "create a webhook that redeploys a service on every push",
+  {"webhooks add", "", 0, 0, cmd_webhooks_add, "create a webhook that deploys on every push",
    "Prints the URL and secret to configure in your git host or CI job. The secret is shown only once.",
-   "orcactl webhooks add --repo acme/shop --service shop/api --branch main\norcactl webhooks add --infra",
+   "orcactl webhooks add --repo acme/shop --service shop/api --branch main\norcactl webhooks add --repo acme/shop -p shop\norcactl webhooks add --infra",
    {{"repo", 0, "REPO", "repository name (acme/shop) or URL"},
-    {"service", 0, "NAME", "service to deploy (NAME or PROJECT/NAME)"},
-    OF_PROJECT,
+    {"service", 0, "NAME", "service or job to deploy (NAME or PROJECT/NAME)"},
+    {"project", 'p', "PROJECT", "project that contains NAME; alone, deploy everything that the project builds from REPO"},
     {"infra", 0, NULL, "deploy the infra repository instead of a service"},
     {"previews", 0, "PROJECT", "create a preview of this project for each pull request"},
     {"branch", 0, "BRANCH", "deploy only on pushes to this branch (default: all branches)"},

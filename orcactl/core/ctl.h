@@ -241,6 +241,12 @@ int cmd_git_key(struct ctl *ctl);
 int cmd_deploy_confirm(struct ctl *ctl); /* deploy --confirm */
 int cmd_drift(struct ctl *ctl);
 int cmd_export(struct ctl *ctl);
+int cmd_repo_inspect(struct ctl *ctl);
+int cmd_repo_connect(struct ctl *ctl);
+int cmd_repo_status(struct ctl *ctl);
+int cmd_repo_sync(struct ctl *ctl);
+int cmd_repo_disconnect(struct ctl *ctl);
+int cmd_repo_statuses(struct ctl *ctl);
 int cmd_webhooks_add(struct ctl *ctl);
 int cmd_webhooks_edit(struct ctl *ctl);
 int cmd_webhooks_list(struct ctl *ctl);

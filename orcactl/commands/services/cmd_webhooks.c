@@ -34,15 +34,22 @@ static void print_webhook(const json_t *reply, struct buf *made) {
   printf("URL:     %sgithub  (or gitlab, gitea, generic)\n", CLEAN(url));
   if (made->len)
     printf("Secret:  %s\n", buf_str(made));
-  puts(strncmp(json_text(hook, "service"), "previews of ", 12) == 0
-           ? "Content type: application/json\nEvents:  pull requests (GitLab: merge requests)"
-           : "Content type: application/json\nEvents:  push");
+  puts("Content type: application/json");
+  if (*json_text(hook, "previews"))
+    printf("Events:  %spull requests (GitLab: merge requests)\n", json_flag(hook, "whole_project") ? "push, " : "");
+  else
+    puts("Events:  push");
   fflush(stdout);
   if (*url == '/')
     fputs("Prefix this path with a cluster URL that the git host can reach. To get one (orca.DOMAIN), set `[cluster] domain` in cluster.toml.\n",
           stderr);
   if (made->len)
     fputs("The secret is shown only once.\n", stderr);
+}
+
+/* `add` with --project and no other target. */
+static bool is_for_whole_project(const struct ctl *ctl) {
+  return !ctl->argc && ctl_value(ctl, "project") && !ctl_value(ctl, "service") && !ctl_value(ctl, "previews") && !ctl_flag(ctl, "infra");
 }
 
 static json_t *webhook_body(const struct ctl *ctl, struct buf *secret) {
@@ -54,7 +61,9 @@ static json_t *webhook_body(const struct ctl *ctl, struct buf *secret) {
       json_decref(body);
       return NULL;
     }
-  if (!ctl_value(ctl, "service"))
+  if (is_for_whole_project(ctl))
+    json_object_set_new(body, "whole_project", json_true());
+  else if (!ctl_value(ctl, "service"))
     json_object_del(body, "project");
   if (body && ctl_flag(ctl, "infra"))
     json_object_set_new(body, "infra", json_true());
@@ -92,8 +101,8 @@ static int send_webhook(struct ctl *ctl, const char *method, const char *path, b
 
 int cmd_webhooks_add(struct ctl *ctl) {
   bool given = ctl_flag(ctl, "secret-stdin"), service = ctl_value(ctl, "service") != NULL, previews = ctl_value(ctl, "previews") != NULL;
-  if (ctl_flag(ctl, "infra") ? service || previews : !ctl_value(ctl, "repo") || service == previews)
-    return ctl_usage(ctl, "specify either --infra, or --repo REPO with --service NAME or --previews PROJECT");
+  if (ctl_flag(ctl, "infra") ? service || previews : !ctl_value(ctl, "repo") || (service == previews && !is_for_whole_project(ctl)))
+    return ctl_usage(ctl, "specify either --infra, or --repo REPO with --project PROJECT, --service NAME or --previews PROJECT");
   return send_webhook(ctl, "POST", webhooks.path, given, !given);
 }
 
