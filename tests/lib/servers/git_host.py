@@ -120,7 +120,7 @@ class Checkout:
         self.path, self.bare, self.signing = path, str(host.root / f"{name}.git"), []
         git("clone", "--quiet", self.bare, str(path))
 
-    def push(self, files, message="change", force=False, amend=False):
+    def push(self, files, message="change", force=False, amend=False, ref="main"):
         """files: path → text, None: removed. Returns the commit."""
         for name, text in files.items():
             file = self.path / name
@@ -131,7 +131,7 @@ class Checkout:
                 file.write_text(text)
         git("add", "--all", cwd=self.path)
         git(*self.signing, "commit", "--quiet", "--allow-empty", "-m", message, *(["--amend"] if amend else []), cwd=self.path)
-        git("push", "--quiet", *(["--force"] if force else []), "origin", "HEAD:main", cwd=self.path)
+        git("push", "--quiet", *(["--force"] if force else []), "origin", f"HEAD:{ref}", cwd=self.path)
         return git("rev-parse", "HEAD", cwd=self.path)
 
     def add_submodule(self, path, url, commit):

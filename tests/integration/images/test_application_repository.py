@@ -1,0 +1,209 @@
+"""docs/services/repositories.md: an application is deployed from the files in its own repository."""
+import hashlib
+import hmac
+import json
+import os
+import re
+import shutil
+
+import pytest
+from orca import APP, ROOT, wait_for
+from servers.git_host import Checkout, GitHost, git
+from test_previews import SECRET, pull_request
+from writers import edit_in_ui
+
+PROCFILE = "web: /app\nworker: /app\nrelease: /bin/busybox true\n"
+
+
+def dockerfile(text):
+    """With layers of its own: another cluster on this Docker could remove shared ones during a build."""
+    return f'FROM scratch\nLABEL test={os.getpid()}\nCOPY busybox /bin/busybox\nCOPY busybox /bin/sh\nCOPY app /app\nENV TEXT="{text}"\nCMD ["/app"]\n'
+
+
+class Application:
+    def __init__(self, cluster, host, path):
+        self.c, self.host, self.secret = cluster, host, SECRET
+        self.url = host.create("acme/shop")
+        self.repo = Checkout(host, "acme/shop", path)
+        shutil.copy(ROOT / "build/tests/image/app", path / "app")
+        shutil.copy("/bin/busybox", path / "busybox")
+
+    def connect(self, *flags):
+        said = self.c.ctl("repo", "connect", self.url, "--domain", "shop.test", *flags, timeout=90).stdout
+        self.secret = re.search(r"Secret: +(\S+)", said)[1]
+        return said
+
+    def notify(self, commit):
+        body = json.dumps({"ref": "refs/heads/main", "after": commit, "repository": {"full_name": "acme/shop"}}).encode()
+        signature = hmac.new(self.secret.encode(), body, hashlib.sha256).hexdigest()
+        response = self.c.api("POST", "/api/v1/webhooks/gitea", body, None, headers={"X-Gitea-Signature": signature})
+        assert response.status == 200, response.text
+        return response.json()["deliveries"]
+
+    def result(self, commit):
+        def ended():
+            link = self.c.api("GET", "/api/v1/projects/shop/repository").json()
+            return link["commit"] == commit and link["state"] not in ("pending", "building", "deploying") and link
+
+        return wait_for(ended, 60, message=f"the result of {commit}")
+
+    def push(self, files):
+        commit = self.repo.push(files)
+        self.notify(commit)
+        return self.result(commit)
+
+    def variable(self, service, name):
+        """The values in the service's running containers."""
+        return {pair.partition("=")[2] for one in self.c.running(f"shop/{service}") for pair in one["Config"]["Env"] if pair.startswith(f"{name}=")}
+
+    def runs(self, text, *services):
+        wait_for(lambda: all(self.variable(name, "TEXT") == {text} for name in services), 30, message=f"{text} in {services}")
+
+    def builds(self):
+        return self.c.api("GET", "/api/v1/builds?project=shop").json()["builds"]
+
+    def names(self, project="shop"):
+        return sorted(one["name"] for one in self.c.api("GET", f"/api/v1/status?project={project}").json()["services"])
+
+
+@pytest.fixture
+def app(cluster, tmp_path):
+    with GitHost() as host:
+        yield Application(cluster, host, tmp_path / "shop")
+
+
+@pytest.mark.main("services/repositories")
+@pytest.mark.sanitized
+def test_a_procfile_is_deployed_on_each_push(app):
+    c = app.c
+    app.repo.push({"Dockerfile": dockerfile("first"), "Procfile": PROCFILE})
+    said = app.connect("-e", "MODE=live")
+    assert "same as web" in said and c.get("shop.test").text == "first\n", said
+    assert app.variable("worker", "MODE") == {"live"}
+
+    assert c.api("PUT", "/api/v1/projects/shop/commit-statuses", {"host": "gitea", "repo": app.url, "token": "of-shop"}).status == 200
+    link = app.push({"Dockerfile": dockerfile("second")})
+    assert link["state"] == "deployed", link
+    app.runs("second", "web", "worker")
+    assert app.variable("web", "ORCA_COMMIT") == app.variable("worker", "ORCA_COMMIT") == {link["commit"]}
+    assert len(app.builds()) == len(c.api("GET", "/api/v1/events?kind=build.succeeded").json()["events"]) == 2
+    status = wait_for(lambda: next((s for s in app.host.statuses if s["context"] == "orca/shop" and s["state"] == "success"), None))
+    assert status["path"].endswith(link["commit"]) and status["authorization"] == "token of-shop"
+
+    # A failed build changes nothing, not even what its Procfile removes.
+    link = app.push({"Dockerfile": "FROM scratch\nCOPY nothing /\n", "Procfile": "web: /app\n"})
+    assert link["state"] == "failed" and link["build"] == {"service": "web", "number": 3}, link
+    assert "was not deployed" in c.ctl("status", check=False).stdout
+    app.runs("second", "web", "worker")
+
+
+@pytest.mark.long
+def test_edits_rollbacks_and_other_services_survive(app):
+    c = app.c
+    app.repo.push({"Dockerfile": dockerfile("first"), "Procfile": PROCFILE})
+    app.connect()
+    c.deploy("shop", f'[[service]]\nname = "db"\nimage = "{APP}"\nvolumes = ["data:/data"]\n')
+    edit_in_ui(c, lambda spec: (spec["env"].update(EDITED="yes"), spec["domains"].append("www.shop.test")))
+    c.ctl("scale", "shop/worker", "2")
+    wait_for(lambda: app.variable("worker", "EDITED") == {"yes"} and len(c.running("shop/worker")) == 2, 30)
+
+    second = app.push({"Dockerfile": dockerfile("second"), "compose.yaml": "services: {}\n"})
+    app.runs("second", "web", "worker")
+    assert second["state"] == "deployed" and "compose.yaml is not deployed" in second["notes"][0], second
+    assert c.get("www.shop.test").text == "second\n" and app.variable("worker", "EDITED") == {"yes"} and len(c.running("shop/worker")) == 2
+
+    # Neither a delivery nor a restart, with its first poll, undoes a rollback.
+    c.ctl("rollback", "shop/web")
+    app.runs("first", "web", "worker")
+    c.kill("apiserver")
+    c.wait_healthy()
+    c.ctl("webhooks", "test", second["webhook"])
+    assert app.result(second["commit"])["state"] == "rolled_back"
+    app.runs("first", "web", "worker")
+    c.ctl("repo", "sync")
+    app.runs("second", "web", "worker")
+
+    link = app.push({"Procfile": "web: /app\nnonsense\n"})
+    assert link["state"] == "failed" and link["message"].startswith("Procfile:2:"), link
+    wait_for(lambda: "commit-not-deployed.shop" in c.api("GET", "/api/v1/alerts").text, 60)
+
+    link = app.push({"Procfile": "web: /app\ndb: /app\n"})
+    assert link["state"] == "held" and "shop/db exists" in link["message"], link
+
+    link = app.push({"Dockerfile": dockerfile("third"), "Procfile": "web: /app\nworker: /app\nrelease: /bin/busybox false\n"})
+    assert link["state"] == "failed", link
+    app.runs("second", "web", "worker")
+
+    assert app.push({"Procfile": "web: /app\n"})["services"] == ["web"]
+    wait_for(lambda: app.names() == ["db", "web"])
+
+    c.ctl("repo", "disconnect")
+    assert app.notify(app.repo.push({}))[0]["result"] == "ignored" and app.names() == ["db", "web"]
+
+
+@pytest.mark.long
+def test_a_compose_file_builds_a_shared_image_once(app):
+    c = app.c
+    compose = f"services:\n  web:\n    build: .\n    environment:\n      API_TOKEN: ${{API_TOKEN:?}}\n  worker:\n    build: .\n  cache:\n    image: {APP}\n    volumes: ['data:/data']\nvolumes:\n  data:\n"
+    first = app.repo.push({"Dockerfile": dockerfile("first"), "compose.yaml": compose})
+    app.connect("--port", "8080", "--no-wait")
+    assert app.result(first)["missing_secrets"] == ["API_TOKEN"] and not app.builds()
+
+    c.ctl("secrets", "set", "API_TOKEN", "of-shop", "-p", "shop")
+    wait_for(lambda: c.get("shop.test").text == "first\n", 60)
+    assert app.result(first)["state"] == "deployed" and len(app.builds()) == 1
+
+    cache = c.running("shop/cache")[0]["Id"]
+    assert app.push({"Dockerfile": dockerfile("second")})["state"] == "deployed"
+    app.runs("second", "web", "worker")
+    assert len(app.builds()) == 2 and c.running("shop/cache")[0]["Id"] == cache
+
+    link = app.push({"compose.yaml": compose.replace("data:", "other:")})
+    assert link["state"] == "held" and "starts empty" in link["message"], link
+    assert app.push({"compose.yaml": compose.partition("  cache:")[0]})["state"] == "deployed"
+    wait_for(lambda: app.names() == ["web", "worker"])
+    assert c.api("GET", "/api/v1/volumes/data?project=shop").status == 200
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fork", [False, True])
+def test_a_preview_gets_the_files_of_a_branch_but_not_of_a_fork(app, fork):
+    c = app.c
+    c.ctl("secrets", "set", "KEY", "of-production", "-p", "shop")
+    c.ctl("secrets", "set", "KEY.preview", "of-previews", "-p", "shop")
+    app.repo.push({"Dockerfile": dockerfile("main"), "Procfile": "web: /app\n"})
+    app.connect("--previews", "-e", "KEY=${secrets.KEY}")
+    c.deploy("shop", f'[[service]]\nname = "db"\nimage = "{APP}"\n')
+    hook = c.api("GET", "/api/v1/projects/shop/repository").json()["webhook"]
+    assert c.api("PUT", f"/api/v1/webhooks/{hook}", {"secret": SECRET}).status == 200
+
+    git("checkout", "--quiet", "-b", "feature", cwd=app.repo.path)
+    for action, text in (("opened", "feature"), ("synchronize", "newer")):
+        commit = app.repo.push({"Dockerfile": dockerfile(text), "Procfile": PROCFILE}, ref="refs/pull/7/head" if fork else "feature")
+        pull_request(c, action, commit, "feature", fork)
+        wait_for(lambda text=text: c.get("shop-pr-7.shop.test").text == f"{text}\n", 60)
+
+    assert app.names("shop-pr-7") == (["db", "web"] if fork else ["db", "web", "worker"])
+    key = c.get("shop-pr-7.shop.test", "/env?KEY").text.strip()
+    assert (len(key) == 32 and "of-" not in key) if fork else key == "of-previews"
+    assert app.names() == ["db", "web"] and c.get("shop.test").text == "main\n"
+
+    pull_request(c, "closed", commit, "feature", fork)
+    wait_for(lambda: not c.api("GET", "/api/v1/environments").json()["environments"], 60)
+
+
+@pytest.mark.long
+def test_one_delivery_builds_every_service_and_job_of_the_branch(app):
+    c = app.c
+    app.repo.push({"Dockerfile": dockerfile("first")})
+    build = f'build = {{ repo = "{app.url}" }}\n'
+    c.deploy("shop", f'[[service]]\nname = "web"\n{build}[[service]]\nname = "worker"\n{build}[[job]]\nname = "nightly"\nschedule = "0 3 * * *"\n{build}')
+    wait_for(lambda: [b["state"] for b in app.builds()] == ["succeeded"] * 3, 60)
+    for name in ("shop/web", "shop/nightly"):
+        assert c.api("POST", "/api/v1/webhooks", {"repo": "acme/shop", "service_name": name, "secret": SECRET}).status == 200
+
+    commit = app.repo.push({"Dockerfile": dockerfile("second")})
+    assert [one["result"] for one in app.notify(commit)] == ["deployed", "deployed"]
+    wait_for(lambda: sorted(b["service"] for b in app.builds() if b["commit"] == commit and b["state"] == "succeeded") == ["nightly", "web", "worker"], 60)
+    app.runs("second", "web", "worker")
+    assert len(app.builds()) == 6
