@@ -1,8 +1,10 @@
 #include "orca-apiserver/deploy/only_new.h"
 
+#include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/records.h"
 
 struct search {
+  const struct api_cache *cache;
   const json_t *names;
   const char *project, *user;
   struct err *err;
@@ -12,7 +14,7 @@ struct search {
 static int refuse_secret(void *arg, const char *name, bool file) {
   struct search *s = arg;
   (void)file;
-  if (!json_object_get(s->names, name))
+  if (!json_object_get(s->names, name) || !secrets_find(s->cache, s->project, name))
     return 0;
   s->found = true;
   return err_set(s->err, ERR_CONFLICT, "%s/%s uses the secret %s, which would be overwritten: choose another secret name or project", s->project,
@@ -25,7 +27,7 @@ static void visit(void *arg, const struct spec_value *value) {
 
 /* Earlier revisions count too: a rollback brings them back. */
 static int check_secrets(const struct api_cache *cache, const char *project, const json_t *names, struct err *err) {
-  struct search s = {.names = names, .project = project, .err = err};
+  struct search s = {.cache = cache, .names = names, .project = project, .err = err};
   struct api_records revisions = api_records_of_project(cache, API_REVISIONS, project);
   for (const Model__Revision *revision; !s.found && (revision = api_next(&revisions));)
     if (revision->spec) {

@@ -70,15 +70,17 @@ static char *format_tag(const struct version *version, const char *project, cons
   return xasprintf("\"%s/%s:%s\"", project, name, hex);
 }
 
+char *preconditions_tag(const struct api_cache *cache, const char *project, const char *name) {
+  struct version version;
+  return find_version(cache, project, name, &version) ? format_tag(&version, project, name) : NULL;
+}
+
 void preconditions_add_etag(struct api_request *request, const char *project, const char *name, struct api_json *json) {
   assert(!request->etag);
 
-  struct version version;
-  if (!find_version(&request->api->cache, project, name, &version))
-    return;
-
-  request->etag = format_tag(&version, project, name);
-  api_json_str(json, "etag", request->etag);
+  request->etag = preconditions_tag(&request->api->cache, project, name);
+  if (request->etag)
+    api_json_str(json, "etag", request->etag);
 }
 
 /* Unlike deploy_find_service(), also finds jobs. */

@@ -5,6 +5,8 @@
 
 #include "orca-apiserver/rest/api.h"
 
+/* Returns the current tag, which the caller frees, or NULL if there is no such service or job. */
+char *preconditions_tag(const struct api_cache *cache, const char *project, const char *name);
 /* Adds the ETag header and the `etag` field to a response. The service or job must exist. */
 void preconditions_add_etag(struct api_request *request, const char *project, const char *name, struct api_json *json);
 

@@ -165,6 +165,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/operations/{name}", API_PERM_VIEW, api_get_operation, "", NULL, "Operation", "Get an operation and its steps")
   ROUTE("POST", "/api/v1/operations/{name}/cancel", API_PERM_OPERATE, api_post_operation_cancel, "", NULL, "OperationAccepted", "Cancel a running operation, or dismiss a failed one; requires the role that may start it (202)")
   ROUTE("POST", "/api/v1/operations/{name}/retry", API_PERM_ADMIN, api_post_operation_retry, "", NULL, "OperationAccepted", "Resume a failed or cancelled cluster recovery (202)")
+  ROUTE("POST", "/api/v1/services/{name}/database-attach", API_PERM_DEPLOY, api_post_database_attach, ONE " dry_run:boolean", "DatabaseAttach", "Attachment", "Set this database's connection URL as a variable of a service or job in its project; the change is an edit, which later deploys of files keep")
   ROUTE("POST", "/api/v1/services/{name}/database-upgrade", API_PERM_DEPLOY, api_post_database_upgrade, ONE, "DatabaseUpgrade", "OperationAccepted", "Upgrade PostgreSQL to a newer major version, on a new volume (202)")
   ROUTE("POST", "/api/v1/services/{name}/database-import", API_PERM_OPERATE, api_post_database_import, ONE, "DatabaseImport", "OperationAccepted", "Copy another PostgreSQL service into this empty one, and stop the source (202)")
   ROUTE("POST", "/api/v1/database-restore", API_PERM_DEPLOY, api_post_database_restore, "", "DatabaseRestore", "OperationAccepted", "Start a new PostgreSQL service from another one's WAL archive (202)")

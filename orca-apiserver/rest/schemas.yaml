@@ -496,6 +496,12 @@ schemas:
       etag: {type: string}
       service: {$ref: "#/components/schemas/InspectedService"}
       engine: {type: string}
+      connection:
+        type: [object, "null"]
+        required: [variable, url]
+        properties:
+          variable: {type: string}
+          url: {type: string}
       spec: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {type: "null"}]}
       revisions: {type: array, items: {$ref: "#/components/schemas/Revision"}}
       instances: {type: array, items: {$ref: "#/components/schemas/Instance"}}
@@ -1192,6 +1198,28 @@ schemas:
     required: [operations]
     properties:
       operations: {type: array, items: {$ref: "#/components/schemas/Operation"}}
+
+  DatabaseAttach:
+    type: object
+    required: [service]
+    additionalProperties: false
+    properties:
+      service: {type: string}
+      variable: {type: string}
+      only: {type: boolean}
+      replace: {type: boolean}
+
+  Attachment:
+    type: object
+    required: [database, service, variable, url, changed, warnings]
+    properties:
+      database: {type: string}
+      service: {type: string}
+      variable: {type: string}
+      url: {type: string}
+      changed: {type: boolean}
+      deploy: {type: string}
+      warnings: *strings
 
   DatabaseUpgrade:
     type: object
@@ -2396,6 +2424,8 @@ schemas:
       kept_secrets: *strings
       needed_secrets: *strings
       connection_url: {type: string}
+      connection_variable: {type: string}
+      kept_volumes: *strings
 
   ComposeOutline:
     type: object

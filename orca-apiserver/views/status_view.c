@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/engines/connection.h"
 #include "common/spec/engines/engine.h"
 #include "common/spec/members.h"
 #include "common/spec/rollout/image_wait.h"
@@ -549,6 +550,21 @@ void api_view_instances_json(const struct api_cache *cache, const struct api_sta
   api_json_array_end(json);
 }
 
+static void connection_json(const Model__ServiceSpec *spec, struct api_json *json) {
+  struct connection connection;
+  struct err ignored;
+  if (!spec || connection_of_service(spec, &connection, &ignored) < 0) {
+    api_json_null(json, "connection");
+    return;
+  }
+
+  api_json_object(json, "connection");
+  api_json_str(json, "variable", connection.variable);
+  api_json_str(json, "url", connection.url);
+  api_json_object_end(json);
+  connection_fini(&connection);
+}
+
 void api_view_detail_json(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct api_json *json) {
   struct api_view v;
   api_view(cache, stats, service, &v);
@@ -569,6 +585,7 @@ void api_view_detail_json(const struct api_cache *cache, const struct api_stats 
   }
   const struct engine *engine = engine_of_service(v.spec);
   api_json_str(json, "engine", engine ? engine_name(engine) : "");
+  connection_json(v.spec, json);
   api_view_revisions_json(cache, service, false, json);
   api_view_instances_json(cache, stats, project, name, json);
   if (!v.rollout) {

@@ -106,6 +106,8 @@ int template_add(const char *dir, const struct template_addition *addition, json
     rc = parse("the template", text, project, &new, err);
   if (rc == 0)
     rc = refuse_twice(&old, &new, path, err);
+  if (rc == 0 && addition->edit)
+    rc = addition->edit(addition->edit_arg, &all, err);
   if (rc == 0 && !addition->has_secrets)
     rc = collect_secrets(folder, &new, addition->given, shared.secrets, err);
   if (rc == 0) {

@@ -12,6 +12,9 @@ struct template_addition {
   json_t *given;          /* its keys: secrets that get no random value; may be NULL */
   const char *files, *as; /* a folder of the templates, and its name in the project's; NULL: none */
   bool has_secrets;       /* the project has all that the text names */
+  /* Changes the existing service.toml, which may be empty, before anything is written. May be NULL. */
+  int (*edit)(void *arg, struct buf *text, struct err *err);
+  void *edit_arg;
 };
 /* Adds the services of the text to services/PROJECT/service.toml below dir, and new secrets to the .env file beside it. A service or a folder that is
  * there already is refused. ret_written: the paths, which the caller decrefs. */

@@ -11,7 +11,7 @@ CORES = {
     "common/application": ["application.o", "detection.o", "dockerfile_template.o", "language_go.o", "language_node.o", "language_python.o", "version_range.o"],
     "orcactl/commands": ["launch_file.o"],
     "common/procfile": ["procfile.o"],
-    "common/spec/engines": ["engine.o", "backup_rules.o", "template_hooks.o"],
+    "common/spec/engines": ["engine.o", "connection.o", "backup_rules.o", "template_hooks.o"],
     "common/spec/rollout": ["policy.o"],
     "orca-apiserver/helpers/acme": ["preflight.o", "dns_answer.o", "lego_error.o"],
     "orca-agent/helpers/update": ["apt_error.o", "daemon_watch.o"],

@@ -100,9 +100,12 @@ bool engine_dump_is_isolated(const struct engine *engine) {
   return !has_word(property(engine, "dump_isolation"), "none", strlen("none"));
 }
 
-void engine_url(const struct engine *engine, char ret[ENGINE_WORD_MAX]) {
-  const char *url = property(engine, "url");
-  next_word(&url, ret);
+bool engine_property_word(const struct engine *engine, const char *name, size_t index, char ret[ENGINE_WORD_MAX]) {
+  const char *words = property(engine, name);
+  for (size_t i = 0; i <= index; i++)
+    if (!next_word(&words, ret))
+      return false;
+  return true;
 }
 
 /* ---- recognition ---- */

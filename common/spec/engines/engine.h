@@ -63,8 +63,8 @@ bool engine_dump_is_isolated(const struct engine *engine);
 bool engine_dump_conflict(const struct engine *engine, const Model__ServiceSpec *spec, char ret[ENGINE_WORD_MAX]);
 /* Returns the named volume that contains the data directory, borrowed from the spec, or NULL. */
 const Model__Volume *engine_data_volume(const struct engine *engine, const Model__ServiceSpec *spec);
-/* Writes the connection URL of the engine's template, with the placeholders PASSWORD and HOST. */
-void engine_url(const struct engine *engine, char ret[ENGINE_WORD_MAX]);
+/* Writes one word of a property. Returns false, and writes "", if the property has no word at that index. */
+bool engine_property_word(const struct engine *engine, const char *name, size_t index, char ret[ENGINE_WORD_MAX]);
 
 /* Copies the arguments. Release the result with engine_command_fini(). */
 struct engine_command engine_command(const struct engine *engine, enum engine_action action, const char *const *arguments, size_t count);

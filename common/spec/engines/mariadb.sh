@@ -5,7 +5,11 @@ images='mariadb'
 servers='mariadbd mariadbd-safe mysqld mysqld_safe'
 data_directories='/var/lib/mysql /bitnami/mariadb/data /config/databases'
 dump_conflicts='MARIADB_RANDOM_ROOT_PASSWORD MYSQL_RANDOM_ROOT_PASSWORD MARIADB_ROOT_PASSWORD_HASH --datadir'
-url='mysql://root:PASSWORD@HOST:3306/app'
+url='mysql://LOGIN@HOST:PORT/DATABASE'
+url_variable='DATABASE_URL'
+url_port='3306'
+url_logins='MARIADB_USER|MYSQL_USER:MARIADB_PASSWORD MARIADB_USER|MYSQL_USER:MYSQL_PASSWORD root:MARIADB_ROOT_PASSWORD root:MYSQL_ROOT_PASSWORD'
+url_database='MARIADB_DATABASE|MYSQL_DATABASE'
 
 # ---- backups ----
 

@@ -7,7 +7,12 @@ data_directories='/data/db /bitnami/mongodb/data'
 dump_conflicts='--replSet --dbpath --configsvr --shardsvr'
 # A standalone server has no oplog, and an fsyncLock would outlive a dump that is killed.
 dump_isolation='none'
-url='mongodb://root:PASSWORD@HOST:27017/?authSource=admin'
+url='mongodb://LOGIN@HOST:PORT/DATABASE?authSource=admin'
+url_variable='DATABASE_URL'
+url_port='27017'
+url_logins='MONGO_INITDB_ROOT_USERNAME:MONGO_INITDB_ROOT_PASSWORD MONGODB_INITDB_ROOT_USERNAME:MONGODB_INITDB_ROOT_PASSWORD MONGODB_ROOT_USER|root:MONGODB_ROOT_PASSWORD'
+url_database='MONGO_INITDB_DATABASE'
+url_password_signs='_PASSWORD --auth --keyFile .conf'
 
 # The credentials reach mongosh, and the older mongo shell, through the environment.
 login='var variable = name => typeof process === "undefined" ? _getEnv(name) : process.env[name];

@@ -5,7 +5,11 @@ images='mysql mysql-server percona percona-server'
 servers='mysqld mysqld_safe'
 data_directories='/var/lib/mysql /bitnami/mysql/data'
 dump_conflicts='MYSQL_RANDOM_ROOT_PASSWORD --datadir'
-url='mysql://root:PASSWORD@HOST:3306/app'
+url='mysql://LOGIN@HOST:PORT/DATABASE'
+url_variable='DATABASE_URL'
+url_port='3306'
+url_logins='MYSQL_USER:MYSQL_PASSWORD root:MYSQL_ROOT_PASSWORD'
+url_database='MYSQL_DATABASE'
 
 # ---- backups ----
 

@@ -6,7 +6,11 @@ servers='postgres'
 data_variable='PGDATA'
 data_directories='/var/lib/postgresql/data /var/lib/postgresql/*/docker /bitnami/postgresql/data /home/postgres/pgdata/data'
 dump_conflicts='POSTGRES_INITDB_WALDIR timescaledb'
-url='postgres://postgres:PASSWORD@HOST:5432/postgres'
+url='postgres://LOGIN@HOST:PORT/DATABASE'
+url_variable='DATABASE_URL'
+url_port='5432'
+url_logins='POSTGRES_USER|postgres:POSTGRES_PASSWORD POSTGRESQL_USERNAME|postgres:POSTGRESQL_PASSWORD'
+url_database='POSTGRES_DB|POSTGRESQL_DATABASE|POSTGRES_USER|postgres'
 
 # The fourth line of postmaster.pid is the port.
 find_port() {

@@ -6,7 +6,12 @@ images='redis redis-stack redis-stack-server valkey valkey-bundle'
 servers='redis-server redis-stack-server valkey-server'
 other_modes='--sentinel'
 data_directories='/data /bitnami/redis/data /bitnami/valkey/data'
-url='redis://:PASSWORD@HOST:6379'
+url='redis://LOGIN@HOST:PORT'
+url_variable='REDIS_URL'
+url_port='6379'
+url_logins=':REDIS_PASSWORD :VALKEY_PASSWORD'
+url_password_option='--requirepass'
+url_password_signs='_PASSWORD_FILE requirepass aclfile .conf'
 
 # Some images add the options in these variables.
 ORCA_SERVER_COMMAND="${ORCA_SERVER_COMMAND:-}

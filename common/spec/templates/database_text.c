@@ -1,11 +1,11 @@
 #include "common/spec/templates/database_text.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/spec/engines/engine.h"
+#include "common/spec/spec.h"
 #include "common/spec/templates/template.h"
 
 #define OLDEST_MAJOR 14
@@ -109,19 +109,12 @@ int database_text(const char *kind, const char *name, struct buf *to, struct err
   return 0;
 }
 
-char *database_url(const char *kind, const char *name) {
-  const struct engine *engine = engine_by_name(kind);
-  if (!engine)
-    return xstrdup("");
+int database_connection(const char *project, const struct buf *text, struct connection *ret, struct err *err) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  if (spec_parse_services("the template", (const char *)text->data, text->len, project, &set, &faults) < 0)
+    return spec_faults_err(&faults, err);
 
-  char pattern[ENGINE_WORD_MAX], prefix[64];
-  engine_url(engine, pattern);
-  database_secret_prefix(name, prefix);
-
-  AUTO_FREE char *secret = xasprintf("${secrets.%s_PASSWORD}", prefix);
-  AUTO_BUF struct buf url = BUF_INIT(1024);
-  buf_add_str(&url, pattern);
-  template_replace(&url, "HOST", name);
-  template_replace(&url, "PASSWORD", secret);
-  return xstrdup(buf_str(&url));
+  assert(set.service_count == 1);
+  return connection_of_service(set.services[0], ret, err);
 }

@@ -7,6 +7,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/spec/engines/connection.h"
 
 #define DATABASE_SINGLE_NAME_MAX 50
 #define POSTGRES_MEMBERS_MAX 9
@@ -29,7 +30,7 @@ int postgres_check_members(unsigned members, struct err *err);
 int postgres_check_wish(const struct postgres_wish *wish, struct err *err); /* its name, version and members */
 /* One instance of a kind such as "redis". ERR_NOT_FOUND: there is no such kind. */
 int database_text(const char *kind, const char *name, struct buf *to, struct err *err);
-/* Returns the connection URL, which refers to the password's secret, or "" for an unknown kind. The caller frees it. */
-char *database_url(const char *kind, const char *name);
+/* text: a result of database_text() or postgres_text(). */
+int database_connection(const char *project, const struct buf *text, struct connection *ret, struct err *err);
 
 #endif

@@ -11,6 +11,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define TEXT_MAX ((size_t)1 << 20)
 
@@ -96,7 +97,24 @@ static void names_json(struct api_request *r, const struct use *use, json_t *sec
       api_json_str(json, NULL, json_object_iter_key(at));
 }
 
-static void reply_files(struct api_request *r, const struct use *use, json_t *random) {
+/* A new service takes over the data of a deleted one that had the same volume. */
+static void kept_volumes_json(const struct api_cache *cache, const char *project, const struct spec_set *set, struct api_json *json) {
+  AUTO_JSON json_t *listed = allocated(json_object());
+  struct api_records volumes = volumes_of_project(cache, project);
+
+  api_json_array(json, "kept_volumes");
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));) {
+    for (size_t i = 0; i < set->service_count && !json_object_get(listed, volume->name); i++) {
+      if (!api_spec_volume(set->services[i], volume->name))
+        continue;
+      json_object_set_new(listed, volume->name, json_true());
+      api_json_str(json, NULL, volume->name);
+    }
+  }
+  api_json_array_end(json);
+}
+
+static void reply_files(struct api_request *r, const struct use *use, const struct spec_set *set, json_t *random) {
   struct api_json json = api_reply_json(r, 200);
   const char *key;
   json_t *value;
@@ -114,8 +132,13 @@ static void reply_files(struct api_request *r, const struct use *use, json_t *ra
   names_json(r, use, use->given, false, &json);
   api_json_array_end(&json);
 
-  AUTO_FREE char *url = database_url(r->param, json_text(r->json, "name"));
-  api_json_str(&json, "connection_url", url);
+  kept_volumes_json(&r->api->cache, use->project, set, &json);
+
+  struct err ignored;
+  AUTO(connection_fini) struct connection connection = {0};
+  bool is_database = set->service_count == 1 && connection_of_service(set->services[0], &connection, &ignored) == 0;
+  api_json_str(&json, "connection_url", is_database ? connection.url : "");
+  api_json_str(&json, "connection_variable", is_database ? connection.variable : "");
   api_reply_end(r);
 }
 
@@ -148,7 +171,7 @@ static void answer(struct api_request *r, const char *keys, int (*write)(struct 
   else if (rc < 0 || !(random = template_random_secrets(&set, use.given, &err)))
     api_fail(r, &err);
   else
-    reply_files(r, &use, random);
+    reply_files(r, &use, &set, random);
   json_decref(random);
   json_decref(use.files);
   json_decref(use.given);

@@ -211,6 +211,7 @@ static const struct {
     {"GET /api/v1/operations", 'v', LIST, "/api/v1/operations", NULL, NULL},
     {"GET /api/v1/operations/{name}", 'v', NAMED, "/api/v1/operations/db-upgrade-2", NULL, NULL},
     {"POST /api/v1/operations/{name}/cancel", 'd', NAMED, "/api/v1/operations/db-upgrade-2/cancel", NULL, NULL},
+    {"POST /api/v1/services/{name}/database-attach", 'd', NAMED, "/api/v1/services/api/database-attach", NULL, "{\"service\":\"api\"}"},
     {"POST /api/v1/services/{name}/database-upgrade", 'd', NAMED, "/api/v1/services/api/database-upgrade", NULL, "{\"to\":18}"},
     {"POST /api/v1/services/{name}/database-import", 'd', NAMED, "/api/v1/services/api/database-import", NULL, "{\"from\":\"shop/api\"}"},
     {"POST /api/v1/database-restore", 'd', MAKES, "/api/v1/database-restore", NULL,
