@@ -195,6 +195,16 @@ static bool is_sidecar_of(const char *id, const char *instance) {
   return strncmp(id, PB_STR(instance), len) == 0 && id[len] == '/';
 }
 
+static void add_sidecar(Node__Usage *instance, const struct sample *sample) {
+  Node__SidecarUsage *sidecar = pb_new(&node__sidecar_usage__descriptor);
+  sidecar->name = xstrdup(strrchr(sample->instance, '/') + 1);
+  PB_SET(sidecar, cpu_milli, sample->cpu_milli);
+  PB_SET(sidecar, memory, sample->last.memory);
+
+  size_t capacity = instance->n_sidecars;
+  ARRAY_PUSH(instance->sidecars, instance->n_sidecars, capacity) = sidecar;
+}
+
 void usage_add(struct usage *u, Node__StatusReport *m) {
   if (!u->fresh)
     return;
@@ -214,6 +224,7 @@ void usage_add(struct usage *u, Node__StatusReport *m) {
       last->cpu_milli += s->cpu_milli;
       last->read_bytes += s->last.read_bytes;
       last->written_bytes += s->last.written_bytes;
+      add_sidecar(last, s);
       continue;
     }
     if (!s->valid || strchr(strchr(s->instance, '/') + 1, '/'))

@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/ids.h"
 #include "orca-apiserver/state/usage_peaks.h"
 
+#define SIDECARS_MAX 64u /* more than a spec can have */
 #define REPORTS_MS 10000 /* interval of an unwatched proxy's reports */
 #define LATE_MS 3000     /* after its interval plus this time, a report no longer counts: the proxy had no requests */
 
@@ -25,9 +27,16 @@ static void proxy_free(void *value) {
   free(p);
 }
 
+static void usage_free(void *value) {
+  struct api_usage *usage = value;
+  if (usage)
+    free(usage->sidecars);
+  free(usage);
+}
+
 void api_stats_fini(struct api_stats *f) {
   api_smap_clear(&f->figures, pb_free);
-  api_smap_clear(&f->usage, free);
+  api_smap_clear(&f->usage, usage_free);
   api_smap_clear(&f->peaks, free);
   api_smap_clear(&f->nodes, free);
   api_smap_clear(&f->proxies, proxy_free);
@@ -35,6 +44,18 @@ void api_stats_fini(struct api_stats *f) {
 
 static uint64_t rate(uint64_t now, uint64_t before, int64_t ms) {
   return ms > 0 && now >= before ? (uint64_t)((double)(now - before) * 1000 / (double)ms) : 0;
+}
+
+static void copy_sidecars(const Node__Usage *from, struct api_usage *to) {
+  if (!from->n_sidecars || from->n_sidecars > SIDECARS_MAX)
+    return;
+
+  to->sidecars = xcalloc(from->n_sidecars, sizeof *to->sidecars);
+  to->sidecar_count = from->n_sidecars;
+  for (size_t i = 0; i < from->n_sidecars; i++) {
+    to->sidecars[i] = (struct api_sidecar_usage){.cpu_milli = from->sidecars[i]->cpu_milli, .memory = from->sidecars[i]->memory};
+    snprintf(to->sidecars[i].name, sizeof to->sidecars[i].name, "%s", PB_STR(from->sidecars[i]->name));
+  }
 }
 
 void api_stats_set_instance(struct api_stats *f, const char *project, const char *service, uint64_t number, const Node__Usage *usage,
@@ -59,6 +80,8 @@ void api_stats_set_instance(struct api_stats *f, const char *project, const char
     next.rx_rate = rate(next.net_rx, u->net_rx, now_ms - u->at_ms);
     next.tx_rate = rate(next.net_tx, u->net_tx, now_ms - u->at_ms);
   }
+  copy_sidecars(usage, &next);
+  free(u->sidecars);
   *u = next;
   snprintf(key, sizeof key, "%.64s/%.64s", project, service);
   usage_peaks_add(&f->peaks, key, usage->memory, usage->cpu_milli, now_ms);
@@ -67,7 +90,7 @@ void api_stats_set_instance(struct api_stats *f, const char *project, const char
 void api_stats_remove_instance(struct api_stats *f, const char *project, const char *service, uint64_t number) {
   char key[KEY_MAX];
   key_numbered(key, "", project, service, number);
-  free(api_smap_take(&f->usage, key));
+  usage_free(api_smap_take(&f->usage, key));
 }
 
 void api_stats_set_node(struct api_stats *f, const char *node, uint64_t cpu_ns, uint64_t memory, int64_t now_ms) {

@@ -11,8 +11,6 @@
 static const struct consequence consequences[] = {
     {"network_limit", "bandwidth is not limited", "limit requests with rate_limit in [service.proxy]"},
     {"resource_thresholds", "autoscaling uses the combined metrics of all the service's containers", "configure [service.scale]"},
-    {"metrics_strategy", "an instance's usage is the sum of its containers' usage, not the maximum or average",
-     "adjust the percentages in [service.scale]"},
     {"network", "the service uses its project's network", "set `networks`; to reach other projects, also add [[network]] to cluster.toml"},
     {"adopt_orphans", "orca ignores containers that it did not start", "migrate them with `orcactl adopt`"},
     {"image_check_interval", "a new image with the same tag is not detected",
@@ -81,9 +79,8 @@ static void note_rest(struct importer *im, const struct tree_node *root, const s
   note_other_keys(
       &of, "", root,
       "name spec volumes pull_policy instance_count memory_limit cpu_limit rolling_update_config resource_thresholds codel scaling_policy");
-  note_other_keys(&of, "resource_thresholds.", tree_get(root, "resource_thresholds"), /* of one container, the strategy changes nothing */
-                  containers->count > 1 ? "cpu_percentage cpu_percentage_relative memory_percentage"
-                                        : "cpu_percentage cpu_percentage_relative memory_percentage metrics_strategy");
+  note_other_keys(&of, "resource_thresholds.", tree_get(root, "resource_thresholds"),
+                  "cpu_percentage cpu_percentage_relative memory_percentage metrics_strategy");
   note_other_keys(&of, "codel.", tree_get(root, "codel"), "target scale_cooldown overload_status_code");
   note_other_keys(&of, "scaling_policy.", tree_get(root, "scaling_policy"), "cooldown_duration");
   note_other_keys(&of, "rolling_update_config.", tree_get(root, "rolling_update_config"), "max_unavailable max_surge timeout");
@@ -162,6 +159,15 @@ static void add_core_share(const struct mapping *m, json_t *scale, const struct 
                            : say(m, "set resources.cpu = 1, and cpu_percent = %ld in [service.scale]", percent));
 }
 
+/* Orbit's default is the maximum. With one container, all strategies are the same. */
+static void add_metrics_strategy(json_t *scale, const struct tree_node *root) {
+  const char *strategy = tree_get_text(tree_get(root, "resource_thresholds"), "metrics_strategy");
+  bool has_sidecars = tree_get(tree_get(root, "spec"), "containers")->count > 1;
+
+  if (has_sidecars && (json_object_get(scale, "cpu_percent") || json_object_get(scale, "memory_percent")))
+    json_object_set_new(scale, "metrics_strategy", json_string(strategy && strcasecmp(strategy, "average") == 0 ? "average" : "max"));
+}
+
 static void add_scale(const struct mapping *m, const struct tree_node *root) {
   const struct tree_node *count = tree_get(root, "instance_count"), *limits = tree_get(root, "resource_thresholds"), *codel = tree_get(root, "codel");
   const char *latency = tree_get_text(codel, "target"), *cooldown = tree_get_text(codel, "scale_cooldown");
@@ -190,6 +196,7 @@ static void add_scale(const struct mapping *m, const struct tree_node *root) {
   json_object_set_new(scale, "min", json_integer(least > 0 ? least : 1));
   json_object_set_new(scale, "max", json_integer(most));
   json_object_update_new(scale, figures);
+  add_metrics_strategy(scale, root);
   if (cooldown)
     json_object_set_new(scale, "cooldown", json_string(cooldown));
   add_number(scale, "overload_status", codel, "overload_status_code", 599);

@@ -68,6 +68,11 @@ static const struct spec_table schedule_table = {"[[service.scale.schedule]]",
                                                  "Scheduled scaling. Each entry overrides `min` until the next entry starts.",
                                                  &model__scale_schedule__descriptor, KEYS(schedule_keys)};
 
+static const struct spec_choice metrics_strategies[] = {{"sum", MODEL__METRICS_STRATEGY__METRICS_SUM, false, false},
+                                                        {"max", MODEL__METRICS_STRATEGY__METRICS_MAX, false, false},
+                                                        {"average", MODEL__METRICS_STRATEGY__METRICS_AVERAGE, false, false},
+                                                        END};
+
 static const struct spec_key scale_keys[] = {
     {KEY("min", REACH_NOTHING), .kind = SPEC_INTEGER, .max = 10000, .otherwise = "1", .help = "Minimum replica count. 0 requires `wake`."},
     {KEY("max", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_REQUIRED, .min = 1, .max = 10000, .help = "Maximum replica count."},
@@ -77,6 +82,10 @@ static const struct spec_key scale_keys[] = {
      .help = "Threshold for CPU usage on the nodes that run the service, in percent."},
     {KEY("memory_percent", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 100,
      .help = "Threshold for memory usage per instance, as a percentage of its limit."},
+    {KEY("metrics_strategy", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = metrics_strategies, .level = FEATURE_LEVEL_APPLICATIONS,
+     .otherwise = "(sum)",
+     .help = "How `cpu_percent` and `memory_percent` combine the containers of an instance. `sum` compares their total usage with the main "
+             "container's limit. `max` and `average` compare each container with its own limit, or with the main container's if it has none."},
     {KEY("rps", REACH_NOTHING), .kind = SPEC_INTEGER, .min = 1, .max = 10000000,
      .help = "Threshold for requests per second per instance, measured at the proxies."},
     {KEY("latency_ms", REACH_NOTHING), .preferred = "latency", .unit_ms = 1, .kind = SPEC_INTEGER, .min = 1, .max = 3600000,

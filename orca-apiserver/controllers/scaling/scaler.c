@@ -12,6 +12,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/scaling/autoscale.h"
 #include "orca-apiserver/controllers/scaling/canary_judge.h"
+#include "orca-apiserver/controllers/scaling/instance_load.h"
 #include "orca-apiserver/controllers/scaling/scale_schedule.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -85,7 +86,11 @@ struct sum {
   uint32_t count;
 };
 
+/* A negative value is unknown. */
 static void add(struct sum *sum, double value) {
+  if (value < 0)
+    return;
+
   sum->total += value;
   sum->count++;
 }
@@ -97,8 +102,7 @@ static double average(const struct sum *sum, uint32_t of) {
 static void measure_instances(const struct round *r, const Model__Service *service, const Model__ServiceSpec *spec, struct autoscale_input *in) {
   const struct controller_context *ctx = r->scaler->ctx;
   struct sum cpu = {0}, memory = {0}, node_cpu = {0};
-  uint64_t cpu_limit = spec->resources ? PB_GET(spec->resources, cpu_milli, 0) : 0,
-           memory_limit = spec->resources ? PB_GET(spec->resources, memory, 0) : 0;
+  Model__MetricsStrategy strategy = service->scale->metrics_strategy;
   struct api_records all = api_records_of(ctx->cache, API_INSTANCES, service->project, service->name);
   for (const Model__Instance *instance; (instance = api_next(&all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(ctx->cache, instance);
@@ -110,10 +114,10 @@ static void measure_instances(const struct round *r, const Model__Service *servi
     const Model__NodeStatus *machine = api_cache_node_status(ctx->cache, PB_STR(instance->node));
     if (use && use->of_start) /* what a program needs to start says nothing about its load, nor about its node's */
       continue;
-    if (use && use->at_ms > r->now - FRESH_MS && cpu_limit)
-      add(&cpu, 100.0 * use->cpu_milli / (double)cpu_limit);
-    if (use && use->at_ms > r->now - FRESH_MS && memory_limit)
-      add(&memory, 100.0 * (double)use->memory / (double)memory_limit);
+    if (use && use->at_ms > r->now - FRESH_MS) {
+      add(&cpu, instance_load_percent(spec, strategy, use, LOAD_CPU));
+      add(&memory, instance_load_percent(spec, strategy, use, LOAD_MEMORY));
+    }
     if (use && node && node->has_cpu && node->at_ms > r->now - FRESH_MS && machine && PB_GET(machine, cpu_milli, 0))
       add(&node_cpu, 100.0 * node->cpu_milli / machine->cpu_milli);
   }

@@ -54,17 +54,18 @@ static void expect_of_file(import_file_fn *import, const char *text, const char 
 
 static void test_orbit(void **state) {
   (void)state;
-  expect_of_file(import_orbit,
-                 "name: a\nmemory_limit: 512Mi\ncpu_limit: 2\ninstance_count: {min: 1, max: 3}\nimage_check_interval: 1m\n"
-                 "resource_thresholds: {cpu_percentage: 80, cpu_percentage_relative: 90, metrics_strategy: average}\n"
-                 "spec:\n  containers:\n"
-                 "  - {name: main, image: \"i:1\", ports: [{port: 80, node_port: 30080}, {port: 53, node_port: 30053, protocol: UDP}],\n"
-                 "     health_check: {startup_timeout: 9s, tcp_check: {port: 80, period: 5s}}}\n"
-                 "  - {name: side, image: \"i:1\", memory_limit: 2, privileged: true, ports: [{port: 81, target_port: 8081}], network_limit: "
-                 "{egress_rate: 5Mbps}}\n",
-                 "memory = \"512Mi\"\nmemory = \"2Gi\"\ncpu_percent = 40\nnode_port = 30080\nnode_ports = [\"30053:53/udp\"]\n"
-                 "host_ports = [\"0.0.0.0:8081:81\"]\ninterval = \"5s\"\nprivileged = true\n",
-                 "image_check_interval resource_thresholds.metrics_strategy health_check.startup_timeout containers.network_limit ");
+  expect_of_file(
+      import_orbit,
+      "name: a\nmemory_limit: 512Mi\ncpu_limit: 2\ninstance_count: {min: 1, max: 3}\nimage_check_interval: 1m\n"
+      "resource_thresholds: {cpu_percentage: 80, cpu_percentage_relative: 90, metrics_strategy: average}\n"
+      "spec:\n  containers:\n"
+      "  - {name: main, image: \"i:1\", ports: [{port: 80, node_port: 30080}, {port: 53, node_port: 30053, protocol: UDP}],\n"
+      "     health_check: {startup_timeout: 9s, tcp_check: {port: 80, period: 5s}}}\n"
+      "  - {name: side, image: \"i:1\", memory_limit: 2, privileged: true, ports: [{port: 81, target_port: 8081}], network_limit: "
+      "{egress_rate: 5Mbps}}\n",
+      "memory = \"512Mi\"\nmemory = \"2Gi\"\ncpu_percent = 40\nmetrics_strategy = \"average\"\nnode_port = 30080\nnode_ports = [\"30053:53/udp\"]\n"
+      "host_ports = [\"0.0.0.0:8081:81\"]\ninterval = \"5s\"\nprivileged = true\n",
+      "image_check_interval health_check.startup_timeout containers.network_limit ");
   expect_of_file(import_orbit,
                  "name: a\ninstance_count: {min: 2, max: 3}\nresource_thresholds: {cpu_percentage: 80, metrics_strategy: max}\n"
                  "spec: {containers: [{name: main, image: \"i:1\"}]}\n",
