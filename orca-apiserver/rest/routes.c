@@ -77,6 +77,7 @@ const struct api_route api_routes[] = {
   ROUTE("POST", "/tasks", API_PERM_OPERATE, api_post_task, ONE " wait:boolean", "Task", "RunAccepted", "Alias for /api/v1/tasks")
   ROUTE("GET", "/api/v1/events", API_PERM_VIEW, api_get_events, "since:string project:string service:string kind:string follow:boolean limit:integer", NULL, "EventsOrStream", "List cluster events")
   ROUTE("GET", "/api/v1/changes", API_PERM_VIEW, api_get_changes, "since:string project:string", NULL, "Changes", "List spec diffs, images, placements, certificates and errors from the last 24 hours, or since a given time")
+  ROUTE("GET", "/api/v1/crashes", API_PERM_VIEW, api_get_crashes, ONE " service:string since:string limit:integer", NULL, "Crashes", "List the crashes of services in the last 24 hours, or since a given time, newest first")
   ROUTE("GET", "/api/v1/certificates", API_PERM_VIEW, api_get_certificates, "", NULL, "Certificates", "List service domains and their certificates")
   ROUTE("GET", "/api/v1/certificates/{name}", API_PERM_VIEW, api_get_certificate, "", NULL, "CertificateDetail", "Get a domain's certificate, its source, and troubleshooting advice")
   ROUTE("GET", "/api/v1/certificates/{name}/dns", API_PERM_VIEW, api_get_domain_dns, "", NULL, "DomainDns", "Resolve a service's domain and check whether it points to this cluster")

@@ -16,6 +16,17 @@ shared:
       properties:
         name: {type: string}
         reason: {type: string}
+  failed_build: &failed_build
+    type: [object, "null"]
+    required: [service, number, commit, subject, time, summary, error]
+    properties:
+      service: {type: string}
+      number: {type: integer}
+      commit: {type: string}
+      subject: {type: string}
+      time: *time
+      summary: {type: string}
+      error: {type: string}
   last_end: &last_end
     type: [object, "null"]
     required: [by, time, exit_code, oom_killed, lines]
@@ -121,6 +132,7 @@ shared:
     memory: {type: integer}
     last_error: {type: string}
     secrets_newer: {type: boolean}
+    failed_build: *failed_build
     urls: *strings
     depends_on: *strings
     wanted_revision: {type: integer}
@@ -1519,6 +1531,7 @@ schemas:
     type: object
     required: [project, name, status, image, revision, task, stopped, schedule, tz, overlap, next, last_success, error, running, runs]
     properties:
+      failed_build: *failed_build
       project: {type: string}
       name: {type: string}
       status: {type: string}
@@ -1892,6 +1905,25 @@ schemas:
             last_time: *time
             diff: {type: string}
 
+  Crashes:
+    type: object
+    required: [crashes, total]
+    properties:
+      total: {type: integer}
+      crashes:
+        type: array
+        items:
+          type: object
+          required: [time, service, instance, node, reason, exit_code, lines]
+          properties:
+            time: *time
+            service: {type: string}
+            instance: {type: string}
+            node: {type: string}
+            reason: {type: string}
+            exit_code: {type: [integer, "null"]}
+            lines: *strings
+
   Cleanup:
     type: object
     required: [freed, nodes]
@@ -2166,6 +2198,7 @@ schemas:
     type: object
     required: [id, repo, service, infra, whole_project, project, previews, branch, created, created_by, deliveries]
     properties:
+      failed_build: *failed_build
       id: {type: string}
       repo: {type: string}
       service: {type: string}

@@ -14,7 +14,8 @@
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
 
-#define RECENT_MS (INT64_C(3600) * 1000) /* later, nodes may have removed an image that nothing uses */
+#define RECENT_MS (INT64_C(3600) * 1000)   /* later, nodes may have removed an image that nothing uses */
+#define BUILD_CANCELLED_BY "cancelled by " /* as OPERATION_CANCELLED_BY; state/ cannot include its subdirectories */
 
 const char *api_build_state_text(Model__BuildState state) {
   switch (state) {
@@ -90,6 +91,33 @@ const Model__ServiceSpec *build_spec(const struct api_cache *cache, const char *
     return NULL;
   const Model__ServiceSpec *spec = api_spec(cache, project, name, service ? service->revision : job->revision);
   return spec && spec->build ? spec : NULL;
+}
+
+const Model__Build *build_unresolved_failure(const struct api_cache *cache, const char *project, const char *name) {
+  size_t count;
+  const struct api_smap_entry *list = api_cache_of_service(cache, API_BUILDS, project, name, &count);
+  if (!count || !build_spec(cache, project, name))
+    return NULL;
+
+  for (size_t i = count; i-- > 0;) {
+    const Model__Build *build = API_MSG(&list[i], Model__Build);
+    if (build->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED)
+      return NULL;
+
+    bool is_cancelled = strncmp(PB_STR(build->error), BUILD_CANCELLED_BY, strlen(BUILD_CANCELLED_BY)) == 0;
+    if (build->state == MODEL__BUILD_STATE__BUILD_FAILED && !is_cancelled && !*PB_STR(build->sources))
+      return build;
+  }
+  return NULL;
+}
+
+bool build_first_is_under_way(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  const Model__ServiceSpec *built = spec->inherit ? api_deployed_spec(cache, spec->project, spec->inherit) : spec;
+  if (!built || !spec_awaits_build(built))
+    return false;
+
+  const Model__Build *build = api_build_get(cache, built->project, built->name, 0, NULL);
+  return build ? !api_build_is_over(build) : !api_build_is_stuck(cache, built);
 }
 
 static bool runs_image(const struct api_cache *cache, const char *project, const char *name, uint64_t revision, const char *image) {

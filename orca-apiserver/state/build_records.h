@@ -17,6 +17,11 @@ void api_build_explain(const struct api_cache *cache, const char *project, const
 
 /* The current spec of a service or job that has [service.build]; NULL: it has none, or is stopped. */
 const Model__ServiceSpec *build_spec(const struct api_cache *cache, const char *project, const char *name);
+/* Returns the newest finished build of a service or job if it has failed, or NULL. Cancelled builds do not count, nor do failed builds of uploaded
+ * files, which were reported to the user who uploaded them. */
+const Model__Build *build_unresolved_failure(const struct api_cache *cache, const char *project, const char *name);
+/* Returns whether the first image of the spec, or of the service from which it inherits, is queued or being built. */
+bool build_first_is_under_way(const struct api_cache *cache, const Model__ServiceSpec *spec);
 /* Whether a service or job of the project is to run the image. *ret_failing (may be NULL): one of them can't, perhaps since no node has it any more.
  */
 bool build_image_is_used(const struct api_cache *cache, const char *project, const char *image, bool *ret_failing);

@@ -4,6 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/views/build_health.h"
 
 static const char *overlap_text(Model__Overlap overlap) {
   return overlap == MODEL__OVERLAP__OVERLAP_ALLOW ? "allow" : overlap == MODEL__OVERLAP__OVERLAP_REPLACE ? "replace" : "forbid";
@@ -71,6 +72,7 @@ void api_job_json(const struct api_cache *cache, const Model__Job *job, size_t r
   api_json_time(json, "last_success", state ? state->last_success_ms : 0);
   api_json_str(json, "error", state ? PB_STR(state->error) : "");
   api_json_u64(json, "running", live);
+  build_health_json(cache, job->project, job->name, json);
   api_json_array(json, "runs");
   for (size_t i = count; i-- > 0 && count - i <= runs;) {
     api_json_object(json, NULL);

@@ -18,6 +18,7 @@
 #include "orca-apiserver/state/operations/drills.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/backup_view.h"
+#include "orca-apiserver/views/build_health.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/role_view.h"
 #include "common/spec/rollout/current.h"
@@ -373,6 +374,7 @@ void api_view_status_json(const struct api_view *v, struct api_json *json) {
   api_json_u64(json, "memory", v->memory);
   api_json_str(json, "last_error", v->last_error);
   api_json_bool(json, "secrets_newer", v->secrets_newer);
+  build_health_json(v->cache, PB_STR(v->service->project), PB_STR(v->service->name), json);
   backup_summary_json(v->cache, PB_STR(v->service->project), PB_STR(v->service->name), json);
 }
 

@@ -9,6 +9,7 @@
 #include "common/spec/roles.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
@@ -77,6 +78,12 @@ static void look_at_checks(const struct search *s, const Model__Service *service
   }
 }
 
+/* A service that has never run is not down yet. */
+static bool awaits_first_build(const struct api_cache *cache, const struct api_view *view) {
+  bool has_run = view->ready || (view->rollout && view->rollout->stable_revision);
+  return !has_run && view->spec && build_first_is_under_way(cache, view->spec);
+}
+
 static void look_at_services(const struct search *s, const struct api_stats *stats) {
   struct api_records all = api_records(s->cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&all));) {
@@ -85,6 +92,9 @@ static void look_at_services(const struct search *s, const struct api_stats *sta
     struct api_view v;
     api_view(s->cache, stats, service, &v);
     snprintf(full, sizeof full, "%s/%s", project, name);
+    if (awaits_first_build(s->cache, &v))
+      continue;
+
     if (v.replicas > v.completed && !v.ready)
       report(s, "service-down", project, name, MINUTE_MS, "%s is down: 0 of %" PRIu32 " instances are ready%s%s", full, v.replicas,
              *v.last_error ? ": " : "", v.last_error);

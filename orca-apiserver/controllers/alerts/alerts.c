@@ -1,6 +1,7 @@
 #include "orca-apiserver/controllers/alerts/alerts.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -15,6 +16,9 @@
 #define EVERY (5 * NS_PER_SEC)
 #define START_MS INT64_C(30000) /* after a start, agents and proxies come back first */
 #define CONDITIONS_MAX 4000u
+/* Rounds between updates of an alert's text. A round that writes sends nothing, so a text that always changes must leave rounds free. */
+#define UNSENT_TEXT_ROUNDS 2u
+#define TEXT_ROUNDS 6u
 
 struct alerts {
   struct controller controller;
@@ -24,6 +28,7 @@ struct alerts {
   char id[ALERT_ID_MAX]; /* whose message is being sent */
   enum notifier_state state;
   bool has_result; /* of that message, and it is not stored yet */
+  unsigned rounds;
   alerts_sent_fn *tested;
   void *tested_arg;
 };
@@ -36,25 +41,38 @@ struct round { /* compares the records with what is wrong now */
 
 /* ---- records ---- */
 
+/* The cause of an active alert can change, for example from a pending instance to a crash. */
+static void update_text(struct round *r, const Model__Alert *old, uint64_t mod, const char *text) {
+  bool is_unsent = !old->told_ms && notifier_has_targets(r->alerts->ctx);
+  if (r->alerts->rounds % (is_unsent ? UNSENT_TEXT_ROUNDS : TEXT_ROUNDS) != 0 || strcmp(PB_STR(old->text), text) == 0)
+    return;
+
+  Model__Alert alert = *old; /* shares its parts */
+  alert.text = PB_BORROW(text);
+  api_put(r->txn, API_ALERTS, old->id, mod, &alert.base);
+}
+
 static void on_condition(void *arg, const struct alert_condition *c) {
   struct round *r = arg;
   uint64_t mod;
-  if (r->seen.count >= CONDITIONS_MAX)
+  if (r->seen.count >= CONDITIONS_MAX || api_smap_get(&r->seen, c->id))
     return;
   *api_smap_slot(&r->seen, c->id) = r;
   const Model__Alert *old = api_record(r->alerts->ctx->cache, API_ALERTS, c->id, &mod);
-  if (old && !PB_GET(old, ended_ms, 0))
+  if (old && !PB_GET(old, ended_ms, 0)) {
+    update_text(r, old, mod, c->text);
     return;
+  }
   static const Model__Alert none = MODEL__ALERT__INIT;
   Model__Alert alert = old ? *old : none; /* an end that was not told yet is none */
   alert.has_ended_ms = 0;
   if (alert.n_delivered) /* unless some receivers have heard of it */
     PB_SET(&alert, told_ms, 0);
   alert.n_delivered = 0;
+  alert.text = PB_BORROW(c->text);
   if (!old) {
     alert.id = PB_BORROW(c->id);
     alert.project = *c->project ? PB_BORROW(c->project) : NULL;
-    alert.text = PB_BORROW(c->text);
     PB_SET(&alert, since_ms, controller_now_ms(r->alerts->ctx));
     PB_SET(&alert, next_try_ms, alert.since_ms + c->delay_ms);
   }
@@ -83,6 +101,7 @@ static bool update_records(struct alerts *a) {
   alert_conditions(a->ctx->cache, a->ctx->stats, controller_now_ms(a->ctx), on_condition, &r);
   alert_rules(a->ctx->cache, recorder_history(a->controller.set), controller_now_ms(a->ctx), on_condition, &r);
   end_old(&r);
+  a->rounds++;
   api_smap_clear(&r.seen, NULL);
   bool changes = storec_txn_ops(r.txn);
   if (changes)

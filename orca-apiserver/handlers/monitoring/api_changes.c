@@ -47,6 +47,7 @@ static const struct {
              {"registry.", "settings"},
              {"webhook.", "settings"},
              {"certificate.", "certificate"},
+             {"build.failed", "error"},
              {"rollout.completed", "rollout"},
              {"rollout.rolled_back", "rollout"},
              {"instance.started", "placement"},

@@ -15,6 +15,7 @@
 #include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/backup_health.h"
 #include "orca-apiserver/views/backup_view.h"
+#include "orca-apiserver/views/build_health.h"
 #include "orca-apiserver/views/explain_view.h"
 #include "orca-apiserver/views/expiry.h"
 #include "orca-apiserver/views/health_summary.h"
@@ -110,6 +111,7 @@ void api_get_status(struct api_request *r) {
   jobs_json(r, project, &h, &json);
   api_json_array(&json, "problems");
   health_summary_remedies(cache, &json);
+  build_health_summary(&h, cache, &r->who, &json);
   if (r->api->listeners)
     api_listeners_problems(r->api->listeners, &json);
   if (r->api->gateway)

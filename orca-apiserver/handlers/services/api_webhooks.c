@@ -15,8 +15,21 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/views/build_health.h"
 
-static void webhook_json(const Model__Webhook *hook, const char *key, struct api_json *json) {
+/* A delivery counts as deployed once its build has started. */
+static void failed_build_json(const struct api_cache *cache, const Model__Webhook *hook, struct api_json *json) {
+  const char *project = PB_STR(hook->project), *service = PB_STR(hook->service);
+  if (hook->infra || (hook->previews && !hook->whole_project)) {
+    api_json_null(json, "failed_build");
+    return;
+  }
+
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, project, service);
+  build_health_json(cache, project, spec && spec->inherit ? spec->inherit : service, json);
+}
+
+static void webhook_json(const struct api_cache *cache, const Model__Webhook *hook, const char *key, struct api_json *json) {
   char service[WEBHOOK_TARGET_MAX];
   webhook_target(hook, service);
   api_json_object(json, key);
@@ -30,6 +43,7 @@ static void webhook_json(const Model__Webhook *hook, const char *key, struct api
   api_json_str(json, "branch", *PB_STR(hook->branch) ? hook->branch : NULL);
   api_json_time(json, "created", hook->created_ms);
   api_json_str(json, "created_by", PB_STR(hook->created_by));
+  failed_build_json(cache, hook, json);
   api_json_array(json, "deliveries");
   for (size_t i = hook->n_deliveries; i-- > 0;) {
     api_json_object(json, NULL);
@@ -54,7 +68,7 @@ void api_get_webhooks(struct api_request *r) {
   api_json_array(&json, "webhooks");
   for (const Model__Webhook *webhook; (webhook = api_next(&all));)
     if (api_auth_sees(&r->api->cache, &r->who, PB_STR(webhook->project)))
-      webhook_json(webhook, NULL, &json);
+      webhook_json(&r->api->cache, webhook, NULL, &json);
   api_json_array_end(&json);
   url_json(r->api, &json);
   api_reply_end(r);
@@ -273,7 +287,7 @@ static int build_change(struct api_write *w, struct storec_txn *txn, struct err 
 static void answer_webhook(struct api_write *w) {
   struct making *m = w->ctx;
   struct api_json json = api_reply_json(w->request, 200);
-  webhook_json(m->result, "webhook", &json);
+  webhook_json(&w->api->cache, m->result, "webhook", &json);
   url_json(w->api, &json);
   if (m->made_secret)
     api_json_str(&json, "secret", buf_str(&m->secret));

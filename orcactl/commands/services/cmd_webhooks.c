@@ -136,7 +136,8 @@ static void webhooks_row(struct table *t, const json_t *hook) {
   table_cell(t, TABLE_PLAIN, *branch ? branch : "(each)");
   table_cell(t, TABLE_PLAIN, json_text(hook, "service"));
   table_cell(t, TABLE_PLAIN, *last ? last : "none yet");
-  table_cell(t, result_color(result), result);
+  const char *failure = json_text(json_object_get(hook, "failed_build"), "summary");
+  table_cell(t, *failure ? TABLE_RED : result_color(result), *failure ? failure : result);
   table_cell(t, TABLE_PLAIN, AGE(json_text(hook, "created")));
   table_cell(t, TABLE_PLAIN, json_text(hook, "created_by"));
 }

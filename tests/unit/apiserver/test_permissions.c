@@ -82,6 +82,7 @@ static const struct {
     {"POST /api/v1/generate", 'd', SAME, "/api/v1/generate", NULL, "{\"question\":\"a web server\"}"},
     {"POST /mcp", 'v', SAME, "/mcp", NULL, "{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"ping\"}"},
     {"GET /api/v1/changes", 'v', LIST, "/api/v1/changes", "since=365d", NULL},
+    {"GET /api/v1/crashes", 'v', LIST, "/api/v1/crashes", "since=365d", NULL},
     {"GET /api/v1/top", 'v', LIST, "/api/v1/top", NULL, NULL},
     {"GET /api/v1/certificates", 'v', LIST, "/api/v1/certificates", NULL, NULL},
     {"GET /api/v1/certificates/{name}", 'v', NAMED, "/api/v1/certificates/a.test", NULL, NULL},
