@@ -108,9 +108,9 @@ void docker_pull_cause(const char *message, const char *registry, char *out, siz
     return;
   }
 
-  char advice[320] = "";
+  char advice[360] = "";
   if (pull_refusal_of(message) != PULL_NOT_REFUSED && !strstr(message, "permission denied"))
-    snprintf(advice, sizeof advice, ": check the image name, or run `orcactl registry login %.255s`", registry);
+    snprintf(advice, sizeof advice, ": check the image name, or run `orcactl registry login %.255s` or `orcactl registry import`", registry);
 
   struct cause cause;
   if (find_late_cause(message, &cause))

@@ -447,6 +447,13 @@ const struct ctl_command ctl_commands[] = {
     {"expires", 0, "WHEN", "when the password expires, as a duration (720h) or a time; `status` and alerts warn before then"},
     {"no-verify", 0, NULL, "store the credentials without verifying them"},
     {"password-stdin", 0, NULL, "ignored (for Docker compatibility); piped stdin is always read"}}},
+  {"registry import", "[HOST...]", 0, -1, cmd_registry_import, "copy the credentials of `docker login` to the cluster",
+   "Reads config.json in $DOCKER_CONFIG or ~/.docker, and runs its credential helpers. Without HOST, asks before it imports all registries. Verifies\n"
+   "the credentials from this machine, and replaces those that the cluster has for the same registry and project.",
+   "orcactl registry import ghcr.io -p shop\norcactl registry import",
+   {{"project", 'p', "PROJECT", "use the credentials only for this project (default: all projects)"},
+    {"expires", 0, "WHEN", "when the passwords expire, as a duration (720h) or a time; `status` and alerts warn before then"},
+    {"no-verify", 0, NULL, "store the credentials without verifying them"}}},
   {"registry list", "", 0, 0, cmd_registry_list, "list registries with stored credentials", NULL, "orcactl registry list", {{0}}},
   {"registry logout", "HOST", 1, 1, cmd_registry_logout, "delete registry credentials", NULL, "orcactl registry logout ghcr.io -p shop",
    {{"project", 'p', "PROJECT", "delete this project's credentials (default: the shared credentials)"}}},

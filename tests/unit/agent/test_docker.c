@@ -435,6 +435,7 @@ static void test_cause_of_an_error_comes_first(void **state) {
   for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
     docker_pull_cause(refusals[i], "r.example", out, sizeof out);
     assert_non_null(strstr(out, "`orcactl registry login r.example`"));
+    assert_non_null(strstr(out, "`orcactl registry import`"));
   }
 }
 
