@@ -9,13 +9,13 @@
 #include "common/cleanup.h"
 #include "common/context/builder.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/image_copies.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
 
 #define RECENT_MS (INT64_C(3600) * 1000)   /* later, nodes may have removed an image that nothing uses */
-#define BUILD_CANCELLED_BY "cancelled by " /* as OPERATION_CANCELLED_BY; state/ cannot include its subdirectories */
 
 const char *api_build_state_text(Model__BuildState state) {
   switch (state) {

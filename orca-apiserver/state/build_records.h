@@ -4,6 +4,8 @@
 
 #include "orca-apiserver/state/cache.h"
 
+#define BUILD_CANCELLED_BY "cancelled by " /* starts the error of a cancelled build */
+
 const char *api_build_state_text(Model__BuildState state); /* "succeeded" */
 bool api_build_is_over(const Model__Build *build);
 /* number 0: the newest. NULL: there is none. */

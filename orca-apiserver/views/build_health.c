@@ -55,7 +55,7 @@ static void add_failure(const Model__Build *build, struct health_summary *summar
   char text[700];
   const char *commit = PB_STR(build->commit);
   AUTO_FREE char *whole =
-      xasprintf("%s/%s: %s (build %" PRIu64 "%s%.10s): %s; see `orcactl builds %s/%s`", build->project, build->service, headline(build),
+      xasprintf("%s/%s: %s (build %" PRIu64 "%s%.10s): %s; see `orcactl build %s/%s --logs`", build->project, build->service, headline(build),
                 build->number, *commit ? ", commit " : "", commit, PB_STR(build->error), build->project, build->service);
   api_message_copy(text, sizeof text, whole);
   api_json_str(problems, NULL, text);

@@ -12,6 +12,7 @@
 #ifndef ORCA_APISERVER_STATE_OPERATIONS_OPERATION_H
 #define ORCA_APISERVER_STATE_OPERATIONS_OPERATION_H
 
+#include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/records.h"
 
 #define OPERATION(state) MODEL__OPERATION_STATE__OPERATION_##state
@@ -30,7 +31,7 @@
 #define OPERATION_VERIFY "verify"
 #define OPERATION_MOVE "move"
 #define OPERATION_DEPLOY "deploy"
-#define OPERATION_CANCELLED_BY "cancelled by " /* starts the error of such a record */
+#define OPERATION_CANCELLED_BY BUILD_CANCELLED_BY /* starts the error of such a record */
 
 #define OPERATION_PHASE_CLEANUP "cleanup"
 #define OPERATION_ERROR_MAX 900

@@ -118,11 +118,11 @@ static int run_helper(const char *program, const char *server, struct buf *outpu
 
   int status = subprocess_wait(&process, HELPER_TIMEOUT_S * 1000, output);
   if (status < 0)
-    return err_set(err, ERR_UNAVAILABLE, "%s timed out after %d s: unlock its keyring, then retry", program, HELPER_TIMEOUT_S);
+    return err_set(err, ERR_IO, "%s timed out after %d s: unlock its keyring, then retry", program, HELPER_TIMEOUT_S);
 
   /* The output of a failed helper is not quoted, because it may contain credentials. */
   if (status != 0 && !strstr(buf_str(output), "credentials not found"))
-    return err_set(err, ERR_UNAVAILABLE, "%s failed: run `echo %s | %s get` to see why", program, server, program);
+    return err_set(err, ERR_IO, "%s failed: run `echo %s | %s get` to see why", program, server, program);
   return status == 0 ? 1 : 0;
 }
 
