@@ -17,6 +17,7 @@
   X(maintenance)                                                                                                                                     \
   X(deploys)                                                                                                                                         \
   X(one_offs)                                                                                                                                        \
+  X(commands)                                                                                                                                        \
   X(pulls)                                                                                                                                           \
   X(git)                                                                                                                                             \
   X(alerts)                                                                                                                                          \

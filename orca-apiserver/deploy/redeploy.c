@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
@@ -20,6 +21,36 @@ int api_revision_allowed(const struct api_cache *cache, const Model__Service *s,
                                              : "%s/%s no longer has revision %" PRIu64 ": only recent revisions are kept; see `orcactl history`",
                    s->project, s->name, number);
   return spec_check_all(r->spec, api_cache_cluster(cache, NULL), err);
+}
+
+uint64_t api_running_revision(const struct api_cache *cache, const Model__Service *s) {
+  const Model__Rollout *r = api_cache_rollout(cache, s->project, s->name);
+  Model__RolloutState state = r ? PB_GET(r, state, MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE) : MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
+  bool back = state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
+  return back && PB_GET(r, revision, 0) == s->revision && PB_GET(r, stable_revision, 0) ? PB_GET(r, stable_revision, 0) : s->revision;
+}
+
+int api_restart(struct record_writer *writer, const char *actor, bool (*sees)(void *arg, const char *project), void *arg, Model__Service *s,
+                struct storec_txn *txn, struct err *err) {
+  const struct api_cache *cache = writer->cache;
+  uint64_t wanted = s->revision, runs = api_running_revision(cache, s);
+  if (api_revision_allowed(cache, s, runs, err) < 0)
+    return -1;
+  if (runs != wanted && api_domains_free(cache, api_spec(cache, s->project, s->name, runs), sees, arg, err) < 0)
+    return -1;
+
+  PB_SET(s, revision, runs);
+  PB_SET(s, generation, s->generation + 1);
+  PB_SET(s, stopped, 0);
+  if (runs == wanted) {
+    writer_service_event(writer, txn, actor, "service.restarted", s->project, s->name, "replacing all instances");
+    return 0;
+  }
+
+  writer_serialize_spec_change(writer, txn);
+  writer_service_event(writer, txn, actor, "service.restarted", s->project, s->name,
+                       "replacing all instances with the running revision %" PRIu64 ", because revision %" PRIu64 " failed", runs, wanted);
+  return 0;
 }
 
 int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *s, struct storec_txn *txn, char id[DEPLOY_ID_MAX],

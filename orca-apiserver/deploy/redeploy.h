@@ -7,6 +7,14 @@
 /* Checks a revision against the current policy, which may have changed since it was deployed. */
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct err *err);
 
+/* Returns the wanted revision, or the stable one after an automatic rollback. */
+uint64_t api_running_revision(const struct api_cache *cache, const Model__Service *service);
+
+/* Makes `service`, a copy of the stored record, replace its instances with those of the running revision, and adds an event to txn. The caller puts
+ * the service and the record of the deploy. sees: the caller's projects. -1: nothing was added. */
+int api_restart(struct record_writer *writer, const char *actor, bool (*sees)(void *arg, const char *project), void *arg, Model__Service *service,
+                struct storec_txn *txn, struct err *err);
+
 /* Gives `service`, a copy of the stored record, a new revision that pulls the image, and adds the revision, an event and the record of the deploy to
  * txn; the caller puts the service itself. id (may be NULL) gets the record's. -1: nothing was added. */
 int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *service, struct storec_txn *txn, char id[DEPLOY_ID_MAX],

@@ -162,6 +162,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/recovery", API_PERM_ADMIN, api_get_recovery, "", NULL, "Recovery", "Get the recovery plan of a restored cluster: which volumes are kept and which are restored")
   ROUTE("POST", "/api/v1/recovery", API_PERM_ADMIN, api_post_recovery, "", "RecoveryOrder", "RecoveryAccepted", "Resume a restored cluster and restore its missing volumes (202)")
   ROUTE("POST", "/api/v1/recovery/lost-path", API_PERM_ADMIN, api_post_recovery_lost_path, "", "LostPath", "Recovery", "Mark a host path as missing so that the recovery plan restores it")
+  ROUTE("GET", "/api/v1/commands", API_PERM_VIEW, api_get_commands, ONE, NULL, "CommandRuns", "List the deployed entries of commands.toml and their results, oldest first")
   ROUTE("GET", "/api/v1/operations", API_PERM_VIEW, api_get_operations, ONE, NULL, "Operations", "List operations of the last 7 days, running deploys, and builds, backups and volume moves of the last hour")
   ROUTE("GET", "/api/v1/operations/{name}", API_PERM_VIEW, api_get_operation, "", NULL, "Operation", "Get an operation and its steps")
   ROUTE("POST", "/api/v1/operations/{name}/cancel", API_PERM_OPERATE, api_post_operation_cancel, "", NULL, "OperationAccepted", "Cancel a running operation, or dismiss a failed one; requires the role that may start it (202)")

@@ -251,6 +251,17 @@ schemas:
       jobs: {type: array, items: {$ref: "#/components/schemas/JobSpec"}}
       cluster: {$ref: "#/components/schemas/ClusterSpec"}
       files_ahead: {type: boolean}
+      commands:
+        type: array
+        items:
+          type: object
+          required: [id]
+          additionalProperties: false
+          properties:
+            id: {type: string}
+            sync: {type: boolean}
+            restart: {type: string}
+            reboot: {type: string}
       inactive: {type: object, additionalProperties: *strings}
       compose: {$ref: "#/components/schemas/ComposeProject"}
       secrets: {type: object, additionalProperties: {type: object, additionalProperties: {type: string}}}
@@ -289,6 +300,17 @@ schemas:
       cluster_diff: {type: string}
       kept_builds: {type: object, additionalProperties: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {$ref: "#/components/schemas/JobSpec"}]}}
       cluster_kept: *strings
+      commands:
+        type: array
+        items:
+          type: object
+          required: [id, project, action, target, new]
+          properties:
+            id: {type: string}
+            project: {type: string}
+            action: {type: string, enum: [sync, restart, reboot]}
+            target: {type: string}
+            new: {type: boolean}
       changes: {type: array, items: {$ref: "#/components/schemas/PlannedChange"}}
       steps: {type: [array, "null"], items: {$ref: "#/components/schemas/Step"}}
       steps_missing: {type: string}
@@ -1210,6 +1232,28 @@ schemas:
     required: [operations]
     properties:
       operations: {type: array, items: {$ref: "#/components/schemas/Operation"}}
+
+  CommandRuns:
+    type: object
+    required: [commands]
+    properties:
+      commands:
+        type: array
+        items:
+          type: object
+          required: [id, project, action, target, state, message, by, commit, accepted, started, ended]
+          properties:
+            id: {type: string}
+            project: {type: string}
+            action: {type: string, enum: [sync, restart, reboot]}
+            target: {type: string}
+            state: {type: string, enum: [pending, running, succeeded, failed, skipped]}
+            message: {type: string}
+            by: {type: string}
+            commit: {type: string}
+            accepted: *time
+            started: *time
+            ended: *time
 
   DatabaseAttach:
     type: object

@@ -11,6 +11,15 @@ bool reboot_under_way(Model__RebootState state) {
   return state != MODEL__REBOOT_STATE__REBOOT_DONE && state != MODEL__REBOOT_STATE__REBOOT_FAILED;
 }
 
+int reboot_check_node(const struct api_cache *cache, const char *name, struct err *err) {
+  const Model__Node *node = api_cache_node(cache, name, NULL);
+  if (!node)
+    return err_set(err, ERR_NOT_FOUND, "node not found: %s", name);
+  if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
+    return err_set(err, ERR_CONFLICT, "cannot reboot %s: its address is %s, so other nodes may share its server", name, node->address);
+  return 0;
+}
+
 void reboot_request(const struct record_writer *writer, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn) {
   uint64_t mod;
   Model__Node node = *api_cache_node(writer->cache, name, &mod); /* shares its texts */

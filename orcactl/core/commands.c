@@ -77,6 +77,10 @@ const struct ctl_command ctl_commands[] = {
     {"no-deploy", 0, NULL, "create the files without deploying them"},
     VOLUMES,
     {"overwrite", 0, NULL, "discard web UI edits"}}},
+  {"commands", "", 0, 0, cmd_commands, "list the results of the entries in commands.toml",
+   "Each entry of the infra directory's commands.toml runs once, after the deploy that first contains it. The list includes entries that were\n"
+   "later removed from the file.",
+   "orcactl commands\norcactl commands -p shop", {PROJECT}},
   {"deploys", "[ID]", 0, 1, cmd_deploys, "list recent deploys, or show one in detail",
    "Restarts, rollbacks and image updates also count as deploys. The last 50 deploys of each project are kept for 90 days.",
    "orcactl deploys\norcactl deploys --service shop/web\norcactl deploys 5f3a9c1e --wait",

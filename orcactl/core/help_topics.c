@@ -3,9 +3,9 @@
 
 const struct ctl_help_entry ctl_sections[] = {
     {"Status and troubleshooting", "status ps explain logs events changes top doctor alerts tui ask"},
-    {"Services",
-     "launch deploy deploys plan inspect history rollback promote scale restart redeploy stop start pause resume rm down undelete open build "
-     "preview template db generate"},
+    {"Services", "launch deploy deploys commands plan inspect history rollback promote scale restart redeploy stop start pause resume rm down "
+                 "undelete open build "
+                 "preview template db generate"},
     {"Commands, files and jobs", "exec shell run cp port-forward job queue wasm"},
     {"Volumes and backups", "volume member backup restore-cluster operations cleanup drill"},
     {"Git and registries", "repo git drift export webhooks registry image"},

@@ -13,6 +13,7 @@
 #include "common/crypto/crypto.h"
 #include "common/download.h"
 #include "common/json.h"
+#include "common/spec/formats/command_file.h"
 #include "common/spec/formats/misplaced_files.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/rules/spec_wasm.h"
@@ -70,6 +71,8 @@ static void keep_wanted(struct spec_set *set, const char *project, const char *c
     spec_place_free(&set->places[set->place_count - 1]);
   pb_free(set->cluster);
   set->cluster = NULL;
+  if (set->commands) /* a deploy of named services has no project, and keeps none */
+    command_file_keep_project(set->commands, project);
   kept = 0;
   for (size_t i = 0; i < set->file_count; i++)
     if (is_mounted(set, set->files[i].sha256))

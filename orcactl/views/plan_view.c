@@ -166,6 +166,22 @@ void plan_print_changes(struct ctl *ctl, const json_t *changes) {
   json_each(c, changes) print_change(ctl, c);
 }
 
+size_t plan_print_commands(const json_t *plan) {
+  size_t count = 0;
+  json_each(command, json_object_get(plan, "commands")) {
+    if (!json_flag(command, "new"))
+      continue;
+
+    count++;
+    printf("command %s  ", CLEAN(json_text(command, "id")));
+    if (strcmp(json_text(command, "action"), "sync") == 0)
+      puts("will apply all files and discard web UI edits");
+    else
+      printf("will %s %s\n", CLEAN(json_text(command, "action")), CLEAN(json_text(command, "target")));
+  }
+  return count;
+}
+
 void plan_print(struct ctl *ctl, const json_t *plan) {
   size_t changes = json_array_size(json_object_get(plan, "deployed")), removed = json_array_size(json_object_get(plan, "removed"));
   plan_print_changes(ctl, json_object_get(plan, "changes"));
@@ -186,9 +202,10 @@ void plan_print(struct ctl *ctl, const json_t *plan) {
     printf("~ secret %s/%s  will be updated from secrets.enc.toml\n", json_text(secret, "project"), CLEAN(json_text(secret, "name")));
   }
 
+  size_t commands = plan_print_commands(plan);
   if (json_array_size(builds))
     printf("\n%zu to build, %zu to deploy, %zu to remove\n", json_array_size(builds), changes, removed);
-  else if (changes || removed || cluster || json_array_size(secrets))
+  else if (changes || removed || cluster || commands || json_array_size(secrets))
     printf("\n%zu to deploy, %zu to remove, %zu unchanged\n", changes, removed, json_array_size(json_object_get(plan, "unchanged")));
   else
     printf("Nothing to do: %zu unchanged\n", json_array_size(json_object_get(plan, "unchanged")));

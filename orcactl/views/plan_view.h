@@ -12,5 +12,7 @@ void plan_print_replaced_settings(const json_t *plan);
 void plan_print_changes(struct ctl *ctl, const json_t *changes); /* each with its diff */
 void plan_print_steps(struct ctl *ctl, const json_t *plan);      /* which instances would be created, moved and stopped */
 void plan_print(struct ctl *ctl, const json_t *plan);
+/* Prints the entries of commands.toml that the deploy runs, and returns their number. */
+size_t plan_print_commands(const json_t *plan);
 
 #endif

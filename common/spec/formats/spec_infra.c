@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/spec/formats/command_file.h"
 #include "common/spec/formats/mount_files.h"
 #include "common/spec/formats/read_file.h"
 #include "common/spec/ids.h"
@@ -129,6 +131,19 @@ static void read_cluster(struct infra *in, struct spec_faults *faults) {
   buf_free(&text);
 }
 
+static void read_commands(struct infra *in, struct spec_faults *faults) {
+  struct stat st;
+  if (fstatat(in->dir_fd, COMMAND_FILE, &st, 0) < 0 && errno == ENOENT)
+    return;
+
+  struct err err;
+  AUTO_BUF struct buf text = BUF_INIT(TOML_MAX);
+  if (spec_read_file(in->dir_fd, COMMAND_FILE, &text, &err) < 0)
+    spec_fault_add(faults, "", 0, 0, "", "%s", err.msg);
+  else
+    command_file_parse(buf_str(&text), text.len, &in->set->commands, faults);
+}
+
 json_t *spec_own_variables(void) {
   json_t *variables = allocated(json_object());
   for (char **pair = environ; pair && *pair; pair++) {
@@ -157,6 +172,7 @@ static int read_directory(const char *dir, const char *environment, const json_t
   linked = folder;
   linked.confined = false;
   read_cluster(&in, faults);
+  read_commands(&in, faults);
   struct file_facts services;
   int rc = linked.source.describe(&linked.source, "services", &services, err);
   if (rc == 0 && services.kind != FILE_KIND_ABSENT)

@@ -9,6 +9,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/formats/command_file.h"
 #include "common/spec/keys/spec_keys.h"
 
 #define SERVICES_MAX 10000
@@ -138,6 +139,8 @@ json_t *spec_set_to_json(const struct spec_set *set) {
     rc = json_array_append_new(set->services[i]->job ? jobs : services, spec_service_to_json(set->services[i]));
   if (rc == 0 && set->cluster)
     rc = json_object_set_new(root, "cluster", spec_cluster_to_json(set->cluster));
+  if (rc == 0 && set->commands && set->commands->n_commands)
+    rc = json_object_set_new(root, "commands", command_file_to_json(set->commands));
   if (rc == 0 && set->secrets)
     rc = json_object_set(root, "secrets", set->secrets);
   if (rc == 0 && set->inactive)
@@ -253,6 +256,8 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
         set->cluster = pb_new(&model__cluster_spec__descriptor);
         spec_read_table(r, &spec_cluster_file, e->value, set->cluster);
       }
+    } else if (strcmp(e->key, "commands") == 0) {
+      set->commands = command_file_read_array(r, e->value);
     } else if (strcmp(e->key, "files") == 0) {
       read_files(r, e->value, set);
     } else if (strcmp(e->key, "secrets") == 0) {
@@ -267,7 +272,7 @@ static void read_root(struct spec_reader *r, const struct toml_value *root, stru
       else
         spec_fault(r, e->value, "expected true or false");
     } else {
-      spec_fault(r, e->value, "unknown key: valid keys are services, jobs, cluster, files, compose, secrets, initial_secrets");
+      spec_fault(r, e->value, "unknown key: valid keys are services, jobs, cluster, commands, files, compose, secrets, initial_secrets");
     }
     spec_path_pop(r, mark);
   }

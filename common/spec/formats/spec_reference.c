@@ -1,4 +1,5 @@
 /* Generates docs/reference/configuration.md from the table of keys. */
+#include "common/spec/formats/command_file.h"
 #include "common/spec/spec.h"
 
 #include <assert.h>
@@ -233,6 +234,7 @@ static void print_introduction(struct buf *to) {
   print_links(service_topics, to);
   buf_add_str(to, ", [Jobs](#jobs) |\n| [cluster.toml](#clustertoml) | ");
   print_links(cluster_topics, to);
+  buf_add_str(to, " |\n| [commands.toml](#commandstoml) | Restarts, reboots and syncs that run once");
   buf_add_str(to, " |\n| [node.toml](#nodetoml) | Addresses, directories, store backend and daemon ports of one node |\n");
 
   buf_add_str(to, "\n## Syntax\n\n"
@@ -261,6 +263,9 @@ int spec_reference_markdown(struct buf *to) {
 
   print_file_heading(&spec_cluster_file, to);
   print_topics(&spec_cluster_file, cluster_topics, to);
+
+  print_file_heading(&spec_command_file, to);
+  print_subtables(&spec_command_file, NULL, to);
 
   print_file_heading(&spec_node_file, to);
   print_subtables(&spec_node_file, NULL, to);

@@ -23,6 +23,7 @@
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/state/commands/command_runs.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/route_claims.h"
 
@@ -340,6 +341,14 @@ static bool is_atomic(const struct api_cache *cache, const json_t *body) {
   return git ? json_flag(git, "atomic") : git_repo(cache)->atomic;
 }
 
+/* A sync also deploys the services that the commit leaves unchanged. The deploy itself discards the edits, and reports invalid entries. */
+static bool has_new_sync(const struct api_cache *cache, const json_t *body) {
+  AUTO_JSON json_t *commands = allocated(json_pack("{s:O*}", "commands", json_object_get(body, "commands")));
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  return spec_set_from_json(commands, &set, &faults) == 0 && command_sync_is_due(cache, set.commands);
+}
+
 /* Stores which services the deploy concerns before it starts: if it is interrupted, those that leave the repository are still known. */
 static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
@@ -370,7 +379,8 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     AUTO_JSON json_t *compared = allocated(json_copy(s->hashes));
     json_object_update(compared, s->included); /* null matches no hash */
     json_object_clear(s->included);
-    json_t *unchanged = push_leave_out_unchanged(s->whole ? NULL : old, compared, body, s->encrypted);
+    bool whole = s->whole || has_new_sync(s->ctx->cache, body);
+    json_t *unchanged = push_leave_out_unchanged(whole ? NULL : old, compared, body, s->encrypted);
     json_decref(s->repairs);
     s->repairs = push_unchanged_secrets(body, all_files, s->encrypted);
     set_names(&state->unchanged, &state->n_unchanged, unchanged);

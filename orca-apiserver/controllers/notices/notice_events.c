@@ -32,6 +32,7 @@ static const struct {
     {"git.fetch_failed", "git-unreachable", REPEATS, "the infra repository can't be fetched", "", NULL},
     {"webhook.failed", "push-failed", EACH, "the deploy", " after a push failed", NULL},
     {"preview.failed", "preview-failed", EACH, "the preview", " failed", NULL},
+    {"command.failed", "command-failed", EACH, "a command", " failed", NULL},
 };
 
 bool notice_of_event(const struct api_cache *cache, const Model__Event *event, bool successful_deploys, struct notice_news *ret) {

@@ -89,10 +89,8 @@ static int build_reboot(struct api_write *w, struct storec_txn *txn, struct err 
   struct api_request *r = w->request;
   const Model__Node *node = api_cache_node(&r->api->cache, r->param, NULL);
   api_audit_target(r, "", "node %s", r->param);
-  if (!node)
-    return err_set(err, ERR_NOT_FOUND, "node not found: %s", r->param);
-  if (strncmp(PB_STR(node->address), "127.", 4) == 0 || strcmp(PB_STR(node->address), "::1") == 0)
-    return err_set(err, ERR_CONFLICT, "cannot reboot %s: its address is %s, so other nodes may share its server", r->param, node->address);
+  if (reboot_check_node(&r->api->cache, r->param, err) < 0)
+    return -1;
   if (!api_node_is_ready(&r->api->cache, node->name))
     return err_set(err, ERR_CONFLICT, "%s is not ready", r->param);
   if (node->reboot && reboot_under_way(node->reboot->state))

@@ -48,6 +48,7 @@ static const struct {
              {"webhook.", "settings"},
              {"certificate.", "certificate"},
              {"build.failed", "error"},
+             {"command.failed", "error"},
              {"rollout.completed", "rollout"},
              {"rollout.rolled_back", "rollout"},
              {"instance.started", "placement"},

@@ -55,14 +55,6 @@ static void purge_service(struct api_write *w, const Model__Service *s, uint64_t
   api_service_event(w->api, txn, w->request, "service.removed", s->project, s->name, "deleted with its spec");
 }
 
-/* The revision to restart: after a rollback, not the failed one. */
-static uint64_t running_revision(const struct api_cache *cache, const Model__Service *s) {
-  const Model__Rollout *r = api_cache_rollout(cache, s->project, s->name);
-  Model__RolloutState state = r ? PB_GET(r, state, MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE) : MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
-  bool back = state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK;
-  return back && PB_GET(r, revision, 0) == s->revision && PB_GET(r, stable_revision, 0) ? PB_GET(r, stable_revision, 0) : s->revision;
-}
-
 /* Returns whether the service's revision is linked to the running one by a routing change. */
 static bool reuses_containers(const struct api_cache *cache, const Model__Service *s) {
   const Model__Rollout *rollout = api_cache_rollout(cache, s->project, s->name);
@@ -83,7 +75,7 @@ static void note_earlier_failure(const struct api_cache *cache, const Model__Ser
     buf_printf(note, "retrying revision %" PRIu64 ", whose last rollout failed: use --to for another revision", to);
     return;
   }
-  if (to != running_revision(cache, old))
+  if (to != api_running_revision(cache, old))
     return;
 
   buf_printf(note, "the running revision does not change: revision %" PRIu64 " failed and was already rolled back to revision %" PRIu64,
@@ -147,25 +139,8 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     PB_SET(s, stopped, 0);
     api_service_event(api, txn, w->request, "service.started", p, n, "started again");
     return 0;
-  case VERB_RESTART: {
-    uint64_t runs = running_revision(&api->cache, old);
-    if (api_revision_allowed(&api->cache, old, runs, err) < 0)
-      return -1;
-    if (runs != old->revision &&
-        api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, runs)->spec, api_request_sees, w->request, err) < 0)
-      return -1;
-    if (runs != old->revision)
-      api_serialize_spec_change(api, txn);
-    PB_SET(s, revision, runs);
-    PB_SET(s, generation, old->generation + 1);
-    PB_SET(s, stopped, 0);
-    if (runs == old->revision)
-      api_service_event(api, txn, w->request, "service.restarted", p, n, "replacing all instances");
-    else
-      api_service_event(api, txn, w->request, "service.restarted", p, n,
-                        "replacing all instances with the running revision %" PRIu64 ", because revision %" PRIu64 " failed", runs, old->revision);
-    return 0;
-  }
+  case VERB_RESTART:
+    return api_restart(&api->writer, w->request->who.name, api_request_sees, w->request, s, txn, err);
   case VERB_REDEPLOY:
     return api_redeploy(&api->writer, w->request->who.name, s, txn, c->deploy, err);
   case VERB_PROMOTE: {

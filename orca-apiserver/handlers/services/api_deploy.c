@@ -16,6 +16,7 @@
 #include "orca-apiserver/deploy/checks/dropped_secrets.h"
 #include "orca-apiserver/deploy/checks/missing_mounts.h"
 #include "orca-apiserver/deploy/cluster_settings.h"
+#include "orca-apiserver/deploy/commands/deploy_commands.h"
 #include "orca-apiserver/deploy/deploy_answer.h"
 #include "orca-apiserver/deploy/deploy_body.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
@@ -156,9 +157,18 @@ static void keep_rotated_secrets(struct api_request *r, struct deploy *d) {
     deploy_secrets_keep_rotated(&r->api->cache, &r->api->keyring, &d->set, d->kept_secrets);
 }
 
+/* Decided for each attempt: of two deploys with the same sync entry, only the first discards edits. */
+static int merge_edits(struct api_request *r, struct deploy *d, struct err *err) {
+  if (deploy_commands_check(&r->api->cache, &d->set, &r->who, err) < 0)
+    return -1;
+
+  d->edits.author.overwrite = api_request_flag(r, "overwrite") || command_sync_is_due(&r->api->cache, d->set.commands);
+  return deploy_edits_merge(&d->edits, err);
+}
+
 static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct api_plan *plan, struct spec_faults *faults, struct err *err) {
   *plan = (struct api_plan){0};
-  if (deploy_edits_merge(&d->edits, err) < 0)
+  if (merge_edits(r, d, err) < 0)
     return -1;
 
   keep_rotated_secrets(r, d); /* a rotation may have come since the last attempt */
@@ -514,6 +524,13 @@ static void put_kept_secrets(struct api_write *w, const json_t *kept, struct sto
   }
 }
 
+static bool put_commands(struct api_write *w, struct storec_txn *txn) {
+  const struct deploy *d = w->ctx;
+  const Model__GitState *git = w->request->by_git ? git_state(&w->api->cache, NULL) : NULL;
+  const struct command_origin origin = {&w->request->who, d->id, git ? git->commit : NULL, api_now_ms(w->api)};
+  return deploy_commands_put(&w->api->cache, d->set.commands, &origin, txn);
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
@@ -537,6 +554,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     buf_reset(&d->plan);
     deploy_answer_plan(&plan, false, &json);
     cluster_json(w->request, d, &plan, &json);
+    deploy_commands_json(&w->api->cache, d->set.commands, &w->request->who, &json);
     deploy_answer_warnings(w->request, &d->set, d->new_secrets, &plan, d->directories.unchecked, &json);
   }
   bool marked = deploy_secrets_mark_deployed(&w->api->cache, &w->api->keyring, &d->set, d->kept_secrets, txn);
@@ -585,10 +603,11 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     api_files_sweep(&w->api->cache, &d->set, txn);
   }
   bool refreshed = refresh_host_paths(&w->api->cache, d, &plan, txn);
+  bool has_commands = all && put_commands(w, txn);
   api_plan_free(&plan);
   if (buf_failed(&d->plan))
     return err_set(err, ERR_MEMORY, "not enough memory for a plan");
-  if (!changes && !has_origins && !refreshed && !json_object_size(d->new_secrets))
+  if (!changes && !has_origins && !refreshed && !has_commands && !json_object_size(d->new_secrets))
     return 1;
   return all ? 0 : 2;
 }
@@ -613,6 +632,7 @@ static void answer_plan(struct api_request *r, const struct deploy *d, const str
   struct api_json json = api_reply_json(r, 200);
   deploy_answer_plan(plan, true, &json);
   cluster_json(r, d, plan, &json);
+  deploy_commands_json(&r->api->cache, d->set.commands, &r->who, &json);
   deploy_edits_write_builds(&d->edits, &json);
   deploy_answer_warnings(r, &d->set, d->new_secrets, plan, d->directories.unchecked, &json);
   api_plan_steps(r, json, plan);
@@ -722,7 +742,7 @@ static void start_deploy(struct api_request *r, struct deploy *d) {
   deploy_edits_init(&d->edits, r, &d->set);
 
   struct err err;
-  int rc = deploy_edits_merge(&d->edits, &err);
+  int rc = merge_edits(r, d, &err);
   if (rc == 0)
     rc = dropped_secrets_check(&r->api->cache, &r->who, &d->set, &err);
   if (rc == 0)

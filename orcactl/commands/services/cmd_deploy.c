@@ -16,6 +16,7 @@
 #include "common/json.h"
 #include "common/spec/formats/read_file.h"
 #include "common/tls/cert.h"
+#include "orcactl/commands/services/cmd_commands.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/encrypted_files.h"
@@ -86,6 +87,8 @@ static void print_plan(const struct deploy *d) {
       printf("%s  starting (was stopped)\n", CLEAN(json_text(one, "service")));
   }
   print_jobs(json_object_get(d->plan, "changes"));
+  if (plan_print_commands(d->plan))
+    return;
   if (!deployed && !unchanged && !cluster && !json_array_size(json_object_get(d->plan, "removed")))
     puts("Nothing to deploy: the infra directory has no services or jobs");
   else if (!deployed && !cluster && !json_array_size(json_object_get(d->plan, "removed")))
@@ -334,6 +337,8 @@ static int send_deploy(struct deploy *d, const struct spec_set *set, const json_
   if (waits && follow(d, path, body, &err) < 0)
     return infra_refused(ctl, set, &err);
   if (waits && !seeds_verify(ctl, set, json_object_get(d->plan, "warnings")))
+    json_object_set_new(d->done, "ok", json_false());
+  if (waits && !commands_follow(ctl, d->plan))
     json_object_set_new(d->done, "ok", json_false());
   if (!waits && ctl->output != CTL_JSON)
     print_list(json_object_get(d->plan, "deployed"), "accepted; follow the progress with `orcactl status --watch`");

@@ -209,6 +209,7 @@ static const struct {
     {"GET /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, NULL},
     {"POST /api/v1/recovery", 'a', CLUSTER, "/api/v1/recovery", NULL, "{}"},
     {"POST /api/v1/recovery/lost-path", 'a', CLUSTER, "/api/v1/recovery/lost-path", NULL, "{}"},
+    {"GET /api/v1/commands", 'v', LIST, "/api/v1/commands", NULL, NULL},
     {"GET /api/v1/operations", 'v', LIST, "/api/v1/operations", NULL, NULL},
     {"GET /api/v1/operations/{name}", 'v', NAMED, "/api/v1/operations/db-upgrade-2", NULL, NULL},
     {"POST /api/v1/operations/{name}/cancel", 'd', NAMED, "/api/v1/operations/db-upgrade-2/cancel", NULL, NULL},

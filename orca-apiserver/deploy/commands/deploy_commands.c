@@ -1,0 +1,109 @@
+#include "orca-apiserver/deploy/commands/deploy_commands.h"
+
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/access/command_access.h"
+#include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/node_maintenance.h"
+
+static bool has_service(const struct api_cache *cache, const struct spec_set *set, const char *id) {
+  for (size_t i = 0; i < set->service_count; i++) {
+    AUTO_FREE char *own = xasprintf("%s/%s", set->services[i]->project, set->services[i]->name);
+    if (strcmp(own, id) == 0)
+      return !set->services[i]->job;
+  }
+  return api_record(cache, API_SERVICES, id, NULL) != NULL;
+}
+
+static int check_new(const struct api_cache *cache, const struct spec_set *set, const Model__InfraCommand *command, struct err *err) {
+  if (!all_nodes_have_feature_level(cache, FEATURE_LEVEL_APPLICATIONS))
+    return err_set(err, ERR_CONFLICT, "a node runs an earlier release, which does not support this file: finish `orcactl update` first");
+  if (!command_run_find(cache, command) && command_runs_in_scope(cache, command) >= COMMAND_RUNS_MAX)
+    return err_set(err, ERR_TOO_LARGE, "the limit of %u recorded entries has been reached: remove it, and use orcactl instead", COMMAND_RUNS_MAX);
+
+  if (command->restart && !has_service(cache, set, command->restart))
+    return err_set(err, ERR_UNPROCESSABLE, "there is no service %s: correct or remove the entry", command->restart);
+
+  struct err why;
+  if (command->reboot && reboot_check_node(cache, command->reboot, &why) < 0)
+    return err_set(err, ERR_UNPROCESSABLE, "%s: correct or remove the entry", why.msg);
+  return 0;
+}
+
+static int check_entry(const struct api_cache *cache, const struct spec_set *set, const Model__InfraCommand *command, const struct api_principal *who,
+                       struct err *err) {
+  const Model__CommandRun *run = command_run_find(cache, command);
+  bool is_due = command_is_due(cache, command);
+  bool is_recorded = !is_due && command_is_same(run->command, command);
+
+  /* An admin's old reboot must not block a deployer. The records of other projects are not disclosed. */
+  if (is_recorded && (!command->restart || command_is_visible(cache, command, who)))
+    return 0;
+  if (command_check_permission(cache, command, who, err) < 0)
+    return -1;
+
+  if (!is_due)
+    return err_set(err, ERR_CONFLICT, COMMAND_FILE ": the ID %s was already used for another action: choose a new ID", command->id);
+  if (check_new(cache, set, command, err) < 0)
+    return err_context(err, COMMAND_FILE ": %s", command->id);
+  return 0;
+}
+
+int deploy_commands_check(const struct api_cache *cache, const struct spec_set *set, const struct api_principal *who, struct err *err) {
+  for (size_t i = 0; set->commands && i < set->commands->n_commands; i++)
+    if (check_entry(cache, set, set->commands->commands[i], who, err) < 0)
+      return -1;
+  return 0;
+}
+
+static Model__CommandRun *new_run(const struct api_cache *cache, const Model__InfraCommand *command, size_t index,
+                                  const struct command_origin *origin) {
+  Model__CommandRun *run = pb_new(&model__command_run__descriptor);
+  run->command = api_copy_or_new(command, &model__infra_command__descriptor);
+  command_set_caller(run, origin->who);
+  api_set_text(&run->commit, origin->commit);
+  api_set_text(&run->deploy, *origin->deploy ? origin->deploy : NULL);
+  PB_SET(run, batch, cache->revision);
+  PB_SET(run, accepted_ms, origin->now_ms);
+
+  /* A sync is the deploy itself, so it precedes all other entries. */
+  PB_SET(run, position, command->sync ? 0 : (uint32_t)index + 1);
+  PB_SET(run, state, command->sync ? COMMAND(RUNNING) : COMMAND(PENDING));
+  if (command->sync)
+    PB_SET(run, started_ms, origin->now_ms);
+  return run;
+}
+
+bool deploy_commands_put(const struct api_cache *cache, const Model__CommandFile *file, const struct command_origin *origin, struct storec_txn *txn) {
+  bool any = false;
+  for (size_t i = 0; file && i < file->n_commands; i++) {
+    if (!command_is_due(cache, file->commands[i]))
+      continue;
+
+    AUTO_PB Model__CommandRun *run = new_run(cache, file->commands[i], i, origin);
+    command_run_put(cache, run, txn);
+    any = true;
+  }
+  return any;
+}
+
+void deploy_commands_json(const struct api_cache *cache, const Model__CommandFile *file, const struct api_principal *who, struct api_json *json) {
+  if (!file)
+    return;
+
+  api_json_array(json, "commands");
+  for (size_t i = 0; i < file->n_commands; i++) {
+    const Model__InfraCommand *command = file->commands[i];
+    bool is_due = command_is_due(cache, command);
+    if (!command_is_visible(cache, command, who) || (!is_due && !command_run_is_open(command_run_find(cache, command))))
+      continue;
+
+    api_json_object(json, NULL);
+    command_json(command, json);
+    api_json_bool(json, "new", is_due);
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+}
