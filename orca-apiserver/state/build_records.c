@@ -15,7 +15,7 @@
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/records.h"
 
-#define RECENT_MS (INT64_C(3600) * 1000)   /* later, nodes may have removed an image that nothing uses */
+#define RECENT_MS (INT64_C(3600) * 1000) /* later, nodes may have removed an image that nothing uses */
 
 const char *api_build_state_text(Model__BuildState state) {
   switch (state) {
@@ -105,7 +105,8 @@ const Model__Build *build_unresolved_failure(const struct api_cache *cache, cons
       return NULL;
 
     bool is_cancelled = strncmp(PB_STR(build->error), BUILD_CANCELLED_BY, strlen(BUILD_CANCELLED_BY)) == 0;
-    if (build->state == MODEL__BUILD_STATE__BUILD_FAILED && !is_cancelled && !*PB_STR(build->sources))
+    bool is_of_upload = *PB_STR(build->sources) && !*PB_STR(build->commit);
+    if (build->state == MODEL__BUILD_STATE__BUILD_FAILED && !is_cancelled && !is_of_upload)
       return build;
   }
   return NULL;

@@ -50,7 +50,8 @@ void build_health_json(const struct api_cache *cache, const char *project, const
 }
 
 static void add_failure(const Model__Build *build, struct health_summary *summary, struct api_json *problems) {
-  health_summary_add(summary, WEIGHT, "%s/%s: %s", build->project, build->service, headline(build));
+  if (!*PB_STR(build->sources)) /* repositories_health() summarizes the builds of a connected repository */
+    health_summary_add(summary, WEIGHT, "%s/%s: %s", build->project, build->service, headline(build));
 
   char text[700];
   const char *commit = PB_STR(build->commit);

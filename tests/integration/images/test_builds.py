@@ -100,6 +100,8 @@ def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
             assert said.returncode == 1 and cause in said.stderr, said.stderr
             wait_for(lambda: host.statuses[-1]["state"] == "failure" and cause in host.statuses[-1]["description"] and commit in host.statuses[-1]["path"])
         assert c.get("shop.example.com").text == "second hello\n"
+        for listing in (["status"], ["webhooks", "list"]):
+            assert "the newest commit failed to build" in c.ctl(*listing).stdout
         assert "out of memory" in c.ctl("build", "shop/web", "--list").stdout
         assert '"/dev/zero"' in c.ctl("build", "shop/web", "--logs", "--number", "4", check=False).stdout
 

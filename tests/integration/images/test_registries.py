@@ -57,6 +57,22 @@ def test_a_login_is_for_its_project(cluster):
         assert c.deploy("shop", SERVICE.format("api", fourth), "shop/api", check=False).returncode == 1
 
 
+def test_a_refused_pull_suggests_importing_the_docker_login(cluster):
+    c = cluster
+    with Registry() as registry:
+        text = SERVICE.format("api", registry.push("shop/api:1", APP))
+        assert "orcactl registry import" in c.deploy("shop", text, check=False).stdout
+
+        def run_import(*args):
+            return subprocess.run([str(BIN / "orcactl"), "registry", "import", "-p", "shop", *args], text=True, capture_output=True, check=False,
+                                  stdin=subprocess.DEVNULL, env={**c.env, "DOCKER_CONFIG": registry.dir.name})
+
+        assert run_import().returncode == 2
+        assert run_import("--yes").stdout == f"{registry.name}: credentials saved\n"
+        c.deploy("shop", text)
+        assert len(c.running("shop/api")) == 1
+
+
 def test_rejected_credentials_fall_back_to_the_nodes_and_are_reported():
     with Registry() as registry, Cluster(start=False) as c:
         c.env["DOCKER_CONFIG"] = registry.dir.name

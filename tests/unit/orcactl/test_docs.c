@@ -13,6 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/bus/pb.h"
+#include "common/spec/formats/command_file.h"
 #include "common/spec/node_config.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_set.h"
@@ -264,6 +266,10 @@ static void try_toml(const char *file, unsigned line, const char *text) {
     struct spec_set set = {0};
     spec_parse_services("block", text, strlen(text), "shop", &set, &faults);
     spec_set_free(&set);
+  } else if (has_line(text, "[[command]]")) {
+    Model__CommandFile *commands = NULL;
+    command_file_parse(text, strlen(text), &commands, &faults);
+    pb_free(commands);
   } else if (has_line(text, "[node]")) {
     struct node_config config = {0};
     if (node_config_parse("block", text, strlen(text), &config, &faults, &err) == 0)

@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "orca-apiserver/controllers/scaling/instance_load.h"
 #include "orca-apiserver/controllers/table.h"
 
 #define SERVICES 1000
@@ -75,6 +76,41 @@ static void scales_what_is_loaded(void **state) {
   assert_int_equal(w->commits, 1);
 }
 
+static void the_strategy_combines_the_containers(void **state) {
+  struct world *w = *state;
+  Model__Resources main_limits = MODEL__RESOURCES__INIT, proxy_limits = MODEL__RESOURCES__INIT;
+  PB_SET(&main_limits, cpu_milli, 1000);
+  PB_SET(&proxy_limits, cpu_milli, 100);
+
+  Model__Sidecar proxy = MODEL__SIDECAR__INIT, logs = MODEL__SIDECAR__INIT;
+  proxy.name = TEXT("proxy");
+  proxy.resources = &proxy_limits;
+  logs.name = TEXT("logs");
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.resources = &main_limits;
+  spec.containers = (Model__Sidecar *[]){&proxy, &logs};
+  spec.n_containers = 2;
+
+  Node__SidecarUsage of_proxy = NODE__SIDECAR_USAGE__INIT, of_logs = NODE__SIDECAR_USAGE__INIT;
+  of_proxy.name = proxy.name;
+  of_logs.name = logs.name;
+  PB_SET(&of_proxy, cpu_milli, 90);
+  PB_SET(&of_logs, cpu_milli, 100);
+  Node__Usage usage = NODE__USAGE__INIT;
+  PB_SET(&usage, cpu_milli, 390);
+  usage.sidecars = (Node__SidecarUsage *[]){&of_logs, &of_proxy};
+  usage.n_sidecars = 2;
+  for (int report = 0; report < 2; report++)
+    api_stats_set_instance(&w->api.stats, "shop", "web", 1, &usage, T0);
+
+  /* The containers are at 20%, 90% and 10%. */
+  const struct api_usage *use = api_stats_instance(&w->api.stats, "shop", "web", 1);
+  assert_int_equal((int)instance_load_percent(&spec, MODEL__METRICS_STRATEGY__METRICS_SUM, use, LOAD_CPU), 39);
+  assert_int_equal((int)instance_load_percent(&spec, MODEL__METRICS_STRATEGY__METRICS_MAX, use, LOAD_CPU), 90);
+  assert_int_equal((int)instance_load_percent(&spec, MODEL__METRICS_STRATEGY__METRICS_AVERAGE, use, LOAD_CPU), 40);
+  assert_true(instance_load_percent(&spec, MODEL__METRICS_STRATEGY__METRICS_MAX, use, LOAD_MEMORY) < 0);
+}
+
 static void thousand_services(void **state) {
   struct world *w = *state;
   struct timespec a, b;
@@ -100,6 +136,7 @@ static void thousand_services(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(scales_what_is_loaded, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(the_strategy_combines_the_containers, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(thousand_services, world_setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
