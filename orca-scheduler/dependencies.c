@@ -10,6 +10,7 @@
 #include "common/text_elide.h"
 #include "orca-scheduler/job_core.h"
 #include "common/spec/rollout/current.h"
+#include "orca-scheduler/parent_rollout.h"
 
 #define CHAIN_MAX 64u           /* jobs that wait for one another; stored records may have a circle */
 #define UNPROBED_START_MS 30000 /* how long a service without a probe may still be starting once it counts as ready */
@@ -192,6 +193,11 @@ void dependencies_check(const struct sched_state *state, const struct sched_serv
   ret->state = DEPENDENCY_MET;
   ret->for_job = false;
   ret->why[0] = 0;
+  if (!has_been_complete(service, revision)) {
+    ret->state = parent_rollout_check(state, service, revision, ret->why);
+    ret->for_job = ret->state != DEPENDENCY_MET;
+  }
+
   for (size_t n = 0; spec_dependency(revision->spec, n) && ret->state != DEPENDENCY_FAILED; n++) {
     const char *name = spec_dependency(revision->spec, n);
     const struct sched_service *other = sched_state_referenced(state, service->project, name);

@@ -20,7 +20,7 @@ enum dependency_state { /* of several, the last in this list counts */
 
 struct dependency_wait {
   enum dependency_state state;
-  bool for_job;           /* a job of depends_on has not succeeded yet */
+  bool for_job;           /* a job of depends_on has not succeeded yet, or the parent has not rolled out: the stable revision keeps running */
   char why[ROLLOUT_TEXT]; /* "waiting for db" */
 };
 

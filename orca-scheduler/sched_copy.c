@@ -130,6 +130,7 @@ static void select_named(struct selection *s, const char *project, const char *r
 static void select_references(struct selection *s, const char *project, const Model__ServiceSpec *spec) {
   const Model__Placement *placement = spec->placement;
   select_named(s, project, PB_STR(spec->anchor), false);
+  select_named(s, project, PB_STR(spec->inherit), false);
   for (size_t i = 0; spec_dependency(spec, i); i++)
     select_named(s, project, spec_dependency(spec, i), false);
   for (size_t i = 0; placement && i < placement->n_avoid; i++)

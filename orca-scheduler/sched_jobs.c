@@ -13,6 +13,7 @@
 #include "orca-scheduler/dependencies.h"
 #include "orca-scheduler/job_core.h"
 #include "orca-scheduler/node_loss.h"
+#include "orca-scheduler/parent_rollout.h"
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/release.h"
 #include "orca-scheduler/volume_placement.h"
@@ -110,7 +111,7 @@ static void fill_input(const struct sched_service *service, const struct sched_r
   ret->exists = true;
   ret->suspended = PB_GET(record, suspended, 0) || (revision && spec_awaits_build(revision->spec)); /* the build makes another revision */
   ret->task = PB_GET(record, task, 0);
-  ret->revision = PB_GET(record, revision, 0);
+  ret->revision = revision ? revision->number : PB_GET(record, revision, 0);
   ret->requested = PB_GET(record, requested, 0);
   ret->created_ms = PB_GET(record, created_ms, 0);
   ret->changed_ms = updated > made ? updated : made;
@@ -416,9 +417,9 @@ static void apply_output(struct run *run, struct sched_service *service, const s
 }
 
 /* The revision of the job, or the one that has the service's release command. */
-static const struct sched_revision *wanted_revision(const struct sched_service *service) {
+static const struct sched_revision *wanted_revision(const struct sched_state *state, const struct sched_service *service) {
   if (service->job->record)
-    return sched_service_revision(service, PB_GET(service->job->record, revision, 0));
+    return sched_service_revision(service, parent_rollout_job_revision(state, service));
   const struct sched_revision *revision = service->record ? sched_service_revision(service, PB_GET(service->record, revision, 0)) : NULL;
   return revision && revision->release ? revision->release : revision;
 }
@@ -437,7 +438,7 @@ void sched_jobs_step(struct run *run, struct sched_service *service) {
       return;
   }
   struct sched_job *job = sched_service_job(service);
-  const struct sched_revision *revision = wanted_revision(service);
+  const struct sched_revision *revision = wanted_revision(run->state, service);
   fill_input(service, revision, &input);
   collect_parts(run, service, &p);
   if (input.revision_known)

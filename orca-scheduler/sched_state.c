@@ -333,7 +333,7 @@ void sched_state_put_revision(struct sched_state *state, struct sched_service *s
   }
   service->avoids |= revision->spec->placement && revision->spec->placement->n_avoid;
   sched_volumes_add_user(&state->volumes, service, revision->spec);
-  service->follows_all |= *PB_STR(revision->spec->anchor) != 0;
+  service->follows_all |= *PB_STR(revision->spec->anchor) || *PB_STR(revision->spec->inherit);
   for (size_t i = 0; i < service->instance_count; i++)
     count(state, service->instances[i]);
 }

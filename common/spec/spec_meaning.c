@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_table.h"
 
 /* The default of a row, read by the same reader as what people write. Defaults in words begin with ( and are no values. */
@@ -161,7 +162,10 @@ static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   pb_free(copy->scale);
   copy->scale = NULL;
   sort(copy->labels, copy->n_labels);
-  sort(copy->env, copy->n_env);
+  size_t own_env = spec_declared(copy).n_env;
+  sort(copy->env, own_env);
+  if (own_env < copy->n_env)
+    sort(copy->env + own_env, copy->n_env - own_env);
   sort_options(copy->options);
   for (size_t i = 0; i < copy->n_containers; i++) {
     sort(copy->containers[i]->env, copy->containers[i]->n_env);
@@ -216,7 +220,7 @@ bool spec_serves(const Model__ServiceSpec *spec) {
 }
 
 bool spec_awaits_build(const Model__ServiceSpec *spec) {
-  return spec->build && !*PB_STR(spec->image);
+  return (spec->build || spec->inherited) && !*PB_STR(spec->image);
 }
 
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/overlay/local_network.h"
 #include "common/spec/members.h"
+#include "common/spec/pairs.h"
 #include "common/spec/roles.h"
 #include "common/spec/rules/spec_options.h"
 #include "orca-agent/assets/assets.h"
@@ -423,6 +424,11 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   if (spec->n_command)
     put(root, "Cmd", arguments("command", spec->command, spec->n_command, from->secrets, &ok, err), &ok);
   put(root, "Env", env(spec, from->secrets, &ok, err), &ok);
+  for (size_t n = 0; i->assigned && n < i->assigned->n_variables; n++) {
+    const Model__Pair *variable = i->assigned->variables[n];
+    if (!pairs_find(spec->env, spec->n_env, PB_STR(variable->key)))
+      add(json_object_get(root, "Env"), json_sprintf("%s=%s", PB_STR(variable->key), PB_STR(variable->value)), &ok);
+  }
   if (member) {
     add(json_object_get(root, "Env"), json_sprintf(MEMBER_VARIABLE "=%u", member), &ok);
     add(json_object_get(root, "Env"), json_sprintf(MEMBER_NAME_VARIABLE "=%s", name), &ok);

@@ -20,7 +20,7 @@ void api_plan_put_job(const struct api_cache *cache, const struct api_plan_item 
   storec_put_message(txn, key, &item->job->base, 0);
   if (!item->revision)
     return;
-  api_plan_put_revision(item->revision, txn);
+  api_plan_put_revision(cache, item->revision, txn);
   api_gc_revisions(cache, item->project, item->name, txn);
 }
 

@@ -13,6 +13,7 @@
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/plan_checks.h"
+#include "orca-apiserver/deploy/processes/process_change.h"
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
 #include "orca-apiserver/deploy/runtime/init_jobs.h"
 #include "orca-apiserver/deploy/scope.h"
@@ -24,6 +25,7 @@
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/processes/revision_commit.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/records.h"
@@ -96,12 +98,12 @@ Model__Revision *api_plan_revision(Model__Service *service, const Model__Service
 }
 
 /* A late report of a deleted service may have left a status under this number: the image of that one. */
-void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *txn) {
+void api_plan_put_revision(const struct api_cache *cache, const Model__Revision *revision, struct storec_txn *txn) {
   char key[KEY_MAX];
   key_numbered(key, KEY_REVISION_STATUS, revision->project, revision->name, revision->number);
   if (revision->n_pushed)
     pushed_images_put_status(revision, key, txn);
-  else
+  else if (!process_put_resolved_image(cache, revision, txn))
     storec_delete(txn, key);
   key_numbered(key, KEY_REVISIONS, revision->project, revision->name, revision->number);
   storec_put_message(txn, key, &revision->base, 0);
@@ -110,7 +112,7 @@ void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *t
 void api_plan_put_item_revision(const struct api_cache *cache, const struct api_plan_item *item, struct storec_txn *txn) {
   const Model__RevisionStatus *running = api_cache_revision_status(cache, item->project, item->name, item->keeps_images_of);
   if (!running) {
-    api_plan_put_revision(item->revision, txn);
+    api_plan_put_revision(cache, item->revision, txn);
     return;
   }
 
@@ -261,13 +263,22 @@ static const Model__Revision *revision_to_adopt(const struct api_cache *cache, c
   return feature_level_blocker(cache, FEATURE_LEVEL_SAFE_DEPLOYS) ? NULL : kept;
 }
 
-static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct spec_set *set, const struct api_plan_options *o,
-                         struct api_plan *plan) {
+static char *removed_settings(const Model__Revision *current, const Model__ServiceSpec *spec) {
+  if (!current || !current->spec)
+    return NULL;
+
+  const Model__ServiceSpec before = spec_declared(current->spec), after = spec_declared(spec);
+  return removed_settings_text(spec_inherits(spec) ? &before : current->spec, &after);
+}
+
+/* parent: the revision that the spec inherits from, or NULL. */
+static void plan_service(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Revision *parent, const struct spec_set *set,
+                         const struct api_plan_options *o, struct api_plan_item *item) {
   uint64_t mod;
   const Model__Service *old = api_cache_service(cache, spec->project, spec->name, &mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
-  struct api_plan_item *item = add_item(plan, spec->project, spec->name);
-  AUTO_PB Model__ServiceSpec *with_volumes = image_volumes_add_to_spec(cache, spec);
+  AUTO_PB Model__ServiceSpec *resolved = parent ? spec_resolve_inherit(spec, parent) : NULL;
+  AUTO_PB Model__ServiceSpec *with_volumes = image_volumes_add_to_spec(cache, resolved ? resolved : spec);
   AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(cache, with_volumes, current);
   spec = with_seeds;
   Model__ServiceSpec updated = *spec;
@@ -276,7 +287,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     spec = &updated;
   }
   item->stale_image = built_image_is_stale(cache, spec, current);
-  if (spec_awaits_build(spec) || item->stale_image) {
+  if ((spec->build && spec_awaits_build(spec)) || item->stale_image) {
     updated.image = built_image_current(cache, spec, current);
     spec = &updated;
   }
@@ -284,8 +295,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   Model__Service *s = old ? (Model__Service *)(void *)pb_clone(&old->base) : new_service(cache, spec->project, spec->name, o->now_ms);
   item->service = s;
 
-  bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused;
-  item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
+  bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused && !item->follows_parent;
+  item->removes = removed_settings(current, spec);
   bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->older_secrets = has_older_secrets(cache, spec);
@@ -296,10 +307,11 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
     item->keeps_images_of = adopted->number;
     revision_share_containers(item->revision, adopted);
+    revision_set_commit(item->revision, revision_commit(cache, adopted));
   } else if (!same || rebuilt || (deploy_secrets_concern(o->new_secrets, spec) && depends_on_job(cache, spec))) {
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->revision = api_plan_revision(s, spec, o->who->name, o->now_ms);
-    pushed_images_pin(cache, item->revision);
+    process_record_image(cache, item->revision, parent);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
   } else if (had_failed(cache, old) || restarts) {
@@ -333,7 +345,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   if (replaces)
     wake_for_rollout(s);
   s->has_leaving = s->leaving = false;
-  PB_SET(s, stopped, PB_GET(s, paused, false)); /* `orcactl resume` starts it */
+  if (!item->follows_parent)
+    PB_SET(s, stopped, PB_GET(s, paused, false)); /* `orcactl resume` starts it */
   PB_SET(s, updated_ms, o->now_ms);
   if (o->diffs && current) {
     Model__ServiceSpec deployed = spec_as_scaled(current->spec, old);
@@ -382,7 +395,8 @@ Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job
   numbers.name = job->name;
   PB_SET(&numbers, last_revision, job->last_revision);
   Model__Revision *revision = api_plan_revision(&numbers, spec, actor, now_ms);
-  pushed_images_pin(cache, revision);
+  if (!spec_inherits(spec)) /* else the caller knows the parent */
+    process_record_image(cache, revision, NULL);
   PB_SET(job, revision, numbers.revision);
   PB_SET(job, last_revision, numbers.last_revision);
   PB_SET(job, updated_ms, now_ms);
@@ -400,21 +414,21 @@ static bool has_to_run_again(const struct api_cache *cache, const Model__Job *jo
 }
 
 /* awaited: PROJECT/NAME of all that a `depends_on` names. */
-static void plan_job(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *spec, const struct api_smap *awaited,
-                     const struct api_plan_options *o, struct api_plan *plan) {
+static void plan_job(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *spec, const Model__Revision *parent,
+                     const struct api_smap *awaited, const struct api_plan_options *o, struct api_plan_item *item) {
   char id[SERVICE_ID_MAX];
-  struct api_plan_item *item = add_item(plan, spec->project, spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item->service_mod);
   const Model__Revision *current = old ? api_cache_revision(cache, spec->project, spec->name, old->revision) : NULL;
-  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(cache, spec, current);
+  AUTO_PB Model__ServiceSpec *resolved = parent ? spec_resolve_inherit(spec, parent) : NULL;
+  AUTO_PB Model__ServiceSpec *with_seeds = seed_versions_inherit(cache, resolved ? resolved : spec, current);
   spec = with_seeds;
   Model__ServiceSpec updated = *spec; /* shares its parts */
   item->stale_image = built_image_is_stale(cache, spec, current);
-  if (spec_awaits_build(spec) || item->stale_image) {
+  if ((spec->build && spec_awaits_build(spec)) || item->stale_image) {
     updated.image = built_image_current(cache, spec, current);
     spec = &updated;
   }
-  item->removes = current && current->spec ? removed_settings_text(current->spec, spec) : NULL;
+  item->removes = removed_settings(current, spec);
   bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   bool is_due = init_job_is_due(cache, set, spec) || (spec->compose && deploy_secrets_concern(o->new_secrets, spec));
@@ -423,13 +437,15 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   if (!same || rebuilt || (item->awaited && is_due)) { /* a job succeeds once for each revision */
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
+    if (parent)
+      process_record_image(cache, item->revision, parent);
     if (rebuilt)
       PB_SET(item->revision, image_rebuilt, 1);
   } else if (has_to_run_again(cache, old, spec, item->awaited)) {
     item->change = API_CHANGE_RETRY;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
     PB_SET(item->job, requested, old->requested + 1);
-  } else if (old->suspended) {
+  } else if (old->suspended && !item->follows_parent) {
     item->change = API_CHANGE_START;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
   } else if (!spec_same_rules(spec, current->spec) && !compose_deploy_only_adds_settings(set, spec, current->spec)) {
@@ -441,7 +457,8 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   if (!item->revision && !spec_same_rules(spec, current->spec))
     item->revision = with_rules(current, spec);
   item->runs = item->job->requested != (old ? old->requested : 0);
-  PB_SET(item->job, suspended, 0);
+  if (!item->follows_parent)
+    PB_SET(item->job, suspended, 0);
   PB_SET(item->job, updated_ms, o->now_ms);
   if (o->diffs && item->revision) {
     fill_diff(item, current ? current->spec : NULL, spec);
@@ -525,6 +542,9 @@ static void check(struct scope *scope, const struct unsent_list *unsent, const s
       list[others++] = unsent->list[i].spec;
 
   plan_check_set(scope, list, others, o, faults);
+  for (size_t i = 0; i < unsent->count; i++)
+    if (unsent->list[i].pruned && unsent->list[i].service)
+      plan_check_pruned_parent(unsent->list[i].service, list, others, faults);
 }
 
 /* Plans the restart of a service whose network becomes shared, or stops being shared. */
@@ -555,19 +575,81 @@ static void add_awaited(struct api_smap *awaited, const Model__ServiceSpec *spec
     api_smap_slot(awaited, strchr(spec->depends_on[i], '/') ? spec->depends_on[i] : service_id(id, spec->project, spec->depends_on[i]));
 }
 
-static void plan_sent(const struct api_cache *cache, const struct spec_set *set, const struct unsent_list *unsent, const struct api_plan_options *o,
-                      struct api_plan *plan) {
-  struct api_smap awaited = {0};
-  for (size_t i = 0; i < set->service_count; i++)
-    add_awaited(&awaited, set->services[i]);
+struct planner {
+  const struct api_cache *cache;
+  const struct spec_set *set;
+  const struct api_plan_options *options;
+  struct api_plan *plan;
+  struct api_smap awaited; /* PROJECT/NAME of all that a `depends_on` names */
+  struct api_smap sent;    /* PROJECT/NAME → its place in set->services */
+};
+
+static const struct api_plan_item *sent_parent(const struct planner *p, const Model__ServiceSpec *child) {
+  char id[SERVICE_ID_MAX];
+  Model__ServiceSpec *const *parent = spec_inherits(child) ? api_smap_get(&p->sent, service_id(id, child->project, child->inherit)) : NULL;
+  return parent ? &p->plan->items[parent - p->set->services] : NULL;
+}
+
+/* A parent that is sent again is retried. One that is not sent passes on what it runs. */
+static const Model__Revision *parent_revision(const struct planner *p, const Model__ServiceSpec *child) {
+  const Model__Service *stored = process_parent(p->cache, child, NULL);
+  const struct api_plan_item *item = sent_parent(p, child);
+  if (!item)
+    return process_parent_revision(p->cache, stored);
+  return item->revision ? item->revision : api_cache_revision(p->cache, stored->project, stored->name, stored->revision);
+}
+
+static void plan_spec(const struct planner *p, const Model__ServiceSpec *spec, struct api_plan_item *item) {
+  const Model__Revision *parent = parent_revision(p, spec);
+  if (spec->job)
+    plan_job(p->cache, p->set, spec, parent, &p->awaited, p->options, item);
+  else
+    plan_service(p->cache, spec, parent, p->set, p->options, item);
+}
+
+/* Returns whether the plan changes it. */
+static bool plan_unsent_child(const struct planner *p, const struct unsent *u) {
+  if (u->pruned || (u->service && u->service->leaving) || !sent_parent(p, u->spec))
+    return false;
+
+  const Model__ServiceSpec declared = spec_declared(u->spec), spec = spec_with_declared_replicas(&declared, u->service);
+  struct api_plan_item *item = add_item(p->plan, u->project, u->name);
+  item->follows_parent = true;
+  plan_spec(p, &spec, item);
+  if (item->change != API_CHANGE_NONE)
+    return true;
+
+  free(item->removes);
+  p->plan->count--;
+  return false;
+}
+
+/* The plan starts with one item for each spec of the set. Parents are planned before their children. */
+static void plan_changes(const struct api_cache *cache, const struct spec_set *set, const struct unsent_list *unsent,
+                         const struct api_plan_options *o, struct api_plan *plan) {
+  struct planner p = {.cache = cache, .set = set, .options = o, .plan = plan};
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; i < set->service_count; i++) {
+    add_item(plan, set->services[i]->project, set->services[i]->name);
+    add_awaited(&p.awaited, set->services[i]);
+    *api_smap_slot(&p.sent, service_id(id, set->services[i]->project, set->services[i]->name)) = &set->services[i];
+  }
   for (size_t i = 0; i < unsent->count; i++)
-    add_awaited(&awaited, unsent->list[i].pruned ? NULL : unsent->list[i].spec);
+    add_awaited(&p.awaited, unsent->list[i].pruned ? NULL : unsent->list[i].spec);
+
   for (size_t i = 0; i < set->service_count; i++)
-    if (set->services[i]->job)
-      plan_job(cache, set, set->services[i], &awaited, o, plan);
-    else
-      plan_service(cache, set->services[i], set, o, plan);
-  api_smap_clear(&awaited, NULL);
+    if (!spec_inherits(set->services[i]))
+      plan_spec(&p, set->services[i], &plan->items[i]);
+  for (size_t i = 0; i < set->service_count; i++)
+    if (spec_inherits(set->services[i]))
+      plan_spec(&p, set->services[i], &plan->items[i]);
+
+  for (size_t i = 0; i < unsent->count; i++)
+    if (!plan_unsent_child(&p, &unsent->list[i]))
+      plan_network(cache, set, &unsent->list[i], o->now_ms, plan);
+
+  api_smap_clear(&p.awaited, NULL);
+  api_smap_clear(&p.sent, NULL);
 }
 
 int api_plan_make(const struct api_cache *cache, const struct spec_set *set, const struct api_plan_options *o, struct api_plan *plan,
@@ -584,9 +666,7 @@ int api_plan_make(const struct api_cache *cache, const struct spec_set *set, con
     free(unsent.list);
     return err_set(err, ERR_UNPROCESSABLE, "%zu errors", faults->count);
   }
-  plan_sent(cache, set, &unsent, o, plan);
-  for (size_t i = 0; i < unsent.count; i++)
-    plan_network(cache, set, &unsent.list[i], o->now_ms, plan);
+  plan_changes(cache, set, &unsent, o, plan);
   for (size_t i = 0; i < unsent.count; i++)
     if (unsent.list[i].pruned)
       plan_removal(set, &unsent.list[i], plan);

@@ -31,6 +31,7 @@ struct api_plan_item {
   bool is_job;
   bool awaited;              /* a job that runs once, and that `depends_on` names: the deploy waits for it */
   bool runs;                 /* a job that is to run now */
+  bool follows_parent;       /* it was not sent, and changes only because it inherits from a service that was */
   bool takes_over;           /* replaces a job (or service) with the same name, which this plan removes */
   Model__Service *service;   /* the desired state; NULL for NONE, REMOVE and jobs */
   Model__Job *job;           /* the same for a job */
@@ -86,7 +87,7 @@ Model__Revision *api_plan_revision(Model__Service *service, const Model__Service
 Model__Job *api_job_new_revision(const struct api_cache *cache, const Model__Job *old, const Model__ServiceSpec *spec, const char *actor,
                                  int64_t now_ms, Model__Revision **ret_revision);
 /* Adds a new revision to a transaction. */
-void api_plan_put_revision(const Model__Revision *revision, struct storec_txn *txn);
+void api_plan_put_revision(const struct api_cache *cache, const Model__Revision *revision, struct storec_txn *txn);
 void api_plan_put_item_revision(const struct api_cache *cache, const struct api_plan_item *item, struct storec_txn *txn);
 /* The highest revision number in use for this name, including instances of a removed service or job; new numbers follow it. */
 uint64_t api_plan_last_revision(const struct api_cache *cache, const char *project, const char *name);

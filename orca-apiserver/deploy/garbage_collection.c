@@ -1,5 +1,6 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "common/alloc.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/state/job_runs.h"
 
 #include <stdio.h>
@@ -8,6 +9,8 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/node_join.h"
+#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 static bool has_open_run(const struct api_cache *cache, const Model__Job *job, uint64_t number) {
@@ -26,6 +29,12 @@ bool api_gc_revision_in_use(const struct api_cache *cache, const char *project, 
   if ((service && number == service->revision) || (job && (number == job->revision || has_open_run(cache, job, number))) ||
       (rollout && (number == rollout->revision || number == rollout->stable_revision)))
     return true;
+
+  char id[SERVICE_ID_MAX];
+  const Model__JobState *state = job ? api_record(cache, API_JOB_STATE, service_id(id, project, name), NULL) : NULL;
+  if (state && state->revision == number && spec_inherits(api_spec(cache, project, name, number)))
+    return true; /* its schedule stays on this revision until its parent has rolled out */
+
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(cache, API_INSTANCES, project, name, &count);
   for (size_t i = 0; i < count; i++)

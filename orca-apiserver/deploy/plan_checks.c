@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/daemon_ports.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/rules/spec_options.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
@@ -45,7 +46,7 @@ static Model__ServiceSpec *as_seen(const struct scope *scope, const struct api_s
   copy->project = project;
   copy->name = name;
   copy->n_depends_on = copy->n_starts_after = 0;
-  copy->anchor = NULL;
+  copy->anchor = copy->inherit = NULL;
   return copy;
 }
 
@@ -149,6 +150,31 @@ static void check_proxy_ports(const struct scope *scope, Model__ServiceSpec *con
   }
 }
 
+static const Model__ServiceSpec *find_child(Model__ServiceSpec *const *specs, size_t count, const char *project, const char *parent) {
+  for (size_t i = 0; i < count; i++)
+    if (spec_inherits(specs[i]) && strcmp(specs[i]->inherit, parent) == 0 && strcmp(specs[i]->project, project) == 0)
+      return specs[i];
+  return NULL;
+}
+
+/* others: those that stay as they are. */
+static void check_parents(const struct spec_set *set, Model__ServiceSpec *const *others, size_t count, struct spec_faults *faults) {
+  for (size_t i = 0; i < set->service_count; i++) {
+    const Model__ServiceSpec *spec = set->services[i];
+    const Model__ServiceSpec *child = spec_parent_problem(spec) ? find_child(others, count, spec->project, spec->name) : NULL;
+    if (child)
+      spec_fault_add(faults, "", 0, 0, "services", "%s/%s %s, but %s inherits from it: change or remove %s in the same deploy", spec->project,
+                     spec->name, spec_parent_problem(spec), child->name, child->name);
+  }
+}
+
+void plan_check_pruned_parent(const Model__Service *pruned, Model__ServiceSpec *const *staying, size_t count, struct spec_faults *faults) {
+  const Model__ServiceSpec *child = find_child(staying, count, pruned->project, pruned->name);
+  if (child)
+    spec_fault_add(faults, "", 0, 0, "services", "%s/%s cannot be removed, because %s inherits from it: change or remove %s first", pruned->project,
+                   pruned->name, child->name, child->name);
+}
+
 void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, size_t others, const struct api_plan_options *o,
                     struct spec_faults *faults) {
   const struct api_cache *cache = scope->cache;
@@ -162,6 +188,7 @@ void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, siz
     list[i] = as_seen(scope, &named, staying[i], &copies[i]);
   const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
   spec_check_set(set, list, others, cluster, faults);
+  check_parents(set, staying, others, faults);
   check_ports(set, o->node, cluster, faults);
   api_roles_check_deploy(cache, set, o->node && o->node->local_dns, faults);
   feature_levels_check_deploy(cache, set, faults);

@@ -10,5 +10,7 @@ void plan_check_scope(const struct scope *scope, const struct api_plan_options *
 /* Checks the set against the policy, and against the `others` deployed specs in `staying`. */
 void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, size_t others, const struct api_plan_options *o,
                     struct spec_faults *faults);
+/* Adds a fault if one of the specs that stay inherits from the pruned service. */
+void plan_check_pruned_parent(const Model__Service *pruned, Model__ServiceSpec *const *staying, size_t count, struct spec_faults *faults);
 
 #endif

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/spec/rollout/image_wait.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/state/pushed_images.h"
 
@@ -140,7 +141,8 @@ void api_rebuilt_find(struct api *api, const struct spec_set *set, api_rebuilt_f
   struct api_rebuilt_service *list = xcalloc(set->service_count, sizeof *list);
   *a = (struct asking){.done = done, .arg = arg, .result.list = list, .waiting = 1};
   for (size_t i = 0; i < set->service_count; i++)
-    add_service(&a->result, &api->cache, set->services[i]);
+    if (!spec_inherits(set->services[i])) /* it follows its parent's image */
+      add_service(&a->result, &api->cache, set->services[i]);
   for (size_t n = 0; n < a->result.count; n++)
     if (*list[n].node && starts_request(&a->result, n))
       request_images(api, a, n);

@@ -4,14 +4,15 @@
 #include <stdio.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/processes/process_change.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"
-#include "orca-apiserver/state/pushed_images.h"
 
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *s, uint64_t number, struct err *err) {
   const Model__Revision *r = api_cache_revision(cache, s->project, s->name, number);
@@ -59,12 +60,18 @@ int api_redeploy(struct record_writer *writer, const char *actor, Model__Service
     return -1;
   const Model__Revision *current = api_cache_revision(writer->cache, s->project, s->name, s->revision);
   Model__Revision *r = api_plan_revision(s, current->spec, actor, writer_now_ms(writer));
-  pushed_images_pin(writer->cache, r);
+  const Model__Revision *parent = process_parent_revision(writer->cache, process_parent(writer->cache, r->spec, NULL));
+  process_record_image(writer->cache, r, spec_follows(r->spec, parent) ? parent : NULL);
   PB_SET(r, force_pull, 1);
   PB_SET(s, stopped, 0);
   wake_for_rollout(s);
-  api_plan_put_revision(r, txn);
-  deploy_put_single(writer, "redeploy", actor, s, r->spec, txn, id);
+  api_plan_put_revision(writer->cache, r, txn);
+
+  AUTO_PB Model__Deploy *record = deploy_new(writer, "redeploy", actor);
+  deploy_add_service(record, writer->cache, "redeploy", s, r->spec);
+  process_deploy_children(&(struct process_change){.writer = writer, .parent = r, .record = record, .txn = txn});
+  deploy_put(record, txn, id);
+
   model__revision__free_unpacked(r, NULL);
   api_gc_revisions(writer->cache, s->project, s->name, txn);
   api_files_sweep(writer->cache, NULL, txn);
@@ -73,8 +80,8 @@ int api_redeploy(struct record_writer *writer, const char *actor, Model__Service
   return 0;
 }
 
-int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, const char *actor,
-                     struct storec_txn *txn, struct err *err) {
+int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, struct commit commit,
+                     const char *actor, struct storec_txn *txn, struct err *err) {
   const Model__Revision *current = api_cache_revision(writer->cache, old->project, old->name, old->revision);
   if (!current || !current->spec)
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no current revision", old->project, old->name);
@@ -83,23 +90,33 @@ int api_deploy_image(struct record_writer *writer, const Model__Service *old, ui
   changed.image = (char *)(uintptr_t)image;
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   Model__Revision *r = api_plan_revision(s, &changed, actor, writer_now_ms(writer));
-  pushed_images_pin(writer->cache, r);
+  revision_set_commit(r, commit);
+  process_record_image(writer->cache, r, NULL);
   PB_SET(s, updated_ms, writer_now_ms(writer));
   wake_for_rollout(s);
+
+  AUTO_PB Model__Deploy *record = deploy_new(writer, "image", actor);
+  api_set_text(&record->commit, r->commit);
+  api_set_text(&record->subject, r->subject);
   if (!changed.build || !deploy_follows(writer->cache, s->project, s->name, UINT64_MAX)) /* else that deploy goes on with this image */
-    deploy_put_single(writer, "image", actor, s, r->spec, txn, NULL);
+    deploy_add_service(record, writer->cache, "update", s, r->spec);
+  process_deploy_children(
+      &(struct process_change){.writer = writer, .parent = r, .record = record, .txn = txn, .continues_deploys = changed.build != NULL});
+  if (record->n_services)
+    deploy_put(record, txn, NULL);
+
   key_service(key, KEY_SERVICES, s->project, s->name);
   storec_if_mod_revision(txn, key, mod);
   storec_put_message(txn, key, &s->base, 0);
-  api_plan_put_revision(r, txn);
+  api_plan_put_revision(writer->cache, r, txn);
   api_gc_revisions(writer->cache, s->project, s->name, txn);
   model__revision__free_unpacked(r, NULL);
   model__service__free_unpacked(s, NULL);
   return 0;
 }
 
-void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, const char *actor, int64_t now_ms,
-                          struct storec_txn *txn) {
+void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, struct commit commit, const char *actor,
+                          int64_t now_ms, struct storec_txn *txn) {
   struct api_plan_item item = {.change = API_CHANGE_UPDATE};
   Model__ServiceSpec changed = *spec; /* shares its parts */
   changed.image = PB_BORROW(image);
@@ -107,6 +124,7 @@ void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpe
   snprintf(item.name, sizeof item.name, "%s", spec->name);
   const Model__Job *old = api_cache_job(cache, spec->project, spec->name, &item.service_mod);
   item.job = api_job_new_revision(cache, old, &changed, actor, now_ms, &item.revision);
+  revision_set_commit(item.revision, commit);
   api_plan_put_job(cache, &item, txn);
   pb_free(item.job);
   pb_free(item.revision);

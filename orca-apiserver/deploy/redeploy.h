@@ -3,6 +3,7 @@
 #define ORCA_APISERVER_REDEPLOY_H
 
 #include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/processes/revision_commit.h"
 
 /* Checks a revision against the current policy, which may have changed since it was deployed. */
 int api_revision_allowed(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct err *err);
@@ -20,12 +21,12 @@ int api_restart(struct record_writer *writer, const char *actor, bool (*sees)(vo
 int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *service, struct storec_txn *txn, char id[DEPLOY_ID_MAX],
                  struct err *err);
 
-/* Adds a new revision of the service with this image to txn. old, mod: the service as it is; actor: for the history. */
-int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, const char *actor,
-                     struct storec_txn *txn, struct err *err);
+/* Adds new revisions of the service and its children with this image to txn. old, mod: the service as it is; actor: for the history. */
+int api_deploy_image(struct record_writer *writer, const Model__Service *old, uint64_t mod, const char *image, struct commit commit,
+                     const char *actor, struct storec_txn *txn, struct err *err);
 
 /* Gives the job a new revision with the image. spec: its current one. */
-void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, const char *actor, int64_t now_ms,
-                          struct storec_txn *txn);
+void api_deploy_job_image(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *image, struct commit commit, const char *actor,
+                          int64_t now_ms, struct storec_txn *txn);
 
 #endif

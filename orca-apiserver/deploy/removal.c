@@ -89,6 +89,8 @@ uint64_t removal_restore(struct record_writer *writer, const Model__Removed *rem
 
   Model__Revision revision = *created; /* shares its parts */
   revision.source = former->source;
+  revision.commit = former->commit;
+  revision.subject = former->subject;
   revision.pushed = former->pushed;
   revision.n_pushed = former->n_pushed;
 

@@ -8,6 +8,7 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/processes/process_group.h"
 
 #define OPS_MAX 7000 /* of a transaction's 10,000 operations; a secret takes up to four */
 
@@ -352,12 +353,12 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
 static int check_not_shared(const struct api_cache *cache, const Model__Secret *secret, const Model__Service *service, struct err *err) {
   struct api_records services = api_records_of_project(cache, API_SERVICES, service->project);
   for (const Model__Service *other; (other = api_next(&services));)
-    if (strcmp(other->name, service->name) != 0 && uses(api_service_spec(cache, other), secret))
+    if (strcmp(other->name, service->name) != 0 && !process_is_child(cache, service, other->name) && uses(api_service_spec(cache, other), secret))
       return err_set(err, ERR_CONFLICT, "service %s also uses it", other->name);
 
   struct api_records jobs = api_records_of_project(cache, API_JOBS, service->project);
   for (const Model__Job *job; (job = api_next(&jobs));)
-    if (uses(api_spec(cache, job->project, job->name, job->revision), secret))
+    if (!process_is_child(cache, service, job->name) && uses(api_spec(cache, job->project, job->name, job->revision), secret))
       return err_set(err, ERR_CONFLICT, "job %s also uses it", job->name);
   return 0;
 }
@@ -375,9 +376,11 @@ static int roll_back_value(const struct secret_edit *edit, const Model__Secret *
 /* The service returns to a formerly stable revision with the current value, which must not look like a failed deploy. */
 static void keep_current_value(const struct secret_edit *edit, const Model__Secret *secret, const Model__Service *service) {
   AUTO_PB Model__SecretLink *link = api_copy_or_new(secret->link, &model__secret_link__descriptor);
-  for (size_t i = 0; i < link->n_users; i++)
-    if (strcmp(PB_STR(link->users[i]->service), service->name) == 0)
+  for (size_t i = 0; i < link->n_users; i++) {
+    const char *user = PB_STR(link->users[i]->service);
+    if (strcmp(user, service->name) == 0 || process_is_child(edit->writer->cache, service, user))
       link->users[i]->has_stable_generation = false;
+  }
 
   secret_history_relink(edit->writer->cache, secret, link, edit->txn);
 }

@@ -11,6 +11,7 @@
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/processes/container_variables.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 
 void api_desired_init(struct api_desired *d, const char *node) {
@@ -63,7 +64,8 @@ struct assignment {
   Model__Revision *restoring; /* see archived_database_revision() */
 };
 
-static void add_assignment(Node__DesiredState *state, const struct api_cache *cache, const Model__Instance *instance, size_t *size) {
+static void add_assignment(Node__DesiredState *state, const struct api_desired *d, const struct api_cache *cache, const Model__Instance *instance,
+                           size_t *size) {
   const Model__Revision *revision = api_cache_revision(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
   const Model__RevisionStatus *resolved = api_cache_revision_status(cache, PB_STR(instance->project), PB_STR(instance->service), instance->revision);
   struct assignment *own = xmalloc(sizeof *own);
@@ -81,6 +83,7 @@ static void add_assignment(Node__DesiredState *state, const struct api_cache *ca
   if (revision && revision->spec) {
     secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets);
     volume_bindings(cache, instance, revision->spec, a);
+    container_variables_add(cache, revision, d->config, a);
   }
   const Model__NodeStatus *node = revision && revision->spec && revision->spec->n_roles ? api_cache_node_status(cache, PB_STR(instance->node)) : NULL;
   if (node)
@@ -160,7 +163,7 @@ static void add_part(Node__DesiredState *state, const struct api_desired *d, con
   for (; i < found->count && size < API_DESIRED_BYTES; i++) {
     const Model__Instance *instance = API_MSG(&found->list[i], Model__Instance);
 
-    add_assignment(state, cache, instance, &size);
+    add_assignment(state, d, cache, instance, &size);
   }
   PB_SET(state, more, i < found->count);
 }
@@ -172,7 +175,7 @@ static void add_changes(Node__DesiredState *state, const struct api_desired *d, 
     const char *id = d->dirty.list[i].key;
     const Model__Instance *instance = assigned(d, cache, id);
     if (instance) {
-      add_assignment(state, cache, instance, &size);
+      add_assignment(state, d, cache, instance, &size);
     } else {
       state->removed[state->n_removed++] = PB_BORROW(id);
       size += strlen(id);
@@ -215,6 +218,9 @@ void api_desired_free(Node__DesiredState *state) {
     for (size_t k = 0; k < a->n_volumes; k++)
       pb_free(a->volumes[k]);
     free(a->volumes);
+    for (size_t k = 0; k < a->n_variables; k++)
+      pb_free(a->variables[k]);
+    free(a->variables);
     free_strings(a->new_paths, a->n_new_paths);
     free(a->status);
     pb_free(((struct assignment *)a)->restoring);

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 #include "common/spec/ids.h"
+#include "common/spec/node_config.h"
 #include "orca-apiserver/state/cache.h"
 #include "proto/node.pb-c.h"
 
@@ -16,13 +17,14 @@
 
 struct api_desired {
   char node[64];
-  struct api_smap dirty; /* PROJECT/NAME.NUMBER of what may have changed */
-  bool full;             /* the full state, or the rest of it, is still to be sent */
-  uint32_t part;         /* of the full state: the next one */
-  char after[KEY_MAX];   /* with `part`: the last instance of the previous one */
-  bool cluster;          /* policy or log rotation has changed */
-  bool overlay;          /* nodes, networks or masters have changed */
-  bool volume_tasks;     /* the node's may have changed */
+  const struct node_config *config; /* of this master, for the ports in URLs; may be NULL */
+  struct api_smap dirty;            /* PROJECT/NAME.NUMBER of what may have changed */
+  bool full;                        /* the full state, or the rest of it, is still to be sent */
+  uint32_t part;                    /* of the full state: the next one */
+  char after[KEY_MAX];              /* with `part`: the last instance of the previous one */
+  bool cluster;                     /* policy or log rotation has changed */
+  bool overlay;                     /* nodes, networks or masters have changed */
+  bool volume_tasks;                /* the node's may have changed */
 };
 
 void api_desired_init(struct api_desired *d, const char *node); /* starts with the full state */

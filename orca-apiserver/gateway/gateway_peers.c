@@ -52,6 +52,8 @@ static void send_desired_state(struct gw_peer *p) {
   const struct api_cache *cache = &p->all->api->cache;
   if (cluster_is_held(cache)) /* the state may be older than what runs: the agent keeps its containers */
     return;
+
+  p->desired.config = p->all->api->config;
   while (p->stream && !p->no_credit && (api_desired_pending(&p->desired) || !p->knows_group)) {
     Node__DesiredState *state = api_desired_build(&p->desired, cache);
     Node__Item item = NODE__ITEM__INIT;

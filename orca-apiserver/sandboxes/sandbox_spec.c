@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_reach.h"
 #include "common/spec/volume_record.h"
@@ -159,7 +160,7 @@ static void yield_memory(Model__ContainerOptions **options) {
 
 /* The backup of a host path is restored into a volume. Mounts of sidecars are withheld like other host paths. */
 static Model__ServiceSpec *replace_backed_up_paths(const Model__ServiceSpec *spec) {
-  Model__ServiceSpec *copy = (void *)pb_clone(&spec->base);
+  Model__ServiceSpec *copy = spec_flattened(spec); /* the sandbox may not have its parent */
   size_t kept = 0;
 
   for (size_t i = 0; i < copy->n_mounts; i++) {

@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/context/builder.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/image_copies.h"
@@ -60,9 +61,17 @@ const Model__Build *api_build_last_good(const struct api_cache *cache, const cha
   return NULL;
 }
 
+const char *api_builder_name(const Model__ServiceSpec *spec) {
+  return spec_inherits(spec) ? spec->inherit : spec->name;
+}
+
 bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec *spec) {
-  const Model__Build *build = api_build_get(cache, spec->project, spec->name, 0, NULL);
-  return build ? build->state == MODEL__BUILD_STATE__BUILD_FAILED : !*PB_STR(spec->build->repo);
+  const Model__Build *build = api_build_get(cache, spec->project, api_builder_name(spec), 0, NULL);
+  if (build)
+    return build->state == MODEL__BUILD_STATE__BUILD_FAILED;
+
+  const Model__ServiceSpec *builder = spec_inherits(spec) ? build_spec(cache, spec->project, spec->inherit) : spec;
+  return !builder || !*PB_STR(builder->build->repo);
 }
 
 static void explain_failure(const struct api_cache *cache, const char *project, const char *name, const Model__Build *build, char out[400]) {

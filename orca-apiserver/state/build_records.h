@@ -12,6 +12,8 @@ bool api_build_is_over(const Model__Build *build);
 const Model__Build *api_build_get(const struct api_cache *cache, const char *project, const char *name, uint64_t number, uint64_t *mod);
 /* The newest build that has succeeded; NULL: there is none. */
 const Model__Build *api_build_last_good(const struct api_cache *cache, const char *project, const char *name);
+/* The service or job whose builds give the spec its image: itself, or its parent. */
+const char *api_builder_name(const Model__ServiceSpec *spec);
 /* Whether the first image of the spec needs a push, or somebody who asks for it. */
 bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec *spec);
 /* Why the service has no image yet: "its first build runs on n1", "build 2 has failed: …". */

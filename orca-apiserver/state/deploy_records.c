@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -66,7 +67,8 @@ static void find_changed_keys(json_t *a, json_t *b, const char *table, struct ap
 static void set_changes(Model__DeployedService *entry, const Model__ServiceSpec *from, const Model__ServiceSpec *to) {
   struct api_smap keys = {0};
   struct buf text = BUF_INIT(4096);
-  json_t *a = spec_service_to_json(from), *b = spec_service_to_json(to);
+  const Model__ServiceSpec before = spec_with_inherited(from), after = spec_with_inherited(to);
+  json_t *a = spec_service_to_json(&before), *b = spec_service_to_json(&after);
   find_changed_keys(a, b, "", &keys);
   for (size_t i = 0; i < keys.count && i < KEYS_SHOWN; i++)
     buf_printf(&text, "%s%s", i ? ", " : "", keys.list[i].key);
@@ -174,14 +176,10 @@ void deploy_add_note(Model__DeployedService *service, const char *fmt, ...) {
   service->notes[service->n_notes++] = xstrdup(text);
 }
 
-void deploy_put_single(struct record_writer *writer, const char *kind, const char *by, const Model__Service *service, const Model__ServiceSpec *spec,
-                       struct storec_txn *txn, char id[DEPLOY_ID_MAX]) {
-  Model__Deploy *deploy = deploy_new(writer, kind, by);
-  deploy_add_service(deploy, writer->cache, strcmp(kind, "image") == 0 ? "update" : kind, service, spec);
+void deploy_put(const Model__Deploy *deploy, struct storec_txn *txn, char id[DEPLOY_ID_MAX]) {
   api_put(txn, API_DEPLOYS, deploy->id, 0, &deploy->base);
   if (id)
     memcpy(id, deploy->id, DEPLOY_ID_MAX);
-  pb_free(deploy);
 }
 
 /* ---- reading ---- */

@@ -26,9 +26,8 @@ void deploy_await_job(Model__DeployedService *entry);                           
 void deploy_add_taken(Model__DeployedService *service, const struct api_cache *cache, const Model__ServiceSpec *spec,
                       const Model__Handovers *handovers);
 void deploy_add_note(Model__DeployedService *service, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Adds the record of a change of one service to txn. id may be NULL. */
-void deploy_put_single(struct record_writer *writer, const char *kind, const char *by, const Model__Service *service, const Model__ServiceSpec *spec,
-                       struct storec_txn *txn, char id[DEPLOY_ID_MAX]);
+/* Adds a new record to txn. id (may be NULL) gets its ID. */
+void deploy_put(const Model__Deploy *deploy, struct storec_txn *txn, char id[DEPLOY_ID_MAX]);
 
 bool rollout_is_reverted(const Model__Rollout *rollout); /* rolling back or rolled back; may be NULL */
 bool deploy_is_open(const Model__Deploy *deploy);

@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/rollback_target.h"
 
@@ -75,7 +76,9 @@ void kept_image_remedy(const struct kept_image *image, char out[IMAGE_REMEDY_MAX
   const Model__ServiceBuild *build = revision->spec->build;
   const char *name = container_image(revision->spec, image->container);
 
-  if (!built_image_id(name))
+  if (built_image_id(name) && !image->container && spec_inherits(revision->spec))
+    snprintf(out, IMAGE_REMEDY_MAX, "`orcactl build %.63s/%.63s`", revision->project, revision->spec->inherit);
+  else if (!built_image_id(name))
     snprintf(out, IMAGE_REMEDY_MAX, "`orcactl image push %.200s -p %.63s`, then `orcactl deploy %.63s/%.63s`", name, revision->project,
              revision->project, revision->name);
   else

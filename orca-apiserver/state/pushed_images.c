@@ -118,6 +118,20 @@ static const char *pinned_id(const Model__Revision *revision, const char *contai
   return "";
 }
 
+/* The pin of the main container comes first. */
+void pushed_images_share(Model__Revision *revision, const Model__Revision *parent) {
+  if (*pinned_id(revision, "")) {
+    pb_free(revision->pushed[0]);
+    memmove(revision->pushed, revision->pushed + 1, --revision->n_pushed * sizeof(Model__Pair *));
+  }
+  if (!*pinned_id(parent, ""))
+    return;
+
+  revision->pushed = xreallocarray(revision->pushed, revision->n_pushed + 1, sizeof(Model__Pair *));
+  memmove(revision->pushed + 1, revision->pushed, revision->n_pushed++ * sizeof(Model__Pair *));
+  revision->pushed[0] = (void *)pb_clone(&parent->pushed[0]->base);
+}
+
 const char *pushed_images_newer(const struct api_cache *cache, const Model__Revision *revision) {
   for (size_t n = 0; revision->spec && n <= revision->spec->n_containers; n++) {
     const Model__PushedImage *image = image_of(cache, revision->spec, n);

@@ -21,6 +21,8 @@ const char *container_name(const Model__ServiceSpec *spec, size_t n);
 
 /* Sets `pushed` of a new revision, which owns it then. */
 void pushed_images_pin(const struct api_cache *cache, Model__Revision *revision);
+/* Gives the main container of a new revision the image that its parent has pinned, or no pin. A later push must not give it another one. */
+void pushed_images_share(Model__Revision *revision, const Model__Revision *parent);
 /* The id of a pushed image that the revision's spec names, and that the revision does not have. NULL: there is none. */
 const char *pushed_images_newer(const struct api_cache *cache, const Model__Revision *revision);
 /* Stores the revision's pushed images as resolved, under the key of its status. */

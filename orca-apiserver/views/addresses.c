@@ -3,16 +3,22 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/state/records.h"
 
-static void domain_json(const char *domain, const char *route, unsigned port, bool https, struct api_json *json) {
-  char url[512], of_port[8] = "";
+static char *url_of(const char *domain, const char *route, unsigned port, bool https) {
+  char of_port[8] = "";
   if (port != (https ? 443 : 80))
     snprintf(of_port, sizeof of_port, ":%u", port);
-  snprintf(url, sizeof url, "%s://%s%s%.*s", https ? "https" : "http", domain, of_port, (int)strcspn(route, "*"), route);
+  return xasprintf("%s://%s%s%.*s", https ? "https" : "http", domain, of_port, (int)strcspn(route, "*"), route);
+}
+
+static void domain_json(const char *domain, const char *route, unsigned port, bool https, struct api_json *json) {
+  AUTO_FREE char *url = url_of(domain, route, port, https);
   api_json_str(json, NULL, url);
 }
 
@@ -68,6 +74,22 @@ static void domains_json(const struct api_cache *cache, const Model__ServiceSpec
     for (size_t k = 0; k < (all_routes && spec->n_routes ? spec->n_routes : 1); k++)
       domain_json(spec->domains[i], spec->n_routes ? spec->routes[k] : "/", proxy_port(cache, node, https), https, json);
   }
+}
+
+char *api_public_url(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node) {
+  static const struct node_config standard = {.port_http = 80, .port_https = 443};
+  for (size_t i = 0; i < spec->n_domains; i++) {
+    char domain[SPEC_DOMAIN_MAX], served_by[SITE_NAME_MAX];
+    if (!spec_domain_ascii(spec->domains[i], domain) || *domain == '*')
+      continue;
+
+    bool https = spec->tls_cert || site_cert_serving(cache, domain, served_by) || !site_cert_not_ordered(cache, domain);
+    char *url = url_of(domain, spec->n_routes ? spec->routes[0] : "/", proxy_port(cache, node ? node : &standard, https), https);
+    if (url[strlen(url) - 1] == '/')
+      url[strlen(url) - 1] = 0;
+    return url;
+  }
+  return NULL;
 }
 
 void api_urls_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json) {

@@ -12,6 +12,8 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/status_view.h"
@@ -96,7 +98,7 @@ static void judge_job(const struct api_cache *cache, const Model__DeployedServic
     api_message_copy(v->reason, sizeof v->reason, run ? PB_STR(run->reason) : "");
     if (v->spec && spec_awaits_build(v->spec)) {
       v->held = api_build_is_stuck(cache, v->spec);
-      api_build_explain(cache, job->project, job->name, v->reason);
+      api_build_explain(cache, job->project, api_builder_name(v->spec), v->reason);
     }
   }
 }
@@ -137,11 +139,17 @@ static void judge_overtaken(const struct api_cache *cache, const Model__Deployed
 /* Whether a build has given the target its image, or a newer one. */
 static bool is_built_from_target(const struct api_cache *cache, const Model__DeployedService *entry, const Model__Service *service) {
   const Model__ServiceSpec *target = api_spec(cache, entry->project, entry->name, entry->revision), *now = api_service_spec(cache, service);
-  if (!target || !now || !target->build || service->revision <= entry->revision || service->generation != entry->generation ||
+  if (!target || !now || service->revision <= entry->revision || service->generation != entry->generation ||
       strcmp(PB_STR(target->image), PB_STR(now->image)) == 0)
     return false;
+
+  const Model__ServiceSpec *builder = spec_inherits(target) ? api_service_spec(cache, process_parent(cache, target, NULL)) : target;
+  if (!builder || !builder->build)
+    return false;
+
   Model__ServiceSpec built = *target; /* shares its parts */
   built.image = now->image;
+  built.inherited = now->inherited;
   return spec_same_revision(&built, now);
 }
 
@@ -205,6 +213,23 @@ static bool awaits_earlier_deploy(const struct api_cache *cache, const Model__De
   return service && !service->leaving && is_at_target(entry, service) && may_be_reverted(cache, service, deploy->planned_at);
 }
 
+/* A child starts only when its parent has rolled out, which may need a user. */
+static void judge_wait_for_parent(const struct api_cache *cache, struct verdict *v) {
+  const Model__Service *parent = v->decided || !v->pending ? NULL : process_parent(cache, v->spec, NULL);
+  const Model__Rollout *rollout = parent ? api_cache_rollout(cache, parent->project, parent->name) : NULL;
+  if (!rollout || spec_follows(v->spec, api_cache_revision(cache, parent->project, parent->name, rollout->stable_revision)))
+    return;
+
+  v->held |= parent->stopped || (rollout->stable_revision && service_rollout_has_failed(cache, parent));
+  if (v->held || !rollout_is_current(rollout, parent) || !rollout->canary_ready)
+    return;
+
+  v->decided = true;
+  v->busy = false;
+  v->status = "canary";
+  snprintf(v->reason, sizeof v->reason, "it is deployed when %s is promoted", parent->name);
+}
+
 static void judge_service(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy,
                           const Model__DeployedService *entry, const Model__Service *service, struct verdict *v) {
   bool is_removed = !service || service->leaving;
@@ -218,6 +243,7 @@ static void judge_service(const struct api_cache *cache, const struct api_stats 
 
   if (!is_removed && !is_overtaken(cache, entry, service)) {
     judge_rollout(cache, stats, service, v);
+    judge_wait_for_parent(cache, v);
     v->busy |= !v->final && awaits_earlier_deploy(cache, deploy, entry);
     if (v->final && !entry->rolls && entry->was_stable && is_auto_updated(cache, entry, service))
       decide(v, SUPERSEDED, "superseded", "an automatic image update failed during the deploy");
@@ -256,6 +282,9 @@ static bool depends_on_held(const struct api_smap *held, const char *project, co
   const Model__ServiceSpec *spec = v->spec;
   char id[SERVICE_ID_MAX];
   const char *name;
+  if (v->pending && spec_inherits(spec) && api_smap_has(held, service_id(id, project, spec->inherit)))
+    return true;
+
   for (size_t i = 0; spec && (name = spec_dependency(spec, i)); i++) {
     const struct verdict *other = api_smap_get(held, strchr(name, '/') ? name : service_id(id, project, name));
     /* One that has failed may have started, and the scheduler itself ends what waits for a failed job. */

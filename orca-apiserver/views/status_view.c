@@ -310,7 +310,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   v->last_error = current && has_given_up(v->rollout) && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
   if (v->spec && v->replicas && spec_awaits_build(v->spec)) {
     v->build_failed = api_build_is_stuck(cache, v->spec);
-    api_build_explain(cache, project, name, v->build);
+    api_build_explain(cache, project, api_builder_name(v->spec), v->build);
     v->last_error = v->build;
   }
 }

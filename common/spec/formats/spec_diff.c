@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_inherit.h"
 
 #define TEXT_MAX ((size_t)16 << 20)
 #define CONTEXT 3
@@ -114,13 +115,18 @@ static int diff(const char *name, struct lines *a, struct lines *b, struct buf *
   return buf_failed(out) ? -1 : 0;
 }
 
+static int print_with_inherited(const Model__ServiceSpec *spec, struct buf *to) {
+  const Model__ServiceSpec all = spec_with_inherited(spec);
+  return spec_service_to_toml(&all, to);
+}
+
 int spec_diff(const Model__ServiceSpec *from, const Model__ServiceSpec *to, struct buf *out) {
   struct lines a = {.text = BUF_INIT(TEXT_MAX)}, b = {.text = BUF_INIT(TEXT_MAX)};
   const Model__ServiceSpec *named = to ? to : from;
   char name[130];
   if (!named)
     return 0;
-  if ((from && spec_service_to_toml(from, &a.text) < 0) || (to && spec_service_to_toml(to, &b.text) < 0)) {
+  if ((from && print_with_inherited(from, &a.text) < 0) || (to && print_with_inherited(to, &b.text) < 0)) {
     buf_free(&a.text);
     buf_free(&b.text);
     return -1;

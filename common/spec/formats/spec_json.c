@@ -1,5 +1,6 @@
 /* The API's form. JSON becomes a tree like TOML's, so that the same reader checks both. */
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_set.h"
 
 #include <stdint.h>
@@ -105,7 +106,8 @@ static json_t *message_to_json(const struct spec_table *table, const ProtobufCMe
 }
 
 json_t *spec_service_to_json(const Model__ServiceSpec *spec) {
-  return message_to_json(spec_table_of(spec), &spec->base);
+  const Model__ServiceSpec declared = spec_declared(spec);
+  return message_to_json(spec_table_of(spec), &declared.base);
 }
 
 json_t *spec_services_by_id(const struct spec_set *set) {

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/formats/spec_spelling.h"
 #include "common/spec/keys/spec_keys.h"
+#include "common/spec/rules/spec_inherit.h"
 
 static uint64_t number_of(const ProtobufCMessage *msg, const ProtobufCFieldDescriptor *fd) {
   const void *at = spec_field(msg, fd);
@@ -128,7 +129,8 @@ int spec_service_to_toml(const Model__ServiceSpec *spec, struct buf *to) {
   struct toml_doc *doc = toml_doc_new();
   struct toml_value *array = toml_new(doc, TOML_ARRAY);
   const char *kind = spec->job ? "job" : "service";
-  toml_array_add(doc, array, spec_write_table(doc, spec_table_of(spec), &spec->base));
+  const Model__ServiceSpec declared = spec_declared(spec);
+  toml_array_add(doc, array, spec_write_table(doc, spec_table_of(spec), &declared.base));
   toml_table_add(doc, toml_root(doc), kind, strlen(kind), array);
   spec_prefer_spellings(doc, &spec_service_file, toml_root(doc));
   int rc = toml_print(toml_root(doc), to);

@@ -213,9 +213,13 @@ static const struct spec_key service_keys[] = {
      .help = "Project that the service belongs to. A project is a namespace with its own network."},
     {KEY("runtime", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = runtimes, .otherwise = "\"container\"",
      .help = "`container` runs `image`, and `wasm` runs `module`. `docker` is a synonym for `container`."},
-    {KEY("image", REACH_IMAGE), .kind = SPEC_STRING, .check = spec_check_image, .otherwise = "(required for containers without `[service.build]`)",
+    {KEY("image", REACH_IMAGE), .kind = SPEC_STRING, .check = spec_check_image,
+     .otherwise = "(required for containers without `[service.build]` or `inherit`)",
      .help = "Container image. The tag is resolved to a digest once, at deploy time. `:latest` is pulled for each new revision. "
              "A deploy of an unchanged file pulls nothing: use `orcactl redeploy`."},
+    {KEY("inherit", REACH_PROJECT), .kind = SPEC_STRING, .flags = SPEC_NO_REFS, .check = spec_check_name, .level = FEATURE_LEVEL_APPLICATIONS,
+     .help = "Use the image, environment variables and secret files of this service in the same project, and deploy and roll back with it. Variables "
+             "in `env` take precedence."},
     {KEY("command", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, .otherwise = "(from the image)",
      .help = "Overrides the image's `CMD`. Supports `${secrets.X}` references."},
     {KEY("entrypoint", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRINGS, .flags = SPEC_SECRETS, .otherwise = "(from the image)",

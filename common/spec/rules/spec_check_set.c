@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_set.h"
 #include "common/text_elide.h"
 
@@ -431,6 +432,18 @@ static void check_seeds(struct checker *c) {
     }
 }
 
+static void check_parent(struct checker *c) {
+  const Model__ServiceSpec *s = service(c, c->at);
+  if (!spec_inherits(s))
+    return;
+
+  size_t parent = find(c, s, s->inherit);
+  if (parent == SIZE_MAX)
+    set_fault(c, "inherit", "service %s does not exist in project %s", s->inherit, s->project);
+  else if (spec_parent_problem(service(c, parent)))
+    set_fault(c, "inherit", "%s %s: name a container service that has its own image", s->inherit, spec_parent_problem(service(c, parent)));
+}
+
 void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *others, size_t other_count, const Model__ClusterSpec *cluster,
                     struct spec_faults *faults) {
   struct checker c = {.set = set, .others = others, .count = set->service_count + other_count, .faults = faults};
@@ -439,6 +452,7 @@ void spec_check_set(const struct spec_set *set, Model__ServiceSpec *const *other
   for (c.at = 0; c.at < set->service_count; c.at++) {
     check_names(&c);
     check_anchor(&c);
+    check_parent(&c);
     check_domains(&c);
     check_roles(&c);
     check_ports(&c);

@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/cron/zone.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_set.h"
 
 /* Fields that only a newer version knows: what they ask for does not happen here, so they cannot be judged, nor need be. */
@@ -94,7 +95,8 @@ static int read_again(const Model__ServiceSpec *spec, struct err *err) {
 }
 
 int spec_check_stored(const Model__ServiceSpec *spec, struct err *err) {
-  Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&spec->base);
+  const Model__ServiceSpec declared = spec_declared(spec);
+  Model__ServiceSpec *copy = spec->image ? spec_flattened(spec) : (Model__ServiceSpec *)pb_clone(&declared.base);
   forget_unknown(&copy->base);
   const char *wrong = copy->job ? take_out_of_job(copy) : NULL;
   int rc = wrong ? err_set(err, ERR_UNPROCESSABLE, "%s", wrong) : read_again(copy, err);

@@ -131,16 +131,30 @@ static void finish_module(struct spec_reader *r, const struct toml_value *table,
     KEY_FAULT(r, table, "module_sha256", "applies only to remote modules");
 }
 
+static void finish_inherit(struct spec_reader *r, const struct toml_value *table, const Model__ServiceSpec *spec) {
+  static const char *const inherited[] = {"image", "build", "update", "pull"};
+  for (size_t i = 0; i < COUNT(inherited); i++)
+    if (toml_get(table, inherited[i]))
+      KEY_FAULT(r, table, inherited[i], "cannot be combined with `inherit`, which provides the image: remove one of them");
+
+  if (spec->inherit && spec->name && strcmp(spec->inherit, spec->name) == 0)
+    KEY_FAULT(r, table, "inherit", "must name another service");
+}
+
 void spec_finish_wasm(struct spec_reader *r, const struct toml_value *table, Model__ServiceSpec *spec) {
   static const char *const keys[] = {"module", "module_sha256", "triggers", "wasm"};
   if (r->partial)
     return;
+  if (spec_is_wasm(spec) && toml_get(table, "inherit"))
+    KEY_FAULT(r, table, "inherit", "is not supported with runtime = \"wasm\"");
   if (spec_is_wasm(spec) && !spec->job) {
     finish_module(r, table, spec);
     return;
   }
   if (spec_is_wasm(spec))
     KEY_FAULT(r, table, "runtime", "\"wasm\" is not supported for jobs");
+  else if (toml_get(table, "inherit"))
+    finish_inherit(r, table, spec);
   else
     spec_finish_build(r, table, spec);
   for (size_t i = 0; i < COUNT(keys) && !spec->job; i++)

@@ -204,9 +204,11 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
   const Model__Build *newest = api_build_last_good(ctx->cache, run->project, run->name);
   if (!spec || run->spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
     return;
+
+  const struct commit commit = {PB_STR(run->record->commit), PB_STR(run->record->subject)};
   if (spec->job)
-    api_deploy_job_image(ctx->cache, spec, run->record->image, PB_STR(run->record->by), controller_now_ms(ctx), txn);
-  else if (api_deploy_image(ctx->writer, service, mod, run->record->image, PB_STR(run->record->by), txn, &err) < 0)
+    api_deploy_job_image(ctx->cache, spec, run->record->image, commit, PB_STR(run->record->by), controller_now_ms(ctx), txn);
+  else if (api_deploy_image(ctx->writer, service, mod, run->record->image, commit, PB_STR(run->record->by), txn, &err) < 0)
     log_error("failed to deploy a built image", "project", run->project, "service", run->name, "error", err.msg);
 }
 

@@ -160,7 +160,9 @@ static void start_restart(struct step *step) {
   char id[DEPLOY_ID_MAX];
   PB_SET(service, updated_ms, step->now_ms);
   wake_for_rollout(service);
-  deploy_put_single(step->writer, "restart", run->by, service, NULL, step->txn, id);
+  AUTO_PB Model__Deploy *record = deploy_new(step->writer, "restart", run->by);
+  deploy_add_service(record, step->writer->cache, "restart", service, NULL);
+  deploy_put(record, step->txn, id);
   api_put_service(step->txn, mod, service);
 
   api_set_text(&run->rollout, id);

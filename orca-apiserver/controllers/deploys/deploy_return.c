@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/access/domains.h"
@@ -70,6 +71,8 @@ static bool may_return(const struct way_back *w, Model__DeployedService *entry) 
 
   if (entry->job && deploy_removes(entry))
     deploy_add_note(entry, "jobs are not rolled back: this job was deleted, which stops any run in progress; " HOW_TO_RESTORE);
+  else if (entry->job && spec_inherits(api_deployed_spec(w->cache, entry->project, entry->name)))
+    deploy_add_note(entry, "jobs are not rolled back, but this job follows the image and environment of its parent");
   else if (entry->job)
     deploy_add_note(entry, "jobs are not rolled back");
   else if (!service || service->revision != entry->revision || service->generation != entry->generation || !service->leaving == deploy_removes(entry))

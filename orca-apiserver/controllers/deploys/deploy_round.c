@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/controllers/deploys/deploy_return.h"
+#include "orca-apiserver/controllers/deploys/process_repair.h"
 #include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/secret_changes.h"
@@ -402,8 +403,9 @@ void deploy_round(struct record_writer *writer, const struct keyring *ring, cons
                     .handovers = handovers_advanced(writer->cache),
                     .is_partial = has_partial_deploy(writer->cache)};
   struct api_records all = api_records(r.cache, API_DEPLOYS);
-  bool has_returned = false;
-  memory->followed = r.handovers->n_list;
+  enum process_repair repair = r.is_partial ? PROCESS_REPAIR_NONE : process_repair(writer, ring, txn);
+  bool has_returned = repair == PROCESS_REPAIR_ADDED;
+  memory->followed = r.handovers->n_list + (repair != PROCESS_REPAIR_NONE);
   for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
     bool open = deploy_is_open(deploy);
     if (!open && !has_returned)

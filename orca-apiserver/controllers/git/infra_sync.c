@@ -215,6 +215,15 @@ static bool has_earlier_failure(const struct api_cache *cache, char out[400]) {
   return false;
 }
 
+/* The next push must deploy a process group again that was rolled back, even if its files stay the same. */
+static bool has_returned_service(const json_t *answer) {
+  json_each(service, json_object_get(answer, "services")) {
+    if (strcmp(json_text(service, "state"), "returned") == 0)
+      return true;
+  }
+  return false;
+}
+
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   char why[400] = "";
@@ -223,7 +232,8 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
     explain_failure(status, answer, why);
   ok = ok && !has_earlier_failure(s->ctx->cache, why);
   /* A refused deploy has changed nothing. One that was repeated after an interruption has no record of its own, which would say `returned`. */
-  s->stays = status < 400 && !json_flag(answer, "returned") && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
+  s->stays =
+      status < 400 && !json_flag(answer, "returned") && !has_returned_service(answer) && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
   own_request_free(s->deploy);
   s->deploy = NULL;
   store_result(s, ok ? "deployed" : "failed", s->stays ? s->names : NULL, why);

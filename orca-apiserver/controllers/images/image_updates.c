@@ -54,7 +54,7 @@ static bool store_update(struct image_updates *u, const Model__Service *old, uin
   const struct controller_context *ctx = u->ctx;
   struct storec_txn *txn = storec_txn_new();
   struct err err;
-  if (api_deploy_image(ctx->writer, old, mod, image, IMAGE_UPDATE_ACTOR, txn, &err) < 0) {
+  if (api_deploy_image(ctx->writer, old, mod, image, (struct commit){"", ""}, IMAGE_UPDATE_ACTOR, txn, &err) < 0) {
     storec_txn_free(txn);
     return false;
   }

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
 #include "orca-apiserver/deploy/edits/kept_edits.h"
@@ -154,7 +155,8 @@ static const Model__FieldOrigins *origins_before_removal(const struct api_cache 
   const Model__Removed *removed = api_record(cache, API_REMOVED, id, NULL);
   if (!removed || !removed->service || !removed->revision || !removed->revision->spec)
     return NULL;
-  return spec_same_revision(spec, removed->revision->spec) ? removed->service->origins : NULL;
+  const Model__ServiceSpec declared = spec_declared(removed->revision->spec);
+  return spec_same_revision(spec, &declared) ? removed->service->origins : NULL;
 }
 
 static void record_item(const struct deploy_edits *edits, const Model__ServiceSpec *spec, struct edited_spec *edited, struct api_plan_item *item) {

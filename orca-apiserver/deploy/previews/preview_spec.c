@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 #include "common/spec/git_address.h"
 #include "common/spec/pairs.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_reach.h"
@@ -180,7 +181,8 @@ static void apply_preview_variables(Model__ServiceSpec *spec) {
 }
 
 Model__ServiceSpec *preview_spec(const Model__ServiceSpec *spec, const Model__Preview *preview) {
-  Model__ServiceSpec *s = spec_filter(spec, keeps, PB_BORROW(preview));
+  const Model__ServiceSpec declared = spec_declared(spec);
+  Model__ServiceSpec *s = spec_filter(&declared, keeps, PB_BORROW(preview));
   const char *from = PB_STR(preview->from);
   for (size_t i = 0; i < s->n_domains; i++) {
     char domain[PREVIEW_DOMAIN_MAX];

@@ -413,7 +413,7 @@ void one_off_plan_put(const struct one_off_plan *plan, struct storec_txn *txn) {
   api_put_at(txn, key, 0, &job->base);
 
   if (!plan->image) {
-    api_plan_put_revision(plan->revision, txn);
+    api_plan_put_revision(cache, plan->revision, txn);
     return;
   }
 

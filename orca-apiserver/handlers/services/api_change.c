@@ -15,7 +15,8 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/checks/member_checks.h"
-#include "orca-apiserver/deploy/major_versions.h"
+#include "orca-apiserver/deploy/processes/process_change.h"
+#include "orca-apiserver/deploy/processes/rollback_checks.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/runtime/seed_survey.h"
@@ -178,12 +179,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
     if (revision_awaits_build(api_cache_revision(&api->cache, p, n, to)))
       return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s never had an image: choose another from `orcactl history %s/%s`", to, p,
                      n, p, n);
-    if (api_revision_allowed(&api->cache, old, to, err) < 0 ||
-        major_version_check(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, err) < 0)
-      return -1;
-    if (image_volumes_check_service(&api->cache, old, api_spec(&api->cache, p, n, to), err) < 0)
-      return -1;
-    if (api_domains_free(&api->cache, api_cache_revision(&api->cache, p, n, to)->spec, api_request_sees, w->request, err) < 0)
+    if (rollback_check_revision(&api->cache, old, to, api_request_sees, w->request, err) < 0 || rollback_check_group(&api->cache, old, to, err) < 0)
       return -1;
     if (*c->directories.conflict)
       return err_set(err, ERR_UNPROCESSABLE, "%s. Nothing was changed: run `orcactl deploy` from a checkout of revision %" PRIu64 " instead",
@@ -221,6 +217,33 @@ static void note_database_operation(const struct api_cache *cache, struct change
              operation->id);
 }
 
+/* A rollback includes the service's children. */
+static void put_deploy(struct api_write *w, const Model__Service *service, struct storec_txn *txn) {
+  struct change *c = w->ctx;
+  const struct api_cache *cache = &w->api->cache;
+  const char *kind = c->verb == VERB_RESTART ? "restart" : "rollback";
+  AUTO_PB Model__Deploy *record = deploy_new(&w->api->writer, kind, w->request->who.name);
+  deploy_add_service(record, cache, kind, service, NULL);
+
+  if (c->verb == VERB_ROLLBACK)
+    process_return_children(&(struct process_change){.writer = &w->api->writer,
+                                                     .parent = api_cache_revision(cache, service->project, service->name, service->revision),
+                                                     .record = record,
+                                                     .txn = txn,
+                                                     .restarts = secret_changes_since_revision(cache, service)});
+  deploy_put(record, txn, c->deploy);
+}
+
+static int check_no_children(const struct api_cache *cache, const Model__Service *service, struct err *err) {
+  struct process child;
+  struct process_children children = process_children(cache, service->project, service->name);
+  if (!process_next_child(&children, &child))
+    return 0;
+
+  return err_set(err, ERR_CONFLICT, "%s %s inherits from %s/%s: delete it first, or deploy it without `inherit`", child.job ? "job" : "service",
+                 child.revision->name, service->project, service->name);
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   uint64_t mod;
@@ -231,6 +254,9 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (c->verb == VERB_DELETE || c->verb == VERB_STOP)
     note_database_operation(&w->api->cache, c);
   if (c->verb == VERB_DELETE && c->purge) {
+    if (check_no_children(&w->api->cache, old, err) < 0)
+      return -1;
+
     api_serialize_spec_change(w->api, txn);
     purge_service(w, old, mod, txn);
     api_files_sweep(&w->api->cache, NULL, txn);
@@ -252,7 +278,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     }
     if (c->verb == VERB_RESTART || c->verb == VERB_ROLLBACK) {
       wake_for_rollout(s);
-      deploy_put_single(&w->api->writer, c->verb == VERB_RESTART ? "restart" : "rollback", w->request->who.name, s, NULL, txn, c->deploy);
+      put_deploy(w, s, txn);
     }
     api_put_service(txn, mod, s);
     record_change(c, s);

@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_files.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/sealed_files.h"
 #include "orca-apiserver/access/secrets.h"
@@ -498,12 +499,12 @@ static bool put_projects(struct api_write *w, const struct api_plan *plan, struc
     project_edit_isolate_new(&edit, &d->set);
 
   for (size_t i = 0; i < plan->count; i++) {
-    if (!plan->items[i].revision)
+    if (!plan->items[i].revision || plan->items[i].follows_parent)
       continue;
 
     /* Somebody else's edit must not get global secrets or repositories on this caller's authority. */
     const Model__ServiceSpec *sent = deploy_edits_sent(&d->edits, i), *planned = plan->items[i].revision->spec;
-    Model__ServiceSpec granted = sent ? *sent : *planned; /* shares its parts */
+    Model__ServiceSpec granted = sent ? *sent : spec_declared(planned); /* shares its parts */
     Model__PreviewRules preview = granted.preview ? *granted.preview : (Model__PreviewRules)MODEL__PREVIEW_RULES__INIT;
     PB_SET(&preview, copy_secrets, !planned->preview || PB_GET(planned->preview, copy_secrets, true));
     granted.preview = &preview;

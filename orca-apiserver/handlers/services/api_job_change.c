@@ -290,6 +290,8 @@ void api_post_task(struct api_request *r) {
     Model__ServiceSpec *spec = t->set.services[0];
     if (bindings && !json_is_null(bindings) && add_ports(spec, bindings, &err) < 0)
       api_fault(&faults, "portBindings", err.msg);
+    if (spec->inherit)
+      api_fault(&faults, "inherit", "is not supported for tasks: use `orcactl run --service`");
     PB_SET(spec->job, history, 1);
     api_audit_target(r, spec->project, "task %s/%s", spec->project, spec->name);
   }

@@ -979,7 +979,7 @@ static void build(struct world *w, uint64_t number, const char *image) {
   put(w, key, &record.base);
   struct storec_txn *txn = storec_txn_new();
   const Model__Service *service = api_cache_service(&w->api.cache, "shop", "old", &mod);
-  assert_int_equal(api_deploy_image(&w->api.writer, service, mod, image, "git", txn, &err), 0);
+  assert_int_equal(api_deploy_image(&w->api.writer, service, mod, image, (struct commit){"", ""}, "git", txn, &err), 0);
   world_commit(w, txn, api_ignore_commit, NULL);
   end_rollout(w, "old", COMPLETE);
 }

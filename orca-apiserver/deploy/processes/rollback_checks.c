@@ -1,0 +1,44 @@
+#include "orca-apiserver/deploy/processes/rollback_checks.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/deploy/checks/image_volume_checks.h"
+#include "orca-apiserver/deploy/major_versions.h"
+#include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/state/processes/process_group.h"
+
+static bool is_project(void *own, const char *project) {
+  return strcmp(own, project) == 0;
+}
+
+int rollback_check_revision(const struct api_cache *cache, const Model__Service *service, uint64_t number,
+                            bool (*sees)(void *arg, const char *project), void *arg, struct err *err) {
+  if (api_revision_allowed(cache, service, number, err) < 0)
+    return -1;
+
+  const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, number);
+  if (major_version_check(cache, spec, err) < 0 || image_volumes_check_service(cache, service, spec, err) < 0)
+    return -1;
+  return sees ? api_domains_free(cache, spec, sees, arg, err) : api_domains_free(cache, spec, is_project, service->project, err);
+}
+
+int rollback_check_group(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct err *err) {
+  const char *project = service->project, *name = service->name;
+  const Model__ServiceSpec *spec = api_spec(cache, project, name, number);
+
+  struct process child;
+  struct process_children children = process_children(cache, project, name);
+  if (spec_parent_problem(spec) && process_next_child(&children, &child))
+    return err_set(err, ERR_UNPROCESSABLE, "%s inherits from %s/%s, whose revision %" PRIu64 " %s: choose another revision", child.revision->name,
+                   project, name, number, spec_parent_problem(spec));
+
+  if (spec_inherits(spec) && !spec_follows(spec, process_parent_revision(cache, process_parent(cache, spec, NULL))))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "revision %" PRIu64 " of %s/%s has another image or environment than %s, from which it inherits: run `orcactl rollback %s/%s` to "
+                   "roll back both",
+                   number, project, name, spec->inherit, project, spec->inherit);
+  return 0;
+}
