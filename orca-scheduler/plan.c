@@ -9,7 +9,7 @@
 #include "common/spec/ids.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/node_loss.h"
-#include "orca-scheduler/sched_map.h"
+#include "orca-scheduler/map/sched_map.h"
 
 #define HORIZON_MS (INT64_C(7) * 86400 * 1000) /* the simulation stops at events that are further ahead */
 

@@ -15,7 +15,7 @@
 #include "orca-scheduler/needs.h"
 #include "orca-scheduler/place/place.h"
 #include "orca-scheduler/rollout.h"
-#include "orca-scheduler/sched_map.h"
+#include "orca-scheduler/map/sched_map.h"
 #include "orca-scheduler/sched_volumes.h"
 #include "proto/model.pb-c.h"
 

@@ -3,7 +3,7 @@
 #define ORCA_SCHEDULER_SCHED_VOLUMES_H
 
 #include "common/spec/volume_record.h"
-#include "orca-scheduler/sched_map.h"
+#include "orca-scheduler/map/sched_map.h"
 
 struct sched_service;
 

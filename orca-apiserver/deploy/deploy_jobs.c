@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 
 void api_plan_put_job(const struct api_cache *cache, const struct api_plan_item *item, struct storec_txn *txn) {

@@ -5,7 +5,9 @@
 
 #include "common/spec/spec.h"
 #include "common/storec/storec.h"
-#include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/state/cache.h"
+
+struct api_plan_item;
 
 /* Adds the writes and comparisons of an item, which also ensure that no service with its name was created meanwhile. */
 void api_plan_put_job(const struct api_cache *cache, const struct api_plan_item *item, struct storec_txn *txn);

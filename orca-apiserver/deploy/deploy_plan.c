@@ -13,7 +13,7 @@
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/plan_checks.h"
-#include "orca-apiserver/deploy/processes/process_change.h"
+#include "orca-apiserver/deploy/process_change.h"
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
 #include "orca-apiserver/deploy/runtime/init_jobs.h"
 #include "orca-apiserver/deploy/scope.h"

@@ -11,7 +11,7 @@
 #include "orca-apiserver/gateway/masters_message.h"
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
-#include "orca-apiserver/state/processes/container_variables.h"
+#include "orca-apiserver/gateway/container_variables.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 
 void api_desired_init(struct api_desired *d, const char *node) {

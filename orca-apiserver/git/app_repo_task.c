@@ -7,7 +7,7 @@
 #include "common/context/builder.h"
 #include "common/spec/git_address.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"

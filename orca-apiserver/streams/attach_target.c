@@ -2,7 +2,7 @@
 
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
-#include "orca-apiserver/deploy/runtime/task_limits.h"
+#include "orca-apiserver/deploy/one_offs/task_limits.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
 

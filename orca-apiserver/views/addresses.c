@@ -8,17 +8,11 @@
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/site_certs.h"
+#include "orca-apiserver/gateway/public_url.h"
 #include "orca-apiserver/state/records.h"
 
-static char *url_of(const char *domain, const char *route, unsigned port, bool https) {
-  char of_port[8] = "";
-  if (port != (https ? 443 : 80))
-    snprintf(of_port, sizeof of_port, ":%u", port);
-  return xasprintf("%s://%s%s%.*s", https ? "https" : "http", domain, of_port, (int)strcspn(route, "*"), route);
-}
-
 static void domain_json(const char *domain, const char *route, unsigned port, bool https, struct api_json *json) {
-  AUTO_FREE char *url = url_of(domain, route, port, https);
+  AUTO_FREE char *url = public_url_format(domain, route, port, https);
   api_json_str(json, NULL, url);
 }
 
@@ -60,36 +54,13 @@ static bool is_https(const struct api_cache *cache, const char *domain) {
   return cert && cert->chain_pem.len;
 }
 
-static unsigned proxy_port(const struct api_cache *cache, const struct node_config *node, bool https) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(cache, NULL);
-  if (https)
-    return cluster && cluster->has_https_port ? cluster->https_port : node->port_https;
-  return cluster && cluster->has_http_port ? cluster->http_port : node->port_http;
-}
-
 static void domains_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, bool all_routes,
                          struct api_json *json) {
   for (size_t i = 0; spec && i < spec->n_domains; i++) {
     bool https = is_https(cache, spec->domains[i]);
     for (size_t k = 0; k < (all_routes && spec->n_routes ? spec->n_routes : 1); k++)
-      domain_json(spec->domains[i], spec->n_routes ? spec->routes[k] : "/", proxy_port(cache, node, https), https, json);
+      domain_json(spec->domains[i], spec->n_routes ? spec->routes[k] : "/", public_url_port(cache, node, https), https, json);
   }
-}
-
-char *api_public_url(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node) {
-  static const struct node_config standard = {.port_http = 80, .port_https = 443};
-  for (size_t i = 0; i < spec->n_domains; i++) {
-    char domain[SPEC_DOMAIN_MAX], served_by[SITE_NAME_MAX];
-    if (!spec_domain_ascii(spec->domains[i], domain) || *domain == '*')
-      continue;
-
-    bool https = spec->tls_cert || site_cert_serving(cache, domain, served_by) || !site_cert_not_ordered(cache, domain);
-    char *url = url_of(domain, spec->n_routes ? spec->routes[0] : "/", proxy_port(cache, node ? node : &standard, https), https);
-    if (url[strlen(url) - 1] == '/')
-      url[strlen(url) - 1] = 0;
-    return url;
-  }
-  return NULL;
 }
 
 void api_urls_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json) {
@@ -102,7 +73,7 @@ void api_addresses_json(const struct api_cache *cache, const Model__ServiceSpec 
   api_json_array(json, "addresses");
   domains_json(cache, spec, node, true, json);
   if (spec)
-    node_ports_json(spec, node, proxy_port(cache, node, false), proxy_port(cache, node, true), json);
+    node_ports_json(spec, node, public_url_port(cache, node, false), public_url_port(cache, node, true), json);
   if (spec && PB_GET(spec, host_port, 0)) {
     Model__PortMap port = MODEL__PORT_MAP__INIT;
     PB_SET(&port, host_port, spec->host_port);

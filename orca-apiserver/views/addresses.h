@@ -11,9 +11,6 @@
 /* Writes "addresses": ["http://shop.example.com:8080/api/", "10.0.0.1:5432"]: the service's domains and node ports on the proxies, and the host ports
  * of its instances. node: supplies the proxy's ports that cluster.toml doesn't set. */
 void api_addresses_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json);
-/* Returns the URL of the first domain that is not a wildcard, without a final slash, or NULL. It has https if a certificate exists or will be
- * ordered. node may be NULL. The caller frees the result. */
-char *api_public_url(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node);
 /* Writes "urls": one for each domain of the service, with its first route. */
 void api_urls_json(const struct api_cache *cache, const Model__ServiceSpec *spec, const struct node_config *node, struct api_json *json);
 

@@ -14,7 +14,7 @@
 #include "common/spec/spec.h"
 #include "orca-scheduler/place/place_filter.h"
 #include "orca-scheduler/place/place_index.h"
-#include "orca-scheduler/sched_map.h"
+#include "orca-scheduler/map/sched_map.h"
 
 #define VACANCY_SCALE 1000.0 /* keeps the scores of small, busy nodes apart */
 #define DATA_WEIGHT 4u       /* for an instance with a volume, each other such instance on the node counts as so many more */

@@ -6,7 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
 #include "common/spec/volume_record.h"
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"

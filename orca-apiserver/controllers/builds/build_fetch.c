@@ -6,7 +6,7 @@
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_task.h"

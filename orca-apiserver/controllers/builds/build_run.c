@@ -24,7 +24,7 @@
 #include "orca-apiserver/controllers/builds/build_fetch.h"
 #include "orca-apiserver/controllers/builds/build_order.h"
 #include "orca-apiserver/controllers/builds/build_secrets.h"
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/controllers/builds/preview_build.h"
 #include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"

@@ -2,7 +2,7 @@
  * client that never attached and an API server that has failed. Threads: the loop's. */
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
-#include "orca-apiserver/deploy/runtime/task_limits.h"
+#include "orca-apiserver/deploy/one_offs/task_limits.h"
 
 #define AFTER_CHANGE NS_PER_SEC
 #define INTERVAL_MS 60000 /* the wall clock may be set */

@@ -7,6 +7,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
+#include "orca-apiserver/state/processes/process_group.h"
 
 struct copying {
   const Model__Preview *preview;
@@ -16,13 +17,17 @@ struct copying {
   json_t *body;
 };
 
+static bool is_active(const Model__Service *service) {
+  return !service || (!service->stopped && !service->leaving);
+}
+
 const Model__ServiceSpec **preview_active_specs(const struct api_cache *cache, const char *project) {
   const Model__ServiceSpec **specs = preview_source_specs(cache, project);
   size_t count = 0;
 
   for (size_t i = 0; specs[i]; i++) {
     const Model__Service *service = api_cache_service(cache, project, specs[i]->name, NULL);
-    if (!service || (!service->stopped && !service->leaving))
+    if (is_active(service) && is_active(process_parent(cache, specs[i], NULL)))
       specs[count++] = specs[i];
   }
   specs[count] = NULL;

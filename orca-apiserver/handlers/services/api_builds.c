@@ -10,7 +10,7 @@
 #include "common/json.h"
 #include "orca-apiserver/git/encrypted_file.h"
 #include "orca-apiserver/state/build_bases.h"
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"

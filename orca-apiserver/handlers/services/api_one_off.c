@@ -10,8 +10,8 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "common/ws/exec_wire.h"
-#include "orca-apiserver/deploy/runtime/one_off_plan.h"
-#include "orca-apiserver/deploy/runtime/task_limits.h"
+#include "orca-apiserver/deploy/one_offs/one_off_plan.h"
+#include "orca-apiserver/deploy/one_offs/task_limits.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
@@ -141,7 +141,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
 
   /* A concurrent deploy could delete mounted files, and a concurrent one-off could get the same database files. */
   api_serialize_spec_change(w->api, txn);
-  one_off_plan_put(&creation->plan, txn);
+  one_off_plan_put(&w->api->cache, &creation->plan, txn);
   api_service_event(w->api, txn, w->request, "task.created", overrides->project, creation->source, "%s: %.100s, with revision %" PRIu64,
                     overrides->name, program_of(overrides), creation->plan.revision->one_off->source_revision);
   return 0;

@@ -4,7 +4,7 @@
 #include "common/spec/feature_level.h"
 #include "common/spec/pairs.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/deploy/runtime/task_limits.h"
+#include "orca-apiserver/deploy/one_offs/task_limits.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/streams/attach_target.h"
 #include "tests/unit/apiserver/world.h"

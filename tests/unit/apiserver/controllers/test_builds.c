@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/context/builder.h"
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/build_records.h"

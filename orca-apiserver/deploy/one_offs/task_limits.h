@@ -1,6 +1,6 @@
 /* Limits the number and the lifetime of tasks. Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_DEPLOY_RUNTIME_TASK_LIMITS_H
-#define ORCA_APISERVER_DEPLOY_RUNTIME_TASK_LIMITS_H
+#ifndef ORCA_APISERVER_DEPLOY_ONE_OFFS_TASK_LIMITS_H
+#define ORCA_APISERVER_DEPLOY_ONE_OFFS_TASK_LIMITS_H
 
 #include "orca-apiserver/state/records.h"
 

@@ -1,6 +1,6 @@
 /* The variables that tell a container its commit and public URL. Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_STATE_PROCESSES_CONTAINER_VARIABLES_H
-#define ORCA_APISERVER_STATE_PROCESSES_CONTAINER_VARIABLES_H
+#ifndef ORCA_APISERVER_GATEWAY_CONTAINER_VARIABLES_H
+#define ORCA_APISERVER_GATEWAY_CONTAINER_VARIABLES_H
 
 #include "common/spec/node_config.h"
 #include "orca-apiserver/state/cache.h"

@@ -1,7 +1,7 @@
 /* Plans a one-off container: a task with the image, environment, secrets, networks and mounts of a service or job, which never receives traffic.
  * Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_DEPLOY_RUNTIME_ONE_OFF_PLAN_H
-#define ORCA_APISERVER_DEPLOY_RUNTIME_ONE_OFF_PLAN_H
+#ifndef ORCA_APISERVER_DEPLOY_ONE_OFFS_ONE_OFF_PLAN_H
+#define ORCA_APISERVER_DEPLOY_ONE_OFFS_ONE_OFF_PLAN_H
 
 #include "orca-apiserver/state/records.h"
 
@@ -26,7 +26,7 @@ struct one_off_plan { /* owns everything */
 
 /* Release *ret with one_off_plan_fini(), also after a failure. */
 int one_off_plan(const struct api_cache *cache, const struct one_off_request *request, struct one_off_plan *ret, struct err *err);
-void one_off_plan_put(const struct one_off_plan *plan, struct storec_txn *txn);
+void one_off_plan_put(const struct api_cache *cache, const struct one_off_plan *plan, struct storec_txn *txn);
 void one_off_plan_fini(struct one_off_plan *plan);
 
 #endif

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/processes/rollback_checks.h"
+#include "orca-apiserver/deploy/rollback_checks.h"
 
 #include <inttypes.h>
 #include <string.h>

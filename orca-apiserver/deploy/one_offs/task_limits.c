@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/runtime/task_limits.h"
+#include "orca-apiserver/deploy/one_offs/task_limits.h"
 
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/state/job_runs.h"

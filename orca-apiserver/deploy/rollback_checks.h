@@ -1,6 +1,6 @@
 /* Checks whether a service can return to an earlier revision. Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_DEPLOY_PROCESSES_ROLLBACK_CHECKS_H
-#define ORCA_APISERVER_DEPLOY_PROCESSES_ROLLBACK_CHECKS_H
+#ifndef ORCA_APISERVER_DEPLOY_ROLLBACK_CHECKS_H
+#define ORCA_APISERVER_DEPLOY_ROLLBACK_CHECKS_H
 
 #include "orca-apiserver/state/cache.h"
 

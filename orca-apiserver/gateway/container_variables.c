@@ -1,11 +1,11 @@
-#include "orca-apiserver/state/processes/container_variables.h"
+#include "orca-apiserver/gateway/container_variables.h"
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/gateway/public_url.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/processes/revision_commit.h"
-#include "orca-apiserver/views/addresses.h"
 
 static void add(Node__Assignment *to, const char *name, const char *value) {
   if (!value || !*value)
@@ -32,7 +32,7 @@ static const Model__ServiceSpec *public_spec(const struct api_cache *cache, cons
 
 void container_variables_add(const struct api_cache *cache, const Model__Revision *revision, const struct node_config *node, Node__Assignment *to) {
   const Model__ServiceSpec *spec = public_spec(cache, revision);
-  AUTO_FREE char *url = spec ? api_public_url(cache, spec, node) : NULL;
+  AUTO_FREE char *url = spec ? public_url(cache, spec, node) : NULL;
 
   add(to, "ORCA_COMMIT", revision_commit(cache, revision).id);
   add(to, "ORCA_URL", url);

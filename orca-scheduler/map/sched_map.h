@@ -2,8 +2,8 @@
  *
  * Keys are borrowed: the value owns its key's text, and must be removed before that is freed.
  * Threads: none; one owner. */
-#ifndef ORCA_SCHEDULER_SCHED_MAP_H
-#define ORCA_SCHEDULER_SCHED_MAP_H
+#ifndef ORCA_SCHEDULER_MAP_SCHED_MAP_H
+#define ORCA_SCHEDULER_MAP_SCHED_MAP_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "orca-scheduler/sched_map.h"
+#include "orca-scheduler/map/sched_map.h"
 
 #include <stdlib.h>
 #include <string.h>

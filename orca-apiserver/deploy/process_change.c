@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/processes/process_change.h"
+#include "orca-apiserver/deploy/process_change.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -7,8 +7,9 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
+#include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
-#include "orca-apiserver/deploy/processes/rollback_checks.h"
+#include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/state/processes/revision_commit.h"
 #include "orca-apiserver/state/pushed_images.h"

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/runtime/one_off_plan.h"
+#include "orca-apiserver/deploy/one_offs/one_off_plan.h"
 
 #include <inttypes.h>
 
@@ -404,7 +404,7 @@ int one_off_plan(const struct api_cache *cache, const struct one_off_request *re
   return 0;
 }
 
-void one_off_plan_put(const struct one_off_plan *plan, struct storec_txn *txn) {
+void one_off_plan_put(const struct api_cache *cache, const struct one_off_plan *plan, struct storec_txn *txn) {
   const Model__Job *job = plan->job;
   char key[KEY_MAX];
   key_service(key, KEY_SERVICES, job->project, job->name);

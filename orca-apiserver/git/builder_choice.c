@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/builds/builder_choice.h"
+#include "orca-apiserver/git/builder_choice.h"
 
 #include "common/context/builder.h"
 #include "orca-apiserver/access/auth.h"

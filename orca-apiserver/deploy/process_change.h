@@ -1,6 +1,6 @@
 /* Gives the children of a service the revisions that match the parent's, in the parent's transaction and deploy record. Threads: the loop's. */
-#ifndef ORCA_APISERVER_DEPLOY_PROCESSES_PROCESS_CHANGE_H
-#define ORCA_APISERVER_DEPLOY_PROCESSES_PROCESS_CHANGE_H
+#ifndef ORCA_APISERVER_DEPLOY_PROCESS_CHANGE_H
+#define ORCA_APISERVER_DEPLOY_PROCESS_CHANGE_H
 
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/processes/process_group.h"

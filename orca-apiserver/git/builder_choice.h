@@ -1,6 +1,6 @@
 /* Decides how a service's sources are built if they have no Dockerfile. Threads: pure functions of the cache. Results are static strings. */
-#ifndef ORCA_APISERVER_BUILDER_CHOICE_H
-#define ORCA_APISERVER_BUILDER_CHOICE_H
+#ifndef ORCA_APISERVER_GIT_BUILDER_CHOICE_H
+#define ORCA_APISERVER_GIT_BUILDER_CHOICE_H
 
 #include "orca-apiserver/state/cache.h"
 
