@@ -110,6 +110,9 @@ shared:
       type: string
       enum: [running, deploying, pending, degraded, crashing, failed, rolling_back, rolled_back, canary, stopping, stopped, paused, asleep, completed]
     completed_replicas: {type: integer}
+    commit: {type: string, description: The commit that the image was built from}
+    subject: {type: string}
+    inherit: {type: string, description: The service whose image and environment it uses}
     replicas: {type: integer}
     running_replicas: {type: integer}
     ready_replicas: {type: integer}
@@ -459,6 +462,8 @@ schemas:
       created_by: {type: string}
       source: {type: string}
       image: {type: string}
+      commit: {type: string, description: The commit that the image was built from}
+      subject: {type: string}
       resolved: {type: string}
       rollout:
         type: [object, "null"]
@@ -1580,6 +1585,9 @@ schemas:
       name: {type: string}
       status: {type: string}
       image: {type: string}
+      commit: {type: string, description: The commit that the image was built from}
+      subject: {type: string}
+      inherit: {type: string, description: The service whose image and environment it uses}
       revision: {type: integer}
       task: {type: boolean}
       stopped: {type: boolean}

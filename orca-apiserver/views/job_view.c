@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/processes/revision_commit.h"
 #include "orca-apiserver/views/build_health.h"
 
 static const char *overlap_text(Model__Overlap overlap) {
@@ -62,6 +64,9 @@ void api_job_json(const struct api_cache *cache, const Model__Job *job, size_t r
   const char *now = live > pending ? "running" : live ? "pending" : "";
   api_json_str(json, "status", *now ? now : job->suspended ? "stopped" : *last ? last : *PB_STR(rules->schedule) ? "waiting" : "pending");
   api_json_str(json, "image", revision && revision->spec ? PB_STR(revision->spec->image) : "");
+  commit_json(revision_commit(cache, revision), json);
+  if (revision && spec_inherits(revision->spec))
+    api_json_str(json, "inherit", revision->spec->inherit);
   api_json_u64(json, "revision", job->revision);
   api_json_bool(json, "task", job->task);
   api_json_bool(json, "stopped", job->suspended);

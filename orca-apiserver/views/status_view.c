@@ -9,6 +9,7 @@
 #include "common/spec/engines/engine.h"
 #include "common/spec/members.h"
 #include "common/spec/rollout/image_wait.h"
+#include "common/spec/rules/spec_inherit.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
@@ -218,6 +219,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       (v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLING_BACK || v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK))
     v->revision = v->rollout->stable_revision;
   v->spec = api_spec(cache, project, name, v->revision);
+  v->commit = revision_commit(cache, api_cache_revision(cache, project, name, v->revision));
 
   struct instances all = instances_of(cache, stats, project, name);
   v->instances = all.instances.list;
@@ -365,6 +367,9 @@ void api_view_status_json(const struct api_view *v, struct api_json *json) {
   api_json_u64(json, "ready_replicas", v->ready);
   api_json_u64(json, "completed_replicas", v->completed);
   api_json_str(json, "image", spec ? spec_program(spec) : "");
+  commit_json(v->commit, json);
+  if (spec_inherits(spec))
+    api_json_str(json, "inherit", spec->inherit);
   api_json_str(json, "domain", spec && spec->n_domains ? spec->domains[0] : "");
   api_json_u64(json, "revision", v->revision);
   nodes_json(v, json);
@@ -462,6 +467,7 @@ void api_view_revisions_json(const struct api_cache *cache, const Model__Service
     api_json_str(json, "created_by", PB_STR(r->created_by));
     api_json_str(json, "source", PB_STR(r->source));
     api_json_str(json, "image", r->spec ? spec_program(r->spec) : "");
+    commit_json(revision_commit(cache, r), json);
     api_json_str(json, "resolved", resolved ? PB_STR(resolved->image) : "");
     api_json_bool(json, "current", r->number == service->revision);
     api_json_bool(json, "stable", rollout && r->number == rollout->stable_revision);

@@ -4,6 +4,7 @@
 
 #include "orca-apiserver/state/cache.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/processes/revision_commit.h"
 #include "orca-apiserver/state/stats.h"
 
 #define API_CRASH_LOOP 2 /* restarts from which a waiting instance counts as crashing */
@@ -13,6 +14,7 @@ struct api_view {
   const Model__Service *service;
   const Model__Rollout *rollout;  /* NULL before the scheduler has seen it */
   const Model__ServiceSpec *spec; /* spec of `revision`; NULL if its record is missing */
+  struct commit commit;           /* of its image */
   uint64_t revision;              /* the desired revision; after a rollback, the stable one */
   const char *status;
   const struct api_smap_entry *instances; /* all instances; borrowed from the cache */

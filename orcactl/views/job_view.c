@@ -50,7 +50,7 @@ static void job_row(struct table *t, const json_t *job) {
               *schedule && strcmp(tz, "UTC") != 0 ? tz : "");
   table_cellf(t, *error ? TABLE_RED : TABLE_PLAIN, "%s", *error ? error : *next ? next : "-");
   table_cell(t, TABLE_PLAIN, last);
-  table_cell(t, TABLE_PLAIN, json_text(job, "image"));
+  view_image_cell(t, job);
 }
 
 const struct table_form job_table = {

@@ -288,12 +288,19 @@ void view_instances(const struct ctl *ctl, const json_t *instances) {
 
 /* ---- services ---- */
 
+void view_image_cell(struct table *t, const json_t *item) {
+  if (*json_text(item, "commit") && !t->wide)
+    table_cellf(t, TABLE_PLAIN, "commit %.7s", json_text(item, "commit"));
+  else
+    table_cell(t, TABLE_PLAIN, dash(json_text(item, "image")));
+}
+
 static void view_service_row(struct table *t, const json_t *s) {
   const char *status = json_text(s, "status");
   table_cellf(t, TABLE_PLAIN, "%s/%s", json_text(s, "project"), json_text(s, "name"));
   table_cell(t, view_status_color(status), status);
   table_cellf(t, TABLE_PLAIN, "%lld/%lld", json_int(s, "ready_replicas"), json_int(s, "replicas"));
-  table_cell(t, TABLE_PLAIN, dash(json_text(s, "image")));
+  view_image_cell(t, s);
   table_cell(t, TABLE_PLAIN, dash(json_text(s, "domain")));
   table_cellf(t, TABLE_PLAIN, "%lld", json_int(s, "revision"));
   if (t->wide) {

@@ -38,5 +38,7 @@ void view_fit(const char *page, unsigned rows, unsigned columns, struct buf *to)
 /* Valid to the end of the block. */
 #define AGE(rfc3339) view_age(rfc3339, (char[16]){0})
 #define WHEN(rfc3339) view_when(rfc3339, (char[32]){0})
+/* Adds the IMAGE cell of a service, job or revision. A built image is shown as its commit, except in a wide table. */
+void view_image_cell(struct table *t, const json_t *item);
 
 #endif

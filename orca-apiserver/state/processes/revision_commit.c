@@ -39,3 +39,11 @@ void revision_set_commit(Model__Revision *revision, struct commit commit) {
   api_set_text(&revision->commit, commit.id);
   api_set_text(&revision->subject, commit.subject);
 }
+
+void commit_json(struct commit commit, struct api_json *json) {
+  if (!commit.id || !*commit.id)
+    return;
+
+  api_json_str(json, "commit", commit.id);
+  api_json_str(json, "subject", commit.subject);
+}

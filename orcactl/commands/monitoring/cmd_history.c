@@ -11,7 +11,7 @@ static void row(struct table *t, const json_t *r) {
   table_cell(t, strcmp(state, "running") == 0 ? TABLE_GREEN : gave_up ? TABLE_RED : TABLE_PLAIN, state);
   table_cellf(t, TABLE_PLAIN, "%.19sZ", json_text(r, "created"));
   table_cell(t, TABLE_PLAIN, json_text(r, "created_by"));
-  table_cell(t, TABLE_PLAIN, json_text(r, "image"));
+  view_image_cell(t, r);
   const json_t *rollout = json_object_get(r, "rollout");
   if (json_is_object(rollout))
     table_cellf(t, json_int(rollout, "failed") ? TABLE_RED : TABLE_PLAIN, "%lld, %lld failed", json_int(rollout, "requests"),

@@ -1,0 +1,118 @@
+"""docs/services/processes.md: services and jobs with `inherit` share their parent's image and environment."""
+import pytest
+from orca import APP, wait_for
+
+WORKER = ["/bin/busybox", "sh", "-c", 'test "$TEXT" != bad-worker && exec /app']
+
+
+def application(text, **web):
+    env = {"TEXT": text, "MODE": "web"}
+    return {"services": [{"project": "shop", "name": "web", "image": APP, "port": 8080, "domain": "shop.test", "env": env,
+                          "deploy": {"min_ready": "100ms"}, **web},
+                         {"project": "shop", "name": "worker", "inherit": "web", "entrypoint": WORKER, "env": {"MODE": "worker"},
+                          "deploy": {"min_ready": "1s"}}],
+            "jobs": [{"project": "shop", "name": "nightly", "inherit": "web", "schedule": "@yearly",
+                      "entrypoint": ["/bin/busybox", "sh", "-c", "echo text=$TEXT"]}]}
+
+
+def deploy(cluster, body):
+    """Returns the ended deploy record."""
+    response = cluster.api("POST", "/api/v1/deploy", body)
+    assert response.status == 200, response.text
+
+    def ended():
+        record = cluster.api("GET", f"/api/v1/deploys/{response.json()['deploy']}").json()
+        return record["result"] and record
+
+    return wait_for(ended, 90, message="the deploy's result")
+
+
+def variable(cluster, service, name):
+    return {pair.partition("=")[2] for one in cluster.running(f"shop/{service}") for pair in one["Config"]["Env"] if pair.startswith(f"{name}=")}
+
+
+def all_run(cluster, text):
+    wait_for(lambda: variable(cluster, "web", "TEXT") == variable(cluster, "worker", "TEXT") == {text}, 60, message=f"{text} everywhere")
+    assert f"text={text}" in cluster.ctl("job", "run", "shop/nightly", timeout=60).stdout
+
+
+def containers(cluster, service):
+    return {one["Id"] for one in cluster.running(f"shop/{service}")}
+
+
+@pytest.mark.main("services/processes")
+def test_processes_are_deployed_and_rolled_back_together(cluster):
+    assert deploy(cluster, application("first"))["result"] == "succeeded"
+    assert variable(cluster, "worker", "MODE") == {"worker"}
+    assert variable(cluster, "worker", "ORCA_URL") == variable(cluster, "web", "ORCA_URL")
+    assert variable(cluster, "web", "ORCA_URL").pop().startswith("http://shop.test")
+    assert cluster.api("GET", "/api/v1/services/worker?project=shop").json()["spec"]["env"] == {"MODE": "worker"}
+
+    record = deploy(cluster, {"services": application("second")["services"][:1]})
+    assert record["result"] == "succeeded" and len(record["services"]) == 3, record
+    all_run(cluster, "second")
+
+    refused = cluster.ctl("rollback", "shop/worker", check=False)
+    assert refused.returncode and "orcactl rollback shop/web" in refused.stderr
+    cluster.ctl("rollback", "shop/web", timeout=60)
+    all_run(cluster, "first")
+
+
+@pytest.mark.long
+def test_a_failed_worker_rolls_back_the_parent(cluster):
+    deploy(cluster, application("first"))
+    assert deploy(cluster, application("bad-worker"))["result"] == "failed"
+    all_run(cluster, "first")
+
+    assert deploy(cluster, application("third"))["result"] == "succeeded"
+    all_run(cluster, "third")
+
+
+@pytest.mark.long
+def test_a_failed_release_command_leaves_the_workers_alone(cluster):
+    release = {"entrypoint": ["/bin/busybox"], "command": ["sh", "-c", 'test "$TEXT" != bad-release']}
+    deploy(cluster, application("first", release=release))
+    before = containers(cluster, "worker")
+
+    assert deploy(cluster, application("bad-release", release=release))["result"] == "failed"
+    all_run(cluster, "first")
+    assert containers(cluster, "worker") == before
+
+    assert deploy(cluster, application("bad-release", release=release))["result"] == "failed"
+    assert containers(cluster, "worker") == before
+
+
+@pytest.mark.long
+def test_workers_wait_for_the_promotion_of_a_canary(cluster):
+    canary = {"strategy": "canary", "min_ready": "100ms"}
+    deploy(cluster, application("first", deploy=canary))
+    assert deploy(cluster, application("second", deploy=canary))["result"] == "succeeded"
+    assert variable(cluster, "worker", "TEXT") == {"first"}
+    assert "text=first" in cluster.ctl("job", "run", "shop/nightly", timeout=60).stdout
+
+    cluster.ctl("promote", "shop/web", timeout=60)
+    all_run(cluster, "second")
+
+
+@pytest.mark.long
+def test_a_migration_job_runs_before_its_parent(cluster):
+    for text in "first", "second":
+        body = application(text, depends_on=["migrate"])
+        body["jobs"].append({"project": "shop", "name": "migrate", "inherit": "web", "entrypoint": ["/bin/busybox", "true"]})
+        assert deploy(cluster, body)["result"] == "succeeded"
+        all_run(cluster, text)
+
+    assert deploy(cluster, {"services": [{**body["services"][0], "env": {"TEXT": "third"}}]})["result"] == "succeeded"
+    assert cluster.api("POST", "/api/v1/deploy", {"services": body["services"][1:]}).json()["deployed"] == []
+
+
+@pytest.mark.long
+def test_a_parent_must_exist_and_stay(cluster):
+    body = application("first")
+    response = cluster.api("POST", "/api/v1/deploy", {"services": body["services"][1:]})
+    assert response.status == 422 and "service web does not exist in project shop" in response.text
+
+    deploy(cluster, body)
+    response = cluster.api("POST", "/api/v1/deploy?prune", {"services": body["services"][1:]})
+    assert response.status == 422 and "inherit" in response.text
+    assert "worker inherits from shop/web" in cluster.ctl("rm", "--purge", "--yes", "shop/web", check=False).stderr
