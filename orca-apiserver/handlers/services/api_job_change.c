@@ -10,6 +10,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
+#include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/one_offs/task_limits.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/deploy/stored_files.h"
