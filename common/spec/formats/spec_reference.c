@@ -19,7 +19,7 @@ struct topic {
 
 static const struct topic service_topics[] = {
     {"Name and project", " name project labels "},
-    {"Image and command", " image command entrypoint user workdir pull platform init tty stdin_open build update "},
+    {"Image and command", " image inherit command entrypoint user workdir pull platform init tty stdin_open build update "},
     {"Environment variables and secrets", " env secret_files secret_files_user secret_files_mode "},
     {"Domains and routing", " domain domains routes strip_prefix tls_cert tls_key proxy "},
     {"Container and published ports", " port host_port extra_ports node_port node_ports "},

@@ -500,7 +500,7 @@ static const struct sample jsons[] = {
     {"{\"services\":[],\"jobs\":[]}", ""},
     {"[]", "expected an object with `services` or `jobs`"},
     {"{\"files_ahead\":1}", "files_ahead: expected true or false"},
-    {"{\"service\":[]}", "service: unknown key: valid keys are services, jobs, cluster, files, compose, secrets, initial_secrets"},
+    {"{\"service\":[]}", "service: unknown key: valid keys are services, jobs, cluster, commands, files, compose, secrets, initial_secrets"},
     {"{\"services\":{}}", "services: expected an array"},
     {"{\"services\":[3]}", "services[0]: expected a table"},
     {"{\"jobs\":[{}]}", "jobs[0]: `name` is missing\njobs[0]: `image` is missing"},
