@@ -343,6 +343,7 @@ static void write_rollout(struct run *run, struct sched_service *service, const 
   PB_SET(r, held, rollout->held);
   r->has_awaits_dependency = r->awaits_dependency = rollout->awaits_dependency;
   PB_SET(r, canary_weight, rollout->canary_weight);
+  run->state->retry |= PB_GET(r, canary_ready, false) != rollout->canary_ready; /* services that inherit from it now wait for a user */
   PB_SET(r, canary_ready, rollout->canary_ready);
   if (rollout->idle_revision || r->has_idle_revision) {
     PB_SET(r, idle_revision, rollout->idle_revision);

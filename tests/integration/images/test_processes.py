@@ -1,16 +1,23 @@
 """docs/services/processes.md: services and jobs with `inherit` share their parent's image and environment."""
 import pytest
-from orca import APP, wait_for
+from orca import busybox_image, wait_for
 
-WORKER = ["/bin/busybox", "sh", "-c", 'test "$TEXT" != bad-worker && exec /app']
+IMAGE = "orca-test/processes:1"
+WORKER = ["/bin/busybox", "sh", "-c", 'test "$TEXT" != bad-worker && exec /bin/busybox sleep 10000']
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    busybox_image(IMAGE)
 
 
 def application(text, **web):
     env = {"TEXT": text, "MODE": "web"}
-    return {"services": [{"project": "shop", "name": "web", "image": APP, "port": 8080, "domain": "shop.test", "env": env,
+    return {"services": [{"project": "shop", "name": "web", "image": IMAGE, "port": 8080, "domain": "shop.test", "env": env,
+                          "command": ["/bin/busybox", "httpd", "-f", "-p", "8080"], "stop_grace": "0s",
                           "deploy": {"min_ready": "100ms"}, **web},
                          {"project": "shop", "name": "worker", "inherit": "web", "entrypoint": WORKER, "env": {"MODE": "worker"},
-                          "deploy": {"min_ready": "1s"}}],
+                          "stop_grace": "0s", "deploy": {"min_ready": "1s"}}],
             "jobs": [{"project": "shop", "name": "nightly", "inherit": "web", "schedule": "@yearly",
                       "entrypoint": ["/bin/busybox", "sh", "-c", "echo text=$TEXT"]}]}
 
