@@ -46,6 +46,13 @@ static const Model__ServiceSpec *find_job(const struct copying *c, const char *r
   return NULL;
 }
 
+static const Model__PreviewRules *parent_rules(const struct copying *c, const Model__ServiceSpec *child) {
+  for (size_t i = 0; spec_inherits(child) && c->sources[i]; i++)
+    if (strcmp(c->sources[i]->name, child->inherit) == 0)
+      return c->sources[i]->preview;
+  return NULL;
+}
+
 static void copy_with_jobs(struct copying *c, const Model__ServiceSpec *service) {
   AUTO_FREE const Model__ServiceSpec **left = NULL;
   size_t count = 0, size = 0;
@@ -54,7 +61,7 @@ static void copy_with_jobs(struct copying *c, const Model__ServiceSpec *service)
   while (count) {
     const Model__ServiceSpec *source = left[--count];
     AUTO_PB Model__ServiceSpec *copy = preview_spec(source, c->preview);
-    preview_deny_servers(copy, source->preview, &c->servers);
+    preview_deny_servers(copy, source->preview, parent_rules(c, source), &c->servers);
     json_array_append_new(json_object_get(c->body, source->job ? "jobs" : "services"), spec_service_to_json(copy));
 
     for (size_t i = 0; spec_dependency(source, i); i++) {

@@ -148,10 +148,11 @@ static void remove_extra_host(Model__ContainerOptions *options, const char *serv
   options->n_extra_hosts = kept;
 }
 
-void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const struct api_smap *servers) {
+void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const Model__PreviewRules *inherited,
+                          const struct api_smap *servers) {
   for (size_t i = 0; i < servers->count; i++) {
     const char *server = servers->list[i].key;
-    if (is_allowed(rules, server))
+    if (is_allowed(rules, server) || is_allowed(inherited, server))
       continue;
 
     remove_extra_host(copy->options, server);

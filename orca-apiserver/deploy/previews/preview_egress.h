@@ -8,8 +8,9 @@
 int preview_find_servers(const struct api_cache *cache, const struct keyring *keyring, const char *project, struct api_smap *servers,
                          struct err *err);
 
-/* Denies the servers to the copy, except those that the rules (may be NULL) allow. */
-void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const struct api_smap *servers);
+/* Denies the servers to the copy, except those that its own rules or its parent's allow. Both may be NULL. */
+void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const Model__PreviewRules *inherited,
+                          const struct api_smap *servers);
 
 /* Fails for a preview of an earlier release that can reach such servers. New code, such as a migration, must not run in it. */
 int preview_check_isolated(const struct api_cache *cache, const struct keyring *keyring, const Model__Preview *preview, struct err *err);

@@ -35,6 +35,25 @@ def test_a_replicated_database_becomes_one_member_without_an_archive(cluster):
     assert not spec.get("mounts") and [check["name"] for check in spec["checks"]] == ["disk"]
 
 
+def test_a_process_may_reach_what_its_parent_allows(cluster):
+    """Only the specs matter here, so nothing is placed and no host is looked up."""
+    c = cluster
+    absent = {"project": "shop", "placement": {"labels": {"absent": "true"}}}
+    env = {f"{name.upper()}_URL": f"https://{name}.invalid:443" for name in ("pay", "mail", "data")}
+    services = [absent | {"name": "web", "image": APP, "env": env, "preview": {"allow": ["pay.invalid"]}},
+                absent | {"name": "worker", "inherit": "web", "preview": {"allow": ["mail.invalid"]}},
+                absent | {"name": "other", "image": APP}]
+    deployed = c.api("POST", "/api/v1/deploy", {"services": services})
+    assert deployed.status == 200, deployed.text
+
+    def denied(name):
+        spec = wait_for(lambda: c.api("GET", f"/api/v1/services/{name}?project=try").json().get("spec"))
+        return sorted(server.partition(".")[0] for server in spec["egress"]["deny"])
+
+    c.api("POST", "/api/v1/environments", {"name": "try", "from": "shop"})
+    assert [denied(name) for name in ("web", "worker", "other")] == [["data", "mail"], ["data"], ["data", "mail", "pay"]]
+
+
 def test_preview_values_and_withheld_secrets(cluster):
     c = cluster
     for name in ("OWN", "PAY", "PAY.preview", "ARCHIVE"):
