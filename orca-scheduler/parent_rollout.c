@@ -100,9 +100,9 @@ enum dependency_state parent_rollout_check(const struct sched_state *state, cons
     return DEPENDENCY_MET;
 
   /* A run would wait forever. The API server gives a service another revision instead. */
-  enum dependency_state hopeless = is_job ? DEPENDENCY_FAILED : DEPENDENCY_HELD;
+  enum dependency_state on_failure = is_job ? DEPENDENCY_FAILED : DEPENDENCY_HELD;
   if (!follows(spec, parent, parent->record->revision))
-    return wait_for(hopeless, parent, ", which now has another image or environment", why);
+    return wait_for(on_failure, parent, ", which now has another image or environment", why);
   if (parent_needs(state, parent, child) || is_first_release_done(parent))
     return DEPENDENCY_MET;
 
@@ -110,7 +110,7 @@ enum dependency_state parent_rollout_check(const struct sched_state *state, cons
   if (parent->record->stopped)
     return wait_for(DEPENDENCY_HELD, parent, ", which is stopped", why);
   if (release_is_given_up(parent))
-    return wait_for(hopeless, parent, ", whose rollout has failed", why);
+    return wait_for(on_failure, parent, ", whose rollout has failed", why);
   if (rollout && rollout->canary_ready)
     return wait_for(DEPENDENCY_HELD, parent, " to be promoted", why);
   return wait_for(rollout && rollout->held ? DEPENDENCY_HELD : DEPENDENCY_COMING, parent, " to roll out", why);

@@ -47,7 +47,7 @@ static enum err_code deploy(struct world *w, const char *token, const char *text
 }
 
 /* Steps all open entries until none changes. */
-static void settle(struct world *w, int64_t now_ms) {
+static void run_controller(struct world *w, int64_t now_ms) {
   for (bool changed = true; changed;) {
     struct storec_txn *txn = storec_txn_new();
     struct api_records all = api_records(&w->api.cache, API_COMMANDS);
@@ -96,15 +96,15 @@ static void a_restart_runs_once(void **state) {
   struct world *w = *state;
   for (int i = 0; i < 3; i++) {
     assert_int_equal(deploy(w, "deployer", RESTART, ""), ERR_NONE);
-    settle(w, T0);
+    run_controller(w, T0);
   }
   assert_int_equal(restarts(w), 1);
   assert_int_equal(run_of(w, "shop/r")->state, COMMAND(RUNNING));
 
   put_deploy(w, run_of(w, "shop/r")->rollout, MODEL__DEPLOY_RESULT__DEPLOY_FAILED, T0);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(deploy(w, "deployer", RESTART, ""), ERR_NONE);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "shop/r")->state, COMMAND(FAILED));
   assert_int_equal(restarts(w), 1);
 
@@ -115,17 +115,17 @@ static void an_entry_of_a_failed_deploy_runs_with_the_next(void **state) {
   struct world *w = *state;
   put_deploy(w, "d1", MODEL__DEPLOY_RESULT__DEPLOY_FAILED, 0);
   assert_int_equal(deploy(w, "deployer", RESTART, "d1"), ERR_NONE);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "shop/r")->state, COMMAND(PENDING));
 
   put_deploy(w, "d1", MODEL__DEPLOY_RESULT__DEPLOY_FAILED, T0);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "shop/r")->state, COMMAND(SKIPPED));
   assert_int_equal(restarts(w), 0);
 
   put_deploy(w, "d2", MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED, T0);
   assert_int_equal(deploy(w, "deployer", RESTART, "d2"), ERR_NONE);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(restarts(w), 1);
 }
 
@@ -143,7 +143,7 @@ static void entries_need_the_permissions_of_their_deployer(void **state) {
   assert_int_equal(json_array_size(json_object_get(listed, "commands")), 0);
 
   put_token(w, "admin", "admin", "deployer", NULL, 0);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "_/a")->state, COMMAND(SKIPPED));
   assert_null(api_cache_node(&w->api.cache, "n1", NULL)->reboot);
 }
@@ -151,12 +151,12 @@ static void entries_need_the_permissions_of_their_deployer(void **state) {
 static void nodes_reboot_one_at_a_time(void **state) {
   struct world *w = *state;
   assert_int_equal(deploy(w, "admin", REBOOTS, ""), ERR_NONE);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_true(api_cache_node(&w->api.cache, "n1", NULL)->drain);
   assert_null(api_cache_node(&w->api.cache, "n2", NULL)->reboot);
 
   end_reboot(w, "n1", MODEL__REBOOT_STATE__REBOOT_DONE);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "_/a")->state, COMMAND(SUCCEEDED));
   assert_int_equal(run_of(w, "_/b")->state, COMMAND(RUNNING));
 }
@@ -164,17 +164,17 @@ static void nodes_reboot_one_at_a_time(void **state) {
 static void no_node_reboots_while_another_is_down(void **state) {
   struct world *w = *state;
   assert_int_equal(deploy(w, "admin", REBOOTS, ""), ERR_NONE);
-  settle(w, T0);
+  run_controller(w, T0);
   end_reboot(w, "n1", MODEL__REBOOT_STATE__REBOOT_FAILED);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "_/a")->state, COMMAND(FAILED));
   assert_int_equal(run_of(w, "_/b")->state, COMMAND(SKIPPED));
 
   put_node(w, "n1", false, NULL);
   assert_int_equal(deploy(w, "admin", REBOOTS, ""), ERR_NONE);
-  settle(w, T0);
+  run_controller(w, T0);
   assert_int_equal(run_of(w, "_/b")->state, COMMAND(PENDING));
-  settle(w, T0 + COMMAND_NODE_WAIT_MS);
+  run_controller(w, T0 + COMMAND_NODE_WAIT_MS);
   assert_int_equal(run_of(w, "_/b")->state, COMMAND(SKIPPED));
   assert_null(api_cache_node(&w->api.cache, "n2", NULL)->reboot);
 }
