@@ -193,6 +193,29 @@ def test_a_preview_gets_the_files_of_a_branch_but_not_of_a_fork(app, fork):
 
 
 @pytest.mark.long
+def test_an_attachment_survives_a_push_and_stays_secret_from_a_fork(app):
+    c = app.c
+    c.ctl("secrets", "set", "CACHE_PASSWORD", "of-production", "-p", "shop")
+    app.repo.push({"Dockerfile": dockerfile("first"), "Procfile": PROCFILE})
+    app.connect("--previews")
+    c.deploy("shop", f'[[service]]\nname = "cache"\nimage = "{APP}"\nbackup.engine = "redis"\nenv.REDIS_PASSWORD = "${{secrets.CACHE_PASSWORD}}"\n')
+    c.ctl("db", "attach", "shop/cache", "worker")
+
+    link = app.push({"Dockerfile": dockerfile("second")})
+    assert link["state"] == "deployed", link
+    app.runs("second", "web", "worker")
+    assert app.variable("web", "REDIS_URL") == app.variable("worker", "REDIS_URL") == {"redis://:of-production@cache:6379"}
+
+    assert c.api("PUT", f"/api/v1/webhooks/{link['webhook']}", {"secret": SECRET}).status == 200
+    commit = app.repo.push({"Dockerfile": dockerfile("fork")}, ref="refs/pull/7/head")
+    pull_request(c, "opened", commit, "feature", True)
+    [worker] = wait_for(lambda: c.running("shop-pr-7/worker"), 60)
+    env = dict(pair.split("=", 1) for pair in worker["Config"]["Env"])
+    assert env["TEXT"] == "fork" and env["ORCA_COMMIT"] == commit, env
+    assert re.fullmatch(r"redis://:\w{32}@cache:6379", env["REDIS_URL"]) and "of-production" not in json.dumps(worker), env
+
+
+@pytest.mark.long
 def test_one_delivery_builds_every_service_and_job_of_the_branch(app):
     c = app.c
     app.repo.push({"Dockerfile": dockerfile("first")})
