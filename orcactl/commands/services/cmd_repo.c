@@ -370,6 +370,8 @@ static int set_up_webhook(struct ctl *ctl, const json_t *link, json_t *created) 
     json_object_set(created, "webhook_url", json_object_get(reply, "url"));
     json_object_set(created, "webhook_secret", json_object_get(reply, "secret"));
     ctl_say(ctl, "Add this webhook to the repository. The secret is shown only once.\n");
+    if (*json_text(reply, "url") == '/')
+      ctl_say(ctl, "Prefix its path with a cluster URL that the git host can reach.\n");
     ctl_say(ctl, "URL:     %sgithub  (or gitlab, gitea, generic)\nSecret:  %s\n", CLEAN(json_text(reply, "url")), CLEAN(json_text(reply, "secret")));
   }
   ctl_say(ctl, "Events:  push%s\n\n", previews ? ", pull requests (GitLab: merge requests)" : "");

@@ -79,6 +79,7 @@ def test_a_procfile_is_deployed_on_each_push(app):
     app.repo.push({"Dockerfile": dockerfile("first"), "Procfile": PROCFILE})
     said = app.connect("-e", "MODE=live")
     assert "same as web" in said and c.get("shop.test").text == "first\n", said
+    assert "Prefix its path with a cluster URL" in said, said
     assert app.variable("worker", "MODE") == {"live"}
 
     assert c.api("PUT", "/api/v1/projects/shop/commit-statuses", {"host": "gitea", "repo": app.url, "token": "of-shop"}).status == 200
