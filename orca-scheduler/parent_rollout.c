@@ -79,9 +79,20 @@ static bool parent_needs(const struct sched_state *state, const struct sched_ser
   return found;
 }
 
+static bool has_started(const struct sched_service *service) {
+  for (size_t i = 0; i < service->instance_count; i++) {
+    const Model__InstanceStatus *status = sched_instance_status(service->instances[i]);
+    if (status && status->started_ms)
+      return true;
+  }
+  return false;
+}
+
 /* In a first deploy, there is no earlier code to stay on, and the parent may not become ready without its children. */
-static bool is_first_release_done(const struct sched_service *parent) {
+static bool is_first_release_done(const Model__ServiceSpec *child, const struct sched_service *parent) {
   if (parent->record->stopped || (rollout_of(parent) && parent->rollout->stable_revision))
+    return false;
+  if (child->inherited->image_revision && !has_started(parent)) /* the parent resolves the tag for both */
     return false;
   return release_status(parent).state == ROLLOUT_RELEASE_DONE;
 }
@@ -103,7 +114,7 @@ enum dependency_state parent_rollout_check(const struct sched_state *state, cons
   enum dependency_state on_failure = is_job ? DEPENDENCY_FAILED : DEPENDENCY_HELD;
   if (!follows(spec, parent, parent->record->revision))
     return wait_for(on_failure, parent, ", which now has another image or environment", why);
-  if (parent_needs(state, parent, child) || is_first_release_done(parent))
+  if (parent_needs(state, parent, child) || is_first_release_done(spec, parent))
     return DEPENDENCY_MET;
 
   const Model__Rollout *rollout = rollout_is_current(rollout_of(parent), parent->record) ? parent->rollout : NULL;

@@ -10,6 +10,8 @@ enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *sp
     return JOB_OUTCOME_SUCCEEDED;
   if (state->handled < job->requested)
     return JOB_OUTCOME_OPEN;
+  if (spec->inherited && state->succeeded_revision > job->revision) /* it was rolled back with its parent, and a later revision has done its work */
+    return JOB_OUTCOME_SUCCEEDED;
   if (!newest || newest->revision != job->revision)
     return JOB_OUTCOME_FAILED;
   if (newest->state == MODEL__RUN_STATE__RUN_PENDING || newest->state == MODEL__RUN_STATE__RUN_RUNNING)

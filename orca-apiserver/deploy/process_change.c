@@ -97,18 +97,30 @@ static uint64_t last_matching_job_revision(const struct process_change *change, 
   return number;
 }
 
+static bool can_return_to(const struct process_change *change, const Model__Service *service, uint64_t number) {
+  const struct api_cache *cache = change->writer->cache;
+  struct err err;
+  return spec_follows(api_spec(cache, service->project, service->name, number), change->parent) &&
+         rollback_check_revision(cache, service, number, NULL, NULL, &err) == 0;
+}
+
 static uint64_t last_matching_revision(const struct process_change *change, const Model__Service *service) {
   const struct api_cache *cache = change->writer->cache;
   const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
-  struct err err;
+  if (!rollout)
+    return 0;
 
-  for (size_t i = rollout ? rollout->n_stable_history : 0; i-- > 0;) {
-    uint64_t number = rollout->stable_history[i];
-    if (spec_follows(api_spec(cache, service->project, service->name, number), change->parent) &&
-        rollback_check_revision(cache, service, number, NULL, NULL, &err) == 0)
-      return number;
-  }
-  return 0;
+  for (size_t i = rollout->n_stable_history; i-- > 0;)
+    if (can_return_to(change, service, rollout->stable_history[i]))
+      return rollout->stable_history[i];
+
+  /* The history has no revision that was rolled back, but the parent can return to one. */
+  uint64_t number = 0;
+  struct api_records revisions = api_records_of(cache, API_REVISIONS, service->project, service->name);
+  for (const Model__Revision *revision; (revision = api_next(&revisions));)
+    if (!revision_awaits_build(revision) && can_return_to(change, service, revision->number))
+      number = revision->number;
+  return number;
 }
 
 static void return_service(const struct process_change *change, const struct process *child, uint64_t number) {

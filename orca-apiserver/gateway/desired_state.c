@@ -12,6 +12,7 @@
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/gateway/container_variables.h"
+#include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 
 void api_desired_init(struct api_desired *d, const char *node) {
@@ -76,6 +77,8 @@ static void add_assignment(Node__DesiredState *state, const struct api_desired *
   bool release = is_release(instance) && revision && revision->spec && revision->spec->release;
   a->revision = release ? release_of(revision) : PB_BORROW(revision);
   a->image = resolved ? resolved->image : NULL;
+  if (!a->image && revision && process_resolved_image(cache, revision)) /* its own copy is not stored yet */
+    a->image = process_resolved_image(cache, revision)->image;
   a->containers = resolved ? resolved->containers : NULL;
   a->n_containers = resolved ? resolved->n_containers : 0;
   if (state->full)

@@ -44,26 +44,44 @@ static bool is_behind(const struct api_cache *cache, const struct process *child
   return !process_is_reverted(cache, child->service) || !spec_follows(stable, revision);
 }
 
-/* Returns the revision that the parent must go back to because the child has failed with the wanted one, or NULL. A failed rollback starts no
- * further one. */
+/* Returns whether the service's rollout belongs to a deploy. It does not after a rollback, or if the service was stopped then and started later. */
+static bool is_rolled_out_by_deploy(const struct api_cache *cache, const Model__Service *service) {
+  size_t count;
+  AUTO_FREE const Model__Deploy **deploys = deploys_by_age(cache, &count);
+  for (size_t i = 0; i < count; i++) {
+    const Model__DeployedService *entry = deploy_find_service(deploys[i], service->project, service->name);
+    if (!entry || !entry->rolls)
+      continue;
+
+    bool was_stopped = entry->stopped || entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED;
+    return !was_stopped && !deploys[i]->returning && strcmp(PB_STR(deploys[i]->kind), "rollback") != 0;
+  }
+  return false;
+}
+
+/* Returns the revision that the parent must go back to because the child has failed with the wanted one, or NULL. */
 static const Model__Revision *revision_before_failure(const struct api_cache *cache, const struct process *child, const Model__Service *parent,
                                                       const Model__Revision *wanted) {
   const Model__Service *failed = child->service;
-  if (!failed || !process_is_reverted(cache, failed) || failed->promoted_revision == failed->revision)
+  if (!failed || !process_is_reverted(cache, failed))
     return NULL;
   if (parent->stopped || wanted->number != parent->revision || (wanted->spec->deploy && !PB_GET(wanted->spec->deploy, auto_rollback, true)))
     return NULL;
 
   const Model__ServiceSpec *stable = stable_spec(cache, failed);
-  if (!spec_follows(child->revision->spec, wanted) || spec_follows(stable, wanted))
+  if (!spec_follows(child->revision->spec, wanted) || spec_follows(stable, wanted) || !is_rolled_out_by_deploy(cache, failed))
     return NULL;
 
   struct err err;
   const Model__Rollout *rollout = api_cache_rollout(cache, parent->project, parent->name);
   for (size_t i = rollout ? rollout->n_stable_history : 0; i-- > 0;) {
     const Model__Revision *revision = api_cache_revision(cache, parent->project, parent->name, rollout->stable_history[i]);
-    if (spec_follows(stable, revision) && rollback_check_revision(cache, parent, revision->number, NULL, NULL, &err) == 0)
-      return revision;
+    if (spec_follows(child->revision->spec, revision))
+      continue;
+
+    /* A child that was already behind must not take the parent back further than one version. */
+    bool can_return = spec_follows(stable, revision) && rollback_check_revision(cache, parent, revision->number, NULL, NULL, &err) == 0;
+    return can_return ? revision : NULL;
   }
   return NULL;
 }

@@ -123,3 +123,34 @@ def test_a_parent_must_exist_and_stay(cluster):
     response = cluster.api("POST", "/api/v1/deploy?prune", {"services": body["services"][1:]})
     assert response.status == 422 and "inherit" in response.text
     assert "worker inherits from shop/web" in cluster.ctl("rm", "--purge", "--yes", "shop/web", check=False).stderr
+
+
+@pytest.mark.long
+def test_starting_a_stopped_worker_does_not_roll_back_the_parent(cluster):
+    deploy(cluster, application("first"))
+    cluster.ctl("stop", "shop/worker")
+    assert deploy(cluster, {"services": application("bad-worker")["services"][:1]})["result"] == "succeeded"
+    assert not containers(cluster, "worker")
+
+    cluster.ctl("start", "shop/worker", check=False, timeout=60)
+    wait_for(lambda: cluster.api("GET", "/api/v1/services/worker?project=shop").json()["service"]["status"] == "rolled_back", 60)
+    assert cluster.api("GET", "/api/v1/services/web?project=shop").json()["service"]["wanted_revision"] == 2
+
+
+@pytest.mark.long
+def test_returning_to_a_later_version_restores_the_settings_of_each_process(cluster):
+    def version(text):
+        body = application(text, depends_on=["migrate"])
+        body["services"][1].update(env={"MODE": text}, depends_on=["migrate"])
+        body["jobs"].append({"project": "shop", "name": "migrate", "inherit": "web", "entrypoint": ["/bin/busybox", "true"]})
+        return body
+
+    deploy(cluster, version("first"))
+    deploy(cluster, version("second"))
+    cluster.ctl("rollback", "shop/web", timeout=60)
+    assert variable(cluster, "worker", "MODE") == {"first"}
+    cluster.ctl("redeploy", "shop/worker", timeout=60)
+
+    cluster.ctl("rollback", "shop/web", "--to", "2", timeout=60)
+    all_run(cluster, "second")
+    assert variable(cluster, "worker", "MODE") == {"second"}
