@@ -61,7 +61,7 @@ def test_processes_are_deployed_and_rolled_back_together(cluster):
 
     refused = cluster.ctl("rollback", "shop/worker", check=False)
     assert refused.returncode and "orcactl rollback shop/web" in refused.stderr
-    cluster.ctl("rollback", "shop/web", timeout=60)
+    cluster.ctl("rollback", "shop/web", "--wait", timeout=60)
     all_run(cluster, "first")
 
 
@@ -147,10 +147,10 @@ def test_returning_to_a_later_version_restores_the_settings_of_each_process(clus
 
     deploy(cluster, version("first"))
     deploy(cluster, version("second"))
-    cluster.ctl("rollback", "shop/web", timeout=60)
+    cluster.ctl("rollback", "shop/web", "--wait", timeout=60)
     assert variable(cluster, "worker", "MODE") == {"first"}
-    cluster.ctl("redeploy", "shop/worker", timeout=60)
+    cluster.ctl("redeploy", "shop/worker", "--wait", timeout=60)
 
-    cluster.ctl("rollback", "shop/web", "--to", "2", timeout=60)
+    cluster.ctl("rollback", "shop/web", "--to", "2", "--wait", timeout=60)
     all_run(cluster, "second")
     assert variable(cluster, "worker", "MODE") == {"second"}
