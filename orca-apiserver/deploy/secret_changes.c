@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
@@ -231,10 +232,43 @@ static int restore(const struct secret_edit *edit, const Model__Secret *secret, 
   return secret_history_restore(edit, secret, former, link, err);
 }
 
-static void note_other_users(const struct api_cache *cache, Model__Deploy *deploy, const Model__Secret *secret) {
+static const char *group_of(const struct api_cache *cache, const Model__DeployedService *entry) {
+  const Model__ServiceSpec *spec = api_spec(cache, entry->project, entry->name, entry->revision);
+  return spec_inherits(spec) ? spec->inherit : entry->name;
+}
+
+/* A process group has one configuration, so a member that has accepted the reverted value is restarted. Returns whether it is. */
+static bool restart_group_member(const struct secret_edit *edit, Model__DeployedService *entry, const Model__DeployedService *failed) {
+  const struct api_cache *cache = edit->writer->cache;
+  if (entry->job || strcmp(group_of(cache, entry), group_of(cache, failed)) != 0)
+    return false;
+  if (entry->result == MODEL__DEPLOY_RESULT__DEPLOY_RETURNED) /* for another secret, or by the rollback of its group */
+    return true;
+
+  uint64_t mod;
+  const Model__Service *service = api_cache_service(cache, entry->project, entry->name, &mod);
+  if (!service || service->revision != entry->revision || service->generation != entry->generation)
+    return false;
+
+  Model__Service restarted = *service; /* shares its parts */
+  PB_SET(&restarted, generation, service->generation + 1);
+  PB_SET(&restarted, updated_ms, writer_now_ms(edit->writer));
+  api_put_service(edit->txn, mod, &restarted);
+
+  AUTO_FREE char *reason = xasprintf("%s failed, so it is restarted with the previous values of its secrets", failed->name);
+  PB_SET(entry, result, MODEL__DEPLOY_RESULT__DEPLOY_RETURNED);
+  api_set_text(&entry->status, "returned");
+  api_set_text(&entry->reason, reason);
+  writer_service_event(edit->writer, edit->txn, edit->actor, "service.restarted", entry->project, entry->name, "%s", reason);
+  return true;
+}
+
+static void handle_other_users(const struct secret_edit *edit, Model__Deploy *deploy, const Model__DeployedService *failed,
+                               const Model__Secret *secret) {
+  const struct api_cache *cache = edit->writer->cache;
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
-    if (!entry->rolls || has_failed(cache, entry) || !entry_uses(cache, entry, secret))
+    if (!entry->rolls || has_failed(cache, entry) || !entry_uses(cache, entry, secret) || restart_group_member(edit, entry, failed))
       continue;
 
     if (entry->job && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED)
@@ -339,7 +373,7 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
         deploy_add_note(entry, "secret %s is restored to its previous value: deploy again after fixing the build", secret->name);
       else if (!entry->returned) /* an atomic deploy lists only what it cannot revert */
         deploy_add_note(entry, "secret %s is restored to its previous value", secret->name);
-      note_other_users(cache, deploy, secret);
+      handle_other_users(edit, deploy, entry, secret);
     }
 
     if (has_former && !entry->returned && !entry->job)
@@ -364,12 +398,12 @@ static int check_not_shared(const struct api_cache *cache, const Model__Secret *
 }
 
 static int roll_back_value(const struct secret_edit *edit, const Model__Secret *secret, const Model__Secret *former, const Model__Service *service,
-                           struct err *err) {
+                           const Model__Service *user, struct err *err) {
   if (check_not_shared(edit->writer->cache, secret, service, err) < 0)
     return -1;
 
   AUTO_PB Model__SecretLink *link = pb_new(&model__secret_link__descriptor);
-  secret_history_add_user(link, edit->writer->cache, service);
+  secret_history_add_user(link, edit->writer->cache, user);
   return restore(edit, secret, former, link, err);
 }
 
@@ -393,21 +427,43 @@ bool secret_changes_since_revision(const struct api_cache *cache, const Model__S
   return false;
 }
 
-int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, struct buf *note, struct err *err) {
+/* Returns the record, as it will be, of the first service in the rollback that had another value. It borrows from the cache. */
+static Model__Service find_affected(const struct api_cache *cache, const Model__Secret *secret, const Model__Service *service,
+                                    const Model__Deploy *rollback) {
+  if (secret_history_at_revision(cache, secret, service, service->revision) != secret || uses(api_service_spec(cache, service), secret))
+    return *service;
+
+  for (size_t i = 0; i < rollback->n_services; i++) {
+    const Model__DeployedService *entry = rollback->services[i];
+    const Model__Service *stored = entry->job ? NULL : api_cache_service(cache, entry->project, entry->name, NULL);
+    if (!stored || secret_history_at_revision(cache, secret, stored, entry->revision) == secret)
+      continue;
+
+    Model__Service child = *stored;
+    PB_SET(&child, revision, entry->revision);
+    PB_SET(&child, generation, entry->generation);
+    return child;
+  }
+  return *service;
+}
+
+int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, const Model__Deploy *rollback, struct buf *note,
+                             struct err *err) {
   const struct api_cache *cache = edit->writer->cache;
   struct api_records all = api_records_of_project(cache, API_SECRETS, service->project);
   for (const Model__Secret *secret; (secret = api_next(&all));) {
-    const Model__Secret *former = secret_history_at_revision(cache, secret, service, service->revision);
+    const Model__Service user = find_affected(cache, secret, service, rollback);
+    const Model__Secret *former = secret_history_at_revision(cache, secret, &user, user.revision);
     if (former == secret)
       continue;
-    if (!uses(api_service_spec(cache, service), secret) || (former && !is_global(former) && former->version == secret->version)) {
+    if (!uses(api_service_spec(cache, &user), secret) || (former && !is_global(former) && former->version == secret->version)) {
       keep_current_value(edit, secret, service);
       continue;
     }
 
     struct err cause;
     buf_printf(note, "%ssecret %s ", note->len ? "; " : "", secret->name);
-    if (roll_back_value(edit, secret, former, service, &cause) == 0) {
+    if (roll_back_value(edit, secret, former, service, &user, &cause) == 0) {
       buf_add_str(note, "is restored to its previous value");
       continue;
     }

@@ -16,9 +16,10 @@ void secret_changes_revert(const struct secret_edit *edit, Model__Deploy *deploy
 /* Adds a note to a failed entry for each value from a secrets.enc.toml that stays because it was in use before the deploy. */
 void secret_changes_note_staged(const struct api_cache *cache, Model__DeployedService *entry, int64_t now_ms);
 
-/* Restores the values of the revision that `service`, a changed record, is rolled back to. Appends the outcome to `note`. A value that cannot be
- * restored does not prevent the rollback, unless the cause is temporary. */
-int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, struct buf *note, struct err *err);
+/* Restores the values of the revision that `service`, a changed record, is rolled back to, and those of its children in `rollback`. Appends the
+ * outcome to `note`. A value that cannot be restored does not prevent the rollback, unless the cause is temporary. */
+int secret_changes_roll_back(const struct secret_edit *edit, const Model__Service *service, const Model__Deploy *rollback, struct buf *note,
+                             struct err *err);
 /* Returns whether a deploy has changed a secret since service->revision. */
 bool secret_changes_since_revision(const struct api_cache *cache, const Model__Service *service);
 

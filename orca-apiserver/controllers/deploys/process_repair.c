@@ -125,7 +125,6 @@ static void return_children(const struct process_change *change, const Model__Se
 
   if (reason)
     end_open_entries(cache, change->record, reason, change->txn);
-  deploy_put(change->record, change->txn, NULL);
   writer_serialize_spec_change(change->writer, change->txn);
 }
 
@@ -138,6 +137,7 @@ static void follow_parent(struct record_writer *writer, const Model__Service *pa
   key_service(key, KEY_SERVICES, parent->project, parent->name);
   storec_if_mod_revision(txn, key, mod);
   return_children(&change, parent, process_is_reverted(writer->cache, parent) ? reason : NULL);
+  deploy_put(record, txn, NULL);
 }
 
 static void roll_back_group(const struct secret_edit *edit, const Model__Service *parent, uint64_t mod, const Model__Revision *to,
@@ -154,17 +154,19 @@ static void roll_back_group(const struct secret_edit *edit, const Model__Service
   Model__DeployedService *entry = deploy_add_service(record, writer->cache, "rollback", service, NULL);
   api_put_service(edit->txn, mod, service);
 
-  struct err err;
-  AUTO_BUF struct buf note = BUF_INIT(NOTE_MAX);
-  if (secret_changes_roll_back(edit, service, &note, &err) < 0)
-    deploy_add_note(entry, "secrets are not restored: %s", err.msg);
-  if (note.len)
-    deploy_add_note(entry, "%s", buf_str(&note));
-
   AUTO_FREE char *reason = xasprintf("%s failed with the new image or environment of %s", failed, parent->name);
   writer_service_event(writer, edit->txn, NULL, "service.rollback", parent->project, parent->name, "to revision %" PRIu64 ", because %s", to->number,
                        reason);
   return_children(&(struct process_change){.writer = writer, .parent = to, .record = record, .txn = edit->txn}, parent, reason);
+
+  struct err err;
+  AUTO_BUF struct buf note = BUF_INIT(NOTE_MAX);
+  if (secret_changes_roll_back(edit, service, record, &note, &err) < 0)
+    deploy_add_note(entry, "secrets are not restored: %s", err.msg);
+  if (note.len)
+    deploy_add_note(entry, "%s", buf_str(&note));
+
+  deploy_put(record, edit->txn, NULL);
 }
 
 static bool lacks_resolved_image(const struct api_cache *cache, const Model__Revision *child) {

@@ -85,11 +85,12 @@ static void note_earlier_failure(const struct api_cache *cache, const Model__Ser
     buf_add_str(note, "; its instances are restarted");
 }
 
-static int roll_back_secrets(struct api_write *w, const Model__Service *old, const Model__Service *service, struct storec_txn *txn, struct err *err) {
+static int roll_back_secrets(struct api_write *w, const Model__Service *old, const Model__Service *service, const Model__Deploy *record,
+                             struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   AUTO_BUF struct buf note = BUF_INIT(SECRETS_BYTES_MAX);
   note_earlier_failure(&w->api->cache, old, service, &note);
-  if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, &note, err) < 0)
+  if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, record, &note, err) < 0)
     return -1;
 
   edit_report_rollback(&w->api->cache, service, &note);
@@ -192,7 +193,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       PB_SET(s, generation, old->generation + 1);
     api_service_event(api, txn, w->request, "service.rollback", p, n, "from revision %" PRIu64 " to %" PRIu64, rollback_origin(&api->cache, old, to),
                       to);
-    return roll_back_secrets(w, old, s, txn, err);
+    return 0;
   }
   }
   return 0;
@@ -218,7 +219,7 @@ static void note_database_operation(const struct api_cache *cache, struct change
 }
 
 /* A rollback includes the service's children. */
-static void put_deploy(struct api_write *w, const Model__Service *service, struct storec_txn *txn) {
+static int put_deploy(struct api_write *w, const Model__Service *old, const Model__Service *service, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   const struct api_cache *cache = &w->api->cache;
   const char *kind = c->verb == VERB_RESTART ? "restart" : "rollback";
@@ -232,6 +233,7 @@ static void put_deploy(struct api_write *w, const Model__Service *service, struc
                                                      .txn = txn,
                                                      .restarts = secret_changes_since_revision(cache, service)});
   deploy_put(record, txn, c->deploy);
+  return c->verb == VERB_ROLLBACK ? roll_back_secrets(w, old, service, record, txn, err) : 0;
 }
 
 static int check_no_children(const struct api_cache *cache, const Model__Service *service, struct err *err) {
@@ -278,7 +280,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     }
     if (c->verb == VERB_RESTART || c->verb == VERB_ROLLBACK) {
       wake_for_rollout(s);
-      put_deploy(w, s, txn);
+      rc = put_deploy(w, old, s, txn, err);
     }
     api_put_service(txn, mod, s);
     record_change(c, s);

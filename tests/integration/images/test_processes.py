@@ -154,3 +154,24 @@ def test_returning_to_a_later_version_restores_the_settings_of_each_process(clus
     cluster.ctl("rollback", "shop/web", "--to", "2", "--wait", timeout=60)
     all_run(cluster, "second")
     assert variable(cluster, "worker", "MODE") == {"second"}
+
+
+@pytest.mark.long
+def test_a_rollback_restores_a_secret_that_only_a_worker_uses(cluster):
+    for text in "first", "second":
+        body = {**application(text), "secrets": {"shop": {"TOKEN": f"token-of-{text}"}}}
+        body["services"][1]["env"]["TOKEN"] = "${secrets.TOKEN}"
+        assert deploy(cluster, body)["result"] == "succeeded"
+
+    result = cluster.ctl("rollback", "shop/web", "--wait", timeout=60)
+    assert "secret TOKEN is restored" in result.stdout + result.stderr
+    cluster.ctl("restart", "shop/worker", "--wait", timeout=60)
+    assert variable(cluster, "worker", "TOKEN") == {"token-of-first"}
+
+
+@pytest.mark.long
+def test_all_processes_return_to_a_secret_value_if_one_fails(cluster):
+    for text, result in ("first", "succeeded"), ("bad-worker", "failed"):
+        assert deploy(cluster, {**application("${secrets.TEXT}"), "secrets": {"shop": {"TEXT": text}}})["result"] == result
+
+    wait_for(lambda: variable(cluster, "web", "TEXT") == variable(cluster, "worker", "TEXT") == {"first"}, 60)
