@@ -11,6 +11,21 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
+/* A generated build has either a problem, or a stack and warnings. */
+static void detection_json(const json_t *answer, struct api_json *json) {
+  if (json_text_or_null(answer, "problem"))
+    api_json_str(json, "problem", json_text(answer, "problem"));
+  if (!json_text_or_null(answer, "stack"))
+    return;
+
+  api_json_str(json, "stack", json_text(answer, "stack"));
+  api_json_array(json, "warnings");
+  json_each(warning, json_object_get(answer, "warnings")) {
+    api_json_str(json, NULL, json_as_text(warning));
+  }
+  api_json_array_end(json);
+}
+
 static void on_read(void *arg, json_t *answer, const struct err *err) {
   struct api_request *r = arg;
   const char *error = err ? err->msg : json_text_or_null(answer, "error");
@@ -24,6 +39,7 @@ static void on_read(void *arg, json_t *answer, const struct err *err) {
     api_json_str(&json, "subject", json_text(answer, "subject"));
     api_json_str(&json, "builder", json_text(answer, "builder"));
     api_json_i64(&json, "port", json_int(answer, "port"));
+    detection_json(answer, &json);
     api_reply_end(r);
   }
   api_request_unref(r);

@@ -152,7 +152,8 @@ def test_the_outline_of_a_compose_file(w):
 def test_the_outline_of_a_repository(w):
     url = w.host.create("acme/app")
     app = Checkout(w.host, "acme/app", w.folder / "app")
-    app.push({"Dockerfile": "FROM a\nEXPOSE 1\nFROM b\n  expose 53/udp $PORT 3000/tcp\nEXPOSE 9\n", "site/index.html": "", "api/package.json": "{}", "blog/Gemfile": ""}, "Begin")
+    app.push({"Dockerfile": "FROM a\nEXPOSE 1\nFROM b\n  expose 53/udp $PORT 3000/tcp\nEXPOSE 9\n", "site/index.html": "", "api/package.json": "{}", "blog/Gemfile": "",
+              "chat/package.json": "{}", "chat/index.js": "", "chat/nixpacks.toml": ""}, "Begin")
     git("branch", "-m", "main", "trunk", cwd=app.bare)
 
     def outline(**build):
@@ -161,6 +162,8 @@ def test_the_outline_of_a_repository(w):
     assert outline().items() >= {"branch": "trunk", "subject": "Begin", "builder": "dockerfile", "port": 3000}.items()
     assert outline(context="site")["builder"] == "static" and outline(context="blog")["builder"] == "nixpacks"
     assert outline(context="api")["builder"] == "generated" and "no start command" in outline(context="api")["problem"]
+    chat = outline(context="chat")
+    assert chat["stack"] == "Node.js 24 with npm" and chat["warnings"] and "problem" not in chat, chat
     assert "no directory web" in outline(context="web")["error"] and "must be a directory" in outline(context="..")["error"]
     assert "branch not found" in outline(branch="main")["error"]
     assert "is the infra repository" in outline(repo=f"{w.host.url}/acme/infra.git")["error"]
