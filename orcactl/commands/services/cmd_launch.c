@@ -353,7 +353,9 @@ static void print_warnings(const struct launch *l) {
 
 static void suggest_database(const struct launch *l, const char *title, const char *engine, const char *name) {
   ctl_say(l->ctl, "The application uses %s. To create and attach it, run these commands in the infra directory:\n", title);
-  ctl_say(l->ctl, "  orcactl db create %s %s -p %s\n  orcactl deploy %s/%s\n", engine, name, l->project, l->project, name);
+  ctl_say(l->ctl, "  orcactl db create %s %s -p %s\n", engine, name, l->project);
+  ctl_say(l->ctl, "  orcactl secrets import -f services/%s/.env -p %s\n", l->project, l->project);
+  ctl_say(l->ctl, "  orcactl deploy %s/%s\n", l->project, name);
   ctl_say(l->ctl, "  orcactl db attach %s/%s %s/%s\n", l->project, name, l->project, l->set.services[0]->name);
 }
 

@@ -3,9 +3,11 @@
 The base image here has a script in place of npm, so that CI downloads nothing. test_frameworks.py uses the real tools."""
 import json
 import os
+import re
 import shutil
 
 import pytest
+from docker_images.engine_images import engine_image
 from docker_images.runtime_images import tagged_as
 from orca import ROOT, busybox_image, docker, wait_for
 from servers.git_host import Checkout, GitHost
@@ -75,6 +77,47 @@ def test_launch_deploys_every_process_and_works_again(node_image, cluster, tmp_p
     (tmp_path / "other").mkdir()
     refused = c.ctl("launch", str(write(tmp_path / "other/shop", SOURCES)), "--yes", check=False)
     assert refused.returncode == 1 and "already exists" in refused.stderr
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("release", ["", 'release: test -n "$REDIS_URL"\n'], ids=["optional", "required"])
+def test_the_suggested_commands_attach_a_database_and_connect_the_repository(node_image, cluster, tmp_path, release):
+    c, shop = cluster, tmp_path / "shop"
+    package = json.dumps({"scripts": {"start": "app"}, "dependencies": {"redis": "5"}})
+    launch = ("launch", str(shop), "--domain", "shop.test", "--yes")
+    c.infra.mkdir(exist_ok=True)
+    (c.infra / "cluster.toml").touch()
+
+    def serves_with_database(page):
+        url = c.ctl("exec", "shop/web", "--", "sh", "-c", "echo $REDIS_URL").stdout
+        return url.endswith("@cache:6379\n") and file_in(c, "page.txt").text == page and c.running("shop/cache")
+
+    with GitHost() as host, tagged_as("redis:7", engine_image("redis")):
+        url = host.create("acme/shop")
+        repo = Checkout(host, "acme/shop", shop)
+        repo.push({"package.json": package, "page.txt": "one", "Procfile": f"web: app\nworker: sleep 1000\n{release}"})
+
+        first = c.ctl(*launch, check=False, timeout=120)
+        commands = re.findall(r"^  orcactl (.*)", first.stdout.partition("uses Redis")[2], re.M)
+        assert commands and first.returncode == (1 if release else 0), first
+        for command in commands:
+            c.ctl(*command.split(), cwd=c.infra, timeout=120)
+
+        write(shop, {"page.txt": "two"})
+        c.ctl(*launch, timeout=120)
+        assert serves_with_database("two")
+
+        repo.push({"page.txt": "three"})
+        c.ctl("repo", "connect", url, "-p", "shop", "--yes", timeout=120)
+        assert serves_with_database("three")
+
+        write(shop, {"page.txt": "four"})
+        c.ctl(*launch, timeout=120)
+        assert serves_with_database("four")
+
+        repo.push({"page.txt": "five"})
+        c.ctl("repo", "sync", "-p", "shop", timeout=120)
+        assert serves_with_database("five")
 
 
 @pytest.mark.long
