@@ -91,9 +91,16 @@ static bool read_requirements(struct python *p, const char *path) {
 
 static bool use_pip(struct python *p) {
   p->manager = "pip";
-  detection_set(p->d, "install", "pip install -r requirements.txt");
+  bool needs_sources = read_requirements(p, "requirements.txt");
+
+  /* Before version 21, Gunicorn imports pkg_resources, which current setuptools lacks. The application's own pin still wins. */
+  if (text_contains_any(buf_str(&p->dependencies), LIST("gunicorn==19.", "gunicorn==20.", "gunicorn~=19.", "gunicorn~=20.")))
+    detection_set(p->d, "install", "pip install 'setuptools<81' && pip install -r requirements.txt");
+  else
+    detection_set(p->d, "install", "pip install -r requirements.txt");
+
   detection_set_manifests(p->d, "", LIST("requirements.txt"));
-  return read_requirements(p, "requirements.txt");
+  return needs_sources;
 }
 
 static bool has_path_dependencies(struct python *p) {

@@ -125,7 +125,9 @@ static void test_python(void **state) {
               "exec gunicorn --bind 0.0.0.0:$PORT 'shop.wsgi:application'", "ALLOWED_HOSTS is empty"));
   expect(LIST("requirements.txt", "-r base.txt", "base.txt", "Flask\nGunicorn\npsycopg2==2.9", "app.py", "app = Flask(__name__)", "runtime.txt",
               "python-3.11.4"),
-         LIST("COPY . .", "pip install -r", "FROM python:3.11.4\n", "'app:app'", "!pip install gunicorn", "!collectstatic"));
+         LIST("COPY . .", "pip install -r", "FROM python:3.11.4\n", "'app:app'", "!pip install gunicorn", "!collectstatic", "!setuptools"));
+  expect(LIST("requirements.txt", "Flask\ngunicorn==20.1.0", "app.py", "app = Flask(__name__)"),
+         LIST("pip install 'setuptools<81' && pip install -r requirements.txt"));
   expect(LIST("pyproject.toml", project, "uv.lock", "", "app/main.py", "api: FastAPI = FastAPI()"),
          LIST("FROM python:3.13 ", "uv sync --locked", "uv pip install uvicorn", "--port $PORT app.main:api", "!--from=dependencies /opt/tools"));
   expect(LIST("pyproject.toml", project, "poetry.lock", "", "Procfile", "web: poetry run serve --port 8000"),
