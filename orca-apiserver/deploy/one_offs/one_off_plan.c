@@ -257,8 +257,15 @@ static int check_volume(const struct source *source, const struct volume_use *us
   return err_set(err, ERR_CONFLICT, "%s; to run without it, add --no-volumes", why);
 }
 
-static bool database_is_in_use(const struct source *source) {
-  if (has_instances(source) || (!source->service->stopped && source->service->replicas))
+static bool is_meant_to_run(const Model__Service *service) {
+  return !service->stopped && service->replicas;
+}
+
+/* `orcactl stop` returns before the instance has exited. The agent makes the container wait for it, but sees only its own node. */
+static bool database_is_in_use(const struct source *source, bool has_shared) {
+  if (is_meant_to_run(source->service))
+    return true;
+  if (has_instances(source) && (has_shared || !source->service->stopped))
     return true;
 
   struct api_records jobs = api_records_of_project(source->cache, API_JOBS, source->project);
@@ -293,10 +300,12 @@ static void remove_seed(Model__Volume *volume) {
 static int plan_volumes(const struct source *source, const char *node, Model__ServiceSpec *spec, bool *ret_exclusive, char **ret_note,
                         struct err *err) {
   struct volume_use use;
-  bool has_data = false;
-  for (size_t at = 0; spec_next_volume(spec, &at, &use); has_data = true)
+  bool has_data = false, has_shared = false;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use); has_data = true) {
     if (check_volume(source, &use, node, err) < 0)
       return -1;
+    has_shared |= use.storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED;
+  }
 
   for (size_t i = 0; i < spec->n_volumes; i++) {
     spec->volumes[i]->has_replicate_ms = false;
@@ -308,13 +317,16 @@ static int plan_volumes(const struct source *source, const char *node, Model__Se
   /* A second server would corrupt the files: lock files with a process ID do not work across containers. */
   if (!has_data || !source->service || !engine_of_service(source->revision->spec))
     return 0;
-  *ret_exclusive = !database_is_in_use(source);
+  *ret_exclusive = !database_is_in_use(source, has_shared);
   if (*ret_exclusive)
     return 0;
 
   make_read_only(spec);
-  *ret_note = xasprintf("volumes are read-only while the database is in use; to write to them, first run `orcactl stop %s/%s`", source->project,
-                        source->name);
+  if (source->service->stopped)
+    *ret_note = xstrdup("volumes are read-only, because another container still uses them; to write to them, try again after it has exited");
+  else
+    *ret_note = xasprintf("volumes are read-only while the database is in use; to write to them, first run `orcactl stop %s/%s`", source->project,
+                          source->name);
   return 0;
 }
 

@@ -1,6 +1,7 @@
 """`orcactl run --service`: the service's settings, input and output, and cleanup after each kind of disconnect."""
 import os
 import subprocess
+import time
 
 import orca
 import pytest
@@ -29,7 +30,7 @@ env = {{ MONTH = "May" }}
 
 @pytest.fixture(scope="module")
 def cluster():
-    orca.busybox_image(IMAGE, "sh", "cat", "sleep", "stty", "id", "pwd")
+    orca.busybox_image(IMAGE, "sh", "cat", "sleep", "stty", "id", "pwd", "head")
     try:
         with orca.Cluster() as c:
             c.ctl("secrets", "set", "KEY", "hunter2-hunter2", "-p", "shop")
@@ -71,6 +72,7 @@ def test_a_stopped_service_has_a_console(cluster):
 
     records = cluster.api("GET", "/api/v1/events").text + cluster.api("GET", "/api/v1/audit").text
     assert "shop/web: sh" in records and "job.failed" not in records
+    assert cluster.api("GET", "/api/v1/crashes").json()["crashes"] == []
     assert "hunter2" not in records + cluster.logs() and "exit 42" not in records
 
 
@@ -155,3 +157,96 @@ services:
 
     assert "tool" in cluster.ctl("plan", "tool", cwd=tmp_path).stdout
     cluster.ctl("down", "--yes", cwd=tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size", [300_000, 5_000_000])
+def test_a_slow_reader_gets_the_end_of_the_output(cluster, size):
+    with subprocess.Popen(command("web", "--", "head", "-c", str(size), "/dev/zero"), env=cluster.env, stdout=subprocess.PIPE) as client:
+        assert client.stdout.peek(1)
+        time.sleep(8)
+        assert len(client.stdout.read()) == size and client.wait(10) == 0
+
+
+@pytest.mark.long
+def test_files_are_mounted_and_a_seed_is_delivered(cluster):
+    (cluster.infra / "seed").mkdir()
+    (cluster.infra / "seed/first").write_text("seeded\n")
+    (cluster.infra / "template").write_text("key=${secrets.KEY}\n")
+    cluster.ctl("secrets", "set", "KEY", "of-the-wiki", "-p", "wiki")
+    cluster.deploy("wiki", f"""
+[[service]]
+name = "pages"
+image = "{IMAGE}"
+pull = "never"
+replicas = 0
+entrypoint = ["sleep"]
+command = ["1000"]
+user = "7"
+domain = "wiki.example.com"
+port = 80
+secret_files = ["KEY"]
+mounts = [{{ source = "./template", target = "/template", template = true }}]
+volumes = [{{ source = "pages", target = "/pages", seed = "seed" }}]
+containers = [{{ name = "helper", image = "{IMAGE}", command = ["sleep", "1000"] }}]
+""", "-p", "wiki")
+
+    done = run(cluster, "wiki/pages", "--entrypoint", "", "--", "cat", "/pages/first", "/template", "/run/secrets/KEY")
+    assert (done.returncode, done.stdout) == (0, b"seeded\nkey=of-the-wiki\nof-the-wiki"), done.stderr
+
+    done = run(cluster, "wiki/pages", "-u", "0", "--entrypoint", "sh", "--", "-c", "echo changed >/pages/first")
+    assert done.returncode == 0, done.stderr
+    assert run(cluster, "wiki/pages", "--entrypoint", "cat", "--", "/pages/first").stdout == b"changed\n"
+
+
+@pytest.mark.long
+def test_a_database_volume_has_one_writer(cluster):
+    cluster.deploy("store", f"""
+[[service]]
+name = "db"
+image = "{IMAGE}"
+pull = "never"
+command = ["sleep", "1000"]
+stop_grace = "5s"
+deploy.min_ready = "0s"
+backup.engine = "redis"
+volumes = [{{ source = "db", target = "/data" }}]
+""", "-p", "store")
+    write = ("store/db", "--", "sh", "-c", "echo x >/data/file")
+    done = run(cluster, *write)
+    assert done.returncode == 1 and b"Read-only file system" in done.stderr and b"orcactl stop store/db" in done.stderr
+
+    cluster.ctl("stop", "store/db")
+    console = command("store/db", "-i", "--", "sh", "-c", "echo x >/data/file && echo up && cat")
+    with subprocess.Popen(console, env=cluster.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+        assert client.stdout.readline() == b"up\n"
+        assert not cluster.running("store/db")
+        done = run(cluster, *write)
+        assert b"Read-only file system" in done.stderr and b"another container" in done.stderr
+
+        assert cluster.api("POST", "/api/v1/services/db/start?project=store").status in (200, 202)
+        orca.wait_for(lambda: cluster.instances("db"))
+        time.sleep(3)
+        assert not cluster.running("store/db")
+
+    assert client.returncode == 0
+    orca.wait_for(lambda: cluster.running("store/db"), 30)
+
+
+@pytest.mark.long
+def test_only_a_deployer_of_the_project_runs_and_attaches(cluster):
+    task = cluster.api("POST", "/api/v1/services/web/run?project=shop", {"command": ["id"]}).json()["name"]
+    for name, scope, status in (("viewer", ("--role", "viewer"), 403), ("other", ("--role", "deployer", "--project", "other"), 404)):
+        token = cluster.ctl("token", "create", "--name", name, *scope).stdout.strip()
+        assert cluster.api("POST", "/api/v1/services/web/run?project=shop", {"command": ["id"]}, token).status == status
+        assert cluster.api("GET", f"/api/v1/jobs/{task}/attach?project=shop", token=token).status == status
+
+    assert not is_running(cluster)
+    cluster.ctl("job", "rm", f"shop/{task}", "--yes")
+
+
+@pytest.mark.long
+def test_a_process_has_the_settings_that_it_inherits(cluster):
+    cluster.deploy("shop", SHOP + '[[service]]\nname = "worker"\ninherit = "web"\nreplicas = 0\nenv.QUEUE = "mail"\n', "shop/worker")
+    done = run(cluster, "shop/worker", "--", "sh", "-c", "echo $MODE $KEY $QUEUE")
+    assert done.stdout == b"production hunter2-hunter2 mail\n", done.stderr
