@@ -180,6 +180,8 @@ static Model__ServiceSpec *derive_spec(const struct source *source, const struct
   AUTO_PB Model__ServiceSpec *flat = spec_flattened(source->revision->spec);
   Model__ServiceSpec *spec = spec_as_job(flat);
   api_set_text(&spec->name, request->overrides->name);
+  spec->has_replicas_mode = false; /* has no key of its own, so spec_as_job() keeps it */
+  spec->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
   isolate(spec);
   override_command(spec, request->overrides);
   override_resources(spec, request->overrides->resources);

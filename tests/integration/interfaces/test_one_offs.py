@@ -250,3 +250,23 @@ def test_a_process_has_the_settings_that_it_inherits(cluster):
     cluster.deploy("shop", SHOP + '[[service]]\nname = "worker"\ninherit = "web"\nreplicas = 0\nenv.QUEUE = "mail"\n', "shop/worker")
     done = run(cluster, "shop/worker", "--", "sh", "-c", "echo $MODE $KEY $QUEUE")
     assert done.stdout == b"production hunter2-hunter2 mail\n", done.stderr
+
+
+@pytest.mark.long
+def test_the_container_runs_on_the_node_with_the_data(cluster):
+    def service(name, more):
+        return f'[[service]]\nname = "{name}"\nimage = "{IMAGE}"\npull = "never"\ncommand = ["sleep", "1000"]\nstop_grace = "1s"\ndeploy.min_ready = "0s"\n{more}\n'
+
+    cluster.join("n2")
+    cluster.deploy("far", service("files", 'placement.node = "n2"\nvolumes = [{ source = "files", target = "/data" }]')
+                   + service("each", 'replicas = "per-node"\nvolumes = [{ source = "each", target = "/data" }]'), "-p", "far")
+    cluster.ctl("exec", "far/files", "--", "sh", "-c", "echo stored >/data/file")
+
+    assert run(cluster, "far/files", "-i", "--", "cat", "/data/file", "-", input=b"piped\n").stdout == b"stored\npiped\n"
+    assert b"does not have the data" in run(cluster, "far/files", "--node", "n1", "--", "id").stderr
+    assert b"select one with --node" in run(cluster, "far/each", "--", "id").stderr
+
+    done = run(cluster, "far/each", "--node", "n2", "--", "sh", "-c", "echo second >/data/file")
+    assert done.returncode == 0, done.stderr
+    found = {one["Config"]["Labels"]["orca.node"]: orca.docker("exec", one["Id"], "sh", "-c", "cat /data/file || :").strip() for one in cluster.running("far/each")}
+    assert found == {"n1": "", "n2": "second"}

@@ -93,6 +93,23 @@ static void it_has_the_settings_but_attracts_no_traffic(void **state) {
   assert_true(spec->job->has_reschedule && !spec->job->reschedule);
 }
 
+static void settings_that_jobs_lack_do_not_prevent_it(void **state) {
+  static const char *const services[] = {
+      WEB("\"image\":\"x:1\",\"replicas\":\"per-node\""),
+      WEB("\"image\":\"x:1\",\"replicas\":\"auto\",\"scale\":{\"max\":3,\"cpu_percent\":70},\"resources\":{\"cpu\":1,\"memory\":\"1Gi\"}"),
+      WEB("\"image\":\"x:1\",\"identity\":true"),
+      WEB("\"image\":\"x:1\",\"restart\":\"on-failure\",\"on_partition\":\"stop\""),
+      WEB("\"image\":\"x:1\",\"port\":80,\"node_port\":7000,\"domains\":[\"a.test\",\"b.test\"],\"routes\":[\"/a/*\"]"),
+      WEB("\"image\":\"x:1\",\"networks\":[\"front\",\"back\"],\"internal\":true"),
+      WEB("\"image\":\"x:1\",\"resources\":{\"memory\":\"1Gi\",\"memory_request\":\"512Mi\",\"cpu\":2,\"cpu_request\":1}"),
+      WEB("\"image\":\"x:1\",\"keep_image_volumes\":true,\"shm_size\":\"1Gi\""),
+  };
+  for (size_t i = 0; i < sizeof services / sizeof *services; i++) {
+    deploy(*state, services[i]);
+    assert_false(created(*state, "{\"memory\":\"64Mi\",\"cpu\":0.1}")->spec->has_replicas_mode);
+  }
+}
+
 static void overrides_are_literal_text(void **state) {
   struct world *w = *state;
   deploy(w, WEB("\"image\":\"x:1\",\"command\":[\"serve\"],\"env\":{\"A\":\"1\",\"B\":\"2\"}"));
@@ -222,6 +239,7 @@ int main(void) {
       TEST(it_has_the_settings_but_attracts_no_traffic),    TEST(overrides_are_literal_text),   TEST(invalid_requests_are_refused),
       TEST(it_runs_the_image_of_the_last_working_revision), TEST(a_database_has_one_writer),    TEST(volumes_of_members_are_refused),
       TEST(a_finished_task_does_not_use_volumes),           TEST(tasks_expire_unless_they_run), TEST(a_client_waits_until_the_node_has_the_instance),
+      TEST(settings_that_jobs_lack_do_not_prevent_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
