@@ -1,5 +1,6 @@
 """Attaching a database sets one variable, which later deploys keep."""
 import pytest
+from databases.engines import Database
 from orca import APP, Cluster
 
 
@@ -74,3 +75,24 @@ def test_db_create_writes_the_variable_into_the_file(cluster):
     for target, cause in (("shop/web", "already has the variable DATABASE_URL"), ("shop/none", "does not define none")):
         assert cause in c.ctl("-C", str(c.infra), "db", "create", "mysql", "second", "--attach", target, check=False).stderr
     assert file.read_text() == written
+
+
+CLIENTS = {
+    "postgres": ('psql "$DATABASE_URL" -Atc "select 6 * 7"', "42\n"),
+    # Unlike client libraries, redis-cli sends an empty user name as it is.
+    "redis": ('redis-cli -u "redis://default${REDIS_URL#redis://}" incr visits', "1\n"),
+}
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("engine", CLIENTS)
+def test_a_client_logs_in_with_the_url(cluster, engine):
+    db = Database(cluster, engine)
+    cluster.deploy("shop", db.service() + f'[[service]]\nname = "web"\nimage = "{db.image}"\nreplicas = 0\n')
+    db.wait()
+    cluster.ctl("db", "attach", db.id, "web")
+
+    script, expected = CLIENTS[engine]
+    done = cluster.ctl("run", "--service", "shop/web", "--entrypoint", "sh", "--", "-c", script)
+    assert done.stdout == expected, done.stderr
