@@ -15,15 +15,15 @@ FASTAPI = "from fastapi import FastAPI\napp = FastAPI()\n@app.get('/')\ndef inde
 GO_SERVER = """package main
 
 import (
-	"net/http"
-	"os"
+    "net/http"
+    "os"
 
-	"github.com/google/uuid"
+    "github.com/google/uuid"
 )
 
 func main() {
-	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("Go works " + uuid.NewString())) })
-	panic(http.ListenAndServe(":"+os.Getenv("PORT"), nil))
+    http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("Go works " + uuid.NewString())) })
+    panic(http.ListenAndServe(":"+os.Getenv("PORT"), nil))
 }
 """
 EXPRESS = "npx --yes express-generator --no-view . && "

@@ -80,7 +80,7 @@ static void copies_of_every_key_are_valid(void **state) {
     Model__ServiceSpec *spec = set.services[i];
     if (spec->job || spec->identity)
       continue;
-    if (spec->build)
+    if (spec->build || spec->inherit) /* as in a stored revision */
       api_set_text(&spec->image, "built:1");
 
     char limitation[SANDBOX_LIMITATION_MAX] = "";
