@@ -173,6 +173,9 @@ VERBS = [
     ("member", "replace", "web", "1", "-y"), ("web",), ("whoami",), ("logout", "--context", "nothing"), ("open",), ("open", "web"), ("shell", "nothing"), ("db", "list"), ("down", "-p", "nothing"),
     ("volume", "rm", "p/x", "-y"), ("volume", "move", "x", "n1"), ("cp", "web:/app", "x.app"), ("port-forward", "nothing", "0:80"),
     ("registry", "login", "r.test", "-u", "a", "--no-verify"), ("registry", "list"), ("registry", "logout", "r.test"),
+    ("registry", "import", "r.test"), ("commands",), ("launch", "--dry-run"), ("db", "attach", "web", "once"), ("run", "--service", "web", "--", "/app", "--exit", "0"),
+    ("repo", "inspect", "https://127.0.0.1:1/a.git", "-p", "shop"), ("repo", "connect", "https://127.0.0.1:1/a.git", "-p", "shop"), ("repo", "status"),
+    ("repo", "sync", "-p", "shop"), ("repo", "statuses", "-p", "shop"), ("repo", "disconnect", "-p", "shop"),
     ("image", "push", "orca-test/app:dev", "-p", "shop"), ("image", "list"), ("image", "rm", "web:1", "-p", "shop"),
     ("keys", "show"), ("keys", "rotate-ca", "-y"), ("keys", "rotate", "--root", "nothing"), ("keys", "fetch", "--root", "nothing"), ("context", "trust", "\x1b[2Jx"),
 ]

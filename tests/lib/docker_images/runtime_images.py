@@ -18,6 +18,7 @@ CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 CA_VARIABLES = ("SSL_CERT_FILE", "PIP_CERT", "REQUESTS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")
 REGISTRY_VARIABLES = ("PIP_INDEX_URL", "UV_DEFAULT_INDEX", "NPM_CONFIG_REGISTRY", "YARN_NPM_REGISTRY_SERVER", "GOPROXY", "GOSUMDB", "GOFLAGS",
                       "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
+SERVER_PACKAGES: dict[str, list[str]] = {"nginx": ["nginx"], "debian": []}
 SLIM = ("ca-certificates", "passwd", "netbase")
 FULL = (*SLIM, "gcc", "g++", "make", "git", "libc6-dev", "libpq-dev")
 CONDA_PACKAGES = {"node": ["nodejs={}"], "python": ["python={}", "pip"], "golang": ["go-nocgo={}"]}
@@ -61,7 +62,7 @@ def _stand_in(image: str) -> str:
         return tag
 
     with tempfile.TemporaryDirectory() as context:
-        _build(tag, pathlib.Path(context), debian_image(*SLIM, *{"nginx": ["nginx"], "debian": []}[name]), [])
+        _build(tag, pathlib.Path(context), debian_image(*SLIM, *SERVER_PACKAGES[name]), [])
     return tag
 
 
