@@ -2,6 +2,7 @@
 another version of orca."""
 import contextlib
 import json
+import subprocess
 import time
 
 import pytest
@@ -61,6 +62,17 @@ def versions(node):
     return {n["name"]: n["packages"] for n in json.loads(node.sh("orcactl nodes -o json"))["nodes"]}
 
 
+def update(masters):
+    """Returns the command's output. A timeout says where each node is stuck."""
+    try:
+        return masters.n1.sh("orcactl update 2>&1", timeout=120)
+    except subprocess.TimeoutExpired as timeout:
+        for n in masters.all:
+            print(n.name, n.sh("journalctl -o short-precise --since -150s -u 'orca-*' | tail -n 150"))
+        states = [n.sh("cat /var/lib/orca/update/status", check=False).split() for n in masters.all]
+        raise AssertionError(f"the update timed out: {states}, after {timeout.stdout}") from None
+
+
 def test_an_update_fails_no_request(masters):
     old, new = version_of(DEBS), version_of(NEWER)
     assert old != new
@@ -71,7 +83,7 @@ def test_an_update_fails_no_request(masters):
             repo.add_to(n)
         assert set(versions(masters.n1).values()) == {old}
         loads = [stack.enter_context(Load(n, 4, "shop.test", pause_ms=20)) for n in masters.all]
-        said = masters.n1.sh("orcactl update 2>&1", timeout=120)
+        said = update(masters)
         stack.pop_all().close()
     assert sorted(said.splitlines()) == sorted([f"All nodes are running version {new}.", *(f"{n.name}: {what}" for n in masters.all for what in ("installing", "running the new version"))])
     assert versions(masters.n1) == {"n1": new, "n2": new, "n3": new}
