@@ -13,11 +13,15 @@ ACTIVITY_SECONDS = 300
 def wrong_sites(company: Company) -> list[str]:
     """Asks every server often enough to reach every replica."""
     state, violations = company.state, []
-    shop = {"release": state.releases["web"], "key": state.api_key, "greeting": state.greeting}
+    shop = {"release": state.release, "key": state.api_key, "greeting": state.greeting}
     for server in state.dns * 4:
         violations += checks.wrong_identity("shop/web", shop, fetch(server, "shop.test", "/"))
         violations += checks.wrong_identity("blog/web", {"theme": state.theme}, fetch(server, "blog.test", "/"))
     return sorted(set(violations))
+
+
+def wrong_help_site(company: Company, version: str) -> list[str]:
+    return checks.wrong_identity("help", {"web": version, "worker": version}, fetch(company.state.dns[0], "help.test", "/"))
 
 
 def _wrong_background_work(company: Company, since: float) -> list[str]:
@@ -27,7 +31,7 @@ def _wrong_background_work(company: Company, since: float) -> list[str]:
         seen = activity.get(process, {"at": 0})
         if seen["at"] < since:
             violations.append(f"shop/{process} has done no work since {checks.clock(since)}")
-        violations += checks.wrong_identity(f"shop/{process}", {"release": state.releases[process], "key": state.api_key}, seen)
+        violations += checks.wrong_identity(f"shop/{process}", {"release": state.release, "key": state.api_key}, seen)
     return violations
 
 
@@ -68,6 +72,7 @@ def audit(company: Company, clients: Clients) -> str:
     eventually("clients succeed once status is healthy", checks.DETECTION_SECONDS, lambda: _unserved(company, healthy))
     checks.require("the expected release serves", wrong_sites(company))
     eventually("the worker and the cron job run", ACTIVITY_SECONDS, lambda: _wrong_background_work(company, began))
+    eventually("the help site runs its latest commit", ACTIVITY_SECONDS, lambda: wrong_help_site(company, state.help_version))
 
     clients.drain()
     lost = {stream.name: _check_data(company, stream) for stream in STATEFUL}

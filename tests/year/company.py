@@ -20,7 +20,6 @@ from year.ledger import STATEFUL, Ledger, Window
 from year.office import Office
 from year.server import Server
 
-PROCESSES = ("web", "worker", "report")
 WEBHOOK_SECRET = "the-secret-of-the-git-host"
 
 
@@ -33,7 +32,8 @@ class State:
     ledger: Ledger = dataclasses.field(default_factory=Ledger)
     counters: dict[str, int] = dataclasses.field(default_factory=dict)
 
-    releases: dict[str, str] = dataclasses.field(default_factory=dict)  # by process
+    release: str = ""  # of all the shop's processes
+    help_version: str = ""  # the help site's release and commit
     api_key: str = ""
     greeting: str = ""
     theme: str = ""
@@ -46,7 +46,7 @@ class State:
     backed_up: dict[str, float] = dataclasses.field(default_factory=dict)  # by service: when its latest backup was requested
 
     def note_changes(self) -> None:
-        values, now = repr((self.releases, self.api_key, self.greeting, self.theme)), time.time()
+        values, now = repr((self.release, self.api_key, self.greeting, self.theme)), time.time()
         if values != self.audited:
             self.changes.append(Window(self.audited_at, now))
         self.audited, self.audited_at = values, now
@@ -125,18 +125,23 @@ class Company:
         node = self.office.query(f"orcactl volume inspect {volume}")["node"]
         return next(server for server in self.state.servers if server.name == node)
 
-    def commit(self, prefix: str = "release-", branch: str = "main") -> str:
-        """Pushes a commit of the shop, and returns the name that its processes report."""
-        checkout, release = self.office.directory / "shop", self.state.next_name(prefix)
+    def commit(self, prefix: str = "release-", branch: str = "main", project: str = "shop") -> str:
+        """Pushes a commit, and returns the name that its processes report."""
+        checkout, release = self.office.directory / project, self.state.next_name(prefix)
         (checkout / "release").write_text(release)
         git("add", "--all", cwd=checkout)
         git("commit", "--quiet", "-m", release, cwd=checkout)
         git("push", "--quiet", "--force", "origin", f"HEAD:refs/heads/{branch}", cwd=checkout)
         return release
 
-    def deliver_webhook(self, server: Server) -> None:
-        commit = git("rev-parse", "HEAD", cwd=self.office.directory / "shop")
-        body = json.dumps({"repo": "acme/shop", "ref": "refs/heads/main", "sha": commit, "run": secrets.token_hex(4)})
+    def head(self, project: str) -> str:
+        return str(git("rev-parse", "HEAD", cwd=self.office.directory / project))
+
+    def commit_help(self) -> None:
+        self.state.help_version = f"{self.commit(project='help')} {self.head('help')}"
+
+    def deliver_webhook(self, server: Server, project: str = "shop") -> None:
+        body = json.dumps({"repo": f"acme/{project}", "ref": "refs/heads/main", "sha": self.head(project), "run": secrets.token_hex(4)})
         signature = hmac.new(WEBHOOK_SECRET.encode(), body.encode(), hashlib.sha256).hexdigest()
         self.office.request(server, "POST", "webhooks/generic", {"X-Hub-Signature-256": f"sha256={signature}"}, body)
 

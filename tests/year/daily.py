@@ -1,11 +1,12 @@
 """Planned work. It loses no data, and fails no request unless a step allows that for a service with a volume."""
+import json
 import random
 import re
 
 from year import advice, checks
-from year.audit import wrong_sites
+from year.audit import wrong_help_site, wrong_sites
 from year.clients import fetch
-from year.company import PROCESSES, Company, eventually
+from year.company import Company, eventually
 from year.ledger import ORDERS, PAGES, POSTS, STATEFUL, UPLOADS, with_dependents
 from year.server import Server
 from year.steps import step
@@ -18,7 +19,7 @@ SWITCHOVER_SECONDS = 10  # docs/services/databases.md: "a few seconds"
 def _await_rollouts(company: Company) -> None:
     def unfinished() -> list[str]:
         worker = fetch(company.state.dns[0], "shop.test", "/activity")["worker"]
-        return wrong_sites(company) + checks.wrong_identity("shop/worker", {"release": company.state.releases["worker"]}, worker)
+        return wrong_sites(company) + checks.wrong_identity("shop/worker", {"release": company.state.release}, worker)
 
     eventually("the expected release serves", BUILD_SECONDS, unfinished)
     eventually("rollouts finish", BUILD_SECONDS, lambda: re.findall(r".*\bdeploying\b.*", company.office.attempt("orcactl status", quiet=True).text))
@@ -26,10 +27,8 @@ def _await_rollouts(company: Company) -> None:
 
 @step(frequent=True)
 def push(company: Company, chance: random.Random) -> None:
-    release = company.commit()
+    company.state.release = company.commit()
     company.deliver_webhook(chance.choice(company.state.servers))
-    company.run("orcactl build shop/report")  # a job cannot have a webhook
-    company.state.releases = dict.fromkeys(PROCESSES, release)
     _await_rollouts(company)
 
 
@@ -43,15 +42,57 @@ def broken_push(company: Company, chance: random.Random) -> None:
 
 @step(frequent=True)
 def rollback(company: Company, chance: random.Random) -> None:
-    if len(set(company.state.releases.values())) > 1:
-        push(company, chance)
-
-    previous = company.state.releases["web"]
+    previous = company.state.release
     push(company, chance)
-    for process in chance.sample(["web", "worker"], 2):
-        company.run(f"orcactl rollback shop/{process} --wait")
-        company.state.releases[process] = previous
+    company.run("orcactl rollback shop/web --wait")
+    company.state.release = previous
     checks.require("a finished rollback serves", wrong_sites(company))
+
+
+@step(frequent=True)
+def repository_push(company: Company, chance: random.Random) -> None:
+    state = company.state
+    previous = state.help_version
+    company.commit_help()
+    company.deliver_webhook(chance.choice(state.servers), "help")
+
+    def unfinished() -> list[str]:
+        return checks.wrong_identity("the repository", {"commit": company.head("help"), "state": "deployed"}, company.office.query("orcactl repo status -p help"))
+
+    eventually("the push is deployed", BUILD_SECONDS, unfinished)
+    eventually("all processes run the push", RESTART_SECONDS, lambda: wrong_help_site(company, state.help_version))
+
+    company.run("orcactl rollback help/web --wait")
+    eventually("all processes are rolled back", RESTART_SECONDS, lambda: wrong_help_site(company, previous))
+    company.run("orcactl repo sync -p help")
+
+
+@step()
+def console(company: Company, chance: random.Random) -> None:
+    code = chance.randrange(2, 100)
+    script = f"import json, shop; shop.sql('select 1'); print(json.dumps(shop.IDENTITY)); exit({code})"
+    result = company.office.attempt(f"orcactl run --service {chance.choice(['shop/web', 'shop/worker', 'shop/report'])} -i -- python3 -", stdin=script)
+    checks.require("the console returns the command's exit code", [] if result.code == code else [f"{result.code} instead of {code}: {result.text}"])
+
+    seen = json.loads(result.text[result.text.index("{"):])
+    checks.require("the console is like its service", checks.wrong_identity("the console", {"release": company.state.release, "key": company.state.api_key}, seen))
+
+
+@step()
+def command_file(company: Company, chance: random.Random) -> None:
+    def instances() -> set[str]:
+        return {instance["id"] for instance in company.office.query("orcactl inspect shop/web")["instances"] if instance["ready"]}
+
+    with open(company.office.directory / "infra/commands.toml", "a", encoding="utf-8") as file:
+        print(f'[[command]]\nid = "{company.state.next_name("restart-")}"\nrestart = "shop/web"', file=file)
+
+    before = instances()
+    company.run("orcactl deploy")
+    after = instances()
+    checks.require("the entry replaces all instances", sorted(before & after))
+
+    company.run("orcactl deploy")
+    checks.require("the entry runs once", sorted(after ^ instances()))
 
 
 @step(frequent=True)

@@ -9,7 +9,7 @@ from docker_images.engine_images import engine_image
 from orca import wait_for
 from servers.git_host import git
 from year import images
-from year.company import PROCESSES, WEBHOOK_SECRET, Company
+from year.company import WEBHOOK_SECRET, Company
 
 APPS = pathlib.Path(__file__).with_name("apps")
 POSTGRES_UID = 999
@@ -50,12 +50,21 @@ def _create_cluster(company: Company) -> None:
     state.recovery_key = re.findall(r"^\w+-\w+$", company.run("orcactl backup key"), re.M)[0]
 
 
+def _create_repository(company: Company, project: str) -> str:
+    repository, checkout = str(company.office.git.create(f"acme/{project}")), company.office.directory / project
+    git("clone", "--quiet", repository, str(checkout))
+    shutil.copytree(APPS / project, checkout, dirs_exist_ok=True)
+    return repository
+
+
+def _add_webhook(company: Company, project: str) -> None:
+    company.run(f"orcactl webhooks add --repo acme/{project} -p {project} --branch main --secret-stdin", stdin=WEBHOOK_SECRET)
+
+
 def _deploy_shop_and_wiki(company: Company) -> None:
     state, office = company.state, company.office
-    repository = office.git.create("acme/shop")
-    git("clone", "--quiet", repository, str(office.directory / "shop"))
-    shutil.copytree(APPS / "shop", office.directory / "shop", dirs_exist_ok=True)
-    state.releases = dict.fromkeys(PROCESSES, company.commit())
+    repository = _create_repository(company, "shop")
+    state.release = company.commit()
 
     services = office.directory / "infra/services"
     shutil.copytree(APPS / "infra/services", services)
@@ -63,15 +72,20 @@ def _deploy_shop_and_wiki(company: Company) -> None:
     shop = services / "shop/service.toml"
     shop.write_text(shop.read_text().replace("@REPOSITORY@", repository))
 
-    company.run("orcactl db create postgres db -p shop --replicas 3 --archive /mnt/archive")
+    company.run("orcactl db create postgres db -p shop --replicas 3 --archive /mnt/archive --attach web")
     company.run("orcactl secrets import -f infra/services/shop/.env -p shop")
     (services / "shop/.env").unlink()
     state.api_key = state.next_name("key-")
     company.set_api_key()
     company.run("orcactl deploy")
+    _add_webhook(company, "shop")
 
-    for service in ("web", "worker"):
-        company.run(f"orcactl webhooks add --repo acme/shop --service shop/{service} --branch main --secret-stdin", stdin=WEBHOOK_SECRET)
+
+def _deploy_help(company: Company) -> None:
+    repository = _create_repository(company, "help")
+    company.commit_help()
+    company.run(f"orcactl repo connect {repository} --domain help.test")
+    _add_webhook(company, "help")
 
 
 def _deploy_blog(company: Company) -> None:
@@ -90,4 +104,5 @@ def found(company: Company) -> None:
     _create_cluster(company)
     _deploy_shop_and_wiki(company)
     _deploy_blog(company)
+    _deploy_help(company)
     company.back_up()

@@ -4,6 +4,7 @@ import os
 import pathlib
 import sys
 import time
+import urllib.parse
 from typing import Any
 
 from django.conf import settings
@@ -12,8 +13,9 @@ from django.db import Error, connection
 from django.http import JsonResponse
 from django.urls import path
 
-DATABASE = {"ENGINE": "django.db.backends.postgresql", "HOST": "db", "NAME": "postgres", "USER": "postgres", "PASSWORD": os.environ["DB_PASSWORD"],
-            "OPTIONS": {"connect_timeout": 5}}
+URL = urllib.parse.urlsplit(os.environ["DATABASE_URL"])
+DATABASE = {"ENGINE": "django.db.backends.postgresql", "HOST": URL.hostname, "NAME": URL.path[1:], "USER": URL.username,
+            "PASSWORD": urllib.parse.unquote(URL.password or ""), "OPTIONS": {"connect_timeout": 5}}
 IDENTITY = {"release": pathlib.Path("release").read_text(), "key": os.environ["API_KEY"], "greeting": os.environ.get("GREETING", "")}
 
 settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="test", TIME_ZONE=None, DATABASES={"default": DATABASE},

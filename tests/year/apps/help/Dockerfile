@@ -1,0 +1,4 @@
+FROM orca-test/year-python:1
+COPY . /app
+WORKDIR /app
+USER www-data
