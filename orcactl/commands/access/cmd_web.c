@@ -11,7 +11,7 @@
 json_t *web_link(struct ctl *ctl, struct err *err) {
   json_t *reply = NULL;
   if (api_call(ctl, "POST", "/api/v1/session/link", NULL, &reply, err) < 0) {
-    if (err->code == ERR_NOT_FOUND)
+    if (err->code == ERR_NOT_FOUND && *ctl->context.url) /* a missing context has the same code */
       err_set(err, ERR_UNSUPPORTED, "the master's version does not support login links: open %.200s/ and log in with a token", ctl->context.url);
     return NULL;
   }
