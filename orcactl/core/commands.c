@@ -724,6 +724,8 @@ const struct ctl_command ctl_commands[] = {
    "orcactl setup root@a.example.com root@b.example.com root@c.example.com --domain example.com --email ops@example.com",
    {{"domain", 0, "DOMAIN", "cluster domain; `*.DOMAIN` must resolve to the servers"},
     {"email", 0, "ADDRESS", "contact address for the certificate authority"},
+    {"acme-directory", 0, "URL", "directory URL of another ACME certificate authority (default: Let's Encrypt)"},
+    {"no-acme", 0, NULL, "order no certificates, and serve the example over HTTP; replaces --email"},
     {"network", 0, "CIDR", "IP range for cluster traffic, or `public` for the SSH addresses (default: a private network shared by all servers, if any)"},
     {"packages", 0, "SOURCE", "repository URL, URL/install-CHANNEL.sh or directory (default: this machine's package source)"},
     {"local", 0, NULL, "set up this server instead of using SSH"},

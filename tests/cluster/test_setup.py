@@ -52,3 +52,16 @@ def test_bare_servers_become_a_cluster(servers, tmp_path):
         assert again.returncode == 0 and again.stdout.count("already in the cluster") == 2, again.stdout + again.stderr
         masters = own.sh("orcactl master list").stdout
         assert masters.count("voter") == 2 and masters.count("leader") == 1
+
+
+def test_setup_without_a_certificate_authority(tmp_path):
+    with SystemdNode("s1") as server:
+        server.load()
+        server.sh(f"printf 'FROM {APP}\\nENV PORT=80\\n' | docker build -qt nginx:alpine -")
+        own, setup = Workstation(tmp_path, [server]), f"orcactl setup root@{server.address} --domain example.test --packages {DEBS}"
+        for options, error in (("--no-acme --email ops@example.test", "cannot be combined"), ("--email ops@example.test --acme-directory ca", "expected a URL")):
+            assert error in own.sh(f"{setup} {options}", check=False).stderr
+
+        assert "The cluster is ready" in own.sh(f"{setup} --no-acme", timeout=200).stdout
+        assert "example.test" not in (tmp_path / "infra/cluster.toml").read_text()
+        server.sh("curl -fsS -H 'Host: hello.example.test' http://127.0.0.1/healthz")

@@ -40,18 +40,39 @@ static bool is_email(const char *text) {
          strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@.+_-") == strlen(text);
 }
 
+/* Accepts only characters that need no escape in a TOML string. */
+static bool is_https_url(const char *text) {
+  return strncmp(text, "https://", 8) == 0 && text[8] &&
+         strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/[].~%+_-") == strlen(text);
+}
+
+static int check_acme_options(struct ctl *ctl) {
+  const char *email = ctl_value(ctl, "email"), *directory = ctl_value(ctl, "acme-directory");
+  if (ctl_flag(ctl, "no-acme"))
+    return email || directory ? ctl_usage(ctl, "--no-acme cannot be combined with --email or --acme-directory") : CTL_OK;
+
+  if (!is_email(email))
+    return ctl_usage(ctl, "--email %s: expected an address such as ops@example.com", email);
+  if (directory && !is_https_url(directory))
+    return ctl_usage(ctl, "--acme-directory %s: expected a URL such as https://ca.example.com/acme/directory", directory);
+  return CTL_OK;
+}
+
 static int check_arguments(struct ctl *ctl) {
-  const char *domain = ctl_value(ctl, "domain"), *email = ctl_value(ctl, "email");
+  const char *domain = ctl_value(ctl, "domain");
   if (!ctl->argc)
     return ctl_usage(ctl, "specify the servers as USER@HOST, or use --local to set up this server");
   if (ctl_value(ctl, "public-address"))
     return ctl_usage(ctl, "--public-address requires --local");
-  if (!domain || !email)
+  if (!domain || !(ctl_value(ctl, "email") || ctl_flag(ctl, "no-acme")))
     return ctl_usage(ctl, "--domain and --email are required");
   if (spec_check_host(domain) || *domain == '*' || !strchr(domain, '.'))
     return ctl_usage(ctl, "--domain %s: expected a domain such as example.com", domain);
-  if (!is_email(email))
-    return ctl_usage(ctl, "--email %s: expected an address such as ops@example.com", email);
+
+  int code = check_acme_options(ctl);
+  if (code != CTL_OK)
+    return code;
+
   if ((size_t)ctl->argc > CLUSTER_SERVERS_MAX)
     return ctl_usage(ctl, "a cluster can have at most %u nodes", CLUSTER_SERVERS_MAX);
   for (int i = 0; i < ctl->argc; i++) {
@@ -317,6 +338,19 @@ static int print_network(struct ctl *ctl, struct buf *to, struct err *err) {
   return 0;
 }
 
+/* Without certificates the cluster gets no domain, so that its login is not published over plain HTTP. */
+static void print_cluster(const struct ctl *ctl, struct buf *to) {
+  const char *domain = ctl_value(ctl, "domain"), *directory = ctl_value(ctl, "acme-directory");
+  buf_printf(to, "[cluster]\nname = \"production\"\n");
+  if (ctl_flag(ctl, "no-acme"))
+    return;
+
+  buf_printf(to, "domain = \"%s\"                 # API and web UI: https://orca.%s/\n", domain, domain);
+  buf_printf(to, "\n[acme]\nemail = \"%s\"\n", ctl_value(ctl, "email"));
+  if (directory)
+    buf_printf(to, "directory = \"%s\"\n", directory);
+}
+
 static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
   char text[2048], path[PATH_MAX];
   const char *domain = ctl_value(ctl, "domain");
@@ -337,9 +371,7 @@ static int write_infra(struct ctl *ctl, const char *dir, struct err *err) {
   if (write_file(dir, "services/hello/service.toml", text, err) < 0)
     return -1;
   struct buf settings = BUF_INIT(65536);
-  buf_printf(&settings,
-             "[cluster]\nname = \"production\"\ndomain = \"%s\"                 # API and web UI: https://orca.%s/\n\n[acme]\nemail = \"%s\"\n",
-             domain, domain, ctl_value(ctl, "email"));
+  print_cluster(ctl, &settings);
   int rc = print_network(ctl, &settings, err);
   if (rc == 0) /* last: with it, nothing is written again */
     rc = write_file(dir, "cluster.toml", buf_str(&settings), err);
@@ -456,7 +488,9 @@ static int set_up(struct ctl *ctl, struct server *servers) {
     code = add_server(ctl, &servers[i], ctl->argc > 2 && cluster_plan_is_master((size_t)i, (size_t)ctl->argc));
   if (code != CTL_OK)
     return code;
-  if (write_infra(ctl, infra_dir(ctl), &err) < 0 || deploy(ctl, infra_dir(ctl), &err) < 0 || wait_for_certificates(ctl, &err) < 0)
+  if (write_infra(ctl, infra_dir(ctl), &err) < 0 || deploy(ctl, infra_dir(ctl), &err) < 0)
+    return ctl_fail(ctl, &err);
+  if (!ctl_flag(ctl, "no-acme") && wait_for_certificates(ctl, &err) < 0)
     return ctl_fail(ctl, &err);
 
   if (ctl->output != CTL_JSON) {

@@ -27,7 +27,8 @@
 
 static int check_arguments(struct ctl *ctl) {
   const char *public_address = ctl_value(ctl, "public-address");
-  if (ctl->argc || ctl_value(ctl, "domain") || ctl_value(ctl, "email") || ctl_value(ctl, "packages") || ctl->context_name)
+  if (ctl->argc || ctl_value(ctl, "domain") || ctl_value(ctl, "email") || ctl_value(ctl, "acme-directory") || ctl_flag(ctl, "no-acme") ||
+      ctl_value(ctl, "packages") || ctl->context_name)
     return ctl_usage(ctl, "--local can only be combined with --public-address and --network");
   if (public_address && !socket_address_is_for_others(public_address))
     return ctl_usage(ctl, "--public-address %s: expected an IP address that other machines can reach", public_address);
