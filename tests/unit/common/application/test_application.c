@@ -16,7 +16,7 @@
 #include "common/memory_source.h"
 
 #define LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
-#define SERVER "{\"scripts\": {\"start\": \"node app.js\"}"
+#define SERVER(more) ("{\"scripts\": {\"start\": \"node app.js\"}" more "}")
 #define MANAGE "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')\n"
 
 /* files: pairs of a path and its text. */
@@ -84,22 +84,22 @@ static void test_supported_languages(void **state) {
   assert_true(is_supported(true, LIST("package.json", "", "Gemfile", "")));
   assert_false(is_supported(false, LIST("manage.py", "", "Pipfile", "")));
 
-  expect(LIST("package.json", SERVER "}", "requirements.txt", "pre-commit"), LIST("FROM node"));
-  expect(LIST("package.json", SERVER "}", "requirements.txt", "", "main.py", ""), LIST("FROM python", "package.json is not built"));
+  expect(LIST("package.json", SERVER(""), "requirements.txt", "pre-commit"), LIST("FROM node"));
+  expect(LIST("package.json", SERVER(""), "requirements.txt", "", "main.py", ""), LIST("FROM python", "package.json is not built"));
 }
 
 static void test_node(void **state) {
   (void)state;
-  expect(LIST("package.json", SERVER "}", "package-lock.json", "{}"),
+  expect(LIST("package.json", SERVER(""), "package-lock.json", "{}"),
          LIST("FROM node:24-slim", "USER node", "package.json package-lock.json ./", "npm ci", "COPY --chown=node:node . .", "PORT=3000",
               "CMD [\"/bin/sh\", \"-c\", \"exec node app.js\"]", "!{{"));
-  expect(LIST("package.json", SERVER ", \"engines\": {\"node\": \"20.x\"}}"), LIST("FROM node:20-slim", "npm install --include=dev"));
-  expect(LIST("package.json", SERVER ", \"engines\": {\"node\": \"20.x\"}}", ".nvmrc", "v22.1.0\r\n"), LIST("FROM node:22.1.0-slim"));
-  expect(LIST("package.json", SERVER "}", "pnpm-lock.yaml", "lockfileVersion: '6.0'"), LIST("'pnpm@8'", "--frozen-lockfile"));
-  expect(LIST("package.json", SERVER ", \"packageManager\": \"yarn@4.5.1+sha512.ab\"}", "yarn.lock", "x"),
+  expect(LIST("package.json", SERVER(", \"engines\": {\"node\": \"20.x\"}")), LIST("FROM node:20-slim", "npm install --include=dev"));
+  expect(LIST("package.json", SERVER(", \"engines\": {\"node\": \"20.x\"}"), ".nvmrc", "v22.1.0\r\n"), LIST("FROM node:22.1.0-slim"));
+  expect(LIST("package.json", SERVER(""), "pnpm-lock.yaml", "lockfileVersion: '6.0'"), LIST("'pnpm@8'", "--frozen-lockfile"));
+  expect(LIST("package.json", SERVER(", \"packageManager\": \"yarn@4.5.1+sha512.ab\""), "yarn.lock", "x"),
          LIST("'@yarnpkg/cli-dist@4.5.1'", "node-modules", "--immutable"));
-  expect(LIST("package.json", SERVER "}", "yarn.lock", "node-gyp@^9:"), LIST("FROM node:24 ", "'yarn@1'", "--frozen-lockfile"));
-  expect(LIST("package.json", SERVER ", \"workspaces\": [\"a\"]}"), LIST("COPY --chown=node:node . .", "npm install"));
+  expect(LIST("package.json", SERVER(""), "yarn.lock", "node-gyp@^9:"), LIST("FROM node:24 ", "'yarn@1'", "--frozen-lockfile"));
+  expect(LIST("package.json", SERVER(", \"workspaces\": [\"a\"]")), LIST("COPY --chown=node:node . .", "npm install"));
   expect(LIST("package.json", "{}"), LIST("error: no start command was found (Node.js 24 with npm): add a `start` script"));
   expect(LIST("package.json", "{\n\"a\"}"), LIST("error: package.json:2: "));
 }
@@ -182,7 +182,7 @@ static void test_source_text_stays_text(void **state) {
     AUTO_FREE char *with_scripts = json_dumps(scripted, 0);
     AUTO_FREE char *with_manager = json_dumps(pinned, 0);
     const char *const *sources[] = {
-        LIST("package.json", with_scripts), LIST("package.json", with_manager), LIST("package.json", SERVER "}", ".nvmrc", text),
+        LIST("package.json", with_scripts), LIST("package.json", with_manager), LIST("package.json", SERVER(""), ".nvmrc", text),
         LIST("requirements.txt", text, "main.py", text, ".python-version", text), LIST("go.mod", module, "main.go", "package main")};
 
     for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
