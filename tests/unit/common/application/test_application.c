@@ -43,7 +43,7 @@ static char *generate_with(const struct application_settings *settings, const ch
 
 /* The parts must appear in this order. One that starts with '!' must not appear anywhere. */
 static void assert_parts(const char *text, const char *const *parts) {
-  for (const char *at = text; *parts; parts++) {
+  for (const char *at = text; at && *parts; parts++) {
     bool ok = **parts == '!' ? !strstr(text, *parts + 1) : (at = strstr(at, *parts)) != NULL;
     if (!ok)
       fail_msg("expected %s in:\n%s", *parts, text);
