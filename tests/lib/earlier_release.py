@@ -9,7 +9,7 @@ import pytest
 from orca import ROOT
 
 LATEST = "2da409d9"  # CI tests the upgrade from this release
-BUILD_SECONDS = 1500
+BUILD_SECONDS = 3600  # in CI the build has a low priority, and makes little progress until the integration tests have ended
 
 
 def packages_of(commit):
