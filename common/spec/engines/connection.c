@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/image_ref.h"
 #include "common/spec/pairs.h"
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
@@ -42,7 +43,7 @@ static bool find_login_in_variables(const struct engine *engine, const Model__Se
     ret->password = spec_env(spec, colon + 1);
 
     AUTO_FREE char *user = setting_value(spec, ret->user);
-    if (*ret->password && (*user || !*ret->user))
+    if (*ret->password && *user)
       return true;
   }
   return false;
@@ -55,10 +56,26 @@ static bool find_login_in_command(const struct engine *engine, const Model__Serv
 
   for (size_t i = 0; i + 1 < spec->n_command; i++) {
     if (strcmp(spec->command[i], option) == 0 && *spec->command[i + 1]) {
-      *ret = (struct login){.password = spec->command[i + 1]};
+      engine_property_word(engine, "url_logins", 0, ret->user);
+      ret->user[strcspn(ret->user, ":")] = 0;
+      ret->password = spec->command[i + 1];
       return true;
     }
   }
+  return false;
+}
+
+/* The tag of any other image says nothing about the server's version. */
+static bool predates_users(const struct engine *engine, const Model__ServiceSpec *spec) {
+  char since[ENGINE_WORD_MAX], name[ENGINE_WORD_MAX];
+  struct image_ref image;
+  if (!engine_property_word(engine, "url_user_since", 0, since) || image_ref_parse(PB_STR(spec->image), &image) < 0)
+    return false;
+
+  const char *slash = strrchr(image.path, '/');
+  for (size_t i = 0; engine_property_word(engine, "images", i, name); i++)
+    if (strcmp(name, slash ? slash + 1 : image.path) == 0)
+      return isdigit((unsigned char)*image.tag) && strtoul(image.tag, NULL, 10) < strtoul(since, NULL, 10);
   return false;
 }
 
@@ -167,6 +184,8 @@ int connection_of_service(const Model__ServiceSpec *spec, struct connection *ret
                      spec->project, spec->name);
     login = (struct login){.password = ""};
   }
+  if (predates_users(engine, spec))
+    *login.user = 0;
 
   AUTO_BUF struct buf url = BUF_INIT(URL_MAX);
   add_url(&url, engine, spec, &login);

@@ -24,13 +24,13 @@ def test_the_variable_reaches_all_processes_and_survives_a_deploy(cluster):
     c.deploy("shop", CACHE + service("web") + WORKER)
 
     said = c.ctl("db", "attach", "shop/cache", "worker").stdout
-    assert "shop/web: REDIS_URL = redis://:${secrets.CACHE_PASSWORD}@cache:6379" in said and "only-an-example" not in said
+    assert "shop/web: REDIS_URL = redis://default:${secrets.CACHE_PASSWORD}@cache:6379" in said and "only-an-example" not in said
     assert "already attached" in c.ctl("db", "attach", "shop/cache", "web").stdout
     assert c.service("cache")["connection"]["variable"] == "REDIS_URL"
 
     c.deploy("shop", CACHE + service("web", 'env.MODE = "fast"') + WORKER)
     for name in ("shop/web", "shop/worker"):
-        assert {"REDIS_URL=redis://:only-an-example@cache:6379", "MODE=fast"} <= set(variables(c, name))
+        assert {"REDIS_URL=redis://default:only-an-example@cache:6379", "MODE=fast"} <= set(variables(c, name))
 
 
 @pytest.mark.long
@@ -54,7 +54,7 @@ def test_an_attachment_that_would_not_work_is_refused(cluster):
     c.ctl("db", "attach", "cache", "shop/web", "--variable", "CACHE_URL")
     assert "REDIS_URL=redis://elsewhere" in variables(c, "shop/web")
     c.ctl("db", "attach", "shop/cache", "web", "--replace")
-    assert "REDIS_URL=redis://:only-an-example@cache:6379" in variables(c, "shop/web")
+    assert "REDIS_URL=redis://default:only-an-example@cache:6379" in variables(c, "shop/web")
 
     c.ctl("secrets", "set", "CACHE_PASSWORD", "with/slash", "-p", "shop")
     said = refusal("shop/cache", "web", "--variable", "THIRD")
@@ -79,8 +79,7 @@ def test_db_create_writes_the_variable_into_the_file(cluster):
 
 CLIENTS = {
     "postgres": ('psql "$DATABASE_URL" -Atc "select 6 * 7"', "42\n"),
-    # Unlike client libraries, redis-cli sends an empty user name as it is.
-    "redis": ('redis-cli -u "redis://default${REDIS_URL#redis://}" incr visits', "1\n"),
+    "redis": ('redis-cli -u "$REDIS_URL" incr visits', "1\n"),
 }
 
 

@@ -60,7 +60,7 @@ def test_templates_are_what_orcactl_writes(w, tmp_path, path, body, command):
     written = {str(file.relative_to(folder)): file.read_text() for file in folder.rglob("*") if file.is_file() and "__pycache__" not in file.parts}
     assert {line.split("=")[0] for line in written.pop(".env").splitlines()} == set(answer["initial_secrets"])
     assert answer["files"] == written
-    assert answer["connection_url"] == {"gitea": "", "databases/redis": "redis://:${secrets.CACHE_PASSWORD}@cache:6379",
+    assert answer["connection_url"] == {"gitea": "", "databases/redis": "redis://default:${secrets.CACHE_PASSWORD}@cache:6379",
                                         "databases/postgres": "postgres://postgres:${secrets.DB_PASSWORD}@db:5432/postgres"}[path]
     assert answer["needed_secrets"] == [line.split()[3] for line in said.splitlines() if "secrets set" in line]
 

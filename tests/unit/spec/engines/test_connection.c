@@ -39,7 +39,9 @@ static void the_url_has_the_services_own_settings(void **state) {
       {"image = 'mongo:7'\nenv = { MONGO_INITDB_ROOT_USERNAME = 'root', MONGO_INITDB_ROOT_PASSWORD = '${secrets.P}' }",
        "DATABASE_URL=mongodb://root:${secrets.P}@db:27017/?authSource=admin"},
       {"image = 'redis:7'", "REDIS_URL=redis://db:6379"},
-      {"image = 'redis:7'\ncommand = ['redis-server', '--requirepass', '${secrets.P}']", "REDIS_URL=redis://:${secrets.P}@db:6379"},
+      {"image = 'redis:7'\ncommand = ['redis-server', '--requirepass', '${secrets.P}']", "REDIS_URL=redis://default:${secrets.P}@db:6379"},
+      {"image = 'valkey/valkey'\nenv = { VALKEY_PASSWORD = 'p' }", "REDIS_URL=redis://default:p@db:6379"},
+      {"image = 'redis:5.0-alpine'\ncommand = ['redis-server', '--requirepass', 'p']", "REDIS_URL=redis://:p@db:6379"},
   };
   (void)state;
 
