@@ -1,14 +1,31 @@
 #include "orca-apiserver/git/builder_choice.h"
 
+#include <string.h>
+
+#include "common/bus/pb.h"
 #include "common/context/builder.h"
 #include "orca-apiserver/access/auth.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/feature_levels.h"
 
+/* A service that shares another one's image has no builds of its own. */
+static const char *builder_of_service(const struct api_cache *cache, const char *project, const char *name) {
+  const char *own = build_last_builder(cache, project, name);
+  const Model__ServiceSpec *deployed = api_deployed_spec(cache, project, name);
+  if (*own || !deployed || !*PB_STR(deployed->image))
+    return own;
+
+  struct api_records builds = api_records_of_project(cache, API_BUILDS, project);
+  for (const Model__Build *build; (build = api_next(&builds));)
+    if (strcmp(PB_STR(build->image), deployed->image) == 0)
+      return build_last_builder(cache, project, PB_STR(build->service));
+  return "";
+}
+
 /* A preview starts with the builder of its project. */
 static const char *last_builder(const struct api_cache *cache, const Model__ServiceSpec *spec) {
-  const char *own = build_last_builder(cache, spec->project, spec->name);
-  return *own ? own : build_last_builder(cache, api_project_origin(cache, spec->project), spec->name);
+  const char *own = builder_of_service(cache, spec->project, spec->name);
+  return *own ? own : builder_of_service(cache, api_project_origin(cache, spec->project), spec->name);
 }
 
 const char *builder_choose(const struct api_cache *cache, const Model__ServiceSpec *spec) {

@@ -54,6 +54,7 @@ static void put_finished_build(struct world *w, uint64_t number, bool succeeded,
   build.project = TEXT("shop");
   build.service = TEXT("web");
   build.builder = PB_BORROW(builder);
+  build.image = succeeded ? TEXT("built") : NULL;
   PB_SET(&build, number, number);
   PB_SET(&build, state, succeeded ? MODEL__BUILD_STATE__BUILD_SUCCEEDED : MODEL__BUILD_STATE__BUILD_FAILED);
   PB_SET(&build, output, ((ProtobufCBinaryData){strlen(output), (uint8_t *)PB_BORROW(output)}));
@@ -81,6 +82,13 @@ static void a_service_keeps_nixpacks_after_an_upgrade(void **state) {
   put_finished_build(w, 3, true, NULL, "load metadata for ghcr.io/railwayapp/nixpacks:ubuntu\nSuccessfully built 1\n");
   put_finished_build(w, 4, false, NULL, "");
   assert_string_equal(builder_choose(cache, &spec), BUILDER_NIXPACKS);
+
+  /* Services with the same sources share an image. */
+  Model__ServiceSpec worker = spec;
+  worker.name = TEXT("worker");
+  put_service(w, "shop", "worker", 1, 1);
+  put_revision(w, "shop", "worker", 1, "built", NULL);
+  assert_string_equal(builder_choose(cache, &worker), BUILDER_NIXPACKS);
 
   source.builder = TEXT(BUILDER_GENERATED);
   assert_string_equal(builder_choose(cache, &spec), BUILDER_GENERATED);
