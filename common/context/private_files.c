@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -11,6 +12,7 @@
 #define GITIGNORE_MAX ((size_t)1 << 20)
 #define LISTING_MAX ((size_t)64 << 20)
 #define GIT_MS 60000
+#define ALWAYS "**/.env\n**/.env.local\n**/.env.*.local\n**/.git\nnode_modules\n.venv\n**/__pycache__\n"
 
 /* Returns 1 after reading the paths, 0 if Git is missing or does not track this directory, or -1. */
 static int ask_git(struct private_files *files, const char *directory, struct err *err) {
@@ -57,8 +59,14 @@ static int read_gitignore(struct private_files *files, const char *directory, st
   return 0;
 }
 
+/* `orcactl setup` creates ./infra, which has the configuration of all projects. */
+const char *private_files_rules(const char *directory) {
+  AUTO_FREE char *cluster = xasprintf("%s/infra/cluster.toml", directory);
+  return access(cluster, F_OK) == 0 ? ALWAYS "infra\n" : ALWAYS;
+}
+
 int private_files_read(struct private_files *ret, const char *directory, struct err *err) {
-  static const char always[] = "**/.env\n**/.env.local\n**/.env.*.local\n**/.git\nnode_modules\n.venv\n**/__pycache__\n";
+  const char *always = private_files_rules(directory);
   *ret = (struct private_files){0};
   ignore_read(&ret->always, always, strlen(always));
 

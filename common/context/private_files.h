@@ -1,4 +1,5 @@
-/* The files of a working directory that must not be uploaded: `.env`, installed dependencies, and what Git ignores. Threads: one owner. */
+/* The files of a working directory that must not be uploaded: `.env`, the infra directory, installed dependencies, and what Git
+ * ignores. Threads: one owner. */
 #ifndef ORCA_COMMON_CONTEXT_PRIVATE_FILES_H
 #define ORCA_COMMON_CONTEXT_PRIVATE_FILES_H
 
@@ -12,6 +13,9 @@ struct private_files { /* all zeroes: no file is private */
   struct ignore gitignore; /* outside a repository: the rules of the directory's own .gitignore */
   json_t *ignored;         /* inside one: the paths that Git reports, as keys */
 };
+
+/* Returns the patterns of the files that are private whatever Git reports, in the format of .dockerignore. The text is static. */
+const char *private_files_rules(const char *directory);
 
 /* Free *ret after an error, too. */
 int private_files_read(struct private_files *ret, const char *directory, struct err *err);

@@ -14,6 +14,7 @@
 #include "common/context/context_plan.h"
 #include "common/context/dockerfile.h"
 #include "common/context/ignore.h"
+#include "common/context/private_files.h"
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec_table.h"
@@ -25,7 +26,6 @@
 
 #define SERVICE_FILE "service.toml"
 #define SERVICE_FILE_MAX ((size_t)1 << 20)
-#define DOCKERIGNORE ".git\n.venv\nnode_modules\n**/.env\n**/__pycache__\n"
 
 struct launch {
   struct ctl *ctl;
@@ -286,7 +286,7 @@ static int draft_dockerfile(struct launch *l, struct err *err) {
 
   json_object_set_new(l->files, "Dockerfile", allocated(json_string(l->application.dockerfile)));
   if (!has_file(l, IGNORE_FILE))
-    json_object_set_new(l->files, IGNORE_FILE, allocated(json_string(DOCKERIGNORE)));
+    json_object_set_new(l->files, IGNORE_FILE, allocated(json_string(private_files_rules("."))));
   return 0;
 }
 

@@ -64,6 +64,11 @@ static void write_web_keys(const struct launch_file *file, struct buf *to) {
     write_command(file, web, to);
 }
 
+/* A service that nixpacks has built before would keep that builder, in whose images these commands run nothing and succeed. */
+static bool has_commands(const struct procfile *procfile) {
+  return procfile->count > (procfile_find(procfile, "web") ? 1u : 0u);
+}
+
 void launch_file_write(const struct launch_file *file, struct buf *to) {
   const struct procfile_process *worker = launch_file_main_worker(file->procfile), *release = procfile_find(file->procfile, "release");
   const char *main_name = worker ? worker->name : "web";
@@ -76,7 +81,7 @@ void launch_file_write(const struct launch_file *file, struct buf *to) {
     write_web_keys(file, to);
 
   buf_add_str(to, "\n[service.build]\ncontext = \".\"\n");
-  if (file->pins_builder)
+  if (file->pins_builder || (file->builder == LAUNCH_GENERATED && has_commands(file->procfile)))
     write_key("builder", BUILDER_GENERATED, to);
   if (!worker && file->builder != LAUNCH_GENERATED)
     buf_printf(to, "\n[service.env]\nPORT = \"%u\"\n", file->port);

@@ -34,6 +34,7 @@ static void test_processes_become_services(void **state) {
   assert_string_equal(web->project, "shop");
   assert_int_equal(web->n_command + web->n_env, 0);
   assert_string_equal(web->release->command[2], "exec migrate");
+  assert_string_equal(web->build->builder, "generated");
 
   assert_string_equal(worker->name, "mail-worker");
   assert_string_equal(worker->inherit, "web");

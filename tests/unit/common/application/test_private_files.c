@@ -50,7 +50,20 @@ static void test_with_and_without_a_repository(void **state) {
   folder_remove(directory);
 }
 
+static void test_the_infra_directory_is_private(void **state) {
+  (void)state;
+  char directory[FOLDER_MAX];
+  folder_make(directory);
+  folder_put_text(directory, "infra/database.py", "");
+  assert_false(is_private(directory, "infra"));
+
+  folder_put_text(directory, "infra/cluster.toml", "");
+  assert_true(is_private(directory, "infra"));
+  assert_false(is_private(directory, "src/infra"));
+  folder_remove(directory);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(test_with_and_without_a_repository)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(test_with_and_without_a_repository), cmocka_unit_test(test_the_infra_directory_is_private)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
