@@ -12,6 +12,7 @@
 #include "common/text_elide.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/commands/deploy_commands.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/network_warnings.h"
 #include "orca-apiserver/deploy/preview_policy.h"
@@ -259,6 +260,9 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   json_each(warning, plan->edit_warnings) {
     api_json_str(json, NULL, json_as_text(warning));
   }
+  AUTO_FREE char *skipped = deploy_commands_warning(cache, set->commands);
+  if (skipped)
+    api_json_str(json, NULL, skipped);
   preview_warnings(cache, plan, json);
   for (size_t i = 0; i < plan->count; i++)
     host_paths_warn(cache, &(struct path_user){plan->items[i].project, plan->items[i].name, plan->items[i].host_paths}, json);

@@ -73,6 +73,8 @@ static void keep_wanted(struct spec_set *set, const char *project, const char *c
   set->cluster = NULL;
   if (set->commands) /* a deploy of named services has no project, and keeps none */
     command_file_keep_project(set->commands, project);
+  if (set->commands && !set->commands->n_commands) /* the cluster would take it for the whole file */
+    pb_free(TAKE(set->commands));
   kept = 0;
   for (size_t i = 0; i < set->file_count; i++)
     if (is_mounted(set, set->files[i].sha256))

@@ -141,7 +141,7 @@ json_t *spec_set_to_json(const struct spec_set *set) {
     rc = json_array_append_new(set->services[i]->job ? jobs : services, spec_service_to_json(set->services[i]));
   if (rc == 0 && set->cluster)
     rc = json_object_set_new(root, "cluster", spec_cluster_to_json(set->cluster));
-  if (rc == 0 && set->commands && set->commands->n_commands)
+  if (rc == 0 && set->commands)
     rc = json_object_set_new(root, "commands", command_file_to_json(set->commands));
   if (rc == 0 && set->secrets)
     rc = json_object_set(root, "secrets", set->secrets);

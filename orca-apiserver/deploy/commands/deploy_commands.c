@@ -7,6 +7,9 @@
 #include "orca-apiserver/access/command_access.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/node_maintenance.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+#define MAY_HAVE_RUN "may have run before this cluster was created or restored"
 
 static bool has_service(const struct api_cache *cache, const struct spec_set *set, const char *id) {
   for (size_t i = 0; i < set->service_count; i++) {
@@ -22,6 +25,8 @@ static int check_new(const struct api_cache *cache, const struct spec_set *set, 
     return err_set(err, ERR_CONFLICT, "a node runs an earlier release, which does not support this file: finish `orcactl update` first");
   if (!command_run_find(cache, command) && command_runs_in_scope(cache, command) >= COMMAND_RUNS_MAX)
     return err_set(err, ERR_TOO_LARGE, "the limit of %u recorded entries has been reached: remove it, and use orcactl instead", COMMAND_RUNS_MAX);
+  if (!command_is_due(cache, command))
+    return 0;
 
   if (command->restart && !has_service(cache, set, command->restart))
     return err_set(err, ERR_UNPROCESSABLE, "there is no service %s: correct or remove the entry", command->restart);
@@ -35,16 +40,18 @@ static int check_new(const struct api_cache *cache, const struct spec_set *set, 
 static int check_entry(const struct api_cache *cache, const struct spec_set *set, const Model__InfraCommand *command, const struct api_principal *who,
                        struct err *err) {
   const Model__CommandRun *run = command_run_find(cache, command);
-  bool is_due = command_is_due(cache, command);
-  bool is_recorded = !is_due && command_is_same(run->command, command);
+  bool is_new = command_is_new(cache, command);
+  bool is_recorded = !is_new && command_is_same(run->command, command);
 
   /* An admin's old reboot must not block a deployer. The records of other projects are not disclosed. */
   if (is_recorded && (!command->restart || command_is_visible(cache, command, who)))
     return 0;
-  if (command_check_permission(cache, command, who, err) < 0)
+
+  bool is_only_recorded = is_new && !command_is_due(cache, command) && command_is_visible(cache, command, who);
+  if (!is_only_recorded && command_check_permission(cache, command, who, err) < 0)
     return -1;
 
-  if (!is_due)
+  if (!is_new)
     return err_set(err, ERR_CONFLICT, COMMAND_FILE ": the ID %s was already used for another action: choose a new ID", command->id);
   if (check_new(cache, set, command, err) < 0)
     return err_context(err, COMMAND_FILE ": %s", command->id);
@@ -68,6 +75,13 @@ static Model__CommandRun *new_run(const struct api_cache *cache, const Model__In
   PB_SET(run, batch, cache->revision);
   PB_SET(run, accepted_ms, origin->now_ms);
 
+  if (!command_is_due(cache, command)) {
+    PB_SET(run, state, COMMAND(SKIPPED));
+    PB_SET(run, ended_ms, origin->now_ms);
+    api_set_text(&run->message, "the entry " MAY_HAVE_RUN ": to run it, give it a new ID");
+    return run;
+  }
+
   /* A sync is the deploy itself, so it precedes all other entries. */
   PB_SET(run, position, command->sync ? 0 : (uint32_t)index + 1);
   PB_SET(run, state, command->sync ? COMMAND(RUNNING) : COMMAND(PENDING));
@@ -76,17 +90,66 @@ static Model__CommandRun *new_run(const struct api_cache *cache, const Model__In
   return run;
 }
 
-bool deploy_commands_put(const struct api_cache *cache, const Model__CommandFile *file, const struct command_origin *origin, struct storec_txn *txn) {
-  bool any = false;
-  for (size_t i = 0; file && i < file->n_commands; i++) {
-    if (!command_is_due(cache, file->commands[i]))
+/* For a deploy of one project, orcactl sends no cluster.toml, and either no list or one with only restarts. */
+static bool is_whole_file(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin) {
+  bool is_whole = set->cluster || origin->commit || !set->commands->n_commands;
+  for (size_t i = 0; i < set->commands->n_commands; i++)
+    is_whole |= !set->commands->commands[i]->restart;
+  return is_whole && !api_auth_is_limited(cache, origin->who);
+}
+
+static void put_markers(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin, struct storec_txn *txn) {
+  if (cluster_is_held(cache) || !all_nodes_have_feature_level(cache, FEATURE_LEVEL_APPLICATIONS))
+    return;
+
+  struct api_smap projects = {0};
+  char project[64];
+  if (is_whole_file(cache, set, origin))
+    api_smap_slot(&projects, "");
+  else
+    for (size_t i = 0; i < set->commands->n_commands; i++)
+      if (command_is_visible(cache, set->commands->commands[i], origin->who))
+        api_smap_slot(&projects, command_project(set->commands->commands[i], project));
+
+  for (size_t i = 0; i < projects.count; i++)
+    if (!command_file_is_known(cache, projects.list[i].key))
+      command_file_put_known(projects.list[i].key, txn);
+  api_smap_clear(&projects, NULL);
+}
+
+bool deploy_commands_put(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin, struct storec_txn *txn) {
+  const Model__CommandFile *file = set->commands;
+  size_t before = storec_txn_ops(txn);
+  if (!file)
+    return false;
+
+  for (size_t i = 0; i < file->n_commands; i++) {
+    if (!command_is_new(cache, file->commands[i]))
       continue;
 
     AUTO_PB Model__CommandRun *run = new_run(cache, file->commands[i], i, origin);
     command_run_put(cache, run, txn);
-    any = true;
   }
-  return any;
+
+  put_markers(cache, set, origin, txn);
+  return storec_txn_ops(txn) > before;
+}
+
+char *deploy_commands_warning(const struct api_cache *cache, const Model__CommandFile *file) {
+  const char *last = NULL;
+  size_t count = 0;
+  for (size_t i = 0; file && i < file->n_commands; i++) {
+    if (command_is_new(cache, file->commands[i]) && !command_is_due(cache, file->commands[i])) {
+      last = file->commands[i]->id;
+      count++;
+    }
+  }
+  if (!count)
+    return NULL;
+
+  AUTO_FREE char *others = count > 1 ? xasprintf(" and %zu more", count - 1) : xstrdup("");
+  return xasprintf(COMMAND_FILE ": this deploy skips %s%s, which " MAY_HAVE_RUN ": to run an entry, give it a new ID after this deploy", last,
+                   others);
 }
 
 void deploy_commands_json(const struct api_cache *cache, const Model__CommandFile *file, const struct api_principal *who, struct api_json *json) {
@@ -97,7 +160,8 @@ void deploy_commands_json(const struct api_cache *cache, const Model__CommandFil
   for (size_t i = 0; i < file->n_commands; i++) {
     const Model__InfraCommand *command = file->commands[i];
     bool is_due = command_is_due(cache, command);
-    if (!command_is_visible(cache, command, who) || (!is_due && !command_run_is_open(command_run_find(cache, command))))
+    const Model__CommandRun *run = command_run_find(cache, command);
+    if (!command_is_visible(cache, command, who) || !(is_due || (run && command_run_is_open(run))))
       continue;
 
     api_json_object(json, NULL);

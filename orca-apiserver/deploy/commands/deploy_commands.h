@@ -14,8 +14,10 @@ struct command_origin {
 
 /* Fails if the deploy has a new entry that the caller may not run or that cannot run, or an ID that was used for another action. */
 int deploy_commands_check(const struct api_cache *cache, const struct spec_set *set, const struct api_principal *who, struct err *err);
-/* Adds the records of the new entries. Returns whether there are any. file may be NULL. */
-bool deploy_commands_put(const struct api_cache *cache, const Model__CommandFile *file, const struct command_origin *origin, struct storec_txn *txn);
+/* Adds the records of the new entries, and marks the file as known. Returns whether it added anything. */
+bool deploy_commands_put(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin, struct storec_txn *txn);
+/* Returns the warning about the entries that are only recorded, or NULL. The caller frees it. */
+char *deploy_commands_warning(const struct api_cache *cache, const Model__CommandFile *file);
 /* Writes "commands", the entries that are new or have not finished, unless file is NULL. */
 void deploy_commands_json(const struct api_cache *cache, const Model__CommandFile *file, const struct api_principal *who, struct api_json *json);
 

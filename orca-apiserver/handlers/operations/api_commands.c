@@ -38,6 +38,8 @@ void api_get_commands(struct api_request *r) {
   size_t count = 0;
   for (const Model__CommandRun *run; (run = api_next(&all));) {
     char own[64];
+    if (!run->command)
+      continue;
     if ((!project || strcmp(project, command_project(run->command, own)) == 0) && command_is_visible(cache, run->command, &r->who))
       list[count++] = run;
   }

@@ -529,7 +529,12 @@ static bool put_commands(struct api_write *w, struct storec_txn *txn) {
   const struct deploy *d = w->ctx;
   const Model__GitState *git = w->request->by_git ? git_state(&w->api->cache, NULL) : NULL;
   const struct command_origin origin = {&w->request->who, d->id, git ? git->commit : NULL, api_now_ms(w->api)};
-  return deploy_commands_put(&w->api->cache, d->set.commands, &origin, txn);
+
+  /* Nobody reads the warnings of a push. */
+  AUTO_FREE char *warning = git ? deploy_commands_warning(&w->api->cache, d->set.commands) : NULL;
+  if (warning)
+    api_service_event(w->api, txn, w->request, "command.skipped", "", "", "%s", warning);
+  return deploy_commands_put(&w->api->cache, &d->set, &origin, txn);
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {

@@ -9,6 +9,7 @@
 #include "common/mutant.h"
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/commands/command_runs.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
@@ -407,6 +408,7 @@ static void drop_use(Model__BackupUse **use) {
 void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan) {
   struct api_records all = api_records(edit->cache, API_BACKUPS);
   volumes_release_cluster(edit);
+  command_file_forget(edit->cache, edit->txn);
   if (masters_have_feature_level(edit->cache, FEATURE_LEVEL_RECOVERY))
     start_operation(edit, plan);
   for (size_t i = 0; i < plan->volumes.count; i++)

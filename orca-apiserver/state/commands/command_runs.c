@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define CLUSTER_SCOPE "_" /* no project can have this name */
+#define MARKER_SCOPE "_known"
 
 static const char *scope_of(const Model__InfraCommand *command, char project[64]) {
   return *command_project(command, project) ? project : CLUSTER_SCOPE;
@@ -38,9 +40,14 @@ bool command_run_is_open(const Model__CommandRun *run) {
   return run->state == COMMAND(PENDING) || run->state == COMMAND(RUNNING);
 }
 
-bool command_is_due(const struct api_cache *cache, const Model__InfraCommand *command) {
+bool command_is_new(const struct api_cache *cache, const Model__InfraCommand *command) {
   const Model__CommandRun *run = command_run_find(cache, command);
-  return !run || run->state == COMMAND(SKIPPED);
+  return !run || (run->state == COMMAND(SKIPPED) && run->has_position);
+}
+
+bool command_is_due(const struct api_cache *cache, const Model__InfraCommand *command) {
+  char project[64];
+  return command_is_new(cache, command) && command_file_is_known(cache, command_project(command, project));
 }
 
 bool command_sync_is_due(const struct api_cache *cache, const Model__CommandFile *file) {
@@ -48,6 +55,33 @@ bool command_sync_is_due(const struct api_cache *cache, const Model__CommandFile
     if (file->commands[i]->sync && command_is_due(cache, file->commands[i]))
       return true;
   return false;
+}
+
+static const char *marker_name(const char *project, char ret[KEY_MAX]) {
+  snprintf(ret, KEY_MAX, MARKER_SCOPE "/%s", *project ? project : CLUSTER_SCOPE);
+  return ret;
+}
+
+/* A held cluster still has the markers of its backup. */
+bool command_file_is_known(const struct api_cache *cache, const char *project) {
+  char name[KEY_MAX];
+  if (cluster_is_held(cache))
+    return false;
+
+  return api_record(cache, API_COMMANDS, marker_name("", name), NULL) || api_record(cache, API_COMMANDS, marker_name(project, name), NULL);
+}
+
+void command_file_put_known(const char *project, struct storec_txn *txn) {
+  char name[KEY_MAX];
+  Model__CommandRun marker = MODEL__COMMAND_RUN__INIT;
+  PB_SET(&marker, state, COMMAND(SUCCEEDED));
+  api_put(txn, API_COMMANDS, marker_name(project, name), 0, &marker.base);
+}
+
+void command_file_forget(const struct api_cache *cache, struct storec_txn *txn) {
+  struct api_records markers = api_records_of_project(cache, API_COMMANDS, MARKER_SCOPE);
+  while (api_next(&markers))
+    api_put_at(txn, markers.key, markers.mod, NULL);
 }
 
 const char *command_state_name(Model__CommandState state) {

@@ -19,6 +19,7 @@ def restarts(cluster: Cluster) -> int:
 @pytest.mark.main("services/command-file")
 def test_an_entry_runs_once(cluster, tmp_path):
     files = Directory(cluster, tmp_path / "first")
+    (files.path / "commands.toml").write_text("")
     files.deploy(service_text({"A": "1"}))
     (before,) = cluster.running("shop/web")
 
@@ -39,6 +40,7 @@ def test_an_entry_runs_once(cluster, tmp_path):
 def test_a_push_syncs_once_and_survives_a_restart_of_the_api_server(cluster, tmp_path):
     with GitHost() as host:
         repository = Repository(cluster, host, tmp_path / "infra")
+        repository.checkout.push({"commands.toml": ""})
         repository.push(service_text({"A": "1"}))
         edit_in_ui(cluster, lambda spec: spec["env"].update(B="2"))
 
@@ -60,8 +62,28 @@ def test_a_push_syncs_once_and_survives_a_restart_of_the_api_server(cluster, tmp
 @pytest.mark.long
 def test_a_refused_entry_changes_nothing(cluster):
     token = cluster.ctl("token", "create", "--name", "ci", "--role", "deployer").stdout.strip()
+    assert cluster.api("POST", "/api/v1/deploy", {"services": [], "cluster": {}, "commands": []}).status == 200
     body = {"services": [{"project": "shop", "name": "web", "image": "unused"}], "commands": [{"id": "a", "reboot": "n1"}]}
 
     refused = cluster.api("POST", "/api/v1/deploy", body, token=token)
     assert refused.status == 403 and "requires the role admin" in refused.text
     assert cluster.api("GET", "/api/v1/status").json()["services"] == [] and states(cluster) == {}
+
+
+@pytest.mark.long
+def test_a_new_cluster_skips_the_entries_of_an_existing_directory(cluster, tmp_path):
+    files = Directory(cluster, tmp_path / "infra")
+    files.deploy(service_text({"A": "1"}))
+    edit_in_ui(cluster, lambda spec: spec["env"].update(B="2"))
+
+    old = RESTART + SYNC + '[[command]]\nid = "reboot-1"\nreboot = "retired"\n'
+    (files.path / "commands.toml").write_text(old)
+    files.run("deploy", "shop/web")
+    for verb in ("plan", "deploy"):
+        assert "this deploy skips reboot-1 and 2 more" in files.run(verb).stderr
+    assert "skips" not in files.run("deploy").stderr
+    assert set(states(cluster).values()) == {"skipped"} and restarts(cluster) == 0
+    assert cluster.service("web")["spec"]["env"] == {"A": "1", "B": "2"}
+
+    (files.path / "commands.toml").write_text(old.replace("restart-1", "restart-2"))
+    assert "command restart-2  succeeded" in files.run("deploy").stdout

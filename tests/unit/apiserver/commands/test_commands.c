@@ -5,11 +5,13 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/controllers/commands/command_step.h"
 #include "orca-apiserver/deploy/commands/deploy_commands.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 
 #define RESTART "[[command]]\nid = 'r'\nrestart = 'shop/web'\n"
 #define REBOOTS "[[command]]\nid = 'a'\nreboot = 'n1'\n[[command]]\nid = 'b'\nreboot = 'n2'\n"
+#define SYNC "[[command]]\nid = 's'\nsync = true\n"
 
-static int setup(void **state) {
+static int setup_new_cluster(void **state) {
   struct world *w = *state = world_new();
   put_token(w, "admin", "admin", "admin", NULL, 0);
   put_token(w, "deployer", "deployer", "deployer", NULL, 0);
@@ -21,11 +23,12 @@ static int setup(void **state) {
   return 0;
 }
 
-static void expect_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
-  (void)arg;
-  (void)revision;
-  (void)err;
-  assert_true(succeeded);
+static int setup(void **state) {
+  setup_new_cluster(state);
+  struct storec_txn *txn = storec_txn_new();
+  command_file_put_known("", txn);
+  commit(*state, txn);
+  return 0;
 }
 
 /* Returns the code of the refusal, or ERR_NONE. */
@@ -41,8 +44,8 @@ static enum err_code deploy(struct world *w, const char *token, const char *text
     return err.code;
 
   struct storec_txn *txn = storec_txn_new();
-  deploy_commands_put(&w->api.cache, set.commands, &(struct command_origin){&who, deploy_id, NULL, T0}, txn);
-  world_commit(w, txn, expect_commit, NULL);
+  deploy_commands_put(&w->api.cache, &set, &(struct command_origin){&who, deploy_id, NULL, T0}, txn);
+  commit(w, txn);
   return ERR_NONE;
 }
 
@@ -56,7 +59,7 @@ static void run_controller(struct world *w, int64_t now_ms) {
         command_step(&w->api.writer, run, now_ms, txn);
 
     changed = storec_txn_ops(txn) > 0;
-    world_commit(w, txn, expect_commit, NULL);
+    commit(w, txn);
   }
 }
 
@@ -134,7 +137,7 @@ static void entries_need_the_permissions_of_their_deployer(void **state) {
   assert_int_equal(deploy(w, "deployer", REBOOTS, ""), ERR_DENIED);
   assert_int_equal(deploy(w, "blog", REBOOTS, ""), ERR_DENIED);
   assert_int_equal(deploy(w, "blog", RESTART, ""), ERR_DENIED);
-  assert_int_equal(deploy(w, "blog", "[[command]]\nid = 's'\nsync = true\n", ""), ERR_DENIED);
+  assert_int_equal(deploy(w, "blog", SYNC, ""), ERR_DENIED);
 
   assert_int_equal(deploy(w, "admin", REBOOTS RESTART, ""), ERR_NONE);
   assert_int_equal(deploy(w, "deployer", REBOOTS RESTART, ""), ERR_NONE);
@@ -185,12 +188,79 @@ static void an_unknown_target_is_refused(void **state) {
   assert_int_equal(deploy(w, "admin", "[[command]]\nid = 'a'\nrestart = 'shop/wbe'\n", ""), ERR_UNPROCESSABLE);
 }
 
+static bool would_sync(struct world *w) {
+  AUTO_PB Model__CommandFile *file = NULL;
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  assert_int_equal(command_file_parse(SYNC, strlen(SYNC), &file, &faults), 0);
+  return command_sync_is_due(&w->api.cache, file);
+}
+
+static void a_new_cluster_runs_no_old_entries(void **state) {
+  struct world *w = *state;
+  assert_false(would_sync(w));
+
+  /* The deploy of one project says nothing about the rest of the file. */
+  assert_int_equal(deploy(w, "deployer", RESTART, ""), ERR_NONE);
+  assert_false(would_sync(w));
+  assert_int_equal(deploy(w, "blog", REBOOTS, ""), ERR_DENIED);
+
+  for (int i = 0; i < 2; i++) {
+    assert_int_equal(deploy(w, "deployer", RESTART REBOOTS SYNC "[[command]]\nid = 'c'\nreboot = 'retired'\n", ""), ERR_NONE);
+    run_controller(w, T0);
+  }
+  assert_false(would_sync(w));
+  assert_int_equal(restarts(w), 0);
+  assert_null(api_cache_node(&w->api.cache, "n1", NULL)->reboot);
+  assert_int_equal(run_of(w, "_/a")->state, COMMAND(SKIPPED));
+
+  AUTO_JSON json_t *listed = answer_to(w, "GET", "/api/v1/commands", "admin", NULL, NULL, NULL, 200);
+  assert_int_equal(json_array_size(json_object_get(listed, "commands")), 5);
+
+  assert_int_equal(deploy(w, "deployer", REBOOTS "[[command]]\nid = 'r2'\nrestart = 'shop/web'\n", ""), ERR_NONE);
+  run_controller(w, T0);
+  assert_int_equal(restarts(w), 1);
+}
+
+static void a_restored_cluster_runs_no_entries_that_its_backup_lacks(void **state) {
+  struct world *w = *state;
+  put_deploy(w, "d1", MODEL__DEPLOY_RESULT__DEPLOY_FAILED, T0);
+  assert_int_equal(deploy(w, "deployer", RESTART, "d1"), ERR_NONE);
+  run_controller(w, T0);
+  assert_true(would_sync(w));
+
+  put_storage(w, T0);
+  assert_false(would_sync(w));
+
+  struct recovery_plan plan;
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  recovery_plan(&w->api.cache, &plan);
+  recovery_release(&edit, &plan);
+  volume_edit_end(&edit);
+  recovery_plan_fini(&plan);
+  commit(w, txn);
+
+  for (int i = 0; i < 2; i++) {
+    assert_int_equal(deploy(w, "admin", RESTART REBOOTS, ""), ERR_NONE);
+    run_controller(w, T0);
+  }
+  assert_int_equal(restarts(w), 0);
+  assert_null(api_cache_node(&w->api.cache, "n1", NULL)->reboot);
+  assert_true(would_sync(w));
+}
+
 #define T(test) cmocka_unit_test_setup_teardown(test, setup, world_teardown)
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      T(a_restart_runs_once),        T(an_entry_of_a_failed_deploy_runs_with_the_next), T(entries_need_the_permissions_of_their_deployer),
-      T(nodes_reboot_one_at_a_time), T(no_node_reboots_while_another_is_down),          T(an_unknown_target_is_refused),
+      T(a_restart_runs_once),
+      T(an_entry_of_a_failed_deploy_runs_with_the_next),
+      T(entries_need_the_permissions_of_their_deployer),
+      T(nodes_reboot_one_at_a_time),
+      T(no_node_reboots_while_another_is_down),
+      T(an_unknown_target_is_refused),
+      T(a_restored_cluster_runs_no_entries_that_its_backup_lacks),
+      cmocka_unit_test_setup_teardown(a_new_cluster_runs_no_old_entries, setup_new_cluster, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
