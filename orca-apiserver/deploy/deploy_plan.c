@@ -295,7 +295,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   Model__Service *s = old ? (Model__Service *)(void *)pb_clone(&old->base) : new_service(cache, spec->project, spec->name, o->now_ms);
   item->service = s;
 
-  bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused && !item->follows_parent;
+  bool may_start = !item->follows_parent && !o->keeps_stopped;
+  bool rescaled = replicas_change(cache, spec, old), started = old && old->stopped && !old->paused && may_start;
   item->removes = removed_settings(current, spec);
   bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
@@ -345,7 +346,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   if (replaces)
     wake_for_rollout(s);
   s->has_leaving = s->leaving = false;
-  if (!item->follows_parent)
+  if (may_start || !old)
     PB_SET(s, stopped, PB_GET(s, paused, false)); /* `orcactl resume` starts it */
   PB_SET(s, updated_ms, o->now_ms);
   if (o->diffs && current) {
@@ -432,6 +433,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   bool is_due = init_job_is_due(cache, set, spec) || (spec->compose && deploy_secrets_concern(o->new_secrets, spec));
+  bool may_start = !item->follows_parent && !(o->keeps_stopped && *PB_STR(spec->job->schedule));
   item->is_job = true;
   item->awaited = !*PB_STR(spec->job->schedule) && api_smap_has(awaited, service_id(id, spec->project, spec->name));
   if (!same || rebuilt || (item->awaited && is_due)) { /* a job succeeds once for each revision */
@@ -445,7 +447,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
     item->change = API_CHANGE_RETRY;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
     PB_SET(item->job, requested, old->requested + 1);
-  } else if (old->suspended && !item->follows_parent) {
+  } else if (old->suspended && may_start) {
     item->change = API_CHANGE_START;
     item->job = (Model__Job *)(void *)pb_clone(&old->base);
   } else if (!spec_same_rules(spec, current->spec) && !compose_deploy_only_adds_settings(set, spec, current->spec)) {
@@ -457,7 +459,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   if (!item->revision && !spec_same_rules(spec, current->spec))
     item->revision = with_rules(current, spec);
   item->runs = item->job->requested != (old ? old->requested : 0);
-  if (!item->follows_parent)
+  if (may_start || !old)
     PB_SET(item->job, suspended, 0);
   PB_SET(item->job, updated_ms, o->now_ms);
   if (o->diffs && item->revision) {

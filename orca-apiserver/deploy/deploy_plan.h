@@ -64,6 +64,7 @@ struct api_plan_options {
   const json_t *own_secrets;       /* the set's: instances with older values of these are replaced, too. May be NULL */
   const json_t *new_secrets;       /* those of them that are still to be set; may be NULL */
   bool by_preview;                 /* the set makes a preview */
+  bool keeps_stopped;              /* stopped services and schedules get their new spec, but are not started */
   bool by_commit;                  /* the set is about to be committed to the infra repository */
   const struct api_principal *who; /* prune ignores the projects that it can't see */
   const struct node_config *node;  /* services can't use its daemons' ports */

@@ -1,6 +1,9 @@
 #include "orca-apiserver/deploy/deploy_secrets.h"
 
+#include <string.h>
+
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/compose/generated.h"
 #include "common/json.h"
@@ -100,6 +103,23 @@ void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct key
       json_array_append_new(kept, json_pack("{s:s, s:s, s:O}", "project", project, "name", name, "value", value));
       add_note(set, project, name, "ignoring the outdated value in your Compose, .env or secrets file, because the secret has been rotated",
                "update the file, or revert with `orcactl secrets set`");
+    }
+  }
+}
+
+void deploy_secrets_keep_foreign(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set, const char *actor) {
+  AUTO_JSON json_t *changes = deploy_secrets_changes(cache, ring, set);
+  const char *project, *name;
+  json_t *values, *value;
+  json_object_foreach(changes, project, values) {
+    json_object_foreach(values, name, value) {
+      const Model__Secret *secret = secrets_get(cache, project, name, NULL);
+      if (!secret || (!secret->rotated && strcmp(PB_STR(secret->updated_by), actor) == 0))
+        continue;
+
+      json_object_del(json_object_get(set->secrets, project), name);
+      add_note(set, project, name, "ignoring the repository's value, because the secret was set outside the repository",
+               "to change it, run `orcactl secrets set`");
     }
   }
 }

@@ -15,6 +15,9 @@ bool deploy_secrets_has_value(const struct keyring *ring, const Model__Secret *s
 
 /* Removes the set's values that would revert `secrets set`, and adds a note for each. Appends {"project", "name", "value"} to `kept`. */
 void deploy_secrets_keep_rotated(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set, json_t *kept);
+/* Removes the set's values that would replace one that `actor` has not deployed, and adds a note for each. A repository's committed .env usually has
+ * values for development, and nobody reviews the plan of a push. */
+void deploy_secrets_keep_foreign(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set, const char *actor);
 /* Calls secret_history_mark_deployed() for the set's values and those in `kept`. true: commit the transaction, and call again. */
 bool deploy_secrets_mark_deployed(const struct api_cache *cache, const struct keyring *ring, const struct spec_set *set, const json_t *kept,
                                   struct storec_txn *txn);

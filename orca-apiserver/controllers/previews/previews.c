@@ -235,6 +235,12 @@ static bool report(struct previews *p, const Model__Preview *preview) {
   if (!*PB_STR(preview->repo) || !*PB_STR(preview->commit))
     return false;
   preview_state(p->ctx->cache, p->ctx->stats, p->ctx->config, preview, &state);
+
+  /* The Git host may announce a commit before its pull request ref has it. */
+  const Model__RepositoryLink *link = repository_link_get(p->ctx->cache, preview->name, NULL);
+  if (link && strcmp(state.word, "success") == 0 && strcmp(PB_STR(repository_status(link)->commit), preview->commit) != 0)
+    return false;
+
   snprintf(reported, sizeof reported, "%.100s %s", preview->commit, state.word);
   if (strcmp(reported, PB_STR(preview->reported)) == 0)
     return false;

@@ -35,12 +35,31 @@ void link_set_images(Model__RepositoryStatus *status, json_t *images) {
   }
 }
 
-/* Otherwise a push could remove a service that somebody creates later with the same name. */
-static void forget_removed_services(const struct api_cache *cache, const char *project, Model__RepositoryStatus *status) {
+static bool is_deployed(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Service *service = api_cache_service(cache, project, name, NULL);
+  return (service && !service->leaving) || api_cache_job(cache, project, name, NULL);
+}
+
+/* A deploy may still create the service, or restore it. */
+bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  if (status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING)
+    return false;
+
+  for (size_t i = 0; i < status->n_services; i++)
+    if (!is_deployed(cache, link->project, status->services[i]))
+      return !repository_open_deploy(cache, link->project);
+  return false;
+}
+
+void link_forget_removed_services(const struct api_cache *cache, Model__RepositoryLink *link) {
+  Model__RepositoryStatus *status = link->status;
+  if (!link_has_removed_services(cache, link))
+    return;
+
   size_t kept = 0;
   for (size_t i = 0; i < status->n_services; i++) {
-    const Model__Service *service = api_cache_service(cache, project, status->services[i], NULL);
-    if ((service && !service->leaving) || api_cache_job(cache, project, status->services[i], NULL))
+    if (is_deployed(cache, link->project, status->services[i]))
       status->services[kept++] = status->services[i];
     else
       free(status->services[i]);
@@ -68,7 +87,7 @@ void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Mode
   PB_SET(status, state, state);
   PB_SET(status, updated_ms, writer_now_ms(writer));
   api_set_text(&status->message, message);
-  forget_removed_services(writer->cache, link->project, status);
+  link_forget_removed_services(writer->cache, link);
 
   writer_service_event(writer, txn, NULL, event_kind(state), link->project, "", "commit %.*s%s%s", SHORT_COMMIT, PB_STR(status->commit),
                        *message ? ": " : "", message);

@@ -16,4 +16,8 @@ void link_set_images(Model__RepositoryStatus *status, json_t *images); /* {SERVI
 void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *message,
                  struct storec_txn *txn);
 
+/* A removed service no longer belongs to the repository. Otherwise a push could replace or remove a service that is created later with its name. */
+bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link);
+void link_forget_removed_services(const struct api_cache *cache, Model__RepositoryLink *link);
+
 #endif

@@ -189,6 +189,22 @@ static bool finish_deploys(struct repositories *r) {
   return false;
 }
 
+static bool forget_removed_services(struct repositories *r) {
+  struct api_records links = api_records(r->ctx->cache, API_REPOSITORIES);
+  for (const Model__RepositoryLink *stored; (stored = api_next(&links));) {
+    if (!link_has_removed_services(r->ctx->cache, stored))
+      continue;
+
+    AUTO_PB Model__RepositoryLink *link = link_edit(stored);
+    struct storec_txn *txn = storec_txn_new();
+    link_forget_removed_services(r->ctx->cache, link);
+    api_put_at(txn, links.key, links.mod, &link->base);
+    controller_commit(&r->controller, txn);
+    return true;
+  }
+  return false;
+}
+
 /* After a disconnect, a change of the settings or a failover, nothing would deploy their images. */
 static bool cancel_abandoned_builds(struct repositories *r) {
   struct api_records builds = api_records(r->ctx->cache, API_BUILDS);
@@ -236,7 +252,7 @@ static void on_timer(void *arg) {
     return;
 
   end_syncs(r);
-  if (advance_syncs(r) || finish_deploys(r) || cancel_abandoned_builds(r))
+  if (advance_syncs(r) || finish_deploys(r) || forget_removed_services(r) || cancel_abandoned_builds(r))
     return;
   start_syncs(r, true);
   start_syncs(r, false);
@@ -258,6 +274,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
     queue_reports(r, (const void *)old, (const void *)now);
 
   bool concerns_syncs = kind == API_BUILDS || kind == API_DEPLOYS || kind == API_SECRETS || kind == API_LEADER;
+  concerns_syncs |= (kind == API_SERVICES || kind == API_JOBS) && !now;
   if (kind == API_REPOSITORIES || (concerns_syncs && api_records(r->ctx->cache, API_REPOSITORIES).count))
     controller_run_within(&r->controller, 0);
 }

@@ -103,12 +103,33 @@ static void fail_as_refused(struct sync *s, const json_t *refusal) {
   fail(s, why);
 }
 
+/* A commit that changes nothing shares the result of the deploy that is still rolling out its specs, and may yet revert them. */
+static const char *deploy_to_follow(const struct sync *s, const json_t *answer) {
+  const Model__Deploy *earlier = repository_open_deploy(s->ctx->cache, s->link->project);
+  if (*json_text(answer, "deploy") || !earlier || earlier->returning)
+    return json_text(answer, "deploy");
+  return PB_STR(earlier->id);
+}
+
+static void note_stopped_services(struct sync *s) {
+  AUTO_JSON json_t *notes = allocated(json_array());
+  for (size_t i = 0; s->plan.merged[i]; i++) {
+    const char *project = s->link->project, *name = s->plan.merged[i]->name;
+    const Model__Service *service = api_cache_service(s->ctx->cache, project, name, NULL);
+    const Model__Job *job = api_cache_job(s->ctx->cache, project, name, NULL);
+    if ((service && service->stopped && !service->paused) || (job && job->suspended))
+      json_array_append_new(notes, json_sprintf("%s stays stopped: start it with `orcactl %sstart %s/%s`", name, job ? "job " : "", project, name));
+  }
+  add_notes(s, notes);
+}
+
 static void on_posted(void *arg, int status, const json_t *answer) {
   struct sync *s = arg;
   if (status >= 400) {
     fail_as_refused(s, answer);
   } else {
-    api_text_copy(s->deploy, sizeof s->deploy, json_text(answer, "deploy"));
+    api_text_copy(s->deploy, sizeof s->deploy, deploy_to_follow(s, answer));
+    note_stopped_services(s);
     add_notes(s, json_object_get(answer, "warnings"));
     end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING, "rolling out");
   }

@@ -154,6 +154,8 @@ static bool refresh_host_paths(const struct api_cache *cache, const struct deplo
 }
 
 static void keep_rotated_secrets(struct api_request *r, struct deploy *d) {
+  if (*r->by_repository && !r->by_preview)
+    deploy_secrets_keep_foreign(&r->api->cache, &r->api->keyring, &d->set, r->who.name);
   if (d->edits.author.kind != AUTHOR_EDIT)
     deploy_secrets_keep_rotated(&r->api->cache, &r->api->keyring, &d->set, d->kept_secrets);
 }
@@ -184,6 +186,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
                                      .own_secrets = d->set.secrets,
                                      .new_secrets = d->new_secrets,
                                      .by_preview = r->by_preview,
+                                     .keeps_stopped = *r->by_repository != 0,
                                      .who = &r->who,
                                      .node = r->api->config,
                                      .rebuilt = &d->rebuilt,

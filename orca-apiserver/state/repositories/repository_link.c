@@ -1,9 +1,11 @@
 #include "orca-apiserver/state/repositories/repository_link.h"
 
+#include <string.h>
 #include <strings.h>
 
 #include "common/cleanup.h"
 #include "common/spec/git_address.h"
+#include "orca-apiserver/state/deploy_records.h"
 
 const Model__RepositoryLink *repository_link_get(const struct api_cache *cache, const char *project, uint64_t *mod) {
   return api_record(cache, API_REPOSITORIES, project, mod);
@@ -17,6 +19,19 @@ const Model__RepositoryStatus *repository_status(const Model__RepositoryLink *li
 bool repository_owns(const Model__RepositoryLink *link, const char *name) {
   const Model__RepositoryStatus *status = repository_status(link);
   return names_contain(status->services, status->n_services, name);
+}
+
+const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project) {
+  const Model__Deploy *newest = NULL;
+  struct api_records all = api_records(cache, API_DEPLOYS);
+
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
+    if (!deploy_is_open(deploy) || !deploy->n_services || strcmp(PB_STR(deploy->by), REPOSITORY_ACTOR) != 0)
+      continue;
+    if (strcmp(PB_STR(deploy->services[0]->project), project) == 0 && (!newest || deploy->planned_at > newest->planned_at))
+      newest = deploy;
+  }
+  return newest;
 }
 
 bool repository_link_matches(const Model__RepositoryLink *link, const char *repo) {

@@ -15,6 +15,8 @@ const Model__RepositoryStatus *repository_status(const Model__RepositoryLink *li
 
 /* Returns whether the service or job came from the repository. */
 bool repository_owns(const Model__RepositoryLink *link, const char *name);
+/* Returns the newest unfinished deploy from the project's repository, or NULL. */
+const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project);
 /* repo: a URL, or a name such as "acme/shop". NULL and "" match any link. */
 bool repository_link_matches(const Model__RepositoryLink *link, const char *repo);
 bool repository_is_requested(const Model__RepositoryLink *link); /* a request has not been served yet */

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import time
 
 import pytest
 from orca import APP, ROOT, wait_for
@@ -205,7 +206,7 @@ def test_an_attachment_survives_a_push_and_stays_secret_from_a_fork(app):
     link = app.push({"Dockerfile": dockerfile("second")})
     assert link["state"] == "deployed", link
     app.runs("second", "web", "worker")
-    assert app.variable("web", "REDIS_URL") == app.variable("worker", "REDIS_URL") == {"redis://:of-production@cache:6379"}
+    assert app.variable("web", "REDIS_URL") == app.variable("worker", "REDIS_URL") == {"redis://default:of-production@cache:6379"}
 
     assert c.api("PUT", f"/api/v1/webhooks/{link['webhook']}", {"secret": SECRET}).status == 200
     commit = app.repo.push({"Dockerfile": dockerfile("fork")}, ref="refs/pull/7/head")
@@ -213,7 +214,7 @@ def test_an_attachment_survives_a_push_and_stays_secret_from_a_fork(app):
     [worker] = wait_for(lambda: c.running("shop-pr-7/worker"), 60)
     env = dict(pair.split("=", 1) for pair in worker["Config"]["Env"])
     assert env["TEXT"] == "fork" and env["ORCA_COMMIT"] == commit, env
-    assert re.fullmatch(r"redis://:\w{32}@cache:6379", env["REDIS_URL"]) and "of-production" not in json.dumps(worker), env
+    assert re.fullmatch(r"redis://default:\w{32}@cache:6379", env["REDIS_URL"]) and "of-production" not in json.dumps(worker), env
 
 
 @pytest.mark.long
@@ -231,3 +232,95 @@ def test_one_delivery_builds_every_service_and_job_of_the_branch(app):
     wait_for(lambda: sorted(b["service"] for b in app.builds() if b["commit"] == commit and b["state"] == "succeeded") == ["nightly", "web", "worker"], 60)
     app.runs("second", "web", "worker")
     assert len(app.builds()) == 6
+
+
+@pytest.mark.long
+def test_a_push_leaves_stopped_services_stopped(app):
+    c = app.c
+    nightly = '[[job]]\nname = "nightly"\ninherit = "web"\nschedule = "0 3 * * *"\n'
+    services = '[[service]]\nname = "web"\nport = 8080\nbuild = { context = "." }\n[[service]]\nname = "worker"\ninherit = "web"\n'
+    app.repo.push({"Dockerfile": dockerfile("first"), "service.toml": services + nightly})
+    app.connect()
+    c.ctl("stop", "shop/worker")
+    c.ctl("job", "stop", "shop/nightly")
+
+    link = app.push({"Dockerfile": dockerfile("second")})
+    assert link["state"] == "deployed" and [note.partition(":")[0] for note in link["notes"]] == ["worker stays stopped", "nightly stays stopped"], link
+    app.runs("second", "web")
+    assert not c.running("shop/worker")
+    c.ctl("start", "shop/worker")
+    app.runs("second", "worker")
+
+    # The worker must not run a commit before its parent has.
+    c.ctl("stop", "shop/web")
+    link = app.push({"Dockerfile": dockerfile("third")})
+    assert link["state"] == "failed" and "web, which is stopped" in link["message"], link
+    assert not c.running("shop/web")
+    app.runs("second", "worker")
+
+    c.ctl("stop", "shop/worker")
+    link = app.push({"Dockerfile": dockerfile("fourth")})
+    assert link["state"] == "deployed", link["message"]
+    for name in ("web", "worker"):
+        assert not c.running(f"shop/{name}")
+        c.ctl("start", f"shop/{name}")
+    app.runs("fourth", "web", "worker")
+
+
+@pytest.mark.long
+def test_a_push_keeps_secrets_and_services_that_are_not_its_own(app):
+    c = app.c
+    c.ctl("secrets", "set", "API_TOKEN", "of-production", "-p", "shop")
+    compose = f"services:\n  web:\n    image: {APP}\n    environment:\n      API_TOKEN: ${{API_TOKEN}}\n      OWN_TOKEN: ${{OWN_TOKEN}}\n"
+    commit = app.repo.push({".env": "API_TOKEN=of-development\nOWN_TOKEN=first-value\n", "compose.yaml": f"{compose}  cache:\n    image: {APP}\n"})
+    app.connect("--port", "8080")
+    assert app.variable("web", "API_TOKEN") == {"of-production"}
+    assert any("set outside the repository" in note for note in app.result(commit)["notes"])
+
+    c.ctl("rm", "shop/cache", "--purge", "--yes")
+    wait_for(lambda: app.result(commit)["services"] == ["web"])
+    c.deploy("shop", f'[[service]]\nname = "cache"\nimage = "{APP}"\n')
+
+    assert app.push({".env": "API_TOKEN=another-value\nOWN_TOKEN=second-value\n", "compose.yaml": compose})["state"] == "deployed"
+    wait_for(lambda: app.variable("web", "OWN_TOKEN") == {"second-value"})
+    assert app.variable("web", "API_TOKEN") == {"of-production"} and app.names() == ["cache", "web"]
+
+
+@pytest.mark.long
+def test_a_commit_without_changes_shares_the_result_of_the_running_deploy(app):
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'
+    app.repo.push({"service.toml": web})
+    app.connect()
+
+    broken = app.repo.push({"service.toml": web + 'release.entrypoint = ["/bin/busybox"]\nrelease.command = ["sh", "-c", "/bin/busybox sleep 8; exit 1"]\nenv.A = "1"\n'})
+    app.notify(broken)
+    deploy = wait_for(lambda: (link := app.c.api("GET", "/api/v1/projects/shop/repository").json())["commit"] == broken and link["deploy"])
+
+    link = app.push({"README": "no service changes"})
+    assert (link["state"], link["deploy"]) == ("failed", deploy), link
+
+
+@pytest.mark.long
+def test_a_preview_reports_success_only_for_the_commit_that_it_runs(app):
+    c = app.c
+    app.repo.push({"service.toml": f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'})
+    app.connect("--previews")
+    hook = c.api("GET", "/api/v1/projects/shop/repository").json()["webhook"]
+    assert c.api("PUT", f"/api/v1/webhooks/{hook}", {"secret": SECRET}).status == 200
+    assert c.api("PUT", "/api/v1/projects/shop/commit-statuses", {"host": "gitea", "repo": app.url, "token": "of-shop"}).status == 200
+
+    def succeeded():
+        return {s["path"].rpartition("/")[2] for s in app.host.statuses if s["context"] == "orca/preview" and s["state"] == "success"}
+
+    first = app.repo.push({"README": "first"}, ref="refs/pull/7/head")
+    pull_request(c, "opened", first, "feature", True)
+    wait_for(lambda: succeeded() == {first}, 60)
+
+    pull_request(c, "synchronize", "1" * 40, "feature", True)
+    wait_for(lambda: c.api("GET", "/api/v1/projects/shop-pr-7/repository").json()["state"] == "deployed")
+    time.sleep(3)  # a wrong status would be sent now
+
+    second = app.repo.push({"README": "second"}, ref="refs/pull/7/head")
+    pull_request(c, "synchronize", second, "feature", True)
+    wait_for(lambda: second in succeeded(), 60)
+    assert succeeded() == {first, second}
