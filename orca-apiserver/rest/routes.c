@@ -140,7 +140,7 @@ const struct api_route api_routes[] = {
   ROUTE("DELETE", "/api/v1/secrets/{name}", API_PERM_ADMIN, api_delete_secret, ONE " cluster:boolean", NULL, "SecretChange", "Delete a secret")
   ROUTE("GET", "/api/v1/export", API_PERM_VIEW, api_get_export, "", NULL, "Export", "List all service and job specs, and who set their fields")
   ROUTE("GET", "/api/v1/removed", API_PERM_VIEW, api_get_removed, "", NULL, "RemovedServices", "List services deleted in the last seven days, with specs for POST /deploy")
-  ROUTE("GET", "/api/v1/alerts", API_PERM_VIEW, api_get_alerts, "", NULL, "Alerts", "List active alerts and their notification status")
+  ROUTE("GET", "/api/v1/alerts", API_PERM_VIEW, api_get_alerts, "settings:boolean", NULL, "Alerts", "List active alerts and their notification status; with settings (admin), also the deployed [observability] section")
   ROUTE("POST", "/api/v1/alerts/test", API_PERM_ADMIN, api_post_alerts_test, "", NULL, "AlertTest", "Send a test message to all notification channels")
   ROUTE("POST", "/api/v1/alerts/{name}/silence", API_PERM_OPERATE, api_post_alert_silence, "", NULL, "SilencedAlert", "Silence an alert until it is resolved")
   ROUTE("POST", "/api/v1/ask", API_PERM_VIEW, api_post_ask, "", "Question", "AssistantReply", "Ask the assistant and stream its tool calls and reply as events; returns {\"assistant\": false} if none is configured")

@@ -1018,6 +1018,7 @@ schemas:
           error: {type: string}
       warnings: *strings
       has_receivers: {type: boolean}
+      observability: {type: object, additionalProperties: true, description: "With ?settings: [observability], in the form that POST /deploy accepts."}
 
   SharedAddresses:
     type: object

@@ -3,6 +3,8 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/controllers/alerts/alerts.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/audit.h"
@@ -69,7 +71,21 @@ static void warnings_json(const struct api_request *r, const Model__AlertTargets
   api_json_array_end(json);
 }
 
+/* The whole section, because a deploy replaces all of it. */
+static void observability_json(const struct api_request *r, struct api_json *json) {
+  AUTO_JSON json_t *settings = allocated(spec_cluster_to_json(api_settings(&r->api->cache)));
+  const json_t *section = json_object_get(settings, "observability");
+  AUTO_FREE char *text = section ? allocated(json_dumps(section, JSON_COMPACT)) : xstrdup("{}");
+  api_json_raw(json, "observability", text);
+}
+
 void api_get_alerts(struct api_request *r) {
+  const bool wants_settings = api_request_flag(r, "settings"); /* cluster.toml may contain literal webhook URLs */
+  if (wants_settings && !api_auth_is_cluster_admin(&r->api->cache, &r->who)) {
+    api_fail_with(r, ERR_DENIED, "reading the notification settings requires an admin token for all projects");
+    return;
+  }
+
   struct api_records all = api_records(&r->api->cache, API_ALERTS);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "alerts");
@@ -86,6 +102,8 @@ void api_get_alerts(struct api_request *r) {
   notices_json(r, &json);
   heartbeat_json(r, settings, &json);
   warnings_json(r, settings, &json);
+  if (wants_settings)
+    observability_json(r, &json);
   api_reply_end(r);
 }
 

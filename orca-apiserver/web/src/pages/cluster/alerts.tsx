@@ -3,15 +3,14 @@ import type { VNode } from "preact";
 import { send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
-import { CodeBlock } from "../../ui/code.js";
 import { Time } from "../../ui/format.js";
 import { Card, Empty, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
-import { SetSecretLink } from "../../ui/remedy.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
 import { isClusterAdmin } from "../data/volume.js";
+import { Receivers } from "./receivers.js";
 
 type Answer = Schema<"Alerts">;
 
@@ -30,15 +29,6 @@ const NOTICES: readonly Column<Answer["notices"][number]>[] = [
   { title: "Next attempt", cell: (n) => <Time of={n.next_try} /> },
 ];
 
-function Receivers(): VNode {
-  return (
-    <Card title="No notifications are set up" description="Store a Slack, Discord, ntfy or custom webhook URL as a secret, then add it to cluster.toml. Email is also supported.">
-      <CodeBlock title="cluster.toml" text={'[observability.alerts]\nwebhook = "${secrets.ALERTS_URL}"\n'} />
-      <div class="row"><SetSecretLink name="ALERTS_URL" /></div>
-    </Card>
-  );
-}
-
 export function Alerts(): VNode {
   const live = useLive("/alerts", {});
   return (
@@ -46,14 +36,14 @@ export function Alerts(): VNode {
       <PageHeader title="Alerts" description="Notifications are sent when an alert fires and when it is resolved.">
         {isClusterAdmin() && live.data?.has_receivers && <ActionButton role="admin" icon="bell" run={() => send("POST", "/alerts/test", {})} done="Test notification sent.">Send test notification</ActionButton>}
       </PageHeader>
-      <Loaded of={live}>{({ alerts, notices, heartbeat, warnings, has_receivers: hasReceivers }) => (
+      <Loaded of={live}>{({ alerts, notices, heartbeat, warnings }) => (
         <>
           {warnings.map((text) => <Notice key={text} tone="warning">{text}</Notice>)}
           {heartbeat.error && <Notice tone="bad" title="Heartbeat delivery failed"><Words text={heartbeat.error} /></Notice>}
           <Table label="Alerts" columns={ALERTS} rows={alerts} rowKey={(a) => a.id}
             empty={<Empty icon="bell" title={live.stale ? "Alert status is unknown" : "No alerts"}>Problems that persist raise an alert. The overview shows problems immediately.</Empty>} />
           {notices.length > 0 && <Card title="Pending notifications" flush><Table label="Pending notifications" columns={NOTICES} rows={notices} rowKey={(n) => n.id} empty={null} /></Card>}
-          {isClusterAdmin() && !hasReceivers && <Receivers />}
+          {isClusterAdmin() && <Receivers />}
         </>
       )}</Loaded>
     </>

@@ -10,6 +10,7 @@ import { Dialog } from "../../ui/dialog.js";
 import { Choice, Form, SelectField, TextField, type Option } from "../../ui/form.js";
 import { NameField } from "../../ui/name_field.js";
 import { Notice } from "../../ui/notice.js";
+import { ONCE, SLOWLY, useLive } from "../../ui/use_live.js";
 
 export type Webhook = Schema<"Webhook">;
 export type Action = "service" | "previews" | "infra";
@@ -32,6 +33,14 @@ export function HostSettings({ hook, url }: { readonly hook: Webhook; readonly u
   );
 }
 
+/* The repository that the service "project/name" is built from. */
+function useSource(id: string): { readonly repo: string; readonly branch: string } | undefined {
+  const service = useLive("/status", {}, SLOWLY).data?.services.find(({ project, name }) => `${project}/${name}` === id);
+  const detail = useLive("/services/{name}", service ? { project: service.project, name: service.inherit || service.name } : null, ONCE);
+  const build = detail.data?.spec?.build;
+  return build?.repo ? { repo: build.repo, branch: build.branch || "main" } : undefined;
+}
+
 interface Props {
   /** Without one, a new one is made. */
   readonly hook?: Webhook;
@@ -44,8 +53,11 @@ function Fields({ hook, action: first = "service", onClose, onSaved }: Props & {
   const [action, setAction] = useState(present);
   const [service, setService] = useState(present === "service" ? hook?.service ?? "" : "");
   const [project, setProject] = useState(hook?.previews ?? "");
-  const [repo, setRepo] = useState(hook?.repo ?? "");
-  const [branch, setBranch] = useState(hook?.branch ?? "");
+  const [typedRepo, setRepo] = useState(hook?.repo);
+  const [typedBranch, setBranch] = useState(hook && (hook.branch ?? ""));
+  const proposal = useSource(action === "service" && !hook ? service.trim() : "");
+  const repo = typedRepo ?? proposal?.repo ?? "";
+  const branch = typedBranch ?? (repo === proposal?.repo ? proposal.branch : "");
   const [source, setSource] = useState<Source>(hook ? "kept" : "made");
   const [secret, setSecret] = useState("");
   const actions: Option<Action>[] = [["service", "Deploy a service on each push"], ["previews", "Create a preview for each pull request"], ...hasAllProjects() ? [["infra", "Deploy the infra repository"] as const] : []];
