@@ -72,6 +72,8 @@ class Browser:
             self.errors.append(f"{params['entry']['text']} {params['entry'].get('url', '')}")
         elif method == "Runtime.consoleAPICalled" and params["type"] == "error":
             self.errors.append(json.dumps(params["args"])[:500])
+        elif method == "Page.javascriptDialogOpening" and params["type"] == "beforeunload":  # it would block the navigation
+            self.socket.send_raw(self.socket.frame(1, json.dumps({"id": 0, "method": "Page.handleJavaScriptDialog", "params": {"accept": True}}).encode()))
         elif method == "Network.requestWillBeSent":
             self.requests.append(params["request"]["url"])
             if params["request"]["method"] != "GET":

@@ -193,7 +193,7 @@ def test_the_assistants_answer_stays_text(b, c):
         b.fill("[name=question]", "Why is web away?")
         b.press("Enter")
         b.sees("Calling explain service=shop/web", f"It is stopped. {HOSTILE} [a link](https://example.com)")
-        assert b.run("document.querySelectorAll('main a').length") == 0
+        assert b.run("document.querySelectorAll('main a:not(.tabs a)').length") == 0
         b.fill("[name=question]", "And now?")
         b.click("Ask")
         wait_for(lambda: "400" in b.run("document.querySelector('main [role=alert]')?.innerText ?? ''"))

@@ -9,16 +9,17 @@ import { parseAddress } from "../ui/address.js";
 import { useModal } from "../ui/dialog.js";
 import { Icon } from "../ui/icon.js";
 import { Notice } from "../ui/notice.js";
+import { mayNavigate } from "../ui/unsaved.js";
 import { ONCE, useLive, useRedraw } from "../ui/use_live.js";
 import { NoPage, Page } from "./page.js";
-import { findRoute, pageKey } from "./routing.js";
+import { findRoute, pageKey, sectionOf } from "./routing.js";
 import { Search, useSearchKeys } from "./search.js";
-import { Brand, SideBar } from "./side_bar.js";
+import { Brand, SectionTabs, SideBar } from "./side_bar.js";
 
 function useHash(): string {
   const [hash, setHash] = useState(location.hash);
   useLayoutEffect(() => {
-    const changed = (): void => { setHash(location.hash); };
+    const changed = (): void => { if (mayNavigate()) setHash(location.hash); };
     addEventListener("hashchange", changed);
     return () => { removeEventListener("hashchange", changed); };
   }, []);
@@ -49,7 +50,7 @@ export function Frame({ session }: { readonly session: Session }): VNode {
   const route = findRoute(name || HOME, parts);
   const closeDrawer = (): void => { setDrawerOpen(false); };
   const search = (): void => { setSearching(true); };
-  const sideBar = <SideBar session={session} current={route?.under ?? (name || HOME)} />;
+  const sideBar = <SideBar session={session} current={route && sectionOf(route, parts)} />;
   return (
     <div class="frame">
       <header>
@@ -74,6 +75,7 @@ export function Frame({ session }: { readonly session: Session }): VNode {
       </header>
       <main id="main">
         <StaleWarning />
+        {route && !parts.length && <SectionTabs route={route} />}
         {route ? <Page key={pageKey(route, parts)} route={route} parts={parts} query={query} /> : <NoPage />}
       </main>
       <Overlays />

@@ -1,6 +1,6 @@
 /** Finds the route of an address. */
 import { hasAllProjects, may } from "../api/session.js";
-import { ROUTES, type Route } from "../routes.js";
+import { ROUTES, type Route, type Section } from "../routes.js";
 
 export function nameOf(route: Route): string {
   return route.address.split("/")[0] ?? "";
@@ -8,6 +8,14 @@ export function nameOf(route: Route): string {
 
 export function isPermitted(route: Route): boolean {
   return may(route.role ?? "viewer") && (!route.allProjects || hasAllProjects());
+}
+
+export function pagesOf(section: Section): readonly Route[] {
+  return ROUTES.filter((route) => route.section === section && isPermitted(route));
+}
+
+export function sectionOf(route: Route, parts: readonly string[]): Section | undefined {
+  return route.under && parts.length ? findRoute(route.under, [])?.section : route.section;
 }
 
 export function findRoute(name: string, parts: readonly string[]): Route | undefined {

@@ -18,6 +18,7 @@ interface Entry {
   readonly icon: IconName;
   readonly title: string;
   readonly href: string;
+  readonly section?: string;
 }
 
 /** Ctrl+K and Cmd+K, but in a terminal, which needs them; the slash, but in a field. */
@@ -40,7 +41,7 @@ function entriesOf(status: Schema<"Status"> | undefined, nodes: readonly Schema<
   const { services = [], jobs = [] } = status ?? {};
   const pages = ROUTES.filter((route) => isPermitted(route) && findRoute(nameOf(route), []) === route);
   return [
-    ...pages.map((route): Entry => ({ kind: "Page", icon: route.icon ?? "file", title: route.title, href: address(nameOf(route)) })),
+    ...pages.map((route): Entry => ({ kind: "Page", icon: route.icon ?? "file", title: route.title, href: address(nameOf(route)), section: route.section })),
     ...[...new Set([...services, ...jobs].map((one) => one.project))].map((title): Entry => ({ kind: "Project", icon: "folder", title, href: address("project", title) })),
     ...services.map((s): Entry => ({ kind: "Service", icon: "box", title: `${s.project}/${s.name}`, href: address("service", s.project, s.name) })),
     ...jobs.map((j): Entry => ({ kind: "Job", icon: "clock", title: `${j.project}/${j.name}`, href: address("job", j.project, j.name) })),
@@ -62,7 +63,7 @@ export function Search({ onClose }: { readonly onClose: () => void }): VNode {
   const [position, setPosition] = useState(0);
   const entries = useMemo(() => entriesOf(status.data, nodes ?? []), [status.data, nodes]);
   const wanted = text.trim().toLowerCase();
-  const found = entries.filter((one) => matches(wanted, one.title, one.kind)).sort((a, b) => rank(a.title, wanted) - rank(b.title, wanted));
+  const found = entries.filter((one) => matches(wanted, one.title, one.kind, one.section ?? "")).sort((a, b) => rank(a.title, wanted) - rank(b.title, wanted));
   const shown = found.slice(0, SHOWN_MAX);
   const selected = Math.min(position, shown.length - 1);
   const open = (entry: Entry | undefined): void => {

@@ -1,16 +1,17 @@
-/** The pages in their groups, and who is logged in. */
+/** The sidebar with its sections and the account, and the tabs of a section. */
 import type { VNode } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { errorText } from "../api/client.js";
 import { logOut } from "../api/session.js";
 import type { Session } from "../api/types.js";
-import { GROUPS, ROUTES } from "../routes.js";
+import { SECTIONS, type Route, type Section } from "../routes.js";
 import { notify } from "../ui/action.js";
 import { address } from "../ui/address.js";
 import { Choice } from "../ui/form.js";
 import { Icon } from "../ui/icon.js";
+import { Tabs } from "../ui/layout.js";
 import { Logo } from "./logo.js";
-import { isPermitted, nameOf } from "./routing.js";
+import { nameOf, pagesOf } from "./routing.js";
 import { chooseTheme, chosenTheme } from "./theme.js";
 
 export function Brand({ cluster }: { readonly cluster: string | undefined }): VNode {
@@ -32,29 +33,23 @@ function Account({ session }: { readonly session: Session }): VNode {
   );
 }
 
-export function SideBar({ session, current }: { readonly session: Session; readonly current: string }): VNode {
-  const list = useRef<HTMLElement>(null);
-  useLayoutEffect(() => {
-    /* Not by scrollIntoView(), which also moves the place where Tab begins. */
-    const [box, link] = [list.current, list.current?.querySelector("[aria-current]")].map((one) => one?.getBoundingClientRect());
-    if (box && link) list.current?.scrollBy(0, Math.max(0, link.bottom + link.height - box.bottom) + Math.min(0, link.top - box.top));
-  }, [current]);
+export function SideBar({ session, current }: { readonly session: Session; readonly current: Section | undefined }): VNode {
   return (
     <>
-      <nav class="pages" aria-label="Pages" ref={list}>
-        {GROUPS.map((group) => {
-          const routes = ROUTES.filter((route) => route.group === group && isPermitted(route));
-          return routes.length > 0 && (
-            <div key={group} role="group" aria-label={group || undefined}>
-              {group && <div class="group" aria-hidden="true">{group}</div>}
-              {routes.map((route) => (
-                <a key={route.address} href={address(nameOf(route))} aria-current={nameOf(route) === current ? "page" : undefined}>{route.icon && <Icon name={route.icon} />}{route.title}</a>
-              ))}
-            </div>
-          );
+      <nav class="pages" aria-label="Pages">
+        {SECTIONS.map((section) => {
+          const [first] = pagesOf(section);
+          return first && <a key={section} href={address(nameOf(first))} aria-current={section === current ? "page" : undefined}>{first.icon && <Icon name={first.icon} />}{section}</a>;
         })}
       </nav>
       <Account session={session} />
     </>
   );
+}
+
+export function SectionTabs({ route }: { readonly route: Route }): VNode | null {
+  const pages = route.section ? pagesOf(route.section) : [];
+  if (!route.section || pages.length < 2) return null;
+
+  return <Tabs label={route.section} tabs={pages.map((page) => ({ title: page.title, href: address(nameOf(page)) }))} current={address(nameOf(route))} />;
 }
