@@ -10,6 +10,9 @@ export type Session = Schema<"Session">;
 export type Role = Session["role"];
 /** A spec has only the keys that were written. */
 export type ServiceSpec = Sparse<Schema<"ServiceSpec">>;
+export type JobSpec = Sparse<Schema<"JobSpec">>;
+/** Of a service or a job. */
+export type Spec = ServiceSpec & Pick<JobSpec, "schedule" | "tz">;
 
 export type Method = "GET" | "POST" | "PUT" | "DELETE";
 type Routes = { [P in keyof paths as P extends `/api/v1${infer Rest}` ? Rest : never]: paths[P] };

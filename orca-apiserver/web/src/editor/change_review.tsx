@@ -115,10 +115,11 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
   }
   const { planned, error, hasMoved } = answer?.of === draft ? answer : {};
   const mayStart = planned && planned.way !== "none" && planned.plan.changes.length > 0 && may("deployer");
+  const showsFiles = !hideFiles && !planned?.hasNoFile;
   return (
     <div class="stack review">
-      <div class={hideFiles ? "stack" : "columns"}>
-        {!hideFiles && <Files draft={planned?.way === "change" ? { ...draft, text: writtenText(text) } : draft} />}
+      <div class={showsFiles ? "columns" : "stack"}>
+        {showsFiles && <Files draft={planned?.way === "change" ? { ...draft, text: writtenText(text) } : draft} />}
         <div class="stack" aria-live="polite">
           {hasMoved && <Notice tone="warning" title="The plan has changed">The cluster changed during your review, so nothing was deployed. Review the updated plan.</Notice>}
           {planned ? <PlanView plan={planned.plan} draft={draft} /> : error === undefined ? <Loading /> : <Faults error={error} draft={draft} onRetry={() => { setAnswer(undefined); setAttempt(attempt + 1); }} />}

@@ -8,6 +8,7 @@ import { address, type PageProps } from "../ui/address.js";
 import { Choice, TextField } from "../ui/form.js";
 import { Card, PageHeader } from "../ui/layout.js";
 import { ErrorNotice, Notice } from "../ui/notice.js";
+import { useUnsavedWarning } from "../ui/unsaved.js";
 import { Loading } from "../ui/use_live.js";
 import { ChangeReview } from "./change_review.js";
 import { CodeEditor } from "./code_editor.js";
@@ -37,8 +38,10 @@ interface Existing extends EditBase {
 function Editing({ project: given, own }: { readonly project: string; readonly own?: Existing }): VNode {
   const [project, setProject] = useState(given);
   const [format, setFormat] = useState<Format>("toml");
-  const [texts, setTexts] = useState({ ...EXAMPLES, toml: own ? specText(own.spec) : EXAMPLES.toml });
+  const [texts, setTexts] = useState({ ...EXAMPLES, toml: own ? specText(own.spec, own.service.isJob) : EXAMPLES.toml });
   const text = texts[format];
+  const [saved, setSaved] = useState(texts);
+  useUnsavedWarning(texts.toml !== saved.toml || texts.yaml !== saved.yaml);
   /** Each press of Plan has another number; any edit ends it. */
   const [review, setReview] = useState(0);
   const [refusal, setRefusal] = useState<unknown>();
@@ -85,7 +88,7 @@ function Editing({ project: given, own }: { readonly project: string; readonly o
         <div ref={result} class="editor-plan">
           <Card>
             <ChangeReview key={review} project={project} text={text} format={format} etag={etag} hideFiles onRefused={setRefusal}
-              onBegin={() => { deployedText.current = text; }}
+              onBegin={(hasBegun) => { deployedText.current = text; setSaved({ ...saved, [format]: hasBegun ? text : "" }); }}
               onConflict={(message) => { handleConflict(message).catch((error: unknown) => { setConflict(message); setFailure(error); }); }} />
           </Card>
         </div>
@@ -94,11 +97,11 @@ function Editing({ project: given, own }: { readonly project: string; readonly o
   );
 }
 
-function EditService({ project, name }: ServiceName): VNode {
+function EditService({ project, name, isJob }: ServiceName): VNode {
   const [base, setBase] = useState<EditBase>();
   const [error, setError] = useState<unknown>();
   const [attempt, setAttempt] = useState(0);
-  useLayoutEffect(() => { loadBase({ project, name }).then(setBase, setError); }, [project, name, attempt]);
+  useLayoutEffect(() => { loadBase({ project, name, isJob }).then(setBase, setError); }, [project, name, isJob, attempt]);
 
   const reload = (): void => {
     setBase(undefined);
@@ -107,10 +110,10 @@ function EditService({ project, name }: ServiceName): VNode {
   };
 
   if (error !== undefined) return <ErrorNotice error={error} onRetry={reload} />;
-  return base ? <Editing project={project} own={{ ...base, service: { project, name }, reload }} /> : <Loading />;
+  return base ? <Editing project={project} own={{ ...base, service: { project, name, isJob }, reload }} /> : <Loading />;
 }
 
-export function DeployPage({ parts: [project, name] }: PageProps): VNode {
+export function DeployPage({ parts: [project, name], query }: PageProps): VNode {
   if (!project || !name) {
     return (
       <>
@@ -119,10 +122,13 @@ export function DeployPage({ parts: [project, name] }: PageProps): VNode {
       </>
     );
   }
+
+  const isJob = query.get("kind") === "job";
+  const list = isJob ? { title: "Jobs", href: address("jobs") } : { title: "Services", href: address("services") };
   return (
     <>
-      <PageHeader title={`Edit ${project}/${name}`} crumbs={[{ title: "Services", href: address("services") }, { title: name, href: address("service", project, name) }]} />
-      <EditService key={`${project}/${name}`} project={project} name={name} />
+      <PageHeader title={`Edit ${project}/${name}`} crumbs={[list, { title: name, href: address(isJob ? "job" : "service", project, name) }]} />
+      <EditService key={`${project}/${name}`} project={project} name={name} isJob={isJob} />
     </>
   );
 }

@@ -1,28 +1,29 @@
 /** The version of a service that an edit starts from. */
 import { stringify } from "smol-toml";
 import { get, isConflict, send } from "../api/client.js";
-import type { ServiceSpec } from "../api/types.js";
+import type { Schema, Spec } from "../api/types.js";
 import { deployBody, withoutBuiltImage } from "./draft.js";
 import { withPreferredNames } from "./spellings.js";
 
 export interface ServiceName {
   readonly project: string;
   readonly name: string;
+  readonly isJob?: boolean;
 }
 
 export interface EditBase {
-  readonly spec: ServiceSpec;
+  readonly spec: Spec;
   readonly etag: string;
 }
 
 /** Bypasses the cache of live data, which may be seconds old. */
-export async function loadBase(service: ServiceName): Promise<EditBase> {
-  const { spec, etag } = await get("/services/{name}", service);
+export async function loadBase({ project, name, isJob }: ServiceName): Promise<EditBase> {
+  const { spec, etag } = isJob ? await get("/jobs/{name}", { project, name }) as Schema<"JobDetail"> : await get("/services/{name}", { project, name });
   return { spec: withoutBuiltImage(spec ?? {}), etag };
 }
 
-export function specText(spec: ServiceSpec): string {
-  return stringify({ service: [withPreferredNames(spec)] });
+export function specText(spec: Spec, isJob = false): string {
+  return stringify({ [isJob ? "job" : "service"]: [withPreferredNames(spec)] });
 }
 
 /** The service's current tag, if its configuration is still what `text` deployed. */

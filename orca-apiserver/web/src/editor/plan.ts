@@ -15,6 +15,8 @@ export interface Planned {
   readonly way: Way;
   /** Why it takes this way, if that needs saying. */
   readonly reason: string;
+  /** The service comes from an application repository, so the draft is no file that anyone should copy. */
+  readonly hasNoFile?: boolean;
 }
 
 export function partsOf(id: string): { readonly project: string; readonly name: string } {
@@ -22,15 +24,35 @@ export function partsOf(id: string): { readonly project: string; readonly name: 
   return { project, name };
 }
 
-async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<Pick<Planned, "way" | "reason">> {
+type ChosenWay = Pick<Planned, "way" | "reason" | "hasNoFile">;
+
+/** For a project that is connected to an application repository: what later pushes do with this change. */
+function wayBesideRepository(plan: Schema<"Plan">, repositories: readonly Schema<"AppRepository">[]): ChosenWay | undefined {
+  for (const { service } of plan.changes) {
+    const { project, name } = partsOf(service);
+    const owner = repositories.find((one) => one.project === project && one.services.includes(name));
+    if (!owner) continue;
+
+    const reason = `${service} is deployed from ${owner.settings.repo}. This change is not committed there. Later pushes keep it, until a commit changes the same setting.`;
+    return { way: "deploy", reason, hasNoFile: true };
+  }
+
+  const connected = repositories.find(({ project }) => plan.changes.some(({ service }) => partsOf(service).project === project));
+  return connected && { way: "deploy", reason: `This change is not committed to ${connected.settings.repo}. Later pushes keep it.` };
+}
+
+async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<ChosenWay> {
   const all = [...plan.deployed, ...plan.unchanged];
   const projects = [...new Set(all.map((id) => partsOf(id).project))];
-  const answers = await Promise.all(projects.map((name) => get("/git/projects/{name}", { name })));
+  const [{ repositories }, ...answers] = await Promise.all([get("/repositories", {}), ...projects.map((name) => get("/git/projects/{name}", { name }))]);
   const [git] = answers;
-  if (!git?.has_repo) return { way: "deploy", reason: "This changes the cluster, not your files. Later deploys keep the change until a file changes the same setting. Run `orcactl export` to update the files." };
-  const repo = git.repo || "the infra repository";
   const inGit = new Set(answers.flatMap((one, i) => one.services.map((name) => `${projects[i] ?? ""}/${name}`)));
   const ofGit = plan.changes.find((change) => inGit.has(change.service));
+  const connected = ofGit ? undefined : wayBesideRepository(plan, repositories);
+  if (connected) return connected;
+
+  if (!git?.has_repo) return { way: "deploy", reason: "This changes the cluster, not your files. Later deploys keep the change until a file changes the same setting. Run `orcactl export` to update the files." };
+  const repo = git.repo || "the infra repository";
   if (ofGit) {
     const obstacle = git.require_signed ? "The repository requires signed commits, so make the change there."
       : ofGit.job || draft.format === "yaml" ? "Edit jobs and Compose files in the repository."

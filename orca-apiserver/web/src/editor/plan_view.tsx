@@ -8,6 +8,9 @@ import { Words } from "../ui/links.js";
 import { Notice } from "../ui/notice.js";
 import { filesOf, type Draft } from "./draft.js";
 
+/** The scheduler's reason for a service whose first build is part of the deploy. */
+const AWAITS_BUILD = "waiting for its image";
+
 export function Files({ draft }: { readonly draft: Draft }): VNode {
   const files = Object.entries(filesOf(draft));
   const inFolders = files.filter(([path]) => path.includes("/"));
@@ -37,16 +40,22 @@ function Change({ change }: { readonly change: Partial<Schema<"PlannedChange">> 
   );
 }
 
+/** The scheduler's steps cover the whole cluster, including services that were already waiting. */
+function stepsOf({ steps, changes }: Schema<"Plan">): readonly Schema<"Step">[] {
+  const isChanged = (instance: string): boolean => changes.some(({ service }) => instance === service || instance.startsWith(`${service}.`));
+  return (steps ?? []).filter(({ action, instance }) => (action !== "blocked" && action !== "wait") || isChanged(instance));
+}
+
 export function PlanView({ plan, draft }: { readonly plan: Schema<"Plan">; readonly draft: Draft }): VNode {
-  const all = plan.steps ?? [];
-  const blocked = all.filter(({ action }) => action === "blocked");
+  const all = stepsOf(plan);
+  const blocked = all.filter(({ action, reason }) => action === "blocked" && reason !== AWAITS_BUILD);
   const steps = all.filter((step) => step.action !== "wait" || !blocked.some(({ instance, reason }) => instance === step.instance && reason === step.reason));
   const secrets = Object.keys({ ...draft.initialSecrets, ...draft.secrets });
   return (
     <div class="stack">
       {plan.changes.length ? <ul class="plan-changes">{plan.changes.map((change) => <Change key={change.service} change={change} />)}</ul> : <p>No changes.</p>}
       {secrets.length > 0 && <p class="dim">Stored as project secrets: {secrets.join(", ")}.</p>}
-      {blocked.length > 0 && <Notice tone="warning" title="Some instances cannot start yet">{blocked.map(({ instance, reason }) => <p key={instance}>{instance}: {reason}</p>)}</Notice>}
+      {blocked.length > 0 && <Notice tone="warning" title="Some instances cannot start yet">{blocked.map(({ instance, reason }) => <p key={instance}>{instance}: <Words text={reason} /></p>)}</Notice>}
       {plan.warnings.length > 0 && (
         <Notice tone="warning" title={draft.format === "yaml" ? "Differences from Docker Compose" : undefined}>
           <div class="stack tight">{plan.warnings.map((warning) => <p key={warning}><Words text={warning} /></p>)}</div>

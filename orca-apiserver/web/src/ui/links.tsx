@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { serviceAddress } from "./address.js";
 import { Icon } from "./icon.js";
-import { Remedy } from "./remedy.js";
+import { remedyOf } from "./remedy.js";
 
 /** `id` is "project/name". */
 export function ServiceLink({ id, tab }: { readonly id: string; readonly tab?: string }): VNode {
@@ -27,5 +27,6 @@ export function SiteLink({ url }: { readonly url: string }): VNode {
 
 /** A message of the API, with what it has in backticks as code. */
 export function Words({ text }: { readonly text: string }): VNode {
-  return <>{text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part))}<Remedy text={text} /></>;
+  const { text: message, link } = remedyOf(text);
+  return <>{message.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part))}{link && <> {link}</>}</>;
 }

@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Schema } from "../../api/types.js";
-import { address } from "../../ui/address.js";
+import { address, navigate, withQuery, type PageProps } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { Dialog } from "../../ui/dialog.js";
 import { Filter, matches } from "../../ui/form.js";
@@ -15,14 +15,15 @@ import { NewApplication } from "./service_table.js";
 
 type Build = Schema<"AllBuilds">["builds"][number];
 
-function titleOf({ project, service, number }: Build): string {
+function titleOf({ project, service, number }: Pick<Build, "project" | "service" | "number">): string {
   return `Build ${number} of ${project}/${service}`;
 }
 
-export function Builds(): VNode {
+export function Builds({ query }: PageProps): VNode {
   const builds = useLive("/builds", {});
   const [filter, setFilter] = useState("");
-  const [open, setOpen] = useState<Build>();
+  const [project = "", service = ""] = query.get("service")?.split("/") ?? [];
+  const open = { project, service, number: Number(query.get("build")) };
   const columns: readonly Column<Build>[] = [
     { title: "Build", cell: (b) => (
       <>
@@ -35,7 +36,7 @@ export function Builds(): VNode {
     { title: "Started", cell: (b) => <Time of={b.started ?? b.created} /> },
     { title: "Duration", numeric: true, cell: (b) => between(b.started, b.ended) },
     { title: "By", minor: true, cell: (b) => <span class="clipped nodes">{b.by}</span> },
-    { title: "", cell: (b) => <button type="button" class="small" aria-label={`Log: ${titleOf(b)}`} onClick={() => { setOpen(b); }}>Log</button> },
+    { title: "", cell: (b) => <button type="button" class="small" aria-label={`Log: ${titleOf(b)}`} onClick={() => { navigate(withQuery(address("builds"), { service: `${b.project}/${b.service}`, build: b.number })); }}>Log</button> },
   ];
   return (
     <>
@@ -48,7 +49,7 @@ export function Builds(): VNode {
           </>
         ) : <Empty icon="tool" title="No builds yet" action={<NewApplication />}>orca builds a service's image from its git repository, with or without a Dockerfile.</Empty>)}
       </Loaded>
-      {open && <Dialog wide title={titleOf(open)} onClose={() => { setOpen(undefined); }}><BuildOutput project={open.project} name={open.service} build={open.number} /></Dialog>}
+      {service && open.number > 0 && <Dialog wide title={titleOf(open)} onClose={() => { navigate(address("builds")); }}><BuildOutput project={open.project} name={open.service} build={open.number} /></Dialog>}
     </>
   );
 }

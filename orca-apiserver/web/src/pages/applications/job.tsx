@@ -4,16 +4,20 @@ import { send } from "../../api/client.js";
 import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
-import { address, navigate, setQuery, type PageProps } from "../../ui/address.js";
+import { address, navigate, setQuery, withQuery, type PageProps } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { between, Time } from "../../ui/format.js";
+import { Icon } from "../../ui/icon.js";
 import { Card, Facts, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive, type Live } from "../../ui/use_live.js";
+import { Commit, shortImage } from "../../ui/version.js";
 import { Log } from "../service/logs.js";
+import { Settings } from "../service/settings.js";
 import { Console } from "../service/shell.js";
+import { FailedBuild } from "../service/trouble.js";
 import { RunNow } from "./jobs.js";
 import { idOf } from "./service_table.js";
 
@@ -42,6 +46,7 @@ function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
         <ActionButton role="deployer" run={() => send("POST", "/jobs/{name}/stop", at)} done={`${id} stopped.`}
           question={{ title: `Stop ${id}?`, text: "This stops active runs and suspends the schedule until you start the job again.", button: "Stop", danger: true }}>Stop</ActionButton>
       )}
+      {!job.task && may("deployer") && <a class="button" href={withQuery(address("deploy", job.project, job.name), { kind: "job" })}><Icon name="edit" />Edit</a>}
       {!job.task && <RunNow job={job} class="primary" />}
     </>
   );
@@ -57,14 +62,20 @@ export function Job({ parts: [project = "", name = ""], query }: PageProps): VNo
         {job && <Actions job={job} />}
       </PageHeader>
       <Loaded of={detail}>
-        {({ job: { error, schedule, tz, next, last_success: lastSuccess, image, runs, task } }) => (
+        {({ job: { error, schedule, tz, next, last_success: lastSuccess, image, commit, subject, inherit, runs, task, failed_build: failedBuild }, spec }) => (
           <>
+            {failedBuild && <FailedBuild build={failedBuild} />}
             {error && <Notice tone="bad"><Words text={error} /></Notice>}
             <Card>
-              <Facts of={{ Schedule: schedule ? <><code>{schedule}</code> {tz}</> : "manual", "Next run": <Time of={next} />, "Last success": <Time of={lastSuccess} none="never" />, Image: image }} />
+              <Facts of={{
+                Schedule: schedule ? <><code>{schedule}</code> {tz}</> : "manual", "Next run": <Time of={next} />, "Last success": <Time of={lastSuccess} none="never" />,
+                Commit: commit && <Commit commit={commit} subject={subject} />, Image: !commit && <span title={image}>{shortImage(image)}</span>,
+                "Inherits from": inherit && <a href={address("service", project, inherit)}>{inherit}</a>,
+              }} />
             </Card>
             {run && <Card title={`Logs for run ${run}`}><Log key={run} label={`Logs for run ${run}`} source={{ name, project, run }} short /></Card>}
             <Card title="Runs" flush><Table label="Runs" columns={COLUMNS} rows={runs} rowKey={(r) => r.run ?? 0} empty="No runs yet." /></Card>
+            {!task && spec && <Settings at={{ project, name, isJob: true }} spec={spec} />}
             {!task && may("deployer") && <Card title="Console"><Console key={`${project}/${name}`} at={{ project, name }} /></Card>}
           </>
         )}

@@ -13,6 +13,7 @@ import { Time } from "../../ui/format.js";
 import { Empty, PageHeader } from "../../ui/layout.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { Version } from "../../ui/version.js";
 import { idOf } from "./service_table.js";
 
 type Job = Schema<"Job">;
@@ -30,6 +31,7 @@ export function RunNow({ job, class: kind }: { readonly job: Job; readonly class
 
 const COLUMNS: readonly Column<Job>[] = [
   { title: "Job", cell: (j) => <><a class="name" href={address("job", j.project, j.name)}>{idOf(j)}</a>{j.error && <div class="second bad-text">{j.error}</div>}</> },
+  { title: "Version", minor: true, cell: (j) => <Version of={j} /> },
   { title: "Status", cell: (j) => <Badge state={j.status} /> },
   { title: "Schedule", minor: true, cell: (j) => (j.schedule ? <code class="nowrap">{j.schedule}</code> : "manual") },
   { title: "Last run", cell: ({ runs: [run] }) => <Time of={run?.ended ?? run?.started} none="never" /> },
@@ -55,7 +57,7 @@ export function Jobs(): VNode {
           </>
         ) : (
           <Empty icon="clock" title="No jobs yet" action={may("deployer") && <a class="button primary" href={address("deploy")}>Deploy a file</a>}>
-            <div class="stack">A job runs a container to completion, on a schedule or on demand.<CodeBlock title="service.toml" text={EXAMPLE} /></div>
+            <div class="stack">A job runs a container to completion, on a schedule or on demand. To run a command with a service's image, select Add a scheduled command on the service's page.<CodeBlock title="service.toml" text={EXAMPLE} /></div>
           </Empty>
         ))}
       </Loaded>

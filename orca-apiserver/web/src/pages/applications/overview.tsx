@@ -11,6 +11,7 @@ import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Loaded, ON_EVENTS, useLive, type Live } from "../../ui/use_live.js";
 import { volumeAddress, volumeId } from "../data/volume.js";
+import { RecentCrashes } from "../service/crashes.js";
 import { Problems } from "./problems.js";
 import { currentVolumes, protectionOf } from "./protection.js";
 import { RecentChanges } from "./recent_changes.js";
@@ -66,7 +67,7 @@ function ClusterBackup({ backup }: { readonly backup: Status["backup"] }): VNode
 function DataSafety({ status }: { readonly status: Status }): VNode {
   const volumes = useLive("/volumes", {}, ON_EVENTS);
   const list = (copies: Schema<"Volumes">["volumes"]): VNode => {
-    const all = currentVolumes(copies).map((volume) => ({ volume, ...protectionOf(volume, status.services) })).sort((a, b) => WORST_FIRST.indexOf(a.tone) - WORST_FIRST.indexOf(b.tone));
+    const all = currentVolumes(copies).filter((volume) => volume.services.length + volume.jobs.length > 0).map((volume) => ({ volume, ...protectionOf(volume, status.services) })).sort((a, b) => WORST_FIRST.indexOf(a.tone) - WORST_FIRST.indexOf(b.tone));
     const exposed = all.filter(({ tone }) => tone === "bad" || tone === "warning").length;
     return (
       <ul class="items">
@@ -108,6 +109,7 @@ export function Overview(): VNode {
         {(data) => (
           <>
             <Figures status={data} nodes={nodes.data?.nodes} />
+            <RecentCrashes />
             <div class="columns"><RecentChanges /><DataSafety status={data} /></div>
           </>
         )}

@@ -14,7 +14,7 @@ const NAMED_MAX = 2;
 /** By the beginning of an event's kind. */
 const KINDS: readonly (readonly [RegExp, IconName])[] = [
   [/^(node|master)\./, "server"], [/^(secret|token|registry|webhook)\./, "key"], [/^certificate\./, "shield"], [/^cluster\./, "file"],
-  [/^volume\.(moved|re|fail)/, "disk"], [/^(service\.(scaled|stopped|started|removed|paused|resumed)|job\.removed)/, "box"],
+  [/^build\.failed/, "alert"], [/^volume\.(moved|re|fail)/, "disk"], [/^(service\.(scaled|stopped|started|removed|paused|resumed)|job\.removed)/, "box"],
 ];
 
 interface Change {
@@ -48,7 +48,8 @@ function ofDeploy(deploy: Schema<"DeployRecord">): Change {
 function ofEvent(event: Schema<"Event">, index: number): readonly Change[] {
   const icon = KINDS.find(([pattern]) => pattern.test(event.kind))?.[1];
   const subject = event.service ? `${event.project}/${event.service}` : event.node;
-  return icon ? [{ key: `${event.revision}.${index}`, time: event.time, icon, by: event.actor, text: <>{subject && `${subject}: `}<Words text={event.message || event.kind} /></> }] : [];
+  const state = event.kind === "build.failed" ? "build_failed" : undefined;
+  return icon ? [{ key: `${event.revision}.${index}`, time: event.time, icon, state, by: event.actor, text: <>{subject && `${subject}: `}<Words text={event.message || event.kind} /></> }] : [];
 }
 
 export function RecentChanges({ project }: { readonly project?: string }): VNode {

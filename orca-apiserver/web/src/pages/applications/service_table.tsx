@@ -8,6 +8,7 @@ import { byName, cores, size } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { ServiceLink, SiteLink, Words } from "../../ui/links.js";
 import { Table, type Column } from "../../ui/table.js";
+import { Version } from "../../ui/version.js";
 
 export type ServiceSummary = Schema<"Service">;
 
@@ -25,8 +26,14 @@ export function NewApplication({ project }: { readonly project?: string }): VNod
   return may("deployer") ? <a class="button primary" href={withQuery(address("new"), { project })}><Icon name="plus" />New application</a> : null;
 }
 
+function Note({ service }: { readonly service: ServiceSummary }): VNode {
+  if (trouble(service) && service.last_error) return <div class="second bad-text"><Words text={service.last_error} /></div>;
+
+  return <><div class="second dim"><Version of={service} /></div>{service.failed_build && <div class="second bad-text">{service.failed_build.summary}</div>}</>;
+}
+
 const COLUMNS: readonly Column<ServiceSummary>[] = [
-  { title: "Service", cell: (s) => <><ServiceLink id={idOf(s)} />{trouble(s) && s.last_error ? <div class="second bad-text"><Words text={s.last_error} /></div> : <div class="second dim clipped" title={s.image}>{s.image}</div>}</> },
+  { title: "Service", cell: (s) => <><ServiceLink id={idOf(s)} /><Note service={s} /></> },
   { title: "Status", cell: (s) => <Badge state={shownState(s.status, s.last_error)} /> },
   { title: "Ready", numeric: true, cell: (s) => `${s.ready_replicas}/${s.replicas}` },
   { title: "Domain", cell: ({ urls }) => urls[0] && <><SiteLink url={urls[0]} />{urls.length > 1 && <div class="second dim">and {urls.length - 1} more</div>}</> },

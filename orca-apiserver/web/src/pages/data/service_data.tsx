@@ -12,8 +12,8 @@ export function ServiceData({ project, service }: { readonly project: string; re
   const live = useLive("/volumes", { project });
   const hasBackups = useLive("/backups", { project }).data?.backups.some((backup) => backup.service === service);
   const none = (
-    <Empty icon="disk" title="This service has no volume" action={may("deployer") && <a class="button" href={address("deploy", project, service)}>Edit service</a>}>
-      Files that the service writes are lost when its container is replaced. To persist a directory, add <code>volumes = ["data:/var/lib/app"]</code>
+    <Empty icon="disk" title="This service has no volume" action={may("deployer") && <a class="button" href={address("service", project, service, "settings")}>Go to settings</a>}>
+      Files that the service writes are lost when its container is replaced. To persist a directory, add a volume.
     </Empty>
   );
   return (

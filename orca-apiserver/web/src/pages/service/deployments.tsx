@@ -9,8 +9,9 @@ import { Card, Facts } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
+import { Commit, shortImage } from "../../ui/version.js";
 import { BuildOutput } from "./build_output.js";
-import { deploymentsOf, stateOf, type Deployment } from "./deployment_list.js";
+import { commitOf, deploymentsOf, stateOf, titleOf, type Deployment } from "./deployment_list.js";
 import { plain } from "./stream.js";
 import type { TabProps } from "./tab.js";
 import { RollBack } from "./trouble.js";
@@ -43,6 +44,7 @@ function DeploymentDetails(props: RowProps): VNode {
   const { deploy, part, revision, build } = deployment;
   const isNew = revision !== undefined && part?.action !== "scale" && part?.action !== "start";
   const history = useLive("/services/{name}/history", isNew ? { ...at, revision: revision.number } : null, ON_EVENTS);
+  const commit = commitOf(deployment);
   const details = history.data?.revision;
   const { requests, failed } = requestsOf(deployment);
   const reason = ["bad", "warning"].includes(toneOf(stateOf(deployment))) && (part?.reason || deploy?.reason || build?.error);
@@ -55,7 +57,8 @@ function DeploymentDetails(props: RowProps): VNode {
       {details?.diff && <div class="stack tight"><h2>Changes from revision {details.compared_with}</h2><Diff text={details.diff.replace(/^--- .*\n\+\+\+ .*\n/, "")} /></div>}
       {build && <div class="stack tight"><h2>Logs for build {build.number}</h2><BuildOutput {...at} build={build.number} /></div>}
       <Facts of={{
-        Image: revision?.image, Commit: (build?.commit || deploy?.commit) && <code>{(build?.commit || deploy?.commit)?.slice(0, 12)}</code>,
+        Commit: commit && <Commit commit={commit} subject={revision?.subject || build?.subject || deploy?.subject} />,
+        Image: revision?.image && !revision.commit && <span title={revision.image}>{shortImage(revision.image)}</span>,
         Duration: deploy ? between(deploy.started, deploy.ended) : build && between(build.started, build.ended),
         "Requests during rollout": (part ?? revision?.rollout) && (requests ? `${requests.toLocaleString("en")}, of which ${failed.toLocaleString("en")} failed` : "none"),
         Deploy: deploy && <code>{deploy.id}</code>,
@@ -64,22 +67,15 @@ function DeploymentDetails(props: RowProps): VNode {
   );
 }
 
-function titleOf({ deploy, part, revision, build }: Deployment): string {
-  const changes = part?.changes || revision?.changes;
-  const kind = deploy && !["deploy", "image"].includes(deploy.kind) ? `${deploy.kind.charAt(0).toUpperCase()}${deploy.kind.slice(1)}` : "";
-  const action = part?.action === "create" ? "First deploy" : part?.action === "scale" ? "Scaled" : part?.action === "start" ? "Started" : "";
-  return kind || build?.subject || deploy?.subject || action || (changes ? `Changed ${changes}` : part || revision ? "Deploy" : "Build");
-}
-
 function Row(props: RowProps & { readonly isFirstOfRevision: boolean; readonly startsOpen: boolean }): VNode {
   const { id, at, deployment, isFirstOfRevision, startsOpen } = props;
-  const { part, revision, build, deploy, time, by } = deployment;
+  const { part, revision, build, time, by } = deployment;
   const [toggled, setToggled] = useState<boolean>();
   const [openedOnce] = useState(startsOpen);
   const isOpen = toggled ?? (openedOnce || startsOpen);
   const state = stateOf(deployment);
   const number = revision?.number ?? part?.revision;
-  const commit = build?.commit || deploy?.commit;
+  const commit = commitOf(deployment);
   const { failed } = requestsOf(deployment);
   return (
     <li>

@@ -3,37 +3,23 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
 import { may } from "../../api/session.js";
-import type { Schema, ServiceSpec, Sparse } from "../../api/types.js";
-import { ActionButton, notify } from "../../ui/action.js";
+import type { Schema, Sparse } from "../../api/types.js";
+import { ActionButton } from "../../ui/action.js";
 import { address, navigate, serviceAddress, withQuery } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
-import { CheckField, TextField } from "../../ui/form.js";
 import { cores, size, Time } from "../../ui/format.js";
 import { Card, Facts } from "../../ui/layout.js";
 import { Table, type Column } from "../../ui/table.js";
+import { Commit, shortImage } from "../../ui/version.js";
+import { RecentCrashes } from "./crashes.js";
 import { Graphs } from "./graphs.js";
-import { SpecChange } from "./spec_change.js";
+import { Processes } from "./processes.js";
+import { EditReplicas } from "./setting_forms.js";
+import { useOwner } from "./settings.js";
 import { numberOf, type TabProps } from "./tab.js";
-import { Trouble } from "./trouble.js";
+import { FailedBuild, Trouble } from "./trouble.js";
 
 type Instance = Schema<"Instance">;
-
-function Scale({ id, at, detail, onClose }: TabProps & { readonly onClose: () => void }): VNode {
-  const [replicas, setReplicas] = useState(String(detail.service.replicas));
-  const [isTemporary, setTemporary] = useState(false);
-  const change = async (spec: ServiceSpec): Promise<ServiceSpec | undefined> => {
-    if (!isTemporary) return { ...spec, replicas: Number(replicas) };
-    await send("POST", "/services/{name}/scale", at, { replicas: Number(replicas) });
-    notify(`Scaling ${id}.`);
-    return undefined;
-  };
-  return (
-    <SpecChange title={`Scale ${id}`} at={at} change={change} submit={isTemporary ? "Scale" : "Review"} onClose={onClose}>
-      <TextField label="Instances" name="replicas" type="number" min={0} max={10000} required value={replicas} onChange={setReplicas} />
-      <CheckField label="Temporary" hint="The service file is not changed. Deploying it resets the replica count." value={isTemporary} onChange={setTemporary} />
-    </SpecChange>
-  );
-}
 
 function InstanceState({ instance }: { readonly instance: Instance }): VNode {
   const { state, ready, reason, progress } = instance;
@@ -71,6 +57,7 @@ function Members({ detail: { service, instances } }: TabProps): VNode | null {
 }
 
 function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
+  const source = useOwner(at) ?? spec.build;
   const remove = async (): Promise<void> => {
     await send("DELETE", "/services/{name}", { ...at, purge: true });
     navigate(address("services"));
@@ -79,13 +66,15 @@ function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
     <>
       <a class="button small" href={withQuery(address("events"), { project: at.project, service: at.name })}>Events</a>
       <ActionButton role="deployer" class="small danger" run={remove} done={`${id} deleted.`}
-        question={{ title: `Delete service ${id}?`, text: "This deletes the service's containers and revisions, and takes its domains offline. Volumes and backups are kept.", button: "Delete", typedName: at.name }}>Delete</ActionButton>
+        question={{ title: `Delete service ${id}?`, text: "This deletes the service's containers and revisions, and takes its domains offline. Volumes and backups are kept. You can restore the service from the Services page for 7 days.", button: "Delete", typedName: at.name }}>Delete</ActionButton>
     </>
   );
   return (
     <Card title="Details" actions={actions}>
       <Facts of={{
-        Image: service.image, Repository: spec.build?.repo, Branch: spec.build?.branch, Revision: <a href={serviceAddress(id, "deployments")}>Revision {service.revision}</a>, Port: spec.port,
+        Commit: service.commit && <Commit commit={service.commit} subject={service.subject} />, Image: !service.commit && <span title={service.image}>{shortImage(service.image)}</span>,
+        "Inherits from": spec.inherit && <a href={address("service", at.project, spec.inherit)}>{spec.inherit}</a>,
+        Repository: source?.repo, Branch: source?.branch, Revision: <a href={serviceAddress(id, "deployments")}>Revision {service.revision}</a>, Port: spec.port,
         "Depends on": spec.depends_on?.join(", "), "Memory limit": spec.resources?.memory, "CPU limit": spec.resources?.cpu, Changed: <Time of={service.updated} />, Created: <Time of={service.created} />,
       }} />
     </Card>
@@ -93,17 +82,20 @@ function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
 }
 
 export function OverviewTab(props: TabProps): VNode {
-  const { id, detail, spec } = props;
+  const { id, at, detail, spec } = props;
   const [isScaling, setScaling] = useState(false);
   const scale = may("deployer") && typeof spec.replicas !== "string" && <button type="button" class="small" onClick={() => { setScaling(true); }}>Scale</button>;
   return (
     <>
+      {detail.service.failed_build && <FailedBuild build={detail.service.failed_build} />}
       <Trouble {...props} />
+      <RecentCrashes at={at} />
       <Members {...props} />
       <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(id)} rows={detail.instances} rowKey={(i) => i.id} empty="No running instances." /></Card>
+      <Processes {...props} />
       <Graphs {...props} since="1h" metrics={detail.addresses.length ? ["requests_rate", "cpu", "memory"] : ["cpu", "memory"]} />
       <Details {...props} />
-      {isScaling && <Scale {...props} onClose={() => { setScaling(false); }} />}
+      {isScaling && <EditReplicas at={at} spec={spec} current={detail.service.replicas} onClose={() => { setScaling(false); }} />}
     </>
   );
 }

@@ -17,6 +17,7 @@ import { DomainsTab } from "./domains.js";
 import { GraphsTab } from "./graphs.js";
 import { LogsTab } from "./logs.js";
 import { OverviewTab } from "./overview.js";
+import { Settings } from "./settings.js";
 import { Console, ShellTab } from "./shell.js";
 import type { TabProps } from "./tab.js";
 import { VariablesTab } from "./variables.js";
@@ -30,6 +31,7 @@ const TABS: readonly { readonly name: string; readonly title: string; readonly C
   { name: "variables", title: "Variables", Content: VariablesTab },
   { name: "domains", title: "Domains", Content: DomainsTab },
   { name: "volumes", title: "Volumes", Content: ({ at }) => <ServiceData project={at.project} service={at.name} /> },
+  { name: "settings", title: "Settings", Content: ({ at, spec, detail }) => <Settings at={at} spec={spec} replicas={detail.service.replicas} /> },
   { name: "shell", title: "Shell", Content: ShellTab, role: "deployer" },
   { name: "console", title: "Console", Content: Console, role: "deployer" },
 ];
@@ -41,7 +43,7 @@ function Actions({ id, at, detail: { service }, spec }: TabProps): VNode {
         question={{ title: `Stop ${id}?`, text: "The service will be unavailable until you start it again. Volumes are kept.", button: "Stop", danger: true }}>Stop</ActionButton>
       <ActionButton role="deployer" run={() => send("POST", "/services/{name}/restart", at)} done={`Restarting ${id}.`}
         question={{ title: `Restart ${id}?`, text: "All instances will be replaced, using the service's rollout settings.", button: "Restart" }}>Restart</ActionButton>
-      {spec.build?.repo ? <ActionButton role="deployer" run={() => send("POST", "/services/{name}/build", at)} done={`Building the latest commit for ${id}.`}>Build and deploy</ActionButton> : !spec.build && (
+      {spec.build?.repo ? <ActionButton role="deployer" run={() => send("POST", "/services/{name}/build", at)} done={`Building the latest commit for ${id}.`}>Build and deploy</ActionButton> : !spec.build && !spec.inherit && (
         <ActionButton role="deployer" run={() => send("POST", "/services/{name}/redeploy", at)} done={`Redeploying ${id}.`}
           question={{ title: `Redeploy ${id}?`, text: `This pulls ${service.image} again and replaces all instances.`, button: "Redeploy" }}>Redeploy</ActionButton>
       )}

@@ -1,7 +1,7 @@
-/** A dialog that changes a service's spec in two steps: a form, then the file with its plan. */
+/** A dialog that changes or adds a service or job in two steps: a form, then the file with its plan. */
 import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
-import type { ServiceSpec } from "../../api/types.js";
+import type { Spec } from "../../api/types.js";
 import type { Texts } from "../../editor/draft.js";
 import type { ServiceName } from "../../editor/edit_base.js";
 import { notify } from "../../ui/action.js";
@@ -13,7 +13,9 @@ interface SpecChangeProps {
   readonly title: string;
   readonly at: ServiceName;
   /** Applies the form's change to the latest spec, and again after a conflict. Returns undefined if nothing is left to deploy. What it throws is shown in the form. */
-  readonly change: (latest: ServiceSpec) => ServiceSpec | undefined | Promise<ServiceSpec | undefined>;
+  readonly change: (latest: Spec) => Spec | undefined | Promise<Spec | undefined>;
+  /** The result of `change` is a new service or job, and `at` stays as it is. */
+  readonly creates?: "service" | "job";
   /** The values of the new secrets in the last result of `change`. */
   readonly secrets?: () => Texts;
   readonly wide?: boolean;
@@ -22,7 +24,7 @@ interface SpecChangeProps {
   readonly children: ComponentChildren;
 }
 
-export function SpecChange({ title, at, change, secrets, wide = false, submit = "Review", onClose, children }: SpecChangeProps): VNode {
+export function SpecChange({ title, at, change, creates, secrets, wide = false, submit = "Review", onClose, children }: SpecChangeProps): VNode {
   const [review, setReview] = useState<VNode>();
   const [isReapplied, setReapplied] = useState(false);
   const [failure, setFailure] = useState<unknown>();
@@ -47,7 +49,8 @@ export function SpecChange({ title, at, change, secrets, wide = false, submit = 
 
     const reapply = (): void => { prepare(true).catch((error: unknown) => { back(); setFailure(error); }); };
     setReapplied(afterConflict);
-    setReview(<ChangeReview key={base.etag} project={at.project} text={specText(spec)} format="toml" etag={base.etag} secrets={secrets?.()} onConflict={reapply} onDone={done} onCancel={back} cancelTitle="Back" />);
+    const draft = creates ? { text: specText(spec, creates === "job"), onlyNew: true } : { text: specText(spec, at.isJob), etag: base.etag };
+    setReview(<ChangeReview key={base.etag} project={at.project} {...draft} format="toml" secrets={secrets?.()} onConflict={reapply} onDone={done} onCancel={back} cancelTitle="Back" />);
   };
 
   return (

@@ -3,12 +3,14 @@ import type { VNode } from "preact";
 import { send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
-import { serviceAddress } from "../../ui/address.js";
+import { address, serviceAddress, withQuery } from "../../ui/address.js";
 import { shownState, toneOf } from "../../ui/badge.js";
 import { CodeBlock } from "../../ui/code.js";
+import { Time } from "../../ui/format.js";
 import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { useLive } from "../../ui/use_live.js";
+import { Commit } from "../../ui/version.js";
 import { plain } from "./stream.js";
 import type { TabProps } from "./tab.js";
 
@@ -19,6 +21,17 @@ export function RollBack({ id, at, to, class: kind }: Pick<TabProps, "id" | "at"
   return (
     <ActionButton role="deployer" class={kind} icon="undo" label={`Roll back to revision ${to}`} run={() => send("POST", "/services/{name}/rollback", { ...at, to })}
       done={`Rolling back ${id} to revision ${to}.`} question={{ title: `Roll back ${id} to revision ${to}?`, text, button: "Roll back" }}>Roll back</ActionButton>
+  );
+}
+
+export function FailedBuild({ build }: { readonly build: NonNullable<Schema<"Service">["failed_build"]> }): VNode {
+  const { service, number, commit, subject, time, summary, error } = build;
+  const log = <a class="button small" href={withQuery(address("builds"), { service, build: number })}>View build log</a>;
+  return (
+    <Notice tone="bad" title={summary.charAt(0).toUpperCase() + summary.slice(1)} actions={log}>
+      <p>{commit && <><Commit commit={commit} subject={subject} /> · </>}Build {number} · <Time of={time} /></p>
+      <p><Words text={error} /></p>
+    </Notice>
   );
 }
 
