@@ -83,12 +83,8 @@ def command_file(company: Company, chance: random.Random) -> None:
     def instances() -> set[str]:
         return {instance["id"] for instance in company.office.query("orcactl inspect shop/web")["instances"] if instance["ready"]}
 
-    # The first deploy of the file, also after a restore, runs no entries.
-    commands = company.office.directory / "infra/commands.toml"
-    commands.touch()
-    company.run("orcactl deploy")
-
-    with open(commands, "a", encoding="utf-8") as file:
+    company.run("orcactl deploy")  # the first deploy after a restore runs no entries
+    with open(company.office.directory / "infra/commands.toml", "a", encoding="utf-8") as file:
         print(f'[[command]]\nid = "{company.state.next_name("restart-")}"\nrestart = "shop/web"', file=file)
 
     before = instances()

@@ -98,15 +98,21 @@ static bool is_whole_file(const struct api_cache *cache, const struct spec_set *
   return is_whole && !api_auth_is_limited(cache, origin->who);
 }
 
+/* An infra directory without the file has no old entries. Before it builds images, orcactl sends cluster.toml alone. */
+static bool lacks_file(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin) {
+  bool is_whole_directory = origin->commit || (set->cluster && set->service_count && !origin->is_edit);
+  return !set->commands && is_whole_directory && !api_auth_is_limited(cache, origin->who);
+}
+
 static void put_markers(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin, struct storec_txn *txn) {
   if (cluster_is_held(cache) || !all_nodes_have_feature_level(cache, FEATURE_LEVEL_APPLICATIONS))
     return;
 
   struct api_smap projects = {0};
   char project[64];
-  if (is_whole_file(cache, set, origin))
+  if (lacks_file(cache, set, origin) || (set->commands && is_whole_file(cache, set, origin)))
     api_smap_slot(&projects, "");
-  else
+  else if (set->commands)
     for (size_t i = 0; i < set->commands->n_commands; i++)
       if (command_is_visible(cache, set->commands->commands[i], origin->who))
         api_smap_slot(&projects, command_project(set->commands->commands[i], project));
@@ -120,10 +126,7 @@ static void put_markers(const struct api_cache *cache, const struct spec_set *se
 bool deploy_commands_put(const struct api_cache *cache, const struct spec_set *set, const struct command_origin *origin, struct storec_txn *txn) {
   const Model__CommandFile *file = set->commands;
   size_t before = storec_txn_ops(txn);
-  if (!file)
-    return false;
-
-  for (size_t i = 0; i < file->n_commands; i++) {
+  for (size_t i = 0; file && i < file->n_commands; i++) {
     if (!command_is_new(cache, file->commands[i]))
       continue;
 

@@ -10,6 +10,7 @@ struct command_origin {
   const char *deploy; /* the ID of its record; "": it changes nothing */
   const char *commit; /* of the infra repository, or NULL */
   int64_t now_ms;
+  bool is_edit; /* from a form, and not from the infra directory */
 };
 
 /* Fails if the deploy has a new entry that the caller may not run or that cannot run, or an ID that was used for another action. */

@@ -531,7 +531,7 @@ static void put_kept_secrets(struct api_write *w, const json_t *kept, struct sto
 static bool put_commands(struct api_write *w, struct storec_txn *txn) {
   const struct deploy *d = w->ctx;
   const Model__GitState *git = w->request->by_git ? git_state(&w->api->cache, NULL) : NULL;
-  const struct command_origin origin = {&w->request->who, d->id, git ? git->commit : NULL, api_now_ms(w->api)};
+  const struct command_origin origin = {&w->request->who, d->id, git ? git->commit : NULL, api_now_ms(w->api), d->edits.author.kind == AUTHOR_EDIT};
 
   /* Nobody reads the warnings of a push. */
   AUTO_FREE char *warning = git ? deploy_commands_warning(&w->api->cache, d->set.commands) : NULL;

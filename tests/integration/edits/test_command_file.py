@@ -19,7 +19,7 @@ def restarts(cluster: Cluster) -> int:
 @pytest.mark.main("services/command-file")
 def test_an_entry_runs_once(cluster, tmp_path):
     files = Directory(cluster, tmp_path / "first")
-    (files.path / "commands.toml").write_text("")
+    (files.path / "cluster.toml").write_text('[cluster]\nname = "test"\n')
     files.deploy(service_text({"A": "1"}))
     (before,) = cluster.running("shop/web")
 
@@ -40,7 +40,6 @@ def test_an_entry_runs_once(cluster, tmp_path):
 def test_a_push_syncs_once_and_survives_a_restart_of_the_api_server(cluster, tmp_path):
     with GitHost() as host:
         repository = Repository(cluster, host, tmp_path / "infra")
-        repository.checkout.push({"commands.toml": ""})
         repository.push(service_text({"A": "1"}))
         edit_in_ui(cluster, lambda spec: spec["env"].update(B="2"))
 
@@ -73,7 +72,7 @@ def test_a_refused_entry_changes_nothing(cluster):
 @pytest.mark.long
 def test_a_new_cluster_skips_the_entries_of_an_existing_directory(cluster, tmp_path):
     files = Directory(cluster, tmp_path / "infra")
-    files.deploy(service_text({"A": "1"}))
+    files.deploy(service_text({"A": "1"}), "-p", "shop")
     edit_in_ui(cluster, lambda spec: spec["env"].update(B="2"))
 
     old = RESTART + SYNC + '[[command]]\nid = "reboot-1"\nreboot = "retired"\n'

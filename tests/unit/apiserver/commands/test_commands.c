@@ -44,7 +44,7 @@ static enum err_code deploy(struct world *w, const char *token, const char *text
     return err.code;
 
   struct storec_txn *txn = storec_txn_new();
-  deploy_commands_put(&w->api.cache, &set, &(struct command_origin){&who, deploy_id, NULL, T0}, txn);
+  deploy_commands_put(&w->api.cache, &set, &(struct command_origin){.who = &who, .deploy = deploy_id, .now_ms = T0}, txn);
   commit(w, txn);
   return ERR_NONE;
 }
