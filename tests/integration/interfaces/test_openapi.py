@@ -69,6 +69,9 @@ def fill(c, host, registry, folder):
     c.ctl("restart", "shop/web")
     c.ctl("rm", "-y", "shop/gone")
     c.api("POST", "/api/v1/environments", {"name": "pr-7", "from": "broken"})
+    application = host.create("acme/app")
+    Checkout(host, "acme/app", folder / "app").push({"service.toml": '[[service]]\nname = "linked"\nimage = "side:1"\nreplicas = 0\n'})
+    c.ctl("repo", "connect", application, "-p", "shop", timeout=120)
     c.join("n2")
     return "project=shop&image=" + registry.push_artifact("module:1", [("application/wasm", b"\0asm\1\0\0\0")]).removeprefix("oci://")
 
