@@ -214,12 +214,12 @@ static void do_create(struct container_context *ctx, const struct agent_action *
   json_t *own = spec->n_extra_ports ? own_addresses_read(ctx->agent->core, &err) : NULL;
   if ((own || !spec->n_extra_ports) && host_sources(ctx, i, spec, sources, &err) == 0 &&
       (!wasm || files_compiled(ctx->agent->files, name, i->project, i->service, compiled_dir, &err) == 0))
-    body = agent_container_json(ctx->agent->core, i,
-                                &(struct agent_container_source){image->run, node_listen_address(&ctx->agent->daemon->config), sources, secrets,
-                                                                 secrets_dir, image->health, files_dir(ctx->agent->files), local_dns,
-                                                                 wasm ? compiled_dir : NULL, balancer_has_addresses(ctx->balancer),
-                                                                 docker_engine(ctx->agent->docker)->cores, own, image->generated},
-                                &err);
+    body = agent_container_json(
+        ctx->agent->core, i,
+        &(struct agent_container_source){image->run, node_listen_address(&ctx->agent->daemon->config), sources, secrets, secrets_dir, image->health,
+                                         files_dir(ctx->agent->files), local_dns, wasm ? compiled_dir : NULL, balancer_has_addresses(ctx->balancer),
+                                         docker_engine(ctx->agent->docker)->cores, own, image->generated, image->takes_script},
+        &err);
   agent_secrets_drop(ctx, act->instance);
   json_decref(own);
   free_strings(sources, spec->n_mounts);

@@ -140,6 +140,17 @@ static json_t *arguments(const char *key, char *const *words, size_t count, cons
   return array;
 }
 
+/* `bash -c` would run only the first word, and `python manage.py migrate` would succeed without doing anything. A command that starts with a script
+ * is left alone. */
+static json_t *command(const Model__ServiceSpec *spec, const struct agent_container_source *from, bool *ok, struct err *err) {
+  json_t *words = arguments("command", spec->command, spec->n_command, from->secrets, ok, err);
+  if (!*ok || !from->takes_script || spec->n_entrypoint || spec->n_command < 2 || strpbrk(spec->command[0], " \t\n$"))
+    return words;
+
+  *ok = json_array_insert_new(words, 0, json_string("exec \"$0\" \"$@\"")) == 0;
+  return words;
+}
+
 static void publish(json_t *bindings, json_t *exposed, const char *address, uint32_t host, uint32_t container, bool udp, bool *ok) {
   char key[32], port[16];
   snprintf(key, sizeof key, "%" PRIu32 "/%s", container, udp ? "udp" : "tcp");
@@ -422,7 +433,7 @@ static json_t *container_json(const struct agent_core *core, const struct agent_
   if (spec->n_entrypoint)
     put(root, "Entrypoint", arguments("entrypoint", spec->entrypoint, spec->n_entrypoint, from->secrets, &ok, err), &ok);
   if (spec->n_command)
-    put(root, "Cmd", arguments("command", spec->command, spec->n_command, from->secrets, &ok, err), &ok);
+    put(root, "Cmd", command(spec, from, &ok, err), &ok);
   put(root, "Env", env(spec, from->secrets, &ok, err), &ok);
   for (size_t n = 0; i->assigned && n < i->assigned->n_variables; n++) {
     const Model__Pair *variable = i->assigned->variables[n];

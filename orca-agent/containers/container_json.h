@@ -23,6 +23,7 @@ struct agent_container_source {
   uint32_t cores;               /* that Docker has: it refuses a higher limit. 0: not known */
   const json_t *own_addresses;  /* own_addresses_read(); NULL: the spec has no extra_ports */
   bool generated;               /* the image is from a generated Dockerfile */
+  bool takes_script;            /* the image has the entrypoint of Nixpacks */
 };
 /* Returns NULL and sets *err when the spec cannot be converted (an unresolved ${…}, an invalid port, a path that is not UTF-8). */
 json_t *agent_container_json(const struct agent_core *core, const struct agent_instance *i, const struct agent_container_source *from,

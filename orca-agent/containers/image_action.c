@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/application/application.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/image_ref.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -46,6 +47,11 @@ static int check_architecture(const struct container_context *ctx, const json_t 
                  architecture_text(architecture_parse(ctx->agent->node.arch), own));
 }
 
+static bool has_nixpacks_entrypoint(const json_t *image) {
+  AUTO_JSON json_t *entrypoint = allocated(json_pack("[s, s, s]", "/bin/bash", "-l", "-c"));
+  return json_equal(json_object_get(json_object_get(image, "Config"), "Entrypoint"), entrypoint);
+}
+
 static void on_image(void *arg, const struct docker_reply *reply) {
   struct operation *d = arg;
   char id[AGENT_IMAGE_MAX] = "", digest[AGENT_IMAGE_MAX] = "", health[AGENT_HEALTH_MAX] = "";
@@ -61,6 +67,7 @@ static void on_image(void *arg, const struct docker_reply *reply) {
   agent_health_label(reply->json, health);
   ev.image_health = health;
   ev.image_generated = *json_text(json_object_get(json_object_get(reply->json, "Config"), "Labels"), APPLICATION_LABEL);
+  ev.image_takes_script = has_nixpacks_entrypoint(reply->json);
   agent_event(d->ctx->agent, &ev);
   free(d);
 }

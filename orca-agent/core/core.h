@@ -165,6 +165,7 @@ struct agent_image { /* of one revision, or of one sidecar of it */
   char run[AGENT_IMAGE_MAX];     /* what containers are created from */
   char health[AGENT_HEALTH_MAX]; /* AGENT_LABEL_HEALTH of its containers */
   bool generated;                /* it has APPLICATION_LABEL */
+  bool takes_script;             /* its entrypoint is that of Nixpacks */
   char progress[64], error[256];
   struct agent_backoff failure;
   int64_t next_try;
@@ -281,6 +282,7 @@ struct agent_event {
   const char *image_id, *image_digest; /* "sha256:…"; "NAME@sha256:…" or NULL for a local image */
   bool image_was_pulled;               /* by this node, at any time */
   bool image_generated;                /* it has APPLICATION_LABEL */
+  bool image_takes_script;             /* its entrypoint is that of Nixpacks */
   const char *image_health;            /* AGENT_LABEL_HEALTH of its containers */
   bool ours;
   const char *instance;

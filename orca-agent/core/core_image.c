@@ -194,6 +194,7 @@ static void on_ready(struct agent_step *s, struct agent_image *image, const stru
 
   agent_copy(image->health, sizeof image->health, ev->image_health);
   image->generated = ev->image_generated;
+  image->takes_script = ev->image_takes_script;
   bool is_id = image_ref_is_id(image->ref); /* the image may have another one in this node's image store */
   if (image->given) {
     agent_copy(image->run, sizeof image->run, image->by_id || is_id ? ev->image_id : image->ref);

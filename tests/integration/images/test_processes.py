@@ -1,6 +1,6 @@
 """docs/services/processes.md: services and jobs with `inherit` share their parent's image and environment."""
 import pytest
-from orca import busybox_image, wait_for
+from orca import busybox_image, docker, wait_for
 
 IMAGE = "orca-test/processes:1"
 WORKER = ["/bin/busybox", "sh", "-c", 'test "$TEXT" != bad-worker && exec /bin/busybox sleep 10000']
@@ -175,3 +175,15 @@ def test_all_processes_return_to_a_secret_value_if_one_fails(cluster):
         assert deploy(cluster, {**application("${secrets.TEXT}"), "secrets": {"shop": {"TEXT": text}}})["result"] == result
 
     wait_for(lambda: variable(cluster, "web", "TEXT") == variable(cluster, "worker", "TEXT") == {"first"}, 60)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command", [["/bin/busybox", "echo", "all  words"], ["/bin/busybox echo 'all  words'"], ['echo "$0"', "all  words"]])
+def test_a_command_keeps_its_arguments_behind_the_entrypoint_of_nixpacks(cluster, tmp_path, command):
+    (tmp_path / "Dockerfile").write_text(f'FROM {IMAGE}\nCOPY bash /bin/\nENTRYPOINT ["/bin/bash", "-l", "-c"]\n')
+    (tmp_path / "bash").write_text('#!/bin/busybox sh\nexec /bin/busybox sh "$@"\n')
+    (tmp_path / "bash").chmod(0o755)
+    docker("build", "-qt", "orca-test/nixpacks-entrypoint:1", str(tmp_path))
+
+    deploy(cluster, {"jobs": [{"project": "shop", "name": "once", "image": "orca-test/nixpacks-entrypoint:1", "schedule": "@yearly", "command": command}]})
+    assert "all  words" in cluster.ctl("job", "run", "shop/once", timeout=60).stdout
