@@ -50,17 +50,29 @@ static void report(const struct search *s, const Model__Service *user, const cha
   s->ops->found(s->ops->arg, text, strcmp(user->project, spec->project) != 0);
 }
 
+static bool is_same_program(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
+  return (a->build && b->build) || strcmp(PB_STR(a->image), PB_STR(b->image)) == 0;
+}
+
+/* Returns whether `spec` mounts `fresh` in place of the volume that `service` mounts now. */
+static bool replaces(const struct search *s, const Model__ServiceSpec *spec, const Model__Volume *fresh, const Model__Service *service,
+                     const Model__Volume *volume) {
+  bool same_project = strcmp(service->project, spec->project) == 0, same_target = strcmp(PB_STR(volume->target), PB_STR(fresh->target)) == 0;
+  if (same_project && strcmp(service->name, spec->name) == 0)
+    return same_target;
+
+  bool both_renamed = same_project && same_target && is_same_program(spec, api_service_spec(s->cache, service));
+  return (both_renamed || strcmp(PB_STR(volume->source), PB_STR(fresh->source)) == 0) &&
+         s->ops->removes(s->ops->arg, service->project, service->name);
+}
+
 static void look_for_predecessor(const struct search *s, const Model__ServiceSpec *spec, const Model__Volume *fresh) {
   struct api_records all = api_records(s->cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&all));) {
     const Model__ServiceSpec *old = api_service_spec(s->cache, service);
-    bool same = strcmp(service->project, spec->project) == 0 && strcmp(service->name, spec->name) == 0;
-    for (size_t i = 0; old && i < old->n_volumes; i++) {
-      const Model__Volume *v = old->volumes[i];
-      if (same ? strcmp(PB_STR(v->target), PB_STR(fresh->target)) == 0
-               : strcmp(PB_STR(v->source), PB_STR(fresh->source)) == 0 && s->ops->removes(s->ops->arg, service->project, service->name))
-        report(s, service, PB_STR(v->source), spec, PB_STR(fresh->source));
-    }
+    for (size_t i = 0; old && i < old->n_volumes; i++)
+      if (replaces(s, spec, fresh, service, old->volumes[i]))
+        report(s, service, PB_STR(old->volumes[i]->source), spec, PB_STR(fresh->source));
   }
 }
 
