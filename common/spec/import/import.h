@@ -50,4 +50,7 @@ int import_compose_into_set(const struct compose_input *input, bool resolved, st
 /* "compose.yaml:7: web.ports: MEANING; ADVICE". The caller frees. */
 char *import_note_text(const json_t *note);
 
+/* Returns whether a variable holds a secret, judging by its name and value. */
+bool secret_by_value(const char *name, const char *value);
+
 #endif

@@ -89,8 +89,7 @@ json_t *command_words(const struct mapping *m, const struct tree_node *words);
 /* ---- secrets.c ---- */
 
 bool secret_by_name(const char *name);                      /* whether a variable of this name holds a secret */
-bool secret_by_value(const char *name, const char *value);  /* the same, when the value is known */
-bool secret_in_script(const char *name, const char *value); /* the same, where $NAME is a reference instead of a password */
+bool secret_in_script(const char *name, const char *value); /* like secret_by_value(), where $NAME is a reference instead of a password */
 /* Keeps a secret and returns its name: `name`, or SERVICE_NAME when another value has that. value NULL: unknown. */
 const char *secret_keep(struct importer *im, const char *service, const char *name, const char *value);
 const char *secret_keep_initial(struct importer *im, const char *service, const char *name, const char *value);

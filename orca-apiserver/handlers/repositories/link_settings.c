@@ -6,6 +6,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/application/app_files.h"
+#include "common/spec/import/import.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/scope.h"
@@ -61,6 +62,18 @@ static void read_port(const json_t *value, Model__RepositoryLink *link, struct s
     PB_SET(link, port, (uint32_t)port);
 }
 
+/* Returns the fault, or NULL. The settings are stored unencrypted, and viewers can read them. */
+static const char *check_variable(const char *name, const json_t *value) {
+  if (!json_is_string(value))
+    return "must be a string";
+
+  const char *why = spec_check_env_name(name), *text = json_as_text(value);
+  if (why || spec_has_refs(text) || !secret_by_value(name, text))
+    return why;
+  return "looks like a secret, but viewers could read it here: store it with `orcactl secrets set NAME -p PROJECT`, and use ${secrets.NAME} as the "
+         "value";
+}
+
 static void read_variables(json_t *variables, Model__RepositoryLink *link, struct spec_faults *faults) {
   if (!json_is_object(variables))
     api_fault(faults, "variables", "must be an object of strings");
@@ -69,7 +82,7 @@ static void read_variables(json_t *variables, Model__RepositoryLink *link, struc
   json_t *value;
   json_object_foreach(variables, name, value) {
     AUTO_FREE char *path = xasprintf("variables.%s", name);
-    const char *why = json_is_string(value) ? spec_check_env_name(name) : "must be a string";
+    const char *why = check_variable(name, value);
     if (why)
       api_fault(faults, path, why);
     else

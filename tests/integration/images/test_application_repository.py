@@ -160,8 +160,13 @@ def test_a_compose_file_builds_a_shared_image_once(app):
     app.runs("second", "web", "worker")
     assert len(app.builds()) == 2 and c.running("shop/cache")[0]["Id"] == cache
 
-    link = app.push({"compose.yaml": compose.replace("data:", "other:")})
-    assert link["state"] == "held" and "starts empty" in link["message"], link
+    for renamed in (compose, compose.replace("cache:", "store:")):
+        link = app.push({"compose.yaml": renamed.replace("data:", "other:")})
+        assert link["state"] == "held" and "starts empty" in link["message"], link
+
+    refused = c.ctl("repo", "connect", "-p", "shop", "-e", "DB_PASSWORD=hunter2hunter2", check=False)
+    assert refused.returncode and "looks like a secret" in refused.stderr and "hunter2" not in refused.stderr, refused.stderr
+
     assert app.push({"compose.yaml": compose.partition("  cache:")[0]})["state"] == "deployed"
     wait_for(lambda: app.names() == ["web", "worker"])
     assert c.api("GET", "/api/v1/volumes/data?project=shop").status == 200
