@@ -2357,6 +2357,7 @@ schemas:
       domain: {type: string}
       port: {type: integer}
       variables: {type: object, additionalProperties: {type: string}}
+      secrets: {type: object, additionalProperties: {type: string}, description: "Project secrets to set together with the connection."}
 
   AppRepository:
     type: object
@@ -2460,7 +2461,7 @@ schemas:
 
   RepositoryOutline:
     type: object
-    required: [branch, commit, subject, builder, port]
+    required: [branch, commit, subject, builder, port, files, has_nixpacks]
     properties:
       branch: {type: string}
       commit: {type: string}
@@ -2470,6 +2471,8 @@ schemas:
       warnings: *strings
       problem: {type: string}
       port: {type: integer}
+      files: {type: array, items: {type: string}, description: "The service.toml, Procfile and Compose file that a connected project could deploy."}
+      has_nixpacks: {type: boolean, description: "Whether this master has nixpacks. If not, the build node needs it."}
 
   Template:
     type: object

@@ -1,9 +1,11 @@
 /* /projects/NAME/repository: connects a project to its application repository, and reports its state. */
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
+#include "orca-apiserver/handlers/repositories/link_secrets.h"
 #include "orca-apiserver/handlers/repositories/link_settings.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/feature_levels.h"
@@ -56,6 +58,18 @@ static void answer_link(struct api_write *w) {
 
 /* ---- connecting ---- */
 
+struct connecting {
+  Model__RepositoryLink *link;
+  json_t *secrets; /* may be NULL */
+};
+
+static void connecting_free(void *ctx) {
+  struct connecting *connecting = ctx;
+  pb_free(connecting->link);
+  json_decref(connecting->secrets);
+  free(connecting);
+}
+
 static int check_room(const struct api_cache *cache, struct err *err) {
   struct api_records links = api_records(cache, API_REPOSITORIES);
   size_t count = 0;
@@ -94,7 +108,8 @@ static void continue_link(Model__RepositoryLink *link, const Model__RepositoryLi
 
 static int build_connect(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const struct api_cache *cache = &w->api->cache;
-  AUTO_PB Model__RepositoryLink *link = api_copy_or_new(w->ctx, &model__repository_link__descriptor);
+  const struct connecting *connecting = w->ctx;
+  AUTO_PB Model__RepositoryLink *link = api_copy_or_new(connecting->link, &model__repository_link__descriptor);
   uint64_t mod;
   const Model__RepositoryLink *old = repository_link_get(cache, link->project, &mod);
 
@@ -103,6 +118,10 @@ static int build_connect(struct api_write *w, struct storec_txn *txn, struct err
   if (preview_get(cache, link->project, NULL))
     return err_set(err, ERR_CONFLICT, "%s has become a preview: choose another project name", link->project);
   if (!old && check_room(cache, err) < 0)
+    return -1;
+  if (api_request_flag(w->request, "only_new") && link_secrets_check_only_new(w->api, link->project, connecting->secrets, err) < 0)
+    return -1;
+  if (link_secrets_put(w, link->project, connecting->secrets, txn, err) < 0)
     return -1;
 
   if (old)
@@ -127,7 +146,10 @@ void api_put_repository(struct api_request *r) {
   }
 
   api_set_text(&link->confirmed, commit);
-  api_write_start(r, build_connect, answer_link, TAKE(link), pb_free);
+  struct connecting *connecting = xcalloc(1, sizeof *connecting);
+  connecting->link = TAKE(link);
+  connecting->secrets = json_incref(json_object_get(r->json, "secrets"));
+  api_write_start(r, build_connect, answer_link, connecting, connecting_free);
 }
 
 /* ---- syncing and disconnecting ---- */

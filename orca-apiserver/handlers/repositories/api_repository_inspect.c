@@ -5,6 +5,7 @@
 #include "orca-apiserver/deploy/checks/missing_secrets.h"
 #include "orca-apiserver/git/app_repo_task.h"
 #include "orca-apiserver/git/git_task.h"
+#include "orca-apiserver/handlers/repositories/link_secrets.h"
 #include "orca-apiserver/handlers/repositories/link_settings.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
@@ -91,6 +92,11 @@ void api_post_repository_inspect(struct api_request *r) {
 
   struct api *api = r->api;
   struct err err;
+  if (api_request_flag(r, "only_new") && link_secrets_check_only_new(api, link->project, json_object_get(r->json, "secrets"), &err) < 0) {
+    api_fail(r, &err);
+    return;
+  }
+
   json_t *request = app_repo_request(&api->cache, &api->keyring, api->config, link, !api_auth_is_limited(&api->cache, &r->who), &err);
   if (request && git_task_start(api->loop, request, on_read, r, &err))
     api_request_ref(r);

@@ -11,6 +11,7 @@
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/git/app_repo_task.h"
+#include "orca-apiserver/handlers/repositories/link_secrets.h"
 
 #define RECORD_MAX ((size_t)128 << 10)
 #define PATH_MAX_LEN 200
@@ -110,8 +111,10 @@ static void read_key(const char *key, json_t *value, Model__RepositoryLink *link
     read_port(value, link, faults);
   else if (strcmp(key, "variables") == 0)
     read_variables(value, link, faults);
+  else if (strcmp(key, "secrets") == 0)
+    link_secrets_check(value, faults);
   else
-    api_fault(faults, key, "unknown key: expected repo, branch, directory, file, service, domain, port or variables");
+    api_fault(faults, key, "unknown key: expected repo, branch, directory, file, service, domain, port, variables or secrets");
 }
 
 static void check_access(struct api_request *r, const Model__RepositoryLink *link, struct spec_faults *faults) {

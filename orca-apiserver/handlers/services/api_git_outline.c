@@ -39,6 +39,12 @@ static void on_read(void *arg, json_t *answer, const struct err *err) {
     api_json_str(&json, "subject", json_text(answer, "subject"));
     api_json_str(&json, "builder", json_text(answer, "builder"));
     api_json_i64(&json, "port", json_int(answer, "port"));
+    api_json_bool(&json, "has_nixpacks", json_flag(answer, "has_nixpacks"));
+    api_json_array(&json, "files");
+    json_each(file, json_object_get(answer, "files")) {
+      api_json_str(&json, NULL, json_as_text(file));
+    }
+    api_json_array_end(&json);
     detection_json(answer, &json);
     api_reply_end(r);
   }

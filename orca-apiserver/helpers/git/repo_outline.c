@@ -14,6 +14,7 @@
 #include "common/file.h"
 #include "common/file_source.h"
 #include "common/json.h"
+#include "common/spec/application/app_files.h"
 #include "orca-apiserver/helpers/git/branch.h"
 #include "orca-apiserver/helpers/git/git.h"
 
@@ -59,6 +60,22 @@ int repo_outline_describe(const char *context, json_t *answer, struct err *err) 
   return rc;
 }
 
+static int add_application_files(const char *context, json_t *answer, struct err *err) {
+  AUTO_FREE char *path = path_join("files", context);
+  AUTO(folder_source_close) struct folder_source folder = {.fd = -1};
+  if (folder_source_open(&folder, path, true, err) < 0)
+    return -1;
+
+  json_object_set_new(answer, "files", app_files_find(&folder.source));
+  return 0;
+}
+
+static bool has_nixpacks(void) {
+  AUTO_BUF struct buf output = BUF_INIT(4096);
+  struct err ignored;
+  return program_run((const char *const[]){"nixpacks", "--version", NULL}, "", true, &output, &ignored) == 0;
+}
+
 static int read_outline(json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX], branch[256];
   if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
@@ -73,7 +90,11 @@ static int read_outline(json_t *request, json_t *answer, struct err *err) {
   if (branch_fetch(request, 1, answer, commit, err) < 0 || commit_write_files(commit, err) < 0)
     return -1;
   commit_add_subject(commit, answer);
-  return repo_outline_describe(json_text(request, "context"), answer, err);
+  if (repo_outline_describe(json_text(request, "context"), answer, err) < 0)
+    return -1;
+
+  json_object_set_new(answer, "has_nixpacks", json_boolean(has_nixpacks()));
+  return add_application_files(json_text(request, "context"), answer, err);
 }
 
 json_t *repo_outline_read(const json_t *request) {
