@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "orca-apiserver/handlers/services/api_templates.h"
+
 /* A route without a permission doesn't compile: the argument can't be omitted, and 0 is refused here. */
 #define PERMISSION(p)                                                                                                                                \
   ((enum api_permission)((p) + 0 * sizeof(struct {                                                                                                   \
@@ -35,6 +37,8 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/templates", API_PERM_VIEW, api_get_templates, "", NULL, "Templates", "List the built-in application and database templates")
   ROUTE("POST", "/api/v1/templates/{name}", API_PERM_DEPLOY, api_post_template, "", "TemplateUse", "TemplateFiles", "Render a template for a project and generate its missing secrets; nothing is stored")
   ROUTE("POST", "/api/v1/templates/databases/{name}", API_PERM_DEPLOY, api_post_database_template, "", "DatabaseUse", "TemplateFiles", "Render a database template, as `orcactl db create` does; nothing is stored")
+  ROUTE("POST", "/api/v1/catalogs/list", API_PERM_DEPLOY, api_post_catalog_list, "", "Catalog", "CatalogTemplates", "Fetch a Dokploy or Coolify template catalog and list its templates; nothing is stored")
+  ROUTE("POST", "/api/v1/catalogs/render", API_PERM_DEPLOY, api_post_catalog_render, "", "CatalogTemplateUse", "CatalogApplication", "Fetch a template catalog and convert one template to a deploy request; nothing is stored")
   ROUTE("POST", "/api/v1/compose/outline", API_PERM_DEPLOY, api_post_compose_outline, "", "ComposeProject", "ComposeOutline", "Parse a Compose file and list its services and unset variables; nothing is stored")
   ROUTE("POST", "/api/v1/env-file/parse", API_PERM_DEPLOY, api_post_env_file, "", "EnvFile", "EnvVariables", "Parse a .env file; nothing is stored")
   ROUTE("GET", "/api/v1/deploys", API_PERM_VIEW, api_get_deploys, ONE " service:string limit:integer", NULL, "DeployRecords", "List deploys and their results, newest first")

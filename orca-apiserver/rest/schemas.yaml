@@ -2506,7 +2506,7 @@ schemas:
 
   TemplateFiles:
     type: object
-    required: [files, initial_secrets, kept_secrets, needed_secrets, connection_url]
+    required: [files, initial_secrets, kept_secrets, needed_secrets, connection_url, connection_variable, kept_volumes]
     properties:
       files: {type: object, additionalProperties: {type: string}}
       initial_secrets: {type: object, additionalProperties: {type: string}}
@@ -2515,6 +2515,46 @@ schemas:
       connection_url: {type: string}
       connection_variable: {type: string}
       kept_volumes: *strings
+
+  Catalog:
+    type: object
+    required: [repo]
+    properties:
+      repo: {type: string, description: "The HTTP or HTTPS URL of a public Git repository."}
+
+  CatalogTemplates:
+    type: object
+    required: [templates]
+    properties:
+      templates:
+        type: array
+        items:
+          type: object
+          required: [name, summary, tags]
+          properties:
+            name: {type: string}
+            summary: {type: string}
+            tags: {type: string}
+
+  CatalogTemplateUse:
+    type: object
+    required: [repo, template, project, domain]
+    properties:
+      repo: {type: string}
+      template: {type: string}
+      project: {type: string}
+      domain: {type: string}
+
+  CatalogApplication:
+    type: object
+    required: [text, deploy, initial_secrets, kept_volumes, notes, policy]
+    properties:
+      text: {type: string, description: "The service.toml that `orcactl template add` would write."}
+      deploy: {type: object, description: "A body for POST /deploy, with the mounted files and without secrets.", additionalProperties: true}
+      initial_secrets: {type: object, additionalProperties: {type: string}, description: "Values for the secrets that the project does not have."}
+      kept_volumes: *strings
+      notes: *strings
+      policy: {type: string, description: "The [policy] table that the services require, or an empty string."}
 
   ComposeOutline:
     type: object

@@ -6,17 +6,15 @@
 #include <unistd.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/json.h"
 #include "common/spec/spec_units.h"
 #include "common/subprocess.h"
-#include "common/yaml/yaml_read.h"
 #include "orcactl/catalogues/catalogue.h"
 #include "orcactl/connect/context.h"
 
 #define GIT_LIMIT_MS (10 * 60 * 1000)
-
-static const struct catalogue_format *const formats[] = {&dokploy_format, &coolify_format};
 
 static int clone_path(const char *name, char out[PATH_MAX], struct err *err) {
   char below[100];
@@ -36,33 +34,14 @@ static int run_git(const char *const *argv, struct buf *output, struct err *err)
   return status ? err_set(err, ERR_UNAVAILABLE, "git: %.400s", buf_str(output)) : 0;
 }
 
-static const struct catalogue_format *format_of(const struct file_source *repository) {
-  for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
-    if (file_source_kind(repository, formats[i]->folder) == FILE_KIND_FOLDER)
-      return formats[i];
-  return NULL;
-}
-
 /* Appends the templates of a clone. */
 static int list_templates(const char *path, const char *source, json_t *to, struct err *err) {
-  struct folder_source folder;
-  char **entries = NULL;
-  size_t count = 0;
-  if (folder_source_open(&folder, path, true, err) < 0)
-    return -1;
-  const struct catalogue_format *format = format_of(&folder.source);
-  int rc = format ? folder.source.list(&folder.source, format->folder, &entries, &count, err)
-                  : err_set(err, ERR_INVALID, "the repository has no %s directory (Dokploy) or %s directory (Coolify)", dokploy_format.folder,
-                            coolify_format.folder);
-  for (size_t i = 0; i < count; i++) {
-    json_t *one = format->describe(&folder.source, entries[i]);
-    if (one && json_object_set_new(one, "name", json_sprintf("%s/%s", source, json_text(one, "name"))) == 0)
+  AUTO_JSON json_t *templates = catalogue_list_directory(path, err);
+  json_each(one, templates) {
+    if (json_object_set_new(one, "name", json_sprintf("%s/%s", source, json_text(one, "name"))) == 0)
       json_array_append(to, one);
-    json_decref(one);
   }
-  free_strings(entries, count);
-  folder_source_close(&folder);
-  return rc;
+  return templates ? 0 : -1;
 }
 
 /* The caller frees it. */
@@ -191,30 +170,9 @@ json_t *catalogue_templates(struct err *err) {
 /* ---- one template ---- */
 
 int catalogue_read(const char *name, struct template_use *use, struct err *err) {
-  char path[PATH_MAX], *source = xstrndup(name, strcspn(name, "/"));
-  const char *template = strchr(name, '/') + 1;
-  struct folder_source folder = {.fd = -1};
-  *use = (struct template_use){
-      .domain = use->domain, .compose = BUF_INIT(YAML_FILE_MAX), .files = json_object(), .domains = json_array(), .generated = json_object()};
-  int rc = existing_path(source, path, err) < 0 ? -1 : folder_source_open(&folder, path, true, err);
-  const struct catalogue_format *format = rc == 0 ? format_of(&folder.source) : NULL;
-  if (rc == 0)
-    rc = format ? format->read(&folder.source, template, use, err) : err_set(err, ERR_NOT_FOUND, "the source %s has no templates", source);
-  folder_source_close(&folder);
-  free(source);
-  return rc;
-}
-
-void template_use_free(struct template_use *use) {
-  buf_free(&use->compose);
-  json_decref(use->files);
-  json_decref(use->domains);
-  json_decref(use->generated);
-}
-
-char *template_domain(const struct template_use *use, const char *word) {
-  char *domain = word ? xasprintf("%s.%s", word, use->domain) : xstrdup(use->domain);
-  for (char *c = domain; *c; c++)
-    *c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c == '_' ? '-' : *c;
-  return domain;
+  char path[PATH_MAX];
+  AUTO_FREE char *source = xstrndup(name, strcspn(name, "/"));
+  if (existing_path(source, path, err) < 0)
+    return -1;
+  return catalogue_read_directory(path, strchr(name, '/') + 1, use, err);
 }

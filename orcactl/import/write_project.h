@@ -2,10 +2,8 @@
 #ifndef ORCA_ORCACTL_WRITE_PROJECT_H
 #define ORCA_ORCACTL_WRITE_PROJECT_H
 
-#include "common/spec/import/import.h"
+#include "common/spec/import/to_toml.h"
 
-/* The text of service.toml, which the checks of `orcactl plan` accept. */
-int import_to_toml(const struct import_project *project, struct buf *to, struct err *err);
 /* The secrets with a value, as a .env file for `orcactl secrets import`. */
 void import_to_env(const struct import_project *project, struct buf *to);
 

@@ -1,4 +1,6 @@
 /* /templates: the files that `orcactl template add` and `orcactl db create` write. The caller deploys or commits them. */
+#include "orca-apiserver/handlers/services/api_templates.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -97,21 +99,20 @@ static void names_json(struct api_request *r, const struct use *use, json_t *sec
       api_json_str(json, NULL, json_object_iter_key(at));
 }
 
-/* A new service takes over the data of a deleted one that had the same volume. */
-static void kept_volumes_json(const struct api_cache *cache, const char *project, const struct spec_set *set, struct api_json *json) {
+json_t *templates_kept_volumes(const struct api_cache *cache, const char *project, const struct spec_set *set) {
+  json_t *names = allocated(json_array());
   AUTO_JSON json_t *listed = allocated(json_object());
   struct api_records volumes = volumes_of_project(cache, project);
 
-  api_json_array(json, "kept_volumes");
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));) {
     for (size_t i = 0; i < set->service_count && !json_object_get(listed, volume->name); i++) {
       if (!api_spec_volume(set->services[i], volume->name))
         continue;
       json_object_set_new(listed, volume->name, json_true());
-      api_json_str(json, NULL, volume->name);
+      json_array_append_new(names, json_string(volume->name));
     }
   }
-  api_json_array_end(json);
+  return names;
 }
 
 static void reply_files(struct api_request *r, const struct use *use, const struct spec_set *set, json_t *random) {
@@ -132,7 +133,12 @@ static void reply_files(struct api_request *r, const struct use *use, const stru
   names_json(r, use, use->given, false, &json);
   api_json_array_end(&json);
 
-  kept_volumes_json(&r->api->cache, use->project, set, &json);
+  AUTO_JSON json_t *volumes = templates_kept_volumes(&r->api->cache, use->project, set);
+  api_json_array(&json, "kept_volumes");
+  json_each(volume, volumes) {
+    api_json_str(&json, NULL, json_as_text(volume));
+  }
+  api_json_array_end(&json);
 
   struct err ignored;
   AUTO(connection_fini) struct connection connection = {0};

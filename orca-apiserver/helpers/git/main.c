@@ -11,6 +11,7 @@
  * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched". With "commit", that
  * commit is built, and descriptor 3 may already contain its pack
  *            {"application": {...}}: read the services of an application's repository; see app_repo.h
+ *            {"catalog": {...}}: read a template catalog; see catalog_repo.h
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service
  *              For If-Match also "base", the cluster's spec; "deployed", the commit that the cluster has; "environment" and "env"
  *            {"addition": {"home", "repo", "branch", "key", "known_hosts", "project", "author", "message", "environment", "env", "files", "compose",
@@ -32,6 +33,7 @@
 #include "common/packages/version.h"
 #include "orca-apiserver/helpers/git/app_repo.h"
 #include "orca-apiserver/helpers/git/build_context.h"
+#include "orca-apiserver/helpers/git/catalog_repo.h"
 #include "orca-apiserver/helpers/git/commit_status.h"
 #include "orca-apiserver/helpers/git/encrypted_secrets.h"
 #include "orca-apiserver/helpers/git/infra_repo.h"
@@ -86,7 +88,8 @@ int main(int argc, char **argv) {
                *encrypted = json_object_get(request, "decrypt"), *module = json_object_get(request, "module"),
                *build = json_object_get(request, "build"), *change = json_object_get(request, "change"),
                *addition = json_object_get(request, "addition"), *target = json_object_get(request, "target"),
-               *outline = json_object_get(request, "outline"), *application = json_object_get(request, "application");
+               *outline = json_object_get(request, "outline"), *application = json_object_get(request, "application"),
+               *catalog = json_object_get(request, "catalog");
   json_t *answer = !request      ? json_pack("{s:s}", "error", "orca-git received no request")
                    : status      ? commit_status_post(status)
                    : tags        ? registry_tags_read(tags)
@@ -96,6 +99,7 @@ int main(int argc, char **argv) {
                    : addition    ? service_addition_push(addition)
                    : outline     ? repo_outline_read(outline)
                    : application ? app_repo_read(application)
+                   : catalog     ? catalog_repo_read(catalog)
                    : target      ? target_change_push(target)
                    : encrypted   ? encrypted_secrets_read(encrypted)
                                  : infra_repo_read(request);

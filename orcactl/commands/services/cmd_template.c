@@ -7,7 +7,8 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
-#include "orcactl/catalogues/template_project.h"
+#include "common/spec/templates/catalogues/template_project.h"
+#include "orcactl/catalogues/catalogue.h"
 #include "orcactl/import/finish.h"
 #include "orcactl/import/write_project.h"
 #include "orcactl/terminal/table.h"

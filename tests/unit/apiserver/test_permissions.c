@@ -130,6 +130,8 @@ static const struct {
     {"DELETE /api/v1/projects/{name}/commit-statuses", 'a', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
     {"POST /api/v1/git/outline", 'd', MAKES, "/api/v1/git/outline", NULL,
      "{\"project\":\"shop\",\"build\":{\"repo\":\"https://git.invalid/a.git\"}}"},
+    {"POST /api/v1/catalogs/list", 'd', SAME, "/api/v1/catalogs/list", NULL, "{}"},
+    {"POST /api/v1/catalogs/render", 'd', MAKES, "/api/v1/catalogs/render", NULL, "{\"project\":\"shop\"}"},
     {"GET /api/v1/templates", 'v', SAME, "/api/v1/templates", NULL, NULL},
     {"POST /api/v1/templates/{name}", 'd', MAKES, "/api/v1/templates/gitea", NULL, "{\"project\":\"shop\",\"domain\":\"a.test\"}"},
     {"POST /api/v1/templates/databases/{name}", 'd', MAKES, "/api/v1/templates/databases/redis", NULL, "{\"project\":\"shop\",\"name\":\"db\"}"},

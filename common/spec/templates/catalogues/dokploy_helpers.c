@@ -1,4 +1,4 @@
-#include "orcactl/catalogues/dokploy_helpers.h"
+#include "common/spec/templates/catalogues/dokploy_helpers.h"
 
 #include <sodium.h>
 #include <string.h>

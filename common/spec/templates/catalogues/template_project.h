@@ -1,9 +1,9 @@
 /* A template of a catalogue becomes a project, as an import of its Compose file. Threads: none. */
-#ifndef ORCA_ORCACTL_TEMPLATE_PROJECT_H
-#define ORCA_ORCACTL_TEMPLATE_PROJECT_H
+#ifndef ORCA_COMMON_SPEC_TEMPLATES_TEMPLATE_PROJECT_H
+#define ORCA_COMMON_SPEC_TEMPLATES_TEMPLATE_PROJECT_H
 
 #include "common/spec/import/import.h"
-#include "orcactl/catalogues/catalogue.h"
+#include "common/spec/templates/catalogues/catalogue_format.h"
 
 struct template_project {
   struct import_project project;

@@ -5,7 +5,7 @@
 #include "common/json.h"
 #include "common/spec/templates/template.h"
 #include "common/yaml/yaml_read.h"
-#include "orcactl/catalogues/dokploy_helpers.h"
+#include "common/spec/templates/catalogues/dokploy_helpers.h"
 
 #define FOLDER "blueprints"
 #define REPAIRS_MAX 100

@@ -5,7 +5,7 @@
 #include "common/compose/generated.h"
 #include "common/json.h"
 #include "common/yaml/yaml_read.h"
-#include "orcactl/catalogues/catalogue.h"
+#include "common/spec/templates/catalogues/catalogue_format.h"
 
 #define FOLDER "templates/compose"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"

@@ -1,4 +1,4 @@
-#include "orcactl/catalogues/template_project.h"
+#include "common/spec/templates/catalogues/template_project.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* The helpers of Dokploy's template.toml: ${password:32}, ${domain}, ${jwt:SECRET:PAYLOAD} and the like. Threads: none. */
-#ifndef ORCA_ORCACTL_DOKPLOY_HELPERS_H
-#define ORCA_ORCACTL_DOKPLOY_HELPERS_H
+#ifndef ORCA_COMMON_SPEC_TEMPLATES_DOKPLOY_HELPERS_H
+#define ORCA_COMMON_SPEC_TEMPLATES_DOKPLOY_HELPERS_H
 
 #include "common/toml/toml.h"
-#include "orcactl/catalogues/catalogue.h"
+#include "common/spec/templates/catalogues/catalogue_format.h"
 
 struct dokploy_values {
   struct template_use *use;
