@@ -61,7 +61,7 @@ export interface Run {
 }
 
 /** Repeats a read while the API is away, or the answer breaks off or is undefined. The cluster goes on meanwhile. */
-async function persist<T>(run: Run, read: () => Promise<T | undefined>): Promise<T> {
+export async function persist<T>(run: Omit<Run, "planned">, read: () => Promise<T | undefined>): Promise<T> {
   for (;;) {
     try {
       const answer = await read();
@@ -79,7 +79,7 @@ async function persist<T>(run: Run, read: () => Promise<T | undefined>): Promise
 
 type BuildRecord = Schema<"Builds">["builds"][number];
 
-function followBuild(run: Run, id: string, build: number): Promise<BuildRecord> {
+export function followBuild(run: Omit<Run, "planned">, id: string, build: number): Promise<BuildRecord> {
   const show = (now: Build): void => { run.update((old) => ({ builds: { ...old.builds, [id]: now } })); };
   return persist(run, async () => {
     let log = "";
@@ -156,7 +156,7 @@ async function commit(run: Run, way: Way): Promise<string | undefined> {
   return (await deployOfCommit(run, project, pushed.commit, known)) ?? undefined;
 }
 
-function followDeploy(run: Run, id: string): Promise<Result> {
+export function followDeploy(run: Omit<Run, "planned">, id: string): Promise<Result> {
   return persist(run, async () => {
     let result: Result | undefined;
     await follow("GET", urlOf("GET", "/deploys/{name}", { name: id, wait: true }), undefined, (name, data) => {

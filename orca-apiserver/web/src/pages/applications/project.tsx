@@ -7,6 +7,7 @@ import { ActionButton } from "../../ui/action.js";
 import { address, navigate, type PageProps } from "../../ui/address.js";
 import { Card, Empty, PageHeader } from "../../ui/layout.js";
 import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
+import { RepositoryCard } from "../create/repository_card.js";
 import { JobTable } from "./jobs.js";
 import { ProjectMap } from "./project_map.js";
 import { ProjectBadge } from "./projects.js";
@@ -40,6 +41,7 @@ export function Project({ parts: [project = ""] }: PageProps): VNode {
       <PageHeader title={project} crumbs={[{ title: "Projects", href: address("projects") }]} badge={exists && <ProjectBadge members={status.data} />}>
         {exists && <NewApplication project={project} />}
       </PageHeader>
+      <RepositoryCard project={project} />
       <Loaded of={status}>
         {(data) => (exists ? (
           <>

@@ -9,8 +9,20 @@ import { Form } from "../../ui/form.js";
 import { Card, PageHeader, type Link } from "../../ui/layout.js";
 import type { Names } from "./names.js";
 
+export interface ReviewControls {
+  readonly draft: Draft;
+  readonly onlyNew: boolean;
+  readonly onCancel: () => void;
+  readonly onBegin: (hasBegun: boolean) => void;
+  readonly onEnd: (outcome: Outcome) => void;
+}
+
 export interface Proposal {
   readonly draft: Draft;
+  /** Shown above the review, until the deploy has ended. */
+  readonly notice?: ComponentChildren;
+  /** Replaces the review and deploy of `draft`. */
+  readonly review?: (controls: ReviewControls) => VNode;
   /** Shown when it runs. */
   readonly next?: ComponentChildren;
 }
@@ -20,8 +32,8 @@ interface FlowProps {
   readonly description: string;
   readonly crumb?: Link;
   readonly names: Names;
-  /** What it throws is shown in the form. */
-  readonly propose: () => Promise<Proposal> | Proposal;
+  /** What it throws is shown in the form. `onlyNew` is false when this form's own failed deploy is corrected. */
+  readonly propose: (onlyNew: boolean) => Promise<Proposal> | Proposal;
   readonly children: ComponentChildren;
 }
 
@@ -76,17 +88,19 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
       <PageHeader title={title} description={description} crumbs={[{ title: "New application", href: newAddress() }, ...(crumb ? [crumb] : [])]} />
       <ol class="steps" aria-label="Steps">{STEPS.map((name, i) => <li key={name} aria-current={i === step ? "step" : undefined} class={i < step ? "past" : undefined}>{name}</li>)}</ol>
       <div hidden={step > 0}>
-        <Card><Form submit="Review" disabled={names.isLoading} onSubmit={async () => { setProposal({ ...(await propose()), onlyNew: failed !== place }); }}>{children}</Form></Card>
+        <Card><Form submit="Review" disabled={names.isLoading} onSubmit={async () => { setProposal({ ...(await propose(failed !== place)), onlyNew: failed !== place }); }}>{children}</Form></Card>
       </div>
       {proposal && (
         <Card>
-          <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={begin} onEnd={setOutcome} />
+          {!outcome && proposal.notice}
+          {proposal.review ? proposal.review({ draft: proposal.draft, onlyNew: proposal.onlyNew, onCancel: back, onBegin: begin, onEnd: setOutcome })
+            : <ChangeReview {...proposal.draft} onlyNew={proposal.onlyNew} onCancel={back} cancelTitle="Back" onBegin={begin} onEnd={setOutcome} />}
           {outcome && (
             <div class="row">
               {!outcome.ok && !outcome.isCommitted && <button type="button" class="primary" onClick={back}>Edit settings</button>}
               {!outcome.ok && outcome.isCommitted && proposal.draft.format === "toml" && <a class="button primary" href={address("deploy", ...first.split("/"))}>Edit {first}</a>}
-              {outcome.isStored && (outcome.services.length > 1
-                ? <a class="button" href={withQuery(address("services"), { project: proposal.draft.project })}>View services</a>
+              {outcome.isStored && (outcome.services.length > 1 || proposal.review
+                ? <a class="button" href={address("project", proposal.draft.project)}>View project</a>
                 : <a class="button" href={serviceAddress(first)}>View service</a>)}
             </div>
           )}

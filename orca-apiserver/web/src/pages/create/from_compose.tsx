@@ -11,7 +11,7 @@ import { Icon } from "../../ui/icon.js";
 import { Notice } from "../../ui/notice.js";
 import { Flow, type Proposal } from "./flow.js";
 import { DomainField, PortField, ProjectField, useNames } from "./names.js";
-import { envFile, named, nameFrom, type Variable } from "./proposals.js";
+import { envFile, isStore, named, nameFrom, type Variable } from "./proposals.js";
 import { Variables } from "./variables.js";
 
 type Outline = Schema<"ComposeOutline">;
@@ -20,7 +20,6 @@ type Service = Outline["services"][number];
 const TYPING_MS = 400;
 const FILE_MAX = 1 << 20;
 const NONE = "/";
-const STORES = /postgres|postgis|mysql|mariadb|mongo|redis|valkey|memcached|rabbitmq|clickhouse|elasticsearch/;
 
 function outlineOf(text: string, environment: Texts): Promise<Outline> {
   return send("POST", "/compose/outline", {}, { project: "new", files: { "compose.yaml": text }, environment });
@@ -28,7 +27,7 @@ function outlineOf(text: string, environment: Texts): Promise<Outline> {
 
 /** The service that people most likely open; none if the file has domains of its own. */
 function frontOf(services: readonly Service[]): Service | undefined {
-  const others = services.filter(({ image }) => !STORES.test(image));
+  const others = services.filter(({ image }) => !isStore(image));
   return services.some(({ domain }) => domain) ? undefined : others.find(({ port }) => port) ?? others[0];
 }
 
@@ -40,7 +39,7 @@ function withAsked(rows: readonly Variable[], { unset, secrets }: Outline): read
 
 function cannotBuild({ services }: Outline): string {
   const built = services.filter((service) => service.builds_folder).map(({ key }) => key);
-  return built.length ? `${built.join(", ")}: the web UI cannot access a local build context. Specify an image instead, or deploy from the project directory with \`orcactl deploy -f compose.yaml\`.` : "";
+  return built.length ? `${built.join(", ")}: the web UI cannot access a local build context. Go back and choose Git repository, which builds and deploys the Compose file on each push, or specify an image.` : "";
 }
 
 export function FromCompose(): VNode {

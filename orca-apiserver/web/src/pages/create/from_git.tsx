@@ -1,90 +1,147 @@
-/** A service that the cluster builds from a repository. */
+/** An application that the cluster builds from a repository: all processes of its Procfile, service.toml or Compose file, or one service. */
 import type { VNode } from "preact";
-import { useRef, useState } from "preact/hooks";
-import { errorText, send } from "../../api/client.js";
-import type { Schema } from "../../api/types.js";
-import { TextField } from "../../ui/form.js";
+import { useEffect, useState } from "preact/hooks";
+import { send } from "../../api/client.js";
+import { SelectField, TextField } from "../../ui/form.js";
 import { Words } from "../../ui/links.js";
-import { formError, Notice } from "../../ui/notice.js";
+import { ErrorNotice, formError, Notice } from "../../ui/notice.js";
+import { ConnectReview } from "./connect_review.js";
+import { formMessages, PROCFILE, publicService, variablesOf, withMissingSecrets, type Contents, type Process, type Settings } from "./connection.js";
 import { Flow, type Proposal } from "./flow.js";
 import { DeployKey, WebhookOffer } from "./git_access.js";
+import { Findings, type Outline } from "./git_findings.js";
 import { DomainField, NameField, PortField, ProjectField, useNames } from "./names.js";
-import { environmentOf, nameFrom, repoFrom, serviceText, sshAddressOf, type Variable } from "./proposals.js";
+import { DatabaseBoxes, KeptVolumes, proposeDatabases } from "./new_databases.js";
+import { environmentOf, nameFrom, repoFrom, serviceText, type Variable } from "./proposals.js";
+import { useAnswer } from "./use_answer.js";
 import { Variables } from "./variables.js";
 
-type Outline = Schema<"RepositoryOutline">;
-
 const USUAL_PORT = 8080;
-const BUILDERS: Readonly<Record<Outline["builder"], string>> = {
-  dockerfile: "Dockerfile detected.",
-  generated: "No Dockerfile found. The cluster will generate one.",
-  static: "No Dockerfile found. The repository will be served as a static site.",
-  nixpacks: "No Dockerfile found. The build will use nixpacks, which requires the orca-nixpacks package on the build node.",
-};
+const TYPING_MS = 600;
+/** In place of a file or a service. */
+const NONE = "/";
 
 const PORT_SOURCES: Readonly<Partial<Record<Outline["builder"], string>>> = {
   dockerfile: "From EXPOSE in the Dockerfile.",
   generated: "From the start command.",
 };
 
-interface Look {
-  readonly of: string;
-  readonly outline?: Outline;
-  readonly error?: unknown;
+function portHint({ builder, port }: Outline): string | undefined {
+  if (port) return PORT_SOURCES[builder];
+  return `${builder === "dockerfile" ? "The Dockerfile has no EXPOSE. This port is passed" : "Passed"} to your application as the PORT environment variable.`;
 }
 
-/* The form offers the deploy key as soon as it has an SSH URL. */
-function accessError(error: unknown): string {
-  return errorText(formError(error))
-    .replace(/add the key from `orcactl git key`.*$/, "add the deploy key below to the repository")
-    .replace(/(use the (repository's )?SSH address|run `orcactl git key` to get).*$/, "use the SSH URL and add a deploy key to the repository");
+function fileHint(outline: Outline, file: string | undefined, contents: Contents | undefined): string {
+  if (!file) return `${outline.files.join(" and ")} will not be deployed.`;
+  if (!contents?.services.length) return "Each push deploys everything in this file.";
+  return `Each push deploys ${contents.services.map(({ name }) => name).join(", ")}${contents.services.some(({ release }) => release) ? ", after the release command" : ""}.`;
+}
+
+function variablesHint(file: string | undefined): string {
+  if (!file || file === PROCFILE) return "Secrets are stored encrypted, and cannot be read again.";
+  return file.endsWith(".toml") ? "Values for ${env.NAME} and ${secrets.NAME} in the file." : "Values for ${NAME} in the file.";
 }
 
 export function FromGit(): VNode {
   const [typedRepo, setRepo] = useState("");
   const [branch, setBranch] = useState("");
   const [folder, setFolder] = useState("");
+  const [chosenFile, setFile] = useState<string>();
+  const [chosenFront, setFront] = useState<string>();
   const [typedPort, setPort] = useState<string>();
+  const [engines, setEngines] = useState<readonly string[]>([]);
   const [variables, setVariables] = useState<readonly Variable[]>([]);
-  const [lastLook, setLook] = useState<Look>();
-  const asking = useRef<{ readonly of: string; readonly answer: Promise<Outline> }>();
+  const [inspected, setInspected] = useState<{ readonly of: string; readonly contents?: Contents; readonly error?: unknown }>();
+
   const repo = repoFrom(typedRepo);
   const context = folder.trim().replace(/^\.?\/+|\/+$/g, "");
-  const names = useNames(nameFrom(repo));
   const build = { repo, branch: branch.trim() || undefined, context: context || undefined };
-  const question = JSON.stringify(build);
-  const look = lastLook?.of === question ? lastLook : undefined;
+  const reading = useAnswer(JSON.stringify(build), (): Promise<Outline> => send("POST", "/git/outline", {}, { project: names.project, build }));
+  const outline = reading.answer;
+  const fileOf = ({ files }: Outline): string | undefined => (chosenFile === NONE ? undefined : files.find((one) => one === chosenFile) ?? files[0]);
+  const file = outline && fileOf(outline);
+  const names = useNames(nameFrom(repo), !file);
+  const { project } = names;
+  const takesEnvironment = !file || file === PROCFILE;
 
-  const ask = (): Promise<Outline> => {
-    if (asking.current?.of === question) return asking.current.answer;
-    const own = { of: question, answer: send("POST", "/git/outline", {}, { project: names.project, build }) };
-    asking.current = own;
-    setLook({ of: question });
-    own.answer.then((outline) => { if (asking.current === own) setLook({ of: question, outline }); }, (error: unknown) => {
-      if (asking.current !== own) return;
-      asking.current = undefined;
-      setLook({ of: question, error });
-    });
-    return own.answer;
-  };
-  const propose = async (): Promise<Proposal> => {
-    const outline = await ask().catch(() => { throw new Error("Failed to read the repository. See the error above."); });
-    const { name, project, domain } = names;
-    const port = Number(typedPort ?? (outline.port || USUAL_PORT));
+  /* ---- the services in the file ---- */
+
+  const settingsOf = (found: Outline, name: string): Settings => ({ repo, branch: found.branch, directory: context, file: name, ...variablesOf(name, variables, names) });
+  const inspect = (settings: Settings, onlyNew?: boolean): Promise<Contents> => send("POST", "/projects/{name}/repository/inspect", { name: project, only_new: onlyNew }, settings);
+  const source = JSON.stringify([build, file]);
+  const { contents, error: inspectError } = inspected?.of === source ? inspected : {};
+  /* A variable can repair a file that requires it. */
+  const input = JSON.stringify([source, project, takesEnvironment || variables.filter(({ value }) => value).map(({ name }) => name)]);
+  useEffect(() => {
+    if (!outline || !file || !project) return undefined;
+
+    let isCurrent = true;
+    const look = async (): Promise<void> => {
+      const found = await inspect({ ...settingsOf(outline, file), secrets: {}, ...(takesEnvironment && { variables: {} }) });
+      if (!isCurrent) return;
+      setInspected({ of: source, contents: found });
+      setVariables((rows) => withMissingSecrets(rows, found.missing_secrets));
+    };
+    const timer = setTimeout(() => { look().catch((error: unknown) => { if (isCurrent) setInspected({ of: source, error: formError(error) }); }); }, TYPING_MS);
+    return () => { isCurrent = false; clearTimeout(timer); };
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- each run fetches the repository, and `input` has all that changes the result
+  }, [input]);
+
+  const frontOf = (found: Contents): Process | undefined => (chosenFront === NONE ? undefined : found.services.find(({ name }) => name === chosenFront) ?? publicService(found));
+  const front = contents && frontOf(contents);
+  const isPublic = !contents?.services.length || front !== undefined;
+  const portOf = (found: Outline | undefined, service?: Process): string => typedPort ?? String(service?.port || found?.port || USUAL_PORT);
+
+  /* ---- the proposals ---- */
+
+  const proposeService = async (found: Outline): Promise<Proposal> => {
+    const { name, domain } = names;
+    const port = Number(portOf(found));
+    const databases = await proposeDatabases(engines, names, [name], variables);
     const { env, secrets } = environmentOf(variables, names);
     /* A generated image gets PORT from the agent, and a Dockerfile with EXPOSE has a fixed port. */
-    const withPort = outline.builder === "generated" || outline.port || !port ? env : { PORT: String(port), ...env };
-    const text = serviceText({ name, port, domain, build: { ...build, branch: outline.branch }, env: withPort });
-    return { draft: { project, format: "toml", text, secrets }, next: <WebhookOffer repo={repo} branch={outline.branch} project={project} name={name} /> };
+    const portVariable = found.builder === "generated" || found.port || !port ? {} : { PORT: String(port) };
+    const dependencies = databases.services.length ? databases.services.map((one) => one.name) : undefined;
+    const text = serviceText({ name, port, domain, depends_on: dependencies, build: { ...build, branch: found.branch }, env: { ...portVariable, ...databases.env, ...env } });
+    return {
+      draft: { project, format: "toml", text: [text, databases.text].filter(Boolean).join("\n"), secrets, initialSecrets: databases.initialSecrets },
+      notice: <KeptVolumes project={project} volumes={databases.keptVolumes} />,
+      next: <WebhookOffer repo={repo} branch={found.branch} project={project} name={name} />,
+    };
   };
 
-  const outline = look?.outline;
-  const ssh = look?.error !== undefined && /SSH address|private/.test(errorText(look.error)) ? sshAddressOf(repo) : undefined;
-  const portHint = !outline || typedPort !== undefined ? undefined : outline.port ? PORT_SOURCES[outline.builder]
-    : outline.builder === "dockerfile" ? "The Dockerfile has no EXPOSE. Enter the port that your application listens on." : "Passed to your application as the PORT environment variable.";
+  const checked = async (settings: Settings, onlyNew: boolean): Promise<Contents> => {
+    const found = await inspect(settings, onlyNew);
+    if (found.errors.length) throw new Error(formMessages(found.errors).join("; "));
+    return found;
+  };
+  const proposeConnection = async (found: Outline, name: string, onlyNew: boolean): Promise<Proposal> => {
+    const given = settingsOf(found, name);
+    const declared = contents?.services.length ? contents : await checked(given, onlyNew);
+    const service = frontOf(declared);
+    const port = Number(portOf(found, service));
+    /* Without a port of its own, the connection follows later changes of the file. */
+    const published = service && { service: service.name, domain: names.domain, port: port === service.port ? 0 : port };
+    const databases = await proposeDatabases(name === PROCFILE ? engines : [], names, declared.services.map((one) => one.name), variables);
+    const settings = { ...given, ...published, variables: { ...given.variables, ...databases.env } };
+    const result = await checked(settings, onlyNew);
+    return {
+      draft: { project, format: "toml", text: databases.text, initialSecrets: databases.initialSecrets },
+      notice: <KeptVolumes project={project} volumes={databases.keptVolumes} />,
+      review: (controls) => <ConnectReview {...controls} settings={settings} contents={result} databases={databases.services} />,
+      next: <WebhookOffer repo={repo} branch={found.branch} project={project} />,
+    };
+  };
+
+  const propose = async (onlyNew: boolean): Promise<Proposal> => {
+    const found = await reading.ask().catch(() => { throw new Error("Failed to read the repository. See the error above."); });
+    const name = fileOf(found);
+    return name ? proposeConnection(found, name, onlyNew) : proposeService(found);
+  };
+
   return (
-    <Flow title="From a git repository" description="The cluster builds the image, now and after each push." names={names} propose={propose}>
-      <div class="stack" onFocusOut={() => { if (repo && names.project && !look) ask().catch(() => undefined); }}>
+    <Flow title="From a git repository" description="The cluster builds and deploys the application, now and after each push." names={names} propose={propose}>
+      <div class="stack" onFocusOut={() => { if (repo && project && !reading.isAsked) reading.start(); }}>
         <TextField id="repo" label="Repository" required placeholder="https://github.com/acme/shop.git" value={typedRepo} onChange={setRepo}
           hint={<>For a private repository, use the SSH URL: <code>git@github.com:acme/shop.git</code></>} />
         <div class="fields">
@@ -93,25 +150,28 @@ export function FromGit(): VNode {
         </div>
       </div>
       <div class="stack findings" role="status">
-        {!look && <Notice title="Enter a repository URL">orca detects the default branch, build method and port.</Notice>}
-        {look && !outline && look.error === undefined && <Notice tone="busy" title="Reading the repository …">orca detects the default branch, build method and port.</Notice>}
-        {outline && <Notice tone="good" title={BUILDERS[outline.builder]}>{outline.branch} is at <code>{outline.commit.slice(0, 10)}</code> {outline.subject}</Notice>}
-        {outline?.problem && <Notice tone="bad"><Words text={outline.problem} /></Notice>}
-        {look?.error !== undefined && (
-          <Notice tone="bad" actions={ssh ? <button type="button" class="small" onClick={() => { setRepo(ssh); }}>Use SSH URL</button>
-            : <button type="button" class="small" onClick={() => { ask().catch(() => undefined); }}>Retry</button>}>
-            <Words text={accessError(look.error)} />
-          </Notice>
-        )}
+        <Findings repo={repo} reading={reading} isBuilt={takesEnvironment} onRepo={setRepo} />
+        {contents && formMessages(contents.errors).map((text) => <Notice key={text} tone="bad"><Words text={text} /></Notice>)}
+        <ErrorNotice error={inspectError} />
       </div>
-      {/^(ssh:\/\/|[\w.-]+@)/.test(repo) && !outline && <DeployKey key={names.project} project={names.project} exists={names.projects.includes(names.project)} />}
+      {/^(ssh:\/\/|[\w.-]+@)/.test(repo) && !outline && <DeployKey key={project} project={project} exists={names.projects.includes(project)} />}
       <div class="fields">
-        <NameField names={names} />
-        <ProjectField names={names} />
-        <DomainField names={names} />
-        <PortField value={typedPort ?? String(outline?.port || USUAL_PORT)} onChange={setPort} hint={portHint} required={Boolean(names.domain)} />
+        {outline && outline.files.length > 0 && (
+          <SelectField key="file" id="file" label="Deploy" value={file ?? NONE} onChange={(name) => { setFile(name); setFront(undefined); }} hint={fileHint(outline, file, contents)}
+            options={[...outline.files.map((name) => [name, `Everything in ${name}`] as const), [NONE, "One service only"]]} />
+        )}
+        {!file && <NameField key="name" names={names} />}
+        <ProjectField key="project" names={names} />
+        {!takesEnvironment && contents && contents.services.length > 0 && (
+          <SelectField key="front" id="front" label="Public service" value={front?.name ?? NONE} onChange={(name) => { setFront(name); setPort(undefined); }}
+            options={[...contents.services.filter(({ job }) => !job).map(({ name }) => name), [NONE, "None"]]}
+            hint={contents.services.filter(({ domains }) => domains.length).map(({ name, domains }) => `${name} has ${domains.join(", ")} in the file.`).join(" ")} />
+        )}
+        {isPublic && <DomainField key="domain" names={names} />}
+        {isPublic && <PortField key="port" value={portOf(outline, front)} onChange={setPort} required={Boolean(names.domain)} hint={outline && takesEnvironment && typedPort === undefined ? portHint(outline) : undefined} />}
       </div>
-      <Variables value={variables} onChange={setVariables} hint="Secrets are stored encrypted and are not written to the file." />
+      {takesEnvironment && <DatabaseBoxes value={engines} onChange={setEngines} />}
+      <Variables value={variables} onChange={setVariables} hint={variablesHint(file)} />
     </Flow>
   );
 }

@@ -4,13 +4,16 @@ import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import type { Draft } from "../../editor/draft.js";
-import { Command } from "../../ui/code.js";
 import { Filter, matches } from "../../ui/form.js";
 import { Empty, PageHeader } from "../../ui/layout.js";
 import { Loaded, ONCE, useLive } from "../../ui/use_live.js";
+import { catalogAddress, Catalogs, DOKPLOY } from "./catalogs.js";
 import { Flow, newAddress, type Proposal } from "./flow.js";
 import { DomainField, ProjectField, useNames } from "./names.js";
+import { KeptVolumes } from "./new_databases.js";
 import { Tile } from "./tile.js";
+
+const SUPABASE = "PostgreSQL with authentication, storage and APIs, from Dokploy's catalog";
 
 export function draftOf(project: string, { files: { "service.toml": text = "", ...files }, initial_secrets: initialSecrets }: Schema<"TemplateFiles">): Draft {
   return { project, format: "toml", text, files, initialSecrets };
@@ -35,13 +38,11 @@ export function Templates(): VNode {
       <div class="row"><Filter label="Search templates" value={filter} onChange={setFilter} /></div>
       <Loaded of={templates}>{(data) => {
         const found = data.templates.filter(({ name, summary }) => matches(filter, name, summary));
-        return found.length ? <div class="grid">{found.map(tile)}</div>
-          : <Empty icon="search" title="No matching templates" action={<a class="button" href={newAddress("compose")}>Use a Compose file</a>} />;
+        const supabase = matches(filter, "Supabase", SUPABASE) && <Tile href={catalogAddress(DOKPLOY, "supabase")} title="Supabase" text={SUPABASE}>S</Tile>;
+        return found.length || supabase ? <div class="grid">{found.map(tile)}{supabase}</div>
+          : <Empty icon="search" title="No matching built-in templates" action={<a class="button" href={newAddress("compose")}>Use a Compose file</a>}>Select a catalog below to search it.</Empty>;
       }}</Loaded>
-      <div class="stack tight more-templates">
-        <p class="dim">The Dokploy and Coolify catalogs have hundreds more. Add a catalog, then use <code>orcactl template add</code>:</p>
-        <Command text="orcactl template source add https://github.com/Dokploy/templates" />
-      </div>
+      <Catalogs filter={filter} />
     </>
   );
 }
@@ -49,9 +50,11 @@ export function Templates(): VNode {
 function TemplateForm({ template }: { readonly template: Schema<"Template"> }): VNode {
   const names = useNames(template.name, false);
   const { title, rest } = partsOfSummary(template);
-  const propose = async (): Promise<Proposal> => ({
-    draft: draftOf(names.project, await send("POST", "/templates/{name}", { name: template.name }, { project: names.project, domain: names.domain })),
-  });
+  const propose = async (): Promise<Proposal> => {
+    const { project, domain } = names;
+    const files = await send("POST", "/templates/{name}", { name: template.name }, { project, domain });
+    return { draft: draftOf(project, files), notice: <KeptVolumes project={project} volumes={files.kept_volumes} /> };
+  };
   return (
     <Flow title={title} description={rest} crumb={{ title: "Templates", href: newAddress("template") }} names={names} propose={propose}>
       <div class="fields"><ProjectField names={names} /><DomainField names={names} required /></div>

@@ -33,7 +33,8 @@ export function DeployKey({ project, exists }: { readonly project: string; reado
 
 const HOSTS = [["github", "GitHub"], ["gitlab", "GitLab"], ["gitea", "Gitea or Forgejo"], ["generic", "Bitbucket or other"]] as const;
 
-export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"repo" | "branch" | "project" | "name", string>>): VNode {
+/** Without `name`, the webhook serves the whole project. */
+export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"repo" | "branch" | "project", string>> & { readonly name?: string }): VNode {
   const [host, setHost] = useState(HOSTS.find(([one]) => repo.includes(one))?.[0] ?? (repo.includes("bitbucket") ? "generic" : "gitea"));
   const [made, setMade] = useState<{ readonly url: string; readonly secret: string }>();
   const [isBusy, setBusy] = useState(false);
@@ -42,10 +43,11 @@ export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"r
     const secret = randomHex(20);
     setBusy(true);
     setError(undefined);
-    send("POST", "/webhooks", {}, { repo, branch, project, service_name: name, secret }).then(({ url }) => { setMade({ url, secret }); }, setError).finally(() => { setBusy(false); });
+    send("POST", "/webhooks", {}, { repo, project, secret, ...(name ? { branch, service_name: name } : { whole_project: true }) }).then(({ url }) => { setMade({ url, secret }); }, setError).finally(() => { setBusy(false); });
   };
+  const command = `orcactl webhooks add --repo ${repo} ${name ? `--service ${project}/${name} --branch ${branch}` : `-p ${project}`}`;
   return (
-    <Card title="Deploy on each push" description={`Pushes to ${branch} are built within five minutes. With a webhook, builds start immediately.`}>
+    <Card title="Deploy on each push" description={`Pushes${branch && ` to ${branch}`} are built within ${name ? "five minutes" : "a minute"}. With a webhook, builds start immediately.`}>
       {made ? (
         <>
           <SelectField label="Git host" value={host} onChange={setHost} options={HOSTS} hint="Enter the URL and secret under Settings → Webhooks, for push events. The secret is shown only once." />
@@ -54,7 +56,7 @@ export function WebhookOffer({ repo, branch, project, name }: Readonly<Record<"r
           {made.url.startsWith("/") && <Notice tone="warning">The cluster has no domain, so this URL uses the address in your browser. Your git host may not be able to reach it.</Notice>}
         </>
       ) : may("admin") ? <div class="row"><button type="button" disabled={isBusy} onClick={create}>Create a webhook</button></div>
-        : <><p>Ask an admin to create the webhook with this command.</p><Command text={`orcactl webhooks add --repo ${repo} --service ${project}/${name} --branch ${branch}`} /></>}
+        : <><p>Ask an admin to create the webhook with this command.</p><Command text={command} /></>}
       <ErrorNotice error={error} />
     </Card>
   );

@@ -17,11 +17,13 @@ export interface Names extends Readonly<Record<Key, string>> {
   readonly typedDomain: string;
   readonly domainHint: string;
   readonly projects: readonly string[];
+  /** Whether the project has a service or job with this name. */
+  readonly isTaken: (name: string) => boolean;
   readonly set: (key: Key) => (value: string) => void;
 }
 
-/** With `hasName` false, the files name the services, and a project of their own is proposed. */
-export function useNames(wish: string, hasName = true): Names {
+/** With `hasName` false, the files name the services, and a project of their own is proposed. `fixedProject` takes precedence over the field. */
+export function useNames(wish: string, hasName = true, fixedProject?: string): Names {
   const [typed, setTyped] = useState<Partial<Record<Key, string>>>({});
   /* Not live: the proposals must not change when this form's own deploy takes the names. Without an answer, the plan finds those that are taken. */
   const [taken, setTaken] = useState<Pick<Schema<"Status">, "services" | "jobs">>();
@@ -30,7 +32,7 @@ export function useNames(wish: string, hasName = true): Names {
   const all = [...(taken?.services ?? []), ...(taken?.jobs ?? [])];
   const allowed = session()?.projects ?? [];
   const projects = allowed.length ? allowed : [...new Set(all.map(({ project }) => project))];
-  const given = typed.project ?? parseAddress(location.hash).query.get("project") ?? allowed[0];
+  const given = fixedProject ?? typed.project ?? parseAddress(location.hash).query.get("project") ?? allowed[0];
   const name = typed.name ?? firstFree(wish, (one) => (given === undefined ? projects.includes(one) : hasName && all.some((other) => other.project === given && other.name === one)));
   const project = given ?? name;
   const { base, hint } = baseDomain(cluster.data?.domain ?? "", location.hostname, cluster.data?.masters[0]?.address ?? "");
@@ -40,6 +42,7 @@ export function useNames(wish: string, hasName = true): Names {
     name, project, domain: domainFrom(typedDomain), typedDomain, projects,
     isLoading: !taken || (!cluster.data && !cluster.error),
     domainHint: domainFrom(typedDomain).endsWith(`.${base}`) ? hint : "Requires a DNS record that points to the cluster.",
+    isTaken: (one) => all.some((other) => other.project === project && other.name === one),
     set: (key) => (value) => { setTyped((old) => ({ ...old, [key]: value })); },
   };
 }

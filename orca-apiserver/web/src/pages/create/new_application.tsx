@@ -4,6 +4,7 @@ import { address, type PageProps } from "../../ui/address.js";
 import { Icon, type IconName } from "../../ui/icon.js";
 import { PageHeader } from "../../ui/layout.js";
 import { newAddress } from "./flow.js";
+import { FromCatalog } from "./from_catalog.js";
 import { FromCompose } from "./from_compose.js";
 import { FromDatabase } from "./from_database.js";
 import { FromGit } from "./from_git.js";
@@ -20,15 +21,17 @@ interface Source {
 }
 
 const SOURCES: readonly Source[] = [
-  { name: "git", title: "Git repository", text: "Built after each push, with or without a Dockerfile.", icon: "branch", Page: FromGit },
+  { name: "git", title: "Git repository", text: "Deployed on each push, with its Procfile, Compose file or Dockerfile. Node.js, Python and Go need none.", icon: "branch", Page: FromGit },
   { name: "image", title: "Image", text: "From Docker Hub or any other registry.", icon: "box", Page: FromImage },
   { name: "compose", title: "Compose file", text: "One or more services from an existing compose.yaml.", icon: "layers", Page: FromCompose },
-  { name: "template", title: "Template", text: "WordPress, Gitea, n8n and others, with their databases.", icon: "globe", Page: Templates },
+  { name: "template", title: "Template", text: "WordPress, Supabase, n8n and hundreds more, with their databases.", icon: "globe", Page: Templates },
   { name: "database", title: "Database", text: "PostgreSQL, MySQL, MariaDB, Redis or MongoDB.", icon: "database", Page: FromDatabase },
 ];
 
 export function NewApplication({ parts: [kind, template], query }: PageProps): VNode {
   const source = SOURCES.find(({ name }) => name === kind);
+  const catalog = query.get("catalog");
+  if (kind === "template" && template && catalog) return <FromCatalog key={catalog} catalog={catalog} name={template} />;
   if (kind === "template" && template) return <FromTemplate name={template} />;
   if (source) return <source.Page />;
   const project = query.get("project");

@@ -12,6 +12,11 @@ export function nameFrom(source: string): string {
   return last.replace(/\.git$|:[^:]*$/, "").toLowerCase().replace(/[^a-z0-9]+/g, "-").slice(0, NAME_MAX).replace(/^-|-$/g, "");
 }
 
+/** Whether an image is a database, cache or queue, which gets no domain. */
+export function isStore(image: string): boolean {
+  return /postgres|postgis|mysql|mariadb|mongo|redis|valkey|memcached|rabbitmq|clickhouse|elasticsearch/.test(image);
+}
+
 export function firstFree(name: string, isTaken: (name: string) => boolean): string {
   let free = name;
   for (let number = 2; name && isTaken(free); number++) free = `${name}-${number}`;

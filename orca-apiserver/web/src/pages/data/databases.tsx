@@ -13,32 +13,17 @@ import { Card, Empty, Facts, PageHeader } from "../../ui/layout.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { AttachButton } from "./attach.js";
+import { engineOf, hasMembers, type Service } from "./engines.js";
 import { runCommand } from "./run_command.js";
 import { UpgradeButton } from "./upgrade.js";
 
-type Service = Schema<"Service" | "InspectedService">;
 type Member = NonNullable<Service["members"]>[number];
 
 /** What `orca-postgres status` prints. */
 interface Report {
   readonly members: readonly { readonly name: string; readonly role: string | null; readonly lag_bytes: number | null; readonly ready: boolean; readonly problem: string }[];
   readonly archive: { readonly problem: string; readonly backups: readonly { readonly ended: string }[] } | null;
-}
-
-const ENGINES: readonly (readonly [RegExp, string])[] = [
-  [/^(postgres(ql)?|postgis|pgvector|timescaledb(-ha)?)$/, "PostgreSQL"], [/^mysql$/, "MySQL"], [/^mariadb$/, "MariaDB"], [/^mongo(db)?$/, "MongoDB"], [/^redis$/, "Redis"],
-  [/^valkey$/, "Valkey"], [/^clickhouse(-server)?$/, "ClickHouse"],
-];
-
-/** By the last part of the image's name, with its tag: "PostgreSQL 17". */
-function engineOf({ image }: Service): string | undefined {
-  const [name = "", tag = ""] = image.split("@")[0]?.split("/").pop()?.split(":") ?? [];
-  const engine = ENGINES.find(([pattern]) => pattern.test(name))?.[1];
-  return engine && `${engine} ${tag}`;
-}
-
-function hasMembers({ members }: Service): boolean {
-  return Boolean(members?.length);
 }
 
 function LastBackup({ service: { backup } }: { readonly service: Service }): VNode {
@@ -98,7 +83,7 @@ function Replicated({ detail }: { readonly detail: Schema<"ServiceDetail"> }): V
   const refresh = may("deployer") && running.length > 0 && <button type="button" class="small quiet" onClick={() => { setRound(round + 1); }}>Refresh</button>;
   return (
     <Card title={<span class="row"><a class="name" href={address("service", project, name)}>{project}/{name}</a><Badge state={service.status} /></span>}
-      description={<>PostgreSQL with {count(members.length, "member")}{time && <>; lag and archive as of <Time of={time} /></>}</>} actions={refresh} flush>
+      description={<>PostgreSQL with {count(members.length, "member")}{time && <>; lag and archive as of <Time of={time} /></>}</>} actions={<>{refresh}<AttachButton project={project} database={name} /></>} flush>
       {!primary && !service.stopped && <Notice tone="bad">The database has no primary and cannot accept writes.</Notice>}
       {archiveProblem && <Notice tone="bad" title="Archiving is failing">{archiveProblem}</Notice>}
       {error && <Notice tone="warning" title="Replication lag and archive status are unavailable">{error}</Notice>}
@@ -129,7 +114,7 @@ function Plain({ services }: { readonly services: readonly Service[] }): VNode {
     { title: "Node", minor: true, cell: (s) => s.nodes.join(", ") },
     { title: "Memory", numeric: true, minor: true, cell: (s) => size(s.memory) },
     { title: "Last backup", cell: (s) => <LastBackup service={s} /> },
-    { title: "", cell: (s) => engineOf(s)?.startsWith("PostgreSQL") && <UpgradeButton project={s.project} name={s.name} /> },
+    { title: "", cell: (s) => <span class="row">{engineOf(s) && <AttachButton project={s.project} database={s.name} />}{engineOf(s)?.startsWith("PostgreSQL") && <UpgradeButton project={s.project} name={s.name} />}</span> },
   ];
   return <Table label="Databases" columns={columns} rows={services} rowKey={(s) => `${s.project}/${s.name}`} empty={null} />;
 }

@@ -12,6 +12,7 @@ import { Card, Facts } from "../../ui/layout.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Commit, shortImage } from "../../ui/version.js";
 import { RecentCrashes } from "./crashes.js";
+import { ServiceDatabases } from "../data/attach.js";
 import { Graphs } from "./graphs.js";
 import { Processes } from "./processes.js";
 import { EditReplicas } from "./setting_forms.js";
@@ -94,6 +95,7 @@ export function OverviewTab(props: TabProps): VNode {
       <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(id)} rows={detail.instances} rowKey={(i) => i.id} empty="No running instances." /></Card>
       <Processes {...props} />
       <Graphs {...props} since="1h" metrics={detail.addresses.length ? ["requests_rate", "cpu", "memory"] : ["cpu", "memory"]} />
+      <ServiceDatabases {...props} />
       <Details {...props} />
       {isScaling && <EditReplicas at={at} spec={spec} current={detail.service.replicas} onClose={() => { setScaling(false); }} />}
     </>

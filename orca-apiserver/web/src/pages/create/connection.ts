@@ -1,0 +1,45 @@
+/** The settings that connect a project to its repository, from the fields of the Git form. Pure functions. */
+import type { Body, Schema } from "../../api/types.js";
+import type { Texts } from "../../editor/draft.js";
+import { environmentOf, isSecret, isStore, named, namesSecret, secretName, type Variable } from "./proposals.js";
+
+export type Contents = Schema<"AppRepositoryContents">;
+export type Process = Contents["services"][number];
+export type Settings = Body<"PUT", "/projects/{name}/repository">;
+
+export const PROCFILE = "Procfile";
+
+/** The service that most likely gets the domain; none if the file has its own domains. */
+export function publicService({ format, services }: Contents): Process | undefined {
+  const candidates = services.filter(({ job, image }) => !job && !isStore(image ?? ""));
+  if (services.some(({ domains }) => domains.length)) return undefined;
+
+  const web = candidates.find(({ name }) => name === "web");
+  return format === "procfile" ? web : web ?? candidates.find(({ port }) => port) ?? candidates[0];
+}
+
+/** Adds an empty row for each secret that the file needs. */
+export function withMissingSecrets(rows: readonly Variable[], missing: readonly string[]): readonly Variable[] {
+  const added = missing.filter((name) => !rows.some((row) => secretName(row.name) === name));
+  return added.length ? [...rows, ...added.map((name): Variable => ({ name, value: "", isSecret: true, asked: "required" }))] : rows;
+}
+
+/** A Procfile's processes get the variables. The other files refer to variables and secrets by name, so these keep their names. */
+export function variablesOf(file: string, rows: readonly Variable[], names: Parameters<typeof environmentOf>[1]): { readonly variables: Texts; readonly secrets: Texts } {
+  if (file === PROCFILE) {
+    const { env, secrets } = environmentOf(rows, names);
+    return { variables: env, secrets };
+  }
+
+  const given = named(rows).filter(({ value, asked }) => value || !asked);
+  const hidden = given.filter((row) => row.value && isSecret(row) && !namesSecret(row.value));
+  const plain = given.filter((row) => !hidden.includes(row)).map(({ name, value }) => [name, value] as const);
+  /* In service.toml, a variable is literal text and cannot refer to a secret. */
+  const references = file.endsWith(".toml") ? [] : hidden.map(({ name }) => [name, `\${secrets.${secretName(name)}}`] as const);
+  return { variables: Object.fromEntries([...plain, ...references]), secrets: Object.fromEntries(hidden.map(({ name, value }) => [secretName(name), value])) };
+}
+
+/** The form has its own controls for what these messages advise. */
+export function formMessages(messages: readonly string[]): readonly string[] {
+  return messages.filter((text) => !text.includes(" is not deployed: to use it instead of ")).map((text) => text.replace(/: [^:]*`orcactl repo connect[^`]*`$/, ""));
+}
