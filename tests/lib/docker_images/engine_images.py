@@ -96,7 +96,7 @@ def _write_root(tar: tarfile.TarFile, recipe: Recipe, prefix: pathlib.Path) -> N
     for directory in recipe.volumes:
         add_entry(tar, directory[1:], tarfile.DIRTYPE, 0o755, owner=SERVER_UID)
 
-    for path in sorted({*paths, *tools, *shared_libraries(tools), "/bin/busybox", "/usr/share/zoneinfo/Etc/UTC"}):
+    for path in sorted({*paths, *tools, *shared_libraries(tools), "/bin/busybox", "/usr/share/zoneinfo/Etc/UTC", "/usr/share/zoneinfo/UTC"}):
         tar.add(path)
     for name, text in _generated_files(recipe, prefix).items():
         add_entry(tar, name, tarfile.REGTYPE, 0o755, text.encode())
