@@ -18,7 +18,7 @@ CATALOG = {
     volumes: ["../files/notes.conf:/etc/notes.conf:ro"]
   logs:
     image: {APP}
-    volumes: ["/var/run/docker.sock:/var/run/docker.sock:ro"]
+    volumes: ["HOST_PATH:/logs:ro"]
 """,
     "blueprints/notes/template.toml": """[variables]
 main_domain = "${domain}"
@@ -43,7 +43,9 @@ content = "key = ${signing}"
 def catalog(tmp_path_factory):
     with GitHost() as host:
         url = host.create("acme/templates")
-        Checkout(host, "acme/templates", tmp_path_factory.mktemp("catalog") / "templates").push(CATALOG)
+        denied = str(tmp_path_factory.mktemp("logs"))
+        files = {name: text.replace("HOST_PATH", denied) for name, text in CATALOG.items()}
+        Checkout(host, "acme/templates", tmp_path_factory.mktemp("catalog") / "templates").push(files)
         yield url
 
 

@@ -36,7 +36,7 @@ function Found({ repo, templates, filter }: { readonly repo: string; readonly te
   return (
     <>
       <p class="dim" role="status">{count(found.length, "template")}{found.length > SHOWN_MAX && `; the first ${SHOWN_MAX} are shown. Search to find others.`}</p>
-      <div class="grid">{found.slice(0, SHOWN_MAX).map(({ name, summary }) => <Tile key={name} href={catalogAddress(repo, name)} title={name} text={summary}>{name.charAt(0).toUpperCase()}</Tile>)}</div>
+      <div class="grid catalog">{found.slice(0, SHOWN_MAX).map(({ name, summary }) => <Tile key={name} href={catalogAddress(repo, name)} title={name} text={summary}>{name.charAt(0).toUpperCase()}</Tile>)}</div>
     </>
   );
 }

@@ -70,7 +70,7 @@ function CatalogReview({ application, draft: original, onlyNew, onCancel, onBegi
           {error !== undefined && <Faults error={error} draft={draft} />}
           {!plan && error === undefined && <Loading />}
           {refused.length > 0 && (
-            <Notice title="Some applications work without these services" actions={<button type="button" class="small" onClick={() => { setOmitted([...omitted, ...refused]); }}>Leave out {refused.join(", ")}</button>} />
+            <Notice title="The application may also work without what was refused" actions={<button type="button" class="small" onClick={() => { setOmitted([...omitted, ...refused]); }}>Leave out {refused.join(", ")}</button>} />
           )}
           {error !== undefined && application.policy && <CodeBlock title="Required in cluster.toml" text={application.policy} />}
           {omitted.length > 0 && <Notice tone="warning">Left out: {omitted.join(", ")}.</Notice>}
