@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "orca-apiserver/handlers/services/api_templates.h"
-
 /* A route without a permission doesn't compile: the argument can't be omitted, and 0 is refused here. */
 #define PERMISSION(p)                                                                                                                                \
   ((enum api_permission)((p) + 0 * sizeof(struct {                                                                                                   \

@@ -175,7 +175,9 @@ void api_delete_commit_statuses(struct api_request *request);
 void api_get_templates(struct api_request *request); /* api_templates.c */
 void api_post_template(struct api_request *request);
 void api_post_database_template(struct api_request *request);
-void api_post_env_file(struct api_request *request);        /* api_env_file.c */
+void api_post_env_file(struct api_request *request);     /* api_env_file.c */
+void api_post_catalog_list(struct api_request *request); /* api_catalogs.c */
+void api_post_catalog_render(struct api_request *request);
 void api_post_compose_outline(struct api_request *request); /* api_compose.c */
 void api_get_login(struct api_request *request);            /* api_sign_on.c */
 void api_get_callback(struct api_request *request);

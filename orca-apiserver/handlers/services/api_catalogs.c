@@ -12,6 +12,7 @@
 #include "orca-apiserver/git/app_repo_task.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/handlers/services/api_templates.h"
+#include "orca-apiserver/rest/routes.h"
 
 #define TEMPLATE_NAME_MAX 100
 

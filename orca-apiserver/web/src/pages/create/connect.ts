@@ -35,7 +35,7 @@ async function followSync(run: Follower, project: string, earlier: string | null
   const ok = link.state === "deployed";
   const deploy = link.deploy && (ok || link.deploy !== earlier) ? await followDeploy(run, link.deploy) : undefined;
   const isExplained = ok || deploy?.ok === false;
-  return { ok, services: deploy?.services ?? [], notes: [...(isExplained ? [] : [link.message.replace(/[;:][^;:]*`orcactl repo sync` to retry$/, "")]), ...(deploy?.notes ?? [])] };
+  return { ok, services: deploy?.services ?? [], notes: [...(isExplained ? [] : [link.message.replace(/[;:][^;:]*`orcactl repo sync( -p [\w-]+)?`( to retry)?$/, "")]), ...(deploy?.notes ?? [])] };
 }
 
 export async function connect(run: Follower, project: string, settings: Settings, query: { readonly only_new: boolean; readonly confirm?: string }): Promise<Result> {

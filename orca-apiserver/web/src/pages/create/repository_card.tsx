@@ -37,7 +37,7 @@ function Problem({ link: { project, state, message, missing_secrets: missing } }
     <ActionButton role="deployer" class="small" run={() => send("POST", "/projects/{name}/repository/sync", { name: project, confirm: true })} done={`Deploying ${project}.`}
       question={{ title: "Deploy this commit anyway?", text: <Words text={message} />, button: "Deploy", danger: true }}>Deploy anyway</ActionButton>
   );
-  const text = message.replace("run `orcactl repo sync` to retry", "select Sync to retry").replace("next push or `orcactl repo sync`", "next push or sync");
+  const text = message.replace(/run `orcactl repo sync( -p [\w-]+)?`( to retry)?/, "select Sync to retry").replace("next push or `orcactl repo sync`", "next push or sync");
   return <Notice tone={state === "failed" || state === "unreachable" ? "bad" : "warning"} title={title} actions={confirm}><Words text={text} /></Notice>;
 }
 
