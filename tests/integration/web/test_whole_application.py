@@ -284,7 +284,7 @@ def test_databases_are_created_and_attached(b, c, app, databases):
     assert variable(c, "shop", "REDIS_URL").pop().endswith("@redis:6379")
 
     go(b, "service/shop/redis")
-    b.sees("REDIS_URL=redis://:${secrets.REDIS_PASSWORD}@redis:6379")
+    b.sees("REDIS_URL=redis://default:${secrets.REDIS_PASSWORD}@redis:6379")
     b.click("Attach shop/redis")
     b.fill("#variable", "DATABASE_URL")
     b.click("Attach")
