@@ -10,7 +10,7 @@ interface Remedy {
 }
 
 /* Opens a new tab, so that a form or a running deploy stays on screen. Without a project, the secret is the cluster's. */
-function SetSecretLink({ name, project }: { readonly name: string; readonly project?: string }): VNode {
+export function SetSecretLink({ name, project }: { readonly name: string; readonly project?: string }): VNode {
   return <a class="button small" href={withQuery(address("secrets"), { add: name, project })} target="_blank" rel="noreferrer">Set secret {name}</a>;
 }
 
