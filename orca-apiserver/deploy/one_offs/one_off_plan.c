@@ -15,6 +15,7 @@
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
@@ -41,20 +42,58 @@ static uint64_t wanted_revision(const struct source *source) {
   return source->service ? source->service->revision : source->job->revision;
 }
 
+static bool is_meant_to_run(const Model__Service *service) {
+  return !service->stopped && service->replicas;
+}
+
+static uint64_t stable_revision(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  return rollout ? rollout->stable_revision : 0;
+}
+
+/* The release command may not have run yet, so the new code may not fit the database. */
+static bool awaits_rollout(const struct api_cache *cache, const Model__Service *service) {
+  struct api_records instances = api_records_of(cache, API_INSTANCES, service->project, service->name);
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->revision == service->revision && !instance->release)
+      return false;
+  return is_meant_to_run(service) && stable_revision(cache, service) != service->revision;
+}
+
+/* Returns the revision that the job's schedule uses while its parent's rollout has not started, or 0. */
+static uint64_t revision_of_stable_parent(const struct source *source, const Model__ServiceSpec *spec) {
+  const Model__Service *parent = process_parent(source->cache, spec, NULL);
+  if (!parent || !awaits_rollout(source->cache, parent))
+    return 0;
+
+  const Model__Revision *stable = api_cache_revision(source->cache, parent->project, parent->name, stable_revision(source->cache, parent));
+  for (uint64_t number = source->job->revision; stable && (spec = api_spec(source->cache, source->project, source->name, number)); number--)
+    if (spec_follows(spec, stable))
+      return number;
+  return 0;
+}
+
+/* Returns why the wanted revision is not the default, or NULL. */
+static const char *why_not_wanted(const struct source *source, const Model__ServiceSpec *spec) {
+  if (source->service && api_revision_failed(source->cache, source->project, source->name, source->service->revision))
+    return "has failed; select another with --revision";
+  if (spec_awaits_build(spec))
+    return "is not built yet";
+  return source->job || awaits_rollout(source->cache, source->service) ? "has not started yet; select another with --revision" : NULL;
+}
+
 static uint64_t default_revision(const struct source *source, char **ret_note) {
   uint64_t wanted = wanted_revision(source);
   const Model__ServiceSpec *spec = api_spec(source->cache, source->project, source->name, wanted);
-  const Model__Rollout *rollout = source->service ? api_cache_rollout(source->cache, source->project, source->name) : NULL;
-  uint64_t stable = rollout ? rollout->stable_revision : 0;
+  uint64_t stable = source->service ? stable_revision(source->cache, source->service) : revision_of_stable_parent(source, spec);
   if (!spec || stable == wanted || !api_spec(source->cache, source->project, source->name, stable))
     return wanted;
 
-  bool failed = api_revision_failed(source->cache, source->project, source->name, wanted);
-  if (!failed && !spec_awaits_build(spec))
+  const char *why = why_not_wanted(source, spec);
+  if (!why)
     return wanted;
 
-  *ret_note = xasprintf("using revision %" PRIu64 ", because revision %" PRIu64 " %s", stable, wanted,
-                        failed ? "has failed; select another with --revision" : "is not built yet");
+  *ret_note = xasprintf("using revision %" PRIu64 ", because revision %" PRIu64 " %s", stable, wanted, why);
   return stable;
 }
 
@@ -259,8 +298,15 @@ static int check_volume(const struct source *source, const struct volume_use *us
   return err_set(err, ERR_CONFLICT, "%s; to run without it, add --no-volumes", why);
 }
 
-static bool is_meant_to_run(const Model__Service *service) {
-  return !service->stopped && service->replicas;
+/* The volume holds a database if any revision that may have written to it is one. */
+static bool is_database(const struct source *source) {
+  const uint64_t numbers[] = {source->revision->number, source->service->revision, stable_revision(source->cache, source->service)};
+  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    const Model__ServiceSpec *spec = api_spec(source->cache, source->project, source->name, numbers[i]);
+    if (spec && engine_of_service(spec))
+      return true;
+  }
+  return false;
 }
 
 /* `orcactl stop` returns before the instance has exited. The agent makes the container wait for it, but sees only its own node. */
@@ -317,7 +363,7 @@ static int plan_volumes(const struct source *source, const char *node, Model__Se
   }
 
   /* A second server would corrupt the files: lock files with a process ID do not work across containers. */
-  if (!has_data || !source->service || !engine_of_service(source->revision->spec))
+  if (!has_data || !source->service || !is_database(source))
     return 0;
   *ret_exclusive = !database_is_in_use(source, has_shared);
   if (*ret_exclusive)

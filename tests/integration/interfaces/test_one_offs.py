@@ -201,7 +201,7 @@ containers = [{{ name = "helper", image = "{IMAGE}", command = ["sleep", "1000"]
 
 @pytest.mark.long
 def test_a_database_volume_has_one_writer(cluster):
-    cluster.deploy("store", f"""
+    service = f"""
 [[service]]
 name = "db"
 image = "{IMAGE}"
@@ -209,9 +209,12 @@ pull = "never"
 command = ["sleep", "1000"]
 stop_grace = "5s"
 deploy.min_ready = "0s"
-backup.engine = "redis"
 volumes = [{{ source = "db", target = "/data" }}]
-""", "-p", "store")
+"""
+    cluster.deploy("store", service, "-p", "store")
+    cluster.deploy("store", service + 'backup.engine = "redis"\nenv.A = "1"\n', "-p", "store")
+    assert b"Read-only file system" in run(cluster, "store/db", "--revision", "1", "--", "sh", "-c", "echo x >/data/file").stderr
+
     write = ("store/db", "--", "sh", "-c", "echo x >/data/file")
     done = run(cluster, *write)
     assert done.returncode == 1 and b"Read-only file system" in done.stderr and b"orcactl stop store/db" in done.stderr
