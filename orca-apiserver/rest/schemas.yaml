@@ -912,6 +912,7 @@ schemas:
             rolled_back: {type: boolean}
             stopped: {type: boolean}
             scaled: {type: boolean}
+            from_repository: {type: boolean, description: "It is deployed from the project's connected repository."}
             spec: {anyOf: [{$ref: "#/components/schemas/ServiceSpec"}, {$ref: "#/components/schemas/JobSpec"}]}
             origins: {type: array, items: {$ref: "#/components/schemas/FieldOrigin"}}
 

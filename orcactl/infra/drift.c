@@ -115,7 +115,8 @@ static void add_difference(json_t *differences, const char *service, const char 
 static void compare_service(const struct ctl *ctl, const json_t *file, const json_t *deployed, json_t *differences) {
   const char *id = json_text(deployed, "service");
   if (!file) {
-    add_difference(differences, id, "", "only in the cluster");
+    if (!json_flag(deployed, "from_repository"))
+      add_difference(differences, id, "", "only in the cluster");
     return;
   }
 

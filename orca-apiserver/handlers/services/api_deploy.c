@@ -94,7 +94,11 @@ static bool came_from_repository(void *arg, const char *project, const char *nam
 
 static bool is_protected(void *arg, const char *project, const char *name) {
   struct deploy *d = arg;
-  return !deploy_edits_may_prune(&d->edits, project, name);
+  if (*d->request->by_repository || !repository_owns(repository_link_get(d->edits.cache, project, NULL), name))
+    return !deploy_edits_may_prune(&d->edits, project, name);
+
+  json_array_append_new(d->edits.warnings, json_sprintf("%s/%s is not pruned, because it comes from the project's repository", project, name));
+  return true;
 }
 
 static bool may_change_cluster(const struct api_request *r) {

@@ -3,6 +3,7 @@
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/status_view.h"
 
@@ -38,6 +39,7 @@ static void write_service(struct api_request *request, const char *project, cons
   api_json_bool(json, "rolled_back", found.fallback != NULL);
   api_json_bool(json, "stopped", service ? service->stopped : found.job->suspended);
   api_json_bool(json, "scaled", is_fixed && service->replicas != service->spec_replicas);
+  api_json_bool(json, "from_repository", repository_owns(repository_link_get(cache, project, NULL), name));
   api_view_spec_json(&spec, json);
   write_origins(found.origins, json);
   api_json_object_end(json);

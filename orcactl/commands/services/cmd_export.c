@@ -240,6 +240,10 @@ static int update_service(struct exporter *e, const json_t *deployed, struct err
 
 static int export_service(struct exporter *e, const json_t *deployed, struct err *err) {
   const char *id = json_text(deployed, "service");
+  if (json_flag(deployed, "from_repository") && !local_spec(e->local, id)) {
+    json_array_append_new(e->warnings, json_sprintf("%s is not exported, because it comes from the project's repository", id));
+    return 0;
+  }
   if (json_flag(deployed, "rolled_back"))
     return err_set(err, ERR_CONFLICT, "its last rollout failed: deploy a fix, or run `orcactl rollback %s`", id);
 
