@@ -13,6 +13,7 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -258,11 +259,18 @@ static void judge_service(const struct api_cache *cache, const struct api_stats 
     judge_overtaken(cache, entry, service, v);
 }
 
+/* The image of a repository's deploy belongs to its commit, so a newer one is not its success. */
+static bool accepts_newer_image(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  const Model__ServiceSpec *target = api_spec(cache, entry->project, entry->name, entry->revision);
+  return strcmp(PB_STR(deploy->by), REPOSITORY_ACTOR) != 0 || (target && spec_awaits_build(target));
+}
+
 /* Returns whether the entry has changed. */
 static bool judge(const struct api_cache *cache, const struct api_stats *stats, const Model__Deploy *deploy, Model__DeployedService *entry,
                   struct verdict *v) {
   const Model__Service *service = entry->job ? NULL : service_of(cache, entry);
-  bool follows_build = service && !entry->has_result && entry->rolls && is_built_from_target(cache, entry, service);
+  bool follows_build =
+      service && !entry->has_result && entry->rolls && accepts_newer_image(cache, deploy, entry) && is_built_from_target(cache, entry, service);
   if (follows_build) {
     PB_SET(entry, revision, service->revision);
     PB_SET(entry, was_stable, false);

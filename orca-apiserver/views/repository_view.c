@@ -141,7 +141,13 @@ static const char *find_rolled_back(const struct api_cache *cache, const Model__
 }
 
 static void state_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
-  const char *state = repository_state_text(link);
+  const char *state = repository_state_text(link), *deleted = PB_STR(repository_status(link)->message);
+  if (strcmp(state, "deployed") == 0 && *deleted) {
+    api_json_str(json, "state", "superseded");
+    api_json_str(json, "message", deleted);
+    return;
+  }
+
   const char *rolled_back = strcmp(state, "deployed") == 0 ? find_rolled_back(cache, link) : NULL;
   if (!rolled_back) {
     api_json_str(json, "state", state);

@@ -20,7 +20,7 @@ enum app_files_format app_files_format(const char *file) {
     return APP_FILES_FORMAT_TOML;
   if (ends_with(file, ".yaml") || ends_with(file, ".yml"))
     return APP_FILES_FORMAT_COMPOSE;
-  if (strncmp(file, APP_FILES_PROCFILE, strlen(APP_FILES_PROCFILE)) == 0)
+  if (strncmp(file, APP_FILES_PROCFILE, strlen(APP_FILES_PROCFILE)) == 0 || strcmp(file, APP_FILES_NO_FILE) == 0)
     return APP_FILES_FORMAT_PROCFILE;
   return APP_FILES_FORMAT_NONE;
 }
@@ -75,11 +75,12 @@ static void read_compose(const struct app_files *app, struct spec_set *set, stru
 }
 
 static int read_text(const struct app_files *app, struct buf *text, struct err *err) {
-  enum file_kind kind = file_source_kind(app->source, app->file);
-  if (kind == FILE_KIND_ABSENT && strcmp(app->file, APP_FILES_PROCFILE) == 0)
+  if (strcmp(app->file, APP_FILES_NO_FILE) == 0)
     return 0;
+
+  enum file_kind kind = file_source_kind(app->source, app->file);
   if (kind == FILE_KIND_ABSENT)
-    return err_set(err, ERR_NOT_FOUND, "the file does not exist: restore it, or select another with `orcactl repo connect --file`");
+    return err_set(err, ERR_NOT_FOUND, "the file does not exist: restore it, or select another or `none` with `orcactl repo connect --file`");
   if (kind != FILE_KIND_REGULAR)
     return err_set(err, ERR_INVALID, "must be a regular file: symbolic links are not followed");
 

@@ -9,6 +9,7 @@
 #include "common/spec/spec.h"
 
 #define APP_FILES_PROCFILE "Procfile"
+#define APP_FILES_NO_FILE "none" /* counts as an empty Procfile, which gives only `web` */
 #define APP_FILES_SERVICES_MAX 100u
 
 enum app_files_format { APP_FILES_FORMAT_NONE, APP_FILES_FORMAT_TOML, APP_FILES_FORMAT_PROCFILE, APP_FILES_FORMAT_COMPOSE };
@@ -16,7 +17,7 @@ enum app_files_format { APP_FILES_FORMAT_NONE, APP_FILES_FORMAT_TOML, APP_FILES_
 /* Everything is borrowed. An empty string or 0 means that the setting is absent. */
 struct app_files {
   const struct file_source *source;
-  const char *file; /* APP_FILES_PROCFILE may be missing, which gives only `web` */
+  const char *file;
   const char *project;
   const json_t *variables; /* {NAME: VALUE}: the environment of a Procfile's processes, or values for ${env.NAME} and Compose's ${NAME} */
   const char *service;     /* that gets `domain` and `port`. Default: web, else the first one with a port */

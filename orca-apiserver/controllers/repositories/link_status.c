@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
@@ -65,6 +66,18 @@ void link_forget_removed_services(const struct api_cache *cache, Model__Reposito
       free(status->services[i]);
   }
   status->n_services = kept;
+}
+
+void link_note_deleted_service(const struct api_cache *cache, Model__RepositoryLink *link) {
+  Model__RepositoryStatus *status = link->status;
+  for (size_t i = 0; status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED && i < status->n_services; i++) {
+    if (is_deployed(cache, link->project, status->services[i]))
+      continue;
+
+    AUTO_FREE char *message = xasprintf("%s was deleted, and returns with the next push or `orcactl repo sync`", status->services[i]);
+    api_set_text(&status->message, message);
+    return;
+  }
 }
 
 static const char *event_kind(Model__RepositoryState state) {

@@ -19,5 +19,7 @@ void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Mode
 /* A removed service no longer belongs to the repository. Otherwise a push could replace or remove a service that is created later with its name. */
 bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link);
 void link_forget_removed_services(const struct api_cache *cache, Model__RepositoryLink *link);
+/* A deployed commit has a message only if one of its services was deleted afterward. */
+void link_note_deleted_service(const struct api_cache *cache, Model__RepositoryLink *link);
 
 #endif

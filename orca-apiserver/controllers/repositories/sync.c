@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/application/app_files.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/builds.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
@@ -326,7 +327,7 @@ static void claim_services(struct sync *s, Model__RepositoryLink *link) {
   link_set_images(status, s->plan.images);
 
   /* A file that is added later, such as a compose.yaml for development, must not replace production's services. */
-  if (!link->preview_of && !*PB_STR(link->file))
+  if (!link->preview_of && (!*PB_STR(link->file) || strcmp(link->file, APP_FILES_NO_FILE) == 0))
     api_set_text(&link->file, json_text(s->answer, "file"));
 
   record_commit(s, link, MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING, "rolling out");

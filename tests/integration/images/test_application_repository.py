@@ -329,3 +329,56 @@ def test_a_preview_reports_success_only_for_the_commit_that_it_runs(app):
     pull_request(c, "synchronize", second, "feature", True)
     wait_for(lambda: second in succeeded(), 60)
     assert succeeded() == {first, second}
+
+
+@pytest.mark.long
+def test_a_push_that_another_overtakes_has_not_succeeded(app):
+    c = app.c
+    processes = ('[[service]]\nname = "web"\nport = 8080\nbuild = {}\nrelease.command = ["sh", "-c", "test $TEXT != slow || /bin/busybox sleep 25"]\n'
+                 '[[service]]\nname = "worker"\ninherit = "web"\n[[job]]\nname = "cron"\ninherit = "web"\nschedule = "@yearly"\n')
+    app.repo.push({"Dockerfile": dockerfile("first"), "service.toml": processes})
+    app.connect()
+
+    slow = app.repo.push({"Dockerfile": dockerfile("slow")})
+    app.notify(slow)
+    deploy = wait_for(lambda: (link := c.api("GET", "/api/v1/projects/shop/repository").json())["commit"] == slow and link["deploy"], 60)
+    for name in ("web", "worker", "cron"):
+        done = c.ctl("run", "--service", f"shop/{name}", "--", "sh", "-c", "echo $TEXT")
+        assert done.stdout == "first\n" and "has not started yet" in done.stderr, done
+
+    assert app.push({"Dockerfile": dockerfile("third")})["state"] == "deployed"
+    assert c.api("GET", f"/api/v1/deploys/{deploy}").json()["result"] == "superseded"
+    app.runs("third", "web", "worker")
+
+
+@pytest.mark.long
+def test_the_infra_directory_leaves_a_repositorys_services_alone(app):
+    c = app.c
+    app.repo.push({"Dockerfile": dockerfile("first"), "Procfile": PROCFILE})
+    app.connect()
+
+    c.write("shop", f'[[service]]\nname = "db"\nimage = "{APP}"\n')
+    for flags in ([], ["--overwrite"]):
+        assert "shop/worker is not pruned" in c.ctl("-C", str(c.infra), "deploy", "--prune", "--yes", *flags).stderr
+    assert app.names() == ["db", "web", "worker"]
+    assert "shop/web" not in c.ctl("-C", str(c.infra), "drift").stdout
+    assert "No files changed" in c.ctl("-C", str(c.infra), "export").stdout
+
+
+@pytest.mark.long
+def test_a_procfile_can_be_added_but_does_not_vanish(app):
+    c = app.c
+    app.repo.push({"Dockerfile": dockerfile("first")})
+    app.connect("--port", "8080")
+    link = app.push({"Procfile": PROCFILE})
+    assert (link["state"], link["settings"]["file"], app.names()) == ("deployed", "Procfile", ["web", "worker"]), link
+
+    c.ctl("rm", "--purge", "--yes", "shop/worker")
+    wait_for(lambda: "worker was deleted" in c.ctl("repo", "status", check=False).stdout)
+    c.ctl("repo", "sync")
+    assert app.result(link["commit"])["state"] == "deployed"
+
+    link = app.push({"Procfile": None})
+    assert link["state"] == "failed" and "does not exist" in link["message"] and app.names() == ["web", "worker"], link
+    c.ctl("repo", "connect", "-p", "shop", "--file", "none", "--yes")
+    wait_for(lambda: app.names() == ["web"])

@@ -105,14 +105,14 @@ static void procfile_without_web_has_no_port(void **state) {
   assert_string_equal(result.set.services[1]->inherit, "bot");
 }
 
-static void only_the_default_procfile_may_be_missing(void **state) {
+static void a_selected_file_must_exist(void **state) {
   (void)state;
-  AUTO(result_fini) struct result result = read_app((struct app_files){.file = "Procfile"}, NULL);
+  AUTO(result_fini) struct result result = read_app((struct app_files){.file = "none"}, NULL);
   assert_int_equal(result.set.service_count, 1);
   assert_int_equal(result.set.services[0]->n_command, 0);
   assert_int_equal(result.set.services[0]->port, APPLICATION_PORT);
 
-  expect_fault((struct app_files){.file = "Procfile.prod"}, NULL, "Procfile.prod: the file does not exist");
+  expect_fault((struct app_files){.file = "Procfile"}, NULL, "Procfile: the file does not exist");
   expect_fault((struct app_files){.file = "service.toml"}, NULL, "service.toml: the file does not exist");
 }
 
@@ -157,7 +157,7 @@ static void a_compose_file_comes_last(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(commands_depend_on_the_builder),   cmocka_unit_test(procfile_becomes_web_and_followers),
-      cmocka_unit_test(procfile_without_web_has_no_port), cmocka_unit_test(only_the_default_procfile_may_be_missing),
+      cmocka_unit_test(procfile_without_web_has_no_port), cmocka_unit_test(a_selected_file_must_exist),
       cmocka_unit_test(faults_have_file_and_line),        cmocka_unit_test(compose_variables_may_refer_to_secrets),
       cmocka_unit_test(a_compose_file_comes_last),
   };
