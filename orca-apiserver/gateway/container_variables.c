@@ -35,5 +35,5 @@ void container_variables_add(const struct api_cache *cache, const Model__Revisio
   AUTO_FREE char *url = spec ? public_url(cache, spec, node) : NULL;
 
   add(to, "ORCA_COMMIT", revision_commit(cache, revision).id);
-  add(to, "ORCA_URL", url);
+  add(to, "ORCA_PUBLIC_URL", url);
 }

@@ -51,8 +51,8 @@ def containers(cluster, service):
 def test_processes_are_deployed_and_rolled_back_together(cluster):
     assert deploy(cluster, application("first"))["result"] == "succeeded"
     assert variable(cluster, "worker", "MODE") == {"worker"}
-    assert variable(cluster, "worker", "ORCA_URL") == variable(cluster, "web", "ORCA_URL")
-    assert variable(cluster, "web", "ORCA_URL").pop().startswith("http://shop.test")
+    assert variable(cluster, "worker", "ORCA_PUBLIC_URL") == variable(cluster, "web", "ORCA_PUBLIC_URL")
+    assert variable(cluster, "web", "ORCA_PUBLIC_URL").pop().startswith("http://shop.test")
     assert cluster.api("GET", "/api/v1/services/worker?project=shop").json()["spec"]["env"] == {"MODE": "worker"}
 
     record = deploy(cluster, {"services": application("second")["services"][:1]})

@@ -45,7 +45,7 @@ execute_from_command_line(sys.argv)
 from urllib.parse import urlsplit
 import dj_database_url
 SECRET_KEY = os.environ["SECRET_KEY"]
-ALLOWED_HOSTS = [urlsplit(os.environ["ORCA_URL"]).hostname]
+ALLOWED_HOSTS = [urlsplit(os.environ["ORCA_PUBLIC_URL"]).hostname]
 DATABASES = {"default": dj_database_url.config()}
 INSTALLED_APPS = ["django.contrib.contenttypes", "django.contrib.auth"]
 ROOT_URLCONF = "shop.urls"
