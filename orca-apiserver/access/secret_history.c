@@ -7,6 +7,7 @@
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 
 #define STAGED_MS (INT64_C(3600) * 1000) /* builds and uploads may run between the secrets and their deploy */
 
@@ -280,6 +281,8 @@ int secret_history_restore(const struct secret_edit *edit, const Model__Secret *
   PB_SET(successor, version, former->version);
   PB_SET(successor, rotated, former->rotated);
   PB_SET(successor, deployed, former->deployed);
+  if (strcmp(PB_STR(former->updated_by), REPOSITORY_ACTOR) == 0) /* a push changes only the repository's own values */
+    api_set_text(&successor->updated_by, REPOSITORY_ACTOR);
   PB_SET(successor, highest_version, secret_history_next_version(secret) - 1);
 
   if (link) {

@@ -63,6 +63,7 @@ static void on_ended(void *arg, const struct child_result *result) {
 
 struct git_task *git_task_start_with_file(struct loop *loop, json_t *request, int file, git_task_fn *done, void *arg, struct err *err) {
   bool for_request = json_object_get(request, "module") || json_object_get(request, "decrypt") || json_object_get(request, "outline") ||
+                     json_object_get(request, "catalog") ||
                      (json_object_get(request, "application") && !file); /* the others are bounded by their callers */
   const struct program program = {.name = PROGRAM, .output_max = OUTPUT_MAX, .limit = LIMIT, .done = on_ended, .yields = for_request};
   char path[PATH_MAX];

@@ -2,7 +2,10 @@
 
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
 
 #define NOT_DEPLOYED 45 /* weights in the health summary: what runs is unaffected */
@@ -46,6 +49,7 @@ const char *repository_problem(const Model__RepositoryLink *link) {
 /* ---- the result of a deploy ---- */
 
 Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, char message[REPOSITORY_MESSAGE_MAX]) {
+  const char *project = deploy->n_services ? PB_STR(deploy->services[0]->project) : "PROJECT";
   *message = 0;
   if (deploy_is_open(deploy))
     return MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
@@ -58,7 +62,8 @@ Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, cha
   if (!worst && !deploy->partial && !deploy->returning)
     return MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
   if (!worst) {
-    text_format_elided(message, REPOSITORY_MESSAGE_MAX, "deploy %s did not finish: run `orcactl repo sync` to retry", PB_STR(deploy->id));
+    text_format_elided(message, REPOSITORY_MESSAGE_MAX, "deploy %s did not finish: run `orcactl repo sync -p %s` to retry", PB_STR(deploy->id),
+                       project);
     return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
   }
   if (worst->result == MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED && !deploy->returning) {
@@ -66,9 +71,9 @@ Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, cha
     return MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED;
   }
 
-  text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s failed to deploy: %s%s; push a fix, or run `orcactl repo sync` to retry",
+  text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s failed to deploy: %s%s; push a fix, or run `orcactl repo sync -p %s` to retry",
                      PB_STR(worst->name), *PB_STR(worst->reason) ? worst->reason : PB_STR(worst->status),
-                     deploy->returning ? "; the deploy was rolled back" : "");
+                     deploy->returning ? "; the deploy was rolled back" : "", project);
   return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
 }
 
@@ -140,11 +145,31 @@ static const char *find_rolled_back(const struct api_cache *cache, const Model__
   return NULL;
 }
 
+/* Returns a service whose new revision waits for its promotion, or NULL. */
+static const char *find_canary(const struct api_cache *cache, const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  for (size_t i = 0; i < status->n_services; i++) {
+    const Model__Service *service = api_cache_service(cache, link->project, status->services[i], NULL);
+    const Model__Rollout *rollout = api_cache_rollout(cache, link->project, status->services[i]);
+    if (service && rollout_is_current(rollout, service) && rollout->canary_ready)
+      return service->name;
+  }
+  return NULL;
+}
+
 static void state_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
   const char *state = repository_state_text(link), *deleted = PB_STR(repository_status(link)->message);
   if (strcmp(state, "deployed") == 0 && *deleted) {
     api_json_str(json, "state", "superseded");
     api_json_str(json, "message", deleted);
+    return;
+  }
+
+  const char *canary = strcmp(state, "deployed") == 0 ? find_canary(cache, link) : NULL;
+  if (canary) {
+    AUTO_FREE char *message = xasprintf("only a canary runs this commit: to finish, run `orcactl promote %s/%s`", link->project, canary);
+    api_json_str(json, "state", state);
+    api_json_str(json, "message", message);
     return;
   }
 

@@ -14,6 +14,7 @@
 #define TEXT_MAX ((size_t)1 << 20)
 
 static const json_t *current_variables; /* spec_resolve_env() passes no argument to its lookup */
+static bool found_reference;
 
 enum app_files_format app_files_format(const char *file) {
   if (ends_with(file, ".toml"))
@@ -44,7 +45,9 @@ json_t *app_files_find(const struct file_source *source) {
 /* ---- the formats ---- */
 
 static const char *find_variable(const char *name) {
-  return json_text_or_null(current_variables, name);
+  const char *value = json_text_or_null(current_variables, name);
+  found_reference |= value && strstr(value, "${secrets.");
+  return value;
 }
 
 static void read_toml(const struct app_files *app, struct buf *text, struct spec_set *set, struct spec_faults *faults) {
@@ -58,8 +61,13 @@ static void read_toml(const struct app_files *app, struct buf *text, struct spec
   current_variables = app->variables;
   for (size_t i = 0; i < set->service_count; i++) {
     size_t first = faults->count;
+    found_reference = false;
     spec_resolve_env(&(struct spec_set){.services = &set->services[i], .service_count = 1, .places = &set->places[i], .place_count = 1},
                      find_variable, faults);
+    if (found_reference)
+      spec_fault_add(faults, app->file, 0, 0, set->services[i]->name,
+                     "${env.NAME} is literal text and cannot refer to a secret: write ${secrets.NAME} in the file instead");
+
     for (size_t k = first; k < faults->count; k++)
       faults->list[k].line = set->places[i].line;
   }

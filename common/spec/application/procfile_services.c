@@ -25,8 +25,8 @@ static json_t *literal(const char *text) {
   return allocated(json_stringn(escaped, len));
 }
 
-/* Returns `table`, with the command. Nixpacks images have a login shell as their entrypoint, and find their programs only in it. Given another shell
- * as its command, that entrypoint would run nothing and succeed. Nixpacks also builds static sites where it is installed. */
+/* Returns `table`, with the command. Nixpacks images have a login shell as their entrypoint, and find their programs only in it.
+ * Nixpacks also builds static sites where it is installed. */
 static json_t *with_command(json_t *table, const struct app_files *app, const struct procfile_process *process) {
   AUTO_FREE char *script = procfile_script(process->command);
 

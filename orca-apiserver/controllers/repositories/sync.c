@@ -30,6 +30,7 @@ struct sync {
   Model__RepositoryLink *link; /* as it was at the start */
   enum phase phase, after_commit;
   bool overwrite;
+  bool applies_secrets; /* the settings are new, and may have come with secrets */
 
   struct git_task *task;
   struct own_request *request;
@@ -82,7 +83,8 @@ static void add_notes(struct sync *s, const json_t *notes) {
 static void post_deploy(struct sync *s, const char *mode, own_request_fn *done) {
   const Model__RepositoryLink *link = s->link;
   const struct api_principal who = api_principal_of_project(REPOSITORY_ACTOR, API_ROLE_DEPLOYER, link->preview_of ? link->preview_of : link->project);
-  const char *const query[] = {"prune", s->overwrite ? "overwrite" : "overwrite=false", mode, NULL};
+  const char *const query[] = {"prune", s->overwrite ? "overwrite" : "overwrite=false", s->applies_secrets ? "apply_secrets" : "apply_secrets=false",
+                               mode, NULL};
   const struct controller_request request = {.who = &who,
                                              .method = "POST",
                                              .path = "/api/v1/deploy",
@@ -239,6 +241,7 @@ struct sync *sync_start(struct controller *controller, const Model__RepositoryLi
   s->ctx = controller->ctx;
   s->link = link_edit(link);
   s->overwrite = link->overwrite > repository_status(link)->handled;
+  s->applies_secrets = link->connected_ms >= repository_status(link)->updated_ms;
   s->notes = allocated(json_array());
 
   struct err err;

@@ -21,7 +21,7 @@ void link_secrets_check(json_t *secrets, struct spec_faults *faults) {
   json_object_foreach(secrets, name, value) {
     AUTO_FREE char *path = xasprintf("secrets.%s", name);
     if (!spec_secret_name_valid(name, strlen(name)))
-      api_fault(faults, path, "must be a name of letters, digits and underscores");
+      api_fault(faults, path, "must be a name of letters, digits, underscores, dots and hyphens");
     else if (!json_is_string(value) || json_string_length(value) > SECRETS_VALUE_MAX)
       api_fault(faults, path, "must be a string of at most 64 KiB");
   }

@@ -63,13 +63,20 @@ static void read_port(const json_t *value, Model__RepositoryLink *link, struct s
     PB_SET(link, port, (uint32_t)port);
 }
 
+#define SHORT_NUMBER_MAX 6
+
+/* Such as MAX_TOKENS=4096. */
+static bool is_count(const char *name, const char *value) {
+  return strlen(value) <= SHORT_NUMBER_MAX && !value[strspn(value, "0123456789")] && !strcasestr(name, "pass");
+}
+
 /* Returns the fault, or NULL. The settings are stored unencrypted, and viewers can read them. */
 static const char *check_variable(const char *name, const json_t *value) {
   if (!json_is_string(value))
     return "must be a string";
 
   const char *why = spec_check_env_name(name), *text = json_as_text(value);
-  if (why || spec_has_refs(text) || !secret_by_value(name, text))
+  if (why || spec_has_refs(text) || is_count(name, text) || !secret_by_value(name, text))
     return why;
   return "looks like a secret, but viewers could read it here: store it with `orcactl secrets set NAME -p PROJECT`, and use ${secrets.NAME} as the "
          "value";

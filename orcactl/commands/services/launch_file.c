@@ -64,7 +64,7 @@ static void write_web_keys(const struct launch_file *file, struct buf *to) {
     write_command(file, web, to);
 }
 
-/* A service that nixpacks has built before would keep that builder, in whose images these commands run nothing and succeed. */
+/* A service that nixpacks has built before would keep that builder, and these commands are written for a generated image. */
 static bool has_commands(const struct procfile *procfile) {
   return procfile->count > (procfile_find(procfile, "web") ? 1u : 0u);
 }

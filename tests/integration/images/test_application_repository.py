@@ -382,3 +382,30 @@ def test_a_procfile_can_be_added_but_does_not_vanish(app):
     assert link["state"] == "failed" and "does not exist" in link["message"] and app.names() == ["web", "worker"], link
     c.ctl("repo", "connect", "-p", "shop", "--file", "none", "--yes")
     wait_for(lambda: app.names() == ["web"])
+
+
+@pytest.mark.long
+def test_changed_secrets_reach_the_containers(app):
+    c = app.c
+    compose = f"services:\n  web:\n    image: {APP}\n    environment:\n      DB_PASSWORD: ${{DB_PASSWORD}}\n      TEXT: ${{MAX_TOKENS}}\n"
+    app.repo.push({"compose.yaml": compose, ".env": "DB_PASSWORD=first-word\n"})
+    app.connect("--port", "8080", "-e", "MAX_TOKENS=4096")
+
+    app.push({".env": "DB_PASSWORD=second-word\n", "compose.yaml": compose + "      MODE: new\n"})
+    c.ctl("rollback", "shop/web", "--wait")
+    assert app.push({".env": "DB_PASSWORD=third-word\n"})["state"] == "deployed"
+    wait_for(lambda: app.variable("web", "DB_PASSWORD") == {"third-word"})
+
+    settings = c.api("GET", "/api/v1/projects/shop/repository").json()["settings"]
+    settings["variables"]["DB_PASSWORD"] = "${secrets.OWN}"
+    for value in ("one", "two"):
+        assert c.api("PUT", "/api/v1/projects/shop/repository", {**settings, "secrets": {"OWN": value}}).status == 200
+        wait_for(lambda value=value: app.variable("web", "DB_PASSWORD") == {value}, 60)
+
+
+@pytest.mark.long
+def test_a_canary_is_not_reported_as_the_whole_rollout(app):
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndeploy.strategy = "canary"\n'
+    app.repo.push({"service.toml": web})
+    app.connect()
+    assert "orcactl promote shop/web" in app.push({"service.toml": web + 'env.A = "1"\n'})["message"]

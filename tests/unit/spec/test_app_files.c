@@ -125,6 +125,9 @@ static void faults_have_file_and_line(void **state) {
   expect_fault(toml, "", "declares no service");
   expect_fault(toml, "\n[[service]]\nname = \"a\"\nimage = \"x\"\nproject = \"bank\"\n", "service.toml:2: project: this repository deploys only");
   expect_fault(toml, "\n[[service]]\nname = \"a\"\nimage = \"x\"\nenv.X = \"${env.OF_THE_MASTER}\"\n", "service.toml:2:");
+  AUTO_JSON json_t *reference = json_pack("{s:s}", "PASSWORD", "${secrets.PASSWORD}");
+  expect_fault((struct app_files){.file = "service.toml", .variables = reference},
+               "[[service]]\nname = \"a\"\nimage = \"x\"\nenv.X = \"${env.PASSWORD}\"\n", "cannot refer to a secret");
   expect_fault((struct app_files){.file = "compose.yaml"}, "services:\n  a:\n    image: ${OF_THE_MASTER:?}\n", "compose.yaml:3");
   expect_fault((struct app_files){.file = "service.toml", .domain = "a.test"}, "[[service]]\nname = \"web\"\nimage = \"x\"\n", "needs a port");
 }

@@ -18,9 +18,14 @@ export function publicService({ format, services }: Contents): Process | undefin
   return format === "procfile" ? web : web ?? candidates.find(({ port }) => port) ?? candidates[0];
 }
 
+/** A file's secret keeps its name, which may have dots and hyphens. */
+function keptName(name: string): string {
+  return /^[A-Za-z_][\w.-]*$/.test(name) ? name : secretName(name);
+}
+
 /** Adds an empty row for each secret that the file needs. */
 export function withMissingSecrets(rows: readonly Variable[], missing: readonly string[]): readonly Variable[] {
-  const added = missing.filter((name) => !rows.some((row) => secretName(row.name) === name));
+  const added = missing.filter((name) => !rows.some((row) => keptName(row.name) === name));
   return added.length ? [...rows, ...added.map((name): Variable => ({ name, value: "", isSecret: true, asked: "required" }))] : rows;
 }
 
@@ -35,8 +40,8 @@ export function variablesOf(file: string, rows: readonly Variable[], names: Para
   const hidden = given.filter((row) => row.value && isSecret(row) && !namesSecret(row.value));
   const plain = given.filter((row) => !hidden.includes(row)).map(({ name, value }) => [name, value] as const);
   /* In service.toml, a variable is literal text and cannot refer to a secret. */
-  const references = file.endsWith(".toml") ? [] : hidden.map(({ name }) => [name, `\${secrets.${secretName(name)}}`] as const);
-  return { variables: Object.fromEntries([...plain, ...references]), secrets: Object.fromEntries(hidden.map(({ name, value }) => [secretName(name), value])) };
+  const references = file.endsWith(".toml") ? [] : hidden.map(({ name }) => [name, `\${secrets.${keptName(name)}}`] as const);
+  return { variables: Object.fromEntries([...plain, ...references]), secrets: Object.fromEntries(hidden.map(({ name, value }) => [keptName(name), value])) };
 }
 
 /** The form has its own controls for what these messages advise. */

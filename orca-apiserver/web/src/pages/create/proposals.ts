@@ -62,7 +62,7 @@ export interface Variable {
 }
 
 export function isSecret(variable: Variable): boolean {
-  return variable.isSecret ?? (/PASS|SECRET|TOKEN|CREDENTIAL|(_KEY|_SALT|_DSN)$/i.test(variable.name) || /:\/\/[^/@:]*:(?!\$\{secrets\.)[^/@]+@/.test(variable.value));
+  return variable.isSecret ?? (/PASS|SECRET|TOKEN|CREDENTIAL|(_KEY|APIKEY|_PWD|_SALT|_DSN)$/i.test(variable.name) || /:\/\/[^/@:]*:(?!\$\{secrets\.)[^/@]+@/.test(variable.value));
 }
 
 export function namesSecret(value: string): boolean {
