@@ -405,7 +405,7 @@ def test_changed_secrets_reach_the_containers(app):
 
 @pytest.mark.long
 def test_a_canary_is_not_reported_as_the_whole_rollout(app):
-    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndeploy.strategy = "canary"\n'
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndomain = "shop.test"\ndeploy.strategy = "canary"\n'
     app.repo.push({"service.toml": web})
     app.connect()
     assert "orcactl promote shop/web" in app.push({"service.toml": web + 'env.A = "1"\n'})["message"]
