@@ -177,7 +177,7 @@ static bool needs_full_image(struct python *p) {
 
 /* ---- the start command ---- */
 
-/* Takes `command`. A generated project often lists no production server, and an installed one keeps its version. */
+/* Takes ownership of `command`. Also installs `server`, which new projects often do not list; pip keeps a version that is already installed. */
 static void serve_with(struct python *p, const char *server, char *command) {
   AUTO_FREE char *install = xasprintf("%spip install %s", strcmp(p->manager, "uv") == 0 ? "uv " : "", server);
   bool is_listed = strcmp(p->manager, "pip") == 0 && depends_on(p, LIST(server)); /* in pyproject.toml, it may be only for development */

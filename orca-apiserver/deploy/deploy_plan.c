@@ -609,7 +609,7 @@ static void plan_spec(const struct planner *p, const Model__ServiceSpec *spec, s
     plan_service(p->cache, spec, parent, p->set, p->options, item);
 }
 
-/* Returns whether the plan changes it. */
+/* Plans a process that the request omits but whose parent it includes. Returns whether the plan changes that process. */
 static bool plan_unsent_child(const struct planner *p, const struct unsent *u) {
   if (u->pruned || (u->service && u->service->leaving) || !sent_parent(p, u->spec))
     return false;

@@ -41,7 +41,7 @@ static bool is_deployed(const struct api_cache *cache, const char *project, cons
   return (service && !service->leaving) || api_cache_job(cache, project, name, NULL);
 }
 
-/* A deploy may still create the service, or restore it. */
+/* Returns false while a deploy is open, because that deploy may still create or restore a missing service. */
 bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link) {
   const Model__RepositoryStatus *status = repository_status(link);
   if (status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING)

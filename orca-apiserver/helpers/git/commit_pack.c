@@ -47,7 +47,7 @@ static bool unpack(int fd, const char *wanted, char commit[GIT_COMMIT_MAX]) {
   if (git_line((const char *const[]){"index-pack", RESTORED, NULL}, ignored, sizeof ignored) < 0)
     return false;
 
-  /* The pack lacks the commit's parents. */
+  /* Mark the commit as shallow, because the pack does not contain its parents. */
   AUTO_FREE char *shallow = xasprintf("%s\n", wanted);
   struct err cause;
   if (home_write("repo.git/shallow", shallow, &cause) < 0)
