@@ -169,11 +169,6 @@ static void roll_back_group(const struct secret_edit *edit, const Model__Service
   deploy_put(record, edit->txn, NULL);
 }
 
-static bool lacks_resolved_image(const struct api_cache *cache, const Model__Revision *child) {
-  const Model__RevisionStatus *status = api_cache_revision_status(cache, child->project, child->name, child->number);
-  return !status || !*PB_STR(status->image);
-}
-
 enum process_repair process_repair(struct record_writer *writer, const struct keyring *ring, struct storec_txn *txn) {
   const struct api_cache *cache = writer->cache;
   enum process_repair result = PROCESS_REPAIR_NONE;
@@ -185,7 +180,7 @@ enum process_repair process_repair(struct record_writer *writer, const struct ke
     const Model__Revision *revision = process_parent_revision(cache, parent);
     if (!revision || parent->leaving || spec_parent_problem(revision->spec))
       continue;
-    if (lacks_resolved_image(cache, child.revision) && process_put_resolved_image(cache, child.revision, txn))
+    if (process_share_image(cache, revision, child.revision, txn))
       return PROCESS_REPAIR_ADDED;
 
     const Model__Revision *before = revision_before_failure(cache, &child, parent, revision);

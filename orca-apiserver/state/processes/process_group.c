@@ -79,21 +79,34 @@ const Model__RevisionStatus *process_resolved_image(const struct api_cache *cach
   return NULL;
 }
 
-bool process_put_resolved_image(const struct api_cache *cache, const Model__Revision *child, struct storec_txn *txn) {
-  const Model__RevisionStatus *resolved = process_resolved_image(cache, child);
-  if (!resolved)
-    return false;
-
+static void put_image(const struct api_cache *cache, const Model__RevisionStatus *resolved, const Model__Revision *to, struct storec_txn *txn) {
   /* A new revision may have the number of a deleted one, whose status must not be kept. */
-  bool is_stored = api_cache_revision(cache, child->project, child->name, child->number) != NULL;
-  const Model__RevisionStatus *own = is_stored ? api_cache_revision_status(cache, child->project, child->name, child->number) : NULL;
+  bool is_stored = api_cache_revision(cache, to->project, to->name, to->number) != NULL;
+  const Model__RevisionStatus *own = is_stored ? api_cache_revision_status(cache, to->project, to->name, to->number) : NULL;
   Model__RevisionStatus status = own ? *own : (Model__RevisionStatus)MODEL__REVISION_STATUS__INIT; /* shares its parts */
   status.image = resolved->image;
   status.node = resolved->node;
   PB_SET(&status, resolved_ms, resolved->resolved_ms);
 
   char key[KEY_MAX];
-  key_numbered(key, KEY_REVISION_STATUS, child->project, child->name, child->number);
+  key_numbered(key, KEY_REVISION_STATUS, to->project, to->name, to->number);
   storec_put_message(txn, key, &status.base, 0);
+}
+
+bool process_put_resolved_image(const struct api_cache *cache, const Model__Revision *child, struct storec_txn *txn) {
+  const Model__RevisionStatus *resolved = process_resolved_image(cache, child);
+  if (resolved)
+    put_image(cache, resolved, child, txn);
+  return resolved != NULL;
+}
+
+bool process_share_image(const struct api_cache *cache, const Model__Revision *parent, const Model__Revision *child, struct storec_txn *txn) {
+  const Model__RevisionStatus *own = api_cache_revision_status(cache, child->project, child->name, child->number);
+  if (!own || !*PB_STR(own->image))
+    return process_put_resolved_image(cache, child, txn);
+  if (!spec_follows(child->spec, parent) || !child->spec->inherited->image_revision || process_resolved_image(cache, child))
+    return false;
+
+  put_image(cache, own, parent, txn);
   return true;
 }

@@ -36,5 +36,8 @@ bool process_is_child(const struct api_cache *cache, const Model__Service *paren
 const Model__RevisionStatus *process_resolved_image(const struct api_cache *cache, const Model__Revision *child);
 /* Stores that image as the child's, so that both run the same one even if the tag has moved. Returns false if the parent has none yet. */
 bool process_put_resolved_image(const struct api_cache *cache, const Model__Revision *child, struct storec_txn *txn);
+/* Like process_put_resolved_image(), if the child has no image. If only the child has one, because it had to start first, stores it as the
+ * parent's. Returns whether it added anything. */
+bool process_share_image(const struct api_cache *cache, const Model__Revision *parent, const Model__Revision *child, struct storec_txn *txn);
 
 #endif
