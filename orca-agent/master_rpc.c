@@ -7,7 +7,7 @@
 #include "orca-agent/backup/reboot.h"
 #include "orca-agent/balancer/balancer.h"
 #include "orca-agent/builds/image_build.h"
-#include "orca-agent/exec/exec_session.h"
+#include "orca-agent/exec/exec_sessions.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/image_query.h"
 #include "orca-agent/gateway/path_query.h"

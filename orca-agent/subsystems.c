@@ -9,7 +9,7 @@
 #include "orca-agent/containers/stop_delay.h"
 #include "orca-agent/containers/subpath_hold.h"
 #include "orca-agent/exec/exec_marks.h"
-#include "orca-agent/exec/exec_session.h"
+#include "orca-agent/exec/exec_sessions.h"
 #include "orca-agent/exec/pipe_session.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/queries.h"

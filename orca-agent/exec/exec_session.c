@@ -1,12 +1,3 @@
-/* States of a session:
- *
- *   WAITING   a command of an operation waits until the container's abandoned commands have ended; or a one-off container does not exist yet
- *   CREATING  Docker makes the exec
- *   STARTING  the raw connection is open, its answer's head has not come
- *   ATTACHED  the connection to a one-off container is ready, and the core starts that container
- *   RUNNING   bytes go both ways
- *   ENDED     Docker has closed the stream: its exit code is asked for until there is one, then said
- *   HANGUP    nobody listens any more (call is NULL): the process is ended, in all states it may have got into */
 #include "orca-agent/exec/exec_session.h"
 
 #include <errno.h>
@@ -21,26 +12,17 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
-#include "common/http/upgrade.h"
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
-#include "common/spec/rules/spec_options.h"
 #include "orca-agent/exec/attach_step.h"
-#include "orca-agent/exec/exec_context.h"
-#include "orca-agent/docker/docker_frames.h"
-#include "orca-agent/exec/exec_fault.h"
-#include "orca-agent/exec/exec_history.h"
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
 #include "orca-agent/exec/exec_request.h"
 #include "orca-agent/exec/exec_create.h"
-#include "orca-agent/exec/pipe_session.h"
 #include "orca-agent/replies.h"
-#include "orca-agent/volumes/volume_hold.h"
 
 #define QUICK (10 * NS_PER_SEC)
-#define PIECE ((size_t)32 << 10)    /* bytes of one read, and of one item at most */
 #define PID_AFTER (500 * NS_PER_MS) /* short commands end before the first check */
 #define EXIT_FIRST (5 * NS_PER_MS)  /* Docker closes the stream a little before it knows the exit code */
 #define EXIT_MAX NS_PER_SEC
@@ -55,64 +37,10 @@
 #define WAITING_EVERY (50 * NS_PER_MS)
 #define ATTACHED_EVERY (10 * NS_PER_MS)
 #define DETACHED_MAX (600 * NS_PER_SEC)
-#define OUT_HISTORY (2 * PIECE * BUS_STREAM_CREDIT) /* covers the items in flight and the master's buffer */
-#define ERR_HISTORY ((size_t)4 << 10)
-
-enum state { WAITING, CREATING, STARTING, ATTACHED, RUNNING, ENDED, HANGUP };
-
-struct session {
-  struct exec_sessions *execs;
-  struct session *next, *prev;
-  enum state state;
-  uint64_t id;
-  struct bus_conn *conn;
-  struct bus_call *call, *input;
-  struct docker_call *docker, *resizing;
-  struct exec_create *creation;
-  char container[AGENT_CONTAINER_ID], exec_id[AGENT_CONTAINER_ID];
-  bool tty, stdin_open, eof, half_closed, bad_frames, have_exit;
-  bool over; /* no process of it is known to run: remove its mark */
-  int32_t exit_code;
-  struct exec_fault fault; /* detects Docker's message that the command does not exist */
-  pid_t pid;               /* 0: not known yet */
-  uint32_t rows, cols;
-  bool resized; /* Docker does not know rows and cols yet */
-  int fd;
-  struct loop_io io;
-  struct loop_timer timer;
-  int64_t wait;
-  unsigned tries;
-  struct http_upgrade head;
-  struct docker_frames frames;
-  struct buf request;   /* input waits for the response: Docker drops bytes that arrive earlier */
-  struct buf to_docker; /* input */
-  struct buf unsent;    /* output that waits for credit: stream, length, bytes */
-  struct buf item;      /* of one stream, while frames are decoded */
-  int item_stream;
-  size_t drain_limit;         /* bytes to read without credit, because the process has exited or may have */
-  bool start_sent, exit_sent; /* on the current stream */
-
-  char *one_off; /* the instance, if the session is with its container's own process; NULL for an exec */
-
-  json_t *creation_request; /* while WAITING */
-  char *operation;          /* NULL: none */
-  uint32_t attempt;         /* 0: not resumable */
-  uint64_t input_offset;
-  struct exec_history history[2]; /* of stdout and stderr */
-  struct loop_timer detached;
-};
-
-struct exec_sessions {
-  struct exec_context *ctx;
-  struct session *list;
-  size_t count;
-};
-
-static void hang_up(struct session *s);
 
 /* ---- life ---- */
 
-static void close_stream(struct session *s) {
+static void close_stream(struct exec_session *s) {
   if (s->fd < 0)
     return;
   loop_io_remove(s->execs->ctx->agent->loop, &s->io);
@@ -124,17 +52,17 @@ static void on_io(void *arg, uint32_t events);
 static void on_timer(void *arg);
 
 static void on_detached_too_long(void *arg) {
-  hang_up(arg);
+  exec_session_hang_up(arg);
 }
 
-static struct session *session_new(struct exec_sessions *execs, const char *container) {
-  struct session *s = xcalloc(1, sizeof *s);
-  *s = (struct session){.execs = execs,
-                        .fd = -1,
-                        .request = BUF_INIT(4096),
-                        .to_docker = BUF_INIT(EXEC_INPUT_MAX),
-                        .unsent = BUF_INIT(DRAIN_MAX + 4 * PIECE),
-                        .item = BUF_INIT(PIECE)};
+struct exec_session *exec_session_new(struct exec_sessions *execs, const char *container) {
+  struct exec_session *s = xcalloc(1, sizeof *s);
+  *s = (struct exec_session){.execs = execs,
+                             .fd = -1,
+                             .request = BUF_INIT(4096),
+                             .to_docker = BUF_INIT(EXEC_INPUT_MAX),
+                             .unsent = BUF_INIT(DRAIN_MAX + 4 * EXEC_PIECE),
+                             .item = BUF_INIT(EXEC_PIECE)};
   s->io = (struct loop_io){.cb = on_io, .arg = s};
   s->timer = (struct loop_timer){.cb = on_timer, .arg = s};
   s->detached = (struct loop_timer){.cb = on_detached_too_long, .arg = s};
@@ -145,7 +73,7 @@ static struct session *session_new(struct exec_sessions *execs, const char *cont
   return s;
 }
 
-static void session_free(struct session *s) {
+void exec_session_free(struct exec_session *s) {
   struct exec_sessions *execs = s->execs;
   reply_error(&s->input, ERR_NOT_FOUND, "the command has exited");
   if (s->exec_id[0] && (s->over || s->have_exit))
@@ -171,20 +99,19 @@ static void session_free(struct session *s) {
   free(s);
 }
 
-static void set_timer(struct session *s, int64_t in) {
+static void set_timer(struct exec_session *s, int64_t in) {
   loop_timer_in(s->execs->ctx->agent->loop, &s->timer, in);
 }
 
-/* Fails the call, and ends the command if it may already run. */
-static void give_up(struct session *s, enum err_code code, const char *why) {
+void exec_session_fail(struct exec_session *s, enum err_code code, const char *why) {
   reply_error(&s->call, code, "%s", why);
-  hang_up(s);
+  exec_session_hang_up(s);
 }
 
 /* ---- ending abandoned commands ---- */
 
 static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   s->docker = NULL;
   if (reply->code == ERR_UNAVAILABLE || reply->code == ERR_TIMEOUT) {
     set_timer(s, HANGUP_AGAIN);
@@ -194,7 +121,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
     s->over = reply->code == ERR_NOT_FOUND;
     if (!s->over)
       log_warn("an orphaned exec command may still be running", "container", s->container, "error", reply->message);
-    session_free(s);
+    exec_session_free(s);
     return;
   }
   bool running = json_flag(reply->json, "Running");
@@ -203,7 +130,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
   unsigned try = s->tries++;
   s->over = !running && !(never_ran && try < HANGUP_NOT_STARTED);
   if (s->over || try >= HANGUP_MAX) {
-    session_free(s);
+    exec_session_free(s);
     return;
   }
   if (s->pid && try < HANGUP_GROUP && exec_process_must_reap(s->pid)) {
@@ -212,7 +139,7 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
   } else if (s->pid && (s->wait == 0 || try >= HANGUP_KILL)) {
     if (!exec_process_signal(s->container, s->pid, s->wait == 0 ? SIGHUP : SIGKILL)) {
       s->over = true;
-      session_free(s);
+      exec_session_free(s);
       return;
     }
     s->wait = 1;
@@ -221,43 +148,43 @@ static void on_hangup_inspected(void *arg, const struct docker_reply *reply) {
 }
 
 /* The path in Docker's API of the exec or container. */
-static const char *resource_kind(const struct session *s) {
+static const char *resource_kind(const struct exec_session *s) {
   return s->one_off ? "containers" : "exec";
 }
 
-static const char *resource_id(const struct session *s) {
+static const char *resource_id(const struct exec_session *s) {
   return s->one_off ? s->container : s->exec_id;
 }
 
-static void inspect(struct session *s, docker_done_fn *done) {
+static void inspect(struct exec_session *s, docker_done_fn *done) {
   s->docker = docker_ask(s->execs->ctx->agent->docker, done, s, QUICK, NULL, "GET", "/%s/%s/json", resource_kind(s), resource_id(s));
 }
 
 /* Returns the part of an inspection that has Running, Pid and ExitCode. */
-static const json_t *process_state(const struct session *s, const struct docker_reply *reply) {
+static const json_t *process_state(const struct exec_session *s, const struct docker_reply *reply) {
   return s->one_off ? json_object_get(reply->json, "State") : reply->json;
 }
 
-static void report_attachment(const struct session *s, const char *container) {
+static void report_attachment(const struct exec_session *s, const char *container) {
   agent_event(s->execs->ctx->agent, &(struct agent_event){.kind = AGENT_EV_ATTACHED, .instance = s->one_off, .container_id = container});
 }
 
-static void hang_up(struct session *s) {
+void exec_session_hang_up(struct exec_session *s) {
   reply_error(&s->input, ERR_CANCELLED, "cancelled");
   docker_cancel(s->docker);
   s->docker = NULL;
-  enum state was = s->state;
-  s->state = HANGUP;
+  enum exec_state was = s->state;
+  s->state = EXEC_HANGUP;
   close_stream(s);
   loop_timer_cancel(s->execs->ctx->agent->loop, &s->timer);
   loop_timer_cancel(s->execs->ctx->agent->loop, &s->detached);
   if (s->one_off) {
     report_attachment(s, ""); /* the core stops the container */
-    session_free(s);
+    exec_session_free(s);
     return;
   }
-  if (was == WAITING || was == CREATING || (was == ENDED && s->have_exit)) {
-    session_free(s); /* nothing runs */
+  if (was == EXEC_WAITING || was == EXEC_CREATING || (was == EXEC_ENDED && s->have_exit)) {
+    exec_session_free(s); /* nothing runs */
     return;
   }
   s->tries = 0;
@@ -266,39 +193,39 @@ static void hang_up(struct session *s) {
 }
 
 static void on_cancelled(void *arg) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   s->call = NULL;
   s->conn = NULL;
 
   if (s->attempt)
     loop_timer_in(s->execs->ctx->agent->loop, &s->detached, DETACHED_MAX);
   else
-    hang_up(s);
+    exec_session_hang_up(s);
 }
 
 /* ---- output ---- */
 
-static bool may_read(const struct session *s) {
+static bool may_read(const struct exec_session *s) {
   return !s->unsent.len || s->unsent.len < s->drain_limit;
 }
 
-static void update_events(struct session *s) {
-  if (s->state == RUNNING && s->unsent.len && !s->drain_limit && !loop_timer_is_set(&s->timer))
+static void update_events(struct exec_session *s) {
+  if (s->state == EXEC_RUNNING && s->unsent.len && !s->drain_limit && !loop_timer_is_set(&s->timer))
     set_timer(s, BLOCKED_EVERY);
 
-  bool writes = s->state == STARTING ? s->request.len > 0 : s->state != ATTACHED && s->to_docker.len > 0;
-  bool reads = s->state != ATTACHED && may_read(s);
+  bool writes = s->state == EXEC_STARTING ? s->request.len > 0 : s->state != EXEC_ATTACHED && s->to_docker.len > 0;
+  bool reads = s->state != EXEC_ATTACHED && may_read(s);
   uint32_t events = (reads ? (uint32_t)EPOLLIN : 0u) | (writes ? (uint32_t)EPOLLOUT : 0u);
   if (s->fd >= 0 && loop_io_set(s->execs->ctx->agent->loop, &s->io, s->fd, events, NULL) < 0)
     log_error("failed to add a Docker stream to epoll");
 }
 
 /* Returns false if there is no stream or no credit. send_backlog() runs once that changes. */
-static bool send_item(struct session *s, Node__ExecOutput *out) {
+static bool send_item(struct exec_session *s, Node__ExecOutput *out) {
   return s->call && bus_push(s->call, NODE_ITEM(EXEC, .exec = out)) == 0;
 }
 
-static bool send_bytes(struct session *s, int stream, const uint8_t *data, size_t len) {
+static bool send_bytes(struct exec_session *s, int stream, const uint8_t *data, size_t len) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   ProtobufCBinaryData bytes = {len, (uint8_t *)(uintptr_t)data};
   if (stream == 2)
@@ -308,7 +235,7 @@ static bool send_bytes(struct session *s, int stream, const uint8_t *data, size_
   return send_item(s, &out);
 }
 
-static bool send_new_bytes(struct session *s, int stream, const uint8_t *data, size_t len) {
+static bool send_new_bytes(struct exec_session *s, int stream, const uint8_t *data, size_t len) {
   if (!send_bytes(s, stream, data, len))
     return false;
 
@@ -316,7 +243,7 @@ static bool send_new_bytes(struct session *s, int stream, const uint8_t *data, s
   return true;
 }
 
-static bool send_start(struct session *s) {
+static bool send_start(struct exec_session *s) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   PB_SET(&out, started, true);
   PB_SET(&out, input_offset, s->input_offset);
@@ -326,18 +253,18 @@ static bool send_start(struct session *s) {
   return s->start_sent;
 }
 
-static bool send_history(struct session *s, int stream) {
+static bool send_history(struct exec_session *s, int stream) {
   struct exec_history *history = &s->history[stream == 2];
   const uint8_t *data;
 
-  for (size_t len; (len = exec_history_peek(history, PIECE, &data)); history->next += len)
+  for (size_t len; (len = exec_history_peek(history, EXEC_PIECE, &data)); history->next += len)
     if (!send_bytes(s, stream, data, len))
       return false;
   return true;
 }
 
 /* Sends what must precede new output. Returns whether all of it was sent. */
-static bool send_backlog(struct session *s) {
+static bool send_backlog(struct exec_session *s) {
   if (!send_start(s) || !send_history(s, 1) || !send_history(s, 2))
     return false;
 
@@ -351,7 +278,7 @@ static bool send_backlog(struct session *s) {
   return true;
 }
 
-static void emit(struct session *s, int stream, const uint8_t *data, size_t len) {
+static void emit(struct exec_session *s, int stream, const uint8_t *data, size_t len) {
   exec_fault_feed(&s->fault, data, len);
   if (!len || (send_backlog(s) && send_new_bytes(s, stream, data, len)))
     return;
@@ -362,20 +289,20 @@ static void emit(struct session *s, int stream, const uint8_t *data, size_t len)
   buf_add(&s->unsent, data, len);
 }
 
-static void flush_item(struct session *s) {
+static void flush_item(struct exec_session *s) {
   emit(s, s->item_stream, s->item.data, s->item.len);
   buf_reset(&s->item);
 }
 
 static void on_frame(void *arg, int stream, const uint8_t *data, size_t len) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   if (s->item.len && s->item_stream != stream)
     flush_item(s);
   s->item_stream = stream;
   buf_add(&s->item, data, len);
 }
 
-static void take_output(struct session *s, const uint8_t *data, size_t len) {
+static void take_output(struct exec_session *s, const uint8_t *data, size_t len) {
   if (s->tty) {
     emit(s, 1, data, len);
   } else {
@@ -385,7 +312,7 @@ static void take_output(struct session *s, const uint8_t *data, size_t len) {
 }
 
 /* The exit code is the last item; it waits for credit like the output. A resumable session stays, because the master may lose that item. */
-static void say_exit(struct session *s) {
+static void say_exit(struct exec_session *s) {
   Node__ExecOutput out = NODE__EXEC_OUTPUT__INIT;
   PB_SET(&out, exit_code, s->exit_code);
   if (s->exit_sent || !send_backlog(s) || !send_item(s, &out))
@@ -397,34 +324,48 @@ static void say_exit(struct session *s) {
 
   bus_reply(s->call, NULL);
   s->call = NULL;
-  session_free(s);
+  exec_session_free(s);
 }
 
-static void on_ready(void *arg) {
-  struct session *s = arg;
+void exec_session_send_output(struct exec_session *s) {
   if (s->have_exit)
     say_exit(s);
-  else if ((s->state == RUNNING || s->state == ENDED) && send_backlog(s))
+  else if ((s->state == EXEC_RUNNING || s->state == EXEC_ENDED) && send_backlog(s))
     update_events(s);
+}
+
+static void on_credit(void *arg) {
+  exec_session_send_output(arg);
+}
+
+void exec_session_attach(struct exec_session *s, struct bus_call *call, uint64_t id) {
+  static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_credit};
+  s->id = id;
+  s->conn = bus_call_conn(call);
+  s->call = call;
+  s->start_sent = s->exit_sent = false;
+
+  loop_timer_cancel(s->execs->ctx->agent->loop, &s->detached);
+  bus_answer_on(call, &ops, s);
 }
 
 /* ---- exit code ---- */
 
 /* Many programs exit with 0 on SIGTERM, which must not look like a success after a timeout or `orcactl job stop`. */
-static bool was_stopped(const struct session *s) {
+static bool was_stopped(const struct exec_session *s) {
   const struct agent_instance *i = s->one_off ? agent_core_find(s->execs->ctx->agent->core, s->one_off) : NULL;
   return i && i->want != AGENT_WANT_RUN && !i->completed;
 }
 
 static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   s->docker = NULL;
   if (reply->code == ERR_TIMEOUT && s->attempt) { /* hours of work may depend on this result */
     set_timer(s, EXIT_MAX);
     return;
   }
   if (reply->code != ERR_NONE) {
-    give_up(s, reply->code, reply->message);
+    exec_session_fail(s, reply->code, reply->message);
     return;
   }
   const json_t *state = process_state(s, reply);
@@ -436,7 +377,7 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
     return;
   }
   if (!code && was_stopped(s)) {
-    give_up(s, ERR_CANCELLED, "the one-off container was stopped before its command had finished");
+    exec_session_fail(s, ERR_CANCELLED, "the one-off container was stopped before its command had finished");
     return;
   }
   s->have_exit = true;
@@ -444,39 +385,39 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
   say_exit(s);
 }
 
-static void on_stream_end(struct session *s) {
+static void on_stream_end(struct exec_session *s) {
   close_stream(s);
   loop_timer_cancel(s->execs->ctx->agent->loop, &s->timer);
   reply_error(&s->input, ERR_NOT_FOUND, "the command no longer accepts input");
   docker_cancel(s->docker); /* attempts to get its pid */
   s->docker = NULL;
   buf_free(&s->to_docker);
-  s->state = ENDED;
+  s->state = EXEC_ENDED;
   s->wait = EXIT_FIRST;
   inspect(s, on_exit_inspected);
 }
 
 /* ---- terminal ---- */
 
-static void resize(struct session *s);
+static void resize(struct exec_session *s);
 
 static void on_resized(void *arg, const struct docker_reply *reply) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   s->resizing = NULL;
   if (reply->code != ERR_NONE)
     log_debug("a terminal was not resized", "container", s->container, "error", reply->message);
   resize(s);
 }
 
-static void resize(struct session *s) {
-  if (!s->resized || s->resizing || s->state != RUNNING)
+static void resize(struct exec_session *s) {
+  if (!s->resized || s->resizing || s->state != EXEC_RUNNING)
     return;
   s->resized = false;
   s->resizing = docker_ask(s->execs->ctx->agent->docker, on_resized, s, QUICK, NULL, "POST", "/%s/%s/resize?h=%u&w=%u", resource_kind(s),
                            resource_id(s), s->rows, s->cols);
 }
 
-static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
+void exec_session_resize(struct exec_session *s, uint32_t rows, uint32_t cols) {
   if (!s->tty || !rows || !cols)
     return;
   s->rows = rows;
@@ -487,9 +428,9 @@ static void want_size(struct session *s, uint32_t rows, uint32_t cols) {
 
 /* ---- Docker's stream ---- */
 
-static void input_taken(struct session *s) {
+static void input_taken(struct exec_session *s) {
   bool closes_output = s->one_off && s->tty; /* Docker would detach from the terminal */
-  if (s->eof && !s->half_closed && s->state == RUNNING && !closes_output) {
+  if (s->eof && !s->half_closed && s->state == EXEC_RUNNING && !closes_output) {
     s->half_closed = true;
     shutdown(s->fd, SHUT_WR);
   }
@@ -497,48 +438,53 @@ static void input_taken(struct session *s) {
 }
 
 /* Returns false when the session has ended or is about to. */
-static bool write_out(struct session *s) {
-  struct buf *from = s->state == STARTING ? &s->request : &s->to_docker;
+static bool write_out(struct exec_session *s) {
+  struct buf *from = s->state == EXEC_STARTING ? &s->request : &s->to_docker;
   if (buf_send(from, s->fd) == 0) {
-    if (!from->len && s->state == RUNNING)
+    if (!from->len && s->state == EXEC_RUNNING)
       input_taken(s);
-  } else if (s->state == RUNNING) { /* the read will report the closed connection */
+  } else if (s->state == EXEC_RUNNING) { /* the read will report the closed connection */
     buf_reset(from);
     reply_error(&s->input, ERR_NOT_FOUND, "the command no longer accepts input");
   } else {
-    give_up(s, ERR_UNAVAILABLE, "Docker closed the connection");
+    exec_session_fail(s, ERR_UNAVAILABLE, "Docker closed the connection");
     return false;
   }
   return true;
 }
 
-static void on_started(struct session *s) {
-  s->state = RUNNING;
+void exec_session_send_input(struct exec_session *s) {
+  if (s->state == EXEC_RUNNING && write_out(s))
+    update_events(s);
+}
+
+static void on_started(struct exec_session *s) {
+  s->state = EXEC_RUNNING;
   send_start(s);
   set_timer(s, PID_AFTER);
   resize(s);
   write_out(s);
 }
 
-static void on_attached(struct session *s) {
-  s->state = ATTACHED;
+static void on_attached(struct exec_session *s) {
+  s->state = EXEC_ATTACHED;
   set_timer(s, ATTACHED_EVERY);
   report_attachment(s, s->container);
 }
 
-static void refused(struct session *s) {
+static void refused(struct exec_session *s) {
   enum err_code code = s->head.status == 404   ? ERR_NOT_FOUND
                        : s->head.status == 409 ? ERR_CONFLICT
                        : s->head.status == 400 ? ERR_INVALID
                                                : ERR_INTERNAL;
   json_t *json = docker_parse_json(buf_str(&s->head.body), s->head.body.len);
   const char *message = json_text_or_null(json, "message");
-  give_up(s, code, message ? message : "Docker failed to start the command and gave no reason");
+  exec_session_fail(s, code, message ? message : "Docker failed to start the command and gave no reason");
   json_decref(json);
 }
 
 /* Returns false when the session was freed. */
-static bool take_head(struct session *s, const uint8_t *data, size_t len) {
+static bool take_head(struct exec_session *s, const uint8_t *data, size_t len) {
   size_t used = 0;
   switch (len ? http_upgrade_feed(&s->head, data, len, &used) : http_upgrade_end(&s->head)) {
   case HTTP_UPGRADE_MORE:
@@ -557,20 +503,20 @@ static bool take_head(struct session *s, const uint8_t *data, size_t len) {
   case HTTP_UPGRADE_BAD:
     break;
   }
-  give_up(s, ERR_UNAVAILABLE, len ? "invalid exec response from Docker" : "Docker closed the connection");
+  exec_session_fail(s, ERR_UNAVAILABLE, len ? "invalid exec response from Docker" : "Docker closed the connection");
   return false;
 }
 
 static void on_io(void *arg, uint32_t events) {
-  struct session *s = arg;
-  static uint8_t piece[PIECE]; /* static: used only by the loop's thread */
+  struct exec_session *s = arg;
+  static uint8_t piece[EXEC_PIECE]; /* static: used only by the loop's thread */
   if ((events & EPOLLOUT) && !write_out(s))
     return;
   if ((events & (EPOLLIN | EPOLLHUP | EPOLLERR)) && may_read(s)) {
     ssize_t n = recv(s->fd, piece, sizeof piece, 0);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
       n = -2;
-    if (n >= 0 && s->state == STARTING) {
+    if (n >= 0 && s->state == EXEC_STARTING) {
       if (!take_head(s, piece, (size_t)n))
         return;
     } else if (n > 0) {
@@ -580,21 +526,21 @@ static void on_io(void *arg, uint32_t events) {
       return;
     }
     if (s->bad_frames || buf_failed(&s->unsent) || buf_failed(&s->item)) {
-      give_up(s, ERR_UNAVAILABLE, s->bad_frames ? "invalid stream from Docker" : "out of memory");
+      exec_session_fail(s, ERR_UNAVAILABLE, s->bad_frames ? "invalid stream from Docker" : "out of memory");
       return;
     }
   }
   update_events(s);
 }
 
-static void open_stream(struct session *s) {
+static void open_stream(struct exec_session *s) {
   struct err err;
   s->fd = docker_connect(s->execs->ctx->agent->daemon->config.docker, &err);
   if (s->fd < 0 || loop_io_add(s->execs->ctx->agent->loop, &s->io, s->fd, EPOLLIN | EPOLLOUT, &err) < 0) {
-    give_up(s, ERR_UNAVAILABLE, err.msg);
+    exec_session_fail(s, ERR_UNAVAILABLE, err.msg);
     return;
   }
-  s->state = STARTING;
+  s->state = EXEC_STARTING;
   char api[DOCKER_API_PREFIX];
   docker_api_prefix(s->execs->ctx->agent->docker, api);
   if (s->one_off)
@@ -607,15 +553,15 @@ static void open_stream(struct session *s) {
 }
 
 static void on_created(void *arg, const struct docker_reply *reply) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   const char *id = json_text_or_null(reply->json, "Id");
   if (reply->code != ERR_NONE) {
     bool ended = reply->code == ERR_CONFLICT && strstr(reply->message, "is not running"); /* since find() */
-    give_up(s, reply->code, ended ? "the instance just exited: check its logs and `orcactl explain`" : reply->message);
+    exec_session_fail(s, reply->code, ended ? "the instance just exited: check its logs and `orcactl explain`" : reply->message);
     return;
   }
   if (!id || !*id || strlen(id) >= sizeof s->exec_id || strspn(id, "0123456789abcdef") != strlen(id)) {
-    give_up(s, ERR_INTERNAL, "Docker's response has no exec ID");
+    exec_session_fail(s, ERR_INTERNAL, "Docker's response has no exec ID");
     return;
   }
   snprintf(s->exec_id, sizeof s->exec_id, "%s", id);
@@ -624,7 +570,7 @@ static void on_created(void *arg, const struct docker_reply *reply) {
 }
 
 static void on_pid_known(void *arg, const struct docker_reply *reply) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   s->docker = NULL;
   if (reply->code == ERR_NONE)
     s->pid = exec_process_pid(process_state(s, reply));
@@ -635,7 +581,7 @@ static void on_pid_known(void *arg, const struct docker_reply *reply) {
 
 /* Two seconds after a command's exit, Docker discards the output that is left in its pipes, and reports no error. Until then, it also delays
  * requests about that exec. */
-static void watch_process(struct session *s) {
+static void watch_process(struct exec_session *s) {
   if (s->pid)
     s->drain_limit = exec_process_age(s->container, s->pid) == EXEC_PROCESS_ENDED ? DRAIN_MAX : 0;
   else if (s->docker)
@@ -647,33 +593,21 @@ static void watch_process(struct session *s) {
 
 /* ---- commands of operations ---- */
 
-static bool is_of_operation(const struct session *s, const char *operation, const char *container) {
-  return s->operation && strcmp(s->operation, operation) == 0 && strcmp(s->container, container) == 0;
-}
-
-static void end_earlier_commands(struct exec_sessions *execs, const char *operation, const char *container) {
-  for (struct session *s = execs->list, *next; s; s = next) {
-    next = s->next;
-    if (s->state != HANGUP && is_of_operation(s, operation, container))
-      give_up(s, ERR_CANCELLED, "the operation has started another command");
-  }
-}
-
 /* A cleanup must not run beside the load that it undoes. The commands of an earlier agent process have no known operation. */
-static void create_when_alone(struct session *s) {
-  for (const struct session *other = s->execs->list; s->operation && other; other = other->next)
-    if (other != s && other->state == HANGUP && strcmp(other->container, s->container) == 0) {
+void exec_session_create_when_alone(struct exec_session *s) {
+  for (const struct exec_session *other = s->execs->list; s->operation && other; other = other->next)
+    if (other != s && other->state == EXEC_HANGUP && strcmp(other->container, s->container) == 0) {
       set_timer(s, WAITING_EVERY);
       return;
     }
 
-  s->state = CREATING;
+  s->state = EXEC_CREATING;
   s->creation = exec_create_start(s->execs->ctx, s->container, TAKE(s->creation_request), on_created, s);
 }
 
 /* ---- one-off containers ---- */
 
-static void connect_container(struct session *s, const char *container) {
+static void connect_container(struct exec_session *s, const char *container) {
   close_stream(s);
   http_upgrade_fini(&s->head);
   http_upgrade_init(&s->head);
@@ -681,13 +615,13 @@ static void connect_container(struct session *s, const char *container) {
   open_stream(s);
 }
 
-static void follow_start(struct session *s) {
+void exec_session_follow_start(struct exec_session *s) {
   struct err err;
   const struct agent_instance *i = agent_core_find(s->execs->ctx->agent->core, s->one_off);
 
   switch (attach_step(i, s->container, &err)) {
   case ATTACH_WAIT:
-    set_timer(s, s->state == ATTACHED ? ATTACHED_EVERY : WAITING_EVERY);
+    set_timer(s, s->state == EXEC_ATTACHED ? ATTACHED_EVERY : WAITING_EVERY);
     break;
   case ATTACH_CONNECT:
     connect_container(s, i->c.id);
@@ -697,232 +631,34 @@ static void follow_start(struct session *s) {
     update_events(s);
     break;
   case ATTACH_FAILED:
-    give_up(s, err.code, err.msg);
+    exec_session_fail(s, err.code, err.msg);
     break;
   }
 }
 
 static void on_timer(void *arg) {
-  struct session *s = arg;
+  struct exec_session *s = arg;
   switch (s->state) {
-  case WAITING:
-  case ATTACHED:
+  case EXEC_WAITING:
+  case EXEC_ATTACHED:
     if (s->one_off)
-      follow_start(s);
+      exec_session_follow_start(s);
     else
-      create_when_alone(s);
+      exec_session_create_when_alone(s);
     break;
-  case CREATING: /* has no timer */
+  case EXEC_CREATING: /* has no timer */
     break;
-  case STARTING:
-    give_up(s, ERR_TIMEOUT, "Docker did not start the command");
+  case EXEC_STARTING:
+    exec_session_fail(s, ERR_TIMEOUT, "Docker did not start the command");
     break;
-  case RUNNING:
+  case EXEC_RUNNING:
     watch_process(s);
     break;
-  case ENDED:
+  case EXEC_ENDED:
     inspect(s, on_exit_inspected);
     break;
-  case HANGUP:
+  case EXEC_HANGUP:
     inspect(s, on_hangup_inspected);
     break;
   }
-}
-
-/* ---- requests of the masters ---- */
-
-static const struct agent_instance *find(struct exec_context *ctx, const char *instance, const char *sidecar, struct err *err) {
-  char id[2 * INSTANCE_ID_MAX];
-  snprintf(id, sizeof id, "%.190s%s%.64s", instance, *sidecar ? "/" : "", sidecar);
-  const struct agent_instance *i = agent_core_find(ctx->agent->core, id);
-  if (!i && *sidecar && agent_core_find(ctx->agent->core, instance))
-    err_set(err, ERR_NOT_FOUND, "%.120s has no container %.64s", instance, sidecar);
-  else if (!i || !i->assigned)
-    err_set(err, ERR_NOT_FOUND, "instance %.120s not found on this node", id);
-  else if (!i->c.id[0] || i->c.state != AGENT_C_RUNNING)
-    err_set(err, ERR_CONFLICT, "%s is not running", id);
-  else
-    return i;
-  return NULL;
-}
-
-static struct session *by_id(const struct exec_sessions *execs, const struct bus_conn *conn, uint64_t id) {
-  for (struct session *s = execs->list; s; s = s->next)
-    if (s->id == id && s->conn == conn)
-      return s;
-  return NULL;
-}
-
-static void attach(struct session *s, struct bus_call *call, uint64_t id) {
-  static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = on_ready};
-  s->id = id;
-  s->conn = bus_call_conn(call);
-  s->call = call;
-  s->start_sent = s->exit_sent = false;
-
-  loop_timer_cancel(s->execs->ctx->agent->loop, &s->detached);
-  bus_answer_on(call, &ops, s);
-}
-
-static int check_limit(const struct exec_sessions *execs, struct err *err) {
-  if (execs->count >= EXEC_SESSIONS_MAX)
-    return err_set(err, ERR_BUSY, "node %s has reached the limit of %u exec sessions", execs->ctx->agent->core->node, EXEC_SESSIONS_MAX);
-  return 0;
-}
-
-static int start_one_off(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
-  const struct agent_instance *i = agent_core_find(execs->ctx->agent->core, PB_STR(m->instance));
-  if (!i || !agent_instance_spec(i) || !agent_instance_needs_client(i))
-    return err_set(err, ERR_NOT_FOUND, "one-off container %.120s not found on this node", PB_STR(m->instance));
-  if (!m->session || by_id(execs, bus_call_conn(call), m->session))
-    return err_set(err, ERR_INVALID, "attaching requires a new session");
-  for (const struct session *other = execs->list; other; other = other->next)
-    if (other->one_off && strcmp(other->one_off, i->id) == 0)
-      return err_set(err, ERR_CONFLICT, "another client is attached to %s", i->id);
-  if (check_limit(execs, err) < 0)
-    return -1;
-
-  const Model__ContainerOptions *options = spec_options(agent_instance_spec(i));
-  struct session *s = session_new(execs, "");
-  s->one_off = xstrdup(i->id);
-  s->tty = options->tty;
-  s->stdin_open = options->stdin_open;
-  want_size(s, agent_instance_one_off(i)->rows, agent_instance_one_off(i)->cols);
-
-  attach(s, call, m->session);
-  follow_start(s);
-  return 0;
-}
-
-static int start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m, struct err *err) {
-  struct exec_context *ctx = execs->ctx;
-  if (m->attach)
-    return start_one_off(execs, call, m, err);
-  if (!pipe_session_wanted(m) && exec_request_check(m, err) < 0)
-    return -1;
-  const char *held = m->volumes ? volume_hold_container(ctx->volumes, m->volumes) : NULL;
-  const struct agent_instance *i = held ? NULL : find(ctx, PB_STR(m->instance), PB_STR(m->container), err);
-  if (!i && !held)
-    return -1;
-  if (i && pipe_session_wanted(m)) {
-    pipe_session_start(ctx->pipes, call, m, i);
-    return 0;
-  }
-  if (by_id(execs, bus_call_conn(call), m->session))
-    return err_set(err, ERR_CONFLICT, "this session is already open");
-
-  const char *container = held ? held : i->c.id;
-  if (m->operation)
-    end_earlier_commands(execs, m->operation, container);
-  if (check_limit(execs, err) < 0)
-    return -1;
-
-  struct session *s = session_new(execs, container);
-  s->tty = PB_GET(m, tty, 0);
-  s->stdin_open = PB_GET(m, stdin, 0);
-  want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  s->creation_request = exec_request_json(m);
-  s->operation = m->operation ? xstrdup(m->operation) : NULL;
-  if (m->operation && PB_GET(m, attempt, 0)) {
-    s->attempt = m->attempt;
-    s->history[0].size = OUT_HISTORY;
-    s->history[1].size = ERR_HISTORY;
-  }
-
-  attach(s, call, m->session);
-  create_when_alone(s);
-  return 0;
-}
-
-void exec_sessions_start(struct exec_sessions *execs, struct bus_call *call, const Node__StartExec *m) {
-  struct err err;
-  if (m->image)
-    pipe_session_start(execs->ctx->pipes, call, m, NULL);
-  else if (start(execs, call, m, &err) < 0)
-    bus_fail(call, &err);
-}
-
-static int resume(struct exec_sessions *execs, struct bus_call *call, const Node__ResumeExec *m, struct err *err) {
-  const struct agent_instance *i = find(execs->ctx, PB_STR(m->instance), "", err);
-  if (!i)
-    return -1;
-
-  struct session *s = execs->list;
-  while (s && !(s->state != HANGUP && s->attempt && s->attempt == m->attempt && is_of_operation(s, PB_STR(m->operation), i->c.id)))
-    s = s->next;
-  if (!s)
-    return err_set(err, ERR_NOT_FOUND, "the command is no longer running");
-  if (!exec_history_rewind(&s->history[0], PB_GET(m, output_offset, exec_history_oldest(&s->history[0]))))
-    return err_set(err, ERR_CONFLICT, "the command's output is no longer available");
-
-  exec_history_rewind(&s->history[1], exec_history_oldest(&s->history[1]));
-  reply_error(&s->input, ERR_UNAVAILABLE, "the command was resumed on another stream");
-  reply_error(&s->call, ERR_UNAVAILABLE, "the command was resumed on another stream");
-  attach(s, call, m->session);
-  on_ready(s);
-  return 0;
-}
-
-void exec_sessions_resume(struct exec_sessions *execs, struct bus_call *call, const Node__ResumeExec *m) {
-  struct err err;
-  if (resume(execs, call, m, &err) < 0)
-    bus_fail(call, &err);
-}
-
-static int input(struct session *s, struct bus_call *call, const Node__ExecInput *m, struct err *err) {
-  if (!s || s->state == ENDED || s->state == HANGUP)
-    return err_set(err, ERR_NOT_FOUND, "the command has exited");
-  if (s->input)
-    return err_set(err, ERR_BUSY, "the previous input is still pending");
-  if (m->data.len && (!s->stdin_open || s->eof))
-    return err_set(err, ERR_CONFLICT, "the command's input is closed");
-  if (m->data.len > EXEC_INPUT_MAX || buf_add(&s->to_docker, m->data.data, m->data.len) < 0)
-    return err_set(err, ERR_TOO_LARGE, "the input chunk is too large");
-  s->input_offset += m->data.len;
-  s->eof = s->eof || PB_GET(m, eof, 0);
-  want_size(s, PB_GET(m, rows, 0), PB_GET(m, cols, 0));
-  reply_later(&s->input, call);
-  if (s->state == RUNNING && write_out(s))
-    update_events(s);
-  return 0;
-}
-
-void exec_sessions_input(struct exec_sessions *execs, struct bus_call *call, const Node__ExecInput *m) {
-  struct err err;
-  if (pipe_session_input(execs->ctx->pipes, call, m))
-    return;
-  if (input(by_id(execs, bus_call_conn(call), PB_GET(m, session, 0)), call, m, &err) < 0)
-    bus_fail(call, &err);
-}
-
-/* ---- opening and closing ---- */
-
-/* Ends commands that an earlier agent process has started. */
-static void left_behind(void *arg, const char *exec_id, const char *container) {
-  struct session *s = session_new(arg, container);
-  snprintf(s->exec_id, sizeof s->exec_id, "%s", exec_id);
-  s->state = STARTING;
-  hang_up(s);
-}
-
-struct exec_sessions *exec_sessions_open(struct exec_context *ctx) {
-  struct exec_sessions *execs = xcalloc(1, sizeof *execs);
-  execs->ctx = ctx;
-  exec_marks_each(ctx->marks, left_behind, execs);
-  return execs;
-}
-
-void exec_sessions_close(struct exec_sessions *execs) {
-  if (!execs)
-    return;
-  while (execs->list) {
-    struct session *s = execs->list;
-    reply_error(&s->call, ERR_UNAVAILABLE, "the agent of node %s was stopped", execs->ctx->agent->core->node);
-    if (!s->one_off && exec_process_must_reap(s->pid))
-      exec_process_signal_leaves(s->container, s->pid, SIGINT); /* the next agent finds its mark */
-    else
-      exec_process_signal(s->container, s->pid, s->state == HANGUP ? SIGKILL : SIGHUP);
-    session_free(s);
-  }
-  free(execs);
 }

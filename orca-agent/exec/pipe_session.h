@@ -1,7 +1,6 @@
 /* Streams of bytes that go both ways between a master and a container without a command: a TCP connection to one of its ports (`orcactl
- * port-forward`), and archives of its files, out of it or into it (`orcactl cp`). They are started and fed like a command (exec_session.h): StartExec
- * with `port` or `path`, ExecInput, ExecOutput.
- * Threads: the loop's. */
+ * port-forward`), and archives of its files, out of it or into it (`orcactl cp`). They are started and fed like a command (exec_sessions.h):
+ * StartExec with `port` or `path`, ExecInput, ExecOutput. Threads: the loop's. */
 #ifndef ORCA_AGENT_EXEC_PIPE_SESSION_H
 #define ORCA_AGENT_EXEC_PIPE_SESSION_H
 
