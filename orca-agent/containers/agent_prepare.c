@@ -14,6 +14,7 @@
 #include "orca-agent/assets/assets.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/host_folders.h"
+#include "orca-agent/containers/volume_owner.h"
 #include "orca-agent/tools/link_check.h"
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/network/egress.h"
@@ -28,7 +29,8 @@ struct prepare {
   Model__ServiceSpec *spec;   /* its spec */
   char container[AGENT_NAME_MAX];
   size_t volume, list, file, seed;
-  char *fetching; /* SHA-256 */
+  char *fetching;   /* SHA-256 */
+  bool needs_owner; /* see volume_owner.h */
 };
 
 static void run_next_step(struct prepare *p);
@@ -110,6 +112,12 @@ static void run_next_step(struct prepare *p) {
     volume_prepare(p->ctx->volumes, p->assigned, p->spec->volumes[p->volume++], on_step, p);
     return;
   }
+  if (p->needs_owner) {
+    p->needs_owner = false;
+    volume_owner_set(p->ctx->agent, p->container, p->assigned, on_step, p);
+    return;
+  }
+
   int rc = fetch_missing(p, &err);
   if (rc == 1)
     return;
@@ -180,6 +188,8 @@ void agent_prepare(struct container_context *ctx, const struct agent_action *act
   }
   struct prepare *p = xmalloc(sizeof *p);
   *p = (struct prepare){.ctx = ctx, .act = *act, .assigned = (Node__Assignment *)pb_clone(&i->assigned->base)};
+  const struct agent_image *image = agent_core_image(ctx->agent->core, i);
+  p->needs_owner = image && image->generated;
   p->spec = p->assigned->revision->spec;
   agent_container_name(ctx->agent->core, i, p->container);
   host_folders_make(ctx->agent, p->container, p->assigned, prepare_egress, p);

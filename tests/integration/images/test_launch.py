@@ -67,12 +67,13 @@ def test_launch_deploys_every_process_and_works_again(node_image, cluster, tmp_p
     assert (file_in(c, ".env").status, file_in(c, "debug.log").status) == (404, 404)
     assert c.ctl("exec", "shop/worker", "--", "id", "-u").stdout.strip() == "1000"
 
-    # PORT follows the service's port, and a source change installs nothing.
-    edited = (shop / "service.toml").read_text().replace("port = 3000", "port = 4000")
+    # PORT follows the service's port, a source change installs nothing, and a new volume is writable.
+    edited = (shop / "service.toml").read_text().replace("port = 3000", 'port = 4000\nvolumes = ["uploads:/app/uploads"]')
     write(shop, {"service.toml": edited, "page.txt": "two"})
     output = c.ctl(*launch, "--yes", timeout=120).stdout
     assert "installing dependencies" not in output and (shop / "service.toml").read_text() == edited, output
     assert file_in(c, "page.txt").text == "two"
+    c.ctl("exec", "shop/web", "--", "mkdir", "/app/uploads/avatars")
 
     (tmp_path / "other").mkdir()
     refused = c.ctl("launch", str(write(tmp_path / "other/shop", SOURCES)), "--yes", check=False)
