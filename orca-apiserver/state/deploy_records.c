@@ -10,6 +10,7 @@
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -90,13 +91,14 @@ static Model__DeployedService *add_entry(Model__Deploy *deploy, const char *acti
   return deploy->services[deploy->n_services++] = entry;
 }
 
-/* What an atomic deploy returns to is the last revision that has completed, with the instances that run it. */
+/* An atomic deploy reverts to the last revision that has completed, with the instances that run it, unless a rollback is replacing that one. */
 static void remember_former(Model__DeployedService *entry, const struct api_cache *cache, const Model__Service *old, const Model__Service *service,
                             const Model__ServiceSpec *spec) {
   const Model__Rollout *rollout = api_cache_rollout(cache, old->project, old->name);
   const Model__Revision *current = api_cache_revision(cache, old->project, old->name, old->revision);
   entry->before = api_copy_or_new(old, &model__service__descriptor);
-  if (entry->rolls && rollout && api_spec(cache, old->project, old->name, rollout->stable_revision)) {
+  bool is_rolling_back = rollout && old->revision < rollout->stable_revision && !service_rollout_has_failed(cache, old);
+  if (entry->rolls && rollout && !is_rolling_back && api_spec(cache, old->project, old->name, rollout->stable_revision)) {
     PB_SET(entry->before, revision, rollout->stable_revision);
     PB_SET(entry->before, generation, rollout->stable_generation);
   }
