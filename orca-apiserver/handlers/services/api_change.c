@@ -85,11 +85,29 @@ static void note_earlier_failure(const struct api_cache *cache, const Model__Ser
     buf_add_str(note, "; its instances are restarted");
 }
 
+static bool mounts_volume(const Model__ServiceSpec *spec, const char *name) {
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    if (strcmp(PB_STR(spec->volumes[i]->source), name) == 0)
+      return true;
+  return false;
+}
+
+static void note_unmounted_volumes(const Model__ServiceSpec *from, const Model__ServiceSpec *to, struct buf *note) {
+  for (size_t i = 0; from && to && i < from->n_volumes; i++) {
+    const Model__Volume *volume = from->volumes[i];
+    if (!volume->read_only && !mounts_volume(to, PB_STR(volume->source)))
+      buf_printf(note, "%svolume %s keeps its data, but is no longer mounted: new files in %s are not saved", note->len ? "; " : "",
+                 PB_STR(volume->source), PB_STR(volume->target));
+  }
+}
+
 static int roll_back_secrets(struct api_write *w, const Model__Service *old, const Model__Service *service, const Model__Deploy *record,
                              struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   AUTO_BUF struct buf note = BUF_INIT(SECRETS_BYTES_MAX);
   note_earlier_failure(&w->api->cache, old, service, &note);
+  note_unmounted_volumes(api_spec(&w->api->cache, old->project, old->name, api_running_revision(&w->api->cache, old)),
+                         api_service_spec(&w->api->cache, service), &note);
   if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, record, &note, err) < 0)
     return -1;
 

@@ -155,12 +155,17 @@ void api_get_service(struct api_request *r) {
   api_reply_end(r);
 }
 
-/* What a revision has changed since the newest older one that is kept, and its last output if its rollout has failed. */
-static void revision_json(const struct api_cache *cache, const Model__Revision *revision, struct api_json *json) {
+/* Returns the newest older revision that is kept, or NULL. */
+static const Model__Revision *revision_before(const struct api_cache *cache, const Model__Revision *revision) {
   struct api_records all = api_records_of(cache, API_REVISIONS, revision->project, revision->name);
   const Model__Revision *before = NULL;
   for (const Model__Revision *one; (one = api_next(&all)) && one->number < revision->number;)
     before = one;
+  return before;
+}
+
+/* A revision's changes from `before`, which may be NULL, and its last output if its rollout has failed. */
+static void revision_json(const struct api_cache *cache, const Model__Revision *revision, const Model__Revision *before, struct api_json *json) {
   const Model__RevisionStatus *status = api_cache_revision_status(cache, revision->project, revision->name, revision->number);
   const ProtobufCBinaryData none = {0};
   struct buf diff = BUF_INIT(DIFF_MAX);
@@ -174,6 +179,18 @@ static void revision_json(const struct api_cache *cache, const Model__Revision *
   buf_free(&diff);
 }
 
+/* *ret is NULL without that query parameter. Returns false after it has sent an error response. */
+static bool find_revision(struct api_request *r, const Model__Service *service, const char *parameter, const Model__Revision **ret) {
+  const char *asked = api_request_query(r, parameter);
+  uint64_t number = 0;
+  *ret = asked && api_parse_number(asked, &number) ? api_cache_revision(&r->api->cache, service->project, service->name, number) : NULL;
+  if (!asked || *ret)
+    return true;
+
+  api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no revision %.20s", service->project, service->name, asked);
+  return false;
+}
+
 void api_get_history(struct api_request *r) {
   struct api_subject of;
   struct err err;
@@ -184,18 +201,15 @@ void api_get_history(struct api_request *r) {
     api_fail(r, &err);
     return;
   }
-  const char *asked = api_request_query(r, "revision");
-  uint64_t number = 0;
-  const Model__Revision *revision =
-      asked && api_parse_number(asked, &number) ? api_cache_revision(&r->api->cache, of.project, of.name, number) : NULL;
-  if (asked && !revision) {
-    api_fail_with(r, ERR_NOT_FOUND, "%s/%s has no revision %.20s", of.project, of.name, asked);
+
+  const Model__Revision *revision, *compared;
+  if (!find_revision(r, s, "revision", &revision) || !find_revision(r, s, "compare", &compared))
     return;
-  }
+
   struct api_json json = api_reply_json(r, 200);
   api_view_revisions_json(&r->api->cache, s, true, &json);
   if (revision)
-    revision_json(&r->api->cache, revision, &json);
+    revision_json(&r->api->cache, revision, compared ? compared : revision_before(&r->api->cache, revision), &json);
   api_reply_end(r);
 }
 

@@ -1,5 +1,6 @@
 /* Failed deploys: what is reverted, restored and removed. */
 #include "tests/unit/apiserver/deploys/deploy_world.h"
+#include "common/json.h"
 
 /* ---- returns ---- */
 
@@ -372,13 +373,43 @@ static void a_retry_clears_steps_and_withdrawals(void **state) {
   expect_no_verdicts(w, 2);
 }
 
+static void roll_back(struct world *w) {
+  json_decref(answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, NULL, NULL, 200));
+}
+
+static void a_revert_does_not_undo_an_unfinished_rollback(void **state) {
+  struct world *w = *state;
+  start_second_revision(w, "");
+  end_rollout(w, "web", COMPLETE);
+  roll_back(w);
+
+  deploy(w, "?atomic", WEB("3"));
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_int_equal(api_cache_service(&w->api.cache, "shop", "web", NULL)->revision, 1);
+}
+
+static void a_rollback_names_the_volumes_that_it_unmounts(void **state) {
+  struct world *w = *state;
+  deploy(w, "", SERVICE("web", "'volumes':['data:/data']"));
+  end_rollout(w, "web", COMPLETE);
+  deploy(w, "", SERVICE("web", "'volumes':['data:/data','uploads:/uploads']"));
+  end_rollout(w, "web", COMPLETE);
+
+  AUTO_JSON json_t *history = answer_to(w, "GET", "/api/v1/services/web/history?revision=1&compare=2", "secret-admin", NULL, NULL, NULL, 200);
+  assert_int_equal(json_int(json_object_get(history, "revision"), "compared_with"), 2);
+  assert_non_null(strstr(json_text(json_object_get(history, "revision"), "diff"), "uploads"));
+
+  AUTO_JSON json_t *answer = answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, NULL, NULL, 200);
+  assert_string_equal(json_text(answer, "note"), "volume uploads keeps its data, but is no longer mounted: new files in /uploads are not saved");
+}
+
 static void a_rollback_clears_steps_and_withdrawals(void **state) {
   struct world *w = *state;
   start_second_revision(w, "");
   put_verdicts(w, 1);
   end_rollout(w, "web", COMPLETE);
 
-  json_decref(answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, NULL, NULL, 200));
+  roll_back(w);
   expect_no_verdicts(w, 1);
 }
 
@@ -419,6 +450,8 @@ int main(void) {
       TEST(the_previous_configuration_cancels_a_waiting_rollout),
       TEST(a_routing_change_does_not_cancel_a_waiting_redeploy),
       TEST(a_retry_clears_steps_and_withdrawals),
+      TEST(a_revert_does_not_undo_an_unfinished_rollback),
+      TEST(a_rollback_names_the_volumes_that_it_unmounts),
       TEST(a_rollback_clears_steps_and_withdrawals),
       TEST(a_return_clears_steps_and_withdrawals),
   };
