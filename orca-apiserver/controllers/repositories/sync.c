@@ -38,6 +38,8 @@ struct sync {
   json_t *answer; /* of orca-git, without "deploy" */
   struct commit_plan plan;
 
+  char *claim; /* the parameter for repository_deploy_guard(); NULL until the services are claimed */
+
   char build_service[64]; /* "": no build is running or has failed */
   uint64_t build_number;
 
@@ -79,12 +81,12 @@ static void add_notes(struct sync *s, const json_t *notes) {
 
 /* ---- the deploy ---- */
 
-/* Whoever may push to the branch is a deployer of this project, and nothing more. mode: one more parameter, or NULL. */
+/* Whoever may push to the branch is a deployer of this project, and nothing more. mode: one more parameter. */
 static void post_deploy(struct sync *s, const char *mode, own_request_fn *done) {
   const Model__RepositoryLink *link = s->link;
   const struct api_principal who = api_principal_of_project(REPOSITORY_ACTOR, API_ROLE_DEPLOYER, link->preview_of ? link->preview_of : link->project);
-  const char *const query[] = {"prune", s->overwrite ? "overwrite" : "overwrite=false", s->applies_secrets ? "apply_secrets" : "apply_secrets=false",
-                               mode, NULL};
+  const char *const query[] = {
+      "prune", s->overwrite ? "overwrite" : "overwrite=false", s->applies_secrets ? "apply_secrets" : "apply_secrets=false", mode, s->claim, NULL};
   const struct controller_request request = {.who = &who,
                                              .method = "POST",
                                              .path = "/api/v1/deploy",
@@ -264,6 +266,7 @@ void sync_free(struct sync *s) {
   json_decref(s->answer);
   json_decref(s->notes);
   json_decref(s->missing_secrets);
+  free(s->claim);
   pb_free(s->link);
   free(s);
 }
@@ -335,6 +338,10 @@ static void claim_services(struct sync *s, Model__RepositoryLink *link) {
 
   record_commit(s, link, MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING, "rolling out");
   s->after_commit = STARTING;
+
+  AUTO_FREE char *claim = repository_claim(link);
+  free(s->claim);
+  s->claim = xasprintf("claim=%s", claim);
 }
 
 static void choose_images(struct sync *s, Model__RepositoryLink *link, struct storec_txn *txn) {
@@ -410,7 +417,7 @@ struct storec_txn *sync_step(struct sync *s, const Model__RepositoryLink *stored
     follow_build(s);
   if (s->phase == STARTING) {
     s->phase = POSTING;
-    post_deploy(s, commit_plan_is_atomic(&s->plan, s->ctx->cache) ? "atomic" : NULL, on_posted);
+    post_deploy(s, commit_plan_is_atomic(&s->plan, s->ctx->cache) ? "atomic" : "atomic=false", on_posted);
   }
   if (s->phase != CHOOSING && s->phase != ENDING)
     return NULL;

@@ -32,6 +32,7 @@
 #include "orca-apiserver/deploy/plan_steps.h"
 #include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/repository_deploy.h"
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/runtime/path_survey.h"
@@ -548,7 +549,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy *d = w->ctx;
   struct api_plan plan;
   d->only_new &= !(w->more && *d->id);
-  if (make_plan(w->request, d, false, &plan, &w->faults, err) < 0)
+  if (repository_deploy_guard(w->request, &d->set, txn, err) < 0 || make_plan(w->request, d, false, &plan, &w->faults, err) < 0)
     return -1;
   if (plan.cluster_changes && !may_change_cluster(w->request)) {
     api_plan_free(&plan);

@@ -1,8 +1,10 @@
 #include "orca-apiserver/state/repositories/repository_link.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/git_address.h"
 #include "orca-apiserver/state/deploy_records.h"
@@ -44,6 +46,13 @@ bool repository_link_matches(const Model__RepositoryLink *link, const char *repo
 
 bool repository_is_requested(const Model__RepositoryLink *link) {
   return link && link->requested > repository_status(link)->handled;
+}
+
+char *repository_claim(const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  if (status->state != MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING || status->applied)
+    return xstrdup("");
+  return xasprintf("%" PRIu64 ".%" PRId64 ".%s", link->configured, status->updated_ms, PB_STR(status->commit));
 }
 
 void repository_link_request(Model__RepositoryLink *link, bool force) {

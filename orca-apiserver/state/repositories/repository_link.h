@@ -21,6 +21,9 @@ const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const
 bool repository_link_matches(const Model__RepositoryLink *link, const char *repo);
 bool repository_is_requested(const Model__RepositoryLink *link); /* a request has not been served yet */
 
+/* Returns a text that identifies the deploy which a sync is about to post, or "" if there is none. The caller frees it. */
+char *repository_claim(const Model__RepositoryLink *link);
+
 /* These two change a copy of the record. Each counts as a request to read the branch. */
 void repository_link_request(Model__RepositoryLink *link, bool force);
 void repository_link_configure(Model__RepositoryLink *link, const char *by, int64_t now_ms); /* after a change of its settings */

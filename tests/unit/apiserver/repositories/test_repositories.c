@@ -1,11 +1,13 @@
 /* The decisions about an application repository: when it is read, what a commit deploys, and what a push requests. */
-#include "tests/unit/apiserver/world.h"
+#include "tests/unit/apiserver/access.h"
 
+#include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/sync_due.h"
 #include "orca-apiserver/git/push_requests.h"
+#include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define REPO "https://git.test/acme/shop.git"
@@ -236,6 +238,63 @@ static void a_push_requests_each_build_of_its_branch_once(void **state) {
   assert_true(repository_is_requested(repository_link_get(&w->api.cache, "shop", NULL)));
 }
 
+static void note_status(void *ret, int status, const json_t *answer) {
+  (void)answer;
+  *(int *)ret = status;
+}
+
+/* Returns the status of a repository's deploy of shop/web. */
+static int post_with_claim(struct world *w, const char *claim) {
+  const struct api_principal who = api_principal_of_project(REPOSITORY_ACTOR, API_ROLE_DEPLOYER, "shop");
+  AUTO_FREE char *parameter = xasprintf("claim=%s", claim);
+  int status = 0;
+  const struct controller_request request = {.who = &who,
+                                             .method = "POST",
+                                             .path = "/api/v1/deploy",
+                                             .body = parse("{'services': [{'name': 'web', 'project': 'shop', 'image': 'x:1'}]}"),
+                                             .query = (const char *const[]){parameter, NULL},
+                                             .by_repository = "shop",
+                                             .done = note_status,
+                                             .arg = &status};
+  struct err err;
+  struct own_request *own = w->context.requests->start(w->context.host, &request, &err);
+  assert_non_null(own);
+
+  for (int i = 0; i < 1000 && !status; i++)
+    run_for(w, 1);
+  own_request_free(own);
+  return status;
+}
+
+static void a_posted_deploy_needs_the_current_claim(void **state) {
+  struct world *w = *state;
+  Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
+  Model__RepositoryLink link = link_with(&status);
+  PB_SET(&status, state, MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING);
+  status.commit = TEXT("c1");
+  status.services = (char *[]){TEXT("web")};
+  status.n_services = 1;
+  AUTO_FREE char *older = repository_claim(&link);
+  assert_int_equal(post_with_claim(w, older), 409); /* disconnected */
+
+  status.commit = TEXT("c2");
+  put(w, KEY_REPOSITORIES "shop", &link.base);
+  assert_int_equal(post_with_claim(w, older), 409);
+
+  AUTO_FREE char *newer = repository_claim(&link);
+  PB_SET(&link, configured, 2);
+  put(w, KEY_REPOSITORIES "shop", &link.base);
+  assert_int_equal(post_with_claim(w, newer), 409);
+  assert_null(api_cache_service(&w->api.cache, "shop", "web", NULL));
+
+  /* A further push does not cancel it. */
+  AUTO_FREE char *current = repository_claim(&link);
+  repository_link_request(&link, false);
+  put(w, KEY_REPOSITORIES "shop", &link.base);
+  assert_int_equal(post_with_claim(w, current), 200);
+  assert_non_null(api_cache_service(&w->api.cache, "shop", "web", NULL));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 int main(void) {
@@ -248,6 +307,7 @@ int main(void) {
       TEST(a_refusal_names_file_and_line),
       TEST(a_reverted_deploy_is_not_deployed),
       TEST(a_push_requests_each_build_of_its_branch_once),
+      TEST(a_posted_deploy_needs_the_current_claim),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

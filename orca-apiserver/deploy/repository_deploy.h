@@ -1,0 +1,11 @@
+/* Keeps a deploy's transaction consistent with the records of application repositories. Threads: the loop's. */
+#ifndef ORCA_APISERVER_DEPLOY_REPOSITORY_DEPLOY_H
+#define ORCA_APISERVER_DEPLOY_REPOSITORY_DEPLOY_H
+
+#include "orca-apiserver/deploy/edits/deploy_edits.h"
+
+/* Makes a repository's deploy depend on its link, so that it cannot be stored after a disconnect or after a newer commit. The request's parameter
+ * `claim` has the result of repository_claim(). Does nothing for other deploys. */
+int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err);
+
+#endif
