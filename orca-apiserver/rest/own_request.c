@@ -130,6 +130,10 @@ const char *own_request_text(struct own_request *own, size_t *ret_len) {
   return buf_str(text);
 }
 
+bool own_request_is_transient(int status) {
+  return status == 409 || status == 429 || (status >= 502 && status <= 504);
+}
+
 void own_request_refusal(const json_t *answer, char out[400]) {
   const json_t *detail = json_array_get(json_object_get(answer, "details"), 0);
   if (detail)

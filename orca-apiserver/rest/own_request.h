@@ -22,6 +22,7 @@ void own_request_free(struct own_request *own);
 struct api_request *own_request_of(struct own_request *own); /* to set its fields before the loop runs again */
 /* In `done`: the answer's text, of logs its last MiB. Borrowed. */
 const char *own_request_text(struct own_request *own, size_t *ret_len);
+bool own_request_is_transient(int status);                     /* the same request may succeed later */
 void own_request_refusal(const json_t *answer, char out[400]); /* the first fault of an error's answer, or its text */
 
 #endif

@@ -29,6 +29,7 @@
 #define SOON (50 * NS_PER_MS)
 #define EVERY NS_PER_SEC
 #define AGAIN (5 * NS_PER_SEC)
+#define RETRIES_MAX 60u                      /* of a deploy, one each second */
 #define GIVE_UP_MS (INT64_C(15) * 60 * 1000) /* a node that is away for longer deletes its volumes when it returns */
 
 struct previews {
@@ -36,7 +37,8 @@ struct previews {
   const struct controller_context *ctx;
   struct status_reports statuses;
   struct own_request *request; /* a deploy or a removal */
-  char name[64];               /* of the preview that these are about */
+  unsigned retries;
+  char name[64]; /* of the preview that these are about */
 };
 
 /* Writes a changed copy of the record; it shares its texts with the cache. */
@@ -84,6 +86,10 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
     own_request_refusal(answer, why);
   own_request_free(p->request);
   p->request = NULL;
+  if (own_request_is_transient(status) && p->retries++ < RETRIES_MAX)
+    return;
+
+  p->retries = 0;
   if (preview && preview->state == MODEL__PREVIEW_STATE__PREVIEW_WANTED)
     store_state(p, preview, *why ? MODEL__PREVIEW_STATE__PREVIEW_FAILED : MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED, why);
   else

@@ -21,8 +21,9 @@
 #include "orca-apiserver/state/build_records.h"
 
 #define NOTES_MAX 30u
+#define RETRIES_MAX 6u /* after 1, 2, 4, 8, 16 and 32 seconds */
 
-enum phase { READING, CHECKING, CHOOSING, BUILDING, STARTING, POSTING, ENDING, DONE };
+enum phase { READING, CHECKING, CHOOSING, BUILDING, STARTING, POSTING, RETRYING, ENDING, DONE };
 
 struct sync {
   struct controller *controller;
@@ -38,7 +39,9 @@ struct sync {
   json_t *answer; /* of orca-git, without "deploy" */
   struct commit_plan plan;
 
-  char *claim; /* the parameter for repository_deploy_guard(); NULL until the services are claimed */
+  unsigned retries;
+  int64_t retry_at; /* by the loop's clock */
+  char *claim;      /* the parameter for repository_deploy_guard(); NULL until the services are claimed */
 
   char build_service[64]; /* "": no build is running or has failed */
   uint64_t build_number;
@@ -102,10 +105,19 @@ static void post_deploy(struct sync *s, const char *mode, own_request_fn *done) 
     fail(s, err.msg);
 }
 
-static void fail_as_refused(struct sync *s, const json_t *refusal) {
+static void on_refused(struct sync *s, int status, const json_t *refusal) {
+  if (own_request_is_transient(status) && s->retries < RETRIES_MAX) {
+    s->retry_at = loop_now(s->ctx->loop) + (NS_PER_SEC << s->retries++);
+    enter(s, RETRYING);
+    return;
+  }
+
   char why[REPOSITORY_MESSAGE_MAX];
   commit_plan_explain(&s->plan, refusal, why);
-  fail(s, why);
+  if (own_request_is_transient(status))
+    end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED, "%s; run `orcactl repo sync -p %s` to retry", why, s->link->project);
+  else
+    fail(s, why);
 }
 
 /* A commit that changes nothing shares the result of the deploy that is still rolling out its specs, and may yet revert them. */
@@ -131,7 +143,7 @@ static void note_stopped_services(struct sync *s) {
 static void on_posted(void *arg, int status, const json_t *answer) {
   struct sync *s = arg;
   if (status >= 400) {
-    fail_as_refused(s, answer);
+    on_refused(s, status, answer);
   } else {
     api_text_copy(s->deploy, sizeof s->deploy, deploy_to_follow(s, answer));
     note_stopped_services(s);
@@ -154,6 +166,7 @@ static bool hold_for_confirmation(struct sync *s) {
 }
 
 static bool hold_for_secrets(struct sync *s) {
+  json_decref(s->missing_secrets);
   s->missing_secrets = commit_plan_missing_secrets(&s->plan, s->ctx->cache);
   size_t count = json_array_size(s->missing_secrets);
   if (!count)
@@ -170,10 +183,15 @@ static bool hold_for_secrets(struct sync *s) {
 static void on_checked(void *arg, int status, const json_t *answer) {
   struct sync *s = arg;
   if (status >= 400)
-    fail_as_refused(s, answer);
+    on_refused(s, status, answer);
   else if (!hold_for_confirmation(s) && !hold_for_secrets(s))
     enter(s, CHOOSING);
   own_request_free(TAKE(s->request));
+}
+
+static void start_check(struct sync *s) {
+  s->phase = CHECKING;
+  post_deploy(s, "dry_run", on_checked);
 }
 
 /* ---- the fetch ---- */
@@ -203,8 +221,7 @@ static void on_read(void *arg, json_t *answer, const struct err *err) {
     return;
   }
 
-  s->phase = CHECKING;
-  post_deploy(s, "dry_run", on_checked);
+  start_check(s);
   controller_run_within(s->controller, 0); /* another link may wait for its turn to read */
 }
 
@@ -413,6 +430,8 @@ static void record_end(struct sync *s, Model__RepositoryLink *link, struct store
 }
 
 struct storec_txn *sync_step(struct sync *s, const Model__RepositoryLink *stored, uint64_t mod) {
+  if (s->phase == RETRYING && loop_now(s->ctx->loop) >= s->retry_at)
+    start_check(s);
   if (s->phase == BUILDING)
     follow_build(s);
   if (s->phase == STARTING) {
