@@ -2,7 +2,10 @@
 
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/json.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err) {
@@ -25,4 +28,79 @@ int repository_deploy_guard(const struct api_request *request, const struct spec
   key_named(key, KEY_REPOSITORIES, project);
   storec_if_mod_revision(txn, key, mod);
   return 0;
+}
+
+/* ---- other deploys ---- */
+
+static void release(Model__RepositoryStatus *status, const char *name) {
+  size_t kept = 0;
+  for (size_t i = 0; i < status->n_services; i++) {
+    if (strcmp(status->services[i], name) != 0)
+      status->services[kept++] = status->services[i];
+    else
+      free(status->services[i]);
+  }
+  status->n_services = kept;
+
+  kept = 0;
+  for (size_t i = 0; i < status->n_images; i++) {
+    if (strcmp(PB_STR(status->images[i]->key), name) != 0)
+      status->images[kept++] = status->images[i];
+    else
+      pb_free(status->images[i]);
+  }
+  status->n_images = kept;
+}
+
+static bool takes_over(const struct deploy_edits *edits, const Model__RepositoryLink *link, size_t index) {
+  const Model__ServiceSpec *spec = edits->set->services[index];
+  bool is_file = edits->author.kind == AUTHOR_FILE;
+  return !edits->author.from_repository && is_file && repository_owns(link, spec->name);
+}
+
+void repository_deploy_add_warnings(const struct deploy_edits *edits) {
+  for (size_t i = 0; i < edits->count; i++) {
+    const Model__ServiceSpec *spec = edits->set->services[i];
+    if (takes_over(edits, repository_link_get(edits->cache, spec->project, NULL), i))
+      json_array_append_new(edits->warnings, json_sprintf("%s/%s: this deploy takes it over from the project's repository: remove it there, or "
+                                                          "return it with `orcactl repo sync --confirm -p %s` when a commit is held",
+                                                          spec->project, spec->name, spec->project));
+  }
+}
+
+static void transfer(const struct deploy_edits *edits, size_t index, Model__RepositoryLink *link) {
+  const char *name = edits->set->services[index]->name;
+  if (!takes_over(edits, link, index))
+    return;
+
+  release(link->status, name);
+  AUTO_FREE char *message = xasprintf("%s was taken over by a deploy from %s", name, edits->author.source);
+  if (link->status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED)
+    api_set_text(&link->status->message, message);
+}
+
+bool repository_deploy_transfer(const struct deploy_edits *edits, struct storec_txn *txn) {
+  struct api_records links = api_records(edits->cache, API_REPOSITORIES);
+  bool changed = false;
+
+  for (const Model__RepositoryLink *stored; !edits->author.from_repository && (stored = api_next(&links));) {
+    AUTO_PB Model__RepositoryLink *link = NULL;
+    for (size_t i = 0; i < edits->count; i++) {
+      if (strcmp(edits->set->services[i]->project, stored->project) != 0)
+        continue;
+      if (!link)
+        link = api_copy_or_new(stored, &model__repository_link__descriptor);
+      transfer(edits, i, link);
+    }
+    if (!link)
+      continue;
+
+    if (pb_equal(&link->base, &stored->base)) {
+      storec_if_mod_revision(txn, links.key, links.mod); /* a sync may claim these names */
+    } else {
+      api_put_at(txn, links.key, links.mod, &link->base);
+      changed = true;
+    }
+  }
+  return changed;
 }

@@ -208,6 +208,7 @@ static int make_plan(struct api_request *r, struct deploy *d, bool diffs, struct
 
   plan_host_paths(&r->api->cache, d, plan);
   deploy_edits_record(&d->edits, plan);
+  repository_deploy_add_warnings(&d->edits);
   plan->cluster_changes |= may_change_cluster(r) && labels_differ(&r->api->cache, d, NULL);
   if (!plan->cluster_changes || !may_change_cluster(r)) /* the plan would reveal the names of tokens */
     return 0;
@@ -584,6 +585,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return -1;
   }
   bool has_origins = deploy_edits_put(&d->edits, &plan, &w->api->writer, txn);
+  has_origins |= repository_deploy_transfer(&d->edits, txn);
   if (changes) {
     api_serialize_spec_change(w->api, txn);
     put_kept_secrets(w, d->kept_secrets, txn);

@@ -409,3 +409,20 @@ def test_a_canary_is_not_reported_as_the_whole_rollout(app):
     app.repo.push({"service.toml": web})
     app.connect()
     assert "orcactl promote shop/web" in app.push({"service.toml": web + 'env.A = "1"\n'})["message"]
+
+
+@pytest.mark.long
+def test_a_deploy_takes_a_service_over(app):
+    c = app.c
+    web, db = (f'[[service]]\nname = "{name}"\nimage = "{APP}"\nport = 8080\n' for name in ("web", "db"))
+    commit = app.repo.push({"service.toml": web + db})
+    app.connect()
+
+    c.write("shop", db)
+    assert "shop/db: this deploy takes it over" in c.ctl("-C", str(c.infra), "deploy").stderr
+    link = app.result(commit)
+    assert (link["state"], link["services"]) == ("superseded", ["web"]) and "db was taken over" in link["message"], link
+
+    assert app.push({"README": "still declared"})["state"] == "held"
+    assert app.push({"service.toml": web})["state"] == "deployed"
+    assert app.names() == ["db", "web"]
