@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err) {
@@ -54,8 +55,11 @@ static void release(Model__RepositoryStatus *status, const char *name) {
 
 static bool takes_over(const struct deploy_edits *edits, const Model__RepositoryLink *link, size_t index) {
   const Model__ServiceSpec *spec = edits->set->services[index];
-  bool is_file = edits->author.kind == AUTHOR_FILE;
-  return !edits->author.from_repository && is_file && repository_owns(link, spec->name);
+  if (edits->author.from_repository || (!repository_owns(link, spec->name) && !repository_declares(link, spec->name)))
+    return false;
+
+  bool creates = !api_deployed_spec(edits->cache, spec->project, spec->name);
+  return edits->author.kind == AUTHOR_FILE || (creates && !deploy_edits_restores(edits, index));
 }
 
 void repository_deploy_add_warnings(const struct deploy_edits *edits) {
@@ -70,6 +74,8 @@ void repository_deploy_add_warnings(const struct deploy_edits *edits) {
 
 static void transfer(const struct deploy_edits *edits, size_t index, Model__RepositoryLink *link) {
   const char *name = edits->set->services[index]->name;
+  if (deploy_edits_restores(edits, index) && repository_declares(link, name) && !repository_owns(link, name))
+    spec_repeated_add(&link->status->base, "services", xstrdup(name));
   if (!takes_over(edits, link, index))
     return;
 

@@ -8,7 +8,8 @@
  * `claim` has the result of repository_claim(). Does nothing for other deploys. */
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err);
 
-/* For any other deploy: a file takes over the services that it declares from their project's repository. Returns whether it has changed a link. */
+/* For any other deploy: a file takes over the services that it declares from their project's repository, and so does a new service with a deleted
+ * one's name. A restored service returns to the repository if that still declares it. Returns whether it has changed a link. */
 bool repository_deploy_transfer(const struct deploy_edits *edits, struct storec_txn *txn);
 void repository_deploy_add_warnings(const struct deploy_edits *edits); /* about those takeovers */
 

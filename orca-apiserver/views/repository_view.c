@@ -134,12 +134,21 @@ static void settings_json(const Model__RepositoryLink *link, struct api_json *js
   api_json_object_end(json);
 }
 
+/* Returns a service or job of the deployed commit that no longer exists, or NULL. */
+static const char *find_deleted(const struct api_cache *cache, const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  for (size_t i = 0; i < status->n_images; i++)
+    if (!repository_service_exists(cache, link->project, PB_STR(status->images[i]->key)))
+      return status->images[i]->key;
+  return NULL;
+}
+
 /* Returns a service that no longer has the image of the deployed commit, or NULL. */
 static const char *find_rolled_back(const struct api_cache *cache, const Model__RepositoryLink *link) {
   const Model__RepositoryStatus *status = repository_status(link);
   for (size_t i = 0; i < status->n_images; i++) {
     const Model__ServiceSpec *spec = api_deployed_spec(cache, link->project, PB_STR(status->images[i]->key));
-    if (spec && strcmp(PB_STR(spec->image), PB_STR(status->images[i]->value)) != 0)
+    if (spec && *PB_STR(status->images[i]->value) && strcmp(PB_STR(spec->image), PB_STR(status->images[i]->value)) != 0)
       return status->images[i]->key;
   }
   return NULL;
@@ -158,10 +167,18 @@ static const char *find_canary(const struct api_cache *cache, const Model__Repos
 }
 
 static void state_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
-  const char *state = repository_state_text(link), *deleted = PB_STR(repository_status(link)->message);
-  if (strcmp(state, "deployed") == 0 && *deleted) {
+  const char *state = repository_state_text(link), *taken_over = PB_STR(repository_status(link)->message);
+  if (strcmp(state, "deployed") == 0 && *taken_over) {
     api_json_str(json, "state", "superseded");
-    api_json_str(json, "message", deleted);
+    api_json_str(json, "message", taken_over);
+    return;
+  }
+
+  const char *deleted = strcmp(state, "deployed") == 0 ? find_deleted(cache, link) : NULL;
+  if (deleted) {
+    AUTO_FREE char *message = xasprintf("%s was deleted, and returns with the next push or `orcactl repo sync -p %s`", deleted, link->project);
+    api_json_str(json, "state", "superseded");
+    api_json_str(json, "message", message);
     return;
   }
 
@@ -181,7 +198,7 @@ static void state_json(const struct api_cache *cache, const Model__RepositoryLin
   }
 
   char message[REPOSITORY_MESSAGE_MAX];
-  text_format_elided(message, sizeof message, "%s runs another image until the next push or `orcactl repo sync`", rolled_back);
+  text_format_elided(message, sizeof message, "%s runs another image until the next push or `orcactl repo sync -p %s`", rolled_back, link->project);
   api_json_str(json, "state", "rolled_back");
   api_json_str(json, "message", message);
 }

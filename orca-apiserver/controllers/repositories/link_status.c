@@ -36,11 +36,6 @@ void link_set_images(Model__RepositoryStatus *status, json_t *images) {
   }
 }
 
-static bool is_deployed(const struct api_cache *cache, const char *project, const char *name) {
-  const Model__Service *service = api_cache_service(cache, project, name, NULL);
-  return (service && !service->leaving) || api_cache_job(cache, project, name, NULL);
-}
-
 /* Returns false while a deploy is open, because that deploy may still create or restore a missing service. */
 bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link) {
   const Model__RepositoryStatus *status = repository_status(link);
@@ -48,7 +43,7 @@ bool link_has_removed_services(const struct api_cache *cache, const Model__Repos
     return false;
 
   for (size_t i = 0; i < status->n_services; i++)
-    if (!is_deployed(cache, link->project, status->services[i]))
+    if (!repository_service_exists(cache, link->project, status->services[i]))
       return !repository_open_deploy(cache, link->project);
   return false;
 }
@@ -60,24 +55,12 @@ void link_forget_removed_services(const struct api_cache *cache, Model__Reposito
 
   size_t kept = 0;
   for (size_t i = 0; i < status->n_services; i++) {
-    if (is_deployed(cache, link->project, status->services[i]))
+    if (repository_service_exists(cache, link->project, status->services[i]))
       status->services[kept++] = status->services[i];
     else
       free(status->services[i]);
   }
   status->n_services = kept;
-}
-
-void link_note_deleted_service(const struct api_cache *cache, Model__RepositoryLink *link) {
-  Model__RepositoryStatus *status = link->status;
-  for (size_t i = 0; status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED && i < status->n_services; i++) {
-    if (is_deployed(cache, link->project, status->services[i]))
-      continue;
-
-    AUTO_FREE char *message = xasprintf("%s was deleted, and returns with the next push or `orcactl repo sync`", status->services[i]);
-    api_set_text(&status->message, message);
-    return;
-  }
 }
 
 static const char *event_kind(Model__RepositoryState state) {

@@ -10,7 +10,7 @@
 Model__RepositoryLink *link_edit(const Model__RepositoryLink *link);
 /* Replaces a list of the status with the strings of an array, which may be NULL. */
 void link_set_strings(char ***list, size_t *count, const json_t *array);
-void link_set_images(Model__RepositoryStatus *status, json_t *images); /* {SERVICE: IMAGE} */
+void link_set_images(Model__RepositoryStatus *status, json_t *images); /* {NAME: IMAGE} for all that the commit declares; "": not built */
 
 /* Sets the final state of the status's commit, and adds an event to txn. Services that no longer exist stop belonging to the repository. */
 void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *message,
@@ -19,7 +19,5 @@ void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Mode
 /* A removed service no longer belongs to the repository. Otherwise a push could replace or remove a service that is created later with its name. */
 bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link);
 void link_forget_removed_services(const struct api_cache *cache, Model__RepositoryLink *link);
-/* A deployed commit has a message only if one of its services was deleted afterward. */
-void link_note_deleted_service(const struct api_cache *cache, Model__RepositoryLink *link);
 
 #endif

@@ -197,7 +197,6 @@ static bool forget_removed_services(struct repositories *r) {
 
     AUTO_PB Model__RepositoryLink *link = link_edit(stored);
     struct storec_txn *txn = storec_txn_new();
-    link_note_deleted_service(r->ctx->cache, link);
     link_forget_removed_services(r->ctx->cache, link);
     api_put_at(txn, links.key, links.mod, &link->base);
     controller_commit(&r->controller, txn);

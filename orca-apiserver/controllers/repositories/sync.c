@@ -340,14 +340,18 @@ static void request_build(struct sync *s, const Model__ServiceSpec *spec, Model_
 static void claim_services(struct sync *s, Model__RepositoryLink *link) {
   Model__RepositoryStatus *status = link->status;
   AUTO_JSON json_t *names = allocated(json_strings(status->services, status->n_services));
+  AUTO_JSON json_t *images = allocated(json_object());
   for (size_t i = 0; s->plan.merged[i]; i++) {
     const char *name = s->plan.merged[i]->name;
-    if (json_object_get(s->plan.own, name) && !repository_owns(link, name))
+    if (!json_object_get(s->plan.own, name))
+      continue;
+
+    json_object_set_new(images, name, json_string(json_text(s->plan.images, name)));
+    if (!repository_owns(link, name))
       json_array_append_new(names, json_string(name));
   }
   link_set_strings(&status->services, &status->n_services, names);
-
-  link_set_images(status, s->plan.images);
+  link_set_images(status, images);
 
   /* A file that is added later, such as a compose.yaml for development, must not replace production's services. */
   if (!link->preview_of && (!*PB_STR(link->file) || strcmp(link->file, APP_FILES_NO_FILE) == 0))

@@ -159,6 +159,12 @@ static const Model__FieldOrigins *origins_before_removal(const struct api_cache 
   return spec_same_revision(spec, &declared) ? removed->service->origins : NULL;
 }
 
+bool deploy_edits_restores(const struct deploy_edits *edits, size_t index) {
+  const Model__ServiceSpec *spec = edits->set->services[index];
+  return edits->author.kind == AUTHOR_API && !api_deployed_spec(edits->cache, spec->project, spec->name) &&
+         origins_before_removal(edits->cache, spec);
+}
+
 static void record_item(const struct deploy_edits *edits, const Model__ServiceSpec *spec, struct edited_spec *edited, struct api_plan_item *item) {
   struct declared current = declared_of_same_kind(edits->cache, spec);
   if (item->change == API_CHANGE_NONE && !field_origins_have_edits(current.origins))

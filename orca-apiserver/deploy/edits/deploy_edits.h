@@ -30,6 +30,8 @@ void deploy_edits_explain(const struct deploy_edits *edits, struct spec_faults *
 bool deploy_edits_may_prune(struct deploy_edits *edits, const char *project, const char *name);
 /* Returns a spec of the set as it was sent, or NULL if no edit was applied to it. */
 const Model__ServiceSpec *deploy_edits_sent(const struct deploy_edits *edits, size_t index);
+/* Returns whether a spec of the set restores a deleted service, as `orcactl undelete` does. */
+bool deploy_edits_restores(const struct deploy_edits *edits, size_t index);
 /* Writes "kept_builds", the merged specs whose build table has kept edits. orcactl builds local directories before the deploy. */
 void deploy_edits_write_builds(const struct deploy_edits *edits, struct api_json *json);
 

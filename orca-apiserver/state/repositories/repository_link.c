@@ -23,6 +23,19 @@ bool repository_owns(const Model__RepositoryLink *link, const char *name) {
   return names_contain(status->services, status->n_services, name);
 }
 
+bool repository_declares(const Model__RepositoryLink *link, const char *name) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  for (size_t i = 0; i < status->n_images; i++)
+    if (strcmp(PB_STR(status->images[i]->key), name) == 0)
+      return true;
+  return false;
+}
+
+bool repository_service_exists(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Service *service = api_cache_service(cache, project, name, NULL);
+  return (service && !service->leaving) || api_cache_job(cache, project, name, NULL);
+}
+
 const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project) {
   const Model__Deploy *newest = NULL;
   struct api_records all = api_records(cache, API_DEPLOYS);

@@ -15,6 +15,9 @@ const Model__RepositoryStatus *repository_status(const Model__RepositoryLink *li
 
 /* Returns whether the service or job came from the repository. */
 bool repository_owns(const Model__RepositoryLink *link, const char *name);
+/* Returns whether the last commit whose deploy has started declares the name, and no other deploy has taken it over. */
+bool repository_declares(const Model__RepositoryLink *link, const char *name);
+bool repository_service_exists(const struct api_cache *cache, const char *project, const char *name); /* or job; not one that is being removed */
 /* Returns the newest unfinished deploy from the project's repository, or NULL. */
 const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project);
 /* repo: a URL, or a name such as "acme/shop". NULL and "" match any link. */

@@ -426,3 +426,24 @@ def test_a_deploy_takes_a_service_over(app):
     assert app.push({"README": "still declared"})["state"] == "held"
     assert app.push({"service.toml": web})["state"] == "deployed"
     assert app.names() == ["db", "web"]
+
+
+@pytest.mark.long
+def test_a_restored_service_returns_to_the_repository_that_declares_it(app):
+    c = app.c
+    commit = app.repo.push({"Dockerfile": dockerfile("first"), "Procfile": PROCFILE})
+    app.connect()
+
+    c.ctl("rm", "--purge", "--yes", "shop/worker")
+    wait_for(lambda: app.result(commit)["services"] == ["web"])
+    [removed] = c.api("GET", "/api/v1/removed").json()["removed"]
+    assert c.api("POST", "/api/v1/deploy?only_new=true", {"services": [removed["spec"]]}).status == 200
+    link = app.result(commit)
+    assert (link["state"], link["message"]) == ("deployed", ""), link
+    assert app.push({"Dockerfile": dockerfile("second")})["state"] == "deployed"
+
+    # The commit that has removed it does not get it back.
+    assert app.push({"Procfile": "web: /app\n"})["services"] == ["web"]
+    wait_for(lambda: app.names() == ["web"])
+    c.ctl("undelete", "shop/worker")
+    assert app.push({"README": "another"})["services"] == ["web"] and app.names() == ["web", "worker"]
