@@ -113,11 +113,19 @@ void deploy_secrets_keep_foreign(const struct api_cache *cache, const struct key
   json_t *values, *value;
   json_object_foreach(changes, project, values) {
     json_object_foreach(values, name, value) {
-      const Model__Secret *secret = secrets_get(cache, project, name, NULL);
-      if (!secret || (!secret->rotated && strcmp(PB_STR(secret->updated_by), actor) == 0))
+      const Model__Secret *secret = secrets_find(cache, project, name);
+      bool is_global = secret && !*PB_STR(secret->project);
+      if (!secret || (!is_global && !secret->rotated && strcmp(PB_STR(secret->updated_by), actor) == 0))
         continue;
 
       json_object_del(json_object_get(set->secrets, project), name);
+      if (is_global) {
+        json_object_del(json_object_get(set->initial_secrets, project), name);
+        add_note(set, project, name, "ignoring the repository's value, because it would override a global secret for the whole project",
+                 "to override it, run `orcactl secrets set` with -p");
+        continue;
+      }
+
       add_note(set, project, name, "ignoring the repository's value, because the secret was set outside the repository",
                "to change it, run `orcactl secrets set`");
     }

@@ -1,4 +1,6 @@
 /* The decisions about an application repository: when it is read, what a commit deploys, and what a push requests. */
+#include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/deploy/deploy_secrets.h"
 #include "tests/unit/apiserver/access.h"
 
 #include "common/alloc.h"
@@ -295,6 +297,31 @@ static void a_posted_deploy_needs_the_current_claim(void **state) {
   assert_non_null(api_cache_service(&w->api.cache, "shop", "web", NULL));
 }
 
+static void a_commit_does_not_override_a_global_secret(void **state) {
+  struct world *w = *state;
+  const Model__RepositoryLink link = link_with(NULL);
+  AUTO(commit_plan_fini) struct commit_plan plan = {0};
+  struct err err;
+  assert_int_equal(plan_of(w, &link,
+                           "{'deploy': {'secrets': {'shop': {'A': 'x', 'OWN': 'x'}}, 'initial_secrets': {'shop': {'B': 'x'}}, 'services': [{'name':"
+                           " 'web', 'project': 'shop', 'image': 'x', 'env': {'ALL': '${secrets.A}${secrets.B}${secrets.OWN}'}}]}}",
+                           &plan, &err),
+                   0);
+
+  static const char *const globals[] = {"A", "B"};
+  for (size_t i = 0; i < sizeof globals / sizeof *globals; i++) {
+    AUTO_PB Model__Secret *secret = secrets_new("", globals[i], "ada");
+    char key[KEY_MAX];
+    key_secret(key, "", globals[i]);
+    put(w, key, &secret->base);
+  }
+
+  deploy_secrets_keep_foreign(&w->api.cache, &w->api.keyring, &plan.set, REPOSITORY_ACTOR);
+  AUTO_JSON json_t *changes = deploy_secrets_changes(&w->api.cache, &w->api.keyring, &plan.set);
+  AUTO_JSON json_t *expected = parse("{'shop': {'OWN': 'x'}}");
+  assert_true(json_equal(changes, expected));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 int main(void) {
@@ -308,6 +335,7 @@ int main(void) {
       TEST(a_reverted_deploy_is_not_deployed),
       TEST(a_push_requests_each_build_of_its_branch_once),
       TEST(a_posted_deploy_needs_the_current_claim),
+      TEST(a_commit_does_not_override_a_global_secret),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
