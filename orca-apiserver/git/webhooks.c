@@ -62,10 +62,15 @@ static bool is_ignored(const Model__Webhook *hook, const struct webhook_delivery
   return true;
 }
 
-/* Returns the spec whose build gives the webhook's service or job its image, or NULL. */
-static const Model__ServiceSpec *find_build(const struct api_cache *cache, const Model__Webhook *hook) {
+/* Returns the service or job that gives the webhook's target its image. */
+static const char *image_owner(const struct api_cache *cache, const Model__Webhook *hook) {
   const Model__ServiceSpec *spec = api_deployed_spec(cache, hook->project, hook->service);
-  return build_spec(cache, hook->project, spec && spec->inherit ? spec->inherit : hook->service);
+  return spec && spec->inherit ? spec->inherit : hook->service;
+}
+
+static bool is_built_from_link(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, project, name);
+  return spec && spec->build && !*PB_STR(spec->build->repo) && repository_owns(repository_link_get(cache, project, NULL), name);
 }
 
 /* The project's other builds of the pushed branch would find the commit at their next poll anyway. */
@@ -105,10 +110,11 @@ static int deploy_project(struct api_write *w, const Model__Webhook *hook, struc
 static int redeploy(struct api_write *w, const Model__Webhook *hook, struct webhook_delivery *d, struct storec_txn *txn, char done[300],
                     struct err *err) {
   const struct api_cache *cache = &w->api->cache;
-  const Model__ServiceSpec *built = find_build(cache, hook);
+  const char *owner = image_owner(cache, hook);
+  const Model__ServiceSpec *built = build_spec(cache, hook->project, owner);
   if (built && *PB_STR(built->build->repo))
     return build_service(w, built, d, txn, done, err);
-  if (built && repository_owns(repository_link_get(cache, hook->project, NULL), built->name))
+  if (is_built_from_link(cache, hook->project, owner))
     return deploy_project(w, hook, d, txn, done);
 
   uint64_t mod;
@@ -117,6 +123,11 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct webh
     return err_set(err, ERR_UNPROCESSABLE, "job %s/%s is stopped, or has no [job.build] repo", hook->project, hook->service);
   if (!old)
     return err_set(err, ERR_NOT_FOUND, "service %s/%s does not exist", hook->project, hook->service);
+  if (old->stopped || old->leaving) {
+    snprintf(done, 300, "%.63s/%.63s is %s", hook->project, hook->service,
+             old->leaving ? "being removed" : "stopped: start it, then repeat the delivery or run `orcactl redeploy`");
+    return 1;
+  }
 
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));

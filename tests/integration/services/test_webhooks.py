@@ -6,6 +6,7 @@ import http.client
 import json
 import urllib.parse
 
+import pytest
 from orca import APP, Answer, wait_for
 
 SHA = "7fd1a60b01f91b314f59955a4e4d4e80d8edf11d"
@@ -153,3 +154,18 @@ def test_a_webhook_is_edited(cluster):
         assert c.api("PUT", path, body, token=tokens["shop"]).status == status, body
     assert c.api("PUT", path, {"service_name": "blog/api"}, token=tokens["blog"]).status == 404
     assert c.api("GET", "/api/v1/webhooks").json()["webhooks"] == [hook]
+
+
+@pytest.mark.long
+def test_a_delivery_does_not_start_a_stopped_service(cluster):
+    c = cluster
+    c.deploy("shop", SERVICE.format("api"))
+    assert c.api("POST", "/api/v1/webhooks", {"repo": "acme/shop", "service_name": "shop/api", "secret": SECRET}).status == 200
+    c.ctl("stop", "shop/api")
+    before = revision(c)
+
+    answer = deliver(c, "github", github())
+    assert result(answer) == [("shop/api", "ignored")] and "shop/api is stopped" in answer.text and revision(c) == before
+
+    c.ctl("start", "shop/api")
+    assert result(deliver(c, "github", github())) == [("shop/api", "deployed")]
