@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
@@ -150,6 +152,30 @@ int preview_add_secrets(const struct controller_context *ctx, const Model__Previ
     spec_walk(specs[i], provide_referenced, &a);
   if (!preview->fork && !preview->no_production_secrets)
     provide_unreferenced(&a);
+
+  api_smap_clear(&a.names, NULL);
+  api_smap_clear(&a.archive_secrets, NULL);
+  return a.failed ? -1 : 0;
+}
+
+static bool source_has(const struct adding *a, const char *name) {
+  return secrets_find(a->ctx->cache, a->preview->from, name) || find_preview_value(a, name) || find_preview_value(a, without_service(a, name));
+}
+
+int preview_add_missing_secrets(const struct controller_context *ctx, const Model__Preview *preview, const json_t *names, struct storec_txn *txn,
+                                struct err *err) {
+  Model__Preview current = *preview; /* shares its parts */
+  current.no_production_secrets |= !preview_copies_secrets(ctx->cache, preview->from);
+
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, preview->from);
+  struct adding a = {.ctx = ctx, .preview = &current, .specs = specs, .txn = txn, .room = secrets_room_used(ctx->cache), .err = err};
+  for (size_t i = 0; specs[i]; i++)
+    spec_walk(specs[i], note_archive_secrets, &a.archive_secrets);
+
+  json_each(name, names) {
+    if (!a.failed && source_has(&a, json_as_text(name)))
+      a.failed = provide(&a, json_as_text(name), false) < 0;
+  }
 
   api_smap_clear(&a.names, NULL);
   api_smap_clear(&a.archive_secrets, NULL);

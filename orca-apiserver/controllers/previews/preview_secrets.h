@@ -9,5 +9,8 @@ bool preview_copies_secrets(const struct api_cache *cache, const char *project);
 
 /* Adds them to txn. Commit it with controller_commit_secrets(). */
 int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err);
+/* The same for secrets that a later commit needs. names: an array. Those that the source project lacks too stay missing. */
+int preview_add_missing_secrets(const struct controller_context *ctx, const Model__Preview *preview, const json_t *names, struct storec_txn *txn,
+                                struct err *err);
 
 #endif

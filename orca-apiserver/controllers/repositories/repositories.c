@@ -131,7 +131,10 @@ static bool advance_syncs(struct repositories *r) {
       continue;
 
     r->storing = sync;
-    controller_commit(&r->controller, txn);
+    if (sync_stores_secrets(sync))
+      controller_commit_secrets(&r->controller, txn);
+    else
+      controller_commit(&r->controller, txn);
     return true;
   }
   return false;

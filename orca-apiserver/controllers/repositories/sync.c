@@ -10,6 +10,7 @@
 #include "common/spec/application/app_files.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/builds.h"
+#include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/link_status.h"
 #include "orca-apiserver/deploy/build_request.h"
@@ -23,7 +24,7 @@
 #define NOTES_MAX 30u
 #define RETRIES_MAX 6u /* after 1, 2, 4, 8, 16 and 32 seconds */
 
-enum phase { READING, CHECKING, CHOOSING, BUILDING, STARTING, POSTING, RETRYING, ENDING, DONE };
+enum phase { READING, CHECKING, PROVIDING, CHOOSING, BUILDING, STARTING, POSTING, RETRYING, ENDING, DONE };
 
 struct sync {
   struct controller *controller;
@@ -179,13 +180,36 @@ static bool hold_for_secrets(struct sync *s) {
   return true;
 }
 
+/* Returns a transaction with the secrets that a preview lacks and can get from its project, or NULL. */
+static struct storec_txn *provide_secrets(struct sync *s, uint64_t link_mod) {
+  const Model__Preview *preview = s->link->preview_of ? preview_get(s->ctx->cache, s->link->project, NULL) : NULL;
+  AUTO_JSON json_t *missing = commit_plan_missing_secrets(&s->plan, s->ctx->cache);
+  struct storec_txn *txn = storec_txn_new();
+  struct err err;
+
+  if (preview && preview_add_missing_secrets(s->ctx, preview, missing, txn, &err) < 0) {
+    fail(s, err.msg);
+  } else if (storec_txn_request(txn)->n_success) {
+    char key[KEY_MAX];
+    key_named(key, KEY_REPOSITORIES, s->link->project);
+    storec_if_mod_revision(txn, key, link_mod); /* the removal of the preview deletes it */
+    s->after_commit = PROVIDING;
+    return txn;
+  } else if (!hold_for_secrets(s)) {
+    s->phase = CHOOSING;
+  }
+
+  storec_txn_free(txn);
+  return NULL;
+}
+
 /* The dry run comes before any build, which could otherwise use a secret or a node that the project may not use. */
 static void on_checked(void *arg, int status, const json_t *answer) {
   struct sync *s = arg;
   if (status >= 400)
     on_refused(s, status, answer);
-  else if (!hold_for_confirmation(s) && !hold_for_secrets(s))
-    enter(s, CHOOSING);
+  else if (!hold_for_confirmation(s))
+    enter(s, PROVIDING);
   own_request_free(TAKE(s->request));
 }
 
@@ -434,6 +458,10 @@ static void record_end(struct sync *s, Model__RepositoryLink *link, struct store
 }
 
 struct storec_txn *sync_step(struct sync *s, const Model__RepositoryLink *stored, uint64_t mod) {
+  struct storec_txn *secrets = s->phase == PROVIDING ? provide_secrets(s, mod) : NULL;
+  if (secrets)
+    return secrets;
+
   if (s->phase == RETRYING && loop_now(s->ctx->loop) >= s->retry_at)
     start_check(s);
   if (s->phase == BUILDING)
@@ -469,6 +497,10 @@ void sync_stored(struct sync *s) {
 
 bool sync_is_reading(const struct sync *s) {
   return s->phase == READING;
+}
+
+bool sync_stores_secrets(const struct sync *s) {
+  return s->phase == PROVIDING;
 }
 
 bool sync_is_done(const struct sync *s) {

@@ -2,6 +2,7 @@
  *
  *   READING    orca-git fetches the commit and reads its files    no new commit, or an error      → ENDING
  *   CHECKING   a dry run with the rights of the project's deployer    refused, or held            → ENDING
+ *   PROVIDING  a preview gets the secrets that it lacks           held for a secret               → ENDING
  *   CHOOSING   finds an image for each build, or requests one     → BUILDING → CHOOSING; failed   → ENDING
  *   STARTING   the names that the deploy will own are stored
  *   POSTING    POST /deploy with all images
@@ -25,6 +26,7 @@ struct storec_txn *sync_step(struct sync *sync, const Model__RepositoryLink *lin
 void sync_stored(struct sync *sync);
 
 bool sync_is_reading(const struct sync *sync);
+bool sync_stores_secrets(const struct sync *sync); /* in the transaction that sync_step() has returned */
 bool sync_is_done(const struct sync *sync);
 bool sync_is_for(const struct sync *sync, const Model__RepositoryLink *link); /* false if the link is NULL, or its settings have changed */
 bool sync_awaits(const struct sync *sync, const Model__Build *build);

@@ -447,3 +447,26 @@ def test_a_restored_service_returns_to_the_repository_that_declares_it(app):
     wait_for(lambda: app.names() == ["web"])
     c.ctl("undelete", "shop/worker")
     assert app.push({"README": "another"})["services"] == ["web"] and app.names() == ["web", "worker"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fork", [False, True])
+def test_a_preview_gets_secrets_that_were_added_later(app, fork):
+    c = app.c
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'
+    app.repo.push({"service.toml": web})
+    app.connect("--previews")
+    hook = c.api("GET", "/api/v1/projects/shop/repository").json()["webhook"]
+    assert c.api("PUT", f"/api/v1/webhooks/{hook}", {"secret": SECRET}).status == 200
+    app.secret, ref = SECRET, "refs/pull/7/head" if fork else "feature"
+    pull_request(c, "opened", app.repo.push({"README": "first"}, ref=ref), "feature", fork)
+    wait_for(lambda: c.running("shop-pr-7/web"), 60)
+
+    for name, value in (("A", "of-production"), ("B", "of-production"), ("B.preview", "of-previews")):
+        c.ctl("secrets", "set", name, value, "-p", "shop")
+    assert app.push({"service.toml": web + 'env.TEXT = "${secrets.A} ${secrets.B}"\n'})["state"] == "deployed"
+
+    pull_request(c, "synchronize", app.repo.push({"README": "second"}, ref=ref), "feature", fork)
+    expected = r"\w{32} \w{32}\n" if fork else r"\w{32} of-previews\n"
+    wait_for(lambda: re.fullmatch(expected, c.get("shop-pr-7.shop.test").text), 60)
+    assert not c.api("GET", "/api/v1/events?kind=repository.held").json()["events"]
