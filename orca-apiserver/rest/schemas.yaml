@@ -2380,7 +2380,7 @@ schemas:
       connected: *time
       connected_by: {type: string}
       webhook: {type: [string, "null"]}
-      state: {type: string, enum: [pending, building, deploying, deployed, rolled_back, superseded, held, failed, unreachable]}
+      state: {type: string, enum: [pending, building, deploying, canary, deployed, rolled_back, superseded, held, failed, unreachable]}
       message: {type: string}
       commit: {type: string}
       subject: {type: string}

@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/processes/process_group.h"
 
 #define NOT_DEPLOYED 45 /* weights in the health summary: what runs is unaffected */
 #define UNREACHABLE 35
@@ -48,7 +49,7 @@ const char *repository_problem(const Model__RepositoryLink *link) {
 
 /* ---- the result of a deploy ---- */
 
-Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, char message[REPOSITORY_MESSAGE_MAX]) {
+static Model__RepositoryState recorded_result(const Model__Deploy *deploy, char message[REPOSITORY_MESSAGE_MAX]) {
   const char *project = deploy->n_services ? PB_STR(deploy->services[0]->project) : "PROJECT";
   *message = 0;
   if (deploy_is_open(deploy))
@@ -77,32 +78,91 @@ Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, cha
   return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
 }
 
+/* A deploy succeeds when its canary is ready, before the promotion. */
+static bool ended_as_canary(const Model__DeployedService *entry) {
+  return strcmp(PB_STR(entry->status), "canary") == 0;
+}
+
+static Model__RepositoryState canary_was_replaced(const char *name, char message[REPOSITORY_MESSAGE_MAX]) {
+  text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s was changed or stopped before its canary was promoted", name);
+  return MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED;
+}
+
+Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, char message[REPOSITORY_MESSAGE_MAX]) {
+  Model__RepositoryState state = recorded_result(deploy, message);
+  for (size_t i = 0; state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED && i < deploy->n_services; i++)
+    if (ended_as_canary(deploy->services[i]))
+      return canary_was_replaced(PB_STR(deploy->services[i]->name), message);
+  return state;
+}
+
+/* Returns whether the service, or its parent, rolls out as a canary, which has no timeout. */
+static bool awaits_promotions(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Service *parent = process_parent(cache, api_service_spec(cache, service), NULL);
+  const Model__Service *const candidates[] = {service, parent};
+  if (service->stopped || (parent && parent->stopped))
+    return false;
+
+  for (size_t i = 0; i < sizeof candidates / sizeof *candidates && candidates[i]; i++) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, candidates[i]);
+    if (spec && spec->deploy && spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY)
+      return true;
+  }
+  return false;
+}
+
+static Model__RepositoryState service_result(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service,
+                                             bool has_deploy, bool timed_out, char message[REPOSITORY_MESSAGE_MAX]) {
+  bool is_canary = awaits_promotions(cache, service), ok;
+  if (has_deploy && !is_canary)
+    return MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+
+  struct api_view view;
+  api_view(cache, stats, service, &view);
+  bool settled = api_view_settled(&view, &ok);
+  if (settled ? !ok : timed_out && !is_canary) {
+    text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s is %s%s%s", service->name, view.status, *view.last_error ? ": " : "", view.last_error);
+    return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
+  }
+
+  bool is_complete = settled && !(view.rollout && view.rollout->canary_ready);
+  return is_complete ? MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED : MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+}
+
+static const char *find_replaced_canary(const struct api_cache *cache, const Model__Deploy *deploy) {
+  for (size_t i = 0; deploy && i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    const Model__Service *service = ended_as_canary(entry) ? api_cache_service(cache, entry->project, entry->name, NULL) : NULL;
+    if (ended_as_canary(entry) && (!service || service->stopped || service->revision != entry->revision))
+      return entry->name;
+  }
+  return NULL;
+}
+
 Model__RepositoryState repository_result(const struct api_cache *cache, const struct api_stats *stats, const Model__RepositoryLink *link,
                                          int64_t now_ms, char message[REPOSITORY_MESSAGE_MAX]) {
   const Model__RepositoryStatus *status = repository_status(link);
   const Model__Deploy *deploy = status->deploy ? api_record(cache, API_DEPLOYS, status->deploy, NULL) : NULL;
-  if (deploy)
-    return repository_deploy_result(deploy, message);
-
-  Model__RepositoryState state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
   *message = 0;
+  Model__RepositoryState state = deploy ? recorded_result(deploy, message) : MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+  if (state != MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED)
+    return state;
+
+  bool timed_out = now_ms - status->updated_ms > SETTLE_MAX_MS;
   for (size_t i = 0; i < status->n_services; i++) {
     const Model__Service *service = api_cache_service(cache, link->project, status->services[i], NULL);
     if (!service)
       continue;
 
-    struct api_view view;
-    bool ok;
-    api_view(cache, stats, service, &view);
-    bool settled = api_view_settled(&view, &ok);
-    if (settled ? !ok : now_ms - status->updated_ms > SETTLE_MAX_MS) {
-      text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s is %s%s%s", service->name, view.status, *view.last_error ? ": " : "", view.last_error);
-      return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
-    }
-    if (!settled)
-      state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+    Model__RepositoryState result = service_result(cache, stats, service, deploy != NULL, timed_out, message);
+    if (result == MODEL__REPOSITORY_STATE__REPOSITORY_FAILED)
+      return result;
+    if (result == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING)
+      state = result;
   }
-  return state;
+
+  const char *replaced = find_replaced_canary(cache, deploy);
+  return replaced ? canary_was_replaced(replaced, message) : state;
 }
 
 /* ---- JSON ---- */
@@ -154,9 +214,12 @@ static const char *find_rolled_back(const struct api_cache *cache, const Model__
   return NULL;
 }
 
-/* Returns a service whose new revision waits for its promotion, or NULL. */
+/* Returns a service whose promotion the link's commit waits for, or NULL. */
 static const char *find_canary(const struct api_cache *cache, const Model__RepositoryLink *link) {
   const Model__RepositoryStatus *status = repository_status(link);
+  if (!status->applied || repository_is_requested(link) || repository_open_deploy(cache, link->project))
+    return NULL;
+
   for (size_t i = 0; i < status->n_services; i++) {
     const Model__Service *service = api_cache_service(cache, link->project, status->services[i], NULL);
     const Model__Rollout *rollout = api_cache_rollout(cache, link->project, status->services[i]);
@@ -182,10 +245,10 @@ static void state_json(const struct api_cache *cache, const Model__RepositoryLin
     return;
   }
 
-  const char *canary = strcmp(state, "deployed") == 0 ? find_canary(cache, link) : NULL;
+  const char *canary = strcmp(state, "deploying") == 0 ? find_canary(cache, link) : NULL;
   if (canary) {
     AUTO_FREE char *message = xasprintf("only a canary runs this commit: to finish, run `orcactl promote %s/%s`", link->project, canary);
-    api_json_str(json, "state", state);
+    api_json_str(json, "state", "canary");
     api_json_str(json, "message", message);
     return;
   }

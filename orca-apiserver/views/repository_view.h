@@ -14,9 +14,9 @@ bool repository_is_busy(const Model__RepositoryLink *link);         /* one of th
 bool repository_commit_is_stuck(const Model__RepositoryLink *link); /* the newest commit has failed or is held */
 const char *repository_problem(const Model__RepositoryLink *link);  /* the cause of the last three; borrowed */
 
-/* Returns the state that a deploy of a commit has reached: REPOSITORY_DEPLOYING until it ends. */
+/* Returns the state of a commit that a newer one has replaced, from its deploy: REPOSITORY_DEPLOYING until that ends. */
 Model__RepositoryState repository_deploy_result(const Model__Deploy *deploy, char message[REPOSITORY_MESSAGE_MAX]);
-/* The same for the link's stored deploy. If that changed nothing, the state of the services decides. */
+/* The same for the link's commit, which also waits for promotions. If its deploy changed nothing, the state of the services decides. */
 Model__RepositoryState repository_result(const struct api_cache *cache, const struct api_stats *stats, const Model__RepositoryLink *link,
                                          int64_t now_ms, char message[REPOSITORY_MESSAGE_MAX]);
 

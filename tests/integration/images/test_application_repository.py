@@ -408,7 +408,30 @@ def test_a_canary_is_not_reported_as_the_whole_rollout(app):
     web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\ndomain = "shop.test"\ndeploy.strategy = "canary"\n'
     app.repo.push({"service.toml": web})
     app.connect()
-    assert "orcactl promote shop/web" in app.push({"service.toml": web + 'env.A = "1"\n'})["message"]
+    c = app.c
+    assert c.api("PUT", "/api/v1/projects/shop/commit-statuses", {"host": "gitea", "repo": app.url, "token": "of-shop"}).status == 200
+
+    def succeeded():
+        return {s["path"].rpartition("/")[2] for s in app.host.statuses if s["state"] == "success"}
+
+    def ends_as(link, state):
+        wait_for(lambda: app.result(link["commit"])["state"] == state, 60, message=state)
+
+    replaced = app.push({"service.toml": web + 'env.A = "1"\n'})
+    assert replaced["state"] == "canary" and "orcactl promote shop/web" in replaced["message"], replaced
+
+    aborted = app.push({"service.toml": web + 'env.A = "2"\n'})
+    assert aborted["state"] == "canary", aborted
+    c.ctl("rollback", "shop/web")
+    ends_as(aborted, "superseded")
+
+    assert app.push({"service.toml": web + 'env.A = "3"\n'})["state"] == "canary"
+    promoted = app.push({"README": "no service changes"})
+    assert promoted["state"] == "canary", promoted
+    c.ctl("promote", "shop/web")
+    ends_as(promoted, "deployed")
+    wait_for(lambda: promoted["commit"] in succeeded())
+    assert not succeeded() & {replaced["commit"], aborted["commit"]}
 
 
 @pytest.mark.long
