@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/application/app_files.h"
 #include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/processes/process_group.h"
@@ -182,7 +183,7 @@ static void settings_json(const Model__RepositoryLink *link, struct api_json *js
   api_json_str(json, "repo", PB_STR(link->repo));
   api_json_str(json, "branch", PB_STR(link->branch));
   api_json_str(json, "directory", PB_STR(link->directory));
-  api_json_str(json, "file", PB_STR(link->file));
+  api_json_str(json, "file", strcmp(PB_STR(link->file), APP_FILES_OPTIONAL_PROCFILE) == 0 ? "" : PB_STR(link->file));
   api_json_str(json, "service", PB_STR(link->service));
   api_json_str(json, "domain", PB_STR(link->domain));
   api_json_u64(json, "port", link->port);

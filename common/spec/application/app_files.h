@@ -9,7 +9,8 @@
 #include "common/spec/spec.h"
 
 #define APP_FILES_PROCFILE "Procfile"
-#define APP_FILES_NO_FILE "none" /* counts as an empty Procfile, which gives only `web` */
+#define APP_FILES_NO_FILE "none"                /* gives only `web` */
+#define APP_FILES_OPTIONAL_PROCFILE "Procfile?" /* the stored choice of a first deploy without any file: none, until a Procfile is added */
 #define APP_FILES_SERVICES_MAX 100u
 
 enum app_files_format { APP_FILES_FORMAT_NONE, APP_FILES_FORMAT_TOML, APP_FILES_FORMAT_PROCFILE, APP_FILES_FORMAT_COMPOSE };

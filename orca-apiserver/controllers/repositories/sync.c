@@ -378,8 +378,9 @@ static void claim_services(struct sync *s, Model__RepositoryLink *link) {
   link_set_images(status, images);
 
   /* A file that is added later, such as a compose.yaml for development, must not replace production's services. */
-  if (!link->preview_of && (!*PB_STR(link->file) || strcmp(link->file, APP_FILES_NO_FILE) == 0))
-    api_set_text(&link->file, json_text(s->answer, "file"));
+  const char *file = json_text(s->answer, "file");
+  if (!link->preview_of && (!*PB_STR(link->file) || strcmp(link->file, APP_FILES_OPTIONAL_PROCFILE) == 0))
+    api_set_text(&link->file, strcmp(file, APP_FILES_NO_FILE) == 0 ? APP_FILES_OPTIONAL_PROCFILE : file);
 
   record_commit(s, link, MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING, "rolling out");
   s->after_commit = STARTING;

@@ -12,6 +12,7 @@
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/git/app_repo_task.h"
 #include "orca-apiserver/handlers/repositories/link_secrets.h"
+#include "orca-apiserver/state/repositories/repository_link.h"
 
 #define RECORD_MAX ((size_t)128 << 10)
 #define PATH_MAX_LEN 200
@@ -144,6 +145,13 @@ static void check_access(struct api_request *r, const Model__RepositoryLink *lin
     api_fault(faults, "repo", refusals.list[0].message);
 }
 
+/* Responses show this choice as an empty `file`, which clients send back. */
+static void keep_optional_procfile(const struct api_cache *cache, Model__RepositoryLink *link) {
+  const Model__RepositoryLink *old = repository_link_get(cache, link->project, NULL);
+  if (!*PB_STR(link->file) && repository_link_matches(old, link->repo) && strcmp(PB_STR(old->file), APP_FILES_OPTIONAL_PROCFILE) == 0)
+    api_set_text(&link->file, old->file);
+}
+
 Model__RepositoryLink *link_settings_read(struct api_request *r) {
   if (!link_settings_check_project(r))
     return NULL;
@@ -167,6 +175,7 @@ Model__RepositoryLink *link_settings_read(struct api_request *r) {
     return NULL;
   }
 
+  keep_optional_procfile(&r->api->cache, link);
   check_access(r, link, &faults);
   if (faults.count) {
     api_fail_faults(r, ERR_UNPROCESSABLE, &faults);

@@ -157,8 +157,8 @@ static const char *choose_file(const json_t *request, const struct file_source *
   const char *file = json_text(request, "file");
   if (!*file)
     file = json_array_size(files) ? json_as_text(json_array_get(files, 0)) : APP_FILES_NO_FILE;
-  if (strcmp(file, APP_FILES_NO_FILE) == 0 && file_source_kind(source, APP_FILES_PROCFILE) != FILE_KIND_ABSENT)
-    file = APP_FILES_PROCFILE;
+  if (strcmp(file, APP_FILES_OPTIONAL_PROCFILE) == 0)
+    file = file_source_kind(source, APP_FILES_PROCFILE) == FILE_KIND_ABSENT ? APP_FILES_NO_FILE : APP_FILES_PROCFILE;
 
   json_object_set_new(answer, "file", json_string(file));
   json_object_set_new(answer, "format", json_string(app_files_format_text(app_files_format(file))));

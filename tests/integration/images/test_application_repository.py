@@ -370,6 +370,8 @@ def test_a_procfile_can_be_added_but_does_not_vanish(app):
     c = app.c
     app.repo.push({"Dockerfile": dockerfile("first")})
     app.connect("--port", "8080")
+    assert app.push({"compose.yaml": "services: {}\n"})["state"] == "deployed"
+    c.ctl("repo", "connect", "-p", "shop", "-e", "A=1")
     link = app.push({"Procfile": PROCFILE})
     assert (link["state"], link["settings"]["file"], app.names()) == ("deployed", "Procfile", ["web", "worker"]), link
 
@@ -382,6 +384,8 @@ def test_a_procfile_can_be_added_but_does_not_vanish(app):
     assert link["state"] == "failed" and "does not exist" in link["message"] and app.names() == ["web", "worker"], link
     c.ctl("repo", "connect", "-p", "shop", "--file", "none", "--yes")
     wait_for(lambda: app.names() == ["web"])
+    link = app.push({"Procfile": PROCFILE})
+    assert (link["state"], link["settings"]["file"], link["services"]) == ("deployed", "none", ["web"]), link
 
 
 @pytest.mark.long
