@@ -107,6 +107,11 @@ void procfile_services_read(const struct app_files *app, const char *text, size_
     return;
   }
 
+  if (!procfile.count && strcmp(app->file, APP_FILES_NO_FILE) != 0) {
+    spec_fault_add(faults, app->file, 0, 0, "", "declares no process: add `web: COMMAND`, or run `orcactl repo connect --file none`");
+    return;
+  }
+
   const struct procfile_process *parent = find_parent(&procfile);
   json_t *services = allocated(json_pack("[o]", parent_service(app, &procfile, parent)));
   for (size_t i = 0; parent && i < procfile.count; i++) {
@@ -119,6 +124,11 @@ void procfile_services_read(const struct app_files *app, const char *text, size_
   }
 
   AUTO_JSON json_t *body = allocated(json_pack("{s:o}", "services", services));
-  if (spec_set_from_json(body, set, faults) == 0)
-    set_places(app->file, &procfile, set);
+  if (spec_set_from_json(body, set, faults) < 0)
+    return;
+
+  set_places(app->file, &procfile, set);
+  if (procfile.count && !parent)
+    set->notes = allocated(json_pack("[{s:s, s:s, s:s, s:s}]", "file", app->file, "key", RELEASE, "meaning",
+                                     "is the only process, so web runs the image's default command", "advice", "to set another, add `web: COMMAND`"));
 }

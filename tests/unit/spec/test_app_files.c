@@ -157,12 +157,23 @@ static void a_compose_file_comes_last(void **state) {
   assert_true(json_equal(found, expected));
 }
 
+static void a_procfile_without_processes_is_reported(void **state) {
+  (void)state;
+  const struct app_files procfile = {.file = "Procfile"};
+  expect_fault(procfile, "", "declares no process");
+  expect_fault(procfile, "# web: serve\n", "declares no process");
+
+  AUTO(result_fini) struct result result = read_app(procfile, "release: migrate\n");
+  assert_int_equal(result.set.service_count, 1);
+  assert_non_null(strstr(json_text(json_array_get(result.set.notes, 0), "meaning"), "default command"));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(commands_depend_on_the_builder),   cmocka_unit_test(procfile_becomes_web_and_followers),
       cmocka_unit_test(procfile_without_web_has_no_port), cmocka_unit_test(a_selected_file_must_exist),
       cmocka_unit_test(faults_have_file_and_line),        cmocka_unit_test(compose_variables_may_refer_to_secrets),
-      cmocka_unit_test(a_compose_file_comes_last),
+      cmocka_unit_test(a_compose_file_comes_last),        cmocka_unit_test(a_procfile_without_processes_is_reported),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
