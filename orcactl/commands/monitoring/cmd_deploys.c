@@ -114,7 +114,7 @@ int cmd_deploys(struct ctl *ctl) {
   int rc = api_add_query(&path, "limit", limit ? limit : "20") < 0 || api_add_query(&path, "project", project) < 0 ||
                    api_add_query(&path, "service", slash ? slash + 1 : service) < 0
                ? ctl_usage(ctl, "an option's value is too long")
-               : view_list(ctl, buf_str(&path), "deploys", &form, "No deploys");
+               : view_list(ctl, buf_str(&path), "deploys", &form, "No deploys\n");
   buf_free(&path);
   free(project);
   return rc;

@@ -49,7 +49,7 @@ int cmd_commands(struct ctl *ctl) {
     return ctl_usage(ctl, "--project is too long");
 
   AUTO_FREE char *path = xasprintf(COMMANDS_PATH "%s%s", project ? "?project=" : "", escaped);
-  return view_list(ctl, path, "commands", &form, "No entries of commands.toml have been deployed.");
+  return view_list(ctl, path, "commands", &form, "No entries of commands.toml have been deployed.\n");
 }
 
 /* ---- after a deploy ---- */

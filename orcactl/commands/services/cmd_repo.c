@@ -129,7 +129,7 @@ static void link_row(struct table *t, const json_t *link) {
 int cmd_repo_status(struct ctl *ctl) {
   static const struct table_form form = {link_row, {"PROJECT", "REPOSITORY", "BRANCH", "COMMIT", "STATE", "DETAILS"}, .remark = "DETAILS"};
   if (!ctl_value(ctl, "project"))
-    return view_list(ctl, "/api/v1/repositories", "repositories", &form, "No repository is connected. Run `orcactl repo connect URL`.");
+    return view_list(ctl, "/api/v1/repositories", "repositories", &form, "No repository is connected. Run `orcactl repo connect URL`.\n");
 
   char project[64];
   int rc = choose_project(ctl, NULL, project);

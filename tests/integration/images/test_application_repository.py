@@ -497,3 +497,10 @@ def test_a_preview_gets_secrets_that_were_added_later(app, fork):
     expected = r"\w{32} \w{32}\n" if fork else r"\w{32} of-previews\n"
     wait_for(lambda: re.fullmatch(expected, c.get("shop-pr-7.shop.test").text), 60)
     assert not c.api("GET", "/api/v1/events?kind=repository.held").json()["events"]
+
+
+@pytest.mark.long
+def test_messages_about_a_repository(app):
+    c = app.c
+    for verb in (["commands"], ["deploys"], ["repo", "status"]):
+        assert c.ctl(*verb).stdout.endswith("\n"), verb
