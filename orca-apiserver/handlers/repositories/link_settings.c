@@ -8,6 +8,7 @@
 #include "common/spec/application/app_files.h"
 #include "common/spec/import/import.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/git/app_repo_task.h"
@@ -145,6 +146,29 @@ static void check_access(struct api_request *r, const Model__RepositoryLink *lin
     api_fault(faults, "repo", refusals.list[0].message);
 }
 
+static bool is_project(void *project, const char *other) {
+  return strcmp(project, other) == 0;
+}
+
+/* A stored domain that the project's deployer may not use would fail every commit. */
+static void check_domain(const struct api_cache *cache, Model__RepositoryLink *link, struct spec_faults *faults) {
+  const Model__RepositoryLink *old = repository_link_get(cache, link->project, NULL);
+  if (!*PB_STR(link->domain) || (old && strcmp(PB_STR(old->domain), link->domain) == 0))
+    return;
+
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.project = link->project;
+  spec.name = *PB_STR(link->service) ? link->service : PB_BORROW("web");
+  spec.domains = &link->domain;
+  spec.n_domains = 1;
+
+  char why[API_DOMAIN_WHY];
+  if (!api_domains_are_allowed(cache, api_cache_cluster(cache, NULL), &spec, why))
+    api_fault(faults, "domain", why);
+  else if (api_domain_of_others(cache, &spec, is_project, link->project))
+    api_fault(faults, "domain", "belongs to another project: choose another domain, or remove it there first");
+}
+
 /* Responses show this choice as an empty `file`, which clients send back. */
 static void keep_optional_procfile(const struct api_cache *cache, Model__RepositoryLink *link) {
   const Model__RepositoryLink *old = repository_link_get(cache, link->project, NULL);
@@ -177,6 +201,7 @@ Model__RepositoryLink *link_settings_read(struct api_request *r) {
 
   keep_optional_procfile(&r->api->cache, link);
   check_access(r, link, &faults);
+  check_domain(&r->api->cache, link, &faults);
   if (faults.count) {
     api_fail_faults(r, ERR_UNPROCESSABLE, &faults);
     return NULL;

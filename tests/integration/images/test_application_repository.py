@@ -504,3 +504,10 @@ def test_messages_about_a_repository(app):
     c = app.c
     for verb in (["commands"], ["deploys"], ["repo", "status"]):
         assert c.ctl(*verb).stdout.endswith("\n"), verb
+
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'
+    c.deploy("bank", web + 'domain = "bank.test"\n')
+    commit = app.repo.push({"service.toml": web + 'env.A = "${secrets.A}"\n'})
+    for verb in ("inspect", "connect"):
+        assert "belongs to another project" in c.ctl("repo", verb, app.url, "--domain", "bank.test", check=False).stderr
+    assert c.api("GET", "/api/v1/projects/shop/repository").status == 404
