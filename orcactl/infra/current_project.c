@@ -186,8 +186,15 @@ int current_project_qualify_names(struct ctl *ctl) {
   return CTL_OK;
 }
 
+static bool has_repository(struct ctl *ctl, const char *project) {
+  AUTO_FREE char *path = xasprintf("/api/v1/projects/%s/repository", project);
+  struct err err;
+  return api_call(ctl, "GET", path, NULL, NULL, &err) == 0;
+}
+
 void current_project_warn_if_unknown(struct ctl *ctl, const char *project) {
   AUTO_JSON json_t *status = spec_name_valid(project) ? fetch_status(ctl, project) : NULL;
-  if (status && !json_array_size(json_object_get(status, "services")) && !json_array_size(json_object_get(status, "jobs")))
+  bool is_empty = status && !json_array_size(json_object_get(status, "services")) && !json_array_size(json_object_get(status, "jobs"));
+  if (is_empty && !has_repository(ctl, project))
     view_say(stderr, "warning: project %s does not exist or has nothing deployed: check the name with `orcactl status --all-projects`", project);
 }

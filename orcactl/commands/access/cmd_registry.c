@@ -10,6 +10,7 @@
 #include "common/registry_client.h"
 #include "orcactl/commands/access/docker_logins.h"
 #include "orcactl/core/api.h"
+#include "orcactl/infra/current_project.h"
 #include "orcactl/terminal/prompt.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
@@ -88,6 +89,9 @@ static json_t *save(struct ctl *ctl, const struct credentials *credentials, stru
 static int check_project(struct ctl *ctl) {
   if (ctl_value(ctl, "project") && !*ctl_value(ctl, "project"))
     return ctl_usage(ctl, "--project is empty: specify a project, or omit the option for all projects");
+
+  if (ctl_value(ctl, "project"))
+    current_project_warn_if_unknown(ctl, ctl_value(ctl, "project"));
   return CTL_OK;
 }
 

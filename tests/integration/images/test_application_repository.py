@@ -511,3 +511,8 @@ def test_messages_about_a_repository(app):
     for verb in ("inspect", "connect"):
         assert "belongs to another project" in c.ctl("repo", verb, app.url, "--domain", "bank.test", check=False).stderr
     assert c.api("GET", "/api/v1/projects/shop/repository").status == 404
+
+    app.connect("--no-wait")
+    assert app.result(commit)["state"] == "held"
+    assert "does not exist" not in c.ctl("secrets", "set", "A", "1", "-p", "shop").stderr
+    assert "project shpo does not exist" in c.ctl("registry", "import", "registry.test", "-p", "shpo", check=False).stderr
