@@ -220,6 +220,14 @@ static void add_succeeded(Model__Webhook *hook, const uint8_t digest[32]) {
   hook->succeeded[hook->n_succeeded++] = (ProtobufCBinaryData){.len = 32, .data = xmemdup(digest, 32)};
 }
 
+/* A connected repository is only fetched now, and has its own state. Other webhooks keep their released result. */
+static const char *success_text(const struct api_cache *cache, const Model__Webhook *hook, const struct webhook_delivery *d) {
+  bool is_of_service = !hook->infra && !hook->whole_project && !d->event.is_pull_request;
+  if (hook->whole_project || (is_of_service && is_built_from_link(cache, hook->project, image_owner(cache, hook))))
+    return "accepted";
+  return "deployed";
+}
+
 void webhook_deliver(struct api_write *w, const char *id, struct webhook_delivery *d, struct storec_txn *txn, struct api_json *json,
                      bool *ret_failed) {
   uint64_t mod;
@@ -229,11 +237,13 @@ void webhook_deliver(struct api_write *w, const char *id, struct webhook_deliver
   if (!old) /* deleted meanwhile */
     return;
   const char *result = "ignored";
+  bool succeeded = false;
   if (!is_ignored(old, d, message)) {
     int rc = carry_out(w, old, d, txn, message, &why);
     bool ok = rc >= 0;
+    succeeded = rc == 0;
     if (rc <= 0)
-      result = ok ? "deployed" : "failed";
+      result = ok ? success_text(&w->api->cache, old, d) : "failed";
     if (!ok) {
       text_format_elided(message, sizeof message, "%s", why.msg);
       api_service_event(w->api, txn, w->request, "webhook.failed", PB_STR(old->project), PB_STR(old->service), "a delivery for %s: %s", old->repo,
@@ -243,7 +253,7 @@ void webhook_deliver(struct api_write *w, const char *id, struct webhook_deliver
   }
   Model__Webhook *hook = (Model__Webhook *)(void *)pb_clone(&old->base);
   add_entry(hook, d, api_now_ms(w->api), result, message);
-  if (!d->is_test && strcmp(result, "deployed") == 0)
+  if (!d->is_test && succeeded)
     add_succeeded(hook, d->digest);
   char service[WEBHOOK_TARGET_MAX];
   webhook_target(hook, service);

@@ -2245,7 +2245,7 @@ schemas:
       event: {type: string}
       branch: {type: string}
       sha: {type: string}
-      result: {type: string, enum: [deployed, ignored, failed]}
+      result: {type: string, enum: [deployed, accepted, ignored, failed]}
       message: {type: string}
 
   Webhook:

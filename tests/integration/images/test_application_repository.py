@@ -516,3 +516,6 @@ def test_messages_about_a_repository(app):
     assert app.result(commit)["state"] == "held"
     assert "does not exist" not in c.ctl("secrets", "set", "A", "1", "-p", "shop").stderr
     assert "project shpo does not exist" in c.ctl("registry", "import", "registry.test", "-p", "shpo", check=False).stderr
+
+    commit = app.repo.push({"README": "another"})
+    assert [app.notify(commit)[0]["result"] for _ in range(2)] == ["accepted", "ignored"]
