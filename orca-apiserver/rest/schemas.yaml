@@ -756,6 +756,7 @@ schemas:
     properties:
       stopped: *strings
       removed: *strings
+      disconnected: {type: boolean, description: "The project's repository was disconnected."}
 
   Event:
     type: object

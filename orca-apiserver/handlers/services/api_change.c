@@ -406,7 +406,8 @@ void api_delete_service(struct api_request *r) {
 /* ---- several services: a project, or all ---- */
 
 struct many {
-  bool all; /* all services that the token can see; else those of the project */
+  bool disconnected; /* the project's repository */
+  bool all;          /* all services that the token can see; else those of the project */
   char project[64];
   bool purge;
   struct api_smap done; /* PROJECT/NAME, from committed parts */
@@ -505,8 +506,11 @@ static int build_many(struct api_write *w, struct storec_txn *txn, struct err *e
   /* Otherwise the next push would create the project again. */
   uint64_t mod;
   bool disconnects = m->purge && repository_link_get(&w->api->cache, m->project, &mod) && in_scope(w, m->project);
-  if (disconnects)
+  if (disconnects) {
     api_put(txn, API_REPOSITORIES, m->project, mod, NULL);
+    api_service_event(w->api, txn, w->request, "repository.disconnected", m->project, "", "the project was deleted");
+    m->disconnected = true;
+  }
 
   if (!m->all && !meant && !m->done.count && !disconnects)
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->project);
@@ -524,6 +528,8 @@ static void answer_many(struct api_write *w) {
   for (size_t i = 0; i < m->part.count; i++)
     api_json_str(&json, NULL, m->part.list[i].key);
   api_json_array_end(&json);
+  if (m->disconnected)
+    api_json_bool(&json, "disconnected", true);
   api_reply_end(w->request);
 }
 

@@ -91,6 +91,8 @@ static int take_down(struct ctl *ctl, const char *project) {
   json_each(name, json_object_get(reply, "removed")) {
     view_say(stdout, "%s: removed", json_as_text(name));
   }
+  if (json_flag(reply, "disconnected"))
+    ctl_say(ctl, "The repository was disconnected. Its webhook was kept: see `orcactl webhooks list`.\n");
   printf("Volumes and secrets were kept. Run `orcactl deploy` to recreate the project, or `orcactl undelete -p %s` to restore its services (but not "
          "its jobs).\n",
          project);

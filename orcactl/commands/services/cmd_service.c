@@ -137,6 +137,8 @@ int cmd_scale(struct ctl *ctl) {
 
 static void print_removed(struct ctl *ctl, const json_t *reply) {
   json_each(one, json_object_get(reply, "removed")) ctl_say(ctl, "%s: removed\n", CLEAN(json_as_text(one)));
+  if (json_flag(reply, "disconnected"))
+    ctl_say(ctl, "The repository was disconnected. Its webhook was kept: see `orcactl webhooks list`.\n");
 }
 
 static int remove_project(struct ctl *ctl) {

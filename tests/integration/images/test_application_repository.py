@@ -519,3 +519,5 @@ def test_messages_about_a_repository(app):
 
     commit = app.repo.push({"README": "another"})
     assert [app.notify(commit)[0]["result"] for _ in range(2)] == ["accepted", "ignored"]
+
+    assert "repository was disconnected" in c.ctl("rm", "--all", "--purge", "--yes", "-p", "shop").stdout
