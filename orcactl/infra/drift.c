@@ -60,6 +60,8 @@ static bool mentions(const json_t *origin, const char *hash) {
 }
 
 static json_t *describe_origin(const json_t *origin) {
+  if (json_flag(origin, "edit") && strcmp(json_text(origin, "source"), "a database attachment") == 0)
+    return json_sprintf("edited for a database attachment by %s", json_text(origin, "by"));
   if (json_flag(origin, "edit"))
     return json_sprintf("edited in the web UI by %s", json_text(origin, "by"));
   return json_sprintf("deployed by %s from %s", json_text(origin, "by"), json_text(origin, "source"));

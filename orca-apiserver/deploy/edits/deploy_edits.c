@@ -27,7 +27,7 @@ static struct author author_of(struct api_request *request) {
   const char *source = "the API";
   if (api_request_flag(request, "edit")) {
     author.kind = AUTHOR_EDIT;
-    source = REVISION_SOURCE_WEB_UI;
+    source = api_request_flag(request, "attachment") ? REVISION_SOURCE_ATTACHMENT : REVISION_SOURCE_WEB_UI;
   } else if (request->by_git) {
     author.kind = AUTHOR_FILE;
     source = "the infra repository";

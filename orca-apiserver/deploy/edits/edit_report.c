@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/state/volumes/seed_versions.h"
 
 /* groups: {SUFFIX: {VERB: "FIELD, FIELD"}}, so that fields with the same outcome share a message. */
 static void add_field(json_t *groups, const char *verb, const char *field, const char *suffix) {
@@ -19,7 +20,8 @@ static void add_field(json_t *groups, const char *verb, const char *field, const
 }
 
 static void add_edit(json_t *groups, const char *verb, const Model__FieldOrigin *edit, const char *reason) {
-  AUTO_FREE char *suffix = xasprintf("%s in the web UI by %s%s", *PB_STR(edit->value) ? "edited" : "removed", PB_STR(edit->by), reason);
+  const char *where = strcmp(PB_STR(edit->source), REVISION_SOURCE_ATTACHMENT) == 0 ? "for " REVISION_SOURCE_ATTACHMENT : "in the web UI";
+  AUTO_FREE char *suffix = xasprintf("%s %s by %s%s", *PB_STR(edit->value) ? "edited" : "removed", where, PB_STR(edit->by), reason);
   add_field(groups, verb, PB_STR(edit->field), suffix);
 }
 

@@ -104,7 +104,7 @@ static int read_body(json_t *body, struct attachment_request *request, struct er
 
 static int start_deploy(struct attaching *attaching, struct err *err) {
   struct api_request *r = attaching->request;
-  const char *const query[] = {"edit", api_request_flag(r, "dry_run") ? "dry_run" : NULL, NULL};
+  const char *const query[] = {"edit", "attachment", api_request_flag(r, "dry_run") ? "dry_run" : NULL, NULL};
   attaching->deploy =
       own_request_new(r->api, &r->who, "POST", "/api/v1/deploy", TAKE(attaching->attachment.deploy), query, on_deployed, attaching, err);
   if (!attaching->deploy)

@@ -4,7 +4,8 @@
 
 #include "orca-apiserver/state/records.h"
 
-#define REVISION_SOURCE_WEB_UI "the web UI" /* Revision.source of an edit */
+#define REVISION_SOURCE_WEB_UI "the web UI"                /* Revision.source of an edit */
+#define REVISION_SOURCE_ATTACHMENT "a database attachment" /* likewise; orcactl compares it too */
 
 bool seed_has_version(const Model__Volume *volume, const char *version);
 

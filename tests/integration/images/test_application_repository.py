@@ -211,6 +211,7 @@ def test_an_attachment_survives_a_push_and_stays_secret_from_a_fork(app):
     link = app.push({"Dockerfile": dockerfile("second")})
     assert link["state"] == "deployed", link
     app.runs("second", "web", "worker")
+    assert any("REDIS_URL, edited for a database attachment" in note for note in link["notes"]), link
     assert app.variable("web", "REDIS_URL") == app.variable("worker", "REDIS_URL") == {"redis://default:of-production@cache:6379"}
 
     assert c.api("PUT", f"/api/v1/webhooks/{link['webhook']}", {"secret": SECRET}).status == 200
