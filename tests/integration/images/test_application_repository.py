@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import time
 
 import pytest
@@ -522,3 +523,27 @@ def test_messages_about_a_repository(app):
     assert [app.notify(commit)[0]["result"] for _ in range(2)] == ["accepted", "ignored"]
 
     assert "repository was disconnected" in c.ctl("rm", "--all", "--purge", "--yes", "-p", "shop").stdout
+
+
+@pytest.mark.long
+def test_a_commit_is_deployed_after_an_outage_of_the_store(app):
+    c = app.c
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'
+    app.repo.push({"service.toml": web})
+    app.connect()
+
+    commit = app.repo.push({"service.toml": web + 'env.TEXT = "second"\n'})
+    app.host.serves_git.clear()
+    app.notify(commit)
+    time.sleep(1)  # the fetch has started
+    store = c.kill("store", signal.SIGSTOP)
+    try:
+        app.host.serves_git.set()
+        time.sleep(2)  # the dry run has started
+        assert c.api("POST", "/api/v1/projects/shop/repository/sync?confirm=true").status in (503, 504)
+    finally:
+        os.kill(store, signal.SIGCONT)
+
+    link = app.result(commit)
+    assert link["state"] == "deployed", link["message"]
+    app.runs("second", "web")

@@ -27,6 +27,8 @@ class GitHost:
         self.dir = tempfile.TemporaryDirectory(prefix="orca-git-host-")
         self.root = pathlib.Path(root or self.dir.name)
         self.statuses, self.private = [], set()
+        self.serves_git = threading.Event()  # while it is clear, fetches wait
+        self.serves_git.set()
         host = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -84,6 +86,7 @@ class GitHost:
                 if private:
                     self.reply(401, b"", [("WWW-Authenticate", 'Basic realm="git"')])
                     return
+                host.serves_git.wait(60)
                 env = {**os.environ, "GIT_PROJECT_ROOT": str(host.root), "GIT_HTTP_EXPORT_ALL": "1", "PATH_INFO": path, "QUERY_STRING": query,
                        "REQUEST_METHOD": self.command, "CONTENT_TYPE": self.headers.get("Content-Type", ""), "CONTENT_LENGTH": str(len(body)),
                        "HTTP_CONTENT_ENCODING": self.headers.get("Content-Encoding", ""), "GIT_PROTOCOL": self.headers.get("Git-Protocol", "")}
