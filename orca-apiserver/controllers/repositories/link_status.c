@@ -1,11 +1,13 @@
 #include "orca-apiserver/controllers/repositories/link_status.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
@@ -77,8 +79,16 @@ static const char *event_kind(Model__RepositoryState state) {
   }
 }
 
-void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *message,
-                 struct storec_txn *txn) {
+/* Agents advise options of `orcactl deploy` for a conflict in a synced directory. The caller frees the result. */
+static char *with_own_remedy(const char *message) {
+  const char *remedy = strstr(message, spec_seed_remedy(""));
+  if (!remedy)
+    return xstrdup(message);
+  return xasprintf("%.*sCommit the volume's version of the file, or revert your change to it, and push again", (int)(remedy - message), message);
+}
+
+void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *cause, struct storec_txn *txn) {
+  AUTO_FREE char *message = with_own_remedy(cause);
   Model__RepositoryStatus *status = link->status;
   PB_SET(status, state, state);
   PB_SET(status, updated_ms, writer_now_ms(writer));

@@ -13,8 +13,7 @@ void link_set_strings(char ***list, size_t *count, const json_t *array);
 void link_set_images(Model__RepositoryStatus *status, json_t *images); /* {NAME: IMAGE} for all that the commit declares; "": not built */
 
 /* Sets the final state of the status's commit, and adds an event to txn. Services that no longer exist stop belonging to the repository. */
-void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *message,
-                 struct storec_txn *txn);
+void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Model__RepositoryState state, const char *cause, struct storec_txn *txn);
 
 /* A removed service no longer belongs to the repository. Otherwise a push could replace or remove a service that is created later with its name. */
 bool link_has_removed_services(const struct api_cache *cache, const Model__RepositoryLink *link);

@@ -1,5 +1,7 @@
 /* The decisions about an application repository: when it is read, what a commit deploys, and what a push requests. */
+#include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/repositories/link_status.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "tests/unit/apiserver/access.h"
 
@@ -322,6 +324,19 @@ static void a_commit_does_not_override_a_global_secret(void **state) {
   assert_true(json_equal(changes, expected));
 }
 
+static void a_conflict_in_a_volume_is_resolved_by_a_commit(void **state) {
+  struct world *w = *state;
+  const Model__RepositoryLink stored = link_with(NULL);
+  AUTO_PB Model__RepositoryLink *link = link_edit(&stored);
+  AUTO_FREE char *cause = xasprintf("a.ini was changed. %s; push a fix", spec_seed_remedy("changed"));
+  struct storec_txn *txn = storec_txn_new();
+
+  link_finish(&w->api.writer, link, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED, cause, txn);
+  storec_txn_free(txn);
+  assert_non_null(strstr(link->status->message, "a.ini was changed. Commit the volume's version"));
+  assert_null(strstr(link->status->message, "--use-local"));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 int main(void) {
@@ -336,6 +351,7 @@ int main(void) {
       TEST(a_push_requests_each_build_of_its_branch_once),
       TEST(a_posted_deploy_needs_the_current_claim),
       TEST(a_commit_does_not_override_a_global_secret),
+      TEST(a_conflict_in_a_volume_is_resolved_by_a_commit),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
