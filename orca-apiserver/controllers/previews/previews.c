@@ -12,10 +12,10 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/projects.h"
-#include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/previews/preview_body.h"
+#include "orca-apiserver/deploy/previews/preview_secrets.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/status_report.h"
@@ -69,7 +69,7 @@ static void add_secrets(struct previews *p, const Model__Preview *preview) {
   Model__Preview changed = *preview;
   PB_SET(&changed, has_secrets, 1);
   PB_SET(&changed, no_production_secrets, !preview_copies_secrets(p->ctx->cache, preview->from));
-  if (preview_add_secrets(p->ctx, &changed, txn, &err) == 0) {
+  if (preview_add_secrets(p->ctx->writer, p->ctx->keyring, &changed, txn, &err) == 0) {
     put(p, &changed, txn);
     controller_commit_secrets(&p->controller, txn);
     return;

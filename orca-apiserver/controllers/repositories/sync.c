@@ -10,10 +10,10 @@
 #include "common/spec/application/app_files.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/builds.h"
-#include "orca-apiserver/controllers/previews/preview_secrets.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/link_status.h"
 #include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/deploy/previews/preview_secrets.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/app_repo_task.h"
 #include "orca-apiserver/git/git_task.h"
@@ -187,7 +187,7 @@ static struct storec_txn *provide_secrets(struct sync *s, uint64_t link_mod) {
   struct storec_txn *txn = storec_txn_new();
   struct err err;
 
-  if (preview && preview_add_missing_secrets(s->ctx, preview, missing, txn, &err) < 0) {
+  if (preview && preview_add_missing_secrets(s->ctx->writer, s->ctx->keyring, preview, missing, txn, &err) < 0) {
     fail(s, err.msg);
   } else if (storec_txn_request(txn)->n_success) {
     char key[KEY_MAX];

@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/previews/preview_secrets.h"
+#include "orca-apiserver/deploy/previews/preview_secrets.h"
 
 #include <string.h>
 
@@ -17,7 +17,8 @@
 #define PREVIEW_SUFFIX ".preview"
 
 struct adding {
-  const struct controller_context *ctx;
+  const struct record_writer *writer;
+  const struct keyring *keyring;
   const Model__Preview *preview;
   const Model__ServiceSpec **specs;
   struct storec_txn *txn;
@@ -30,13 +31,13 @@ struct adding {
 
 /* One that the preview has stays: it may have been changed there. */
 static int add(struct adding *a, const char *name, const struct buf *value) {
-  if (secrets_get(a->ctx->cache, a->preview->name, name, NULL))
+  if (secrets_get(a->writer->cache, a->preview->name, name, NULL))
     return 0;
   a->room.count++;
   a->room.bytes += secrets_cost(a->preview->name, name, value->len);
   if (secrets_room_check(&a->room, a->err) < 0)
     return err_context(a->err, "the preview's secrets");
-  return secrets_put_internal(a->ctx->cache, a->ctx->keyring, a->preview->name, name, value, controller_now_ms(a->ctx), a->txn, a->err);
+  return secrets_put_internal(a->writer->cache, a->keyring, a->preview->name, name, value, writer_now_ms(a->writer), a->txn, a->err);
 }
 
 static bool is_preview_value(const char *name) {
@@ -46,7 +47,7 @@ static bool is_preview_value(const char *name) {
 
 static int add_copy(struct adding *a, const char *name, const Model__Secret *source) {
   AUTO(buf_wipe) struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
-  if (secrets_open(a->ctx->keyring, source, &value, a->err) < 0)
+  if (secrets_open(a->keyring, source, &value, a->err) < 0)
     return -1;
 
   return add(a, name, &value);
@@ -64,7 +65,7 @@ static int add_random(struct adding *a, const char *name) {
 
 static const Model__Secret *find_preview_value(const struct adding *a, const char *name) {
   AUTO_FREE char *preview_name = xasprintf("%s%s", name, is_preview_value(name) ? "" : PREVIEW_SUFFIX);
-  return secrets_find(a->ctx->cache, a->preview->from, preview_name);
+  return secrets_find(a->writer->cache, a->preview->from, preview_name);
 }
 
 /* A literal password in a Compose file is the secret SERVICE.NAME. */
@@ -97,7 +98,7 @@ static int provide(void *arg, const char *name, bool file) {
   if (a->preview->no_production_secrets || api_smap_has(&a->archive_secrets, name))
     return add_random(a, name);
 
-  source = secrets_get(a->ctx->cache, a->preview->from, name, NULL);
+  source = secrets_get(a->writer->cache, a->preview->from, name, NULL);
   return source ? add_copy(a, name, source) : 0;
 }
 
@@ -109,7 +110,7 @@ static void provide_referenced(void *arg, const struct spec_value *value) {
 
 /* Tasks in the preview can use secrets that no service refers to. */
 static void provide_unreferenced(struct adding *a) {
-  struct api_records all = api_records_of_project(a->ctx->cache, API_SECRETS, a->preview->from);
+  struct api_records all = api_records_of_project(a->writer->cache, API_SECRETS, a->preview->from);
 
   for (const Model__Secret *secret; !a->failed && (secret = api_next(&all));)
     if (*PB_STR(secret->name) && !is_preview_value(secret->name))
@@ -140,9 +141,10 @@ bool preview_copies_secrets(const struct api_cache *cache, const char *project) 
   return true;
 }
 
-int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err) {
-  struct adding a = {.ctx = ctx, .preview = preview, .txn = txn, .room = secrets_room_used(ctx->cache), .err = err};
-  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, preview->from);
+int preview_add_secrets(const struct record_writer *writer, const struct keyring *keyring, const Model__Preview *preview, struct storec_txn *txn,
+                        struct err *err) {
+  struct adding a = {.writer = writer, .keyring = keyring, .preview = preview, .txn = txn, .room = secrets_room_used(writer->cache), .err = err};
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(writer->cache, preview->from);
   a.specs = specs;
 
   for (size_t i = 0; specs[i]; i++)
@@ -159,16 +161,17 @@ int preview_add_secrets(const struct controller_context *ctx, const Model__Previ
 }
 
 static bool source_has(const struct adding *a, const char *name) {
-  return secrets_find(a->ctx->cache, a->preview->from, name) || find_preview_value(a, name) || find_preview_value(a, without_service(a, name));
+  return secrets_find(a->writer->cache, a->preview->from, name) || find_preview_value(a, name) || find_preview_value(a, without_service(a, name));
 }
 
-int preview_add_missing_secrets(const struct controller_context *ctx, const Model__Preview *preview, const json_t *names, struct storec_txn *txn,
-                                struct err *err) {
+int preview_add_missing_secrets(const struct record_writer *writer, const struct keyring *keyring, const Model__Preview *preview, const json_t *names,
+                                struct storec_txn *txn, struct err *err) {
   Model__Preview current = *preview; /* shares its parts */
-  current.no_production_secrets |= !preview_copies_secrets(ctx->cache, preview->from);
+  current.no_production_secrets |= !preview_copies_secrets(writer->cache, preview->from);
 
-  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(ctx->cache, preview->from);
-  struct adding a = {.ctx = ctx, .preview = &current, .specs = specs, .txn = txn, .room = secrets_room_used(ctx->cache), .err = err};
+  AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(writer->cache, preview->from);
+  struct adding a = {
+      .writer = writer, .keyring = keyring, .preview = &current, .specs = specs, .txn = txn, .room = secrets_room_used(writer->cache), .err = err};
   for (size_t i = 0; specs[i]; i++)
     spec_walk(specs[i], note_archive_secrets, &a.archive_secrets);
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/repository_deploy.h"
+#include "orca-apiserver/deploy/edits/repository_deploy.h"
 
 #include <string.h>
 

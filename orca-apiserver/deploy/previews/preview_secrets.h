@@ -2,15 +2,19 @@
 #ifndef ORCA_APISERVER_PREVIEW_SECRETS_H
 #define ORCA_APISERVER_PREVIEW_SECRETS_H
 
-#include "orca-apiserver/controllers/controller.h"
+#include <jansson.h>
+
+#include "orca-apiserver/access/keyring.h"
+#include "orca-apiserver/state/record_writer.h"
 
 /* Returns false if the project's record, or any of its services or jobs, has copy_secrets = false. */
 bool preview_copies_secrets(const struct api_cache *cache, const char *project);
 
 /* Adds them to txn. Commit it with controller_commit_secrets(). */
-int preview_add_secrets(const struct controller_context *ctx, const Model__Preview *preview, struct storec_txn *txn, struct err *err);
+int preview_add_secrets(const struct record_writer *writer, const struct keyring *keyring, const Model__Preview *preview, struct storec_txn *txn,
+                        struct err *err);
 /* The same for secrets that a later commit needs. names: an array. Those that the source project lacks too stay missing. */
-int preview_add_missing_secrets(const struct controller_context *ctx, const Model__Preview *preview, const json_t *names, struct storec_txn *txn,
-                                struct err *err);
+int preview_add_missing_secrets(const struct record_writer *writer, const struct keyring *keyring, const Model__Preview *preview, const json_t *names,
+                                struct storec_txn *txn, struct err *err);
 
 #endif
