@@ -11,6 +11,7 @@
 #define APP_FILES_PROCFILE "Procfile"
 #define APP_FILES_NO_FILE "none"                /* gives only `web` */
 #define APP_FILES_OPTIONAL_PROCFILE "Procfile?" /* the stored choice of a first deploy without any file: none, until a Procfile is added */
+#define APP_FILES_LAUNCH_SUFFIX " (launch)"     /* ends the Orca-Source header of `orcactl launch` */
 #define APP_FILES_SERVICES_MAX 100u
 
 enum app_files_format { APP_FILES_FORMAT_NONE, APP_FILES_FORMAT_TOML, APP_FILES_FORMAT_PROCFILE, APP_FILES_FORMAT_COMPOSE };

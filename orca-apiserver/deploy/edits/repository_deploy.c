@@ -6,7 +6,9 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "common/spec/application/app_files.h"
 #include "common/spec/spec_table.h"
+#include "common/string_match.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err) {
@@ -53,13 +55,18 @@ static void release(Model__RepositoryStatus *status, const char *name) {
   status->n_images = kept;
 }
 
+/* `orcactl launch` deploys a checkout of the application itself, which the next push replaces. */
+static bool acts_for_repository(const struct deploy_edits *edits, size_t index) {
+  return ends_with(edits->author.source, APP_FILES_LAUNCH_SUFFIX) || deploy_edits_restores(edits, index);
+}
+
 static bool takes_over(const struct deploy_edits *edits, const Model__RepositoryLink *link, size_t index) {
   const Model__ServiceSpec *spec = edits->set->services[index];
   if (edits->author.from_repository || (!repository_owns(link, spec->name) && !repository_declares(link, spec->name)))
     return false;
 
   bool creates = !api_deployed_spec(edits->cache, spec->project, spec->name);
-  return edits->author.kind == AUTHOR_FILE || (creates && !deploy_edits_restores(edits, index));
+  return (edits->author.kind == AUTHOR_FILE || creates) && !acts_for_repository(edits, index);
 }
 
 void repository_deploy_add_warnings(const struct deploy_edits *edits) {
@@ -74,7 +81,7 @@ void repository_deploy_add_warnings(const struct deploy_edits *edits) {
 
 static void transfer(const struct deploy_edits *edits, size_t index, Model__RepositoryLink *link) {
   const char *name = edits->set->services[index]->name;
-  if (deploy_edits_restores(edits, index) && repository_declares(link, name) && !repository_owns(link, name))
+  if (acts_for_repository(edits, index) && repository_declares(link, name) && !repository_owns(link, name))
     spec_repeated_add(&link->status->base, "services", xstrdup(name));
   if (!takes_over(edits, link, index))
     return;

@@ -17,6 +17,7 @@
 #include "common/context/private_files.h"
 #include "common/file.h"
 #include "common/json.h"
+#include "common/spec/application/app_files.h"
 #include "common/spec/spec_table.h"
 #include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/commands/services/launch_file.h"
@@ -406,6 +407,9 @@ static int prepare(struct launch *l) {
   int rc = infra_load_application(ctl, l->compose_file ? NULL : &l->service_file, l->project, &l->set, &l->body);
   if (rc != CTL_OK)
     return rc;
+
+  AUTO_FREE char *source = xstrndup(ctl->source, sizeof ctl->source - sizeof APP_FILES_LAUNCH_SUFFIX);
+  snprintf(ctl->source, sizeof ctl->source, "%s" APP_FILES_LAUNCH_SUFFIX, source);
 
   if (check_project(l, &err) < 0 || (ctl_flag(ctl, "dockerfile") && draft_dockerfile(l, &err) < 0))
     return ctl_fail(ctl, &err);
