@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/deploy/previews/preview_database.h"
 #include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/state/processes/process_group.h"
@@ -62,6 +63,7 @@ static void copy_with_jobs(struct copying *c, const Model__ServiceSpec *service)
     const Model__ServiceSpec *source = left[--count];
     AUTO_PB Model__ServiceSpec *copy = preview_spec(source, c->preview);
     preview_deny_servers(copy, source->preview, parent_rules(c, source), &c->servers);
+    preview_database_await(copy, c->sources);
     json_array_append_new(json_object_get(c->body, source->job ? "jobs" : "services"), spec_service_to_json(copy));
 
     for (size_t i = 0; spec_dependency(source, i); i++) {

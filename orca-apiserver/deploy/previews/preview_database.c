@@ -3,8 +3,13 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/engines/connection.h"
 #include "common/spec/pairs.h"
+#include "common/spec/server_addresses.h"
+#include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/state/records.h"
 
 #define DEFAULT_REPOSITORY "/var/lib/pgbackrest"
@@ -83,4 +88,46 @@ void preview_database_detach(Model__ServiceSpec *spec) {
   for (size_t i = 0; i < spec->n_roles; i++)
     if (matches("/replica*", spec->roles[i]->path))
       api_set_text(&spec->roles[i]->path, "/primary");
+}
+
+struct database_search {
+  const Model__ServiceSpec *database;
+  bool found;
+};
+
+static void match_address(void *arg, const char *address) {
+  struct database_search *search = arg;
+  search->found |= preview_is_name_of(search->database, address);
+}
+
+static bool names_database(const Model__ServiceSpec *client, const Model__ServiceSpec *database) {
+  struct database_search search = {database, false};
+  for (size_t i = 0; i < client->n_env; i++)
+    server_addresses_find(PB_STR(client->env[i]->key), PB_STR(client->env[i]->value), false, match_address, &search);
+  return search.found;
+}
+
+/* A database without dependencies of its own cannot become part of a cycle. */
+static bool is_independent_database(const Model__ServiceSpec *spec) {
+  AUTO(connection_fini) struct connection connection = {0};
+  struct err err;
+  return !spec->job && !spec->inherit && !spec->release && !spec_dependency(spec, 0) && connection_of_service(spec, &connection, &err) == 0;
+}
+
+static bool waits_for(const Model__ServiceSpec *client, const Model__ServiceSpec *database) {
+  AUTO_FREE char *id = xasprintf("%s/%s", PB_STR(client->project), database->name);
+  for (size_t i = 0; spec_dependency(client, i); i++)
+    if (strcmp(spec_dependency(client, i), database->name) == 0 || strcmp(spec_dependency(client, i), id) == 0)
+      return true;
+  return false;
+}
+
+void preview_database_await(Model__ServiceSpec *spec, const Model__ServiceSpec *const *sources) {
+  for (size_t i = 0; spec->release && sources[i]; i++) {
+    if (!is_independent_database(sources[i]) || !names_database(spec, sources[i]) || waits_for(spec, sources[i]))
+      continue;
+
+    spec->depends_on = xreallocarray(spec->depends_on, spec->n_depends_on + 1, sizeof *spec->depends_on);
+    spec->depends_on[spec->n_depends_on++] = xstrdup(sources[i]->name);
+  }
 }

@@ -48,7 +48,7 @@ static bool covers(const char *rule, const char *server) {
   return strcasecmp(wide.host, narrow.host) == 0;
 }
 
-static bool is_name_of(const Model__ServiceSpec *spec, const char *server) {
+bool preview_is_name_of(const Model__ServiceSpec *spec, const char *server) {
   AUTO_FREE char *qualified = xasprintf("%s.%s", spec->name, spec->project);
   bool found = covers(spec->name, server) || covers(qualified, server);
 
@@ -65,7 +65,7 @@ static void add_server(void *arg, const char *server) {
     return;
 
   for (size_t i = 0; search->specs[i]; i++)
-    if (is_name_of(search->specs[i], server))
+    if (preview_is_name_of(search->specs[i], server))
       return;
   api_smap_slot(search->servers, server);
 }

@@ -8,6 +8,9 @@
 int preview_find_servers(const struct api_cache *cache, const struct keyring *keyring, const char *project, struct api_smap *servers,
                          struct err *err);
 
+/* Returns whether "HOST" or "HOST:PORT" names the service from within its project. */
+bool preview_is_name_of(const Model__ServiceSpec *spec, const char *server);
+
 /* Denies the servers to the copy, except those that its own rules or its parent's allow. Both may be NULL. */
 void preview_deny_servers(Model__ServiceSpec *copy, const Model__PreviewRules *rules, const Model__PreviewRules *inherited,
                           const struct api_smap *servers);
