@@ -31,6 +31,7 @@
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define REPLICAS_MAX 10000
+#define CHILDREN_TEXT_MAX 300
 
 enum verb { VERB_SCALE, VERB_STOP, VERB_START, VERB_RESTART, VERB_REDEPLOY, VERB_ROLLBACK, VERB_PROMOTE, VERB_DELETE };
 
@@ -255,13 +256,15 @@ static int put_deploy(struct api_write *w, const Model__Service *old, const Mode
 }
 
 static int check_no_children(const struct api_cache *cache, const Model__Service *service, struct err *err) {
-  struct process child;
+  AUTO_BUF struct buf names = BUF_INIT(CHILDREN_TEXT_MAX);
   struct process_children children = process_children(cache, service->project, service->name);
-  if (!process_next_child(&children, &child))
+  for (struct process child; process_next_child(&children, &child);)
+    buf_printf(&names, "%s%s %s", names.len ? ", " : "", child.job ? "job" : "service", child.revision->name);
+  if (!names.len)
     return 0;
 
-  return err_set(err, ERR_CONFLICT, "%s %s inherits from %s/%s: delete it first, or deploy it without `inherit`", child.job ? "job" : "service",
-                 child.revision->name, service->project, service->name);
+  return err_set(err, ERR_CONFLICT, "%s/%s has processes that inherit from it (%s): delete them first, or deploy them without `inherit`",
+                 service->project, service->name, buf_str(&names));
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {

@@ -122,7 +122,7 @@ def test_a_parent_must_exist_and_stay(cluster):
     deploy(cluster, body)
     response = cluster.api("POST", "/api/v1/deploy?prune", {"services": body["services"][1:]})
     assert response.status == 422 and "inherit" in response.text
-    assert "worker inherits from shop/web" in cluster.ctl("rm", "--purge", "--yes", "shop/web", check=False).stderr
+    assert "inherit from it (service worker" in cluster.ctl("rm", "--purge", "--yes", "shop/web", check=False).stderr
 
 
 @pytest.mark.long
