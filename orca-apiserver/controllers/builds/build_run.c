@@ -396,7 +396,7 @@ static bool prerequisites_are_pending(const struct build_run *run, const Model__
 
 /* A webhook names only the service, and a prerequisite's last build may be of an older commit. */
 static void fetch_prerequisites(struct build_run *run, const Model__ServiceSpec *spec) {
-  struct err err;
+  struct err err = {0};
   size_t cursor = 0;
   for (const Model__ServiceSpec *other; (other = build_next_prerequisite(run->ctx->cache, spec, &cursor));) {
     run->blocked = true;
