@@ -58,15 +58,15 @@ bool seed_version_is_required(const struct api_cache *cache, const Model__Instan
   return !previous || !seed_has_version(previous, version);
 }
 
-static bool is_edit(const Model__Revision *revision) {
-  return strcmp(revision->source, REVISION_SOURCE_WEB_UI) == 0 || strcmp(revision->source, REVISION_SOURCE_ATTACHMENT) == 0;
+bool revision_is_edit(const Model__Revision *revision) {
+  return strcmp(PB_STR(revision->source), REVISION_SOURCE_WEB_UI) == 0 || strcmp(PB_STR(revision->source), REVISION_SOURCE_ATTACHMENT) == 0;
 }
 
 /* Returns the revision that deployed the seed. Web UI edits, restarts and image updates only inherit it. */
 static const Model__Revision *origin_of(const struct api_cache *cache, const Model__Revision *revision, const Model__Volume *volume) {
   AUTO_FREE char *version = spec_seed_version(volume);
 
-  while (!*PB_STR(revision->source) || is_edit(revision)) {
+  while (!*PB_STR(revision->source) || revision_is_edit(revision)) {
     const Model__Revision *previous = api_cache_revision(cache, revision->project, revision->name, revision->number - 1);
     const Model__Volume *inherited = previous ? api_spec_volume(previous->spec, volume->source) : NULL;
     if (!inherited || !seed_has_version(inherited, version))

@@ -7,6 +7,8 @@
 #define REVISION_SOURCE_WEB_UI "the web UI"                /* Revision.source of an edit */
 #define REVISION_SOURCE_ATTACHMENT "a database attachment" /* likewise; orcactl compares it too */
 
+bool revision_is_edit(const Model__Revision *revision);
+
 bool seed_has_version(const Model__Volume *volume, const char *version);
 
 /* Returns whether all users of the volume have this version in their specs, and no rollout of theirs is unfinished or has failed. */

@@ -34,6 +34,37 @@ def test_the_variable_reaches_all_processes_and_survives_a_deploy(cluster):
 
 
 @pytest.mark.long
+def test_the_next_deploy_after_a_rollback_attaches_the_database_again(cluster):
+    c = cluster
+    c.ctl("secrets", "set", "CACHE_PASSWORD", "only-an-example", "-p", "shop")
+    c.deploy("shop", CACHE + service("web"))
+    c.ctl("db", "attach", "shop/cache", "web")
+    c.deploy("shop", CACHE + service("web", 'env.MODE = "broken"'))
+    c.ctl("rollback", "shop/web", "--to", "1", "--wait")
+    assert not any(pair.startswith("REDIS_URL=") for pair in variables(c, "shop/web"))
+
+    c.deploy("shop", CACHE + service("web", 'env.MODE = "fast"'))
+    assert "REDIS_URL=redis://default:only-an-example@cache:6379" in variables(c, "shop/web")
+
+    # A rollback of the attachment alone is meant to undo it.
+    c.ctl("db", "attach", "shop/cache", "web", "--variable", "OTHER_URL")
+    c.ctl("rollback", "shop/web", "--wait")
+    c.deploy("shop", CACHE + service("web", 'env.MODE = "faster"'))
+    assert not any(pair.startswith("OTHER_URL=") for pair in variables(c, "shop/web"))
+
+
+@pytest.mark.long
+def test_the_release_command_of_a_preview_waits_for_its_database(cluster):
+    c = cluster
+    c.ctl("secrets", "set", "CACHE_PASSWORD", "only-an-example", "-p", "shop")
+    c.deploy("shop", CACHE + service("web", 'release.command = ["/app", "exit", "0"]'))
+    c.ctl("db", "attach", "shop/cache", "web")
+
+    c.ctl("preview", "create", "try", "--from", "shop")
+    assert c.api("GET", "/api/v1/services/web?project=try").json()["spec"]["depends_on"] == ["cache"]
+
+
+@pytest.mark.long
 def test_an_attachment_that_would_not_work_is_refused(cluster):
     c = cluster
     c.ctl("secrets", "set", "CACHE_PASSWORD", "only-an-example", "-p", "shop")
