@@ -8,27 +8,16 @@
 #include "common/context/builder.h"
 #include "common/procfile/procfile.h"
 #include "common/spec/application/app_files.h"
+#include "common/spec/formats/spec_literal.h"
 
 #define WEB "web"
 #define RELEASE "release"
-
-/* ${NAME} belongs to the shell, so it must not become a reference of the spec. */
-static json_t *literal(const char *text) {
-  AUTO_FREE char *escaped = xmalloc(2 * strlen(text) + 1);
-  size_t len = 0;
-
-  for (const char *at = text; *at; at++) {
-    if (at[0] == '$' && at[1] == '{')
-      escaped[len++] = '$';
-    escaped[len++] = *at;
-  }
-  return allocated(json_stringn(escaped, len));
-}
 
 /* Returns `table`, with the command. Nixpacks images have a login shell as their entrypoint, and find their programs only in it.
  * Nixpacks also builds static sites where it is installed. */
 static json_t *with_command(json_t *table, const struct app_files *app, const struct procfile_process *process) {
   AUTO_FREE char *script = procfile_script(process->command);
+  AUTO_FREE char *literal = spec_literal(script); /* ${NAME} belongs to the shell */
 
   if (builder_is(app->builder, BUILDER_NIXPACKS))
     json_object_set_new(table, "entrypoint", json_pack("[s, s, s]", "/bin/bash", "-l", "-c"));
@@ -36,7 +25,7 @@ static json_t *with_command(json_t *table, const struct app_files *app, const st
     json_object_set_new(table, "entrypoint", json_pack("[s, s]", "/bin/sh", "-c"));
 
   json_t *command = allocated(json_object_get(table, "entrypoint") ? json_array() : json_pack("[s, s]", "/bin/sh", "-c"));
-  json_array_append_new(command, literal(script));
+  json_array_append_new(command, json_string(literal));
   json_object_set_new(table, "command", command);
   return table;
 }

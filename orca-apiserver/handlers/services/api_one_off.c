@@ -8,6 +8,7 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "common/spec/formats/spec_literal.h"
 #include "common/spec/spec.h"
 #include "common/ws/exec_wire.h"
 #include "orca-apiserver/deploy/one_offs/one_off_plan.h"
@@ -37,15 +38,9 @@ static void creation_free(void *arg) {
 
 /* ---- the body ---- */
 
-/* In a spec, `${` starts a reference, and `$${` stands for the literal text. */
 static json_t *literal_string(const json_t *string) {
-  AUTO_BUF struct buf text = BUF_INIT(2 * API_BODY_MAX);
-  for (const char *at = json_string_value(string); *at; at++) {
-    if (at[0] == '$' && at[1] == '{')
-      buf_add_byte(&text, '$');
-    buf_add_byte(&text, (uint8_t)*at);
-  }
-  return allocated(json_string(buf_str(&text)));
+  AUTO_FREE char *text = spec_literal(json_string_value(string));
+  return allocated(json_string(text));
 }
 
 /* Returns a new reference. Values of other types are left to the spec parser, which rejects them. */

@@ -4,7 +4,7 @@
 
 #include "common/cleanup.h"
 #include "common/context/builder.h"
-#include "common/string_match.h"
+#include "common/spec/formats/spec_literal.h"
 
 static bool is_worker(const struct procfile_process *process) {
   return strcmp(process->name, "web") != 0 && strcmp(process->name, "release") != 0;
@@ -19,12 +19,12 @@ const struct procfile_process *launch_file_main_worker(const struct procfile *pr
 
 /* `${` is escaped, so that the shell's variables never become references to secrets or to the user's environment. */
 static void write_string(const char *text, struct buf *to) {
+  AUTO_FREE char *literal = spec_literal(text);
+
   buf_add_byte(to, '"');
-  for (const char *c = text; *c; c++) {
+  for (const char *c = literal; *c; c++) {
     if (*c == '"' || *c == '\\')
       buf_add_byte(to, '\\');
-    else if (starts_with(c, "${"))
-      buf_add_byte(to, '$');
     buf_add_byte(to, (uint8_t)*c);
   }
   buf_add_byte(to, '"');
