@@ -3,6 +3,7 @@
 #include "common/cleanup.h"
 #include "common/spec/routing_change.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -456,6 +457,8 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   } else {
     return;
   }
+
+  assert(item->revision || current);
   if (!item->revision && !spec_same_rules(spec, current->spec))
     item->revision = with_rules(current, spec);
   item->runs = item->job->requested != (old ? old->requested : 0);
