@@ -9,6 +9,7 @@
 #include "common/json.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/deploy/edits/repository_deploy.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
 Model__RepositoryLink *link_edit(const Model__RepositoryLink *link) {
@@ -94,6 +95,8 @@ void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Mode
   PB_SET(status, updated_ms, writer_now_ms(writer));
   api_set_text(&status->message, message);
   link_forget_removed_services(writer->cache, link);
+  if (state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED)
+    repository_deploy_remove_jobs(writer, link, txn);
 
   writer_service_event(writer, txn, NULL, event_kind(state), link->project, "", "commit %.*s%s%s", SHORT_COMMIT, PB_STR(status->commit),
                        *message ? ": " : "", message);

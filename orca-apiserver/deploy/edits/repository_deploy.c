@@ -9,6 +9,7 @@
 #include "common/spec/application/app_files.h"
 #include "common/spec/spec_table.h"
 #include "common/string_match.h"
+#include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err) {
@@ -31,6 +32,41 @@ int repository_deploy_guard(const struct api_request *request, const struct spec
   key_named(key, KEY_REPOSITORIES, project);
   storec_if_mod_revision(txn, key, mod);
   return 0;
+}
+
+static bool is_sent(const struct spec_set *set, const char *name) {
+  for (size_t i = 0; i < set->service_count; i++)
+    if (strcmp(set->services[i]->name, name) == 0)
+      return true;
+  return false;
+}
+
+static const Model__ServiceSpec *scheduled_spec(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, project, name);
+  return spec && spec->job && *PB_STR(spec->job->schedule) ? spec : NULL;
+}
+
+bool repository_deploy_prunes(const struct api_request *request, const struct spec_set *set, const char *project, const char *name) {
+  const struct api_cache *cache = &request->api->cache;
+  if (strcmp(project, request->by_repository) != 0 || !repository_owns(repository_link_get(cache, project, NULL), name))
+    return false;
+
+  const Model__ServiceSpec *job = scheduled_spec(cache, project, name);
+  return !job || is_sent(set, name) || (job->inherit && !is_sent(set, job->inherit));
+}
+
+void repository_deploy_remove_jobs(struct record_writer *writer, const Model__RepositoryLink *link, struct storec_txn *txn) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  for (size_t i = 0; i < status->n_services; i++) {
+    uint64_t mod;
+    const char *name = status->services[i];
+    if (repository_declares(link, name) || !scheduled_spec(writer->cache, link->project, name) ||
+        !api_cache_job(writer->cache, link->project, name, &mod))
+      continue;
+
+    api_job_purge(writer->cache, link->project, name, mod, txn);
+    writer_service_event(writer, txn, REPOSITORY_ACTOR, "job.removed", link->project, name, "the repository no longer declares it");
+  }
 }
 
 /* ---- other deploys ---- */

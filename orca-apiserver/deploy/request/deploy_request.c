@@ -38,7 +38,7 @@ static bool came_from_git(void *arg, const char *project, const char *name) {
 
 static bool came_from_repository(void *arg, const char *project, const char *name) {
   const struct deploy_request *d = arg;
-  return strcmp(project, d->request->by_repository) == 0 && repository_owns(repository_link_get(d->edits.cache, project, NULL), name);
+  return repository_deploy_prunes(d->request, &d->set, project, name);
 }
 
 static bool is_protected(void *arg, const char *project, const char *name) {

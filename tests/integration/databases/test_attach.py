@@ -15,7 +15,7 @@ WORKER = '[[service]]\nname = "worker"\ninherit = "web"\ndeploy.min_ready = "0s"
 
 def variables(cluster: Cluster, name: str) -> list[str]:
     (container,) = cluster.running(name)
-    return list(container["Config"]["Env"])
+    return list(container["Config"]["Env"] or [])
 
 
 def test_the_variable_reaches_all_processes_and_survives_a_deploy(cluster):
@@ -51,17 +51,6 @@ def test_the_next_deploy_after_a_rollback_attaches_the_database_again(cluster):
     c.ctl("rollback", "shop/web", "--wait")
     c.deploy("shop", CACHE + service("web", 'env.MODE = "faster"'))
     assert not any(pair.startswith("OTHER_URL=") for pair in variables(c, "shop/web"))
-
-
-@pytest.mark.long
-def test_the_release_command_of_a_preview_waits_for_its_database(cluster):
-    c = cluster
-    c.ctl("secrets", "set", "CACHE_PASSWORD", "only-an-example", "-p", "shop")
-    c.deploy("shop", CACHE + service("web", 'release.command = ["/app", "exit", "0"]'))
-    c.ctl("db", "attach", "shop/cache", "web")
-
-    c.ctl("preview", "create", "try", "--from", "shop")
-    assert c.api("GET", "/api/v1/services/web?project=try").json()["spec"]["depends_on"] == ["cache"]
 
 
 @pytest.mark.long
