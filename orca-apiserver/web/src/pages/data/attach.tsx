@@ -15,7 +15,7 @@ import { ServiceLink } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { ON_EVENTS, ONCE, useLive } from "../../ui/use_live.js";
 import type { TabProps } from "../service/tab.js";
-import { applicationsOf, isDatabase } from "./engines.js";
+import { applicationsOf, databaseOf, isDatabase } from "./engines.js";
 
 /** For the attribute `pattern`. */
 export const VARIABLE_PATTERN = "[A-Za-z_][A-Za-z0-9_]*";
@@ -144,7 +144,7 @@ export function ServiceDatabases({ at: { project, name }, detail: { connection, 
   if (connection) return <ConnectionCard project={project} name={name} {...connection} />;
   if (isDatabase(service) || service.inherit) return null;
 
-  const used = Object.entries(spec.env ?? {}).flatMap(([variable, url]) => databases.filter((one) => url?.includes(`@${one.name}:`)).map((one) => ({ variable, id: `${project}/${one.name}` })));
+  const used = Object.entries(spec.env ?? {}).flatMap(([variable, url = ""]) => databases.filter((one) => databaseOf(variable, url, [one.name])).map((one) => ({ variable, id: `${project}/${one.name}` })));
   if (!used.length && !may("deployer")) return null;
 
   const actions = may("deployer") && (

@@ -23,6 +23,12 @@ export function isDatabase(service: Service): boolean {
   return hasMembers(service) || engineOf(service) !== undefined;
 }
 
+/** The one of `databases` that a variable points to, as the host of a URL or as a hostname. */
+export function databaseOf(variable: string, value: string, databases: readonly string[]): string | undefined {
+  const host = /:\/\/(?:.*@)?([\w.-]+)/.exec(value)?.[1] ?? (/HOST|ADDR|SERVER/i.test(variable) ? value.split(":")[0] : undefined);
+  return databases.find((name) => name === host || value.includes(`@${name}:`));
+}
+
 /** The services that a database can be attached to, those with a domain first. A process with `inherit` gets the variable from its parent. */
 export function applicationsOf<T extends Service>(services: readonly T[]): readonly T[] {
   return services.filter((one) => !isDatabase(one) && !one.inherit).sort((a, b) => Number(Boolean(b.domain)) - Number(Boolean(a.domain)));
