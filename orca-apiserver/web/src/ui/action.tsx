@@ -20,6 +20,10 @@ export interface Question {
   readonly danger?: boolean;
   /** This must be typed first: for what destroys data. */
   readonly typedName?: string;
+  /** For a plan. */
+  readonly wide?: boolean;
+  /** The action is not possible, and `text` says why. */
+  readonly disabled?: boolean;
 }
 
 interface Asked extends Question {
@@ -28,14 +32,19 @@ interface Asked extends Question {
 
 interface Message {
   readonly text: string;
-  readonly bad: boolean;
+  readonly tone: "good" | "warning" | "bad";
 }
 
 let overlays: { readonly ask: (asked: Asked) => void; readonly show: (message: Message) => void } | undefined;
 
 /** A message in the corner. A bad one stays until it is closed. */
 export function notify(text: string, bad = false): void {
-  overlays?.show({ text, bad });
+  overlays?.show({ text, tone: bad ? "bad" : "good" });
+}
+
+/** A message about a success with side effects. It stays until it is closed. */
+export function warn(text: string): void {
+  overlays?.show({ text, tone: "warning" });
 }
 
 /** Asks, then calls `run`. What that throws is shown in the dialog. */
@@ -45,10 +54,10 @@ export function confirm(question: Question, run: () => Promise<unknown>): void {
 
 function Confirm({ asked, onClose }: { readonly asked: Asked; readonly onClose: () => void }): VNode {
   const [typed, setTyped] = useState("");
-  const { title, text, button, danger, typedName, run } = asked;
+  const { title, text, button, danger, typedName, wide, disabled = false, run } = asked;
   return (
-    <Dialog title={title} onClose={onClose}>
-      <Form submit={button} danger={danger ?? typedName !== undefined} disabled={typedName !== undefined && typed.trim() !== typedName} onCancel={onClose} onSubmit={() => run().then(onClose)}>
+    <Dialog title={title} wide={wide} onClose={onClose}>
+      <Form submit={button} danger={danger ?? typedName !== undefined} disabled={disabled || (typedName !== undefined && typed.trim() !== typedName)} onCancel={onClose} onSubmit={() => run().then(onClose)}>
         {text && <div>{text}</div>}
         {typedName !== undefined && <TextField id="typed-name" label={<>Type <code>{typedName}</code> to confirm</>} value={typed} onChange={setTyped} />}
       </Form>
@@ -67,13 +76,13 @@ export function Overlays(): VNode {
     return () => { removeEventListener("hashchange", leave); };
   }, []);
   useLayoutEffect(() => {
-    const timer = message && !message.bad ? setTimeout(() => { show(undefined); }, MESSAGE_MS) : undefined;
+    const timer = message?.tone === "good" ? setTimeout(() => { show(undefined); }, MESSAGE_MS) : undefined;
     return () => { clearTimeout(timer); };
   }, [message]);
   const close = <button type="button" class="quiet small" aria-label="Dismiss message" onClick={() => { show(undefined); }}><Icon name="close" /></button>;
   return (
     <>
-      <div class="messages" role="status">{message && <Notice tone={message.bad ? "bad" : "good"} actions={close}>{message.text}</Notice>}</div>
+      <div class="messages" role="status">{message && <Notice tone={message.tone} actions={close}>{message.text}</Notice>}</div>
       {asked && <Confirm asked={asked} onClose={() => { ask(undefined); }} />}
     </>
   );

@@ -12,9 +12,9 @@ import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
 import { Commit, shortImage } from "../../ui/version.js";
 import { BuildOutput } from "./build_output.js";
 import { commitOf, deploymentsOf, stateOf, titleOf, type Deployment } from "./deployment_list.js";
+import { RollBack } from "./roll_back.js";
 import { plain } from "./stream.js";
 import type { TabProps } from "./tab.js";
-import { RollBack } from "./trouble.js";
 
 const DEPLOYS_MAX = 50;
 const ENDS_MAX = 4;
@@ -68,7 +68,7 @@ function DeploymentDetails(props: RowProps): VNode {
 }
 
 function Row(props: RowProps & { readonly isFirstOfRevision: boolean; readonly startsOpen: boolean }): VNode {
-  const { id, at, deployment, isFirstOfRevision, startsOpen } = props;
+  const { deployment, isFirstOfRevision, startsOpen } = props;
   const { part, revision, build, time, by } = deployment;
   const [toggled, setToggled] = useState<boolean>();
   const [openedOnce] = useState(startsOpen);
@@ -92,7 +92,7 @@ function Row(props: RowProps & { readonly isFirstOfRevision: boolean; readonly s
         </button>
         <div class="row">
           {isFirstOfRevision && revision?.state === "running" && <span class="tag">running now</span>}
-          {isFirstOfRevision && revision && revision.image !== "" && !revision.current && toneOf(state) !== "bad" && <RollBack id={id} at={at} to={revision.number} class="small" />}
+          {isFirstOfRevision && revision && revision.image !== "" && !revision.current && toneOf(state) !== "bad" && <RollBack {...props} to={revision.number} />}
           <Badge state={state} />
         </div>
       </div>

@@ -11,18 +11,11 @@ import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { useLive } from "../../ui/use_live.js";
 import { Commit } from "../../ui/version.js";
+import { RollBack } from "./roll_back.js";
 import { plain } from "./stream.js";
 import type { TabProps } from "./tab.js";
 
 const REASONS_MAX = 8;
-
-export function RollBack({ id, at, to, class: kind }: Pick<TabProps, "id" | "at"> & { readonly to: number; readonly class: string }): VNode {
-  const text = "This restores the revision's image and settings. Volume data and the service file are not changed.";
-  return (
-    <ActionButton role="deployer" class={kind} icon="undo" label={`Roll back to revision ${to}`} run={() => send("POST", "/services/{name}/rollback", { ...at, to })}
-      done={`Rolling back ${id} to revision ${to}.`} question={{ title: `Roll back ${id} to revision ${to}?`, text, button: "Roll back" }}>Roll back</ActionButton>
-  );
-}
 
 export function FailedBuild({ build }: { readonly build: NonNullable<Schema<"Service">["failed_build"]> }): VNode {
   const { service, number, commit, subject, time, summary, error } = build;
@@ -50,7 +43,8 @@ function reasonsOf(why: Schema<"Explanation">): readonly string[] {
   ];
 }
 
-export function Trouble({ id, at, detail: { service, rollout, instances } }: TabProps): VNode | null {
+export function Trouble(props: TabProps): VNode | null {
+  const { id, at, spec, detail: { service, rollout, instances } } = props;
   const isWell = (["running", "completed"].includes(service.status) && !service.last_error && instances.every((i) => !i.reason || i.ready)) || ["stopped", "paused", "asleep"].includes(service.status);
   const why = useLive("/services/{name}/explain", isWell ? null : at).data;
   if (isWell) return null;
@@ -68,14 +62,14 @@ export function Trouble({ id, at, detail: { service, rollout, instances } }: Tab
     <>
       {hasFailed && <a class="button small" href={serviceAddress(id, "deployments")}>View changes</a>}
       {service.status === "canary" && <ActionButton role="deployer" class="small primary" run={() => send("POST", "/services/{name}/promote", at)} done={`Promoted the ${id} canary to its next step.`}>Promote</ActionButton>}
-      {stable > 0 && (hasFailed || isRolling) && <RollBack id={id} at={at} to={stable} class="small" />}
+      {stable > 0 && (hasFailed || isRolling) && <RollBack {...props} to={stable} />}
     </>
   );
   const tone = toneOf(state);
   return (
     <Notice tone={hasFailed || tone === "bad" ? "bad" : service.last_error || tone !== "busy" ? "warning" : "busy"} title={title} actions={actions}>
       {cause && <p><Words text={cause} /></p>}
-      {rollout?.state === "rolled_back" && stable > 0 && <p>orca automatically rolled back to revision {stable}. Deploy a fix, or select Roll back to keep that revision.</p>}
+      {rollout?.state === "rolled_back" && stable > 0 && <p>orca automatically rolled back to revision {stable}. Deploy a fix{!spec.inherit && ", or select Roll back to keep that revision"}.</p>}
       {reasons.length > 0 && <ul>{reasons.map((reason) => <li key={reason}><Words text={reason} /></li>)}</ul>}
       {output && <CodeBlock title="Recent output" text={plain(output.join("\n"))} />}
     </Notice>
