@@ -1,11 +1,9 @@
 /** The first tab of a service: what is wrong, its instances and its use of resources. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { send } from "../../api/client.js";
 import { may } from "../../api/session.js";
 import type { Schema, Sparse } from "../../api/types.js";
-import { ActionButton } from "../../ui/action.js";
-import { address, navigate, serviceAddress, withQuery } from "../../ui/address.js";
+import { address, serviceAddress, withQuery } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { cores, size, Time } from "../../ui/format.js";
 import { Card, Facts } from "../../ui/layout.js";
@@ -13,6 +11,7 @@ import { Table, type Column } from "../../ui/table.js";
 import { Commit, shortImage } from "../../ui/version.js";
 import { RecentCrashes } from "./crashes.js";
 import { ServiceDatabases } from "../data/attach.js";
+import { DeleteService } from "./delete_service.js";
 import { Graphs } from "./graphs.js";
 import { Processes } from "./processes.js";
 import { EditReplicas } from "./setting_forms.js";
@@ -59,15 +58,10 @@ function Members({ detail: { service, instances } }: TabProps): VNode | null {
 
 function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
   const source = useOwner(at) ?? spec.build;
-  const remove = async (): Promise<void> => {
-    await send("DELETE", "/services/{name}", { ...at, purge: true });
-    navigate(address("services"));
-  };
   const actions = (
     <>
       <a class="button small" href={withQuery(address("events"), { project: at.project, service: at.name })}>Events</a>
-      <ActionButton role="deployer" class="small danger" run={remove} done={`${id} deleted.`}
-        question={{ title: `Delete service ${id}?`, text: "This deletes the service's containers and revisions, and takes its domains offline. Volumes and backups are kept. You can restore the service from the Services page for 7 days.", button: "Delete", typedName: at.name }}>Delete</ActionButton>
+      <DeleteService id={id} at={at} />
     </>
   );
   return (
