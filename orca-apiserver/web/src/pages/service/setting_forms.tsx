@@ -8,6 +8,7 @@ import { notify } from "../../ui/action.js";
 import { CheckField, TextField } from "../../ui/form.js";
 import { Notice } from "../../ui/notice.js";
 import { ON_EVENTS, useLive } from "../../ui/use_live.js";
+import { usersOf } from "../data/volume.js";
 import { commandText, parseCommand } from "./command_line.js";
 import { SpecChange } from "./spec_change.js";
 
@@ -84,7 +85,13 @@ export function EditReplicas({ at, current, onClose }: SettingProps & { readonly
 
 export function EditBranch({ at, spec, onClose }: SettingProps): VNode {
   const [branch, isEdited] = useField(spec.build?.branch ?? "main");
-  const change = (latest: Spec): Spec => (isEdited ? { ...latest, build: { ...latest.build, branch: branch.value.trim() } } : latest);
+  const change = async (latest: Spec): Promise<Spec> => {
+    if (!isEdited) return latest;
+
+    /* Fails if the branch does not exist, which a plan does not check. */
+    await send("POST", "/git/outline", {}, { project: at.project, build: { repo: latest.build?.repo, branch: branch.value.trim() } });
+    return { ...latest, build: { ...latest.build, branch: branch.value.trim() } };
+  };
   return (
     <SpecChange title="Edit the branch" at={at} change={change} onClose={onClose}>
       <TextField label="Branch" name="branch" required {...branch} hint="The branch's latest commit is built and deployed. If a webhook is limited to the old branch, edit the webhook too." />
@@ -128,13 +135,18 @@ export function AddVolume({ at, onClose }: SettingProps): VNode {
   const [name] = useField(`${at.name}-data`);
   const [path] = useField();
   const source = name.value.trim();
-  const exists = useLive("/volumes", { project: at.project }, ON_EVENTS).data?.volumes.some((volume) => volume.name === source);
+  const copies = useLive("/volumes", { project: at.project }, ON_EVENTS).data?.volumes.filter((volume) => volume.name === source) ?? [];
+  const users = [...new Set(copies.flatMap(usersOf))].filter((user) => user !== at.name);
+  const warning = copies.length > 0 && (
+    <Notice tone="warning" title={`The volume ${at.project}/${source} already exists.`}>
+      It will be mounted with its data.{users.length > 0 && ` It is used by ${users.join(", ")}, and ${at.name} could overwrite those files. For an empty volume, choose another name.`}
+    </Notice>
+  );
   const change = (latest: Spec): Spec => ({ ...latest, volumes: [...latest.volumes ?? [], { source, target: path.value.trim() }] });
   return (
-    <SpecChange title="Add a volume" at={at} change={change} onClose={onClose}>
+    <SpecChange title="Add a volume" at={at} change={change} warning={warning} onClose={onClose}>
       <TextField label="Mount path" name="target" required placeholder="/app/uploads" {...path} hint="Files that running containers have written there are not copied to the volume, and will be lost." />
       <TextField label="Volume name" name="source" required {...name} hint="The volume is stored on one node, and all instances run there." />
-      {exists && <Notice tone="warning">The volume {at.project}/{source} already exists. It will be mounted with its data.</Notice>}
     </SpecChange>
   );
 }

@@ -18,13 +18,15 @@ interface SpecChangeProps {
   readonly creates?: "service" | "job";
   /** The values of the new secrets in the last result of `change`. */
   readonly secrets?: () => Texts;
+  /** Shown in both steps. */
+  readonly warning?: ComponentChildren;
   readonly wide?: boolean;
   readonly submit?: string;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
 
-export function SpecChange({ title, at, change, creates, secrets, wide = false, submit = "Review", onClose, children }: SpecChangeProps): VNode {
+export function SpecChange({ title, at, change, creates, secrets, warning, wide = false, submit = "Review", onClose, children }: SpecChangeProps): VNode {
   const [review, setReview] = useState<VNode>();
   const [isReapplied, setReapplied] = useState(false);
   const [failure, setFailure] = useState<unknown>();
@@ -56,7 +58,8 @@ export function SpecChange({ title, at, change, creates, secrets, wide = false, 
   return (
     <Dialog title={title} wide={wide || review !== undefined} onClose={onClose}>
       {review && isReapplied && <Notice tone="warning" title="The plan has changed">Somebody else changed this service. The new plan applies your change to their version.</Notice>}
-      {review ?? <Form submit={submit} onSubmit={() => prepare(false)} onCancel={onClose}>{children}<ErrorNotice error={failure} /></Form>}
+      {review && warning}
+      {review ?? <Form submit={submit} onSubmit={() => prepare(false)} onCancel={onClose}>{children}{warning}<ErrorNotice error={failure} /></Form>}
     </Dialog>
   );
 }
