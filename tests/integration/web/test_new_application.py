@@ -209,6 +209,7 @@ def test_from_a_template(b, c, infra, grafana):
     expect_refusals(b, "/deploy?dry_run=true")
 
     go(b, "deploy/grafana/grafana")
+    b.click("Discard")
     write_in_editor(b, editor_text(b).replace("[service.env]", '[service.env]\nTEXT = "edited"'))
     b.click("Plan")
     b.sees('+TEXT = "edited"')

@@ -1,6 +1,6 @@
 /** The templates of third-party catalogs. The cluster fetches a catalog only when the user asks for it. */
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useCallback, useEffect, useState } from "preact/hooks";
 import { send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
 import { address, parseAddress, withQuery } from "../../ui/address.js";
@@ -19,6 +19,9 @@ const SHOWN_MAX = 60;
 
 /** By repository, until the page is reloaded. */
 const lists = new Map<string, Promise<readonly Template[]>>();
+
+/** The catalog that is shown again after going back from one of its templates. */
+let lastShown = "";
 
 function listOf(repo: string): Promise<readonly Template[]> {
   const list = lists.get(repo) ?? send("POST", "/catalogs/list", {}, { repo }).then(({ templates }) => templates);
@@ -47,17 +50,27 @@ export function Catalogs({ filter }: { readonly filter: string }): VNode {
   const [repo, setShown] = useState("");
   const [results, setResults] = useState<Readonly<Record<string, { readonly templates?: readonly Template[]; readonly error?: unknown }>>>({});
 
-  const load = (url: string): void => {
+  const load = useCallback((url: string): void => {
     const store = (result: (typeof results)[string]): void => { setResults((old) => ({ ...old, [url]: result })); };
+    lastShown = url;
     setShown(url);
     store({});
     listOf(url).then((templates) => { store({ templates }); }, (error: unknown) => { store({ error }); });
-  };
+  }, []);
   const choose = (next: string): void => {
     setChoice(next);
     if (next === OTHER) setShown("");
     else load(next);
   };
+
+  useEffect(() => {
+    if (!lists.has(lastShown)) return;
+
+    const isListed = CATALOGS.some(([url]) => url === lastShown);
+    setChoice(isListed ? lastShown : OTHER);
+    if (!isListed) setRepo(lastShown);
+    load(lastShown);
+  }, [load]);
 
   const { templates, error } = results[repo] ?? {};
   return (

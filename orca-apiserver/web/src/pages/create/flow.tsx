@@ -7,6 +7,7 @@ import { address, parseAddress, serviceAddress, withQuery } from "../../ui/addre
 import { Command } from "../../ui/code.js";
 import { Form } from "../../ui/form.js";
 import { Card, PageHeader, type Link } from "../../ui/layout.js";
+import { useUnsavedWarning } from "../../ui/unsaved.js";
 import type { Names } from "./names.js";
 
 export interface ReviewControls {
@@ -23,6 +24,8 @@ export interface Proposal {
   readonly notice?: ComponentChildren;
   /** Replaces the review and deploy of `draft`. */
   readonly review?: (controls: ReviewControls) => VNode;
+  /** What is lost if the user leaves during the deploy, because `next` has yet to do it. */
+  readonly unfinished?: string;
   /** Shown when it runs. */
   readonly next?: ComponentChildren;
 }
@@ -63,8 +66,11 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
   const [failed, setFailed] = useState<string>();
   /** Of earlier attempts, by project. The cluster may have stored them although the deploy was refused. */
   const [sent, setSent] = useState<Readonly<Record<string, Texts>>>({});
+  const [isEdited, setEdited] = useState(false);
   const place = `${names.project}/${names.name}`;
   const step = !proposal ? 0 : hasBegun ? 2 : 1;
+  useUnsavedWarning(isEdited && (!hasBegun || outcome?.isStored === false), "The settings in this form have not been deployed.");
+  useUnsavedWarning(hasBegun && !outcome && proposal?.unfinished !== undefined, proposal?.unfinished);
   useLayoutEffect(() => {
     scrollTo(0, 0);
     document.querySelector<HTMLElement>("main h1")?.focus({ preventScroll: true });
@@ -87,7 +93,7 @@ export function Flow({ title, description, crumb, names, propose, children }: Fl
     <div class="stack flow">
       <PageHeader title={title} description={description} crumbs={[{ title: "New application", href: newAddress() }, ...(crumb ? [crumb] : [])]} />
       <ol class="steps" aria-label="Steps">{STEPS.map((name, i) => <li key={name} aria-current={i === step ? "step" : undefined} class={i < step ? "past" : undefined}>{name}</li>)}</ol>
-      <div hidden={step > 0}>
+      <div hidden={step > 0} onInput={() => { setEdited(true); }}>
         <Card><Form submit="Review" disabled={names.isLoading} onSubmit={async () => { setProposal({ ...(await propose(failed !== place)), onlyNew: failed !== place }); }}>{children}</Form></Card>
       </div>
       {proposal && (

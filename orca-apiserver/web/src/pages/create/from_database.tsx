@@ -82,6 +82,7 @@ export function FromDatabase(): VNode {
           {target && <Notice>When the database is ready, {application} is redeployed with <code>{variable}</code>. Keep this page open until then.</Notice>}
         </>
       ),
+      unfinished: target && `The database is starting. If you leave now, it is not attached to ${application}.`,
       next: (
         <>
           {target && <AttachNow project={project} database={name} service={target.name} variable={variable} />}
