@@ -10,12 +10,14 @@ interface FormProps {
   /** The button is disabled while it runs, and what it throws is shown in the form. */
   readonly onSubmit: () => Promise<unknown> | undefined;
   readonly onCancel?: () => void;
+  /** The text of the button for `onCancel`. */
+  readonly cancel?: string;
   readonly danger?: boolean;
   readonly disabled?: boolean;
   readonly children?: ComponentChildren;
 }
 
-export function Form({ submit, onSubmit, onCancel, danger, disabled, children }: FormProps): VNode {
+export function Form({ submit, onSubmit, onCancel, cancel = "Cancel", danger, disabled, children }: FormProps): VNode {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
   const run = async (): Promise<void> => {
@@ -33,7 +35,7 @@ export function Form({ submit, onSubmit, onCancel, danger, disabled, children }:
       {children}
       <ErrorNotice error={error} />
       <div class="row form-buttons">
-        {onCancel && <button type="button" onClick={onCancel}>Cancel</button>}
+        {onCancel && <button type="button" onClick={onCancel}>{cancel}</button>}
         <button type="submit" class={danger ? "primary danger" : "primary"} disabled={disabled} aria-disabled={busy}>{submit}</button>
       </div>
     </form>

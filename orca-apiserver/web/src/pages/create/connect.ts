@@ -1,14 +1,36 @@
 /** Creates an application's databases, connects its repository, and follows the first deploy. */
-import { get, send } from "../../api/client.js";
+import { ApiError, get, send } from "../../api/client.js";
+import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import type { Planned } from "../../editor/plan.js";
 import { carryOut, followBuild, followDeploy, persist, type Result, type Run } from "../../editor/rollout.js";
-import type { Settings } from "./connection.js";
+import { formMessages, type Contents, type Settings } from "./connection.js";
 import type { Follower } from "./use_deploy.js";
 
 type Link = Schema<"AppRepository">;
 
+export const AWAITS_SECRETS = "Waiting for secrets";
 const STEPS: Readonly<Partial<Record<Link["state"], string>>> = { pending: "Reading the repository", building: "Building", deploying: "Deploying" };
+
+export function inspect(project: string, settings: Settings, onlyNew?: boolean): Promise<Contents> {
+  return send("POST", "/projects/{name}/repository/inspect", { name: project, only_new: onlyNew }, settings);
+}
+
+/** Throws what is wrong with the settings or the files, in the terms of the form. */
+export async function checkedContents(project: string, settings: Settings, onlyNew?: boolean): Promise<Contents> {
+  const found = await inspect(project, settings, onlyNew).catch((error: unknown) => {
+    if (!(error instanceof ApiError)) throw error;
+    const message = error.message.replace("or disconnect it first", "or select Edit on the project's page");
+    throw new ApiError(error.status, formMessages([message]).join(), error.details.map((one) => ({ ...one, message: formMessages([one.message]).join() })));
+  });
+  if (found.errors.length) throw new Error(formMessages(found.errors).join("; "));
+  return found;
+}
+
+/** An admin can set the secrets in another tab, and the deploy then continues. Others have to enter them in the form. */
+function stepOf({ state, message }: Link): string | undefined {
+  return state === "held" && message.includes("orcactl secrets set") && may("admin") ? AWAITS_SECRETS : STEPS[state];
+}
 
 /** The release command needs the databases, so they must be ready before the repository is connected. */
 export function createDatabases(run: Follower, planned: Planned): Promise<Result> {
@@ -21,7 +43,7 @@ async function followSync(run: Follower, project: string, earlier: string | null
   const shownBuilds = new Set<string>();
   const link = await persist(run, async () => {
     const now = await get("/projects/{name}/repository", { name: project }, run.signal);
-    const step = STEPS[now.state];
+    const step = stepOf(now);
     if (step) run.update(() => ({ step }));
 
     if (now.build && now.state !== "pending" && !shownBuilds.has(JSON.stringify(now.build))) {

@@ -1,7 +1,7 @@
 /** The settings that connect a project to its repository, from the fields of the Git form. Pure functions. */
 import type { Body, Schema } from "../../api/types.js";
 import type { Texts } from "../../editor/draft.js";
-import { environmentOf, isSecret, isStore, named, namesSecret, secretName, type Variable } from "./proposals.js";
+import { environmentOf, isSecret, isStore, named, namesSecret, secretName, splitSecrets, type Variable } from "./proposals.js";
 
 export type Contents = Schema<"AppRepositoryContents">;
 export type Process = Contents["services"][number];
@@ -44,7 +44,32 @@ export function variablesOf(file: string, rows: readonly Variable[], names: Para
   return { variables: Object.fromEntries([...plain, ...references]), secrets: Object.fromEntries(hidden.map(({ name, value }) => [keptName(name), value])) };
 }
 
+/** The rows of variables that the cluster already has. */
+export function storedRows(variables: Readonly<Record<string, string | undefined>>): readonly Variable[] {
+  return Object.entries(variables).map(([name, value = ""]) => ({ name, value, stored: value, ...(namesSecret(value) && { isSecret: true }) }));
+}
+
+/** For a connected repository. The names of new secrets end in `suffix`: other services may use the existing secrets, which only admins can list. */
+export function editedVariables(file: string, rows: readonly Variable[], suffix: string): { readonly variables: Texts; readonly secrets: Texts } {
+  if (file.endsWith(".toml")) return { variables: Object.fromEntries(named(rows).map(({ name, value }) => [name, value])), secrets: {} };
+
+  const isCompose = /\.ya?ml$/.test(file);
+  /* A Compose file's variables are literal text, and need no escaping. */
+  const { env, secrets } = splitSecrets(isCompose ? rows.map((row) => ({ ...row, stored: row.value })) : rows, (name) => secretName(`${name}_${suffix}`));
+  return { variables: env, secrets };
+}
+
+/** The application would listen on one port, and get its requests on the other. */
+export function checkPortVariable(rows: readonly Variable[], port: number | undefined): void {
+  const value = rows.find(({ name }) => name === "PORT")?.value.trim();
+  if (port && value && value !== String(port)) throw new Error(`The variable PORT is ${value}, but the service's port is ${port}. Remove the variable, or use the same port for both.`);
+}
+
 /** The form has its own controls for what these messages advise. */
 export function formMessages(messages: readonly string[]): readonly string[] {
-  return messages.filter((text) => !text.includes(" is not deployed: to use it instead of ")).map((text) => text.replace(/: [^:]*`orcactl repo connect[^`]*`$/, ""));
+  return messages.filter((text) => !text.includes(" is not deployed: to use it instead of ")).map((text) => text
+    .replace(/: [^:]*`orcactl repo connect[^`]*`$/, "")
+    .replace(/store it with `orcactl secrets set NAME.*?as the value/g, "select Secret for this variable")
+    .replace("set it in the environment or in .env", "add it under Environment variables")
+    .replace(/environment variable \w+ is not set$/, "$&: add it under Environment variables"));
 }

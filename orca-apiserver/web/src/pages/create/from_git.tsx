@@ -5,14 +5,16 @@ import { send } from "../../api/client.js";
 import { SelectField, TextField } from "../../ui/form.js";
 import { Words } from "../../ui/links.js";
 import { ErrorNotice, formError, Notice } from "../../ui/notice.js";
+import { checkedContents, inspect } from "./connect.js";
 import { ConnectReview } from "./connect_review.js";
-import { formMessages, PROCFILE, publicService, variablesOf, withMissingSecrets, type Contents, type Process, type Settings } from "./connection.js";
+import { checkPortVariable, formMessages, PROCFILE, publicService, variablesOf, withMissingSecrets, type Contents, type Process, type Settings } from "./connection.js";
 import { Flow, type Proposal } from "./flow.js";
 import { DeployKey, WebhookOffer } from "./git_access.js";
 import { Findings, type Outline } from "./git_findings.js";
 import { DomainField, NameField, PortField, ProjectField, useNames } from "./names.js";
-import { DatabaseBoxes, KeptVolumes, proposeDatabases } from "./new_databases.js";
+import { useDatabases } from "./new_databases.js";
 import { environmentOf, nameFrom, repoFrom, serviceText, type Variable } from "./proposals.js";
+import { useReplacedService } from "./replaced_service.js";
 import { useAnswer } from "./use_answer.js";
 import { Variables } from "./variables.js";
 
@@ -49,9 +51,9 @@ export function FromGit(): VNode {
   const [chosenFile, setFile] = useState<string>();
   const [chosenFront, setFront] = useState<string>();
   const [typedPort, setPort] = useState<string>();
-  const [engines, setEngines] = useState<readonly string[]>([]);
-  const [variables, setVariables] = useState<readonly Variable[]>([]);
-  const [inspected, setInspected] = useState<{ readonly of: string; readonly contents?: Contents; readonly error?: unknown }>();
+  const [rows, setVariables] = useState<readonly Variable[]>([]);
+  const replacing = useReplacedService(setVariables);
+  const [inspected, setInspected] = useState<{ readonly of: string; readonly project?: string; readonly contents?: Contents; readonly error?: unknown }>();
 
   const repo = repoFrom(typedRepo);
   const context = folder.trim().replace(/^\.?\/+|\/+$/g, "");
@@ -60,75 +62,82 @@ export function FromGit(): VNode {
   const outline = reading.answer;
   const fileOf = ({ files }: Outline): string | undefined => (chosenFile === NONE ? undefined : files.find((one) => one === chosenFile) ?? files[0]);
   const file = outline && fileOf(outline);
-  const names = useNames(nameFrom(repo), !file);
-  const { project } = names;
+  const proposed = useNames(nameFrom(repo), !file);
+  const { project } = proposed;
   const takesEnvironment = !file || file === PROCFILE;
+
+  /* The settings of a replaced service apply only to its own project. */
+  const replaced = file && replacing.replaced?.project === project ? replacing.replaced : undefined;
+  const variables = replaced ? rows : rows.filter(({ value, stored }) => value !== stored);
+  const names = replaced && !proposed.isDomainEdited ? { ...proposed, domain: replaced.domain, typedDomain: replaced.domain, domainHint: `The current domain of ${replaced.name}.` } : proposed;
+  const setShownVariables = (shown: readonly Variable[]): void => { setVariables([...rows.filter((row) => !variables.includes(row)), ...shown]); };
+  const databases = useDatabases(names, variables);
+  const frontOf = (found: Contents): Process | undefined => (chosenFront === NONE ? undefined : found.services.find(({ name }) => name === chosenFront) ?? publicService(found));
 
   /* ---- the services in the file ---- */
 
   const settingsOf = (found: Outline, name: string): Settings => ({ repo, branch: found.branch, directory: context, file: name, ...variablesOf(name, variables, names) });
-  const inspect = (settings: Settings, onlyNew?: boolean): Promise<Contents> => send("POST", "/projects/{name}/repository/inspect", { name: project, only_new: onlyNew }, settings);
   const source = JSON.stringify([build, file]);
   const { contents, error: inspectError } = inspected?.of === source ? inspected : {};
   /* A variable can repair a file that requires it. */
-  const input = JSON.stringify([source, project, takesEnvironment || variables.filter(({ value }) => value).map(({ name }) => name)]);
+  const input = JSON.stringify([source, project, chosenFront, takesEnvironment || variables.filter(({ value }) => value).map(({ name }) => name)]);
   useEffect(() => {
     if (!outline || !file || !project) return undefined;
 
     let isCurrent = true;
     const look = async (): Promise<void> => {
-      const found = await inspect({ ...settingsOf(outline, file), secrets: {}, ...(takesEnvironment && { variables: {} }) });
+      const found = await inspect(project, { ...settingsOf(outline, file), secrets: {}, ...(takesEnvironment && { variables: {} }) });
       if (!isCurrent) return;
-      setInspected({ of: source, contents: found });
-      setVariables((rows) => withMissingSecrets(rows, found.missing_secrets));
+      setInspected({ of: source, project, contents: found });
+      setVariables((old) => withMissingSecrets(old, found.missing_secrets));
+      await replacing.adopt(project, found, frontOf(found));
     };
     const timer = setTimeout(() => { look().catch((error: unknown) => { if (isCurrent) setInspected({ of: source, error: formError(error) }); }); }, TYPING_MS);
     return () => { isCurrent = false; clearTimeout(timer); };
     // eslint-disable-next-line react-hooks/exhaustive-deps -- each run fetches the repository, and `input` has all that changes the result
   }, [input]);
 
-  const frontOf = (found: Contents): Process | undefined => (chosenFront === NONE ? undefined : found.services.find(({ name }) => name === chosenFront) ?? publicService(found));
   const front = contents && frontOf(contents);
   const isPublic = !contents?.services.length || front !== undefined;
-  const portOf = (found: Outline | undefined, service?: Process): string => typedPort ?? String(service?.port || found?.port || USUAL_PORT);
+  const portOf = (found: Outline | undefined, service?: Process): string => typedPort ?? String(replaced?.port || service?.port || found?.port || USUAL_PORT);
 
   /* ---- the proposals ---- */
 
-  const proposeService = async (found: Outline): Promise<Proposal> => {
+  const proposeService = async (found: Outline, onlyNew: boolean): Promise<Proposal> => {
     const { name, domain } = names;
     const port = Number(portOf(found));
-    const databases = await proposeDatabases(engines, names, [name], variables);
+    checkPortVariable(variables, port);
+    const attached = await databases.propose([name], !onlyNew);
     const { env, secrets } = environmentOf(variables, names);
     /* A generated image gets PORT from the agent, and a Dockerfile with EXPOSE has a fixed port. */
     const portVariable = found.builder === "generated" || found.port || !port ? {} : { PORT: String(port) };
-    const dependencies = databases.services.length ? databases.services.map((one) => one.name) : undefined;
-    const text = serviceText({ name, port, domain, depends_on: dependencies, build: { ...build, branch: found.branch }, env: { ...portVariable, ...databases.env, ...env } });
+    const dependencies = attached.services.length ? attached.services.map((one) => one.name) : undefined;
+    const text = serviceText({ name, port, domain, depends_on: dependencies, build: { ...build, branch: found.branch }, env: { ...portVariable, ...attached.env, ...env } });
     return {
-      draft: { project, format: "toml", text: [text, databases.text].filter(Boolean).join("\n"), secrets, initialSecrets: databases.initialSecrets },
-      notice: <KeptVolumes project={project} volumes={databases.keptVolumes} />,
+      draft: { project, format: "toml", text: [text, attached.text].filter(Boolean).join("\n"), secrets, initialSecrets: attached.initialSecrets },
+      notice: attached.notice,
       next: <WebhookOffer repo={repo} branch={found.branch} project={project} name={name} />,
     };
   };
 
-  const checked = async (settings: Settings, onlyNew: boolean): Promise<Contents> => {
-    const found = await inspect(settings, onlyNew);
-    if (found.errors.length) throw new Error(formMessages(found.errors).join("; "));
-    return found;
-  };
   const proposeConnection = async (found: Outline, name: string, onlyNew: boolean): Promise<Proposal> => {
     const given = settingsOf(found, name);
-    const declared = contents?.services.length ? contents : await checked(given, onlyNew);
+    const declared = contents?.services.length && inspected?.project === project ? contents : await checkedContents(project, given, onlyNew);
     const service = frontOf(declared);
+    const existing = await replacing.adopt(project, declared, service);
+    if (existing && existing !== replaced) throw new Error(`${project}/${existing.name} already exists, so the form now shows its settings. Check them, then select Review again.`);
+
     const port = Number(portOf(found, service));
+    if (name === PROCFILE && service) checkPortVariable(variables, port);
     /* Without a port of its own, the connection follows later changes of the file. */
     const published = service && { service: service.name, domain: names.domain, port: port === service.port ? 0 : port };
-    const databases = await proposeDatabases(name === PROCFILE ? engines : [], names, declared.services.map((one) => one.name), variables);
-    const settings = { ...given, ...published, variables: { ...given.variables, ...databases.env } };
-    const result = await checked(settings, onlyNew);
+    const attached = await databases.propose(declared.services.map((one) => one.name), !onlyNew, name === PROCFILE);
+    const settings = { ...given, ...published, variables: { ...given.variables, ...attached.env } };
+    const result = await checkedContents(project, settings, onlyNew);
     return {
-      draft: { project, format: "toml", text: databases.text, initialSecrets: databases.initialSecrets },
-      notice: <KeptVolumes project={project} volumes={databases.keptVolumes} />,
-      review: (controls) => <ConnectReview {...controls} settings={settings} contents={result} databases={databases.services} />,
+      draft: { project, format: "toml", text: attached.text, initialSecrets: attached.initialSecrets },
+      notice: attached.notice,
+      review: (controls) => <ConnectReview {...controls} settings={settings} contents={result} databases={attached.services} />,
       next: <WebhookOffer repo={repo} branch={found.branch} project={project} />,
     };
   };
@@ -136,7 +145,7 @@ export function FromGit(): VNode {
   const propose = async (onlyNew: boolean): Promise<Proposal> => {
     const found = await reading.ask().catch(() => { throw new Error("Failed to read the repository. See the error above."); });
     const name = fileOf(found);
-    return name ? proposeConnection(found, name, onlyNew) : proposeService(found);
+    return name ? proposeConnection(found, name, onlyNew) : proposeService(found, onlyNew);
   };
 
   return (
@@ -168,10 +177,11 @@ export function FromGit(): VNode {
             hint={contents.services.filter(({ domains }) => domains.length).map(({ name, domains }) => `${name} has ${domains.join(", ")} in the file.`).join(" ")} />
         )}
         {isPublic && <DomainField key="domain" names={names} />}
-        {isPublic && <PortField key="port" value={portOf(outline, front)} onChange={setPort} required={Boolean(names.domain)} hint={outline && takesEnvironment && typedPort === undefined ? portHint(outline) : undefined} />}
+        {isPublic && <PortField key="port" value={portOf(outline, front)} onChange={setPort} required={Boolean(names.domain)} hint={outline && takesEnvironment && !replaced && typedPort === undefined ? portHint(outline) : undefined} />}
       </div>
-      {takesEnvironment && <DatabaseBoxes value={engines} onChange={setEngines} />}
-      <Variables value={variables} onChange={setVariables} hint={variablesHint(file)} />
+      {replaced && <Notice>{project}/{replaced.name} already exists. The form starts from its {takesEnvironment ? "domain, port and variables" : "domain and port"}.</Notice>}
+      {takesEnvironment && databases.fields}
+      <Variables value={variables} onChange={setShownVariables} hint={variablesHint(file)} />
     </Flow>
   );
 }

@@ -15,8 +15,11 @@ export interface Names extends Readonly<Record<Key, string>> {
   /** The proposals need two answers of the API. */
   readonly isLoading: boolean;
   readonly typedDomain: string;
+  readonly isDomainEdited: boolean;
   readonly domainHint: string;
   readonly projects: readonly string[];
+  /** The project's services when the form was opened. */
+  readonly services: readonly Schema<"Service">[];
   /** Whether the project has a service or job with this name. */
   readonly isTaken: (name: string) => boolean;
   readonly set: (key: Key) => (value: string) => void;
@@ -39,7 +42,8 @@ export function useNames(wish: string, hasName = true, fixedProject?: string): N
   const label = firstFree(hasName ? name : typed.project ?? name, (one) => one === "orca" || (taken?.services ?? []).some(({ domain }) => domain === `${one}.${base}`));
   const typedDomain = typed.domain ?? (label && `${label}.${base}`);
   return {
-    name, project, domain: domainFrom(typedDomain), typedDomain, projects,
+    name, project, domain: domainFrom(typedDomain), typedDomain, isDomainEdited: typed.domain !== undefined, projects,
+    services: taken?.services.filter((one) => one.project === project) ?? [],
     isLoading: !taken || (!cluster.data && !cluster.error),
     domainHint: domainFrom(typedDomain).endsWith(`.${base}`) ? hint : "Requires a DNS record that points to the cluster.",
     isTaken: (one) => all.some((other) => other.project === project && other.name === one),

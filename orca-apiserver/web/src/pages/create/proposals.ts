@@ -59,6 +59,8 @@ export interface Variable {
   readonly isSecret?: boolean;
   /** A Compose file names it. */
   readonly asked?: "required" | "optional";
+  /** The value that the cluster has, in which `${` is already escaped. */
+  readonly stored?: string;
 }
 
 export function isSecret(variable: Variable): boolean {
@@ -99,7 +101,7 @@ export function splitSecrets(variables: readonly Variable[], secretOf: (variable
   for (const variable of named(variables)) {
     const { name, value } = variable;
     if (!value || !isSecret(variable) || namesSecret(value)) {
-      env.set(name, value.replace(/\$\{(?!secrets\.)/g, "$$$&"));
+      env.set(name, value === variable.stored ? value : value.replace(/\$\{(?!secrets\.)/g, "$$$&"));
       continue;
     }
 

@@ -15,6 +15,7 @@ import { Notice } from "../../ui/notice.js";
 import { SetSecretLink } from "../../ui/remedy.js";
 import { useLive } from "../../ui/use_live.js";
 import { BuildOutput } from "../service/build_output.js";
+import { EditConnection } from "./edit_connection.js";
 import { WebhookOffer } from "./git_access.js";
 
 type Link = Schema<"AppRepository">;
@@ -41,13 +42,17 @@ function Problem({ link: { project, state, message, missing_secrets: missing } }
   return <Notice tone={state === "failed" || state === "unreachable" ? "bad" : "warning"} title={title} actions={confirm}><Words text={text} /></Notice>;
 }
 
-function Actions({ link: { project, state, settings } }: { readonly link: Link }): VNode {
+function Actions({ link }: { readonly link: Link }): VNode {
+  const { project, state, settings } = link;
+  const [isEditing, setEditing] = useState(false);
   const undoesRollback = state === "rolled_back" ? { title: `Deploy the latest commit of ${settings.branch || "the repository"}?`, text: "This ends the rollback.", button: "Sync" } : undefined;
   return (
     <>
+      {may("deployer") && <button type="button" class="small" aria-label="Edit the repository settings" onClick={() => { setEditing(true); }}>Edit</button>}
+      {isEditing && <EditConnection link={link} onClose={() => { setEditing(false); }} />}
       <ActionButton role="deployer" class="small" run={() => send("POST", "/projects/{name}/repository/sync", { name: project })} done={`Deploying the latest commit of ${project}.`} question={undoesRollback}>Sync</ActionButton>
       <ActionButton role="deployer" class="small" run={() => send("DELETE", "/projects/{name}/repository", { name: project })} done={`${project} is disconnected.`}
-        question={{ title: `Disconnect ${project} from its repository?`, text: "Its services keep running, but pushes are no longer deployed.", button: "Disconnect", danger: true }}>Disconnect</ActionButton>
+        question={{ title: `Disconnect ${project} from its repository?`, text: "Its services keep running, but pushes are no longer deployed. To change the branch, file or variables, select Edit instead.", button: "Disconnect", danger: true }}>Disconnect</ActionButton>
     </>
   );
 }
@@ -73,7 +78,7 @@ export function RepositoryCard({ project }: { readonly project: string }): VNode
     <Card title={<span class="row">Repository<Badge state={state} tone={state === "rolled_back" ? "warning" : undefined} /></span>} actions={<Actions link={link} />}>
       <Problem link={link} />
       <Facts of={{
-        URL: settings.repo, Branch: settings.branch, File: [settings.directory, settings.file].filter(Boolean).join("/"),
+        URL: settings.repo, Branch: settings.branch, File: [settings.directory, settings.file].filter(Boolean).join("/"), Variables: Object.keys(settings.variables).join(", "),
         "Latest commit": commit && <><code>{commit.slice(0, 10)}</code> {link.subject}</>, "Last sync": link.updated && <Time of={link.updated} />, Pushes: <Webhook link={link} />,
       }} />
       {build && <BuildOutput key={`${build.service} ${build.number}`} project={project} name={build.service} build={build.number} />}
