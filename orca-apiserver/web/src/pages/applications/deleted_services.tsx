@@ -1,7 +1,7 @@
 /* Services that can still be restored, as by `orcactl undelete`. */
 import type { VNode } from "preact";
 import { send } from "../../api/client.js";
-import type { Schema } from "../../api/types.js";
+import type { Schema, ServiceSpec } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { Time } from "../../ui/format.js";
 import { Card } from "../../ui/layout.js";
@@ -13,6 +13,10 @@ type Deleted = Schema<"RemovedServices">["removed"][number];
 
 function Restore({ service }: { readonly service: Deleted }): VNode {
   const id = idOf(service);
+  const { inherit }: ServiceSpec = service.spec;
+  const isParentDeleted = useLive("/removed", {}, ON_EVENTS).data?.removed.some(({ project, name }) => project === service.project && name === inherit);
+  if (isParentDeleted) return <span class="dim">Restore {inherit} first</span>;
+
   return (
     <ActionButton role="deployer" class="small" icon="undo" label={`Restore ${id}`} run={() => send("POST", "/deploy", { only_new: true }, { services: [service.spec] })} done={`Restoring ${id}.`}
       question={{ title: `Restore ${id}?`, text: "The service is deployed again with its previous settings, domains and volumes.", button: "Restore" }}>Restore</ActionButton>

@@ -18,10 +18,16 @@ function Problem({ text, status }: { readonly text: string; readonly status: Sch
   return <li>{href && !before.includes("`") ? <>{before}<a href={href}>{subject}</a><Words text={after} /></> : <Words text={text} />}</li>;
 }
 
+/** A repository reports its failed build, and so does the service, with a link. */
+function repeatsBuild(text: string, all: readonly string[]): boolean {
+  const [, project, service] = /^commit \w+ of ([\w-]+) was not deployed: build \d+ of ([\w-]+) failed/.exec(text) ?? [];
+  return all.some((other) => other.startsWith(`${project ?? ""}/${service ?? ""}: the newest commit failed to build`));
+}
+
 /** Nothing if all is well. */
 export function Problems({ status }: { readonly status: Schema<"Status"> }): VNode | null {
   const [showsAll, setShowsAll] = useState(false);
-  const all = [...new Set([...status.reasons, ...status.problems])];
+  const all = [...new Set([...status.reasons, ...status.problems])].filter((text, _, texts) => !repeatsBuild(text, texts));
   if (status.well && !all.length) return null;
   const shown = showsAll || all.length <= SHOWN_AT_FIRST + 2 ? all : all.slice(0, SHOWN_AT_FIRST);
   return (

@@ -16,6 +16,7 @@ import { NewApplication, ServiceTable } from "./service_table.js";
 
 function Removal({ name, status }: { readonly name: string; readonly status: Schema<"Status"> }): VNode {
   const names = [...status.services, ...status.jobs].map((one) => one.name).join(", ");
+  const isConnected = useLive("/repositories", {}).data?.repositories.some(({ project }) => project === name);
   const remove = async (): Promise<void> => {
     await send("DELETE", "/projects/{name}", { name, purge: true });
     navigate(address("projects"));
@@ -26,7 +27,7 @@ function Removal({ name, status }: { readonly name: string; readonly status: Sch
         <ActionButton role="deployer" run={() => send("DELETE", "/projects/{name}", { name })} done={`Stopping ${name}.`}
           question={{ title: `Stop everything in ${name}?`, text: `The following will stop, and their domains will be unavailable: ${names}.`, button: "Stop all", danger: true }}>Stop all</ActionButton>
         <ActionButton role="deployer" class="danger" icon="trash" run={remove} done={`${name} deleted.`}
-          question={{ title: `Delete project ${name}?`, text: `The following will be deleted, including their containers and revisions: ${names}.`, button: "Delete", typedName: name }}>Delete project</ActionButton>
+          question={{ title: `Delete project ${name}?`, text: `The following will be deleted, including their containers and revisions: ${names}.${isConnected ? " The repository will be disconnected." : ""}`, button: "Delete", typedName: name }}>Delete project</ActionButton>
       </div>
     </Card>
   );

@@ -51,6 +51,7 @@ function graphOf({ services, jobs }: Schema<"Status">, volumes: readonly Volume[
       edges.push([idOf(s), id]);
     }
   }
+  for (const one of [...services, ...jobs]) if (one.inherit && boxes.has(`${one.project}/${one.inherit}`)) edges.push([idOf(one), `${one.project}/${one.inherit}`]);
   for (const volume of currentVolumes(volumes)) {
     const id = volumeId(volume);
     const { tone, text } = protectionOf(volume, services);

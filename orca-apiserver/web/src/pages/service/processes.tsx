@@ -13,6 +13,7 @@ import { Card } from "../../ui/layout.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
 import { Version } from "../../ui/version.js";
+import { firstFree } from "../create/proposals.js";
 import { hasShellEntrypoint, parseCommand } from "./command_line.js";
 import { COMMAND_HINT, ScheduleFields } from "./setting_forms.js";
 import { SpecChange } from "./spec_change.js";
@@ -36,14 +37,16 @@ const COLUMNS: readonly Column<Process>[] = [
   { title: "Version", cell: (p) => <Version of={p} /> },
 ];
 
-function AddProcess({ parent, kind, onClose }: { readonly parent: ServiceName; readonly kind: Kind; readonly onClose: () => void }): VNode {
+function AddProcess({ parent, kind, taken, onClose }: { readonly parent: ServiceName; readonly kind: Kind; readonly taken: readonly string[]; readonly onClose: () => void }): VNode {
   const isWorker = kind === "service";
-  const [name, setName] = useState(isWorker ? "worker" : "");
+  const [name, setName] = useState(isWorker ? firstFree("worker", (one) => taken.includes(one)) : "");
   const [command, setCommand] = useState("");
   const [schedule, setSchedule] = useState("@daily");
   const [tz, setTz] = useState("");
 
   const create = (latest: Spec): Spec => {
+    if (taken.includes(name)) throw new Error(`${parent.project}/${name} already exists. Choose another name.`);
+
     const { entrypoint, build } = hasShellEntrypoint(latest) ? latest : {};
     const process = { name, inherit: parent.name, entrypoint, command: parseCommand(command, { entrypoint, build }) };
     return isWorker ? process : { ...process, schedule: schedule.trim(), tz: tz.trim() || undefined };
@@ -77,7 +80,7 @@ export function Processes({ at, spec, detail }: TabProps): VNode | null {
       <Card title="Processes" flush actions={actions}>
         <Loaded of={status}>{() => <Table label="Processes" columns={COLUMNS} rows={processes} rowKey={({ name }) => name} empty="" />}</Loaded>
       </Card>
-      {adding && <AddProcess parent={{ project: at.project, name: parent }} kind={adding} onClose={() => { setAdding(undefined); }} />}
+      {adding && <AddProcess parent={{ project: at.project, name: parent }} kind={adding} taken={all.map(({ name }) => name)} onClose={() => { setAdding(undefined); }} />}
     </>
   );
 }

@@ -2,7 +2,7 @@
 import type { ComponentChildren, ComponentType, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { may } from "../../api/session.js";
-import type { Spec } from "../../api/types.js";
+import type { Schema, Spec } from "../../api/types.js";
 import type { ServiceName } from "../../editor/edit_base.js";
 import { address } from "../../ui/address.js";
 import { Icon } from "../../ui/icon.js";
@@ -23,7 +23,7 @@ function Setting({ title, action, children }: { readonly title: string; readonly
 }
 
 /* The connected repository that deploys this service or job, if there is one. */
-export function useOwner({ project, name }: ServiceName): { readonly repo: string; readonly branch: string } | undefined {
+export function useOwner({ project, name }: ServiceName): Schema<"AppRepository">["settings"] | undefined {
   const repositories = useLive("/repositories", {}, ON_EVENTS).data?.repositories;
   return repositories?.find((one) => one.project === project && one.services.includes(name))?.settings;
 }
@@ -38,19 +38,20 @@ export function Settings({ at, spec, replicas }: SettingsProps): VNode {
   const isContainer = !spec.module;
   const mounts = (spec.volumes ?? []).map(mountOf);
   const { memory, cpu } = spec.resources ?? {};
+  const defaultCommand = owner?.file === "Procfile" && spec.build?.builder === "generated" && at.name === "web" ? "The web command of the Procfile" : "The image's command";
   const description = owner && `Deployed from ${owner.repo}. Pushes keep your changes, until a commit changes the same setting.`;
   return (
     <>
       <Card title="Settings" description={description} flush>
         <ul class="items">
           {at.isJob && <Setting title="Schedule" action={button("Edit schedule", "Edit", EditSchedule)}>{spec.schedule ? <><code>{spec.schedule}</code> {spec.tz ?? "UTC"}</> : "Manual"}</Setting>}
-          {isContainer && <Setting title="Command" action={button("Edit command", "Edit", EditCommand)}>{spec.command ? <code>{commandText(spec)}</code> : "The image's command"}</Setting>}
+          {isContainer && <Setting title="Command" action={button("Edit command", "Edit", EditCommand)}>{spec.command ? <code>{commandText(spec)}</code> : defaultCommand}</Setting>}
           {replicas !== undefined && (typeof spec.replicas === "string"
             ? <Setting title="Replicas">{spec.replicas}</Setting>
             : <Setting title="Replicas" action={button("Edit replicas", "Edit", (props) => <EditReplicas {...props} current={replicas} />)}>{replicas}</Setting>)}
           {isContainer && <Setting title="Resource limits" action={button("Edit resource limits", "Edit", EditResources)}>Memory: {memory ?? "no limit"}, CPU: {cpu ?? "no limit"}</Setting>}
           {spec.build?.repo && <Setting title="Branch" action={button("Edit branch", "Edit", EditBranch)}><code>{spec.build.branch ?? "main"}</code> of {spec.build.repo}</Setting>}
-          {owner && <Setting title="Branch"><code>{owner.branch}</code>, set for the whole <a href={address("project", at.project)}>project</a></Setting>}
+          {owner && <Setting title="Branch"><code>{owner.branch}</code>, set for the whole project. Edit it on the <a href={address("project", at.project)}>project's page</a>.</Setting>}
         </ul>
       </Card>
       {isContainer && (
