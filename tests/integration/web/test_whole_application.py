@@ -7,6 +7,7 @@ import os
 import shutil
 import socket
 import ssl
+import tomllib
 
 import pytest
 from docker_images.engine_images import engine_image
@@ -312,6 +313,119 @@ def test_databases_are_created_and_attached(b, c, app, databases):
     b.sees("This volume already exists: shop/redis-data")
 
 
+def stand_in_database(c):
+    """A stopped service that the web UI recognizes as PostgreSQL."""
+    files = c.api("POST", "/api/v1/templates/databases/postgres", {"project": "shop", "name": "db"}).json()
+    [spec] = tomllib.loads(files["files"]["service.toml"])["service"]
+    body = {"services": [{**spec, "project": "shop", "replicas": 0, "pull": "never"}], "initial_secrets": {"shop": files["initial_secrets"]}}
+    assert c.api("POST", "/api/v1/deploy", body).status == 200
+    return files["connection_url"]
+
+
+@pytest.mark.long
+def test_a_reconnection_keeps_the_settings_and_the_card_edits_them(b, c, app, databases):
+    app.push({"Dockerfile": DOCKERFILE, "Procfile": PROCFILE})
+    database_url = stand_in_database(c)
+    c.ctl("secrets", "set", "KEY", "only-an-example", "-p", "shop")
+    variables = {"TEXT": "a $${b}", "KEY": "${secrets.KEY}", "DATABASE_URL": database_url}
+    assert c.api("PUT", "/api/v1/projects/shop/repository", {"repo": app.url, "domain": "shop.test", "variables": variables}).status == 200
+    wait_for(lambda: link(c)["state"] == "deployed", 90)
+    assert c.api("DELETE", "/api/v1/projects/shop/repository").status == 200
+
+    open_git_form(b, token_of(c, "deployer"), app.url)
+    b.fill("#project", "shop")
+    b.sees("The form starts from its domain, port and variables", timeout=30)
+    b.click_on("[name=postgres]")
+    b.sees("Uses the existing database db")
+    assert (value(b, "#domain"), value(b, "#postgres-database")) == ("shop.test", "db") and axe_findings(b) == []
+
+    add_variable(b, "PORT", "5000")
+    b.click("Review")
+    b.sees("The variable PORT is 5000, but the service's port is 8080")
+    b.click("Remove PORT")
+    b.click("Review")
+    b.sees("existing database, sets DATABASE_URL", timeout=30)
+    b.run("history.back()")
+    b.sees("The settings in this form have not been deployed")
+    b.click("Cancel")
+    b.click("Replace and deploy")
+    b.sees("Deployed", timeout=90)
+    assert link(c)["settings"]["variables"] == variables and c.get("shop.test").text == "a ${b}\n"
+
+    commit = app.push({"Procfile": "web: /app\n"}, ref="refs/heads/stable")
+    b.click("View project")
+    b.click("Edit the repository settings")
+    b.fill("#branch", "stable")
+    b.fill("[name=value-KEY]", "another-example")
+    b.click("Remove TEXT")
+    assert axe_findings(b) == []
+    b.click("Review")
+    b.sees("The file does not declare worker", "Variables will be removed", timeout=30)
+    b.click("Deploy")
+    wait_for(lambda: (link(c)["commit"], link(c)["state"]) == (commit, "deployed"), 90)
+    wait_for(lambda: variable(c, "web", "KEY") == {"another-example"}, 60)
+    assert (link(c)["settings"]["domain"], link(c)["services"]) == ("shop.test", ["web"])
+    assert link(c)["settings"]["variables"]["KEY"] != variables["KEY"]
+
+
+@pytest.mark.long
+def test_leaving_asks_while_databases_start_and_missing_secrets_are_awaited(b, c, app, databases):
+    app.push({"Dockerfile": DOCKERFILE, "own/service.toml": f'[[service]]\nname = "web"\nimage = "{APP}"\nenv.TEXT = "${{secrets.MOTTO}}"\n', "Procfile": PROCFILE})
+    open_git_form(b, c.token(), app.url)
+    b.click_on("[name=postgres]")
+    b.click("Review")
+    b.click("Deploy", timeout=30)
+    b.sees("Starting the databases")
+    go(b, "new")
+    b.sees("The repository is not connected yet")
+    b.click("Discard")
+
+    b.click("Git repository")
+    for field, text in (("repo", app.url), ("folder", "own"), ("project", "own"), ("domain", "own.test")):
+        b.fill(f"#{field}", text)
+    b.click("Review")
+    b.click("Deploy", timeout=30)
+    b.sees("Waiting for secrets", "Set secret MOTTO", timeout=30)
+    c.ctl("secrets", "set", "MOTTO", "only-an-example", "-p", "own")
+    b.sees("Deployed", timeout=90)
+
+
+@pytest.mark.long
+def test_dialogs_name_what_a_change_affects(b, c, databases):
+    def deploy_web(extra):
+        web = f'[[service]]\nname = "web"\nimage = "{APP}"\npull = "never"\ndeploy.min_ready = "0s"\n{extra}\n'
+        c.deploy("shop", web + '[[service]]\nname = "worker"\ninherit = "web"\ndeploy.min_ready = "0s"\n', "-p", "shop", timeout=200)
+
+    database_url = stand_in_database(c)
+    deploy_web("")
+    deploy_web(f'env.DATABASE_URL = "{database_url.replace(":5432", "")}"\nvolumes = ["uploads:/uploads"]')
+    log_in(b, c.token())
+
+    go(b, "service/shop/db")
+    b.click("Delete")
+    b.sees("Used by web, worker")
+    go(b, "service/shop/web")
+    assert "No database is attached" not in b.text()
+    b.click("Delete")
+    b.sees("These processes inherit from web: worker")
+    assert value(b, "#typed-name") is None
+
+    go(b, "service/shop/worker/settings")
+    b.click("Add a volume")
+    b.fill("[name=target]", "/data")
+    b.fill("[name=source]", "uploads")
+    b.click("Review")
+    b.sees("[[service]]", "It is used by web")
+
+    go(b, "service/shop/worker/deployments")
+    b.click("Rolls back with web")
+    b.click("Roll back to revision 1")
+    b.sees("uploads will be unmounted from /uploads", "DATABASE_URL will be removed", "roll back too: worker", "-DATABASE_URL")
+    assert axe_findings(b) == []
+    b.click("Roll back")
+    b.sees("volume uploads keeps its data, but is no longer mounted")
+
+
 def visit(c, root):
     """Returns what the Django application reports over HTTPS, or None while it has no certificate."""
     context = ssl.create_default_context(cadata=root)
@@ -385,6 +499,7 @@ def test_django_with_celery_reaches_https_in_twelve_clicks(b, c, repo, authority
 
     go(b, "service/shop/web/deployments")
     b.click_on("main button[aria-label^='Roll back']")
+    b.sees("These processes roll back too: worker")
     b.click("Roll back")
     all_run(first, 1)
     assert visits == [1, 2, 3]
