@@ -2429,7 +2429,7 @@ schemas:
             port: {type: integer}
             domains: *strings
             release: {type: boolean}
-            replaces: {type: boolean, description: "The project has a service or job with this name that did not come from the repository."}
+            replaces: {type: boolean, description: "The project has a service or job with this name that did not come from the repository, or the repository's services came from another file. `notes` lists the effects."}
       missing_secrets: *strings
       notes: *strings
       errors: *strings

@@ -16,6 +16,8 @@
 #include "orca-apiserver/git/app_repo_task.h"
 #include "orca-apiserver/state/build_bases.h"
 
+#define EFFECTS_MAX ((size_t)1 << 20)
+
 /* ---- the specs ---- */
 
 static void free_merged(struct commit_plan *plan) {
@@ -76,8 +78,13 @@ int commit_plan_init(struct commit_plan *plan, const struct api_cache *cache, co
                                .images = allocated(json_object()),
                                .repo = xstrdup(link->repo),
                                .commit = xstrdup(json_text(answer, "commit"))};
-  if (!link->preview_of)
-    return read_files(plan, cache, link->project, answer, overwrite, err);
+  if (!link->preview_of) {
+    if (read_files(plan, cache, link->project, answer, overwrite, err) < 0)
+      return -1;
+
+    replaced_services_keep_domain(cache, link, &plan->set, plan->merged, &plan->kept_domain);
+    return 0;
+  }
 
   const Model__Preview *preview = preview_get(cache, link->project, NULL);
   if (!preview)
@@ -121,6 +128,12 @@ bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct
   if (link->preview_of || strcmp(PB_STR(link->confirmed), plan->commit) == 0)
     return false;
 
+  AUTO_JSON json_t *changes = replaced_services_changes(cache, link, plan->merged);
+  AUTO_BUF struct buf effects = BUF_INIT(EFFECTS_MAX);
+  json_each(change, changes) {
+    buf_printf(&effects, "%s%s", effects.len ? "; " : ". If you confirm, ", json_as_text(change));
+  }
+
   for (size_t i = 0; plan->merged[i]; i++) {
     const char *name = plan->merged[i]->name;
     if (repository_owns(link, name) || !api_deployed_spec(cache, link->project, name))
@@ -128,8 +141,15 @@ bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct
 
     text_format_elided(
         why, REPOSITORY_MESSAGE_MAX,
-        "%s/%s exists and did not come from the repository: rename it in the file, or replace it with `orcactl repo sync --confirm -p %s`",
-        link->project, name, link->project);
+        "%s/%s exists and did not come from the repository: rename it in the file, or replace it with `orcactl repo sync --confirm -p %s`%s",
+        link->project, name, link->project, buf_str(&effects));
+    return true;
+  }
+
+  if (effects.len) {
+    text_format_elided(why, REPOSITORY_MESSAGE_MAX,
+                       "the services came from another file: select it again, or replace them with `orcactl repo sync --confirm -p %s`%s",
+                       link->project, buf_str(&effects));
     return true;
   }
 

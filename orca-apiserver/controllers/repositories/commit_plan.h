@@ -6,6 +6,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/views/repository_view.h"
+#include "orca-apiserver/deploy/edits/replaced_services.h"
 
 struct commit_plan {
   struct spec_set set;                  /* the body of the deploy */
@@ -14,6 +15,7 @@ struct commit_plan {
   json_t *images;                       /* {SERVICE: IMAGE}, as far as they are known */
   json_t *places, *watched, *generated; /* see helpers/git/app_repo.h */
   char *repo, *commit;
+  struct kept_domain kept_domain;
 };
 
 /* answer: of orca-git. overwrite: edits are discarded. Call commit_plan_fini() also after a failure. */
@@ -21,7 +23,8 @@ int commit_plan_init(struct commit_plan *plan, const struct api_cache *cache, co
                      const json_t *answer, bool overwrite, struct err *err);
 void commit_plan_fini(struct commit_plan *plan);
 
-/* Returns whether the commit needs a confirmation: it replaces a service that did not come from the repository, or leaves a volume behind. */
+/* Returns whether the commit needs a confirmation: it replaces a service that did not come from the repository, drops settings with a new
+ * file, or leaves a volume behind. */
 bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct api_cache *cache, const Model__RepositoryLink *link,
                                     char why[REPOSITORY_MESSAGE_MAX]);
 json_t *commit_plan_missing_secrets(const struct commit_plan *plan, const struct api_cache *cache); /* the caller decrefs the array */

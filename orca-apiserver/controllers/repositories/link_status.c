@@ -95,7 +95,7 @@ void link_finish(struct record_writer *writer, Model__RepositoryLink *link, Mode
   PB_SET(status, updated_ms, writer_now_ms(writer));
   api_set_text(&status->message, message);
   link_forget_removed_services(writer->cache, link);
-  if (state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED)
+  if (state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED && !repository_has_new_file(link)) /* which declares nothing yet */
     repository_deploy_remove_jobs(writer, link, txn);
 
   writer_service_event(writer, txn, NULL, event_kind(state), link->project, "", "commit %.*s%s%s", SHORT_COMMIT, PB_STR(status->commit),

@@ -162,6 +162,9 @@ static bool hold_for_confirmation(struct sync *s) {
   if (!commit_plan_needs_confirmation(&s->plan, s->ctx->cache, link ? link : s->link, why))
     return false;
 
+  /* The message may be shortened. */
+  AUTO_JSON json_t *changes = replaced_services_changes(s->ctx->cache, link ? link : s->link, s->plan.merged);
+  add_notes(s, changes);
   end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_HELD, "%s", why);
   return true;
 }
@@ -245,6 +248,7 @@ static void on_read(void *arg, json_t *answer, const struct err *err) {
     return;
   }
 
+  kept_domain_add_note(&s->plan.kept_domain, s->link->project, s->notes);
   start_check(s);
   controller_run_within(s->controller, 0); /* another link may wait for its turn to read */
 }
@@ -376,6 +380,7 @@ static void claim_services(struct sync *s, Model__RepositoryLink *link) {
   }
   link_set_strings(&status->services, &status->n_services, names);
   link_set_images(status, images);
+  kept_domain_store(&s->plan.kept_domain, link);
 
   /* A file that is added later, such as a compose.yaml for development, must not replace production's services. */
   const char *file = json_text(s->answer, "file");

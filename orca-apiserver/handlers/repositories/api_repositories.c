@@ -98,14 +98,6 @@ static void put_project(struct api_write *w, const Model__RepositoryLink *link, 
   project_edit_end(&edit, txn); /* one record always fits */
 }
 
-/* The services that came from the repository stay its own. The host's SSH key is accepted anew. */
-static void continue_link(Model__RepositoryLink *link, const Model__RepositoryLink *old) {
-  PB_SET(link, requested, old->requested);
-  link->status = api_copy_or_new(old->status, &model__repository_status__descriptor);
-  api_set_text(&link->status->known_hosts, NULL);
-  api_set_text(&link->status->fetch_error, NULL);
-}
-
 static int build_connect(struct api_write *w, struct storec_txn *txn, struct err *err) {
   const struct api_cache *cache = &w->api->cache;
   const struct connecting *connecting = w->ctx;
@@ -125,7 +117,7 @@ static int build_connect(struct api_write *w, struct storec_txn *txn, struct err
     return -1;
 
   if (old)
-    continue_link(link, old);
+    repository_link_continue(link, old);
   repository_link_configure(link, w->request->who.name, api_now_ms(w->api));
 
   api_put(txn, API_REPOSITORIES, link->project, mod, &link->base);

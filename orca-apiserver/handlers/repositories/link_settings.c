@@ -169,10 +169,13 @@ static void check_domain(const struct api_cache *cache, Model__RepositoryLink *l
     api_fault(faults, "domain", "belongs to another project: choose another domain, or remove it there first");
 }
 
-/* Responses show this choice as an empty `file`, which clients send back. */
-static void keep_optional_procfile(const struct api_cache *cache, Model__RepositoryLink *link) {
+/* The file changes only on request. Responses show an optional Procfile as an empty `file`, which clients send back. */
+static void keep_file(const struct api_cache *cache, Model__RepositoryLink *link) {
   const Model__RepositoryLink *old = repository_link_get(cache, link->project, NULL);
-  if (!*PB_STR(link->file) && repository_link_matches(old, link->repo) && strcmp(PB_STR(old->file), APP_FILES_OPTIONAL_PROCFILE) == 0)
+  if (*PB_STR(link->file) || !repository_link_matches(old, link->repo))
+    return;
+
+  if (strcmp(PB_STR(old->directory), PB_STR(link->directory)) == 0 || strcmp(PB_STR(old->file), APP_FILES_OPTIONAL_PROCFILE) == 0)
     api_set_text(&link->file, old->file);
 }
 
@@ -199,7 +202,7 @@ Model__RepositoryLink *link_settings_read(struct api_request *r) {
     return NULL;
   }
 
-  keep_optional_procfile(&r->api->cache, link);
+  keep_file(&r->api->cache, link);
   check_access(r, link, &faults);
   check_domain(&r->api->cache, link, &faults);
   if (faults.count) {

@@ -91,3 +91,21 @@ void repository_link_put_request(const struct api_cache *cache, const char *proj
   repository_link_request(&link, false);
   api_put(txn, API_REPOSITORIES, project, mod, &link.base);
 }
+
+bool repository_has_new_file(const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  return status->n_services && !status->n_images;
+}
+
+void repository_link_continue(Model__RepositoryLink *link, const Model__RepositoryLink *old) {
+  PB_SET(link, requested, old->requested);
+  link->status = api_copy_or_new(old->status, &model__repository_status__descriptor);
+  api_set_text(&link->status->known_hosts, NULL);
+  api_set_text(&link->status->fetch_error, NULL);
+
+  /* No commit has declared anything in a new file yet. */
+  bool same_file = repository_link_matches(old, link->repo) && strcmp(PB_STR(old->directory), PB_STR(link->directory)) == 0 &&
+                   strcmp(PB_STR(old->file), PB_STR(link->file)) == 0;
+  while (!same_file && link->status->n_images)
+    pb_free(link->status->images[--link->status->n_images]);
+}

@@ -17,6 +17,8 @@ const Model__RepositoryStatus *repository_status(const Model__RepositoryLink *li
 bool repository_owns(const Model__RepositoryLink *link, const char *name);
 /* Returns whether the last commit whose deploy has started declares the name, and no other deploy has taken it over. */
 bool repository_declares(const Model__RepositoryLink *link, const char *name);
+/* Returns whether the link's services came from another file, directory or repository than its settings now select. */
+bool repository_has_new_file(const Model__RepositoryLink *link);
 bool repository_service_exists(const struct api_cache *cache, const char *project, const char *name); /* or job; not one that is being removed */
 /* Returns the newest unfinished deploy from the project's repository, or NULL. */
 const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project);
@@ -26,6 +28,9 @@ bool repository_is_requested(const Model__RepositoryLink *link); /* a request ha
 
 /* Returns a text that identifies the deploy which a sync is about to post, or "" if there is none. The caller frees it. */
 char *repository_claim(const Model__RepositoryLink *link);
+
+/* Gives new settings the state of the stored link. Its services stay its own, and the host's SSH key is accepted anew. */
+void repository_link_continue(Model__RepositoryLink *link, const Model__RepositoryLink *old);
 
 /* These two change a copy of the record. Each counts as a request to read the branch. */
 void repository_link_request(Model__RepositoryLink *link, bool force);

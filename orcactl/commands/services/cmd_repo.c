@@ -386,8 +386,10 @@ int cmd_repo_connect(struct ctl *ctl) {
     ctl_print_json(ctl, inspection.contents);
 
   bool replaces = replaces_services(inspection.contents);
-  if (rc == CTL_OK && replaces)
+  if (rc == CTL_OK && replaces) {
+    print_notes("note", json_object_get(inspection.contents, "notes"));
     rc = ctl_confirm(ctl, "Replace the existing services with those of the repository?");
+  }
   if (rc != CTL_OK)
     return rc;
 

@@ -547,3 +547,34 @@ def test_a_commit_is_deployed_after_an_outage_of_the_store(app):
     link = app.result(commit)
     assert link["state"] == "deployed", link["message"]
     app.runs("second", "web")
+
+
+@pytest.mark.long
+def test_a_replacement_keeps_the_domain_and_lists_other_changes_first(app):
+    c = app.c
+    web = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'
+    c.deploy("shop", web + 'domain = "shop.test"\nenv = { GONE = "1", MODE = "prod" }\n')
+    compose = f"services:\n  web:\n    image: {APP}\n    environment:\n      MODE: dev\n      TEXT: compose\n"
+    app.repo.push({"compose.yaml": compose})
+
+    asked = c.ctl("repo", "connect", app.url, check=False)
+    for note in ("will lose variable GONE", "a new value for variable MODE", "keeps its domain shop.test"):
+        assert asked.returncode == 2 and note in asked.stderr, asked
+    c.ctl("repo", "connect", app.url, "--yes")
+    commit = app.repo.push({"other.toml": web + 'domain = "other.test"\n', "compose.yaml": compose + "      MORE: x\n"})
+    c.ctl("repo", "sync")
+    assert c.get("shop.test").text == "compose\n"
+
+    c.ctl("secrets", "set", "KEY", "1", "-p", "shop")
+    settings = app.result(commit)["settings"] | {"file": "other.toml", "domain": "", "port": 0}
+    contents = c.api("POST", "/api/v1/projects/shop/repository/inspect", settings | {"secrets": {"KEY": "1", "NEW": "2"}}).json()
+    assert contents["services"][0]["replaces"] and [note.split()[1] for note in contents["notes"] if note.startswith("secret")] == ["KEY"], contents
+    assert c.api("PUT", "/api/v1/projects/shop/repository", settings).status == 200
+    link = app.result(commit)
+    assert link["state"] == "held" and "domain shop.test" in link["message"], link
+    c.ctl("repo", "sync", "--confirm")
+
+    # The domain of the previous file is kept.
+    assert c.ctl("repo", "connect", "-p", "shop", "--file", "compose.yaml", check=False).returncode == 2
+    c.ctl("repo", "connect", "-p", "shop", "--file", "compose.yaml", "--yes")
+    assert c.get("other.test").text == "compose\n"

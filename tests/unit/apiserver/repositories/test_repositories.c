@@ -337,6 +337,29 @@ static void a_conflict_in_a_volume_is_resolved_by_a_commit(void **state) {
   assert_null(strstr(link->status->message, "--use-local"));
 }
 
+static void a_replaced_service_keeps_its_domain(void **state) {
+  struct world *w = *state;
+  const Model__RepositoryLink stored = link_with(NULL);
+  AUTO_PB Model__RepositoryLink *link = link_edit(&stored);
+  AUTO(commit_plan_fini) struct commit_plan first = {0};
+  AUTO(commit_plan_fini) struct commit_plan later = {0};
+  struct err err;
+  put_service(w, "shop", "web", 1, 1);
+  put_revision(w, "shop", "web", 1, "x:1", "shop.test");
+
+  assert_int_equal(plan_of(w, link, "{'deploy': {'services': [" WEB "]}}", &first, &err), 0);
+  assert_int_equal(first.set.services[0]->n_domains, 1);
+  assert_int_equal(first.set.services[0]->port, 8080);
+
+  /* A push that deletes the domain from the same file removes it. */
+  AUTO_JSON json_t *names = parse("['web']");
+  AUTO_JSON json_t *images = parse("{'web': ''}");
+  link_set_strings(&link->status->services, &link->status->n_services, names);
+  link_set_images(link->status, images);
+  assert_int_equal(plan_of(w, link, "{'deploy': {'services': [" WEB "]}}", &later, &err), 0);
+  assert_int_equal(later.set.services[0]->n_domains, 0);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 int main(void) {
@@ -352,6 +375,7 @@ int main(void) {
       TEST(a_posted_deploy_needs_the_current_claim),
       TEST(a_commit_does_not_override_a_global_secret),
       TEST(a_conflict_in_a_volume_is_resolved_by_a_commit),
+      TEST(a_replaced_service_keeps_its_domain),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
