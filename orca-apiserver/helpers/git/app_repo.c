@@ -116,12 +116,14 @@ static void add_places(const struct spec_set *set, json_t *answer) {
   json_object_set_new(answer, "places", places);
 }
 
-static void add_notes(const struct spec_set *set, json_t *answer) {
+static void add_notes(const struct spec_set *set, const json_t *request, json_t *answer) {
   json_t *notes = allocated(json_array());
   const char *file = json_text(answer, "file");
 
+  /* Only inspections and the deploy that selects the file mention the alternatives. */
+  bool is_settled = json_flag(request, "pack") && *json_text(request, "file");
   json_each(other, json_object_get(answer, "files")) {
-    if (strcmp(json_as_text(other), file) != 0)
+    if (!is_settled && strcmp(json_as_text(other), file) != 0)
       json_array_append_new(notes, json_sprintf("%s is not deployed: to use it instead of %s, run `orcactl repo connect --file %s`",
                                                 json_as_text(other), file, json_as_text(other)));
   }
@@ -218,7 +220,7 @@ static int read_files(const json_t *request, json_t *answer, struct err *err) {
 
   add_generated(&set, &root.source, answer);
   add_places(&set, answer);
-  add_notes(&set, answer);
+  add_notes(&set, request, answer);
   if (json_object_set_new(answer, "deploy", spec_set_to_json(&set)) < 0)
     return err_set(err, ERR_MEMORY, "not enough memory for a deploy");
   return 0;

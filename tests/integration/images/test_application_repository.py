@@ -112,7 +112,8 @@ def test_edits_rollbacks_and_other_services_survive(app):
 
     second = app.push({"Dockerfile": dockerfile("second"), "compose.yaml": "services: {}\n"})
     app.runs("second", "web", "worker")
-    assert second["state"] == "deployed" and "compose.yaml is not deployed" in second["notes"][0], second
+    assert second["state"] == "deployed" and not any("is not deployed" in note for note in second["notes"]), second
+    assert "compose.yaml is not deployed" in c.ctl("repo", "inspect", app.url).stderr
     assert c.get("www.shop.test").text == "second\n" and app.variable("worker", "EDITED") == {"yes"} and len(c.running("shop/worker")) == 2
 
     # Neither a delivery nor a restart, with its first poll, undoes a rollback.
