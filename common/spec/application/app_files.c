@@ -136,8 +136,8 @@ static void check_services(const struct app_files *app, const struct spec_set *s
   spec_check_names(set, faults);
 }
 
-static Model__ServiceSpec *find_public_service(const struct app_files *app, const struct spec_set *set) {
-  const char *name = *app->service ? app->service : "web";
+Model__ServiceSpec *app_files_public_service(const struct spec_set *set, const char *service) {
+  const char *name = *service ? service : "web";
   Model__ServiceSpec *first_with_port = NULL;
 
   for (size_t i = 0; i < set->service_count; i++) {
@@ -147,14 +147,14 @@ static Model__ServiceSpec *find_public_service(const struct app_files *app, cons
     if (!first_with_port && !spec->job && spec->has_port)
       first_with_port = spec;
   }
-  return *app->service ? NULL : first_with_port;
+  return *service ? NULL : first_with_port;
 }
 
 static void publish(const struct app_files *app, struct spec_set *set, struct spec_faults *faults) {
   if (!*app->domain && !app->port)
     return;
 
-  Model__ServiceSpec *spec = find_public_service(app, set);
+  Model__ServiceSpec *spec = app_files_public_service(set, app->service);
   if (!spec) {
     spec_fault_add(faults, app->file, 0, 0, "", "has no service %s for the domain and port: select one with `orcactl repo connect --service`",
                    *app->service ? app->service : "web");

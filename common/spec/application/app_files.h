@@ -35,6 +35,9 @@ const char *app_files_format_text(enum app_files_format format);
 /* Returns the names of the default files that the directory has, the preferred one first. The caller decrefs the array. */
 json_t *app_files_find(const struct file_source *source);
 
+/* Returns the service that gets the domain and port, or NULL. service: as in struct app_files. */
+Model__ServiceSpec *app_files_public_service(const struct spec_set *set, const char *service);
+
 /* Returns -1 and adds faults with their file and line. Free *ret also after a failure. */
 int app_files_read(const struct app_files *app, struct spec_set *ret, struct spec_faults *faults);
 

@@ -24,6 +24,7 @@
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
 #include "orcactl/terminal/text.h"
+#include "common/spec/ids.h"
 
 #define SERVICE_FILE "service.toml"
 #define SERVICE_FILE_MAX ((size_t)1 << 20)
@@ -41,6 +42,7 @@ struct launch {
   struct spec_set set;
   json_t *body;
   json_t *files; /* {NAME: TEXT} to write */
+  json_t *link;  /* the project's repository; NULL: none */
 };
 
 static void launch_fini(struct launch *l) {
@@ -51,6 +53,7 @@ static void launch_fini(struct launch *l) {
   spec_set_free(&l->set);
   json_decref(l->body);
   json_decref(l->files);
+  json_decref(l->link);
 }
 
 static bool has_file(const struct launch *l, const char *name) {
@@ -291,6 +294,51 @@ static int draft_dockerfile(struct launch *l, struct err *err) {
   return 0;
 }
 
+/* ---- the domain ---- */
+
+static void publish(struct launch *l, Model__ServiceSpec *spec, const char *domain, uint32_t port) {
+  if (port)
+    PB_SET(spec, port, port);
+  if (*domain && spec->has_port && !names_contain(spec->domains, spec->n_domains, domain))
+    spec_repeated_add(&spec->base, "domains", xstrdup(domain));
+
+  AUTO_JSON json_t *changed = allocated(spec_service_to_json(spec));
+  json_t *services = json_object_get(l->body, "services");
+  for (size_t i = 0; i < json_array_size(services); i++)
+    if (strcmp(json_text(json_array_get(services, i), "name"), spec->name) == 0)
+      json_array_set(services, i, changed);
+}
+
+/* A connected repository's domain and port are settings of the project, which its files lack. */
+static int apply_repository_settings(struct launch *l, struct err *err) {
+  AUTO_FREE char *path = xasprintf("/api/v1/projects/%s/repository", l->project);
+  if (api_call(l->ctl, "GET", path, NULL, &l->link, err) < 0) {
+    json_decref(TAKE(l->link));
+    return err->code == ERR_NOT_FOUND ? 0 : -1;
+  }
+
+  const json_t *settings = json_object_get(l->link, "settings");
+  Model__ServiceSpec *spec = app_files_public_service(&l->set, json_text(settings, "service"));
+  if (spec)
+    publish(l, spec, json_text(settings, "domain"), l->is_new ? 0 : (uint32_t)json_int(settings, "port"));
+  return 0;
+}
+
+/* An existing file is never changed, so the next launch would remove a domain from the option. */
+static int check_domain_option(const struct launch *l, struct err *err) {
+  const char *domain = ctl_value(l->ctl, "domain");
+  if (!domain || l->is_new)
+    return 0;
+
+  for (size_t i = 0; i < l->set.service_count; i++)
+    if (names_contain(l->set.services[i]->domains, l->set.services[i]->n_domains, domain))
+      return 0;
+
+  if (l->compose_file)
+    return err_set(err, ERR_INVALID, "--domain does not apply to %s: add `x-orca: {domain: %.100s}` to the service there", l->compose_file, domain);
+  return err_set(err, ERR_INVALID, "--domain does not apply to an existing " SERVICE_FILE ": set `domain = \"%.100s\"` there", domain);
+}
+
 /* ---- output ---- */
 
 static void print_source(const struct launch *l) {
@@ -341,8 +389,12 @@ static void print_warnings(const struct launch *l) {
     fprintf(stderr, "warning: %s\n", CLEAN(json_as_text(warning)));
   }
 
-  if (!l->is_new && (ctl_flag(l->ctl, "domain") || ctl_flag(l->ctl, "port")))
-    fprintf(stderr, "note: --domain and --port apply only to a new " SERVICE_FILE "\n");
+  if (l->link)
+    fprintf(stderr,
+            "warning: project %s is connected to %s: this deploys the local files without the variables from `repo connect`, until the next push\n",
+            l->project, CLEAN(json_text(json_object_get(l->link, "settings"), "repo")));
+  if (!l->is_new && ctl_flag(l->ctl, "port"))
+    fprintf(stderr, "note: --port applies only to a new " SERVICE_FILE "\n");
   if (!l->is_new && !l->compose_file)
     warn_of_new_processes(l);
   if (l->compose_file && !find_built_service(l) && application_is_supported(&l->folder.source, false))
@@ -412,6 +464,10 @@ static int prepare(struct launch *l) {
   snprintf(ctl->source, sizeof ctl->source, "%s" APP_FILES_LAUNCH_SUFFIX, source);
 
   if (check_project(l, &err) < 0 || (ctl_flag(ctl, "dockerfile") && draft_dockerfile(l, &err) < 0))
+    return ctl_fail(ctl, &err);
+
+  bool has_plan = !ctl_flag(ctl, "no-deploy") || ctl_flag(ctl, "dry-run");
+  if ((has_plan && apply_repository_settings(l, &err) < 0) || check_domain_option(l, &err) < 0)
     return ctl_fail(ctl, &err);
   return CTL_OK;
 }

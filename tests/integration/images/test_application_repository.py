@@ -579,3 +579,17 @@ def test_a_replacement_keeps_the_domain_and_lists_other_changes_first(app):
     assert c.ctl("repo", "connect", "-p", "shop", "--file", "compose.yaml", check=False).returncode == 2
     c.ctl("repo", "connect", "-p", "shop", "--file", "compose.yaml", "--yes")
     assert c.get("other.test").text == "compose\n"
+
+
+@pytest.mark.long
+def test_launch_keeps_the_domain_of_a_connected_project(app):
+    c, shop = app.c, str(app.repo.path)
+    app.repo.push({"compose.yaml": f"services:\n  web:\n    image: {APP}\n    environment:\n      TEXT: pushed\n"})
+    refused = c.ctl("launch", shop, "--domain", "shop.test", "--yes", check=False)
+    assert refused.returncode == 1 and "--domain does not apply" in refused.stderr, refused
+
+    app.connect("--port", "8080")
+    compose = app.repo.path / "compose.yaml"
+    compose.write_text(compose.read_text().replace("pushed", "local"))
+    assert "is connected to" in c.ctl("launch", shop, "--yes").stderr
+    assert c.get("shop.test").text == "local\n"
