@@ -276,6 +276,6 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   }
   standby_warnings(set, json);
   image_volumes_deploy_warnings(cache, set, json);
-  renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}});
+  renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}, NULL});
   api_json_array_end(json);
 }

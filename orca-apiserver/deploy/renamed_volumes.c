@@ -5,6 +5,8 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "common/alloc.h"
+#include "common/cleanup.h"
 
 struct search {
   const struct api_cache *cache;
@@ -43,10 +45,11 @@ static void report(const struct search *s, const Model__Service *user, const cha
   char text[RENAMED_VOLUME_TEXT];
   if (!exists(s->cache, user->project, old) || stays_in_use(s, user->project, old))
     return;
-  snprintf(text, sizeof text,
-           "volume %s/%s starts empty, and the data stays in %s/%s. To keep using the data, run `orcactl stop %s/%s`, then `orcactl volume rename "
-           "%s/%s %s/%s`",
-           spec->project, fresh, user->project, old, user->project, user->name, user->project, old, spec->project, fresh);
+
+  AUTO_FREE char *rename = xasprintf("run `orcactl stop %s/%s`, then `orcactl volume rename %s/%s %s/%s`", user->project, user->name, user->project,
+                                     old, spec->project, fresh);
+  snprintf(text, sizeof text, "volume %s/%s starts empty, and the data stays in %s/%s. To keep using the data, %s", spec->project, fresh,
+           user->project, old, s->ops->remedy ? s->ops->remedy : rename);
   s->ops->found(s->ops->arg, text, strcmp(user->project, spec->project) != 0);
 }
 

@@ -13,6 +13,7 @@ struct renamed_volumes {
   /* text: names both volumes and how to keep the data. with_service: its service is removed, and another one is created. */
   void (*found)(void *arg, const char *text, bool with_service);
   void *arg;
+  const char *remedy; /* how to keep the data; NULL: by renaming the volume */
 };
 void renamed_volumes_find(const struct api_cache *cache, const struct spec_set *set, const struct renamed_volumes *ops);
 

@@ -330,7 +330,8 @@ static bool push_removes(void *arg, const char *project, const char *name) {
 
 static void hold_for_volume(void *arg, const char *text, bool with_service) {
   if (with_service)
-    text_format_elided(((struct volume_check *)arg)->text, 400, "%s. Run `orcactl deploy --confirm` to proceed", text);
+    text_format_elided(((struct volume_check *)arg)->text, 400,
+                       "%s. Once the rename has succeeded, or to start empty, run `orcactl deploy --confirm`", text);
 }
 
 /* A body that can't be read is refused by the deploy itself. */
@@ -339,7 +340,7 @@ static bool leaves_volume_behind(const struct api_cache *cache, const json_t *bo
   struct spec_faults faults = {0};
   *text = 0;
   if (json_array_size(removed) && spec_set_from_json(body, &set, &faults) == 0)
-    renamed_volumes_find(cache, &set, &(struct renamed_volumes){push_removes, hold_for_volume, &(struct volume_check){removed, text}});
+    renamed_volumes_find(cache, &set, &(struct renamed_volumes){push_removes, hold_for_volume, &(struct volume_check){removed, text}, NULL});
   spec_set_free(&set);
   spec_faults_free(&faults);
   return *text;

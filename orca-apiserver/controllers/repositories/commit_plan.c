@@ -119,7 +119,8 @@ static bool is_removed(void *arg, const char *project, const char *name) {
 static void note_volume(void *arg, const char *text, bool with_service) {
   const struct volume_check *check = arg;
   (void)with_service;
-  text_format_elided(check->why, REPOSITORY_MESSAGE_MAX, "%s. To proceed, run `orcactl repo sync --confirm -p %s`", text, check->link->project);
+  text_format_elided(check->why, REPOSITORY_MESSAGE_MAX, "%s. Only to abandon the data and start empty, run `orcactl repo sync --confirm -p %s`",
+                     text, check->link->project);
 }
 
 bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct api_cache *cache, const Model__RepositoryLink *link,
@@ -154,7 +155,9 @@ bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct
   }
 
   const struct spec_set merged = {.services = plan->merged, .service_count = plan->set.service_count};
-  renamed_volumes_find(cache, &merged, &(struct renamed_volumes){is_removed, note_volume, &(struct volume_check){plan, link, why}});
+  renamed_volumes_find(cache, &merged,
+                       &(struct renamed_volumes){is_removed, note_volume, &(struct volume_check){plan, link, why},
+                                                 "restore the volume's name in the file and push again"});
   return *why != 0;
 }
 
