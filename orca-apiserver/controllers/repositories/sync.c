@@ -20,6 +20,7 @@
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/controllers/repositories/sync_due.h"
 
 #define NOTES_MAX 30u
 #define RETRIES_MAX 6u /* after 1, 2, 4, 8, 16 and 32 seconds */
@@ -106,10 +107,14 @@ static void post_deploy(struct sync *s, const char *mode, own_request_fn *done) 
     fail(s, err.msg);
 }
 
+static void retry_later(struct sync *s) {
+  s->retry_at = loop_now(s->ctx->loop) + (NS_PER_SEC << s->retries++);
+  enter(s, RETRYING);
+}
+
 static void on_refused(struct sync *s, int status, const json_t *refusal) {
   if (own_request_is_transient(status) && s->retries < RETRIES_MAX) {
-    s->retry_at = loop_now(s->ctx->loop) + (NS_PER_SEC << s->retries++);
-    enter(s, RETRYING);
+    retry_later(s);
     return;
   }
 
@@ -429,6 +434,8 @@ static void follow_build(struct sync *s) {
   if (!build) {
     end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED, "%s was removed during its build: run `orcactl repo sync -p %s`", s->build_service,
              project);
+  } else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED && s->retries < RETRIES_MAX && sync_build_lost_node(build, s->retries > 0)) {
+    retry_later(s);
   } else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED) {
     end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED, "build %" PRIu64 " of %s failed: %s; push a fix, or run `orcactl repo sync -p %s`",
              build->number, s->build_service, PB_STR(build->error), project);

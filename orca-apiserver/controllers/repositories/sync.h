@@ -6,7 +6,7 @@
  *   CHOOSING   finds an image for each build, or requests one     → BUILDING → CHOOSING; failed   → ENDING
  *   STARTING   the names that the deploy will own are stored
  *   POSTING    POST /deploy with all images
- *   RETRYING   waits after a transient error of the dry run or the deploy    → CHECKING
+ *   RETRYING   waits after a transient error of the dry run or the deploy, or the loss of a build node    → CHECKING
  *   ENDING     the status is stored. The controller follows the deploy from there
  *
  * Nothing that runs changes before POSTING. Threads: the loop's. */

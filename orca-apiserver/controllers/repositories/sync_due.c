@@ -3,6 +3,9 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/string_match.h"
 
 static bool was_interrupted(const Model__RepositoryStatus *status) {
   return status->state == MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING ||
@@ -25,4 +28,9 @@ enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLin
   if (!repository_is_requested(link) && !poll_is_due && !(is_unfinished && !*PB_STR(status->fetch_error)))
     return SYNC_NOT_DUE;
   return is_unfinished || link->forced > status->handled ? SYNC_FORCED : SYNC_IF_NEW;
+}
+
+bool sync_build_lost_node(const Model__Build *build, bool is_retry) {
+  AUTO_FREE char *connection_error = xasprintf("node %s: ", PB_STR(build->node));
+  return starts_with(PB_STR(build->error), connection_error) || (is_retry && starts_with(PB_STR(build->error), "no build node is available"));
 }

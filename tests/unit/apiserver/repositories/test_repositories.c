@@ -360,6 +360,21 @@ static void a_replaced_service_keeps_its_domain(void **state) {
   assert_int_equal(later.set.services[0]->n_domains, 0);
 }
 
+static void only_a_build_that_lost_its_node_is_retried(void **state) {
+  (void)state;
+  Model__Build build = MODEL__BUILD__INIT;
+  build.node = TEXT("n2");
+  build.error = TEXT("node n2: agent@n2: disconnected");
+  assert_true(sync_build_lost_node(&build, false));
+
+  build.error = TEXT("no build node is available: no ready node matches");
+  assert_false(sync_build_lost_node(&build, false));
+  assert_true(sync_build_lost_node(&build, true));
+
+  build.error = TEXT("COPY failed");
+  assert_false(sync_build_lost_node(&build, true));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 int main(void) {
@@ -376,6 +391,7 @@ int main(void) {
       TEST(a_commit_does_not_override_a_global_secret),
       TEST(a_conflict_in_a_volume_is_resolved_by_a_commit),
       TEST(a_replaced_service_keeps_its_domain),
+      TEST(only_a_build_that_lost_its_node_is_retried),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
