@@ -9,6 +9,7 @@
 #include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/state/operations/operation.h"
 
 #define NOT_DEPLOYED 45 /* weights in the health summary: what runs is unaffected */
 #define UNREACHABLE 35
@@ -41,6 +42,11 @@ bool repository_is_busy(const Model__RepositoryLink *link) {
 bool repository_commit_is_stuck(const Model__RepositoryLink *link) {
   Model__RepositoryState state = repository_status(link)->state;
   return state == MODEL__REPOSITORY_STATE__REPOSITORY_FAILED || state == MODEL__REPOSITORY_STATE__REPOSITORY_HELD;
+}
+
+bool repository_awaits_recovery(const struct api_cache *cache, const Model__RepositoryLink *link) {
+  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+  return recovery && recovery->state == OPERATION(RUNNING) && link->forced <= repository_status(link)->handled;
 }
 
 const char *repository_problem(const Model__RepositoryLink *link) {
@@ -235,6 +241,12 @@ static void state_json(const struct api_cache *cache, const Model__RepositoryLin
   if (strcmp(state, "deployed") == 0 && *taken_over) {
     api_json_str(json, "state", "superseded");
     api_json_str(json, "message", taken_over);
+    return;
+  }
+
+  if (strcmp(state, "pending") == 0 && repository_awaits_recovery(cache, link)) {
+    api_json_str(json, "state", state);
+    api_json_str(json, "message", "waiting for the cluster's restore to finish: see `orcactl operations`");
     return;
   }
 

@@ -24,4 +24,7 @@ void repository_json(const struct api_cache *cache, const Model__RepositoryLink 
 /* Adds the commits that are not deployed, and the repositories that cannot be fetched. */
 void repositories_health(struct health_summary *summary, const struct api_cache *cache, const struct api_principal *who);
 
+/* Returns whether `restore-cluster` is running and no user has requested a deploy, which may be needed to rebuild a lost image. */
+bool repository_awaits_recovery(const struct api_cache *cache, const Model__RepositoryLink *link);
+
 #endif

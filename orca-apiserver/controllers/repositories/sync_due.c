@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/string_match.h"
+#include "orca-apiserver/views/repository_view.h"
 
 static bool was_interrupted(const Model__RepositoryStatus *status) {
   return status->state == MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING ||
@@ -26,6 +27,8 @@ enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLin
 
   /* After a failed fetch, unfinished work waits for the next poll. */
   if (!repository_is_requested(link) && !poll_is_due && !(is_unfinished && !*PB_STR(status->fetch_error)))
+    return SYNC_NOT_DUE;
+  if (repository_awaits_recovery(cache, link))
     return SYNC_NOT_DUE;
   return is_unfinished || link->forced > status->handled ? SYNC_FORCED : SYNC_IF_NEW;
 }

@@ -13,6 +13,7 @@
 #include "orca-apiserver/git/push_requests.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/operations/operation.h"
 
 #define REPO "https://git.test/acme/shop.git"
 #define WEB "{'name': 'web', 'project': 'shop', 'build': {'context': '.'}}"
@@ -375,6 +376,23 @@ static void only_a_build_that_lost_its_node_is_retried(void **state) {
   assert_false(sync_build_lost_node(&build, true));
 }
 
+static void a_restored_cluster_deploys_only_on_request_until_it_has_its_data(void **state) {
+  struct world *w = *state;
+  Model__RepositoryLink link = link_with(NULL);
+  AUTO_PB Model__Operation *recovery = operation_new(&w->api.cache, OPERATION_RESTORE_CLUSTER, "admin", 1);
+  put(w, KEY_OPERATIONS "restore", &recovery->base);
+
+  repository_link_request(&link, false);
+  assert_int_equal(sync_due(&w->api.cache, &link, INT64_MAX), SYNC_NOT_DUE);
+  repository_link_request(&link, true);
+  assert_int_equal(sync_due(&w->api.cache, &link, 0), SYNC_FORCED);
+
+  link = link_with(NULL);
+  PB_SET(recovery, state, OPERATION(SUCCEEDED));
+  put(w, KEY_OPERATIONS "restore", &recovery->base);
+  assert_int_equal(sync_due(&w->api.cache, &link, INT64_MAX), SYNC_IF_NEW);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 int main(void) {
@@ -392,6 +410,7 @@ int main(void) {
       TEST(a_conflict_in_a_volume_is_resolved_by_a_commit),
       TEST(a_replaced_service_keeps_its_domain),
       TEST(only_a_build_that_lost_its_node_is_retried),
+      TEST(a_restored_cluster_deploys_only_on_request_until_it_has_its_data),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
