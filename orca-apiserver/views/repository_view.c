@@ -10,6 +10,7 @@
 #include "common/text_elide.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/operations/operation.h"
+#include "common/string_match.h"
 
 #define NOT_DEPLOYED 45 /* weights in the health summary: what runs is unaffected */
 #define UNREACHABLE 35
@@ -75,12 +76,16 @@ static Model__RepositoryState recorded_result(const Model__Deploy *deploy, char 
     return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
   }
   if (worst->result == MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED && !deploy->returning) {
-    text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s was changed again before this deploy finished", PB_STR(worst->name));
+    text_format_elided(message, REPOSITORY_MESSAGE_MAX,
+                       "%s was changed again before this deploy finished: to deploy and check the commit again, run `orcactl repo sync -p %s`",
+                       PB_STR(worst->name), project);
     return MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED;
   }
 
-  text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s failed to deploy: %s%s; push a fix, or run `orcactl repo sync -p %s` to retry",
-                     PB_STR(worst->name), *PB_STR(worst->reason) ? worst->reason : PB_STR(worst->status),
+  bool in_release = starts_with(PB_STR(worst->reason), "the release command failed");
+  AUTO_FREE char *logs = in_release ? xasprintf(" (see `orcactl logs %s/%s --release`)", project, PB_STR(worst->name)) : NULL;
+  text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s failed to deploy: %s%s%s; push a fix, or run `orcactl repo sync -p %s` to retry",
+                     PB_STR(worst->name), *PB_STR(worst->reason) ? worst->reason : PB_STR(worst->status), PB_STR(logs),
                      deploy->returning ? "; the deploy was rolled back" : "", project);
   return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
 }
@@ -279,6 +284,27 @@ static void state_json(const struct api_cache *cache, const Model__RepositoryLin
   api_json_str(json, "message", message);
 }
 
+static void notes_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  api_json_array(json, "notes");
+  for (size_t i = 0; i < status->n_notes; i++)
+    api_json_str(json, NULL, status->notes[i]);
+
+  for (size_t i = 0; status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED && i < status->n_images; i++) {
+    const Model__Service *service = api_cache_service(cache, link->project, PB_STR(status->images[i]->key), NULL);
+    const Model__Revision *revision = service ? api_cache_revision(cache, link->project, service->name, service->revision) : NULL;
+    if (!revision || !revision->spec || !*PB_STR(revision->commit) || strcmp(revision->commit, PB_STR(status->commit)) == 0)
+      continue;
+    if (!*PB_STR(revision->spec->image) || strcmp(revision->spec->image, PB_STR(status->images[i]->value)) != 0)
+      continue;
+
+    AUTO_FREE char *note =
+        xasprintf("%s is up to date: it reports commit %.*s, which has the same image", service->name, SHORT_COMMIT, revision->commit);
+    api_json_str(json, NULL, note);
+  }
+  api_json_array_end(json);
+}
+
 void repository_json(const struct api_cache *cache, const Model__RepositoryLink *link, struct api_json *json) {
   const Model__RepositoryStatus *status = repository_status(link);
   api_json_str(json, "project", link->project);
@@ -294,7 +320,7 @@ void repository_json(const struct api_cache *cache, const Model__RepositoryLink 
   api_json_str(json, "deploy", status->deploy);
   api_json_strings(json, "services", status->services, status->n_services);
   api_json_strings(json, "missing_secrets", status->missing_secrets, status->n_missing_secrets);
-  api_json_strings(json, "notes", status->notes, status->n_notes);
+  notes_json(cache, link, json);
 
   if (!status->build_service) {
     api_json_null(json, "build");

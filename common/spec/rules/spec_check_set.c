@@ -400,6 +400,8 @@ static void check_node_ports(struct checker *c) {
     uint32_t port = spec_proxied_port_conflict(a, b, &key, &other);
     if (port && a == b)
       set_fault(c, key, "port %u is also used by this service's `%s`: choose another port", port, other);
+    else if (port && !spec_name_valid(PB_STR(b->project))) /* the caller may not see its name */
+      set_fault(c, key, "port %u is already used by a service in another project: choose another port", port);
     else if (port)
       set_fault(c, key, "port %u is already used on every node by `%s` of %s/%s: choose another port%s", port, other, PB_STR(b->project),
                 PB_STR(b->name), strcmp(key, "node_ports") == 0 ? ", or use `domain` for HTTP and HTTPS" : "");

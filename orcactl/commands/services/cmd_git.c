@@ -79,7 +79,7 @@ static void print_key(struct ctl *ctl, const json_t *reply) {
   if (ctl_value(ctl, "project"))
     fprintf(stderr, "The project's builds now use this key. Add it to their repositories as a deploy key; read access is enough:\n");
   else
-    fprintf(stderr, "Add this key to the infra repository as a deploy key; read access is enough:\n");
+    fprintf(stderr, "Add this key to the repository as a deploy key; read access is enough. Projects with their own key do not use it:\n");
   ctl_say(ctl, "%s\n", CLEAN(json_text(reply, "public_key")));
 }
 

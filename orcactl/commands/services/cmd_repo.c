@@ -109,7 +109,8 @@ static void print_link(struct ctl *ctl, const json_t *link) {
   view_line("File", json_text(settings, "file"));
   view_line("Domain", json_text(settings, "domain"));
   view_line("Webhook", *json_text(link, "webhook") ? json_text(link, "webhook") : "none: the branch is polled every minute");
-  print_commit(link);
+  if (strcmp(json_text(link, "state"), "pending") != 0) /* else it is the previous commit */
+    print_commit(link);
   view_line("State", json_text(link, "state"));
   view_line("Details", json_text(link, "message"));
   print_list("Services", json_object_get(link, "services"));
@@ -352,7 +353,7 @@ static bool replaces_services(const json_t *contents) {
 }
 
 /* Creates the project's webhook, or turns on its previews. Adds the URL and secret of a new one to `created`. */
-static int set_up_webhook(struct ctl *ctl, const json_t *link, json_t *created) {
+static int set_up_webhook(struct ctl *ctl, json_t *link, json_t *created) {
   const char *project = json_text(link, "project"), *id = json_text_or_null(link, "webhook");
   bool previews = ctl_flag(ctl, "previews");
   if (id && !previews)
@@ -367,6 +368,7 @@ static int set_up_webhook(struct ctl *ctl, const json_t *link, json_t *created) 
     return err.code == ERR_DENIED && !previews ? CTL_OK : ctl_fail(ctl, &err); /* only admins create webhooks; polling works without one */
 
   if (!id) {
+    json_object_set(link, "webhook", json_object_get(json_object_get(reply, "webhook"), "id"));
     json_object_set(created, "webhook_url", json_object_get(reply, "url"));
     json_object_set(created, "webhook_secret", json_object_get(reply, "secret"));
     ctl_say(ctl, "Add this webhook to the repository. The secret is shown only once.\n");

@@ -135,7 +135,7 @@ def test_edits_rollbacks_and_other_services_survive(app):
     assert link["state"] == "held" and "shop/db exists" in link["message"], link
 
     link = app.push({"Dockerfile": dockerfile("third"), "Procfile": "web: /app\nworker: /app\nrelease: /bin/busybox false\n"})
-    assert link["state"] == "failed", link
+    assert link["state"] == "failed" and "orcactl logs shop/web --release" in link["message"], link
     app.runs("second", "web", "worker")
 
     assert app.push({"Procfile": "web: /app\n"})["services"] == ["web"]
@@ -472,6 +472,7 @@ def test_a_restored_service_returns_to_the_repository_that_declares_it(app):
     link = app.result(commit)
     assert (link["state"], link["message"]) == ("deployed", ""), link
     assert app.push({"Dockerfile": dockerfile("second")})["state"] == "deployed"
+    assert "which has the same image" in str(app.push({"README": "not in the image"})["notes"])
 
     # The commit that has removed it does not get it back.
     assert app.push({"Procfile": "web: /app\n"})["services"] == ["web"]
@@ -516,7 +517,7 @@ def test_messages_about_a_repository(app):
         assert "belongs to another project" in c.ctl("repo", verb, app.url, "--domain", "bank.test", check=False).stderr
     assert c.api("GET", "/api/v1/projects/shop/repository").status == 404
 
-    app.connect("--no-wait")
+    assert "polled every minute" not in app.connect("--no-wait")
     assert app.result(commit)["state"] == "held"
     assert "does not exist" not in c.ctl("secrets", "set", "A", "1", "-p", "shop").stderr
     assert "project shpo does not exist" in c.ctl("registry", "import", "registry.test", "-p", "shpo", check=False).stderr
