@@ -11,10 +11,12 @@
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
+#include "common/cleanup.h"
 
 #define SERVICES_STARTING "Services that were using the volume are starting. Run `orcactl status --watch` to follow them.\n"
 #define PATH_SIZE 700
 #define POLL_US 200000
+#define POLLS_STOPPING 600   /* two minutes */
 #define POLLS_UNANSWERED 300 /* a minute without a master */
 
 /* "/api/v1/volumes/NAME" + tail + "?project=P", from the first argument. false: the usage error has been printed. */
@@ -292,10 +294,25 @@ int cmd_volume_rename(struct ctl *ctl) {
     return CTL_USAGE;
   const char *to = ctl->argv[1], *project = strstr(path, "?project=") + strlen("?project=");
   json_t *name = strchr(to, '/') ? json_string(to) : json_sprintf("%s/%s", project, to);
-  json_t *body = json_pack("{s:o, s:b}", "to", name, "replace", ctl_flag(ctl, "replace"));
-  int code = api_show(ctl, "POST", path, body, print_renamed);
-  json_decref(body);
-  return code;
+  AUTO_JSON json_t *body = json_pack("{s:o, s:b}", "to", name, "replace", ctl_flag(ctl, "replace"));
+  AUTO_JSON json_t *reply = NULL;
+  struct err err;
+
+  /* `orcactl stop` returns before the containers have exited. */
+  for (unsigned polls = 0; api_call(ctl, "POST", path, body, &reply, &err) < 0; polls++) {
+    if (err.code != ERR_CONFLICT || !strstr(err.msg, "is still stopping") || polls == POLLS_STOPPING)
+      return ctl_fail(ctl, &err);
+    if (!polls)
+      fputs("Waiting for the volume's services to stop.\n", stderr);
+
+    json_decref(TAKE(reply));
+    usleep(POLL_US);
+  }
+
+  if (ctl->output == CTL_JSON)
+    return ctl_print_json(ctl, reply);
+  print_renamed(ctl, reply);
+  return CTL_OK;
 }
 
 static void print_removed(struct ctl *ctl, const json_t *reply) {

@@ -130,8 +130,8 @@ def test_a_push_that_renames_a_folder_waits(cluster, tmp_path):
         c.ctl("git", "deploy", check=False)
         held = result_of(second)
         assert held["result"] == "held" and "`orcactl stop wiki/db`, then `orcactl volume rename wiki/data docs/data`" in json.dumps(held), held
-        stop(c, "wiki/db")
-        wait_for(lambda: c.ctl("volume", "rename", "wiki/data", "docs/data", check=False).returncode == 0, message="the instance has ended")
+        c.ctl("stop", "wiki/db")
+        c.ctl("volume", "rename", "wiki/data", "docs/data")
         c.ctl("deploy", "--confirm")
         assert read(c, "docs/db") == "pages"
 
