@@ -11,6 +11,7 @@
 #include "common/string_match.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
+#include "orca-apiserver/deploy/edits/deploy_edits.h"
 
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err) {
   const char *project = request->by_repository;

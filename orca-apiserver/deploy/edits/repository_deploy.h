@@ -2,7 +2,11 @@
 #ifndef ORCA_APISERVER_DEPLOY_REPOSITORY_DEPLOY_H
 #define ORCA_APISERVER_DEPLOY_REPOSITORY_DEPLOY_H
 
-#include "orca-apiserver/deploy/edits/deploy_edits.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/state/record_writer.h"
+
+struct api_request;
+struct deploy_edits;
 
 /* Makes a repository's deploy depend on its link, so that it cannot be stored after a disconnect or after a newer commit. The request's parameter
  * `claim` has the result of repository_claim(). Does nothing for other deploys. */
