@@ -7,11 +7,9 @@
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
 #include "common/spec/spec.h"
-#include "common/string_match.h"
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/field_origins.h"
-#include "orca-apiserver/state/deploy_records.h"
-#include "orca-apiserver/state/volumes/seed_versions.h"
+#include "orca-apiserver/deploy/edits/reverted_edits.h"
 
 const char *kept_edits_remedy(bool from_repository) {
   if (from_repository)
@@ -31,49 +29,6 @@ static void find_kept(const Model__FieldOrigins *origins, const json_t *file, co
   }
 }
 
-/* Returns the newest revision that ran before a rollback of the service, or NULL. */
-static const Model__Revision *revision_before_rollback(const struct api_cache *cache, const Model__Service *service) {
-  uint64_t newest = service->revision;
-  struct api_records all = api_records(cache, API_DEPLOYS);
-
-  for (const Model__Deploy *deploy; service->revision < service->last_revision && (deploy = api_next(&all));) {
-    const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
-    bool succeeded = entry && entry->has_result && entry->result == MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED;
-    if (succeeded && entry->created_ms == service->created_ms && entry->revision > newest)
-      newest = entry->revision;
-  }
-  return newest > service->revision ? api_cache_revision(cache, service->project, service->name, newest) : NULL;
-}
-
-static bool connects_data(const Model__FieldOrigin *edit) {
-  return starts_with(PB_STR(edit->field), "volumes[") || strcmp(PB_STR(edit->source), REVISION_SOURCE_ATTACHMENT) == 0;
-}
-
-/* Returns the service's JSON, with the added volumes and attached databases that a rollback has removed. The newer code, which this deploy brings
- * back, would otherwise write its data into the container. */
-static json_t *with_data_edits(const struct api_cache *cache, const struct declared *current, json_t *cluster) {
-  const Model__Revision *revision = current->service ? revision_before_rollback(cache, current->service) : NULL;
-  if (!revision || !revision->spec)
-    return json_incref(cluster);
-
-  /* Such a rollback was meant to undo the edits. */
-  if (revision_is_edit(revision) && strcmp(PB_STR(revision->spec->image), PB_STR(current->spec->image)) == 0)
-    return json_incref(cluster);
-
-  AUTO_JSON json_t *newer = declared_json(revision->spec, current->service);
-  AUTO_JSON json_t *newer_fields = spec_fields(newer);
-  AUTO_JSON json_t *taken = allocated(json_object());
-
-  const char *field;
-  json_t *value;
-  json_object_foreach(newer_fields, field, value) {
-    const Model__FieldOrigin *origin = field_origin(current->origins, newer_fields, field);
-    if (origin && origin->edit && connects_data(origin))
-      json_object_set_new(taken, field, json_true());
-  }
-  return spec_fields_merge(cluster, newer, taken);
-}
-
 int kept_edits_apply(const struct api_cache *cache, const Model__ServiceSpec *spec, bool from_repository, json_t *kept, Model__ServiceSpec **ret,
                      struct err *err) {
   struct declared current = declared_of_same_kind(cache, spec);
@@ -83,7 +38,7 @@ int kept_edits_apply(const struct api_cache *cache, const Model__ServiceSpec *sp
 
   /* Keeping an edit that was rolled back would make every later deploy fail. */
   AUTO_JSON json_t *running = declared_json(current.fallback ? current.fallback : current.spec, current.service);
-  AUTO_JSON json_t *cluster = with_data_edits(cache, &current, running);
+  AUTO_JSON json_t *cluster = reverted_edits_restore(cache, &current, running);
   AUTO_JSON json_t *file = allocated(spec_service_to_json(spec));
   find_kept(current.origins, file, cluster, kept);
 

@@ -42,6 +42,7 @@ def test_the_next_deploy_after_a_rollback_attaches_the_database_again(cluster):
     c.deploy("shop", CACHE + service("web", 'env.MODE = "broken"'))
     c.ctl("rollback", "shop/web", "--to", "1", "--wait")
     assert not any(pair.startswith("REDIS_URL=") for pair in variables(c, "shop/web"))
+    c.ctl("db", "attach", "shop/cache", "web", "--variable", "EDITED_AFTERWARD")
 
     c.deploy("shop", CACHE + service("web", 'env.MODE = "fast"'))
     assert "REDIS_URL=redis://default:only-an-example@cache:6379" in variables(c, "shop/web")
