@@ -7,7 +7,9 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "common/spec/pairs.h"
 #include "common/spec/spec.h"
+#include "common/string_match.h"
 #include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/previews/preview_database.h"
@@ -183,4 +185,39 @@ int preview_add_missing_secrets(const struct record_writer *writer, const struct
   api_smap_clear(&a.names, NULL);
   api_smap_clear(&a.archive_secrets, NULL);
   return a.failed ? -1 : 0;
+}
+
+/* Returns the name if the value is exactly one reference to a secret, or NULL. The caller frees it. */
+static char *referenced_secret(const char *value) {
+  static const char prefix[] = "${secrets.";
+  if (!starts_with(value, prefix))
+    return NULL;
+
+  const char *name = value + sizeof prefix - 1;
+  size_t len = strcspn(name, "}");
+  return strcmp(name + len, "}") == 0 ? xstrndup(name, len) : NULL;
+}
+
+int preview_secrets_follow_rename(const struct api_cache *cache, const struct keyring *keyring, const Model__ServiceSpec *spec, json_t *new_secrets,
+                                  struct err *err) {
+  const Model__ServiceSpec *deployed = api_deployed_spec(cache, spec->project, spec->name);
+
+  for (size_t i = 0; deployed && i < spec->n_env; i++) {
+    AUTO_FREE char *from = referenced_secret(spec_env(deployed, PB_STR(spec->env[i]->key)));
+    AUTO_FREE char *to = referenced_secret(PB_STR(spec->env[i]->value));
+    if (!from || !to || !json_object_get(new_secrets, to))
+      continue;
+
+    AUTO_FREE char *old_name = xasprintf("%s" PREVIEW_SUFFIX, from);
+    AUTO_FREE char *new_name = xasprintf("%s" PREVIEW_SUFFIX, to);
+    const Model__Secret *source = secrets_find(cache, spec->project, old_name);
+    if (!source || secrets_find(cache, spec->project, new_name) || !spec_secret_name_valid(new_name, strlen(new_name)))
+      continue;
+
+    AUTO(buf_wipe) struct buf value = BUF_INIT(SECRETS_VALUE_MAX + 1);
+    if (secrets_open(keyring, source, &value, err) < 0)
+      return -1;
+    json_object_set_new(new_secrets, new_name, allocated(json_stringn_nocheck(buf_str(&value), value.len)));
+  }
+  return 0;
 }

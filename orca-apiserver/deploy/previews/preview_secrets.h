@@ -17,4 +17,9 @@ int preview_add_secrets(const struct record_writer *writer, const struct keyring
 int preview_add_missing_secrets(const struct record_writer *writer, const struct keyring *keyring, const Model__Preview *preview, const json_t *names,
                                 struct storec_txn *txn, struct err *err);
 
+/* The web UI may store a variable's new value as a new secret. Adds that secret's NAME.preview to `new_secrets`, the {NAME: VALUE} of the spec's
+ * project, if the previous secret had one. Previews would otherwise get the production value. */
+int preview_secrets_follow_rename(const struct api_cache *cache, const struct keyring *keyring, const Model__ServiceSpec *spec, json_t *new_secrets,
+                                  struct err *err);
+
 #endif

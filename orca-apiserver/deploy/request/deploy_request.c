@@ -13,6 +13,7 @@
 #include "orca-apiserver/deploy/edits/repository_deploy.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/only_new.h"
+#include "orca-apiserver/deploy/previews/preview_secrets.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
@@ -109,6 +110,18 @@ int deploy_request_merge_edits(struct api_request *r, struct deploy_request *d, 
   return deploy_edits_merge(&d->edits, err);
 }
 
+static int find_new_secrets(struct api_request *r, struct deploy_request *d, struct err *err) {
+  json_decref(d->new_secrets);
+  d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
+
+  for (size_t i = 0; d->edits.author.kind == AUTHOR_EDIT && i < d->set.service_count; i++) {
+    const Model__ServiceSpec *spec = d->set.services[i];
+    if (preview_secrets_follow_rename(&r->api->cache, &r->api->keyring, spec, json_object_get(d->new_secrets, spec->project), err) < 0)
+      return -1;
+  }
+  return 0;
+}
+
 int deploy_request_plan(struct api_request *r, struct deploy_request *d, bool diffs, struct api_plan *plan, struct spec_faults *faults,
                         struct err *err) {
   *plan = (struct api_plan){0};
@@ -116,8 +129,8 @@ int deploy_request_plan(struct api_request *r, struct deploy_request *d, bool di
     return -1;
 
   deploy_request_keep_secrets(r, d); /* a rotation may have come since the last attempt */
-  json_decref(d->new_secrets);
-  d->new_secrets = deploy_secrets_changes(&r->api->cache, &r->api->keyring, &d->set);
+  if (find_new_secrets(r, d, err) < 0)
+    return -1;
   if (merge_cluster(r, d, err) < 0 || (d->only_new && only_new_check(&r->api->cache, &d->set, d->new_secrets, err) < 0))
     return -1;
   struct api_plan_options options = {.prune = d->prune,

@@ -326,10 +326,40 @@ static void values_of_deployed_files_do_not_expire(void **state) {
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+static void edit_with_secret(struct world *w, const char *name, const char *value) {
+  char body[300];
+  snprintf(body, sizeof body,
+           "{\"services\":[{\"project\":\"shop\",\"name\":\"web\",\"image\":\"x:1\",\"env\":{\"KEY\":\"${secrets.%s}\"}}],"
+           "\"secrets\":{\"shop\":{\"%s\":\"%s\"}}}",
+           name, name, value);
+  json_decref(say(w, "POST", "/api/v1/deploy?edit", "d", body, NULL, 200));
+}
+
+static void a_renamed_secret_keeps_its_value_for_previews(void **state) {
+  struct world *w = *state;
+  edit_with_secret(w, "KEY", "live");
+  json_decref(say(w, "PUT", "/api/v1/secrets/KEY.preview", "a", "{\"value\":\"test\"}", "shop", 200));
+  edit_with_secret(w, "KEY_2", "rotated");
+
+  struct err err;
+  struct buf value = BUF_INIT(100);
+  const Model__Secret *secret = secrets_get(&w->api.cache, "shop", "KEY_2.preview", NULL);
+  assert_non_null(secret);
+  assert_int_equal(secrets_open(&w->api.keyring, secret, &value, &err), 0);
+  assert_string_equal(buf_str(&value), "test");
+  buf_free(&value);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {
-      TEST(readable_key_files_are_refused), TEST(key_rotation_survives_interruptions),     TEST(secrets_are_set_and_deleted),
-      TEST(secrets_need_an_admin_token),    TEST(copied_records_cannot_be_decrypted),      TEST(rotation_encrypts_all_secrets),
-      TEST(a_late_rotation_conflicts),      TEST(agents_get_only_their_instances_secrets), TEST(values_of_deployed_files_do_not_expire)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(a_renamed_secret_keeps_its_value_for_previews, setup, teardown),
+                                     TEST(readable_key_files_are_refused),
+                                     TEST(key_rotation_survives_interruptions),
+                                     TEST(secrets_are_set_and_deleted),
+                                     TEST(secrets_need_an_admin_token),
+                                     TEST(copied_records_cannot_be_decrypted),
+                                     TEST(rotation_encrypts_all_secrets),
+                                     TEST(a_late_rotation_conflicts),
+                                     TEST(agents_get_only_their_instances_secrets),
+                                     TEST(values_of_deployed_files_do_not_expire)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,13 +49,14 @@ export function storedRows(variables: Readonly<Record<string, string | undefined
   return Object.entries(variables).map(([name, value = ""]) => ({ name, value, stored: value, ...(namesSecret(value) && { isSecret: true }) }));
 }
 
-/** For a connected repository. The names of new secrets end in `suffix`: other services may use the existing secrets, which only admins can list. */
+/** For a connected repository. A variable keeps its secret. New secrets end in `suffix`, because only admins can list the names that are in use. */
 export function editedVariables(file: string, rows: readonly Variable[], suffix: string): { readonly variables: Texts; readonly secrets: Texts } {
   if (file.endsWith(".toml")) return { variables: Object.fromEntries(named(rows).map(({ name, value }) => [name, value])), secrets: {} };
 
   const isCompose = /\.ya?ml$/.test(file);
+  const secretOf = (name: string): string => /^\$\{secrets\.([\w.-]+)\}$/.exec(rows.find((row) => row.name === name)?.stored ?? "")?.[1] ?? secretName(`${name}_${suffix}`);
   /* A Compose file's variables are literal text, and need no escaping. */
-  const { env, secrets } = splitSecrets(isCompose ? rows.map((row) => ({ ...row, stored: row.value })) : rows, (name) => secretName(`${name}_${suffix}`));
+  const { env, secrets } = splitSecrets(isCompose ? rows.map((row) => ({ ...row, stored: row.value })) : rows, secretOf);
   return { variables: env, secrets };
 }
 
