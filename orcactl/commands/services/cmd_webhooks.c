@@ -123,7 +123,9 @@ int cmd_webhooks_edit(struct ctl *ctl) {
 /* ---- list ---- */
 
 static enum table_color result_color(const char *result) {
-  return strcmp(result, "failed") == 0 ? TABLE_RED : strcmp(result, "deployed") == 0 ? TABLE_GREEN : TABLE_PLAIN;
+  if (strcmp(result, "failed") == 0)
+    return TABLE_RED;
+  return strcmp(result, "deployed") == 0 || strcmp(result, "accepted") == 0 ? TABLE_GREEN : TABLE_PLAIN;
 }
 
 static void webhooks_row(struct table *t, const json_t *hook) {

@@ -4,7 +4,7 @@ import type { ComponentChildren, VNode } from "preact";
 export type Tone = "good" | "bad" | "warning" | "busy" | "neutral";
 
 const STATES: Readonly<Record<Exclude<Tone, "neutral">, readonly string[]>> = {
-  good: ["running", "ready", "complete", "completed", "succeeded", "valid", "deployed", "ok", "well"],
+  good: ["running", "ready", "complete", "completed", "succeeded", "valid", "deployed", "accepted", "ok", "well"],
   bad: ["failed", "build_failed", "crashing", "backoff", "degraded", "unreachable", "error", "timed_out", "expired", "wrong", "lost", "missing", "rolled_back", "rolling_back"],
   warning: ["warning", "pending", "blocked", "draining", "incomplete", "held", "returned", "returning"],
   busy: ["deploying", "building", "starting", "stopping", "canary", "ordered", "pulling", "creating"],

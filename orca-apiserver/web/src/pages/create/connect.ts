@@ -28,8 +28,8 @@ export async function checkedContents(project: string, settings: Settings, onlyN
 }
 
 /** An admin can set the secrets in another tab, and the deploy then continues. Others have to enter them in the form. */
-function stepOf({ state, message }: Link): string | undefined {
-  return state === "held" && message.includes("orcactl secrets set") && may("admin") ? AWAITS_SECRETS : STEPS[state];
+function stepOf({ state, missing_secrets: missing }: Link): string | undefined {
+  return state === "held" && missing.length > 0 && may("admin") ? AWAITS_SECRETS : STEPS[state];
 }
 
 /** The release command needs the databases, so they must be ready before the repository is connected. */

@@ -22,7 +22,7 @@ type Link = Schema<"AppRepository">;
 
 const PROBLEMS: Readonly<Partial<Record<Link["state"], string>>> = {
   failed: "The latest commit was not deployed", held: "The latest commit is waiting", unreachable: "The repository cannot be fetched",
-  rolled_back: "The latest commit is not running", superseded: "The deploy was superseded",
+  rolled_back: "The latest commit is not running", superseded: "The deploy was superseded", canary: "The latest commit is running as a canary",
 };
 
 function Problem({ link: { project, state, message, missing_secrets: missing } }: { readonly link: Link }): VNode | null {
@@ -38,7 +38,7 @@ function Problem({ link: { project, state, message, missing_secrets: missing } }
     <ActionButton role="deployer" class="small" run={() => send("POST", "/projects/{name}/repository/sync", { name: project, confirm: true })} done={`Deploying ${project}.`}
       question={{ title: "Deploy this commit anyway?", text: <Words text={message} />, button: "Deploy", danger: true }}>Deploy anyway</ActionButton>
   );
-  const text = message.replace(/run `orcactl repo sync( -p [\w-]+)?`( to retry)?/, "select Sync to retry").replace("next push or `orcactl repo sync`", "next push or sync");
+  const text = message.replace(/run `orcactl repo sync( -p [\w-]+)?`/, "select Sync").replace(/next push or `orcactl repo sync( -p [\w-]+)?`/, "next push or sync");
   return <Notice tone={state === "failed" || state === "unreachable" ? "bad" : "warning"} title={title} actions={confirm}><Words text={text} /></Notice>;
 }
 
