@@ -34,9 +34,17 @@ static bool suits_link(const Model__RepositoryLink *link, const Model__ServiceSp
   return !link->port || link->port == spec->port;
 }
 
-static const char *find_lost_domain(const Model__ServiceSpec *old, const Model__ServiceSpec *spec) {
+static bool has_domain(Model__ServiceSpec *const *specs, const char *domain) {
+  for (size_t i = 0; specs[i]; i++)
+    if (names_contain(specs[i]->domains, specs[i]->n_domains, domain))
+      return true;
+  return false;
+}
+
+/* A domain that the file gives to another service is not lost. */
+static const char *find_lost_domain(const Model__ServiceSpec *old, Model__ServiceSpec *const *merged) {
   for (size_t i = 0; i < old->n_domains; i++)
-    if (!names_contain(spec->domains, spec->n_domains, old->domains[i]))
+    if (!has_domain(merged, old->domains[i]))
       return old->domains[i];
   return NULL;
 }
@@ -57,7 +65,7 @@ void replaced_services_keep_domain(const struct api_cache *cache, const Model__R
     if (spec->job || spec->n_domains || !replaced_service(cache, link, spec->name) || !suits_link(link, spec))
       continue;
 
-    const char *domain = find_lost_domain(old, merged[i]);
+    const char *domain = find_lost_domain(old, merged);
     if (!domain || !old->port || loses_restrictions(old, merged[i]) || (*ret->service && strcmp(spec->name, WEB) != 0))
       continue;
 
