@@ -110,8 +110,8 @@ void repository_deploy_add_warnings(const struct deploy_edits *edits) {
   for (size_t i = 0; i < edits->count; i++) {
     const Model__ServiceSpec *spec = edits->set->services[i];
     if (takes_over(edits, repository_link_get(edits->cache, spec->project, NULL), i))
-      json_array_append_new(edits->warnings, json_sprintf("%s/%s: this deploy takes it over from the project's repository: remove it there, or "
-                                                          "return it with `orcactl repo sync --confirm -p %s` when a commit is held",
+      json_array_append_new(edits->warnings, json_sprintf("%s/%s: this deploy takes it over from the project's repository: remove it from the "
+                                                          "repository's file, or later pushes are held until `orcactl repo sync --confirm -p %s`",
                                                           spec->project, spec->name, spec->project));
   }
 }
@@ -124,6 +124,8 @@ static void transfer(const struct deploy_edits *edits, size_t index, Model__Repo
     return;
 
   release(link->status, name);
+  api_set_text(&link->confirmed, NULL); /* that confirmation was for the service of that time */
+
   AUTO_FREE char *message = xasprintf("%s was taken over by a deploy from %s", name, edits->author.source);
   if (link->status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED)
     api_set_text(&link->status->message, message);
