@@ -12,7 +12,6 @@
 #include "orca-apiserver/deploy/checks/missing_secrets.h"
 #include "orca-apiserver/deploy/edits/kept_edits.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
-#include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/git/app_repo_task.h"
 #include "orca-apiserver/state/build_bases.h"
 
@@ -105,24 +104,6 @@ int commit_plan_init(struct commit_plan *plan, const struct api_cache *cache, co
 
 /* ---- reasons to wait ---- */
 
-struct volume_check {
-  const struct commit_plan *plan;
-  const Model__RepositoryLink *link;
-  char *why;
-};
-
-static bool is_removed(void *arg, const char *project, const char *name) {
-  const struct volume_check *check = arg;
-  return strcmp(project, check->link->project) == 0 && repository_owns(check->link, name) && !json_object_get(check->plan->own, name);
-}
-
-static void note_volume(void *arg, const char *text, bool with_service) {
-  const struct volume_check *check = arg;
-  (void)with_service;
-  text_format_elided(check->why, REPOSITORY_MESSAGE_MAX, "%s. Only to abandon the data and start empty, run `orcactl repo sync --confirm -p %s`",
-                     text, check->link->project);
-}
-
 bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct api_cache *cache, const Model__RepositoryLink *link,
                                     char why[REPOSITORY_MESSAGE_MAX]) {
   *why = 0;
@@ -130,10 +111,15 @@ bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct
     return false;
 
   AUTO_JSON json_t *changes = replaced_services_changes(cache, link, plan->merged);
+  AUTO_JSON json_t *volumes = replaced_services_renamed_volumes(cache, link, plan->merged);
+  const char *volume = json_as_text(json_array_get(volumes, 0));
+
   AUTO_BUF struct buf effects = BUF_INIT(EFFECTS_MAX);
   json_each(change, changes) {
     buf_printf(&effects, "%s%s", effects.len ? "; " : ". If you confirm, ", json_as_text(change));
   }
+  if (*volume)
+    buf_printf(&effects, "; %s", volume);
 
   for (size_t i = 0; plan->merged[i]; i++) {
     const char *name = plan->merged[i]->name;
@@ -147,17 +133,14 @@ bool commit_plan_needs_confirmation(const struct commit_plan *plan, const struct
     return true;
   }
 
-  if (effects.len) {
-    text_format_elided(why, REPOSITORY_MESSAGE_MAX,
-                       "the services came from another file: select it again, or replace them with `orcactl repo sync --confirm -p %s`%s",
-                       link->project, buf_str(&effects));
-    return true;
-  }
-
-  const struct spec_set merged = {.services = plan->merged, .service_count = plan->set.service_count};
-  renamed_volumes_find(cache, &merged,
-                       &(struct renamed_volumes){is_removed, note_volume, &(struct volume_check){plan, link, why},
-                                                 "restore the volume's name in the file and push again"});
+  if (json_array_size(changes))
+    text_format_elided(
+        why, REPOSITORY_MESSAGE_MAX,
+        "the services came from another file: restore the previous settings, or replace them with `orcactl repo sync --confirm -p %s`%s",
+        link->project, buf_str(&effects));
+  else if (*volume)
+    text_format_elided(why, REPOSITORY_MESSAGE_MAX, "%s. To start with an empty volume instead, run `orcactl repo sync --confirm -p %s`", volume,
+                       link->project);
   return *why != 0;
 }
 

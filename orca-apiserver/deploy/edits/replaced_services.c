@@ -9,6 +9,7 @@
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/deploy/removed_settings.h"
+#include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/json_out.h"
 
@@ -152,4 +153,34 @@ json_t *replaced_services_changes(const struct api_cache *cache, const Model__Re
       json_array_append_new(changes,
                             json_sprintf("%s/%s will be removed, because the new file does not declare it", link->project, status->services[i]));
   return changes;
+}
+
+/* ---- volumes ---- */
+
+struct volume_check {
+  const Model__RepositoryLink *link;
+  Model__ServiceSpec *const *merged;
+  json_t *texts;
+};
+
+static bool is_removed(void *arg, const char *project, const char *name) {
+  const struct volume_check *check = arg;
+  return strcmp(project, check->link->project) == 0 && repository_owns(check->link, name) && !has_name(check->merged, name);
+}
+
+static void note_volume(void *arg, const char *text, bool with_service) {
+  const struct volume_check *check = arg;
+  (void)with_service;
+  json_array_append_new(check->texts, json_string(text));
+}
+
+json_t *replaced_services_renamed_volumes(const struct api_cache *cache, const Model__RepositoryLink *link, Model__ServiceSpec **merged) {
+  struct spec_set set = {.services = merged};
+  while (merged[set.service_count])
+    set.service_count++;
+
+  struct volume_check check = {link, merged, allocated(json_array())};
+  renamed_volumes_find(cache, &set,
+                       &(struct renamed_volumes){is_removed, note_volume, &check, "restore the volume's name in the file and push again"});
+  return check.texts;
 }

@@ -25,5 +25,7 @@ void kept_domain_store(const struct kept_domain *kept, Model__RepositoryLink *li
 /* Returns an array with a text for each service that loses or changes settings, without their values. merged ends with NULL. The caller decrefs it.
  */
 json_t *replaced_services_changes(const struct api_cache *cache, const Model__RepositoryLink *link, Model__ServiceSpec *const *merged);
+/* Likewise for each volume that would start empty, because the file has another name for it. */
+json_t *replaced_services_renamed_volumes(const struct api_cache *cache, const Model__RepositoryLink *link, Model__ServiceSpec **merged);
 
 #endif

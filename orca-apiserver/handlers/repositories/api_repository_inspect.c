@@ -70,6 +70,8 @@ static int note_replacements(const struct api_cache *cache, const Model__Reposit
     struct kept_domain domain;
     replaced_services_keep_domain(cache, link, set, merged, &domain);
     AUTO_JSON json_t *changes = replaced_services_changes(cache, link, merged);
+    AUTO_JSON json_t *volumes = replaced_services_renamed_volumes(cache, link, merged);
+    json_array_extend(notes, volumes);
     json_array_extend(notes, changes);
     kept_domain_add_note(&domain, link->project, notes);
   }

@@ -165,7 +165,7 @@ def test_a_compose_file_builds_a_shared_image_once(app):
     for renamed in (compose, compose.replace("cache:", "store:")):
         link = app.push({"compose.yaml": renamed.replace("data:", "other:")})
         assert link["state"] == "held" and "starts empty" in link["message"], link
-        assert "restore the volume's name" in link["message"] and "Only to abandon the data" in link["message"], link
+        assert "restore the volume's name" in link["message"] and "To start with an empty volume" in link["message"], link
 
     refused = c.ctl("repo", "connect", "-p", "shop", "-e", "DB_PASSWORD=hunter2hunter2", check=False)
     assert refused.returncode and "looks like a secret" in refused.stderr and "hunter2" not in refused.stderr, refused.stderr
