@@ -33,7 +33,7 @@ struct sync {
   Model__RepositoryLink *link; /* as it was at the start */
   enum phase phase, after_commit;
   bool overwrite;
-  bool applies_secrets; /* the settings are new, and may have come with secrets */
+  bool applies_secrets; /* settings may have come with secrets, and have not been deployed yet */
 
   struct git_task *task;
   struct own_request *request;
@@ -293,7 +293,8 @@ struct sync *sync_start(struct controller *controller, const Model__RepositoryLi
   s->ctx = controller->ctx;
   s->link = link_edit(link);
   s->overwrite = link->overwrite > repository_status(link)->handled;
-  s->applies_secrets = link->connected_ms >= repository_status(link)->updated_ms;
+  s->applies_secrets =
+      link->connected_ms >= repository_status(link)->updated_ms || repository_status(link)->state != MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
   s->notes = allocated(json_array());
 
   struct err err;
