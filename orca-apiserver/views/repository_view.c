@@ -132,7 +132,8 @@ static Model__RepositoryState service_result(const struct api_cache *cache, cons
   struct api_view view;
   api_view(cache, stats, service, &view);
   bool settled = api_view_settled(&view, &ok);
-  if (settled ? !ok : timed_out && !is_canary) {
+  bool has_rolled_out = rollout_is_current(view.rollout, service) && view.rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
+  if (settled ? !ok : timed_out && (!is_canary || has_rolled_out)) {
     text_format_elided(message, REPOSITORY_MESSAGE_MAX, "%s is %s%s%s", service->name, view.status, *view.last_error ? ": " : "", view.last_error);
     return MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
   }
