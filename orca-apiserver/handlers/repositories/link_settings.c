@@ -69,7 +69,14 @@ static void read_port(const json_t *value, Model__RepositoryLink *link, struct s
 
 /* Such as MAX_TOKENS=4096. */
 static bool is_count(const char *name, const char *value) {
-  return strlen(value) <= SHORT_NUMBER_MAX && !value[strspn(value, "0123456789")] && !strcasestr(name, "pass");
+  static const char *const words[] = {"max", "min_", "limit", "length", "size", "count", "tokens", "ttl", "expir", "timeout", "lifetime", "rounds"};
+  if (strlen(value) > SHORT_NUMBER_MAX || value[strspn(value, "0123456789")] || strcasestr(name, "admin") || strcasestr(name, "account"))
+    return false;
+
+  for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    if (strcasestr(name, words[i]))
+      return true;
+  return false;
 }
 
 /* Returns the fault, or NULL. The settings are stored unencrypted, and viewers can read them. */

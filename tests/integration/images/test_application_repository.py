@@ -397,6 +397,7 @@ def test_changed_secrets_reach_the_containers(app):
     c = app.c
     compose = f"services:\n  web:\n    image: {APP}\n    environment:\n      DB_PASSWORD: ${{DB_PASSWORD}}\n      TEXT: ${{MAX_TOKENS}}\n"
     app.repo.push({"compose.yaml": compose, ".env": "DB_PASSWORD=first-word\n"})
+    assert "looks like a secret" in app.c.ctl("repo", "connect", app.url, "-e", "API_TOKEN=483920", check=False).stderr
     app.connect("--port", "8080", "-e", "MAX_TOKENS=4096")
 
     app.push({".env": "DB_PASSWORD=second-word\n", "compose.yaml": compose + "      MODE: new\n"})
