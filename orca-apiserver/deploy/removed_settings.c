@@ -33,7 +33,7 @@ static json_t *list_settings(const Model__ServiceSpec *spec) {
       add(settings, "variable", spec->containers[n]->env[i]->key, spec->containers[n]->name);
 
   for (size_t i = 0; i < spec->n_volumes; i++)
-    add(settings, "its mount of volume", spec->volumes[i]->source, NULL);
+    add(settings, "the mount of volume", spec->volumes[i]->source, NULL);
   for (size_t i = 0; i < spec->n_domains; i++)
     add(settings, "domain", spec->domains[i], NULL);
 

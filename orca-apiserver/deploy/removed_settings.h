@@ -4,7 +4,7 @@
 
 #include "proto/model.pb-c.h"
 
-/* Returns a text like "variable A, its mount of volume data, domain a.test", without any values, or NULL if nothing is removed. The caller frees it.
+/* Returns a text like "variable A, the mount of volume data, domain a.test", without any values, or NULL if nothing is removed. The caller frees it.
  */
 char *removed_settings_text(const Model__ServiceSpec *before, const Model__ServiceSpec *after);
 

@@ -77,8 +77,8 @@ static Model__RepositoryState recorded_result(const Model__Deploy *deploy, char 
   }
   if (worst->result == MODEL__DEPLOY_RESULT__DEPLOY_SUPERSEDED && !deploy->returning) {
     text_format_elided(message, REPOSITORY_MESSAGE_MAX,
-                       "%s was changed again before this deploy finished: to deploy and check the commit again, run `orcactl repo sync -p %s`",
-                       PB_STR(worst->name), project);
+                       "%s was changed again before this deploy finished: to redeploy the commit, run `orcactl repo sync -p %s`", PB_STR(worst->name),
+                       project);
     return MODEL__REPOSITORY_STATE__REPOSITORY_SUPERSEDED;
   }
 
@@ -300,7 +300,7 @@ static void notes_json(const struct api_cache *cache, const Model__RepositoryLin
       continue;
 
     AUTO_FREE char *note =
-        xasprintf("%s is up to date: it reports commit %.*s, which has the same image", service->name, SHORT_COMMIT, revision->commit);
+        xasprintf("%s still reports commit %.*s, because this commit produced the same image", service->name, SHORT_COMMIT, revision->commit);
     api_json_str(json, NULL, note);
   }
   api_json_array_end(json);

@@ -118,6 +118,7 @@ void procfile_services_read(const struct app_files *app, const char *text, size_
 
   set_places(app->file, &procfile, set);
   if (procfile.count && !parent)
-    set->notes = allocated(json_pack("[{s:s, s:s, s:s, s:s}]", "file", app->file, "key", RELEASE, "meaning",
-                                     "is the only process, so web runs the image's default command", "advice", "to set another, add `web: COMMAND`"));
+    set->notes =
+        allocated(json_pack("[{s:s, s:s, s:s, s:s}]", "file", app->file, "key", RELEASE, "meaning",
+                            "is the only process, so web runs the image's default command", "advice", "to set a command, add `web: COMMAND`"));
 }

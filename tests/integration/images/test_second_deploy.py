@@ -60,7 +60,7 @@ def test_a_deploy_lists_what_it_removes(cluster):
     c.deploy("shop", WEB + 'domains = ["a.test", "b.test"]\nvolumes = ["data:/data"]\nenv = { KEPT = "1", GONE = "private" }\n')
 
     smaller = WEB + 'domains = ["a.test"]\nenv = { KEPT = "2" }\n'
-    assert "shop/web: this deploy removes variable GONE, its mount of volume data, domain b.test\n" in c.deploy("shop", smaller).stderr
+    assert "shop/web: this deploy removes variable GONE, the mount of volume data, domain b.test\n" in c.deploy("shop", smaller).stderr
     assert "removes" not in c.deploy("shop", smaller).stderr
 
 
