@@ -1,4 +1,4 @@
-"""Scheduled jobs and release commands of a repository, in failed pushes and in previews."""
+"""A repository in combination with failed pushes, previews and services from other sources."""
 import pytest
 from orca import APP, wait_for
 from test_application_repository import app, dockerfile  # noqa: F401
@@ -36,3 +36,22 @@ def test_the_release_command_of_a_preview_waits_for_its_database(app):  # noqa: 
 
     c.ctl("preview", "create", "try", "--from", "shop", timeout=90)
     assert c.api("GET", "/api/v1/services/web?project=try").json()["spec"]["depends_on"] == ["cache"]
+
+
+@pytest.mark.long
+def test_a_confirmation_covers_only_what_was_shown(app):  # noqa: F811
+    def service(name, more=""):
+        return f'[[service]]\nname = "{name}"\nimage = "{APP}"\nport = 8080\ndeploy.min_ready = "0s"\n{more}\n'
+
+    c = app.c
+    c.deploy("shop", service("web", 'domain = "shop.test"\nvolumes = ["pg:/data"]'))
+    commit = app.repo.push({"service.toml": service("web", 'volumes = ["pgdata:/data"]') + service("front", 'domain = "shop.test"')})
+    notes = " ".join(c.api("POST", "/api/v1/projects/shop/repository/inspect", {"repo": app.url}).json()["notes"])
+    assert "starts empty" in notes and "keeps its domain" not in notes, notes
+
+    c.ctl("repo", "connect", app.url, "--yes", timeout=90)
+    assert app.result(commit)["state"] == "deployed"
+
+    c.deploy("shop", service("web", 'volumes = ["pgdata:/data"]\nenv.TEXT = "taken over"'))
+    c.ctl("repo", "sync", "-p", "shop", check=False, timeout=90)
+    assert app.result(commit)["state"] == "held" and app.variable("web", "TEXT") == {"taken over"}
