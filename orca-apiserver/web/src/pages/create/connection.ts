@@ -12,10 +12,11 @@ export const PROCFILE = "Procfile";
 /** The service that most likely gets the domain; none if the file has its own domains. */
 export function publicService({ format, services }: Contents): Process | undefined {
   const candidates = services.filter(({ job, image }) => !job && !isStore(image ?? ""));
+  const web = candidates.find(({ name }) => name === "web");
+  if (format === "procfile") return web; /* its domain can only be that of the service it replaces */
   if (services.some(({ domains }) => domains.length)) return undefined;
 
-  const web = candidates.find(({ name }) => name === "web");
-  return format === "procfile" ? web : web ?? candidates.find(({ port }) => port) ?? candidates[0];
+  return web ?? candidates.find(({ port }) => port) ?? candidates[0];
 }
 
 /** A file's secret keeps its name, which may have dots and hyphens. */
