@@ -101,6 +101,8 @@ class Browser:
 
     def open(self, url):
         self.call("Page.navigate", url=url)
+        if url == "about:blank":  # after a prompt about unsaved input, this navigation can end later than the next one
+            wait_for(lambda: self.call("Target.getTargetInfo")["targetInfo"]["url"] == url, 10, 0.02, "a blank page")
 
     def text(self):
         return self.run("document.body ? document.body.innerText : ''")

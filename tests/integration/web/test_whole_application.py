@@ -333,6 +333,7 @@ def test_a_reconnection_keeps_the_settings_and_the_card_edits_them(b, c, app, da
     assert c.api("DELETE", "/api/v1/projects/shop/repository").status == 200
 
     open_git_form(b, token_of(c, "deployer"), app.url)
+    wait_for(lambda: value(b, "#project") == "shop-2")  # this proposal would end the selection that fill() replaces
     b.fill("#project", "shop")
     b.sees("The form starts from its domain, port and variables", timeout=30)
     b.click_on("[name=postgres]")
