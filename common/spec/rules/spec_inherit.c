@@ -15,10 +15,6 @@
 #define FILES_USER "secret_files_user"
 #define FILES_MODE "secret_files_mode"
 
-bool spec_inherits(const Model__ServiceSpec *spec) {
-  return spec && *PB_STR(spec->inherit);
-}
-
 const char *spec_parent_problem(const Model__ServiceSpec *parent) {
   if (parent->job)
     return "is a job";

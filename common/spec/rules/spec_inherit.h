@@ -9,7 +9,11 @@
 
 #include "proto/model.pb-c.h"
 
-bool spec_inherits(const Model__ServiceSpec *spec); /* accepts NULL */
+/* accepts NULL */
+static inline bool spec_inherits(const Model__ServiceSpec *spec) {
+  return spec && spec->inherit && *spec->inherit;
+}
+
 /* Returns why no spec can inherit from this one, as in "web is a job", or NULL. */
 const char *spec_parent_problem(const Model__ServiceSpec *parent);
 
