@@ -473,7 +473,7 @@ def test_a_restored_service_returns_to_the_repository_that_declares_it(app):
     link = app.result(commit)
     assert (link["state"], link["message"]) == ("deployed", ""), link
     assert app.push({"Dockerfile": dockerfile("second")})["state"] == "deployed"
-    assert "which has the same image" in str(app.push({"README": "not in the image"})["notes"])
+    assert "produced the same image" in str(app.push({"README": "not in the image"})["notes"])
 
     # The commit that has removed it does not get it back.
     assert app.push({"Procfile": "web: /app\n"})["services"] == ["web"]
