@@ -366,7 +366,7 @@ def test_a_reconnection_keeps_the_settings_and_the_card_edits_them(b, c, app, da
     wait_for(lambda: (link(c)["commit"], link(c)["state"]) == (commit, "deployed"), 90)
     wait_for(lambda: variable(c, "web", "KEY") == {"another-example"}, 60)
     assert (link(c)["settings"]["domain"], link(c)["services"]) == ("shop.test", ["web"])
-    assert link(c)["settings"]["variables"]["KEY"] != variables["KEY"]
+    assert link(c)["settings"]["variables"]["KEY"] == variables["KEY"]
 
 
 @pytest.mark.long
