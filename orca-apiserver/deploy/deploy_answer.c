@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/import.h"
+#include "common/string_match.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/rule_secrets.h"
 #include "orca-apiserver/access/secrets.h"
@@ -193,12 +194,23 @@ static int check_preview_value(void *arg, const char *name, bool file) {
   return 0;
 }
 
-static void preview_warnings(const struct api_cache *cache, const struct api_plan *plan, struct api_json *json) {
+/* See preview_secrets_follow_rename(). */
+static bool sets_preview_value(const json_t *new_secrets, const char *project) {
+  const char *name;
+  json_t *value;
+  json_object_foreach(json_object_get(new_secrets, project), name, value) {
+    if (ends_with(name, ".preview"))
+      return true;
+  }
+  return false;
+}
+
+static void preview_warnings(const struct api_cache *cache, const json_t *new_secrets, const struct api_plan *plan, struct api_json *json) {
   for (size_t i = 0; i < plan->count; i++) {
     const struct api_plan_item *item = &plan->items[i];
     const Model__Service *service = api_cache_service(cache, item->project, item->name, NULL);
     const Model__ServiceSpec *current = service ? api_service_spec(cache, service) : NULL;
-    if (current && item->revision)
+    if (current && item->revision && !sets_preview_value(new_secrets, item->project))
       spec_secret_names(current, check_preview_value, &(struct preview_values){cache, item->revision->spec, json});
 
     if (!preview_policy_is_cleared(cache, plan, item))
@@ -263,7 +275,7 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
   AUTO_FREE char *skipped = deploy_commands_warning(cache, set->commands);
   if (skipped)
     api_json_str(json, NULL, skipped);
-  preview_warnings(cache, plan, json);
+  preview_warnings(cache, new_secrets, plan, json);
   for (size_t i = 0; i < plan->count; i++)
     host_paths_warn(cache, &(struct path_user){plan->items[i].project, plan->items[i].name, plan->items[i].host_paths}, json);
   if (!r->by_git && !*r->by_repository) /* a push omits unchanged services, and removes orphans itself */

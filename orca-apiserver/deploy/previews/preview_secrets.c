@@ -198,6 +198,16 @@ static char *referenced_secret(const char *value) {
   return strcmp(name + len, "}") == 0 ? xstrndup(name, len) : NULL;
 }
 
+/* Follows the rules of provide(), for a secret of this service. */
+static const Model__Secret *preview_value_of(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *name) {
+  AUTO_FREE char *preview_name = xasprintf("%s" PREVIEW_SUFFIX, name);
+  AUTO_FREE char *prefix = xasprintf("%s.", spec->name);
+  const Model__Secret *secret = secrets_find(cache, spec->project, preview_name);
+  if (secret || !starts_with(name, prefix))
+    return secret;
+  return secrets_find(cache, spec->project, preview_name + strlen(prefix));
+}
+
 int preview_secrets_follow_rename(const struct api_cache *cache, const struct keyring *keyring, const Model__ServiceSpec *spec, json_t *new_secrets,
                                   struct err *err) {
   const Model__ServiceSpec *deployed = api_deployed_spec(cache, spec->project, spec->name);
@@ -208,9 +218,8 @@ int preview_secrets_follow_rename(const struct api_cache *cache, const struct ke
     if (!from || !to || !json_object_get(new_secrets, to))
       continue;
 
-    AUTO_FREE char *old_name = xasprintf("%s" PREVIEW_SUFFIX, from);
     AUTO_FREE char *new_name = xasprintf("%s" PREVIEW_SUFFIX, to);
-    const Model__Secret *source = secrets_find(cache, spec->project, old_name);
+    const Model__Secret *source = preview_value_of(cache, spec, from);
     if (!source || secrets_find(cache, spec->project, new_name) || !spec_secret_name_valid(new_name, strlen(new_name)))
       continue;
 

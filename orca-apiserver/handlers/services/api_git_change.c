@@ -19,6 +19,7 @@
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/field_origins.h"
 #include "orca-apiserver/deploy/only_new.h"
+#include "orca-apiserver/deploy/previews/preview_secrets.h"
 #include "orca-apiserver/deploy/scope.h"
 #include "orca-apiserver/git/addition.h"
 #include "orca-apiserver/git/deploy_key.h"
@@ -251,6 +252,8 @@ static bool may_change(struct api_request *r, const Model__GitRepo *repo, const 
   int rc = spec_parse_services("service.toml", toml, strlen(toml), project, &set, &faults) < 0 ? spec_faults_err(&faults, &err) : 0;
   if (rc == 0 && (set.service_count != 1 || strcmp(set.services[0]->name, r->param) != 0 || strcmp(set.services[0]->project, project) != 0))
     rc = err_set(&err, ERR_INVALID, "the file must define only the service %s/%s", project, r->param);
+  if (rc == 0)
+    rc = preview_secrets_follow_rename(&r->api->cache, &r->api->keyring, set.services[0], json_object_get(r->json, "secrets"), &err);
   if (rc < 0 || resolve_variables(r, repo, &set, &faults, &err) < 0)
     api_fail_with(r, ERR_UNPROCESSABLE, "%s", err.msg);
   const bool may = !r->answered && plan_as_caller(r, &set, files);

@@ -337,7 +337,7 @@ static void edit_with_secret(struct world *w, const char *name, const char *valu
 
 static void a_renamed_secret_keeps_its_value_for_previews(void **state) {
   struct world *w = *state;
-  edit_with_secret(w, "KEY", "live");
+  edit_with_secret(w, "web.KEY", "live"); /* as for a password in a Compose file */
   json_decref(say(w, "PUT", "/api/v1/secrets/KEY.preview", "a", "{\"value\":\"test\"}", "shop", 200));
   edit_with_secret(w, "KEY_2", "rotated");
 
