@@ -120,6 +120,13 @@ static void adopt_edits(Model__FieldOrigins *result, const Model__FieldOrigins *
   }
 }
 
+/* Otherwise reverted_edits.h would restore some of them. */
+static void end_reverted_edits(Model__FieldOrigins *origins, const json_t *fields) {
+  for (size_t i = 0; i < origins->n_list; i++)
+    if (origins->list[i]->edit && !applies(origins->list[i], fields))
+      PB_SET(origins->list[i], edit, false);
+}
+
 static void trim_history(Model__FieldOrigins *origins, const json_t *fields) {
   size_t history = 0;
   for (size_t i = origins->n_list; i-- > 0;) {
@@ -141,6 +148,8 @@ Model__FieldOrigins *field_origins_after(const Model__FieldOrigins *origins, con
 
   if (author->kind == AUTHOR_FILE)
     adopt_edits(result, origins, author, change);
+  if (author->kind == AUTHOR_FILE && author->overwrite)
+    end_reverted_edits(result, change->before);
 
   AUTO_JSON json_t *changed = spec_fields_changed(change->before, change->after);
   json_each(name, changed) {

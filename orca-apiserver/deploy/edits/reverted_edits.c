@@ -6,10 +6,13 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
+#include "common/spec/engines/connection.h"
+#include "common/spec/volume_record.h"
 #include "common/string_match.h"
 #include "orca-apiserver/deploy/edits/field_origins.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 static bool connects_data(const Model__FieldOrigin *origin) {
   bool is_attachment = strcmp(PB_STR(origin->source), REVISION_SOURCE_ATTACHMENT) == 0;
@@ -57,14 +60,42 @@ static json_t *find_edited(const struct api_cache *cache, const struct declared 
     AUTO_JSON json_t *fields = spec_fields(json);
     bool has_edit = field_origin(current->origins, fields, PB_STR(edit->field)) == edit;
     bool is_of_files = *PB_STR(revision->source) && !revision_is_edit(revision);
-    bool has_other_image = strcmp(PB_STR(revision->spec->image), PB_STR(current->spec->image)) != 0;
-    if (!is_of_files && !(has_edit && has_other_image))
+    bool has_newer_code = revision->number > service->revision && strcmp(PB_STR(revision->spec->image), PB_STR(current->spec->image)) != 0;
+    if (!is_of_files && !(has_edit && has_newer_code))
       continue;
 
     json_decref(found);
     found = has_edit ? TAKE(json) : NULL;
   }
   return TAKE(found);
+}
+
+static bool has_volume(const struct api_cache *cache, const char *project, const char *name) {
+  struct api_records slots = volume_slots(cache, project, name);
+  for (const Model__VolumeRecord *record; (record = api_next(&slots));)
+    if (volume_exists(record))
+      return true;
+  return volume_exists(volume_get(cache, project, name, "", NULL));
+}
+
+static bool has_database(const struct api_cache *cache, const char *project, const char *url) {
+  struct spec_walk all = specs_of_project(cache, project);
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&all));) {
+    AUTO(connection_fini) struct connection connection = {0};
+    struct err err;
+    if (connection_of_service(spec, &connection, &err) == 0 && strcmp(connection.url, url) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* Nobody can remove an edit that is not applied, so it ends with its volume or database. */
+static bool has_data(const struct api_cache *cache, const char *project, json_t *edited, const char *field) {
+  AUTO_JSON json_t *fields = spec_fields(edited);
+  const json_t *value = json_object_get(fields, field);
+  if (starts_with(field, "volumes["))
+    return has_volume(cache, project, json_text(value, "source"));
+  return has_database(cache, project, json_as_text(value));
 }
 
 json_t *reverted_edits_restore(const struct api_cache *cache, const struct declared *current, json_t *running) {
@@ -76,7 +107,7 @@ json_t *reverted_edits_restore(const struct api_cache *cache, const struct decla
       continue;
 
     AUTO_JSON json_t *edited = find_edited(cache, current, origin);
-    if (!edited)
+    if (!edited || !has_data(cache, current->service->project, edited, origin->field))
       continue;
 
     AUTO_JSON json_t *taken = allocated(json_pack("{s:b}", origin->field, true));

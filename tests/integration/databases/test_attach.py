@@ -55,6 +55,26 @@ def test_the_next_deploy_after_a_rollback_attaches_the_database_again(cluster):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("after_rollback", ["nothing", "overwrite", "delete"])
+def test_a_reverted_volume_returns_unless_it_was_discarded(cluster, after_rollback):
+    c = cluster
+    c.deploy("shop", service("web"))
+    spec = c.api("GET", "/api/v1/services/web?project=shop").json()["spec"]
+    assert c.api("POST", "/api/v1/deploy?edit=true", {"services": [{**spec, "volumes": ["uploads:/uploads"]}]}).status == 200
+    c.deploy("shop", service("web", 'env.MODE = "broken"'))
+    c.ctl("rollback", "shop/web", "--to", "1", "--wait")
+
+    if after_rollback == "overwrite":
+        c.deploy("shop", service("web"), "--overwrite")
+    elif after_rollback == "delete":
+        c.ctl("volume", "rm", "shop/uploads", "--yes")
+
+    c.deploy("shop", service("web", 'env.MODE = "fast"'))
+    (container,) = c.running("shop/web")
+    assert ("/uploads" in [mount["Destination"] for mount in container["Mounts"]]) == (after_rollback == "nothing")
+
+
+@pytest.mark.long
 def test_an_attachment_that_would_not_work_is_refused(cluster):
     c = cluster
     c.ctl("secrets", "set", "CACHE_PASSWORD", "only-an-example", "-p", "shop")
