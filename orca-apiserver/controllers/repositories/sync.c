@@ -293,8 +293,7 @@ struct sync *sync_start(struct controller *controller, const Model__RepositoryLi
   s->ctx = controller->ctx;
   s->link = link_edit(link);
   s->overwrite = link->overwrite > repository_status(link)->handled;
-  s->applies_secrets =
-      link->connected_ms >= repository_status(link)->updated_ms || repository_status(link)->state != MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+  s->applies_secrets = repository_has_new_settings(s->ctx->cache, link);
   s->notes = allocated(json_array());
 
   struct err err;

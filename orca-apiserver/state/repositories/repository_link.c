@@ -36,14 +36,28 @@ bool repository_service_exists(const struct api_cache *cache, const char *projec
   return (service && !service->leaving) || api_cache_job(cache, project, name, NULL);
 }
 
+static bool is_of_repository(const Model__Deploy *deploy, const char *project) {
+  return deploy->n_services && strcmp(PB_STR(deploy->by), REPOSITORY_ACTOR) == 0 && strcmp(PB_STR(deploy->services[0]->project), project) == 0;
+}
+
+bool repository_has_new_settings(const struct api_cache *cache, const Model__RepositoryLink *link) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  if (status->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED)
+    return link->connected_ms >= status->updated_ms;
+
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));)
+    if (is_of_repository(deploy, link->project) && !deploy->returning && deploy->started_ms > link->connected_ms)
+      return false;
+  return true;
+}
+
 const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project) {
   const Model__Deploy *newest = NULL;
   struct api_records all = api_records(cache, API_DEPLOYS);
 
   for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
-    if (!deploy_is_open(deploy) || !deploy->n_services || strcmp(PB_STR(deploy->by), REPOSITORY_ACTOR) != 0)
-      continue;
-    if (strcmp(PB_STR(deploy->services[0]->project), project) == 0 && (!newest || deploy->planned_at > newest->planned_at))
+    if (deploy_is_open(deploy) && is_of_repository(deploy, project) && (!newest || deploy->planned_at > newest->planned_at))
       newest = deploy;
   }
   return newest;

@@ -20,6 +20,8 @@ bool repository_declares(const Model__RepositoryLink *link, const char *name);
 /* Returns whether the link's services came from another file, directory or repository than its settings now select. */
 bool repository_has_new_file(const Model__RepositoryLink *link);
 bool repository_service_exists(const struct api_cache *cache, const char *project, const char *name); /* or job; not one that is being removed */
+/* Returns whether no deploy has applied the link's settings yet. link is not NULL. */
+bool repository_has_new_settings(const struct api_cache *cache, const Model__RepositoryLink *link);
 /* Returns the newest unfinished deploy from the project's repository, or NULL. */
 const Model__Deploy *repository_open_deploy(const struct api_cache *cache, const char *project);
 /* repo: a URL, or a name such as "acme/shop". NULL and "" match any link. */
