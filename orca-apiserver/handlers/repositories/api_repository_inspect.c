@@ -89,6 +89,8 @@ static json_t *notes_of_secrets(const struct api_request *r) {
   json_object_foreach(json_object_get(r->json, "secrets"), name, value) {
     if (secrets_get(&r->api->cache, r->param, name, NULL))
       json_array_append_new(notes, json_sprintf("secret %s already exists, and its value will be replaced", name));
+    else if (secrets_find(&r->api->cache, r->param, name))
+      json_array_append_new(notes, json_sprintf("secret %s will override the global secret for the whole project", name));
   }
   return notes;
 }
