@@ -65,6 +65,19 @@ def ended(cluster, commit, timeout=30):
     return wait_for(newest, timeout, message=f"a build of {commit}")
 
 
+def build_with_own_limits(c):
+    """The clusters of parallel tests share BuildKit's control group. If one raises the limit during this build, the agent cannot lower it again."""
+    def lost_limits():
+        return c.log("agent").count("memory.limit_in_bytes: Device or resource busy")
+
+    for _ in range(3):
+        before = lost_limits()
+        said = c.ctl("build", "shop/web", check=False)
+        if lost_limits() == before:
+            break
+    return said
+
+
 @pytest.mark.main("services/builds")
 @pytest.mark.sanitized
 def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
@@ -96,7 +109,7 @@ def test_a_push_is_built_and_rolled_out(cluster, tmp_path):
                     settings.write('timeout = "2s"\n')
                 c.ctl("-C", str(c.infra), "deploy")
             commit = repo.push({"Dockerfile": f"FROM scratch AS base\nCOPY busybox /bin/busybox\n{command}\n", ".dockerignore": None if "tail" in command else ""})
-            said = c.ctl("build", "shop/web", check=False)
+            said = build_with_own_limits(c)
             assert said.returncode == 1 and cause in said.stderr, said.stderr
             wait_for(lambda: host.statuses[-1]["state"] == "failure" and cause in host.statuses[-1]["description"] and commit in host.statuses[-1]["path"])
         assert c.get("shop.example.com").text == "second hello\n"
