@@ -91,7 +91,7 @@ void exec_session_send_input(struct exec_session *s);
 void exec_session_send_output(struct exec_session *s);
 /* Ends the command if it may already run. */
 void exec_session_hang_up(struct exec_session *s);
-/* Fails the call, and hangs up. */
+/* Sends the error to the master, and ends the command if it may already run. */
 void exec_session_fail(struct exec_session *s, enum err_code code, const char *why);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "proto/model.pb-c.h"
 
-/* accepts NULL */
+/* Accepts NULL. */
 static inline bool spec_inherits(const Model__ServiceSpec *spec) {
   return spec && spec->inherit && *spec->inherit;
 }

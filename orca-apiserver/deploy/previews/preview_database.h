@@ -1,4 +1,4 @@
-/* Adapts databases and their clients to a preview, in which they start empty and apart from production. Threads: pure functions. */
+/* Detaches a preview's databases from production, and makes release commands wait for them. Threads: pure functions. */
 #ifndef ORCA_APISERVER_PREVIEW_DATABASE_H
 #define ORCA_APISERVER_PREVIEW_DATABASE_H
 

@@ -274,8 +274,8 @@ static size_t size_of(const struct api_plan_item *item) {
          (item->service ? model__service__get_packed_size(item->service) : 0);
 }
 
-/* Returns whether these were all. What is written is unchanged in the next plan, so the next part has the rest, also after a restart or an error when
- * the same deploy is sent again. */
+/* Returns whether all items fit in this transaction. Stored items are unchanged in the next plan, so the next transaction has the rest, even after
+ * a restart or a repeated deploy. */
 static bool put_items(struct api_write *w, const struct api_plan *plan, struct part *p, struct storec_txn *txn) {
   size_t count = 0, bytes = 0;
   for (size_t i = 0; i < 2 * plan->count; i++) { /* twice: no part may have a service without the job that it waits for */
