@@ -24,6 +24,10 @@ struct api_principal api_principal_of_project(const char *name, enum api_role ro
   return who;
 }
 
+const char *api_principal_noun(const struct api_principal *who) {
+  return who->is_user ? "user" : "token";
+}
+
 enum api_role api_role_from_text(const char *role) {
   for (enum api_role one = API_ROLE_NODE; one <= API_ROLE_ADMIN; one++)
     if (strcmp(role, api_role_text(one)) == 0)
@@ -39,6 +43,7 @@ static bool api_role_allows(enum api_role role, enum api_permission permission) 
     return role == API_ROLE_NODE || role == API_ROLE_ADMIN;
   case API_PERM_METRICS:
   case API_PERM_VIEW:
+  case API_PERM_ACCOUNT:
     return role >= API_ROLE_VIEWER;
   case API_PERM_OPERATE:
   case API_PERM_DEPLOY:
@@ -46,6 +51,7 @@ static bool api_role_allows(enum api_role role, enum api_permission permission) 
   case API_PERM_ADMIN:
     return role == API_ROLE_ADMIN;
   case API_PERM_SIGNED:
+  case API_PERM_LOGIN:
   case API_PERM_END:
     break;
   }
@@ -93,13 +99,23 @@ static uint64_t scope_of(const Model__Token *t) {
   return hash;
 }
 
+/* A personal token is valid only with its owner's current permissions. Single sign-on and earlier releases change owners without their tokens. */
+static bool matches_owner(const struct api_cache *cache, const Model__Token *token) {
+  if (!token->owner)
+    return true;
+
+  const Model__Token *owner = api_record(cache, API_TOKENS, token->owner, NULL);
+  return owner && owner->created_ms <= token->created_ms && scope_of(owner) == scope_of(token);
+}
+
 bool api_auth_principal(const Model__Token *token, int64_t now_ms, struct api_principal *ret) {
   enum api_role role = api_role_from_text(PB_STR(token->role));
   if ((token->expires_ms && token->expires_ms <= now_ms) || role == API_ROLE_NONE || strlen(PB_STR(token->id)) >= sizeof ret->token_id)
     return false;
   ret->role = role;
   snprintf(ret->token_id, sizeof ret->token_id, "%s", PB_STR(token->id));
-  api_text_copy(ret->name, sizeof ret->name, PB_STR(token->name));
+  api_text_copy(ret->name, sizeof ret->name, token->owner ? token->owner : PB_STR(token->name));
+  ret->is_user = token->user || token->owner;
   memcpy(ret->hash, token->hash.data, sizeof ret->hash);
   ret->scope = scope_of(token);
   ret->declared = token->declared;
@@ -118,13 +134,13 @@ bool api_auth_check(const struct api_cache *cache, const char *authorization, in
   for (const Model__Token *t; (t = api_next(&all));)
     if (t->hash.len == sizeof hash && crypto_equal(t->hash.data, hash, sizeof hash))
       found = t;
-  return found && api_auth_principal(found, now_ms, ret);
+  return found && matches_owner(cache, found) && api_auth_principal(found, now_ms, ret);
 }
 
 const Model__Token *api_auth_token(const struct api_cache *cache, const struct api_principal *who) {
   const Model__Token *token = api_record(cache, API_TOKENS, who->token_id, NULL);
   bool same = token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && scope_of(token) == who->scope;
-  return same && !session_has_ended(token, who->session) ? token : NULL;
+  return same && matches_owner(cache, token) && !session_has_ended(token, who->session) ? token : NULL;
 }
 
 const char *api_project_origin(const struct api_cache *cache, const char *project) {
@@ -163,7 +179,7 @@ bool api_auth_renew(const struct api_cache *cache, int64_t now_ms, struct api_pr
     return true;
   const Model__Token *token = api_record(cache, API_TOKENS, who->token_id, NULL);
   return token && token->hash.len == 32 && memcmp(token->hash.data, who->hash, sizeof who->hash) == 0 && !session_has_ended(token, who->session) &&
-         api_auth_principal(token, now_ms, who);
+         matches_owner(cache, token) && api_auth_principal(token, now_ms, who);
 }
 
 bool api_auth_is_known(const struct api_cache *cache, const struct api_principal *who, int64_t now_ms) {

@@ -14,9 +14,11 @@
 enum api_permission {
   API_PERM_OPEN = 1,
   API_PERM_SIGNED, /* without a token: the handler checks the signature of the raw body before it reads anything in it */
+  API_PERM_LOGIN,  /* ignores tokens and cookies: the handler checks the credentials in the body */
   API_PERM_METRICS,
   API_PERM_JOIN,
   API_PERM_VIEW,
+  API_PERM_ACCOUNT, /* changes only the caller's own account */
   API_PERM_OPERATE,
   API_PERM_DEPLOY,
   API_PERM_ADMIN,
@@ -31,7 +33,8 @@ struct api_principal {
   enum api_role role;
   bool local;        /* connected over loopback and not through a proxy */
   char token_id[64]; /* "": no token. The token is looked up at each use, so that revocation takes effect at once */
-  char name[64];     /* of the token, for history */
+  char name[64];     /* for history: of the token, or of the owner of a personal token */
+  bool is_user;      /* a user account or a personal token */
   uint8_t hash[8];   /* the start of its hash: detects another token with the same name */
   uint64_t scope;    /* hash of its role and projects: detects changed rights */
   char project[64];  /* without a token: the only project that it sees, with its previews; "": all */
@@ -42,6 +45,8 @@ struct api_principal {
 /* For what the apiserver does by itself. name: for events and the audit log. */
 struct api_principal api_principal_of_cluster(const char *name); /* an admin of all projects */
 struct api_principal api_principal_of_project(const char *name, enum api_role role, const char *project);
+
+const char *api_principal_noun(const struct api_principal *who); /* "user" or "token", for messages */
 
 enum api_role api_role_from_text(const char *role);
 const char *api_role_text(enum api_role role);              /* "none" where it is none */

@@ -160,7 +160,7 @@ bool secrets_has_git_key(const struct api_cache *cache, const char *project) {
 
 /* Users decide how many of these exist, so they share the limits of other secrets. */
 static int check_internal_room(const struct api_cache *cache, const char *scope, const char *name, size_t value_len, struct err *err) {
-  if (strcmp(scope, SECRETS_OF_WEBHOOKS) != 0 && strcmp(scope, SECRETS_OF_REGISTRIES) != 0)
+  if (strcmp(scope, SECRETS_OF_WEBHOOKS) != 0 && strcmp(scope, SECRETS_OF_REGISTRIES) != 0 && strcmp(scope, SECRETS_OF_USERS) != 0)
     return 0;
 
   struct secrets_room room = secrets_room_used(cache);

@@ -52,6 +52,7 @@ void secrets_text_free(char *text); /* wipes it first; accepts NULL */
 #define SECRETS_OF_WEBHOOKS ".webhooks"
 #define SECRETS_OF_GIT ".git"
 #define SECRETS_OF_REGISTRIES ".registries"
+#define SECRETS_OF_USERS ".users"
 #define SECRETS_FORMER ".former"
 #define SECRETS_OF_CLUSTER ".cluster" /* people set and list these, and only cluster.toml can name them */
 /* The name in SECRETS_OF_GIT of a project's key; project "": of the cluster's. */

@@ -17,12 +17,34 @@ static uint32_t score_now(const struct api_throttle_place *p, int64_t now_ms) {
   return forgiven >= p->score ? 0 : p->score - (uint32_t)forgiven;
 }
 
+/* Returns the key's index in its set, or -1. */
+static int find_way(const struct api_throttle_place *set, const uint8_t key[16]) {
+  for (int i = 0; i < API_THROTTLE_WAYS; i++)
+    if (set[i].score && memcmp(set[i].key, key, 16) == 0)
+      return i;
+  return -1;
+}
+
 int64_t api_throttle_wait(const struct api_throttle *t, const uint8_t key[16], int64_t now_ms) {
   const struct api_throttle_place *set = t->places[set_of(t, key)];
-  for (unsigned i = 0; i < API_THROTTLE_WAYS; i++)
-    if (set[i].score && memcmp(set[i].key, key, 16) == 0)
-      return set[i].until_ms > now_ms ? set[i].until_ms - now_ms : 0;
-  return 0;
+  int way = find_way(set, key);
+  return way >= 0 && set[way].until_ms > now_ms ? set[way].until_ms - now_ms : 0;
+}
+
+uint32_t api_throttle_failures(const struct api_throttle *t, const uint8_t key[16], int64_t now_ms) {
+  const struct api_throttle_place *set = t->places[set_of(t, key)];
+  int way = find_way(set, key);
+  return way >= 0 ? score_now(&set[way], now_ms) : 0;
+}
+
+void api_throttle_refund(struct api_throttle *t, const uint8_t key[16]) {
+  struct api_throttle_place *set = t->places[set_of(t, key)];
+  int way = find_way(set, key);
+  if (way < 0)
+    return;
+
+  set[way].score--;
+  set[way].until_ms = 0;
 }
 
 static struct api_throttle_place *place_of(struct api_throttle *t, const uint8_t key[16], int64_t now_ms) {

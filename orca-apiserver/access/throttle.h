@@ -33,5 +33,9 @@ struct api_throttle {
 int64_t api_throttle_wait(const struct api_throttle *throttle, const uint8_t key[16], int64_t now_ms);
 /* Records a wrong token and returns the delay of the address. */
 int64_t api_throttle_failed(struct api_throttle *throttle, const uint8_t key[16], int64_t now_ms);
+/* Reverts one api_throttle_failed(), for an attempt that was counted before its result was known. */
+void api_throttle_refund(struct api_throttle *throttle, const uint8_t key[16]);
+/* The number of failures that have not been forgiven yet. */
+uint32_t api_throttle_failures(const struct api_throttle *throttle, const uint8_t key[16], int64_t now_ms);
 
 #endif

@@ -161,7 +161,8 @@ bool api_request_sees(void *request, const char *project) {
 bool api_requires_all_projects(struct api_request *r) {
   if (!api_auth_is_limited(&r->api->cache, &r->who))
     return true;
-  api_fail_with(r, ERR_DENIED, "token %s is limited to some projects: this requires a token for all projects", r->who.name);
+  api_fail_with(r, ERR_DENIED, "%s %s is limited to some projects: this requires a %s for all projects", api_principal_noun(&r->who), r->who.name,
+                api_principal_noun(&r->who));
   return false;
 }
 
@@ -215,8 +216,8 @@ static bool wait_for_startup(struct api *api, struct api_request *r) {
 }
 
 static void reject_role(struct api_request *r) {
-  api_fail_with(r, ERR_DENIED, "token %s has the %s role, but this operation requires the %s role", r->who.name, api_role_text(r->who.role),
-                api_role_text(api_role_for(r->route->permission)));
+  api_fail_with(r, ERR_DENIED, "%s %s has the %s role, but this operation requires the %s role", api_principal_noun(&r->who), r->who.name,
+                api_role_text(r->who.role), api_role_text(api_role_for(r->route->permission)));
 }
 
 bool api_admit(struct api *api, struct api_request *r, const char *authorization) {
@@ -235,6 +236,10 @@ bool api_admit(struct api *api, struct api_request *r, const char *authorization
     return true;
   if (match == API_MATCH && r->route->permission == API_PERM_SIGNED && api->synced)
     return true;
+  if (match == API_MATCH && r->route->permission == API_PERM_LOGIN && api->synced) {
+    r->who = (struct api_principal){0};
+    return true;
+  }
   if (match == API_MATCH)
     r->allow[0] = 0;
   if (wait_for_startup(api, r))

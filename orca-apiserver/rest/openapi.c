@@ -24,6 +24,7 @@ const char *api_schemas_text(void) {
 static const char *permission_text(enum api_permission permission) {
   switch (permission) {
   case API_PERM_OPEN:
+  case API_PERM_LOGIN:
     return "open";
   case API_PERM_SIGNED:
     return "signed with a webhook's secret";
@@ -32,6 +33,7 @@ static const char *permission_text(enum api_permission permission) {
   case API_PERM_JOIN:
     return "join";
   case API_PERM_VIEW:
+  case API_PERM_ACCOUNT:
     return "view";
   case API_PERM_OPERATE:
     return "operate";
@@ -99,7 +101,7 @@ static json_t *operation(const struct api_route *route, const json_t *declared) 
                         json_pack("{s:b,s:{s:{s:o}}}", "required", 1, "content",
                                   strcmp(route->takes, API_ARCHIVE) == 0 ? "application/x-tar" : "application/json", "schema",
                                   reference(route->takes)));
-  if (op && (route->permission == API_PERM_OPEN || route->permission == API_PERM_SIGNED))
+  if (op && (route->permission == API_PERM_OPEN || route->permission == API_PERM_SIGNED || route->permission == API_PERM_LOGIN))
     json_object_set_new(op, "security", json_array());
   return op;
 }

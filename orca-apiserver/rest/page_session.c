@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/spec/spec.h"
 #include "orca-apiserver/access/session.h"
+#include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/rest/api.h"
 
 /* orca-proxy, which ends TLS, says so. A client that says it falsely only gets a stricter cookie. */
@@ -29,7 +31,30 @@ void page_cookie_set(struct api_request *r, const char *name, const char *text, 
            same_site, is_https(r) ? "; Secure" : "");
 }
 
-static bool is_forged(struct api_request *r) {
+int page_origin(struct api_request *r, char out[PAGE_ORIGIN_MAX], struct err *err) {
+  const char *host = api_request_header(r, "Host");
+  if (!host || !*host || strlen(host) >= 300 || host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-[]")])
+    return err_set(err, ERR_INVALID, "the request has no valid Host header");
+
+  snprintf(out, PAGE_ORIGIN_MAX, "%s://%s", is_https(r) ? "https" : "http", host);
+  return 0;
+}
+
+void page_public_url(const struct api *api, char out[PAGE_ORIGIN_MAX]) {
+  const Model__ClusterSpec *cluster = api_settings(&api->cache);
+  char domain[SPEC_DOMAIN_MAX];
+  const Model__Certificate *cert = spec_api_domain(cluster, domain) ? site_cert_get(&api->cache, domain, NULL) : NULL;
+  unsigned port = cluster->has_https_port ? cluster->https_port : api->config->port_https;
+
+  if (!cert || !cert->chain_pem.len)
+    out[0] = 0;
+  else if (port == 443)
+    snprintf(out, PAGE_ORIGIN_MAX, "https://%s", domain);
+  else
+    snprintf(out, PAGE_ORIGIN_MAX, "https://%s:%u", domain, (uint16_t)port);
+}
+
+bool page_request_is_forged(struct api_request *r) {
   const char *from = api_request_header(r, "Sec-Fetch-Site");
   if (from && strcmp(from, "same-origin") != 0 && strcmp(from, "none") != 0)
     return true;
@@ -39,7 +64,7 @@ static bool is_forged(struct api_request *r) {
 bool page_session_check(struct api_request *r) {
   size_t len;
   const char *text = page_cookie(r, "orca", &len);
-  return text && !is_forged(r) && session_check(&r->api->cache, &r->api->keyring, text, len, api_now_ms(r->api), &r->who);
+  return text && !page_request_is_forged(r) && session_check(&r->api->cache, &r->api->keyring, text, len, api_now_ms(r->api), &r->who);
 }
 
 void page_session_set_cookie(struct api_request *r, const char *text, int64_t seconds) {

@@ -7,6 +7,15 @@
 
 #include "orca-apiserver/rest/request.h"
 
+#define PAGE_ORIGIN_MAX 320
+
+/* The origin at which the client reached the API, such as https://orca.example.com. */
+int page_origin(struct api_request *request, char out[PAGE_ORIGIN_MAX], struct err *err);
+/* https://orca.DOMAIN once that hostname has a certificate; otherwise "". */
+void page_public_url(const struct api *api, char out[PAGE_ORIGIN_MAX]);
+/* Whether another site may have made a browser send this request. */
+bool page_request_is_forged(struct api_request *request);
+
 /* A cookie of this host; over HTTPS its name has the prefix `__Host-`. Returns its value, which ends after *len bytes, or NULL. */
 const char *page_cookie(struct api_request *request, const char *name, size_t *len);
 void page_cookie_set(struct api_request *request, const char *name, const char *text, int64_t seconds, const char *same_site);

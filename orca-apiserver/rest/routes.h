@@ -20,7 +20,7 @@ struct api_route {
 extern const struct api_route api_routes[];
 extern const size_t api_route_count;
 
-/* Whether the route may change the cluster. Those that a viewer may call don't, whatever their method: logins, and questions to the assistant. */
+/* Whether the route may change the cluster. Open routes and those for viewing don't, whatever their method. */
 bool api_route_changes(const struct api_route *route);
 
 enum api_match { API_MATCH, API_MATCH_NO_METHOD, API_MATCH_NONE };

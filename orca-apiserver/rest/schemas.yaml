@@ -212,6 +212,8 @@ schemas:
       name: {type: string}
       role: {type: string, enum: [admin, deployer, viewer]}
       projects: *strings
+      user: {type: boolean, description: Present if a user logged in with account credentials}
+      personal_token: {type: string, description: Name of the personal token that authenticated the request}
 
   SessionLink:
     type: object

@@ -5,9 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/crypto/crypto.h"
-#include "common/spec/spec.h"
 #include "orca-apiserver/access/session.h"
-#include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/page_session.h"
 #include "orca-apiserver/rest/routes.h"
@@ -22,6 +20,10 @@ void api_get_session(struct api_request *r) {
   for (size_t i = 0; token && i < token->n_projects; i++)
     api_json_str(&json, NULL, token->projects[i]);
   api_json_array_end(&json);
+  if (token && token->user)
+    api_json_bool(&json, "user", true);
+  if (token && token->owner)
+    api_json_str(&json, "personal_token", token->name);
   api_reply_end(r);
 }
 
@@ -81,21 +83,8 @@ void api_delete_session(struct api_request *r) {
 
 /* ---- links ---- */
 
-/* https://orca.DOMAIN, once browsers accept its certificate; else "". */
-static void public_url(const struct api *api, char out[SPEC_DOMAIN_MAX + 16]) {
-  const Model__ClusterSpec *cluster = api_settings(&api->cache);
-  char domain[SPEC_DOMAIN_MAX];
-  const Model__Certificate *cert = spec_api_domain(cluster, domain) ? site_cert_get(&api->cache, domain, NULL) : NULL;
-  unsigned port = cluster->has_https_port ? cluster->https_port : api->config->port_https;
-  out[0] = 0;
-  if (cert && cert->chain_pem.len && port == 443)
-    snprintf(out, SPEC_DOMAIN_MAX + 16, "https://%s", domain);
-  else if (cert && cert->chain_pem.len)
-    snprintf(out, SPEC_DOMAIN_MAX + 16, "https://%s:%u", domain, (uint16_t)port);
-}
-
 void api_post_session_link(struct api_request *r) {
-  char code[SESSION_TEXT_MAX], url[SPEC_DOMAIN_MAX + 16];
+  char code[SESSION_TEXT_MAX], url[PAGE_ORIGIN_MAX];
   struct err err;
   const Model__Token *token = api_auth_token(&r->api->cache, &r->who);
   int64_t now = api_now_ms(r->api), expires_ms = now + SESSION_LINK_MS;
@@ -108,7 +97,7 @@ void api_post_session_link(struct api_request *r) {
     api_fail(r, &err);
     return;
   }
-  public_url(r->api, url);
+  page_public_url(r->api, url);
   api_audit_record(r, 200, "ok");
   struct api_json json = api_reply_json(r, 200);
   api_json_str(&json, "code", code);
