@@ -43,6 +43,8 @@ static void on_written(void *arg) {
   pthread_join(file->thread, NULL);
   end_write(file);
   start_next(file);
+  if (file->idle && !file->writing.data)
+    file->idle(file->arg);
 }
 
 void background_file_init(struct background_file *file, struct loop *loop, const char *path, void (*failed)(void *arg, const struct err *err),
@@ -60,6 +62,7 @@ void background_file_write(struct background_file *file, const void *data, size_
 }
 
 void background_file_fini(struct background_file *file) {
+  file->idle = NULL;
   while (file->writing.data) {
     pthread_join(file->thread, NULL);
     loop_post_cancel(file->loop, on_written, file);

@@ -11,6 +11,7 @@ struct background_file {
   struct loop *loop;
   char *path;
   void (*failed)(void *arg, const struct err *err);
+  void (*idle)(void *arg); /* optional, set after init: the thread has ended and nothing waits. It may finalize the struct. */
   void *arg;
 
   struct background_content {

@@ -68,6 +68,7 @@ struct controller_context { /* everything is borrowed */
   struct keyring *keyring;
   struct record_writer *writer;         /* for events, and for the changes that handlers make too */
   struct loop *loop;                    /* the clock and timers */
+  struct bus *bus;                      /* for connections to other masters; NULL in tests */
   int64_t started_ms;                   /* of this process */
   int64_t (*ca_expires_ms)(void *host); /* of the cluster's CA; 0: it cannot be read */
   const struct controller_store *store;
@@ -97,6 +98,8 @@ struct controller_ops {
   void (*synced)(void *arg);                                            /* the store is connected, for the first time or again */
   void (*requests_wait)(void *arg);                                     /* a proxy has reported requests that wait for an instance */
   void (*spans)(void *arg, const char *node, const Node__Spans *spans); /* a proxy has reported these; borrowed */
+  /* Another master's API server has sent a request. Returns whether this controller has ended the call. */
+  bool (*master_call)(void *arg, const Node__Call *request, struct bus_call *call);
 
   const char *not_stored; /* the warning when the store fails; NULL: none */
   /* The longest time from the end of a transaction to the next run, in ns; 0: the timer stays. A conflict is no error: the next run sees the

@@ -76,3 +76,12 @@ void controllers_spans(const struct controller_set *set, const char *node, const
       c->ops->spans(c, node, spans);
   }
 }
+
+bool controllers_master_call(const struct controller_set *set, const Node__Call *request, struct bus_call *call) {
+  for (size_t i = 0; i < set->count; i++) {
+    struct controller *c = set->list[i];
+    if (!c->stopped && c->ops->master_call && c->ops->master_call(c, request, call))
+      return true;
+  }
+  return false;
+}

@@ -5,6 +5,7 @@
 #include "orca-apiserver/state/cache.h"
 #include "proto/node.pb-c.h"
 
+struct bus_call;
 struct controller;
 struct controller_context;
 struct controller_ops;
@@ -29,5 +30,6 @@ void controllers_changed(const struct controller_set *set, enum api_kind kind, c
 void controllers_synced(const struct controller_set *set);
 void controllers_requests_wait(const struct controller_set *set);
 void controllers_spans(const struct controller_set *set, const char *node, const Node__Spans *spans);
+bool controllers_master_call(const struct controller_set *set, const Node__Call *request, struct bus_call *call);
 
 #endif

@@ -50,6 +50,8 @@ static void peer_down(void *arg, struct bus_conn *conn, const struct err *why) {
   char node[sizeof p->node];
   memcpy(node, p->node, sizeof node);
   gw_peer_free(p);
+  if (role == GW_PROXY)
+    api_stats_proxy_disconnected(&g->api->stats, node);
   gw_links_changed(&g->links, node);
   if (gw_peers_have(&g->peers, role, node)) /* it reconnected before its old connection was closed */
     return;

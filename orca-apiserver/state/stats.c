@@ -11,6 +11,7 @@
 
 #define SIDECARS_MAX 64u /* more than a spec can have */
 #define REPORTS_MS 10000 /* interval of an unwatched proxy's reports */
+#define QUEUED_MS 100    /* reports that arrive closer together were probably delayed */
 #define LATE_MS 3000     /* after its interval plus this time, a report no longer counts: the proxy had no requests */
 
 static void traffic_free(void *value) {
@@ -186,6 +187,9 @@ static void traffic(struct api_proxy_stats *p, const Node__ServiceStats *stats) 
   const Node__ServiceStats none = NODE__SERVICE_STATS__INIT, *old = t->last ? t->last : &none;
   bool anew = copy->requests < old->requests;
   t->seq = p->seq;
+  t->is_first = !t->last;
+  t->spans_outage = t->reports_ended;
+  t->reports_ended = false;
   t->requests = grown(copy->requests, old->requests, anew);
   t->errors_4xx = grown(copy->errors_4xx, old->errors_4xx, anew);
   t->errors_5xx = grown(copy->errors_5xx, old->errors_5xx, anew);
@@ -216,6 +220,12 @@ void api_stats_set_proxy(struct api_stats *f, const char *node, const Node__Prox
   p->accepted = stats->accepted;
   for (size_t i = 0; i < stats->n_services; i++)
     traffic(p, stats->services[i]);
+}
+
+void api_stats_proxy_disconnected(struct api_stats *f, const char *node) {
+  const struct api_proxy_stats *p = api_smap_get(&f->proxies, node);
+  for (size_t i = 0; p && i < p->services.count; i++)
+    ((struct api_traffic *)p->services.list[i].value)->reports_ended = true;
 }
 
 const struct api_usage *api_stats_instance(const struct api_stats *f, const char *project, const char *service, uint64_t number) {
@@ -287,6 +297,10 @@ void api_stats_traffic(const struct api_stats *f, const char *service, int64_t n
     if (!t)
       continue;
     ret->known = true;
+    if (t->seq == p->seq && now_ms - p->at_ms <= REPORTS_MS + LATE_MS) {
+      ret->from_first_report |= t->is_first;
+      ret->unreliable |= t->spans_outage || p->interval_ms < QUEUED_MS;
+    }
     if (t->seq != p->seq || p->interval_ms <= 0 || now_ms - p->at_ms > p->interval_ms + LATE_MS)
       continue;
     double seconds = (double)p->interval_ms / 1000;

@@ -59,6 +59,10 @@ struct api_traffic { /* of one service at one proxy */
   Node__ServiceStats *last; /* counters since the proxy's start */
   uint64_t seq;             /* last report that contained the service; the rest is of its interval */
   uint64_t requests, errors_4xx, errors_5xx, bytes_in, bytes_out, latency[API_LATENCY_BUCKETS];
+
+  bool is_first;      /* the interval's counts include everything since the proxy's start */
+  bool spans_outage;  /* they include the time for which the proxy was disconnected */
+  bool reports_ended; /* the proxy has disconnected since `last` */
 };
 struct api_proxy_stats {
   uint64_t connections, accepted, seq;
@@ -80,6 +84,7 @@ void api_stats_remove_instance(struct api_stats *f, const char *project, const c
 void api_stats_set_node(struct api_stats *f, const char *node, uint64_t cpu_ns, uint64_t memory, int64_t now_ms);
 void api_stats_set_figures(struct api_stats *f, const char *node, const Node__NodeFigures *figures, int64_t now_ms);
 void api_stats_set_proxy(struct api_stats *f, const char *node, const Node__ProxyStats *stats, int64_t now_ms);
+void api_stats_proxy_disconnected(struct api_stats *f, const char *node);
 const struct api_usage *api_stats_instance(const struct api_stats *f, const char *project, const char *service, uint64_t number);
 const struct api_node_use *api_stats_node(const struct api_stats *f, const char *node);
 
@@ -89,6 +94,8 @@ struct api_rates {
   double requests, errors_4xx, errors_5xx; /* per second */
   double bytes_in, bytes_out;
   int64_t p50_us, p99_us; /* upper bounds of their buckets; -1: there were no requests */
+  bool from_first_report; /* too high if the service had requests before this process started */
+  bool unreliable;        /* some counts cover an unknown length of time */
 };
 void api_stats_traffic(const struct api_stats *f, const char *service, int64_t now_ms, struct api_rates *ret);
 /* Adds up what all proxies have counted for the service (PROJECT/NAME); revision 0: for all of its revisions. Returns how many requests wait for an
