@@ -30,8 +30,9 @@ static int run(struct daemon *d) {
   const char *address = node_api_address(d->config.address);
   char own[80];
   api_init(&api, d->loop, &d->config);
-  const struct controller_context context = controller_host_context(&api);
+  struct controller_context context = controller_host_context(&api);
   struct bus *bus = daemon_hold(d, &err) < 0 || keyring_open(&api.keyring, d->config.key_dir, &err) < 0 ? NULL : daemon_bus(d, &err);
+  context.bus = bus;
   if (bus)
     api.bus_counters = bus_counters(bus);
   snprintf(own, sizeof own, "%s:%u", address, d->config.port_api);

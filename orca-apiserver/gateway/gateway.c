@@ -13,15 +13,26 @@
 #include "orca-apiserver/rest/api.h"
 
 #define START_GRACE (10 * NS_PER_SEC) /* after this process has started: agents need time to reconnect */
+#define MASTER_TAG UINT64_MAX         /* the bus_peer_tag() of another master's API server, which has no gw_peer */
 #define RETRY_AFTER (200 * NS_PER_MS)
 
 /* ---- authentication ---- */
+
+static bool allow_master(const struct api *api, const char *public_key, char who[64], uint64_t *tag) {
+  const Model__Master *master = node_keys_find_master(&api->cache, public_key);
+  if (!master)
+    return false;
+
+  snprintf(who, 64, "apiserver@%.53s", PB_STR(master->name));
+  *tag = MASTER_TAG;
+  return true;
+}
 
 static bool allow(void *arg, const char *public_key, char who[64], uint64_t *tag) {
   const struct gateway *g = arg;
   const struct node_key *key = node_keys_find(&g->keys, public_key);
   if (!key)
-    return false;
+    return allow_master(g->api, public_key, who, tag);
   /* Names are at most 63 characters, so the longest, keeper@NAME, is cut: the node is looked up by key, this is for the log. */
   snprintf(who, 64, "%.9s@%.53s", node_key_role(key->role), key->node);
   *tag = (uint64_t)key->role;
@@ -35,7 +46,7 @@ static void peer_up(void *arg, struct bus_conn *conn) {
   const struct node_key *key = node_keys_find(&g->keys, bus_peer_key(conn));
   if (key)
     gw_peer_new(&g->peers, conn, key->role, key->node);
-  else
+  else if (bus_peer_tag(conn) != MASTER_TAG)
     bus_conn_cut(conn);
 }
 
@@ -68,7 +79,15 @@ static void peer_down(void *arg, struct bus_conn *conn, const struct err *why) {
   }
 }
 
-static const struct bus_conn_ops conn_ops = {.up = peer_up, .down = peer_down, .call = gw_peer_call};
+static void peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
+  struct gateway *g = arg;
+  if (bus_peer_tag(conn) == MASTER_TAG)
+    gw_master_call(g->api, conn, call, body, len);
+  else
+    gw_peer_call(g, conn, call, body, len);
+}
+
+static const struct bus_conn_ops conn_ops = {.up = peer_up, .down = peer_down, .call = peer_call};
 
 /* ---- the loop's rounds ---- */
 

@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/node_address.h"
@@ -306,4 +307,25 @@ void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const
     dispatch(g, p, call, said);
   }
   pb_free(said);
+}
+
+static int dispatch_master_call(struct api *api, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len, struct err *err) {
+  if (!node_keys_find_master(&api->cache, bus_peer_key(conn)))
+    return err_set(err, ERR_DENIED, "this key no longer belongs to a master");
+
+  AUTO_PB Node__Call *request = (void *)pb_unpack(&node__call__descriptor, body, len, err);
+  if (!request)
+    return -1;
+  if (!controllers_master_call(&api->controllers, request, call))
+    return err_set(err, ERR_DENIED, "call not allowed for this role");
+  return 0;
+}
+
+void gw_master_call(struct api *api, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len) {
+  struct err err;
+  if (dispatch_master_call(api, conn, call, body, len, &err) == 0)
+    return;
+
+  bus_conn_refused(conn, err.msg);
+  bus_fail(call, &err);
 }

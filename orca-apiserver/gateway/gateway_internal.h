@@ -50,6 +50,8 @@ void gw_schedule_check(struct gateway *g, int64_t at);
 
 /* gateway_calls.c: bus_conn_ops.call of a gateway. */
 void gw_peer_call(void *arg, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len);
+/* Passes a call from another master's API server to the controllers, or rejects it. */
+void gw_master_call(struct api *api, struct bus_conn *conn, struct bus_call *call, const uint8_t *body, size_t len);
 
 /* gateway_changes.c */
 void gw_changes_mark_all(struct gateway *g); /* marks all that the cache contains as changed */

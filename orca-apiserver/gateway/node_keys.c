@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/key_change.h"
+#include "orca-apiserver/state/records.h"
 
 static const char *const roles[] = {[GW_AGENT] = "agent", [GW_PROXY] = "proxy", [GW_KEEPER] = "keeper", [GW_SCHEDULER] = "scheduler"};
 
@@ -34,6 +35,14 @@ void node_keys_follow(struct api_smap *keys, const Model__Node *old, const Model
 
 const struct node_key *node_keys_find(const struct api_smap *keys, const char *public_key) {
   return api_smap_get(keys, public_key);
+}
+
+const Model__Master *node_keys_find_master(const struct api_cache *cache, const char *public_key) {
+  struct api_records masters = api_records(cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (master->gateway_key && strcmp(master->gateway_key, public_key) == 0)
+      return master;
+  return NULL;
 }
 
 void node_keys_fini(struct api_smap *keys) {

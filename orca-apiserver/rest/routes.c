@@ -28,7 +28,7 @@ const struct api_route api_routes[] = {
   ROUTE("DELETE", "/api/v1/session", API_PERM_OPEN, api_delete_session, "", NULL, "SessionEnd", "Log out of the web UI; revokes the session on every master and deletes the cookie")
   ROUTE("GET", "/metrics", API_PERM_METRICS, api_get_metrics, "", NULL, "Metrics", "Get cluster metrics in Prometheus format")
   ROUTE("GET", "/metrics/nodes", API_PERM_METRICS, api_get_metrics_nodes, "", NULL, "Metrics", "Get node and instance metrics in Prometheus format, with node_exporter and cAdvisor names")
-  ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string", NULL, "MetricsHistory", "Get node and service metrics for the last hour, or up to a day with since")
+  ROUTE("GET", "/api/v1/metrics/history", API_PERM_VIEW, api_get_metrics_history, ONE " service:string node:string metric:string since:string peaks:boolean", NULL, "MetricsHistory", "Get node and service metrics for the last hour, or up to 30 days with since")
   ROUTE("GET", "/api/v1/openapi.json", API_PERM_OPEN, api_get_openapi, "", NULL, "Document", "Get the OpenAPI document")
   ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean edit:boolean overwrite:boolean synced:boolean", "Deploy", "PlanOrProgress",
         "Deploy an infra directory; with wait, stream progress events; with atomic, roll back all services if one fails; with apply_secrets, replace instances that use outdated secrets; with only_new, reject changes to existing services and their secrets")

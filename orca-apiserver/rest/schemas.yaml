@@ -1927,7 +1927,7 @@ schemas:
 
   MetricsHistory:
     type: object
-    required: [interval, start, series]
+    required: [interval, start, series, warnings]
     properties:
       interval: {type: integer}
       start: *time
@@ -1941,6 +1941,8 @@ schemas:
             service: {type: string}
             metric: {type: string}
             values: {type: array, items: {type: [number, "null"]}}
+            peaks: {type: array, items: {type: [number, "null"]}}
+      warnings: {type: array, items: {type: string}}
 
   Changes:
     type: object

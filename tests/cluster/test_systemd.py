@@ -115,6 +115,8 @@ def test_files_have_their_owners(node):
         assert owner(f"/etc/orca/keys/{daemon}.key") == f"400 orca-{daemon} orca"
     assert owner("/etc/orca/keys/admin.key") == "400 root root"
     assert owner("/var/lib/orca/store") == "700 orca-store orca"
+    assert owner("/var/lib/orca/apiserver") == "700 orca-apiserver orca"
+    wait_for(lambda: "15s-00" in node.sh("ls /var/lib/orca/apiserver/metrics").split(), 60, 1, "the metrics history is saved")
     assert owner("/run/orca/agent.sock") == "660 orca-agent orca"
     assert owner("/run/orca/api") == "2750 orca-apiserver orca-proxy"
     assert owner("/run/orca/api/rest.sock") == "660 orca-apiserver orca-proxy"

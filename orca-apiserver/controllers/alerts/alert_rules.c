@@ -3,31 +3,39 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/bus/pb.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/records.h"
 
 #define FOR_MS UINT64_C(300000)
+#define SAMPLE_AGE_MAX_MS (3 * HISTORY_SAMPLE_MS) /* an alert does not fire on older samples alone, such as those loaded after a restart */
 
 enum outcome { WITHIN, BEYOND, TOO_SHORT }; /* TOO_SHORT: beyond the limit, as far as it is known */
 
-static enum outcome judge(const Model__AlertRule *rule, const struct history *h, const void *thing, unsigned metric, int64_t now_ms, double *last) {
+static enum outcome judge(const Model__AlertRule *rule, const struct history *h, const struct history_subject *subject, unsigned metric,
+                          int64_t now_ms, double *last) {
   int64_t length = (int64_t)PB_GET(rule, for_ms, FOR_MS);
-  struct history_range range = history_range(h, now_ms - length);
+  struct history_range range = history_range(h, MAX(now_ms - length, h->stepped_back_ms));
+  int64_t last_ms = 0;
   size_t known = 0;
   *last = NAN;
+  if (h->now_ms > now_ms + HISTORY_SAMPLE_MS) /* the clock was set back since the last observation */
+    return TOO_SHORT;
+
   for (size_t i = 0; i < range.count; i++) {
-    double value = history_value(thing, metric, &range, i);
+    double value = history_point(h, subject, metric, &range, i).mean;
     if (isnan(value))
       continue;
     bool beyond = rule->has_above_milli ? value > (double)rule->above_milli / 1000 : value < (double)rule->below_milli / 1000;
     if (!beyond)
       return WITHIN;
     *last = value;
+    last_ms = (range.first + (int64_t)i) * history_interval_ms(&range);
     known++;
   }
-  if (!known)
+  if (!known || now_ms - last_ms > SAMPLE_AGE_MAX_MS)
     return TOO_SHORT;
   /* One value in ten may be missing. */
   return (int64_t)known * history_interval_ms(&range) * 10 >= length * 9 ? BEYOND : TOO_SHORT;
@@ -53,12 +61,12 @@ static void print_figure(const char *metric, double value, char out[32]) {
   snprintf(out, 32, value < 100 ? "%.3g %s%s" : "%.0f %s%s", value, units[unit], is_rate ? "/s" : "");
 }
 
-static void check_thing(const struct api_cache *cache, const struct history *h, const Model__AlertRule *rule, const struct api_smap_entry *thing,
-                        unsigned metric, int64_t now_ms, alert_condition_fn *each, void *arg) {
-  const char *name = strchr(thing->key, '/') + 1, *slash = strchr(name, '/');
+static void check_subject(const struct api_cache *cache, const struct history *h, const Model__AlertRule *rule, const char *key, int64_t created_ms,
+                          unsigned metric, int64_t now_ms, alert_condition_fn *each, void *arg) {
+  const char *name = strchr(key, '/') + 1, *slash = strchr(name, '/');
   char project[64] = "", duration[32], figure[32];
   double last;
-  enum outcome outcome = judge(rule, h, thing->value, metric, now_ms, &last);
+  enum outcome outcome = judge(rule, h, history_find(h, key, created_ms), metric, now_ms, &last);
   struct alert_condition c = {.project = project};
   if (slash)
     snprintf(project, sizeof project, "%.*s", (int)(slash - name), name);
@@ -79,6 +87,18 @@ static void check_thing(const struct api_cache *cache, const struct history *h, 
   each(arg, &c);
 }
 
+/* Writes the history key of a node's or service's record, and returns its creation time for history_find(). */
+static int64_t identify(const void *record, bool is_node, char key[HISTORY_KEY_MAX]) {
+  if (is_node) {
+    history_node_key(key, PB_STR(((const Model__Node *)record)->name));
+    return 0;
+  }
+
+  const Model__Service *service = record;
+  history_service_key(key, PB_STR(service->project), PB_STR(service->name));
+  return service->created_ms;
+}
+
 void alert_rules(const struct api_cache *cache, const struct history *history, int64_t now_ms, alert_condition_fn *each, void *arg) {
   const Model__AlertTargets *alerts = api_settings(cache)->alerts;
   for (size_t i = 0; history && alerts && i < alerts->n_rules; i++) {
@@ -88,10 +108,15 @@ void alert_rules(const struct api_cache *cache, const struct history *history, i
     unsigned metric = 0;
     while (metric < HISTORY_METRICS && strcmp(names[metric], PB_STR(rule->metric)) != 0)
       metric++;
-    size_t count;
-    const struct api_smap_entry *things = api_smap_prefix(&history->things, of_node ? "node/" : "service/", &count);
-    for (size_t k = 0; metric < HISTORY_METRICS && k < count; k++)
-      if (things[k].value)
-        check_thing(cache, history, rule, &things[k], metric, now_ms, each, arg);
+    if (metric == HISTORY_METRICS)
+      continue;
+
+    /* The records decide what exists: a missing history must not resolve an alert, and a removed node's history must not keep one active. */
+    struct api_records subjects = api_records(cache, of_node ? API_NODES : API_SERVICES);
+    for (const void *record; (record = api_next(&subjects));) {
+      char key[HISTORY_KEY_MAX];
+      int64_t created_ms = identify(record, of_node, key);
+      check_subject(cache, history, rule, key, created_ms, metric, now_ms, each, arg);
+    }
   }
 }

@@ -7,8 +7,8 @@
 
 #define ALERT_RULE_FIGURE "; it is " /* in the text of such an alert, before the newest figure */
 
-/* Calls `each` for every node or service whose metric has been beyond the limit for the rule's time. An alert that has begun goes on while the
- * history is younger than that, as after a restart. */
+/* Calls `each` for every node or service whose metric has been beyond the limit for the rule's time. An active alert stays active while
+ * samples are missing, as after a restart. */
 void alert_rules(const struct api_cache *cache, const struct history *history, int64_t now_ms, alert_condition_fn *each, void *arg);
 
 #endif

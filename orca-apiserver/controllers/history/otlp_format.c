@@ -41,20 +41,20 @@ static void point(struct api_json *json, const char *key, double value, int64_t 
 
 static void metric(const struct history *h, const char *kind, unsigned which, int64_t now_ms, struct api_json *json) {
   const char *const *names = strcmp(kind, "node") == 0 ? history_node_metrics : history_service_metrics;
-  const struct history_range newest = {.first = h->fine, .count = 1};
+  const struct history_range newest = history_range(h, h->now_ms);
   char text[80];
   size_t count;
   snprintf(text, sizeof text, "%s/", kind);
-  const struct api_smap_entry *things = api_smap_prefix(&h->things, text, &count);
+  const struct api_smap_entry *subjects = api_smap_prefix(&h->subjects, text, &count);
   snprintf(text, sizeof text, "orca.%s.%s", kind, names[which]);
   api_json_object(json, NULL);
   api_json_str(json, "name", text);
   api_json_object(json, "gauge");
   api_json_array(json, "dataPoints");
   for (size_t i = 0; i < count; i++) {
-    double value = things[i].value ? history_value(things[i].value, which, &newest, 0) : NAN;
+    double value = history_point(h, subjects[i].value, which, &newest, 0).mean;
     if (!isnan(value))
-      point(json, things[i].key, value, now_ms);
+      point(json, subjects[i].key, value, now_ms);
   }
   api_json_array_end(json);
   api_json_object_end(json);

@@ -1,80 +1,143 @@
-/* GET /metrics/history: figures of nodes and services over the last day. */
+/* GET /metrics/history: the metrics of nodes and services over the last 30 days. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/controllers/history/recorder.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
 #define HOUR_MS INT64_C(3600000)
+#define VALUES_MAX ((size_t)2100000) /* in a response: enough for one day of a full history */
 
-struct wanted {
+struct query {
+  struct api_request *request;
+  const struct history *history;
   const char *node, *service, *project, *metric; /* NULL: all */
+  struct history_range range;
+  bool peaks;
 };
 
-static void values_json(const void *thing, unsigned metric, const struct history_range *range, struct api_json *json) {
-  api_json_array(json, "values");
-  for (size_t i = 0; i < range->count; i++) {
-    double value = history_value(thing, metric, range, i);
-    char text[40];
-    snprintf(text, sizeof text, "%.4g", value);
-    api_json_raw(json, NULL, isnan(value) ? "null" : text);
+static bool is_node(const struct api_smap_entry *entry) {
+  return strncmp(entry->key, HISTORY_NODE, strlen(HISTORY_NODE)) == 0;
+}
+
+static const char *subject_name(const struct api_smap_entry *entry) {
+  return strchr(entry->key, '/') + 1;
+}
+
+static bool matches(const char *filter, const char *value) {
+  return !filter || strcmp(filter, value) == 0;
+}
+
+static bool is_requested(const struct query *q, const struct api_smap_entry *entry) {
+  const char *name = subject_name(entry);
+  if (is_node(entry))
+    return !q->service && !q->project && matches(q->node, name);
+
+  const Model__Service *service = api_record(&q->request->api->cache, API_SERVICES, name, NULL);
+  if (q->node || !service || !history_find(q->history, entry->key, service->created_ms))
+    return false;
+  return matches(q->project, service->project) && (matches(q->service, name) || matches(q->service, service->name)) &&
+         api_request_sees(q->request, service->project);
+}
+
+static size_t count_values(const struct query *q) {
+  size_t arrays = 0;
+  for (size_t i = 0; i < q->history->subjects.count; i++)
+    arrays += is_requested(q, &q->history->subjects.list[i]);
+
+  if (!q->metric)
+    arrays *= HISTORY_METRICS;
+  if (q->peaks)
+    arrays *= 2;
+  return arrays * q->range.count;
+}
+
+static void values_json(const struct query *q, const struct history_subject *subject, unsigned metric, bool peaks, struct api_json *json) {
+  api_json_array(json, peaks ? "peaks" : "values");
+  for (size_t i = 0; i < q->range.count; i++) {
+    const struct history_point point = history_point(q->history, subject, metric, &q->range, i);
+    char text[40] = "null";
+    if (!isnan(point.mean))
+      snprintf(text, sizeof text, "%.4g", peaks ? point.peak : point.mean);
+    api_json_raw(json, NULL, text);
   }
   api_json_array_end(json);
 }
 
-static bool is_wanted(struct api_request *r, const struct wanted *w, bool is_node, const char *name) {
-  char project[64];
-  if (is_node)
-    return !w->service && !w->project && (!w->node || strcmp(w->node, name) == 0);
-  size_t len = strcspn(name, "/");
-  snprintf(project, sizeof project, "%.*s", (int)len, name);
-  return !w->node && api_auth_sees(&r->api->cache, &r->who, project) && (!w->project || strcmp(w->project, project) == 0) &&
-         (!w->service || strcmp(w->service, name) == 0 || strcmp(w->service, name + len + 1) == 0);
-}
-
-static void thing_json(struct api_request *r, const struct api_smap_entry *thing, const struct wanted *w, const struct history_range *range,
-                       struct api_json *json) {
-  bool is_node = strncmp(thing->key, "node/", 5) == 0;
-  const char *name = strchr(thing->key, '/') + 1;
-  const char *const *metrics = is_node ? history_node_metrics : history_service_metrics;
-  if (!is_wanted(r, w, is_node, name))
-    return;
+static void subject_json(const struct query *q, const struct api_smap_entry *entry, struct api_json *json) {
+  const char *const *metrics = is_node(entry) ? history_node_metrics : history_service_metrics;
   for (unsigned m = 0; m < HISTORY_METRICS; m++) {
-    if (w->metric && strcmp(w->metric, metrics[m]) != 0)
+    if (!matches(q->metric, metrics[m]))
       continue;
+
     api_json_object(json, NULL);
-    api_json_str(json, is_node ? "node" : "service", name);
+    api_json_str(json, is_node(entry) ? "node" : "service", subject_name(entry));
     api_json_str(json, "metric", metrics[m]);
-    values_json(thing->value, m, range, json);
+    values_json(q, entry->value, m, false, json);
+    if (q->peaks)
+      values_json(q, entry->value, m, true, json);
     api_json_object_end(json);
   }
 }
 
+static void warnings_json(const struct query *q, struct api_json *json) {
+  const struct api *api = q->request->api;
+  const struct err *error = recorder_save_error(&api->controllers);
+
+  api_json_array(json, "warnings");
+  if (error) {
+    const char *cause = error->sys_errno ? strerror(error->sys_errno) : err_code_text(error->code);
+    AUTO_FREE char *text =
+        xasprintf("Master %s cannot save the metrics history (%s), so a restart can lose recent metrics. Check its disk.", api->config->name, cause);
+    api_json_str(json, NULL, text);
+  }
+  if (history_is_full(q->history)) {
+    AUTO_FREE char *text = xasprintf("The metrics history is limited to %u nodes and services. Use Prometheus for more.", HISTORY_SUBJECTS_MAX);
+    api_json_str(json, NULL, text);
+  }
+  api_json_array_end(json);
+}
+
+static int read_range(struct query *q, struct err *err) {
+  uint64_t revision;
+  int64_t from_ms;
+  if (api_parse_since(q->request, &revision, &from_ms, err) < 0 || revision)
+    return err_set(err, ERR_INVALID, "since: must be a duration such as 2h, or a timestamp");
+
+  q->range = history_range(q->history, from_ms ? from_ms : api_now_ms(q->request->api) - HOUR_MS);
+  if (count_values(q) > VALUES_MAX)
+    return err_set(err, ERR_INVALID, "the response would exceed %zu values: filter by project, service, node or metric", VALUES_MAX);
+  return 0;
+}
+
 void api_get_metrics_history(struct api_request *r) {
-  const struct history *h = recorder_history(&r->api->controllers);
-  const struct wanted w = {api_request_query(r, "node"), api_request_query(r, "service"), api_request_query(r, "project"),
-                           api_request_query(r, "metric")};
-  uint64_t after = 0;
-  int64_t from_ms = 0;
+  struct query q = {.request = r,
+                    .history = recorder_history(&r->api->controllers),
+                    .node = api_request_query(r, "node"),
+                    .service = api_request_query(r, "service"),
+                    .project = api_request_query(r, "project"),
+                    .metric = api_request_query(r, "metric"),
+                    .peaks = api_request_flag(r, "peaks")};
   struct err err;
-  if (api_parse_since(r, &after, &from_ms, &err) < 0) {
+  if (read_range(&q, &err) < 0) {
     api_fail(r, &err);
     return;
   }
-  if (after) {
-    api_fail_with(r, ERR_INVALID, "since: must be a duration such as 2h, or a timestamp");
-    return;
-  }
-  struct history_range range = history_range(h, from_ms ? from_ms : api_now_ms(r->api) - HOUR_MS);
+
   struct api_json json = api_reply_json(r, 200);
-  api_json_u64(&json, "interval", (uint64_t)history_interval_ms(&range) / 1000);
-  api_json_time(&json, "start", range.count ? range.first * history_interval_ms(&range) : 0);
+  api_json_u64(&json, "interval", (uint64_t)history_interval_ms(&q.range) / 1000);
+  api_json_time(&json, "start", q.range.count ? q.range.first * history_interval_ms(&q.range) : 0);
+
   api_json_array(&json, "series");
-  for (size_t i = 0; i < h->things.count; i++)
-    if (h->things.list[i].value)
-      thing_json(r, &h->things.list[i], &w, &range, &json);
+  for (size_t i = 0; i < q.history->subjects.count; i++)
+    if (is_requested(&q, &q.history->subjects.list[i]))
+      subject_json(&q, &q.history->subjects.list[i], &json);
   api_json_array_end(&json);
+
+  warnings_json(&q, &json);
   api_reply_end(r);
 }

@@ -12,7 +12,7 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/controllers/alerts/alert_rules.h"
 
-#define START (INT64_C(1000000) * HISTORY_COARSE_MS)
+#define START INT64_C(300000000000)
 #define MINUTE INT64_C(60000)
 
 static char found[2000];
@@ -29,11 +29,24 @@ static const char *alerts_of(const struct api_cache *cache, const struct history
   return found;
 }
 
+static void put_subjects(struct api_cache *cache, int64_t created_ms) {
+  Model__Service service = MODEL__SERVICE__INIT;
+  Model__Node node = MODEL__NODE__INIT;
+  service.project = PB_BORROW("shop");
+  service.name = PB_BORROW("api");
+  PB_SET(&service, created_ms, created_ms);
+  node.name = PB_BORROW("n1");
+
+  assert_int_equal(api_cache_put_message(cache, KEY_SERVICES "shop/api", &service.base, 1 + (uint64_t)created_ms, NULL), 0);
+  assert_int_equal(api_cache_put_message(cache, KEY_NODES "n1", &node.base, 1, NULL), 0);
+}
+
 static void put_cluster(struct api_cache *cache) {
   Model__AlertRule slow = MODEL__ALERT_RULE__INIT, idle = MODEL__ALERT_RULE__INIT, *rules[] = {&slow, &idle};
   Model__AlertTargets alerts = MODEL__ALERT_TARGETS__INIT;
   Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
   struct err err;
+  put_subjects(cache, 0);
   slow.name = (char[]){"slow"};
   slow.of = (char[]){"service"};
   slow.metric = (char[]){"p99_ms"};
@@ -51,17 +64,17 @@ static void put_cluster(struct api_cache *cache) {
 
 static void record(struct history *h, int64_t from, int64_t to, double p99, double cpu) {
   const double service[HISTORY_METRICS] = {[6] = p99}, node[HISTORY_METRICS] = {[1] = cpu};
-  for (int64_t at = from; at <= to; at += HISTORY_FINE_MS) {
-    history_advance(h, at);
-    history_put(h, "service/shop/api", service);
-    history_put(h, "node/n1", node);
+  for (int64_t at = from; at <= to; at += HISTORY_SAMPLE_MS) {
+    history_set_time(h, at);
+    history_put(h, "service/shop/api", 0, service);
+    history_put(h, "node/n1", 0, node);
   }
 }
 
 static void a_limit_must_be_exceeded_for_the_whole_time(void **state) {
   (void)state;
   struct api_cache cache = {.ops = NULL};
-  struct history h = {.fine = 0};
+  struct history h = {0};
   struct err err;
   put_cluster(&cache);
   record(&h, START, START + 3 * MINUTE, 300, 1);
@@ -75,7 +88,7 @@ static void a_limit_must_be_exceeded_for_the_whole_time(void **state) {
   record(&h, START + 3 * MINUTE, START + 6 * MINUTE, 300, 50);
   assert_string_equal(alerts_of(&cache, &h, START + 6 * MINUTE),
                       "rule-slow.shop.api [shop] slow: p99_ms of service shop/api has been above 250 for 5m; it is 300\n");
-  record(&h, START + 6 * MINUTE + HISTORY_FINE_MS, START + 6 * MINUTE + HISTORY_FINE_MS, 200, 50);
+  record(&h, START + 6 * MINUTE + HISTORY_SAMPLE_MS, START + 6 * MINUTE + HISTORY_SAMPLE_MS, 200, 50);
   assert_string_equal(alerts_of(&cache, &h, START + 7 * MINUTE), "");
   history_fini(&h);
   api_cache_fini(&cache);
@@ -86,10 +99,11 @@ static void sizes_have_units(void **state) {
   Model__AlertTargets alerts = MODEL__ALERT_TARGETS__INIT;
   Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
   struct api_cache cache = {.ops = NULL};
-  struct history h = {.fine = 0};
+  struct history h = {0};
   double figures[HISTORY_METRICS];
   struct err err;
   (void)state;
+  put_subjects(&cache, 0);
   rule.name = (char[]){"big"};
   rule.of = (char[]){"service"};
   rule.metric = (char[]){"memory"};
@@ -100,16 +114,65 @@ static void sizes_have_units(void **state) {
   assert_int_equal(api_cache_put_message(&cache, KEY_CLUSTER, &cluster.base, 1, &err), 0);
   for (size_t i = 0; i < HISTORY_METRICS; i++)
     figures[i] = 93850000;
-  for (int64_t at = START; at <= START + 6 * MINUTE; at += HISTORY_FINE_MS) {
-    history_advance(&h, at);
-    history_put(&h, "service/shop/api", figures);
+  for (int64_t at = START; at <= START + 6 * MINUTE; at += HISTORY_SAMPLE_MS) {
+    history_set_time(&h, at);
+    history_put(&h, "service/shop/api", 0, figures);
   }
   assert_non_null(strstr(alerts_of(&cache, &h, START + 6 * MINUTE), "has been above 57.2 MiB for 5m; it is 89.5 MiB\n"));
   history_fini(&h);
   api_cache_fini(&cache);
 }
 
+static void old_samples_alone_fire_nothing(void **state) {
+  (void)state;
+  struct api_cache cache = {0};
+  struct history h = {0};
+  put_cluster(&cache);
+  record(&h, START, START + 30 * MINUTE, 300, 50);
+  assert_non_null(strstr(alerts_of(&cache, &h, START + 30 * MINUTE), "rule-slow"));
+
+  /* They belong to a deleted service of the same name. */
+  put_subjects(&cache, 5);
+  assert_string_equal(alerts_of(&cache, &h, START + 30 * MINUTE), "");
+  api_cache_del(&cache, KEY_SERVICES "shop/api");
+  put_subjects(&cache, 0);
+
+  /* They were loaded after an outage. */
+  history_set_time(&h, START + 32 * MINUTE);
+  assert_string_equal(alerts_of(&cache, &h, START + 32 * MINUTE), "");
+
+  /* The clock was set back to their time. */
+  assert_string_equal(alerts_of(&cache, &h, START + 10 * MINUTE), "");
+  record(&h, START + 10 * MINUTE, START + 11 * MINUTE, 300, 50);
+  assert_string_equal(alerts_of(&cache, &h, START + 11 * MINUTE), "");
+  record(&h, START + 11 * MINUTE, START + 15 * MINUTE, 300, 50);
+  assert_non_null(strstr(alerts_of(&cache, &h, START + 15 * MINUTE), "rule-slow"));
+
+  history_fini(&h);
+  api_cache_fini(&cache);
+}
+
+static void an_alert_outlasts_a_lost_history_but_not_its_node(void **state) {
+  (void)state;
+  struct api_cache cache = {0};
+  struct history h = {.now_ms = START};
+  Model__Alert active = MODEL__ALERT__INIT;
+  active.id = PB_BORROW("rule-idle.n1");
+  put_cluster(&cache);
+  assert_int_equal(api_cache_put_message(&cache, KEY_ALERTS "rule-idle.n1", &active.base, 2, NULL), 0);
+  assert_non_null(strstr(alerts_of(&cache, &h, START), "rule-idle.n1"));
+
+  record(&h, START, START + 3 * MINUTE, 1, 1);
+  api_cache_del(&cache, KEY_NODES "n1");
+  assert_string_equal(alerts_of(&cache, &h, START + 3 * MINUTE), "");
+
+  history_fini(&h);
+  api_cache_fini(&cache);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_limit_must_be_exceeded_for_the_whole_time), cmocka_unit_test(sizes_have_units)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_limit_must_be_exceeded_for_the_whole_time), cmocka_unit_test(sizes_have_units),
+                                     cmocka_unit_test(old_samples_alone_fire_nothing),
+                                     cmocka_unit_test(an_alert_outlasts_a_lost_history_but_not_its_node)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
