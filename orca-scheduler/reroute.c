@@ -1,7 +1,7 @@
 #include "orca-scheduler/reroute.h"
 
 #include "common/bus/pb.h"
-#include "common/spec/routing_change.h"
+#include "common/spec/rollout/routing_change.h"
 
 static bool is_reusable(const struct sched_service *service, uint64_t revision, uint64_t generation) {
   const struct sched_revision *from = sched_service_revision(service, revision);

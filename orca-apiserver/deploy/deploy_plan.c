@@ -1,7 +1,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/spec/routing_change.h"
+#include "common/spec/rollout/routing_change.h"
 
 #include <assert.h>
 #include <stdio.h>

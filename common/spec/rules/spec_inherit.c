@@ -8,7 +8,7 @@
 #include "common/cleanup.h"
 #include "common/spec/ids.h"
 #include "common/spec/pairs.h"
-#include "common/spec/routing_change.h"
+#include "common/spec/rollout/routing_change.h"
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec.h"
 

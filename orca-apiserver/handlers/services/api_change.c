@@ -7,7 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
-#include "common/spec/routing_change.h"
+#include "common/spec/rollout/routing_change.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"

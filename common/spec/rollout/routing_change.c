@@ -1,4 +1,4 @@
-#include "common/spec/routing_change.h"
+#include "common/spec/rollout/routing_change.h"
 
 #include <assert.h>
 

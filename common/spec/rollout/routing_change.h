@@ -1,6 +1,6 @@
 /* Revisions that differ only in routing share their containers. Threads: pure functions. */
-#ifndef ORCA_COMMON_SPEC_ROUTING_CHANGE_H
-#define ORCA_COMMON_SPEC_ROUTING_CHANGE_H
+#ifndef ORCA_COMMON_SPEC_ROLLOUT_ROUTING_CHANGE_H
+#define ORCA_COMMON_SPEC_ROLLOUT_ROUTING_CHANGE_H
 
 #include <stdbool.h>
 
