@@ -37,8 +37,17 @@ static const char *project_of(const char *scope) {
   return is_of_cluster(scope) ? "" : scope;
 }
 
+static bool is_admin(const struct api_request *r) {
+  return api_auth_allows(&r->who, API_PERM_ADMIN);
+}
+
 /* A project, "" for all, or SECRETS_OF_CLUSTER. false: the request was answered. */
 static bool find_scope(struct api_request *r, char scope[64]) {
+  if (!is_admin(r) && (api_request_flag(r, "cluster") || !*PB_STR(api_request_query(r, "project")))) {
+    api_fail_with(r, ERR_DENIED, "global and cluster secrets require the admin role: specify a project with -p PROJECT (API: ?project=)");
+    return false;
+  }
+
   if (!api_request_flag(r, "cluster"))
     return api_find_scope(r, scope);
   if (api_request_query(r, "project")) {
@@ -86,7 +95,7 @@ void api_get_secrets(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project");
   struct api_records all = api_records(cache, API_SECRETS);
-  bool limited = api_auth_is_limited(cache, &r->who);
+  bool limited = !api_auth_is_cluster_admin(cache, &r->who);
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "secrets");
   for (const Model__Secret *secret; (secret = api_next(&all));) {
@@ -187,7 +196,8 @@ static int make_room(struct api_write *w, struct change *c, struct storec_txn *t
   for (struct value *v = c->values; v < c->values + c->count; v++) {
     const Model__Secret *old = secrets_get(cache, c->project, v->name, NULL);
     v->retired = w->request->from_encrypted_file && former_secret_retired(cache, c->ring, old, v->data, v->len);
-    v->changed = !old || (!v->retired && !secrets_has_value(c->ring, old, v->data, v->len));
+    /* For a deployer, "unchanged" would confirm a guess. */
+    v->changed = !old || !is_admin(w->request) || (!v->retired && !secrets_has_value(c->ring, old, v->data, v->len));
     v->keeps_former = old && v->changed && former_secret_is_in_use(cache, c->project, v->name, old->version);
     if (!v->changed)
       continue;

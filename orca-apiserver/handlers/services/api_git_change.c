@@ -296,7 +296,7 @@ static json_t *edited_fields(const Model__ServiceSpec *spec, const Model__Servic
 }
 
 /* false: the request was answered. */
-static bool may_set_secrets(struct api_request *r) {
+static bool has_valid_secrets(struct api_request *r) {
   json_t *secrets = json_object_get(r->json, "secrets"), *value;
   bool valid = !secrets || json_is_object(secrets);
   const char *name;
@@ -306,9 +306,7 @@ static bool may_set_secrets(struct api_request *r) {
 
   if (!valid)
     api_fail_with(r, ERR_INVALID, "`secrets` must map secret names to strings of at most %zu KiB", SECRETS_VALUE_MAX >> 10);
-  else if (json_object_size(secrets) && r->who.role != API_ROLE_ADMIN)
-    api_fail_with(r, ERR_DENIED, "setting secrets requires an admin token");
-  return !r->answered;
+  return valid;
 }
 
 static json_t *change_task(struct api_request *r, const Model__GitRepo *repo, const Model__Service *service) {
@@ -333,7 +331,7 @@ void api_post_git_service(struct api_request *r) {
   const Model__GitRepo *repo = writable_repo(r);
   if (repo && (!toml || strlen(toml) > TEXT_MAX || strlen(message) > 2000))
     api_fail_with(r, ERR_INVALID, "`toml` must be the service definition (at most 256 KiB); `message` is limited to 2,000 characters");
-  else if (repo && may_set_secrets(r) && may_change(r, repo, project, toml))
+  else if (repo && has_valid_secrets(r) && may_change(r, repo, project, toml))
     start_commit(r, "change", change_task(r, repo, service));
 }
 

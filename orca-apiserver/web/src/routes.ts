@@ -62,7 +62,7 @@ export const ROUTES: readonly Route[] = [
   { address: "certificates", title: "Certificates", section: "Cluster", icon: "shield", load: async () => (await import("./pages/cluster/certificates.js")).Certificates },
   { address: "certificate/:domain", title: "Certificate", under: "certificates", load: async () => (await import("./pages/cluster/certificates.js")).CertificatePage },
 
-  { address: "secrets", title: "Secrets", section: "Access", icon: "lock", role: "admin", load: async () => (await import("./pages/access/secrets.js")).Secrets },
+  { address: "secrets", title: "Secrets", section: "Access", icon: "lock", role: "deployer", load: async () => (await import("./pages/access/secrets.js")).Secrets },
   { address: "tokens", title: "Tokens", section: "Access", icon: "key", role: "admin", load: async () => (await import("./pages/access/tokens.js")).Tokens },
   { address: "registries", title: "Registries", section: "Access", icon: "layers", role: "admin", load: async () => (await import("./pages/access/registries.js")).Registries },
   { address: "audit", title: "Audit log", section: "Access", icon: "list", role: "admin", load: async () => (await import("./pages/access/audit.js")).Audit },

@@ -120,8 +120,8 @@ def test_a_deployer_pastes_a_secret(b, c):
     go(b, "service/shop/limited/variables")
     paste_and_review(b, "API_TOKEN=hidden")
     b.click("Deploy")
-    wait_for(lambda: c.service("limited")["spec"]["env"].get("API_TOKEN", "").startswith("${secrets.LIMITED_API_TOKEN_"))
-    assert "LIMITED_API_TOKEN_" in c.api("GET", "/api/v1/secrets").text
+    wait_for(lambda: c.service("limited")["spec"]["env"].get("API_TOKEN") == "${secrets.LIMITED_API_TOKEN}")
+    assert "LIMITED_API_TOKEN" in c.api("GET", "/api/v1/secrets").text
 
 
 def test_a_new_application_reads_the_same_file(b, c):

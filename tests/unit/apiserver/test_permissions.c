@@ -224,13 +224,13 @@ static const struct {
     {"POST /api/v1/backup-drill", 'a', LIST, "/api/v1/backup-drill", NULL, NULL},
     {"POST /api/v1/cluster/nodes/{name}/drill", 'a', CLUSTER, "/api/v1/cluster/nodes/n1/drill", NULL, NULL},
     {"POST /api/v1/operations/{name}/retry", 'a', CLUSTER, "/api/v1/operations/restore-cluster-1/retry", NULL, NULL},
-    {"GET /api/v1/secrets", 'a', LIST, "/api/v1/secrets", NULL, NULL},
-    {"POST /api/v1/secrets", 'a', NAMED, "/api/v1/secrets", "project=shop", "{\"secrets\":{\"A\":\"b\"}}"},
+    {"GET /api/v1/secrets", 'd', LIST, "/api/v1/secrets", NULL, NULL},
+    {"POST /api/v1/secrets", 'd', NAMED, "/api/v1/secrets", "project=shop", "{\"secrets\":{\"A\":\"b\"}}"},
     {"POST /api/v1/secrets/encrypted", 'd', NAMED, "/api/v1/secrets/encrypted", "project=shop", "{\"file\":\"x\"}"},
     {"POST /api/v1/secrets/rotate-key", 'a', CLUSTER, "/api/v1/secrets/rotate-key", NULL, NULL},
-    {"GET /api/v1/secrets/{name}", 'a', NAMED, "/api/v1/secrets/DB_URL", "project=shop", NULL},
-    {"PUT /api/v1/secrets/{name}", 'a', NAMED, "/api/v1/secrets/DB_URL", "project=shop", "{\"value\":\"x\"}"},
-    {"DELETE /api/v1/secrets/{name}", 'a', NAMED, "/api/v1/secrets/DB_URL", "project=shop", NULL},
+    {"GET /api/v1/secrets/{name}", 'd', NAMED, "/api/v1/secrets/DB_URL", "project=shop", NULL},
+    {"PUT /api/v1/secrets/{name}", 'd', NAMED, "/api/v1/secrets/DB_URL", "project=shop", "{\"value\":\"x\"}"},
+    {"DELETE /api/v1/secrets/{name}", 'd', NAMED, "/api/v1/secrets/DB_URL", "project=shop", NULL},
 };
 #define EXPECTED (sizeof expected / sizeof expected[0])
 

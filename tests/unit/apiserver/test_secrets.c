@@ -140,10 +140,10 @@ static void secrets_are_set_and_deleted(void **state) {
   assert_null(secrets_get(&w->api.cache, "", "DB", NULL));
 }
 
-static void secrets_need_an_admin_token(void **state) {
+static void global_secrets_need_an_admin_token(void **state) {
   struct world *w = *state;
   does(w, "PUT", "/api/v1/secrets/X", "d", "{\"value\":\"1\"}", NULL, 403);
-  does(w, "GET", "/api/v1/secrets", "d", NULL, NULL, 403);
+  does(w, "GET", "/api/v1/secrets/X", "d", NULL, NULL, 403);
   /* an admin of one project neither sees nor changes what is of all, or of others */
   does(w, "PUT", "/api/v1/secrets/X", "a", "{\"value\":\"1\"}", NULL, 200);
   does(w, "PUT", "/api/v1/secrets/X", "a", "{\"value\":\"1\"}", "blog", 200);
@@ -355,7 +355,7 @@ int main(void) {
                                      TEST(readable_key_files_are_refused),
                                      TEST(key_rotation_survives_interruptions),
                                      TEST(secrets_are_set_and_deleted),
-                                     TEST(secrets_need_an_admin_token),
+                                     TEST(global_secrets_need_an_admin_token),
                                      TEST(copied_records_cannot_be_decrypted),
                                      TEST(rotation_encrypts_all_secrets),
                                      TEST(a_late_rotation_conflicts),

@@ -21,7 +21,7 @@ function button(title: string, href: string): VNode {
 /* Each pattern matches the advice, with the punctuation before it. A link is false if this user cannot use it. */
 const ADVICE: readonly (readonly [RegExp, (groups: readonly (string | undefined)[]) => VNode | false])[] = [
   [/: (?:run |the deploy continues after )?`?orcactl secrets set (?!NAME )(\w+) (?:(?:--project|-p) ([\w-]+)|--cluster)`?(?!`|[\w-]|, then `)/,
-    ([name = "", project]) => may("admin") && (project !== undefined || hasAllProjects()) && <SetSecretLink name={name} project={project} />],
+    ([name = "", project]) => (project === undefined ? may("admin") && hasAllProjects() : may("deployer")) && <SetSecretLink name={name} project={project} />],
   [/[:;] run `orcactl backup key`(?: to create one and take the first backup)?/, () => may("admin") && hasAllProjects() && button("Go to backups", address("backups"))],
   [/; see `orcactl build ([\w-]+\/[\w-]+) --logs`(?<=\(build (\d+)[,)].*)/s, ([service, build]) => button("View build log", withQuery(address("builds"), { service, build }))],
   [/; to retry, run `orcactl build ([\w-]+\/[\w-]+)`/, ([id = ""]) => button("View deployments", serviceAddress(id, "deployments"))],

@@ -2,7 +2,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
-import { hasAllProjects } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton, notify } from "../../ui/action.js";
 import { setQuery, type PageProps } from "../../ui/address.js";
@@ -14,6 +13,7 @@ import { Empty, PageHeader } from "../../ui/layout.js";
 import { NameField } from "../../ui/name_field.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { isClusterAdmin } from "../data/volume.js";
 
 type Secret = Schema<"Secret">;
 type Place = Pick<Secret, "name" | "project" | "cluster">;
@@ -52,7 +52,7 @@ function SecretDialog({ secret, initial, all, onClose }: { readonly secret?: Sec
           <>
             <TextField label="Name" name="name" required placeholder="DB_PASSWORD" value={name} onChange={setName} error={exists ? "This secret already exists. Replace its value from the list." : undefined}
               hint={<>Reference it as <code>{`\${secrets.${place.name || "NAME"}}`}</code>.</>} />
-            {hasAllProjects() && <SelectField label="Scope" name="scope" value={scope} onChange={setScope} options={[["project", "one project"], ["all", "all projects"], ["cluster", "the cluster"]]} hint={SCOPES[scope]} />}
+            {isClusterAdmin() && <SelectField label="Scope" name="scope" value={scope} onChange={setScope} options={[["project", "one project"], ["all", "all projects"], ["cluster", "the cluster"]]} hint={SCOPES[scope]} />}
             {scope === "project" && <NameField of="projects" label="Project" name="project" required value={project} onChange={setProject} />}
           </>
         )}
@@ -69,13 +69,13 @@ function Delete({ secret }: { readonly secret: Secret }): VNode {
   const { name, used_by: users } = secret;
   const text = `The value cannot be recovered. ${users.length ? `${users.join(", ")} can't start new containers without it.` : secret.project ? "No service uses it." : "No service uses it, but cluster.toml might."}`;
   return (
-    <ActionButton role="admin" class="small danger" label={`Delete ${name}`} run={() => send("DELETE", "/secrets/{name}", routeOf(secret))} done={`${name} deleted.`}
+    <ActionButton role="deployer" class="small danger" label={`Delete ${name}`} run={() => send("DELETE", "/secrets/{name}", routeOf(secret))} done={`${name} deleted.`}
       question={{ title: `Delete secret ${name} for ${ownerOf(secret)}?`, text, button: "Delete secret", typedName: name }}>Delete</ActionButton>
   );
 }
 
 export function Secrets({ query }: PageProps): VNode {
-  const linked: Place = { name: query.get("add") ?? "", project: query.get("project"), cluster: !query.has("project") && hasAllProjects() };
+  const linked: Place = { name: query.get("add") ?? "", project: query.get("project"), cluster: !query.has("project") && isClusterAdmin() };
   const live = useLive("/secrets", {});
   const [filter, setFilter] = useState("");
   const [open, setOpen] = useState<{ readonly secret?: Secret }>();

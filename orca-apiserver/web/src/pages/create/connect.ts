@@ -1,6 +1,5 @@
 /** Creates an application's databases, connects its repository, and follows the first deploy. */
 import { ApiError, get, send } from "../../api/client.js";
-import { may } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import type { Planned } from "../../editor/plan.js";
 import { carryOut, followBuild, followDeploy, persist, type Result, type Run } from "../../editor/rollout.js";
@@ -27,9 +26,9 @@ export async function checkedContents(project: string, settings: Settings, onlyN
   return found;
 }
 
-/** An admin can set the secrets in another tab, and the deploy then continues. Others have to enter them in the form. */
+/** The secrets can be set in another tab, and the deploy then continues. */
 function stepOf({ state, missing_secrets: missing }: Link): string | undefined {
-  return state === "held" && missing.length > 0 && may("admin") ? AWAITS_SECRETS : STEPS[state];
+  return state === "held" && missing.length > 0 ? AWAITS_SECRETS : STEPS[state];
 }
 
 /** The release command needs the databases, so they must be ready before the repository is connected. */

@@ -50,7 +50,7 @@ export function storedRows(variables: Readonly<Record<string, string | undefined
   return Object.entries(variables).map(([name, value = ""]) => ({ name, value, stored: value, ...(namesSecret(value) && { isSecret: true }) }));
 }
 
-/** For a connected repository. A variable keeps its secret. New secrets end in `suffix`, because only admins can list the names that are in use. */
+/** For a connected repository. A variable keeps its secret. New secrets end in `suffix`, so that they replace none that is in use. */
 export function editedVariables(file: string, rows: readonly Variable[], suffix: string): { readonly variables: Texts; readonly secrets: Texts } {
   if (file.endsWith(".toml")) return { variables: Object.fromEntries(named(rows).map(({ name, value }) => [name, value])), secrets: {} };
 

@@ -30,8 +30,8 @@ function Problem({ link: { project, state, message, missing_secrets: missing } }
   if (!title) return null;
 
   if (state === "held" && missing.length) {
-    const links = may("admin") && missing.map((name) => <SetSecretLink key={name} name={name} project={project} />);
-    return <Notice tone="warning" title={title} actions={links}>The deploy continues when {may("admin") ? "you set" : "an admin sets"} these secrets: {missing.join(", ")}.</Notice>;
+    const links = may("deployer") && missing.map((name) => <SetSecretLink key={name} name={name} project={project} />);
+    return <Notice tone="warning" title={title} actions={links}>The deploy continues when {may("deployer") ? "you set" : "a deployer sets"} these secrets: {missing.join(", ")}.</Notice>;
   }
 
   const confirm = state === "held" && (

@@ -2,7 +2,6 @@
 import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { get } from "../../api/client.js";
-import { may } from "../../api/session.js";
 import type { ServiceSpec } from "../../api/types.js";
 import { randomHex, type Texts } from "../../editor/draft.js";
 import { loadBase, type ServiceName } from "../../editor/edit_base.js";
@@ -21,7 +20,6 @@ function secretVariables(spec: ServiceSpec): readonly string[] {
 async function secretNamer(at: ServiceName, spec: ServiceSpec): Promise<(variable: string) => string> {
   const usual = (variable: string): string => secretName(`${at.name.toUpperCase()}_${variable}`);
   const unique = (variable: string): string => `${usual(variable)}_${randomHex(4).toUpperCase()}`;
-  if (!may("admin")) return unique; /* only admins can list secrets */
 
   const [{ secrets }, git] = await Promise.all([get("/secrets", {}), get("/git/projects/{name}", { name: at.project })]);
   const visible = secrets.filter(({ project }) => project === at.project || project === null);

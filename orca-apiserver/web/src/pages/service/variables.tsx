@@ -14,6 +14,8 @@ import { Card, Empty } from "../../ui/layout.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { ON_EVENTS, useLive } from "../../ui/use_live.js";
+import { secretName } from "../create/proposals.js";
+import { isClusterAdmin } from "../data/volume.js";
 import { PasteVariables } from "./paste_variables.js";
 import { SpecChange } from "./spec_change.js";
 import type { TabProps } from "./tab.js";
@@ -54,20 +56,23 @@ function EditVariable({ id, at, variable, onClose }: DialogProps & { readonly va
   const change = async (spec: ServiceSpec): Promise<ServiceSpec> => {
     if (!VARIABLE_NAME.test(name)) throw new Error("Use letters, digits and underscores. The name must not start with a digit.");
     if (name !== variable?.[0] && variablesOf(spec).some(([other]) => other === name)) throw new Error(`${id} already has a variable named ${name}. Edit it instead.`);
+
+    /* Others cannot list global secrets, and the plain name might override one for the whole project. */
+    const secret = isClusterAdmin() ? name : secretName(`${at.name.toUpperCase()}_${name}`);
     if (isSecret) {
       /* Other services may use a secret of this name, and would get the value too. */
-      const other = findSecret((await get("/secrets", {})).secrets, at.project, name);
-      if (other && stored !== name) throw new Error(`Secret ${name} already exists. To use it, set the value to \${secrets.${name}} and clear "Store as a secret".`);
-      await send("PUT", "/secrets/{name}", { name, project: at.project }, { value });
-      setStored(name);
+      const other = findSecret((await get("/secrets", {})).secrets, at.project, secret);
+      if (other && stored !== secret) throw new Error(`Secret ${secret} already exists. To use it, set the value to \${secrets.${secret}} and clear "Store as a secret".`);
+      await send("PUT", "/secrets/{name}", { name: secret, project: at.project }, { value });
+      setStored(secret);
     }
-    return withVariables(spec, [[name, isSecret ? `\${secrets.${name}}` : value]], name === variable?.[0] ? undefined : variable?.[0]);
+    return withVariables(spec, [[name, isSecret ? `\${secrets.${secret}}` : value]], name === variable?.[0] ? undefined : variable?.[0]);
   };
   return (
     <SpecChange title={variable ? `Edit ${variable[0]}` : "Add a variable"} at={at} change={change} onClose={onClose}>
       <TextField label="Name" name="name" required value={name} onChange={(text) => { setName(text.trim()); }} />
       <ValueField value={value} onChange={setValue} hint={isSecret ? undefined : "The value is visible to everyone who can view the service. Use ${secrets.NAME} to reference a secret."} />
-      {may("admin") && <CheckField label="Store as a secret" name="secret" hint={`The value is encrypted and saved in project ${at.project} when you select Review. The service file contains only a reference.`} value={isSecret} onChange={setSecret} />}
+      <CheckField label="Store as a secret" name="secret" hint={`The value is encrypted and saved in project ${at.project} when you select Review. The service file contains only a reference.`} value={isSecret} onChange={setSecret} />
     </SpecChange>
   );
 }
@@ -85,6 +90,7 @@ function SetSecret({ at, name, secret, onClose }: DialogProps & { readonly name:
     <Dialog title={`Set secret ${name}`} onClose={onClose}>
       <Form submit="Set" onSubmit={set} onCancel={onClose}>
         {secret && <p>{isShared ? "This secret is shared by all projects. " : ""}The current value will be overwritten and cannot be recovered. Used by: {secret.used_by.join(", ") || "none yet"}.</p>}
+        {!secret && !isClusterAdmin() && <p>If a global secret has this name, your value overrides it for all of project {at.project}.</p>}
         <ValueField value={value} onChange={setValue} />
       </Form>
     </Dialog>
@@ -94,17 +100,18 @@ function SetSecret({ at, name, secret, onClose }: DialogProps & { readonly name:
 function Secrets({ onSet, ...props }: TabProps & { readonly onSet: (name: string, secret: Secret | undefined) => void }): VNode | null {
   const { at, spec } = props;
   const names = [...new Set([...[...JSON.stringify(spec).matchAll(/(?<!\$)\$\{secrets\.([\w.-]+)/g)].map((found) => found[1] ?? ""), ...(spec.secret_files ?? []).map((file) => file.replace(/[:=].*/, ""))])];
-  const secrets = useLive("/secrets", may("admin") && names.length ? {} : null, ON_EVENTS);
+  const secrets = useLive("/secrets", may("deployer") && names.length ? {} : null, ON_EVENTS);
   if (!names.length) return null;
   const rows = names.map((name) => ({ name, secret: findSecret(secrets.data?.secrets ?? [], at.project, name) }));
+  const unset = isClusterAdmin() ? <Badge state="missing" /> : <span class="dim">Not set in this project</span>;
   const columns: readonly Column<(typeof rows)[number]>[] = [
     { title: "Name", cell: ({ name }) => <code>{name}</code> },
     { title: "Scope", cell: ({ secret }) => secret && (secret.project ?? "all projects") },
-    { title: "Updated", cell: ({ secret }) => (secret ? <span><Time of={secret.updated} /> by {secret.updated_by}</span> : <Badge state="missing" />) },
+    { title: "Updated", cell: ({ secret }) => (secret ? <span><Time of={secret.updated} /> by {secret.updated_by}</span> : unset) },
     { title: "", cell: ({ name, secret }) => <button type="button" class="small" aria-label={`Set ${name}`} onClick={() => { onSet(name, secret); }}>Set</button> },
   ];
   return (
-    <Card title="Secrets" description="Admins can set secret values. Values are never shown." flush>
+    <Card title="Secrets" description="Deployers and admins can set secret values. Values are never shown." flush>
       {!secrets.data && <ErrorNotice error={secrets.error} />}
       <Table label="Secrets" columns={secrets.data ? columns : columns.slice(0, 1)} rows={rows} rowKey={({ name }) => name} empty="" />
     </Card>
