@@ -211,6 +211,8 @@ struct exchange {
   uint64_t sticky;                        /* the instance that its cookie names; 0: none */
   struct password_check *check;           /* while it runs */
   struct ask *ask;                        /* until it is answered */
+  struct ask *team;                       /* of the team login; kept after the admission, which it can revoke */
+  bool awaits_login;                      /* the team login has not admitted it */
   struct body_buffer *buffer;             /* NULL: the body is passed on as it comes */
   size_t head_len;                        /* of request */
   enum coding coding;                     /* that the client accepts, where the service compresses */
@@ -341,6 +343,7 @@ struct worker {
   uint8_t in[IO_MAX];
   uint8_t out[BLOCK_SIZE];
   uint8_t path[HEAD_MAX];
+  uint8_t cookies[HEAD_MAX]; /* of a request, without orca's own */
   struct batch batch;
 };
 
@@ -400,8 +403,11 @@ struct admission {
   struct span path; /* for the instance */
   uint64_t sticky;
   struct password_check *check; /* to be started with the exchange; NULL: none */
-  struct ask *ask;              /* likewise */
+  struct ask *team, *ask;       /* likewise */
 };
+void admission_free(struct worker *w, struct admission *a);
+/* For a request to TEAM_CALLBACK_PATH, which the team login always answers itself. */
+bool admit_callback(struct worker *w, const struct client *c, struct head *h, const struct target *t, struct admission *a, struct refusal *no);
 /* Applies the rules of the service to a request. false: refused, or sent elsewhere, by *no. */
 bool admit(struct worker *w, const struct client *c, struct head *h, const struct target *t, const struct table_service *s, struct admission *a,
            struct refusal *no);
@@ -429,6 +435,9 @@ void exchange_try_elsewhere(struct worker *w, struct exchange *x, const char *wh
 void exchange_end_stream(struct worker *w, struct exchange *x);
 /* forward_auth has answered; answer: NULL when it has not. body: may be changed. */
 void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len);
+void exchange_team_answered(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len); /* likewise */
+/* Aborts the streams that began before their service required the team login. */
+void exchange_abort_anonymous_streams(struct worker *w);
 void exchange_checked(struct worker *w, struct exchange *x); /* its password; frees x->check */
 
 /* exchange_log.c */

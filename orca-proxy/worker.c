@@ -135,6 +135,7 @@ static void switch_table(struct worker *w, const struct table *t) {
   w->table = t;
   read_clock(w);
   waiting_table_changed(w, old);
+  exchange_abort_anonymous_streams(w);
   for (size_t i = 0; i < w->endpoint_count; i++)
     if (w->endpoints[i])
       w->endpoints[i]->in_table = false;

@@ -37,12 +37,15 @@ struct service_counters {
 struct passwords;
 struct rate_table;
 struct request_log;
+struct team_request;
 
 /* Called on the worker's thread: post the event to control and return. */
 struct worker_events {
   void (*switched)(void *arg, unsigned worker, uint64_t seq, const uint32_t *busy, size_t count); /* busy: copied by the receiver */
   void (*idle)(void *arg, unsigned worker, uint32_t slot);
   void (*waiting)(void *arg); /* the first request of a service waits for an instance */
+  /* Takes fd, to which the forward auth response is written, and copies the request. false: out of memory. */
+  bool (*check_visitor)(void *arg, const struct team_request *request, int fd);
   void *arg;
 };
 

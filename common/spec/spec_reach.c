@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_table.h"
+#include "common/spec/team_auth.h"
 #include "proto/model.pb-c.h"
 
 const char *spec_reach_text(enum spec_reach reach) {
@@ -52,7 +53,9 @@ static void clear_field(ProtobufCMessage *msg, const ProtobufCFieldDescriptor *f
 /* item: a string or a message; NULL for numbers and flags. Returns whether it stays. */
 static bool walk_value(struct walk *w, const struct spec_key *key, const ProtobufCFieldDescriptor *fd, ProtobufCMessage *msg, void *item) {
   struct spec_value value = {.reaches = key->reaches, .level = key->level, .path = w->path, .key = key->name, .label = "", .text = "", .table = msg};
-  if (fd->type == PROTOBUF_C_TYPE_STRING) {
+  if (key->reaches == REACH_AUTH_ADDRESS) {
+    value.text = PB_STR(forward_auth_url((const void *)msg));
+  } else if (fd->type == PROTOBUF_C_TYPE_STRING) {
     value.text = item;
   } else if (item && fd->descriptor == &model__pair__descriptor) {
     value.label = PB_STR(((const Model__Pair *)item)->key);

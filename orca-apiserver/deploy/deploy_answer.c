@@ -22,6 +22,7 @@
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/settings_warnings.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/team/team_policy.h"
 #include "orca-apiserver/views/image_volume_view.h"
 #include "orca-apiserver/views/standby_view.h"
 
@@ -287,6 +288,7 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
     free(text);
   }
   standby_warnings(set, json);
+  team_deploy_warnings(cache, set, json);
   image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}, NULL});
   api_json_array_end(json);

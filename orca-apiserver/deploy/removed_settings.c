@@ -4,6 +4,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
+#include "common/spec/team_auth.h"
 
 #define TEXT_MAX ((size_t)16 << 20)
 
@@ -36,6 +37,11 @@ static json_t *list_settings(const Model__ServiceSpec *spec) {
     add(settings, "the mount of volume", spec->volumes[i]->source, NULL);
   for (size_t i = 0; i < spec->n_domains; i++)
     add(settings, "domain", spec->domains[i], NULL);
+
+  if (team_auth_is_on(spec->proxy))
+    add(settings, "the team login of", "its domains", NULL);
+  if (team_auth_covers_previews(spec))
+    add(settings, "the team login of", "previews", NULL);
 
   spec_walk(spec, add_secrets, settings);
   return settings;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/team_auth.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
@@ -20,6 +21,9 @@ int rollback_check_revision(const struct api_cache *cache, const Model__Service 
     return -1;
 
   const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, number);
+  if (team_auth_is_on(spec->proxy) && team_auth_bypass(spec))
+    return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s has `%s`, which bypasses the team login: deploy its image instead", number,
+                   service->project, service->name, team_auth_bypass(spec));
   if (major_version_check(cache, spec, err) < 0 || image_volumes_check_service(cache, service, spec, err) < 0)
     return -1;
   return sees ? api_domains_free(cache, spec, sees, arg, err) : api_domains_free(cache, spec, is_project, service->project, err);

@@ -143,6 +143,8 @@ static void check_front_port(const struct check *c) {
 
 static void check_auth_address(const struct check *c) {
   char project[64], name[64];
+  if (!*c->value->text) /* only the marker of the team login */
+    return;
   if ((route_asked_service(c->spec, project, name) && spec_name_valid(name) && sees(c, project)) || was_given(c))
     return;
   refuse(c, "must refer to a service in this project, such as \"http://auth:9000/verify\"; " ASK_AN_ADMIN);

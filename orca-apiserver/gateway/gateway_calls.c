@@ -15,6 +15,7 @@
 #include "orca-apiserver/gateway/gateway_images.h"
 #include "orca-apiserver/gateway/gateway_secrets.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/team/visitor_rpc.h"
 
 static void reply_done(struct bus_call *call) {
   Node__Done body = NODE__DONE__INIT;
@@ -217,6 +218,7 @@ static bool call_allowed(enum gw_role role, Node__Call__BodyCase what) {
   case NODE__CALL__BODY_ROUTE_ACK:
   case NODE__CALL__BODY_PROXY_STATS:
   case NODE__CALL__BODY_SPANS:
+  case NODE__CALL__BODY_CHECK_VISITOR:
   case NODE__CALL__BODY_SIGN_CERTIFICATE:
     return role == GW_PROXY;
   case NODE__CALL__BODY_STANDBY_HELLO:
@@ -256,6 +258,9 @@ static void dispatch(struct gateway *g, struct gw_peer *p, struct bus_call *call
   case NODE__CALL__BODY_SPANS:
     controllers_spans(&g->api->controllers, p->node, said->spans);
     reply_done(call);
+    return;
+  case NODE__CALL__BODY_CHECK_VISITOR:
+    visitor_rpc_check(g->api, call, said->check_visitor);
     return;
   case NODE__CALL__BODY_SIGN_CERTIFICATE:
     api_certificate_sign(g->api, p->node, call, said->sign_certificate);

@@ -46,6 +46,19 @@ static void mark_services(struct gateway *g) {
     mark_service(g, PB_STR(API_MSG(&all[i], Model__Service)->project), PB_STR(API_MSG(&all[i], Model__Service)->name));
 }
 
+/* Their routes depend on the project's [service.preview] auth. */
+static void mark_previews(struct gateway *g, const char *project) {
+  struct api_records previews = api_records(&g->api->cache, API_PREVIEWS);
+  for (const Model__Preview *preview; (preview = api_next(&previews));) {
+    if (strcmp(PB_STR(preview->from), project) != 0)
+      continue;
+
+    struct api_records services = api_records_of_project(&g->api->cache, API_SERVICES, PB_STR(preview->name));
+    for (const Model__Service *service; (service = api_next(&services));)
+      mark_service(g, PB_STR(service->project), PB_STR(service->name));
+  }
+}
+
 static void mark_handover(struct gateway *g, const Model__Handover *handover) {
   api_smap_slot(&g->changes.dirty_services, PB_STR(handover->from));
   api_smap_slot(&g->changes.dirty_services, PB_STR(handover->to));
@@ -92,6 +105,7 @@ static void revision_changed(struct gateway *g, const char *key, const char *pre
   if (sscanf(key + strlen(prefix), "%63[^/]/%63[^/]/%llu", project, name, &number) != 3)
     return;
   mark_service(g, project, name);
+  mark_previews(g, project);
   size_t count;
   const struct api_smap_entry *list = api_cache_of_service(&g->api->cache, API_INSTANCES, project, name, &count);
   for (size_t i = 0; i < count; i++) {
@@ -272,6 +286,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_SERVICES: {
     const Model__Service *s = (const Model__Service *)(const void *)any;
     mark_service(g, PB_STR(s->project), PB_STR(s->name));
+    mark_previews(g, PB_STR(s->project));
     const Model__Revision *r = api_cache_revision(&g->api->cache, PB_STR(s->project), PB_STR(s->name), s->revision);
     char project[64], name[64];
     if (service_replicas_mode((const void *)old) != service_replicas_mode((const void *)now)) /* per-node instances have other volumes */

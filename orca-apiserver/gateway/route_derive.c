@@ -19,6 +19,7 @@
 #include "orca-apiserver/state/role_holders.h"
 #include "orca-apiserver/state/service_address.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/team/team_policy.h"
 
 static char **copy_texts(char **from, size_t count) {
   char **to = xcalloc(count + 1, sizeof(char *));
@@ -442,6 +443,8 @@ Node__Route *route_derive(const struct api_cache *cache, const char *project, co
   r->rules = spec->proxy ? (Model__ProxyRules *)(void *)pb_clone(&spec->proxy->base) : NULL;
   if (r->rules)
     spec_unescape_rules(r->rules);
+  if (serves_http && team_protects(cache, spec))
+    team_auth_turn_on(&r->rules);
   if (service_follows_role(cache, service)) {
     PB_SET(r, by_role, true);
     r->endpoints =

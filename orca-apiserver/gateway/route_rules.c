@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/team_auth.h"
 
 bool route_asked_service(const Model__ServiceSpec *spec, char project[64], char name[64]) {
-  const char *url = spec && spec->proxy ? PB_STR(spec->proxy->forward_auth) : "";
+  const char *url = spec ? PB_STR(forward_auth_url(spec->proxy)) : "";
   if (strncmp(url, "http://", 7) != 0)
     return false;
   const char *host = url + 7;

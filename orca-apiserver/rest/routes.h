@@ -207,6 +207,7 @@ void api_get_all_builds(struct api_request *request);
 void api_post_build(struct api_request *request);
 void api_post_builds(struct api_request *request);
 void api_post_build_files(struct api_request *request);
+void api_post_team_login(struct api_request *request);
 void api_get_build_output(struct api_request *request);
 void api_get_images(struct api_request *request); /* api_images.c */
 void api_post_image(struct api_request *request);

@@ -229,6 +229,19 @@ schemas:
     properties:
       ended: {type: boolean}
 
+  TeamLogin:
+    type: object
+    required: [url, challenge]
+    properties:
+      url: {type: string}
+      challenge: {type: string}
+
+  TeamLoginCallback:
+    type: object
+    required: [url]
+    properties:
+      url: {type: string}
+
   Document:
     type: object
     required: [openapi, info, security, paths, components]

@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/team_auth.h"
 
 static bool same(const char *a, const char *b) {
   return strcmp(PB_STR(a), PB_STR(b)) == 0;
@@ -164,7 +165,8 @@ static bool is_wanted_by_another(const struct planner *p, const Model__Handover 
 static bool loses_access_rule(const Model__ServiceSpec *before, const Model__ServiceSpec *after) {
   static const Model__ProxyRules none = MODEL__PROXY_RULES__INIT;
   const Model__ProxyRules *a = before && before->proxy ? before->proxy : &none, *b = after->proxy ? after->proxy : &none;
-  return (a->basic_auth && !b->basic_auth) || (a->forward_auth && !b->forward_auth) || (a->client_ca && !b->client_ca) || (a->n_allow && !b->n_allow);
+  return (a->basic_auth && !b->basic_auth) || (forward_auth_url(a) && !forward_auth_url(b)) || (team_auth_is_on(a) && !team_auth_is_on(b)) ||
+         (a->client_ca && !b->client_ca) || (a->n_allow && !b->n_allow);
 }
 
 /* A service has one set of rules for all its routes. One that it gives away must not stay with it unprotected. */

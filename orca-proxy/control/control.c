@@ -83,9 +83,10 @@ struct control *control_start(struct daemon *d, const struct control_options *o,
   control_listen_init(c);
   control_link_init(c);
   control_dns_init(c);
+  control_visitors_init(c);
   c->shared.state_dir = d->config.state_dir;
   c->shared.node = d->config.name;
-  c->shared.events = (struct worker_events){control_tables_switched, control_tables_idle, control_stats_waiting, c};
+  c->shared.events = (struct worker_events){control_tables_switched, control_tables_idle, control_stats_waiting, control_visitors_ask, c};
   c->shared.clients_max = clients_for(workers);
   c->shared.api_socket.sun_family = AF_UNIX;
   if (!node_api_socket(&d->config, c->shared.api_socket.sun_path, sizeof c->shared.api_socket.sun_path)) {
@@ -185,6 +186,7 @@ void control_hand_over(struct control *c) {
   state_release(c->state);
   atomic_store_explicit(&c->shared.pausing, true, memory_order_release);
   join_workers(c);
+  control_visitors_release(c);
   passwords_wait(c->shared.passwords);
   control_requests_flush(c);
   if (c->shared.log)
@@ -214,10 +216,12 @@ void control_stop(struct control *c) {
   c->ending = true;
   atomic_store_explicit(&c->shared.stopping, true, memory_order_release);
   atomic_store_explicit(&c->shared.pausing, false, memory_order_release);
+  control_visitors_release(c);
   join_workers(c);
   if (c->shared.passwords) /* its thread hands checks to workers */
     passwords_wait(c->shared.passwords);
   run_pending_events(c);
+  control_visitors_close(c);
   control_tables_save_due(c);
   control_listen_close(c);
   control_dns_close(c);

@@ -89,6 +89,13 @@ struct control_requests {
   struct loop_timer timer;
 };
 
+struct control_visitors {
+  struct visit *_Atomic incoming; /* from workers */
+  struct visitor *list;
+  size_t master; /* index of the connected master to ask */
+  struct loop_timer tick;
+};
+
 struct control {
   struct daemon *daemon;
   struct loop *loop;
@@ -112,6 +119,7 @@ struct control {
   struct control_stats stats;
   struct control_predecessor predecessor;
   struct control_requests requests;
+  struct control_visitors visitors;
   struct loop_timer spans_timer;
   struct udp_relay *udp; /* NULL: no service has had a port of UDP */
 };
@@ -139,6 +147,12 @@ void control_requests_follow(struct control *c);                                
 void control_requests_forget_removed(struct control *c); /* likewise, if services or their rules may have changed */
 void control_requests_flush(struct control *c);          /* writes the lines that wait for the agent */
 void control_requests_close(struct control *c);          /* after the workers have ended, and the link is closed */
+
+/* control_visitors.c: checks the requests to services with auth = "team". */
+void control_visitors_init(struct control *c);
+bool control_visitors_ask(void *arg, const struct team_request *request, int fd); /* worker_events: on a worker's thread */
+void control_visitors_release(struct control *c);                                 /* answers the waiting requests; call it after `ending` is set */
+void control_visitors_close(struct control *c);                                   /* after the workers have ended */
 
 /* control_spans.c */
 void control_spans_follow(struct control *c); /* call it when the settings may have changed */

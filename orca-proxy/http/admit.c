@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
+#include "orca-proxy/http/team_login.h"
 
 struct request {
   struct worker *w;
@@ -20,7 +21,9 @@ struct request {
 };
 
 static bool refuse(const struct request *q, unsigned status, const char *why, const char *fields) {
-  *q->no = (struct refusal){.status = status, .why = why, .fields = fields, .html = rules_page(q->r, status)};
+  *q->no = (struct refusal){.status = status, .why = why, .fields = fields};
+  if (q->r)
+    q->no->html = rules_page(q->r, status);
   return false;
 }
 
@@ -75,18 +78,18 @@ static const char *users_of(const struct request *q) {
   return q->w->sites ? sites_secret(q->w->sites, q->s->name, text + sizeof mark - 1) : NULL;
 }
 
-static struct span authorization(const struct head *h) {
-  for (unsigned i = 0; i < h->count; i++)
-    if (span_is_nocase(h->fields[i].name, "authorization"))
-      return h->fields[i].value;
-  return (struct span){NULL, 0};
+/* The address that queue limits apply to. An IPv6 client has all addresses of a /64. */
+static void client_network(const struct worker *w, const struct client *c, const struct head *h, uint8_t out[16]) {
+  rules_client_address(h, w->table->trusted, w->table->trusted_count, c->addr, out);
+  if (memcmp(out, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) != 0)
+    memset(out + 8, 0, 8);
 }
 
 static bool check_password(const struct request *q, struct admission *a) {
   const char *users = users_of(q);
   if (!users)
     return refuse(q, 503, "the basic authentication secret for this service is missing", NULL);
-  struct password_check *check = password_check_new(authorization(q->h), users);
+  struct password_check *check = password_check_new(head_named_value(q->h, "authorization"), users);
   if (!check)
     return refuse(q, 401, "a username and password are required", PASSWORD_CHALLENGE);
   if (password_cache_has(&q->w->passwords, check->digest)) {
@@ -95,15 +98,13 @@ static bool check_password(const struct request *q, struct admission *a) {
   }
   check->worker = q->w;
   check->service = q->s->id;
-  rules_client_address(q->h, q->w->table->trusted, q->w->table->trusted_count, q->c->addr, check->client);
-  if (memcmp(check->client, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) != 0) /* not IPv4: one client has all addresses of a /64 */
-    memset(check->client + 8, 0, 8);
+  client_network(q->w, q->c, q->h, check->client);
   a->check = check;
   return true;
 }
 
 static uint64_t sticky_of(const struct request *q) {
-  struct span value = rules_cookie(q->h, q->r->cookie);
+  struct span value = head_cookie(q->h, q->r->cookie);
   char text[17];
   if (value.len != 16)
     return 0;
@@ -128,6 +129,28 @@ static bool prepare_question(const struct request *q, struct admission *a, const
   return a->ask || refuse(q, 431, "the request headers are too large", NULL);
 }
 
+static bool prepare_team_login(const struct request *q, struct admission *a) {
+  struct team_request request;
+  team_request_read(&request, q->h, q->t, q->s->name, q->https);
+  client_network(q->w, q->c, q->h, request.client);
+  if (team_request_is_cross_origin(&request, q->h))
+    return refuse(q, 403, "the team login does not allow requests from other origins", NULL);
+
+  a->team = ask_new_team(&request);
+  return a->team || refuse(q, 503, "out of memory", NULL);
+}
+
+bool admit_callback(struct worker *w, const struct client *c, struct head *h, const struct target *t, struct admission *a, struct refusal *no) {
+  struct serial_peer peer = exchange_peer(w, c);
+  return prepare_team_login(&(struct request){.w = w, .c = c, .h = h, .t = t, .s = w->table->api, .https = serial_is_https(h, &peer), .no = no}, a);
+}
+
+void admission_free(struct worker *w, struct admission *a) {
+  password_check_free(a->check);
+  ask_free(w, a->team);
+  ask_free(w, a->ask);
+}
+
 bool admit(struct worker *w, const struct client *c, struct head *h, const struct target *t, const struct table_service *s, struct admission *a,
            struct refusal *no) {
   struct serial_peer peer = exchange_peer(w, c);
@@ -141,10 +164,12 @@ bool admit(struct worker *w, const struct client *c, struct head *h, const struc
     return false;
   if (PB_GET(q.r->from, maintenance, false))
     return refuse_for(&q, 503, "this service is under maintenance", 60);
-  if (q.r->from->basic_auth && !check_password(&q, a))
+  if (q.r->team && !prepare_team_login(&q, a))
     return false;
-  if (!check_breaker(&q) || (q.r->from->forward_auth && !prepare_question(&q, a, &peer))) {
-    password_check_free(a->check);
+
+  team_strip_credentials(h, w->cookies); /* before forward_auth gets the cookies */
+  if ((q.r->from->basic_auth && !check_password(&q, a)) || !check_breaker(&q) || (q.r->forward_auth && !prepare_question(&q, a, &peer))) {
+    admission_free(w, a);
     return false;
   }
   if (q.r->cookie)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/bus/pb.h"
+#include "orca-proxy/http/team_login.h"
 
 #define QUESTION_MAX 16384
 #define ANSWER_MAX 16384
@@ -17,7 +18,11 @@ struct ask {
   struct exchange *exchange;
   union table_addr to;
   size_t len, sent, got;
-  char question[QUESTION_MAX];
+  bool is_team;
+  union {
+    char question[QUESTION_MAX];
+    struct team_request team;
+  };
   uint8_t answer[ANSWER_MAX];
 };
 
@@ -32,13 +37,14 @@ static bool is_passed_on(struct span name) {
 #define TEXT(s) (int)(s).len, (const char *)(s).at
 
 struct ask *ask_new(struct worker *w, const struct rules *r, const struct head *h, const struct target *t, const struct serial_peer *peer) {
-  const char *url = r->from->forward_auth, *host = url + strlen("http://"), *path = host + strcspn(host, "/");
+  const char *url = r->forward_auth, *host = url + strlen("http://"), *path = host + strcspn(host, "/");
   struct ask *a = malloc(sizeof *a);
   (void)w;
   if (!a)
     return NULL;
   a->sock = (struct sock){.kind = SOCK_ASK, .fd = -1};
   a->to = r->auth_addr;
+  a->is_team = false;
   a->exchange = NULL;
   a->sent = a->got = 0;
   int n =
@@ -60,13 +66,43 @@ struct ask *ask_new(struct worker *w, const struct rules *r, const struct head *
   return a;
 }
 
-bool ask_start(struct worker *w, struct ask *a, struct exchange *x) {
+struct ask *ask_new_team(const struct team_request *request) {
+  struct ask *a = malloc(sizeof *a);
+  if (!a)
+    return NULL;
+
+  a->sock = (struct sock){.kind = SOCK_ASK, .fd = -1};
+  a->exchange = NULL;
+  a->len = a->sent = a->got = 0;
+  a->is_team = true;
+  a->team = *request;
+  return a;
+}
+
+static bool connect_to_control(struct worker *w, struct ask *a) {
+  const struct worker_events *events = &w->shared->events;
+  int pair[2];
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) < 0)
+    return false;
+
+  a->sock.fd = pair[0];
+  return events->check_visitor(events->arg, &a->team, pair[1]);
+}
+
+static bool connect_to_service(struct ask *a) {
   int one = 1;
   socklen_t len = a->to.sa.sa_family == AF_INET ? sizeof a->to.in : sizeof a->to.in6;
   a->sock.fd = socket(a->to.sa.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (a->sock.fd < 0 || setsockopt(a->sock.fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) < 0 ||
-      (connect(a->sock.fd, &a->to.sa, len) < 0 && errno != EINPROGRESS) || sock_register(w, &a->sock) < 0)
+  if (a->sock.fd < 0 || setsockopt(a->sock.fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) < 0)
     return false;
+  return connect(a->sock.fd, &a->to.sa, len) == 0 || errno == EINPROGRESS;
+}
+
+bool ask_start(struct worker *w, struct ask *a, struct exchange *x) {
+  bool connected = a->is_team ? connect_to_control(w, a) : connect_to_service(a);
+  if (!connected || sock_register(w, &a->sock) < 0)
+    return false;
+
   a->exchange = x;
   wheel_set(&w->wheel, &a->sock.timer, w->now_ms + LIMIT_ASK);
   return true;
@@ -83,12 +119,27 @@ void ask_free(struct worker *w, struct ask *a) {
 
 static void end(struct worker *w, struct ask *a, struct head *answer) {
   struct exchange *x = a->exchange;
-  a->exchange = NULL;
-  exchange_asked(w, x, answer, answer ? a->answer + answer->size : NULL, answer ? a->got - answer->size : 0);
+  uint8_t *body = answer ? a->answer + answer->size : NULL;
+  size_t len = answer ? a->got - answer->size : 0;
+  if (!a->is_team) {
+    a->exchange = NULL;
+    exchange_asked(w, x, answer, body, len);
+    return;
+  }
+
+  bool revoked = answer && answer->status < 300 && a->sock.hung_up; /* no further event would report it */
+  wheel_remove(&w->wheel, &a->sock.timer);
+  exchange_team_answered(w, x, revoked ? NULL : answer, body, len);
 }
 
 void ask_event(struct worker *w, struct sock *s) {
   struct ask *a = (struct ask *)s;
+  if (a->is_team && !a->exchange->awaits_login) {
+    if (s->hung_up)
+      exchange_abort(w, a->exchange);
+    return;
+  }
+
   while (a->sent < a->len && s->writable && !s->failed) {
     struct iovec iov = {.iov_base = a->question + a->sent, .iov_len = a->len - a->sent};
     ssize_t n = sock_write(s, &iov, 1, false);

@@ -9,7 +9,9 @@ struct ask;
 
 /* The question for a request; t: its target. NULL: no memory. It begins with ask_start(). */
 struct ask *ask_new(struct worker *w, const struct rules *r, const struct head *h, const struct target *t, const struct serial_peer *peer);
-/* Calls exchange_asked() later, and never before it returns. false: it cannot be asked. */
+/* The same for the team login, whose service is the control thread. Copies the request. */
+struct ask *ask_new_team(const struct team_request *request);
+/* Calls exchange_asked() or exchange_team_answered() later, and never before it returns. false: it cannot be asked. */
 bool ask_start(struct worker *w, struct ask *a, struct exchange *x);
 void ask_event(struct worker *w, struct sock *s);
 void ask_timeout(struct worker *w, struct sock *s);

@@ -62,11 +62,13 @@ static void end_exchange(struct worker *w, struct exchange *x, bool keep_client)
   else
     password_check_free(x->check);
   ask_free(w, x->ask);
-  x->ask = NULL;
+  ask_free(w, x->team);
+  x->ask = x->team = NULL;
   state_of(w, x->service)->open--; /* there since exchange_new() */
   count_open(counters_of(w, x->service), -1);
   count_errors(w, x);
-  exchange_count(w, x);
+  if (!x->awaits_login || x->status >= 500) /* strangers must not scale a service, or keep it awake */
+    exchange_count(w, x);
   if (x->recorded)
     exchange_record_end(w, x);
   if (w->shared->log)
@@ -122,7 +124,8 @@ bool exchange_send_whole(struct worker *w, struct exchange *x, unsigned status, 
     x->check = NULL;
   }
   ask_free(w, x->ask);
-  x->ask = NULL;
+  ask_free(w, x->team);
+  x->ask = x->team = NULL;
   x->keep_up = false;
   x->status = status;
   x->head_us = w->now_us;

@@ -31,6 +31,8 @@ struct span exchange_answer_fields(struct worker *w, const struct exchange *x, c
   if (r->cookie && x->endpoint->sticky != x->sticky)
     len += (size_t)snprintf(w->fields + len, 512, "Set-Cookie: %.300s=%016llx; Path=/; HttpOnly; SameSite=Lax%s\r\n", r->cookie,
                             (unsigned long long)x->endpoint->sticky, https ? "; Secure" : "");
+  if (r->team) /* a CDN must not serve it to others */
+    len += (size_t)snprintf(w->fields + len, 32, "Cache-Control: private\r\n");
   if (*x->request_id)
     len += (size_t)snprintf(w->fields + len, 64, "X-Request-Id: %s\r\n", x->request_id);
   if (z)

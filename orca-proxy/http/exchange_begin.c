@@ -7,6 +7,7 @@
 #include "orca-proxy/http/ask.h"
 #include "orca-proxy/http/body_buffer.h"
 #include "orca-proxy/http/exchange_internal.h"
+#include "orca-proxy/http/team_login.h"
 
 /* Appends the len bytes of w->fields to the head of the request. false: there is no room. */
 static bool add_fields(struct worker *w, struct exchange *x, size_t len) {
@@ -59,16 +60,21 @@ static void send_on(struct worker *w, struct exchange *x) {
     exchange_run(w, x);
 }
 
-/* Asks forward_auth, where the service has it, then sends the request on. */
+/* Asks the team login and forward_auth, where the service has them, then sends the request on. */
 static void ask_or_send(struct worker *w, struct exchange *x) {
-  if (!x->ask) {
+  if (!x->ask && !x->awaits_login) {
     send_on(w, x);
     return;
   }
   x->state = EXCHANGE_CHECKING;
   x->wait_by_ms = w->now_ms + 2 * LIMIT_ASK; /* the question has a time limit of its own */
   wheel_set(&w->wheel, &x->client->sock.timer, x->wait_by_ms);
-  if (!ask_start(w, x->ask, x))
+  if (ask_start(w, x->awaits_login ? x->team : x->ask, x))
+    return;
+
+  if (x->awaits_login)
+    exchange_team_answered(w, x, NULL, NULL, 0);
+  else
     exchange_asked(w, x, NULL, NULL, 0);
 }
 
@@ -126,6 +132,44 @@ void exchange_asked(struct worker *w, struct exchange *x, struct head *answer, u
   else
     exchange_send_page(w, x, 431, "the request headers are too large");
   ask_free(w, ask); /* the answer is a part of it */
+}
+
+void exchange_team_answered(struct worker *w, struct exchange *x, struct head *answer, uint8_t *body, size_t len) {
+  x->state = EXCHANGE_SENDING;
+  if (!answer) {
+    x->page_fields = "Retry-After: 1\r\nReferrer-Policy: no-referrer\r\n";
+    exchange_send_page(w, x, 503, "the team login is overloaded: try again");
+    return;
+  }
+  if (answer->status != 200) {
+    pass_refusal(w, x, answer, body, len);
+    return;
+  }
+
+  struct span user = head_named_value(answer, "x-orca-user");
+  int n = snprintf(w->fields, sizeof w->fields, TEAM_USER_HEADER ": %.*s\r\n", (int)user.len, (const char *)user.at);
+  x->awaits_login = false;
+  if (add_fields(w, x, (size_t)n))
+    ask_or_send(w, x);
+  else
+    exchange_send_page(w, x, 431, "the request headers are too large");
+}
+
+void exchange_abort_anonymous_streams(struct worker *w) {
+  for (size_t i = 0; i < w->endpoint_count; i++) {
+    const struct table_service *s = w->endpoints[i] ? table_service(w->table, w->endpoints[i]->service) : NULL;
+    if (!s || !s->rules || !s->rules->team)
+      continue;
+
+    for (const struct upstream *u = w->endpoints[i]->upstreams; u; u = u->next) {
+      struct exchange *x = u->exchange;
+      if (!x || x->team || x->length_known)
+        continue;
+
+      x->client->sock.failed = true;
+      worker_again(w, x->client);
+    }
+  }
 }
 
 void exchange_checked(struct worker *w, struct exchange *x) {

@@ -11,6 +11,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "orca-proxy/http/body_buffer.h"
+#include "orca-proxy/http/team_login.h"
 
 /* RFC 6455 section 4.2.2, point 5.4. */
 static void websocket_accept(struct span key, char out[29]) {
@@ -31,7 +32,8 @@ struct serial_peer exchange_peer(const struct worker *w, const struct client *c)
 static bool is_for_api(struct worker *w, const struct client *c, const struct head *h) {
   struct target t;
   const char *why;
-  return c->front == FRONT_API || (target_parse(&t, h, w->path, &why) && table_lookup(w->table, t.host, t.host_len, t.path).service == w->table->api);
+  return c->front == FRONT_API || (target_parse(&t, h, w->path, &why) &&
+                                   (team_is_callback(&t) || table_lookup(w->table, t.host, t.host_len, t.path).service == w->table->api));
 }
 
 /* Sends the n bytes of w->out: an answer of the proxy's own. */
@@ -86,7 +88,7 @@ bool exchange_answer_site(struct worker *w, struct client *c, const struct head 
     send_own(w, c, h, 200, (size_t)n, keep);
     return true;
   }
-  if (!sites_has(w->sites, t.host))
+  if (!sites_has(w->sites, t.host) || team_is_callback(&t))
     return false;
   const struct table_service *s = table_lookup(w->table, t.host, t.host_len, t.path).service;
   struct serial_peer peer = exchange_peer(w, c);
@@ -123,6 +125,7 @@ static struct exchange *new_exchange(struct worker *w) {
 static void discard(struct worker *w, struct exchange *x) {
   password_check_free(x->check);
   ask_free(w, x->ask);
+  ask_free(w, x->team);
   body_buffer_free(x->buffer);
   flow_fini(w, &x->body);
   block_put(w, x->request);
@@ -203,16 +206,21 @@ static struct exchange *prepare(struct worker *w, struct client *c, struct head 
   char client[INET6_ADDRSTRLEN];
   if (peer.trusted)
     peer.client = client_behind(w, c, h, client);
+  if (team_is_callback(t) && !admit_callback(w, c, h, t, &a, no))
+    return NULL;
   if (s->rules && !admit(w, c, h, t, s, &a, no))
     return NULL;
+  if (!s->rules && s != w->table->api) /* admit() does it for the others */
+    team_strip_credentials(h, w->cookies);
   struct exchange *x = new_exchange(w);
   if (!x) {
-    password_check_free(a.check);
-    ask_free(w, a.ask);
+    admission_free(w, &a);
     return refused(no, 503, "out of memory");
   }
   x->check = a.check;
   x->ask = a.ask;
+  x->team = a.team;
+  x->awaits_login = a.team != NULL;
   x->sticky = a.sticky;
   x->grpc = grpc;
   if (s->rules && PB_GET(s->rules->from, compress, false) && h->minor && h->method_id != HTTP_HEAD)
@@ -289,6 +297,8 @@ struct exchange *exchange_new(struct worker *w, struct client *c, struct head *h
   struct serial_peer peer = exchange_peer(w, c);
   if (s && s == w->table->api && !serial_is_https(h, &peer))
     return refused(no, 403, "the API is served over HTTPS only: check its certificate with `orcactl cert list`");
+  if (team_is_callback(&t)) /* no service's rules, error pages or request log may see the code */
+    s = w->table->api;
   if (!s)
     return refused(no, 404, m.host_known ? "no service has a route to this path" : "no service is configured for this hostname");
   m.service = s;

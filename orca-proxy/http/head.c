@@ -576,3 +576,28 @@ bool head_split_own_answer(struct head *h, const uint8_t *data, size_t len, bool
   h->body = answer_body(h, to_head);
   return true;
 }
+
+struct span head_cookie(const struct head *h, const char *name) {
+  size_t name_len = strlen(name);
+  for (unsigned i = 0; i < h->count; i++) {
+    if (!span_is_nocase(h->fields[i].name, "cookie"))
+      continue;
+    const uint8_t *at = h->fields[i].value.at, *end = at + h->fields[i].value.len;
+    while (at < end) {
+      const uint8_t *semicolon = memchr(at, ';', (size_t)(end - at)), *stop = semicolon ? semicolon : end;
+      while (at < stop && *at == ' ')
+        at++;
+      if ((size_t)(stop - at) > name_len && memcmp(at, name, name_len) == 0 && at[name_len] == '=')
+        return (struct span){at + name_len + 1, (size_t)(stop - at) - name_len - 1};
+      at = stop + 1;
+    }
+  }
+  return (struct span){NULL, 0};
+}
+
+struct span head_named_value(const struct head *h, const char *name) {
+  for (unsigned i = 0; i < h->count; i++)
+    if (span_is_nocase(h->fields[i].name, name))
+      return h->fields[i].value;
+  return (struct span){NULL, 0};
+}

@@ -125,7 +125,11 @@ bool head_split_own_answer(struct head *h, const uint8_t *data, size_t len, bool
 
 /* The value of the first field with that id, or a span with NULL. */
 struct span head_value(const struct head *h, enum field_id id);
-struct span head_content_type(const struct head *h); /* likewise */
+struct span head_content_type(const struct head *h);                  /* likewise */
+struct span head_named_value(const struct head *h, const char *name); /* likewise; name is lowercase */
+
+/* The value of the cookie with this name; empty: none. */
+struct span head_cookie(const struct head *h, const char *name);
 
 /* Iterates over the comma-separated tokens of a list field: removes the next one from *rest. Returns false at the end. */
 bool head_next_token(struct span *rest, struct span *token);

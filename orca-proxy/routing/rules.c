@@ -9,6 +9,7 @@
 
 #include "common/buf.h"
 #include "common/bus/pb.h"
+#include "common/spec/team_auth.h"
 
 static bool has_rules(const Model__ProxyRules *p) {
   return p && (PB_GET(p, sticky, false) || p->rate_limit || p->basic_auth || p->n_allow || p->n_headers || PB_GET(p, maintenance, false) ||
@@ -56,6 +57,8 @@ int rules_new(const Model__ProxyRules *from, const char *service, struct rules *
     return -1;
   }
   r->from = p;
+  r->team = team_auth_is_on(p);
+  r->forward_auth = forward_auth_url(p);
   r->allow = calloc(p->n_allow + 1, sizeof *r->allow);
   for (size_t i = 0; r->allow && i < p->n_allow; i++)
     r->allow_count += cidr_parse(p->allow[i], &r->allow[r->allow_count]);
@@ -160,24 +163,6 @@ size_t rules_answer_fields(const struct rules *r, struct head *h, bool https, ch
 }
 
 /* ---- requests ---- */
-
-struct span rules_cookie(const struct head *h, const char *name) {
-  size_t name_len = strlen(name);
-  for (unsigned i = 0; i < h->count; i++) {
-    if (!span_is_nocase(h->fields[i].name, "cookie"))
-      continue;
-    const uint8_t *at = h->fields[i].value.at, *end = at + h->fields[i].value.len;
-    while (at < end) {
-      const uint8_t *semicolon = memchr(at, ';', (size_t)(end - at)), *stop = semicolon ? semicolon : end;
-      while (at < stop && *at == ' ')
-        at++;
-      if ((size_t)(stop - at) > name_len && memcmp(at, name, name_len) == 0 && at[name_len] == '=')
-        return (struct span){at + name_len + 1, (size_t)(stop - at) - name_len - 1};
-      at = stop + 1;
-    }
-  }
-  return (struct span){NULL, 0};
-}
 
 static bool address_of(struct span s, uint8_t out[16]) {
   char text[64];

@@ -33,6 +33,8 @@ struct rules {
   size_t fields_len;
   char *cookie; /* name of the sticky cookie; NULL: not sticky */
   uint64_t max_header;
+  bool team;                  /* auth = "team" */
+  const char *forward_auth;   /* the service's own URL; NULL: none */
   union table_addr auth_addr; /* of forward_auth; family 0: it is not known */
   uint32_t queue_size;
   int64_t queue_ms;
@@ -49,9 +51,6 @@ struct span rules_page(const struct rules *r, unsigned status);
  * the client's connection. Returns the length, at most cap. */
 bool rules_drop_field(struct head *h, const char *name); /* it is not forwarded; false: there is none */
 size_t rules_answer_fields(const struct rules *r, struct head *h, bool https, char *out, size_t cap);
-
-/* The value of the cookie with this name; empty: none. */
-struct span rules_cookie(const struct head *h, const char *name);
 
 /* The client's address: that of the connection, or what trusted proxies say of it. */
 void rules_client_address(const struct head *h, const struct cidr *trusted, unsigned trusted_count, const uint8_t peer[16], uint8_t out[16]);

@@ -217,7 +217,7 @@ static int by_host_then_length(const void *a, const void *b) {
 }
 
 static void find_auth(const struct table_ids *ids, const Node__Route *r, struct rules *rules) {
-  const char *url = rules->from->forward_auth, *host = url + strlen("http://"), *end = host + strcspn(host, "/");
+  const char *url = rules->forward_auth, *host = url + strlen("http://"), *end = host + strcspn(host, "/");
   const char *colon = memrchr(host, ':', (size_t)(end - host));
   char name[256];
   if (!colon || (size_t)(end - host) >= sizeof name)
@@ -366,9 +366,9 @@ static int add_route(struct table *t, struct table_index *x, const Node__Route *
   t->forwards |= s->request_log == MODEL__REQUEST_LOG__REQUEST_LOG_FORWARD;
   if (rules_new(rules, name, &s->rules) < 0)
     return -1;
-  if (s->rules && s->rules->from->forward_auth)
+  if (s->rules && s->rules->forward_auth)
     find_auth(ids, r, s->rules);
-  t->asks |= s->rules && s->rules->from->forward_auth;
+  t->asks |= s->rules && s->rules->forward_auth;
   add_endpoints(x, s, r, ids, x->endpoints, &t->endpoint_count, skipped);
   char *const *paths = r->n_paths ? r->paths : default_paths;
   size_t n_paths = r->n_paths ? r->n_paths : 1;

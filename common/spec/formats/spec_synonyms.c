@@ -37,6 +37,7 @@ static const struct spec_synonym synonyms[] = {
     {.table = SERVICE, .key = "liveness_probe", .same = "liveness"},
     {.table = SERVICE, .key = "readiness_probe", .same = "readiness"},
     {.table = SERVICE, .key = "startup_probe", .same = "startup"},
+    {.table = SERVICE, .key = "auth", .advice = "set auth = \"team\" in [service.proxy], or in [service.preview] to protect only previews"},
     {.table = SERVICE,
      .key = "ports",
      .advice = "use `port` and `domain` for HTTP, or host_ports = [\"HOST:CONTAINER\"] to publish a port on the node"},

@@ -3,7 +3,11 @@
 
 #include "common/spec/keys/service_key.h" /* last: it forbids the identifier `name` */
 
+static const struct spec_choice auth_modes[] = {{"team", MODEL__PROXY_AUTH__PROXY_AUTH_TEAM, false, false}, END};
+
 static const struct spec_key preview_keys[] = {
+    {KEY("auth", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = auth_modes, .level = FEATURE_LEVEL_TEAMS, .otherwise = "(as in production)",
+     .help = "If `team` in any service or job, all domains of the project's previews require the team login, including those of existing previews."},
     {KEY("env", REACH_SECRETS_IN_TEXT), .kind = SPEC_MAP, .flags = SPEC_SECRETS, .check_name = spec_check_env_name,
      .help = "Variables that replace or extend `[service.env]` in a preview. They also replace a sidecar's variables of the same name."},
     {KEY("copy_secrets", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "true",

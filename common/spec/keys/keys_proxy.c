@@ -1,5 +1,7 @@
 /* Keys of service.toml: [service.proxy]. */
-#include "common/spec/keys/service_key.h"
+#include "common/spec/team_auth.h"
+
+#include "common/spec/keys/service_key.h" /* last: it forbids the identifier `name` */
 
 static const struct spec_choice protocols[] = {{"http", MODEL__PROXY_PROTOCOL__PROXY_HTTP, false, false},
                                                {"https", MODEL__PROXY_PROTOCOL__PROXY_HTTPS, false, false},
@@ -11,6 +13,29 @@ static const struct spec_choice request_logs[] = {{"keep", MODEL__REQUEST_LOG__R
                                                   {"forward", MODEL__REQUEST_LOG__REQUEST_LOG_FORWARD, false, false},
                                                   {"off", MODEL__REQUEST_LOG__REQUEST_LOG_OFF, false, false},
                                                   END};
+
+static const struct spec_choice auth_modes[] = {
+    {"none", MODEL__PROXY_AUTH__PROXY_AUTH_NONE, false, false}, {"team", MODEL__PROXY_AUTH__PROXY_AUTH_TEAM, false, false}, END};
+
+/* The marker decides, because an earlier release that copies a spec keeps only the marker. */
+static struct toml_value *write_auth(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
+  const Model__ProxyRules *rules = (const void *)msg;
+  (void)key;
+
+  if (team_auth_is_on(rules))
+    return toml_new_string(doc, "team", strlen("team"));
+  return rules->has_auth ? toml_new_string(doc, "none", strlen("none")) : NULL;
+}
+
+static struct toml_value *write_forward_auth(struct toml_doc *doc, const struct spec_key *key, const ProtobufCMessage *msg) {
+  const char *url = forward_auth_url((const void *)msg);
+  (void)key;
+  return url ? toml_new_string(doc, url, strlen(url)) : NULL;
+}
+
+static const char *check_forward_auth(const char *url) {
+  return starts_with(url, TEAM_AUTH_MARKER) ? "is a reserved URL: set auth = \"team\" instead" : spec_check_http_url(url);
+}
 
 static const struct spec_key rewrite_keys[] = {
     {KEY("from", REACH_NOTHING), .kind = SPEC_STRING, .flags = SPEC_REQUIRED, .check = spec_check_path_pattern,
@@ -69,6 +94,10 @@ static const struct spec_key proxy_keys[] = {
      .help = "How long to wait for the instance to start its response. For gRPC calls, the default is one hour."},
     {KEY("restart_wait", REACH_NOTHING), .kind = SPEC_DURATION, .field = "restart_wait_ms", .max = 600000, .otherwise = "\"30s\"",
      .help = "How long the proxy holds a request while the only instance is being replaced, before returning 503. `\"0s\"` returns 503 immediately."},
+    {KEY("auth", REACH_NOTHING), .kind = SPEC_CHOICE, .choices = auth_modes, .write = write_auth, .level = FEATURE_LEVEL_TEAMS,
+     .otherwise = "(`none`)",
+     .help = "`team` requires visitors to log in to the cluster, with permission to view the project. The application receives their name in "
+             "`X-Orca-User`."},
     {KEY("basic_auth", REACH_SECRETS_IN_TEXT), .kind = SPEC_STRING, .flags = SPEC_SECRETS, .check = spec_check_basic_auth,
      .help = "HTTP basic authentication: `USER:HASH` lines from `htpasswd -nB USER`. Preferably use a secret, like `\"${secrets.STAGING_AUTH}\"`."},
     {KEY("allow", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_cidr,
@@ -95,7 +124,7 @@ static const struct spec_key proxy_keys[] = {
      .help = "Send a PROXY protocol v2 header with the client's IP address on connections through `node_port` and `node_ports`. TCP only."},
     {KEY("compress", REACH_NOTHING), .kind = SPEC_BOOL, .otherwise = "false",
      .help = "Compress text responses with zstd, Brotli or gzip if the client supports it."},
-    {KEY("forward_auth", REACH_AUTH_ADDRESS), .kind = SPEC_STRING, .check = spec_check_http_url,
+    {KEY("forward_auth", REACH_AUTH_ADDRESS), .kind = SPEC_STRING, .check = check_forward_auth, .write = write_forward_auth,
      .help = "Forward authentication URL, like `\"http://auth:9000/verify\"`, called for each request. A 2xx response allows the request. Any other "
              "response is returned to the client."},
     {KEY("forward_auth_headers", REACH_NOTHING), .kind = SPEC_STRINGS, .check = spec_check_answer_header,

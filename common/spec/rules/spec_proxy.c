@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/cidr.h"
 #include "common/spec/keys/spec_keys.h"
+#include "common/spec/team_auth.h"
 
 #define DIGITS "0123456789"
 
@@ -98,13 +99,16 @@ void spec_finish_path_rule(struct spec_reader *r, const struct toml_value *table
 }
 
 void spec_finish_proxy(struct spec_reader *r, const struct toml_value *table, void *target) {
-  const Model__ProxyRules *p = target;
+  Model__ProxyRules *p = target;
   if (p->rate_burst && !p->rate_limit)
     spec_fault(r, table, "`rate_burst` requires `rate_limit`");
   if (p->n_forward_auth_headers && !p->forward_auth)
     spec_fault(r, table, "`forward_auth_headers` requires `forward_auth`");
   if (p->maintenance_page && !p->has_maintenance)
     spec_fault(r, table, "`maintenance_page` requires `maintenance = true`, or false to keep the page for later");
+
+  if (p->auth == MODEL__PROXY_AUTH__PROXY_AUTH_TEAM)
+    team_auth_turn_on(&p);
 }
 
 const char *spec_check_fallback(const char *s) {

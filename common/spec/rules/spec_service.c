@@ -11,6 +11,7 @@
 #include "common/spec/rules/spec_wasm.h"
 #include "common/spec/spec_networks.h"
 #include "common/spec/spec_set.h"
+#include "common/spec/team_auth.h"
 
 /* ---- shorthands ---- */
 
@@ -312,6 +313,9 @@ void spec_finish_service(struct spec_reader *r, const struct toml_value *table, 
     spec_check_strategy(r, table, spec);
   spec_check_scaling(r, table, spec);
   spec_check_roles(r, table, spec);
+  if (team_auth_is_on(spec->proxy) && team_auth_bypass(spec))
+    KEY_FAULT(r, table, "proxy", "auth = \"team\" cannot protect port %u, which `%s` (`ports` in Compose) publishes: remove that mapping", spec->port,
+              team_auth_bypass(spec));
   if (spec->has_port || toml_get(table, "port")) /* a faulty port is one fault, not three */
     return;
   if (spec->n_domains)

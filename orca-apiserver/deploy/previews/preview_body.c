@@ -9,12 +9,14 @@
 #include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/team/team_policy.h"
 
 struct copying {
   const Model__Preview *preview;
   const Model__ServiceSpec *const *sources;
   struct api_smap servers; /* production's, which the copies may not reach */
   struct api_smap jobs;    /* the names of those that are copied */
+  bool requires_login;
   json_t *body;
 };
 
@@ -64,6 +66,8 @@ static void copy_with_jobs(struct copying *c, const Model__ServiceSpec *service)
     AUTO_PB Model__ServiceSpec *copy = preview_spec(source, c->preview);
     preview_deny_servers(copy, source->preview, parent_rules(c, source), &c->servers);
     preview_database_await(copy, c->sources);
+    if (c->requires_login && copy->n_domains)
+      team_auth_turn_on(&copy->proxy);
     json_array_append_new(json_object_get(c->body, source->job ? "jobs" : "services"), spec_service_to_json(copy));
 
     for (size_t i = 0; spec_dependency(source, i); i++) {
@@ -82,7 +86,10 @@ json_t *preview_body(const struct api_cache *cache, const struct keyring *keyrin
   if (preview_check_env_files(cache, preview, err) < 0)
     return NULL;
 
-  struct copying c = {.preview = preview, .sources = sources};
+  struct copying c = {.preview = preview, .sources = sources, .requires_login = team_protects_preview(cache, preview)};
+  for (size_t i = 0; sources[i]; i++)
+    c.requires_login |= team_auth_covers_previews(sources[i]);
+
   if (preview_find_servers(cache, keyring, preview->from, &c.servers, err) == 0)
     c.body = allocated(json_pack("{s:[], s:[]}", "services", "jobs"));
 

@@ -31,6 +31,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
+#include "orca-apiserver/team/team_policy.h"
 #include "orca-apiserver/views/deploy_result.h"
 
 #define KEPT_EVENTS_MAX 200u
@@ -178,7 +179,8 @@ static void put_item(struct api_write *w, const struct api_plan *plan, const str
   storec_put_message(txn, key, &item->service->base, 0);
   if (item->revision) {
     api_plan_put_item_revision(&w->api->cache, item, txn);
-    api_gc_revisions(&w->api->cache, item->project, item->name, txn);
+    if (!team_protect_earlier_revisions(&w->api->cache, item->revision, txn)) /* a transaction cannot both write and delete a key */
+      api_gc_revisions(&w->api->cache, item->project, item->name, txn);
   }
   switch (item->change) {
   case API_CHANGE_SCALE:
@@ -284,6 +286,8 @@ static bool put_items(struct api_write *w, const struct api_plan *plan, struct p
         (p->record_mod && item->change == API_CHANGE_REMOVE && deploy_find_service(p->record, item->project, item->name) && !item->is_job))
       continue; /* one that an earlier part has made leaving is still in the plan */
     bytes += size_of(item);
+    if (item->revision)
+      bytes += team_protect_earlier_revisions(&w->api->cache, item->revision, NULL);
     if (count && (storec_txn_ops(txn) > PART_OPS || bytes > PART_BYTES))
       return false;
     put_item(w, plan, item, p, txn);

@@ -25,12 +25,16 @@ function followLink(): boolean {
   return true;
 }
 
+/** The page that was open when the browser left for single sign-on. */
+const RETURN_KEY = "orca-return";
+
 applyTheme();
+addEventListener("pagehide", () => { sessionStorage.setItem(RETURN_KEY, location.hash.startsWith("#/") ? location.hash : ""); });
 addEventListener("hashchange", followLink);
 sessionEvents.addEventListener("change", () => { show(); });
 if (location.hash === "#signed-on") {
   /* Single sign-on has set the cookie, maybe for another person than the last. */
-  history.replaceState(null, "", "/");
+  history.replaceState(null, "", `/${sessionStorage.getItem(RETURN_KEY) ?? ""}`);
   refreshSession().then(() => { show(); }, show);
 } else if (!followLink()) {
   show();

@@ -39,6 +39,7 @@ export const ROUTES: readonly Route[] = [
   { address: "service/:project/:service/:tab?", title: "Service", under: "services", load: async () => (await import("./pages/service/service.js")).Service },
   { address: "logs/:project/:service", title: "Log", under: "services", load: async () => (await import("./pages/service/logs.js")).LogPage },
   { address: "shell/:project/:service", title: "Shell", under: "services", role: "deployer", load: async () => (await import("./pages/service/service.js")).ShellPage },
+  { address: "team-login/:project/:service", title: "Team login", under: "services", load: async () => (await import("./pages/access/team_login.js")).TeamLogin },
   { address: "jobs", title: "Jobs", section: "Services", icon: "clock", load: async () => (await import("./pages/applications/jobs.js")).Jobs },
   { address: "job/:project/:job", title: "Job", under: "jobs", load: async () => (await import("./pages/applications/job.js")).Job },
 

@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   const char *why;
   check(cidr_parse("10.0.0.0/8", &trusted));
   rules_client_address(&h, &trusted, 1, peer, addr);
-  (void)rules_cookie(&h, "orca.p.a");
+  (void)head_cookie(&h, "orca.p.a");
   (void)compress_accepted(&h);
   for (unsigned i = 0; i < h.count; i++)
     password_check_free(password_check_new(h.fields[i].value, "a:$2y$05$tgVMnjUHCAeXm8mCMN8LHequwRgRDpTEPlWyVQHhJaskY0itSYFsy"));

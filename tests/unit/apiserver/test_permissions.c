@@ -149,6 +149,7 @@ static const struct {
     {"POST /api/v1/services/{name}/build-files", 'd', NAMED, "/api/v1/services/api/build-files", NULL, NULL},
     {"GET /api/v1/builds", 'v', LIST, "/api/v1/builds", NULL, NULL},
     {"POST /api/v1/builds", 'd', SAME, "/api/v1/builds", NULL, NULL},
+    {"POST /api/v1/services/{name}/team-login", 'v', NAMED, "/api/v1/services/api/team-login", NULL, "{}"},
     {"GET /api/v1/services/{name}/build-output", 'v', NAMED, "/api/v1/services/api/build-output", NULL, NULL},
     {"GET /api/v1/environments", 'v', LIST, "/api/v1/environments", NULL, NULL},
     {"POST /api/v1/environments", 'd', NAMED, "/api/v1/environments", NULL, "{\"name\":\"pr-7\",\"from\":\"shop\"}"},

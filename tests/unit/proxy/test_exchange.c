@@ -119,7 +119,7 @@ static int set_up(void **state) {
   static _Atomic uint32_t queued[WORKER_SERVICES_MAX];
   struct err err;
   o = (struct world){0};
-  o.shared = (struct worker_shared){.node = "n1", .events = {switched, idle, waiting, NULL}, .clients_max = 100000, .waiting = queued};
+  o.shared = (struct worker_shared){.node = "n1", .events = {switched, idle, waiting, NULL, NULL}, .clients_max = 100000, .waiting = queued};
   o.w = worker_new(&o.shared, 0, NULL, 0, &err);
   assert_non_null(o.w);
   o.table = make_table(&o);

@@ -148,8 +148,8 @@ static void test_addresses_and_cookies(void **state) {
   assert_int_equal(got[12], 2);
   rules_client_address(&h, &trusted, 1, far, got);
   assert_int_equal(got[12], 11);
-  assert_true(span_is(rules_cookie(&h, "id"), "7"));
-  assert_int_equal(rules_cookie(&h, "d").len, 0);
+  assert_true(span_is(head_cookie(&h, "id"), "7"));
+  assert_int_equal(head_cookie(&h, "d").len, 0);
 }
 
 static struct password_check *finished;

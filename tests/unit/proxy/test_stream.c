@@ -108,7 +108,8 @@ static int set_up(void **state) {
   listener.fd = listen_somewhere(&o->node_port, SOCK_NONBLOCK);
   o->both = make_table(o, 0, 1);
   o->last = make_table(o, 1, 2);
-  o->shared = (struct worker_shared){.node = "n1", .events = {switched, idle, waiting, o}, .clients_max = 100, .waiting = queued, .table = o->both};
+  o->shared =
+      (struct worker_shared){.node = "n1", .events = {switched, idle, waiting, NULL, o}, .clients_max = 100, .waiting = queued, .table = o->both};
   o->w = worker_new(&o->shared, 0, &listener, 1, &err);
   assert_non_null(o->w);
   assert_int_equal(worker_start(o->w, &err), 0);

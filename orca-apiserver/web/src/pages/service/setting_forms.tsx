@@ -99,6 +99,34 @@ export function EditBranch({ at, spec, onClose }: SettingProps): VNode {
   );
 }
 
+export function accessText({ proxy, preview }: Spec): string {
+  if (proxy?.auth === "team") return "Team login required";
+  return preview?.auth === "team" ? "Team login required for previews" : "No team login";
+}
+
+/* Returns undefined for a table that has no keys left. */
+function withTeamAuth<Table extends object>(table: Table | undefined, isOn: boolean): Table | undefined {
+  const changed = { ...table, auth: isOn ? "team" : undefined };
+  return Object.values(changed).some((value) => value !== undefined) ? changed as Table : undefined;
+}
+
+export function EditAccess({ at, spec, onClose }: SettingProps): VNode {
+  const [original] = useState({ service: spec.proxy?.auth === "team", previews: spec.preview?.auth === "team" });
+  const [service, setService] = useState(original.service);
+  const [previews, setPreviews] = useState(original.previews);
+  const change = (latest: Spec): Spec => ({
+    ...latest,
+    proxy: service === original.service ? latest.proxy : withTeamAuth(latest.proxy, service),
+    preview: previews === original.previews ? latest.preview : withTeamAuth(latest.preview, previews),
+  });
+  return (
+    <SpecChange title="Edit access" at={at} change={change} onClose={onClose}>
+      <CheckField label="Require the team login" name="auth" hint={`Only people who can view project ${at.project} can open this service's domains.`} value={service} onChange={setService} />
+      <CheckField label="Require the team login for previews" name="preview_auth" hint="Applies to all services in the project's previews." value={previews} onChange={setPreviews} />
+    </SpecChange>
+  );
+}
+
 export function ScheduleFields({ schedule, tz }: { readonly schedule: Edit; readonly tz: Edit }): VNode {
   return (
     <>

@@ -9,7 +9,7 @@ import { Icon } from "../../ui/icon.js";
 import { Card } from "../../ui/layout.js";
 import { ON_EVENTS, useLive } from "../../ui/use_live.js";
 import { commandText } from "./command_line.js";
-import { AddVolume, EditBranch, EditCommand, EditReplicas, EditResources, EditSchedule, mountOf, RemoveVolume, type SettingProps } from "./setting_forms.js";
+import { accessText, AddVolume, EditAccess, EditBranch, EditCommand, EditReplicas, EditResources, EditSchedule, mountOf, RemoveVolume, type SettingProps } from "./setting_forms.js";
 
 interface SettingsProps {
   readonly at: ServiceName;
@@ -50,6 +50,7 @@ export function Settings({ at, spec, replicas }: SettingsProps): VNode {
             ? <Setting title="Replicas">{spec.replicas}</Setting>
             : <Setting title="Replicas" action={button("Edit replicas", "Edit", (props) => <EditReplicas {...props} current={replicas} />)}>{replicas}</Setting>)}
           {isContainer && <Setting title="Resource limits" action={button("Edit resource limits", "Edit", EditResources)}>Memory: {memory ?? "no limit"}, CPU: {cpu ?? "no limit"}</Setting>}
+          {Boolean(spec.domains?.length) && <Setting title="Access" action={button("Edit access", "Edit", EditAccess)}>{accessText(spec)}</Setting>}
           {spec.build?.repo && <Setting title="Branch" action={button("Edit branch", "Edit", EditBranch)}><code>{spec.build.branch ?? "main"}</code> of {spec.build.repo}</Setting>}
           {owner && <Setting title="Branch"><code>{owner.branch}</code>, set for the whole project. Edit it on the <a href={address("project", at.project)}>project's page</a>.</Setting>}
         </ul>

@@ -1,0 +1,22 @@
+/* Which services require the team login, and what a deploy does about it. Threads: pure functions of the cache. */
+#ifndef ORCA_APISERVER_TEAM_TEAM_POLICY_H
+#define ORCA_APISERVER_TEAM_TEAM_POLICY_H
+
+#include "common/spec/spec.h"
+#include "common/spec/team_auth.h"
+#include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/records.h"
+
+/* Returns whether all services of the preview require the login, whatever its branch specifies. preview may be NULL. */
+bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview);
+/* spec may be NULL. */
+bool team_protects(const struct api_cache *cache, const Model__ServiceSpec *spec);
+
+/* Adds the login settings of a deployed revision to the earlier ones that lack them, so that no rollback makes the service or its previews public.
+ * Returns the size of the changed records. With a NULL txn, it only measures. */
+size_t team_protect_earlier_revisions(const struct api_cache *cache, const Model__Revision *deployed, struct storec_txn *txn);
+
+/* Appends to a JSON array what stays reachable without the login. */
+void team_deploy_warnings(const struct api_cache *cache, const struct spec_set *set, struct api_json *json);
+
+#endif
