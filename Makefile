@@ -42,7 +42,7 @@ ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
 # What is not asked thousands of times a second is made small instead of fast.
 SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(addprefix common/,application cron daemon doctor envfile spec tls toml))
-FAST := orca-agent/helpers/wasm/%
+FAST := orca-agent/helpers/wasm/% $(addprefix orca-agent/history/log_,block.c cursor.c pattern.c)
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
 CFLAGS := -std=gnu17 -O2 $(DEBUG) -ffunction-sections -fdata-sections $(WARN) $(HARDEN)

@@ -12,7 +12,7 @@
 #include "orca-agent/containers/subpath_hold.h"
 #include "orca-agent/forward/forwarder.h"
 #include "orca-agent/gateway/alone.h"
-#include "orca-agent/logs/kept_logs.h"
+#include "orca-agent/history/log_history.h"
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/logs/log_tail.h"
 #include "orca-agent/master_rpc.h"
@@ -40,8 +40,7 @@ static void gone(struct agent *a, const struct agent_action *act) {
 }
 
 static void remove_container(struct agent *a, const struct agent_action *act) {
-  kept_logs_save(a->subsystems.kept_logs, act);
-  if (!log_streams_hold(a->subsystems.logs, act))
+  if (!log_history_hold(a->subsystems.log_history, act) && !log_streams_hold(a->subsystems.logs, act))
     agent_docker_do(&a->subsystems.containers, act);
 }
 

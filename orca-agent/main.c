@@ -8,6 +8,7 @@
 #include "orca-agent/agent.h"
 #include "orca-agent/builds/build_limits.h"
 #include "orca-agent/builds/build_planner.h"
+#include "orca-agent/history/search_tool.h"
 #include "orca-agent/image_volumes/write_tool.h"
 #include "orca-agent/logs/rotate.h"
 #include "orca-agent/network/resolve_tool.h"
@@ -18,6 +19,8 @@
 int main(int argc, char **argv) {
   if (argc > 3 && strcmp(argv[1], "rotate") == 0)
     return rotate_main(argc - 1, argv + 1);
+  if (argc == 2 && strcmp(argv[1], "search-logs") == 0)
+    return search_tool_main();
   if (argc == 5 && strcmp(argv[1], "limit-builds") == 0)
     return build_limits_main(argv + 1);
   if (argc == 2 && strcmp(argv[1], "plan-build") == 0)

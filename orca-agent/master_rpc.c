@@ -13,8 +13,8 @@
 #include "orca-agent/gateway/path_query.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/history/log_history.h"
 #include "orca-agent/images/image_backup.h"
-#include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/network/addresses.h"
 #include "orca-agent/network/egress.h"
@@ -98,8 +98,8 @@ static void on_call(void *host, struct bus_conn *conn, struct bus_call *call, co
       exec_sessions_input(all->exec_sessions, call, request->exec_input);
     break;
   case NODE__CALL__BODY_READ_LOGS:
-    if (request->read_logs->has_previous_since_ms)
-      kept_logs_read(all->kept_logs, call, request->read_logs);
+    if (request->read_logs->search || request->read_logs->has_previous_since_ms)
+      log_history_search(all->log_history, call, request->read_logs);
     else
       log_streams_read(all->logs, call, request->read_logs);
     break;

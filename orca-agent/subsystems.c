@@ -15,10 +15,10 @@
 #include "orca-agent/gateway/queries.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/gossip/gossip.h"
+#include "orca-agent/history/log_history.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/images/image_backup.h"
 #include "orca-agent/keeper/verdicts.h"
-#include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_files.h"
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/logs/log_tail.h"
@@ -272,6 +272,12 @@ static void remove_container(void *arg, const struct agent_action *removal) {
   agent_docker_do(&all->containers, removal);
 }
 
+static void on_log_stored(void *arg, const struct agent_action *removal) {
+  struct subsystems *all = arg;
+  if (!log_streams_hold(all->logs, removal))
+    remove_container(all, removal);
+}
+
 static int get_target_login(void *arg, const char *url, agent_login_fn *done, void *done_arg, struct err *err) {
   const struct subsystems *all = arg;
   if (!all->gateway)
@@ -285,7 +291,7 @@ static int open_logs(struct subsystems *all, struct err *err) {
   (void)err;
   all->logs = log_streams_open(all->agent, remove_container, all);
   all->log_tail = log_tail_open(all->agent);
-  all->kept_logs = kept_logs_open(all->agent, all->logs);
+  all->log_history = log_history_open(all->agent, all->logs, on_log_stored, all);
   all->forwarder = forwarder_open(all->agent, all->logs, get_target_login, all);
   all->log_files = log_files_open(all->agent);
   return 0;
@@ -298,12 +304,13 @@ static void update_logs(struct subsystems *all) {
 
 static void stop_logs(struct subsystems *all) {
   forwarder_close(all->forwarder);
+  log_history_close(all->log_history);
+  all->log_history = NULL;
   log_streams_close(all->logs);
   log_tail_close(all->log_tail);
 }
 
 static void release_logs(struct subsystems *all) {
-  kept_logs_close(all->kept_logs);
   log_files_close(all->log_files);
 }
 

@@ -42,7 +42,7 @@ struct subsystems {
 
   struct log_streams *logs;
   struct log_tail *log_tail;
-  struct kept_logs *kept_logs;
+  struct log_history *log_history;
   struct log_files *log_files;
   struct forwarder *forwarder;
 

@@ -9,6 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/overlay/local_network.h"
+#include "common/logs/log_settings.h"
 #include "common/spec/members.h"
 #include "common/spec/pairs.h"
 #include "common/spec/roles.h"
@@ -27,8 +28,6 @@
 #include "orca-agent/wasm/wasm_image.h"
 
 #define MAX_VALUE ((size_t)1 << 20)
-#define LOG_SIZE (UINT64_C(10) << 20)
-#define LOG_FILES 3u
 #define DNS_PORT 53u
 
 /* jansson's *_new functions take ownership even on failure, and fail for a NULL value. So the whole tree is built without checks, and a text that is
@@ -281,12 +280,10 @@ static void resources(const Model__ServiceSpec *spec, uint32_t cores, json_t *ho
 /* `local` costs Docker less than half of what json-file does, to write and to read. Not compressed: otherwise Docker would decompress the whole file
  * to read the last line. */
 static json_t *logs(const struct agent_core *core, bool *ok) {
-  const Model__LogRotation *l = core->cluster ? core->cluster->logs : NULL;
-  uint64_t size = l && l->has_max_size && l->max_size ? l->max_size : LOG_SIZE;
-  uint32_t files = l && l->has_max_files && l->max_files ? l->max_files : LOG_FILES;
+  const struct log_settings settings = log_settings_of(core->cluster);
   json_t *config = json_object();
-  put(config, "max-size", number_text(size), ok);
-  put(config, "max-file", number_text(files), ok);
+  put(config, "max-size", number_text(settings.max_size), ok);
+  put(config, "max-file", number_text(settings.max_files), ok);
   put(config, "compress", json_string("false"), ok);
   return json_pack("{s:s, s:o}", "Type", "local", "Config", config);
 }

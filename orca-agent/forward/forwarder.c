@@ -375,7 +375,7 @@ static void on_requests(void *arg) {
 
 /* From the last line that was read on. */
 static int start_reader(struct source *s, struct err *err) {
-  static const struct log_sink_ops ops = {on_push, on_end};
+  static const struct log_sink_ops ops = {.push = on_push, .end = on_end};
   Node__ReadLogs what = NODE__READ_LOGS__INIT;
   PB_SET(&what, follow, true);
   if (s->lines.read.ns) {

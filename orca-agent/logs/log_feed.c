@@ -77,7 +77,7 @@ static void on_end(void *arg, const struct err *why) {
 /* ---- subscriptions ---- */
 
 static struct log_stream *open_feed(const struct log_stream *viewer) {
-  static const struct log_sink_ops ops = {on_chunk, on_end};
+  static const struct log_sink_ops ops = {.push = on_chunk, .end = on_end};
   struct log_stream *feed = log_stream_continue(viewer);
   feed->is_feed = true;
   feed->sink = &ops;

@@ -26,12 +26,15 @@
 #define CHUNK_LINES 512u
 #define CHUNK_BYTES ((size_t)32 << 10)
 #define WINDOW_MIN 128u
+#define POLLED_WINDOW_MIN 8u
 #define WINDOW_MAX (UINT64_C(1) << 20)
 #define AGAIN_MIN (50 * NS_PER_MS)
 #define CHECK_SOON (100 * NS_PER_MS)
 #define CHECK_LATE NS_PER_SEC
 #define RETRY NS_PER_SEC
 #define RETRIES 5u
+/* A line of the other stream can follow the mark with an earlier timestamp, and Docker 20.10 applies `since` to every line. */
+#define STREAM_SKEW (2 * NS_PER_SEC)
 /* How long the connection to Docker stays open for a paused reader. A new connection is expensive: Docker then unpacks all rotated files. */
 #define PAUSE_LIMIT (20 * NS_PER_SEC)
 
@@ -117,6 +120,8 @@ static enum taken judge(struct log_stream *s, const struct log_line *line) {
     return TAKEN_MISSED;
   if (!was_found && s->seek.found && !s->mark_whole && !s->before_mark && s->window != DOCKER_LOGS_ALL)
     return TAKEN_MISSED; /* parts of one line have the same timestamp: is this the first part? */
+  if (!was_found && s->seek.found && s->polled && s->mark.count == 1 && !line->partial)
+    s->mark_whole = true; /* spares the next polls of a restored mark this check */
   if (line->err == s->mark.err && line->ns < s->mark.ns)
     s->before_mark = true;
   return step == LOG_SEEK_NEW ? TAKEN_YES : TAKEN_NO;
@@ -366,7 +371,7 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
     log_stream_read_in(s, 0);
     return;
   }
-  if (err.code != ERR_NONE && s->is_feed) {
+  if (err.code != ERR_NONE && (s->is_feed || s->polled)) {
     end_stream(s, &err);
     return;
   }
@@ -392,6 +397,12 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
     s->from = FROM_PLACE;
   else if (s->mark.ns && (s->from != FROM_TIME || s->fresh))
     s->from = FROM_MARK;
+  if (s->polled) {
+    s->window = s->fresh + s->fresh / 8 + POLLED_WINDOW_MIN; /* Docker's CPU time grows with the window */
+    s->sink->caught_up(s->sink_arg);
+    return;
+  }
+
   s->window = s->fresh * 2 < WINDOW_MIN ? WINDOW_MIN : s->fresh * 2 < WINDOW_MAX ? s->fresh * 2 : WINDOW_MAX;
   after_reading(s);
 }
@@ -421,7 +432,7 @@ static void enter_container(struct log_stream *s, const struct agent_instance *i
 
 static bool open_file(struct log_stream *s) {
   struct err err;
-  if (s->call || s->is_feed || s->no_file || (s->from == FROM_START && (s->tail != DOCKER_LOGS_ALL || s->since_ns)))
+  if (s->call || s->is_feed || s->polled || s->no_file || (s->from == FROM_START && (s->tail != DOCKER_LOGS_ALL || s->since_ns)))
     return false;
   if (s->file.fd < 0 && log_file_open(&s->file, docker_engine(s->all->agent->docker)->root, s->container, &err) < 0)
     return false;
@@ -456,11 +467,12 @@ static void read_again(struct log_stream *s) {
     end_stream(s, &why);
     return;
   }
-  if (!i || !i->c.id[0]) {
+  if (!s->polled && (!i || !i->c.id[0])) {
     after_reading(s);
     return;
   }
-  enter_container(s, i);
+  if (!s->polled)
+    enter_container(s, i);
   struct docker_logs_options o = {.docker = agent->docker,
                                   .socket_path = agent->daemon->config.docker,
                                   .container = s->container,
@@ -483,7 +495,7 @@ static void read_again(struct log_stream *s) {
     s->before_mark = false;
     o.tail = s->window;
     if (s->window == DOCKER_LOGS_ALL && s->mark.count == 1)
-      o.since_ns = s->mark.ns;
+      o.since_ns = s->mark.ns - STREAM_SKEW;
     break;
   }
   struct err err;
@@ -583,6 +595,22 @@ struct log_stream *log_streams_open_local(struct log_streams *all, const char *i
   return s;
 }
 
+struct log_stream *log_streams_open_polled(struct log_streams *all, const char *container, const struct log_mark *mark,
+                                           const struct log_sink_ops *ops, void *arg) {
+  struct log_stream *s = add_stream(all, "");
+  snprintf(s->container, sizeof s->container, "%s", container);
+  s->polled = true;
+  s->mark = *mark;
+  s->from = mark->ns ? FROM_MARK : FROM_START;
+  s->sink = ops;
+  s->sink_arg = arg;
+  return s;
+}
+
+void log_stream_poll(struct log_stream *s) {
+  log_stream_read_in(s, 0);
+}
+
 void log_stream_ready(struct log_stream *s) {
   on_ready(s);
 }
@@ -628,7 +656,7 @@ static void on_removal_due(void *arg, const struct agent_action *removal) {
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {
   bool any = false;
   for (struct log_stream *s = all->streams; s; s = s->next)
-    any |= strcmp(s->instance, removal->instance) == 0 && (strcmp(s->container, removal->container) == 0 || (s->sink && !s->follow));
+    any |= strcmp(s->instance, removal->instance) == 0 && strcmp(s->container, removal->container) == 0;
   if (!any)
     return false;
 

@@ -7,6 +7,7 @@
 #ifndef ORCA_AGENT_LOGS_LOG_STREAM_H
 #define ORCA_AGENT_LOGS_LOG_STREAM_H
 
+#include "common/logs/mark.h"
 #include "orca-agent/context.h"
 
 #define LOG_STREAMS_MAX 256u
@@ -25,10 +26,15 @@ struct log_stream;
 struct log_sink_ops {
   int (*push)(void *arg, const Node__LogChunk *chunk); /* 1: not now; the same lines come again after log_stream_ready() */
   void (*end)(void *arg, const struct err *why);       /* the stream is over; NULL: so is the log */
+  void (*caught_up)(void *arg);                        /* only of a polled stream: a read has reached the end of the log */
 };
 /* instance: its id in the core. what: how to read; its names are ignored. Not counted in LOG_STREAMS_MAX. */
 struct log_stream *log_streams_open_local(struct log_streams *all, const char *instance, const Node__ReadLogs *what, const struct log_sink_ops *ops,
                                           void *arg, struct err *err);
+/* Reads a container's log from the mark on, and again after each log_stream_poll(). It ends only with an error, and delays no removal. */
+struct log_stream *log_streams_open_polled(struct log_streams *all, const char *container, const struct log_mark *mark,
+                                           const struct log_sink_ops *ops, void *arg);
+void log_stream_poll(struct log_stream *s);
 void log_stream_ready(struct log_stream *s);
 void log_stream_close(struct log_stream *s); /* without a callback; accepts NULL */
 

@@ -18,7 +18,7 @@ struct log_stream {
   void *sink_arg;
   char instance[INSTANCE_ID_MAX];
   char container[AGENT_CONTAINER_ID];
-  bool follow;
+  bool follow, polled;
   uint64_t tail;
   int64_t since_ns;
   enum from from;

@@ -177,6 +177,8 @@ int tool_request_make(const struct tool *tool, const json_t *arguments, struct t
     else if (!given && strcmp(a->name, "tail") == 0) /* the whole log may have a million lines */
       add_query(&request, "tail", "100");
   }
+  if (rc == 0 && strcmp(tool->name, "logs") == 0) /* the history can contain secrets that are no longer stored, and so cannot be redacted */
+    add_query(&request, "history", "false");
   if (rc == 0 && tool->query)
     add_query(&request, tool->query, "true");
   if (rc == 0)

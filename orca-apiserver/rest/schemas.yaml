@@ -2954,6 +2954,11 @@ schemas:
     required: [time_ns]
     properties:
       time_ns: {type: string}
+      history: {type: boolean, description: "The request searches the log history, and its last event is `end`."}
+
+  LogEnd:
+    type: object
+    properties: {}
 
   LogLine:
     type: object
@@ -2965,7 +2970,8 @@ schemas:
       text: {type: string}
       base64: {type: string, contentEncoding: base64}
       partial: {type: boolean}
-      node: {type: string, description: "Only in the request log."}
+      node: {type: string, description: "Only in the request log and the log history."}
+      revision: {type: integer, description: "Only in the log history."}
       source: {type: integer, description: "Only in the request log. Replaces the instance number in `resume`."}
 
   LogNote:
@@ -2974,7 +2980,9 @@ schemas:
     properties:
       instance: {type: string}
       text: {type: string}
-      lines_missing: {type: boolean, description: "The stream may lack lines at this position."}
+      lines_missing: {type: boolean, description: "The stream may lack lines at this position. In the log history, `text` gives the time range."}
+      kind: {type: string, enum: [unreachable, unsupported, expired, evicted, unread, damaged, unstored, failed, limit], description: "Only in the log history."}
+      node: {type: string}
 
   TextChunk:
     type: object
@@ -3135,6 +3143,7 @@ responses:
             start: {$ref: "#/components/schemas/LogStart"}
             log: {$ref: "#/components/schemas/LogLine"}
             note: {$ref: "#/components/schemas/LogNote"}
+            end: {$ref: "#/components/schemas/LogEnd"}
 
   JobOrRun:
     "200":

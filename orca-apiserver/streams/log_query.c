@@ -3,8 +3,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/logs/log_settings.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
@@ -82,30 +85,121 @@ static int parse_number(const char *text, const char *what, uint64_t *ret, struc
   return api_parse_number(text, ret) && strlen(text) <= 18 ? 0 : err_set(err, ERR_INVALID, "%s: expected a number", what);
 }
 
-static int parse_options(struct api_request *request, struct log_query *q, struct err *err) {
-  const char *tail = api_request_query(request, "tail"), *since = api_request_query(request, "since"),
-             *instance = api_request_query(request, "instance"), *resume = api_request_query(request, "resume"),
-             *run = api_request_query(request, "run");
+/* Returns NULL if the parameter is missing or empty. */
+static const char *value_of(const struct api_request *request, const char *name) {
+  const char *text = api_request_query(request, name);
+  return text && *text ? text : NULL;
+}
+
+/* Returns the part of a valid timestamp that api_time_parse() drops. */
+static int64_t submillisecond_ns(const char *timestamp) {
+  const char *dot = strchr(timestamp, '.');
+  size_t digits = dot ? strspn(dot + 1, "0123456789") : 0;
+  int64_t ns = 0;
+  for (size_t i = 4; i <= 9; i++)
+    ns = ns * 10 + (i <= digits ? dot[i] - '0' : 0);
+  return ns;
+}
+
+/* Leaves *ret unchanged without the parameter. */
+static int parse_time(const struct api_request *request, const char *name, bool exact, int64_t *ret, struct err *err) {
+  const char *text = value_of(request, name);
   int64_t ms;
   uint64_t age;
-  const char *sidecar;
-  if (sidecar_query(request, q->project, q->name, &sidecar, err) < 0 || member_query(request, q->project, q->name, &q->member, err) < 0)
+  if (!text)
+    return 0;
+
+  if (api_time_parse(text, &ms) == 0) {
+    ms = MIN(ms, INT64_MAX / NS_PER_MS - 1);
+    *ret = MAX(ms, 0) * NS_PER_MS + (exact ? submillisecond_ns(text) : 0);
+    return 0;
+  }
+
+  if (spec_parse_duration(text, &age, NULL) < 0 || age >= INT64_MAX / NS_PER_MS)
+    return err_set(err, ERR_INVALID, "%s: expected a timestamp (2026-01-02T03:04:05Z) or a duration (10m)", name);
+  *ret = loop_wall(request->api->loop) - (int64_t)age * NS_PER_MS;
+  return 0;
+}
+
+static int choose_history(const struct api_request *request, struct log_query *q, struct err *err) {
+  bool wanted = api_request_flag(request, "history"), previous = api_request_flag(request, "previous");
+  bool resumed = api_request_query(request, "resume") || (request->last_event_id && !previous);
+  bool excluded = q->follow || resumed || api_request_flag(request, "requests") || (value_of(request, "history") && !wanted);
+
+  wanted |= q->grep || q->limit || q->until_ns != INT64_MAX;
+  if (wanted && excluded)
+    return err_set(err, ERR_INVALID, "until, grep, limit and history cannot be combined with follow, requests, resume or history=false");
+
+  wanted |= value_of(request, "since") != NULL;
+  q->history = previous || (wanted && !excluded);
+  if (previous && !wanted && !value_of(request, "tail")) {
+    q->has_tail = true;
+    q->tail = LOG_PREVIOUS_TAIL;
+  }
+  return 0;
+}
+
+/* Only the nodes' search processes compile the pattern: regcomp(3) has no bounds on time or memory. */
+static int parse_search(const struct api_request *request, struct log_query *q, struct err *err) {
+  q->until_ns = INT64_MAX;
+  if (parse_time(request, "until", true, &q->until_ns, err) < 0)
     return -1;
-  api_text_copy(q->sidecar, sizeof q->sidecar, sidecar ? sidecar : "");
+  if (q->since_ns && q->until_ns < q->since_ns)
+    return err_set(err, ERR_INVALID, "until: must not be earlier than since");
+
+  q->grep = xstrdup(value_of(request, "grep"));
+  q->ignore_case = api_request_flag(request, "ignore_case");
+  q->unfiltered = api_request_flag(request, "unfiltered");
+  if (q->grep && strlen(q->grep) > LOG_PATTERN_MAX)
+    return err_set(err, ERR_INVALID, "grep: must be at most %u bytes long", LOG_PATTERN_MAX);
+
+  const char *text = value_of(request, "limit");
+  uint64_t limit = 0;
+  if (text && (!api_parse_number(text, &limit) || !limit || limit > LOG_LIMIT_MAX))
+    return err_set(err, ERR_INVALID, "limit: expected a number from 1 to %u", LOG_LIMIT_MAX);
+  if (limit && q->has_tail)
+    return err_set(err, ERR_INVALID, "limit: cannot be combined with tail");
+  q->limit = (uint32_t)limit;
+
+  return choose_history(request, q, err);
+}
+
+static bool any_revision_has_sidecar(const struct api_cache *cache, const struct log_query *q, const char *sidecar) {
+  struct api_records all = api_records_of(cache, API_REVISIONS, q->project, q->name);
+  for (const Model__Revision *revision; (revision = api_next(&all));)
+    for (size_t i = 0; revision->spec && i < revision->spec->n_containers; i++)
+      if (strcmp(PB_STR(revision->spec->containers[i]->name), sidecar) == 0)
+        return true;
+  return false;
+}
+
+static int parse_sidecar(const struct api_request *request, struct log_query *q, struct err *err) {
+  const char *sidecar = value_of(request, "container");
+  if (!sidecar)
+    return 0;
+
+  bool in_history = q->history && any_revision_has_sidecar(&request->api->cache, q, sidecar);
+  if (!in_history && sidecar_query(request, q->project, q->name, &sidecar, err) < 0)
+    return -1;
+  api_text_copy(q->sidecar, sizeof q->sidecar, sidecar);
+  return 0;
+}
+
+static int parse_options(struct api_request *request, struct log_query *q, struct err *err) {
+  const char *tail = api_request_query(request, "tail"), *instance = api_request_query(request, "instance"),
+             *resume = api_request_query(request, "resume"), *run = api_request_query(request, "run");
+  if (member_query(request, q->project, q->name, &q->member, err) < 0)
+    return -1;
   q->follow = api_request_flag(request, "follow");
   q->events = q->follow || api_request_flag(request, "events");
   q->timestamps = api_request_flag(request, "timestamps");
   q->has_tail = tail && *tail && strcmp(tail, "all") != 0;
   if (q->has_tail && parse_number(tail, "tail", &q->tail, err) < 0)
     return -1;
-  if (since && *since) {
-    if (api_time_parse(since, &ms) == 0)
-      q->since_ns = ms > INT64_MAX / NS_PER_MS ? INT64_MAX : ms > 0 ? ms * NS_PER_MS : 0;
-    else if (spec_parse_duration(since, &age, NULL) == 0 && age < INT64_MAX / NS_PER_MS)
-      q->since_ns = loop_wall(request->api->loop) - (int64_t)age * NS_PER_MS;
-    else
-      return err_set(err, ERR_INVALID, "since: expected a timestamp (2026-01-02T03:04:05Z) or a duration (10m)");
-  }
+  if (parse_time(request, "since", false, &q->since_ns, err) < 0 || parse_search(request, q, err) < 0)
+    return -1;
+  if (parse_sidecar(request, q, err) < 0)
+    return -1;
   if (run && *run && parse_number(run, "run", &q->run, err) < 0)
     return -1;
   q->follows_run = q->run && q->follow;
@@ -132,9 +226,13 @@ static int parse_options(struct api_request *request, struct log_query *q, struc
     if (parse_number(dot ? dot + 1 : instance, "instance", &q->only, err) < 0)
       return -1;
     bool there = q->only && api_cache_instance(&request->api->cache, q->project, q->name, q->only);
-    if (!there && !(q->only && (q->previous || (q->job && log_query_run(q, &request->api->cache)))))
+    if (!there && !(q->only && (q->history || (q->job && log_query_run(q, &request->api->cache)))))
       return err_set(err, ERR_NOT_FOUND, "no such instance: %s/%s.%" PRIu64 "; use `--previous` for the logs of removed instances", q->project,
                      q->name, q->only);
+  }
+  if (q->history && q->run && !q->only) {
+    const Model__JobRun *selected = log_query_run(q, &request->api->cache);
+    q->only = selected && selected->instance ? selected->instance : UINT64_MAX; /* a run without a container has no lines */
   }
   if (!resume && !q->previous)
     resume = request->last_event_id;
@@ -150,6 +248,7 @@ int log_query_parse(struct api_request *request, struct log_query *ret, struct e
 
 void log_query_fini(struct log_query *q) {
   free(q->resume.places);
+  free(q->grep);
 }
 
 bool log_query_is_resumed(const struct log_query *q) {

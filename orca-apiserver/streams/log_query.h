@@ -35,6 +35,13 @@ struct log_query {
   bool has_tail;
   int64_t since_ns;
   struct log_resume resume;
+
+  bool history;     /* search the nodes' log history, instead of reading the existing containers */
+  int64_t until_ns; /* exclusive; INT64_MAX: none */
+  char *grep;       /* NULL: none */
+  bool ignore_case;
+  bool unfiltered; /* the client applies `grep` too, so it accepts lines that a node could not search */
+  uint32_t limit;  /* 0: none */
 };
 
 /* Call log_query_fini() even after a failure. */

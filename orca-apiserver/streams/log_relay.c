@@ -2,7 +2,9 @@
  *
  * Each instance's log is a stream from its node's agent. A slow client pauses these streams (bus_call_hold): at most a few chunks of each are
  * buffered. While a log is followed, new instances are added and removed ones dropped; a lost agent is reported, and its log continues where it
- * stopped. A client that was disconnected continues in the same way: the id of each event is the position in its instance's log. Threads: the loop's.
+ * stopped. A client that was disconnected continues in the same way: the id of each event is the position in its instance's log.
+ *
+ * A search of the log history has one stream per node instead. Lines that a node has not stored are read from their containers. Threads: the loop's.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,10 +15,14 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/logs/last_lines.h"
+#include "common/logs/log_settings.h"
+#include "common/logs/newest_times.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/streams/log_merge.h"
+#include "orca-apiserver/streams/log_notices.h"
 #include "orca-apiserver/streams/log_query.h"
 #include "orca-apiserver/streams/log_writer.h"
 #include "orca-apiserver/streams/run_output.h"
@@ -30,8 +36,15 @@ struct chunk {
   int64_t arrived;
 };
 
-struct source { /* one instance; with `previous` or `requests`, one node */
+enum source_kind {
+  SOURCE_LOG,     /* one instance, or with `requests` one proxy */
+  SOURCE_HISTORY, /* one node */
+  SOURCE_KEPT,    /* the removed instances of a node without log history */
+};
+
+struct source {
   struct relay *relay;
+  enum source_kind kind;
   uint64_t number, epoch;
   char id[INSTANCE_ID_MAX], node[64];
   struct bus_call *call;
@@ -59,12 +72,24 @@ struct relay {
   struct source **sources; /* by number */
   size_t count, size;
   struct loop_timer timer;
+
+  /* Of a history search. */
+  struct log_notices notices;
+  struct newest_times newest;
+  int64_t requested_ns, cutoff_ns; /* lines before the cutoff are beyond the limit */
+  bool range_reported;
 };
+
+static void take_search_report(struct source *s, const Node__LogChunk *chunk);
 
 /* ---- one instance's stream ---- */
 
 static void put_line(struct source *s, const Node__LogLine *line, struct buf *out) {
   struct relay *r = s->relay;
+  const struct log_query *q = &r->query;
+  if (q->history && (line->ns < q->since_ns || line->ns < r->cutoff_ns || line->ns >= q->until_ns))
+    return;
+
   r->any_output = true;
   bool err = PB_GET(line, err, false), partial = PB_GET(line, partial, false);
   static const uint8_t nothing[1];
@@ -82,6 +107,12 @@ static void put_line(struct source *s, const Node__LogLine *line, struct buf *ou
     if (r->query.requests) { /* within the object. `source` stands for the instance's number in `resume` */
       out->len--;
       buf_printf(out, ",\"node\":\"%s\",\"source\":%" PRIu64 "}", s->node, s->number);
+    }
+    if (q->history) {
+      out->len--;
+      if (line->revision)
+        buf_printf(out, ",\"revision\":%" PRIu64, line->revision);
+      buf_printf(out, ",\"node\":\"%s\"}", s->node);
     }
     buf_add(out, "\n\n", 2);
     return;
@@ -103,6 +134,8 @@ static void wake(void *arg) {
 
 static void refuse(struct source *s, const char *why) {
   log_warn("rejected log data from an agent", "instance", s->id, "error", why);
+  if (s->relay->query.history)
+    log_notices_add(&s->relay->notices, "failed", s->node, 0, "the search failed on node %s: %s", s->node, why);
   bus_call_cancel(s->call);
   s->call = NULL;
   s->over = true;
@@ -124,6 +157,8 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       refuse(s, "a log line has no timestamp");
       return;
     }
+  if (s->kind == SOURCE_HISTORY)
+    take_search_report(s, item->log);
   s->told_away = false;
   s->live |= PB_GET(item->log, live, false);
   if (item->log->n_lines) {
@@ -169,7 +204,9 @@ static void on_failed(void *arg, const struct err *why) {
   s->away = true;
   s->retry_at = loop_now(s->relay->request->api->loop) + RETRY;
   s->over = !s->relay->query.follow;
-  if (why->code != ERR_NOT_FOUND && (s->over || !s->told_away)) {
+  if (s->kind == SOURCE_HISTORY) {
+    log_notices_add(&s->relay->notices, "failed", s->node, 0, "the search failed on node %s: %s", s->node, why->msg);
+  } else if (why->code != ERR_NOT_FOUND && (s->over || !s->told_away)) {
     api_message_copy(s->note, sizeof s->note, why->msg);
     for (char *p = s->note; *p; p++)
       if ((unsigned char)*p < 0x20 || *p == 0x7f)
@@ -186,6 +223,20 @@ static const struct log_resume_place *place_of(const struct relay *r, uint64_t n
   return NULL;
 }
 
+static Node__LogSearch search_of(const struct log_query *q) {
+  Node__LogSearch search = NODE__LOG_SEARCH__INIT;
+  PB_SET(&search, created_ms, q->created_ms);
+  PB_SET(&search, ignore_case, q->ignore_case);
+  PB_SET(&search, limit, q->limit);
+  PB_SET(&search, member, q->member);
+  PB_SET(&search, removed_only, q->previous);
+  if (q->until_ns != INT64_MAX)
+    PB_SET(&search, until_ns, q->until_ns);
+  if (q->grep)
+    PB_SET(&search, pattern, ((ProtobufCBinaryData){strlen(q->grep), (uint8_t *)q->grep}));
+  return search;
+}
+
 static void request_log(struct source *s, struct bus_conn *conn) {
   static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
   struct relay *r = s->relay;
@@ -198,7 +249,10 @@ static void request_log(struct source *s, struct bus_conn *conn) {
     PB_SET(&read, requests, true);
   read.container = *q->sidecar ? r->query.sidecar : NULL;
   PB_SET(&read, follow, q->follow);
-  if (q->previous)
+  Node__LogSearch search = search_of(q);
+  if (s->kind == SOURCE_HISTORY)
+    read.search = &search;
+  if (s->kind == SOURCE_KEPT)
     PB_SET(&read, previous_since_ms, q->created_ms);
   bool resumed = log_query_is_resumed(q);
   if (s->mark.ns) {
@@ -213,6 +267,8 @@ static void request_log(struct source *s, struct bus_conn *conn) {
       PB_SET(&read, since_ns, since);
     if (q->has_tail && s->first && !resumed)
       PB_SET(&read, tail, q->tail);
+    if (q->limit && s->kind != SOURCE_HISTORY && q->until_ns == INT64_MAX)
+      PB_SET(&read, tail, q->limit);
   }
   s->call = bus_call(conn, NODE_CALL(READ_LOGS, read_logs, &read), 0, &ops, s);
   s->away = false;
@@ -243,28 +299,13 @@ static struct source *add_source(struct relay *r, uint64_t number) {
   struct source *s = xcalloc(1, sizeof *s);
   s->relay = r;
   s->number = number;
-  s->first = !r->begun;
+  s->first = !r->begun || r->query.history;
   instance_id(s->id, r->query.project, r->query.name, number);
   const struct log_resume_place *place = place_of(r, number);
   if (place)
     s->mark = place->mark;
   ARRAY_PUSH(r->sources, r->count, r->size) = s;
   return s;
-}
-
-/* Any node may have run an instance. */
-static void add_node_sources(struct relay *r) {
-  struct api_records all = api_records(&r->request->api->cache, API_NODES);
-  for (const Model__Node *node; r->count < LOG_SOURCES_MAX && (node = api_next(&all));) {
-    struct source *s = xmalloc(sizeof *s);
-    *s = (struct source){.relay = r, .first = true, .known = true};
-    if (r->query.only)
-      instance_id(s->id, r->query.project, r->query.name, r->query.only);
-    else
-      snprintf(s->id, sizeof s->id, "%s/%s", r->query.project, r->query.name);
-    api_text_copy(s->node, sizeof s->node, node->name);
-    ARRAY_PUSH(r->sources, r->count, r->size) = s;
-  }
 }
 
 /* Every node has a proxy. */
@@ -357,11 +398,123 @@ static void open_due_streams(struct relay *r, struct buf *out) {
     if (!s->told_away && out) {
       char text[160];
       snprintf(text, sizeof text, "the %s on node %s is not connected", q->requests ? "proxy" : "agent", s->node);
-      log_writer_note(&r->writer, out, LOG_NOTE_STATE, s->id, text);
+      if (q->history)
+        log_notices_add(&r->notices, "unreachable", s->node, s->number, "%s, so its lines are missing", text);
+      else
+        log_writer_note(&r->writer, out, LOG_NOTE_STATE, s->id, text);
     }
     s->told_away = s->told_away || out;
     s->over = !q->follow;
   }
+}
+
+/* ---- history ---- */
+
+static bool accepts_unsearched_lines(const struct log_query *q) {
+  return !q->grep || q->unfiltered;
+}
+
+static struct source *add_search_source(struct relay *r, enum source_kind kind, const char *node, uint64_t number) {
+  struct source *s = add_source(r, number);
+  if (!s) {
+    log_notices_add(&r->notices, "failed", node, number, "the search has reached the limit of %u nodes and instances", LOG_SOURCES_MAX);
+    return NULL;
+  }
+
+  s->kind = kind;
+  s->known = true;
+  api_text_copy(s->node, sizeof s->node, node);
+  if (!number)
+    snprintf(s->id, sizeof s->id, "%s/%s", r->query.project, r->query.name);
+  return s;
+}
+
+static bool is_searched(const struct log_query *q, const Model__Instance *instance, const char *node) {
+  return instance && !q->previous && strcmp(PB_STR(instance->node), node) == 0 && (!q->only || instance->number == q->only) &&
+         (!q->member || instance->member == q->member);
+}
+
+static void add_old_node(struct relay *r, const char *node) {
+  const struct log_query *q = &r->query;
+  log_notices_add(&r->notices, "unsupported", node, 0, "node %s runs a release without log history, so lines may be missing: run `orcactl update`",
+                  node);
+  if (!accepts_unsearched_lines(q))
+    return;
+
+  if (q->previous)
+    add_search_source(r, SOURCE_KEPT, node, q->only);
+  struct api_records all = api_records_of(&r->request->api->cache, API_INSTANCES, q->project, q->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));)
+    if (is_searched(q, instance, node))
+      add_search_source(r, SOURCE_LOG, node, instance->number);
+}
+
+/* Any node may have run an instance. */
+static void add_node_sources(struct relay *r) {
+  const struct api_cache *cache = &r->request->api->cache;
+  struct api_records all = api_records(cache, API_NODES);
+  if (r->query.only == UINT64_MAX)
+    return;
+
+  for (const Model__Node *node; (node = api_next(&all));) {
+    const char *name = PB_STR(node->name);
+    if (node_has_feature_level(cache, name, FEATURE_LEVEL_TEAMS))
+      add_search_source(r, SOURCE_HISTORY, name, r->query.only);
+    else if (api_cache_node_status(cache, name)) /* else it has never connected */
+      add_old_node(r, name);
+  }
+}
+
+/* Continues in Docker's log where the container's history ends. */
+static void add_unstored(struct relay *r, const char *node, const Node__LogContainer *container) {
+  const struct log_query *q = &r->query;
+  if (!is_searched(q, api_cache_instance(&r->request->api->cache, q->project, q->name, container->number), node))
+    return;
+
+  bool read = accepts_unsearched_lines(q);
+  log_notices_add(&r->notices, "unstored", node, container->number, "node %s has not stored the newest lines (%.150s), so they %s", node,
+                  PB_STR(container->unstored), read ? "are read from Docker" : "were not searched");
+  struct source *s = read ? add_search_source(r, SOURCE_LOG, node, container->number) : NULL;
+  if (s && container->after_ns >= q->since_ns)
+    s->mark = (struct log_mark){.ns = container->after_ns, .err = container->after_err, .count = container->after_count};
+}
+
+/* The merge waits for a line from every node, so the cutoff is final before the first line is written. */
+static void take_search_report(struct source *s, const Node__LogChunk *chunk) {
+  struct relay *r = s->relay;
+  for (size_t i = 0; i < chunk->n_gaps; i++)
+    log_notices_add_gap(&r->notices, s->node, chunk->gaps[i]);
+  for (size_t i = 0; i < chunk->n_unstored; i++)
+    add_unstored(r, s->node, chunk->unstored[i]);
+  if (!r->newest.limit || !chunk->n_newest_ns)
+    return;
+
+  for (size_t i = 0; i < chunk->n_newest_ns; i++)
+    newest_times_add(&r->newest, chunk->newest_ns[i]);
+  r->cutoff_ns = newest_times_cutoff(&r->newest);
+}
+
+/* Writes the notes after the lines, where a reader sees them. Returns whether all are written. */
+static bool end_search(struct relay *r, struct buf *out) {
+  const Model__ClusterSpec *cluster = api_cache_cluster(&r->request->api->cache, NULL);
+  if (!r->range_reported && r->cutoff_ns)
+    log_notices_add(&r->notices, "limit", "", 0, "showing only the newest %u matching lines", r->query.limit);
+  else if (!r->range_reported)
+    log_notices_add_retention(&r->notices, log_settings_of(cluster).retention_ns, r->requested_ns);
+  r->range_reported = true;
+
+  return log_notices_write(&r->notices, &r->writer, out, PIECE);
+}
+
+/* A node's stream has the lines of several instances. */
+static void enter_instance(struct source *s, uint64_t number, struct buf *out) {
+  if (s->kind == SOURCE_LOG || s->number == number)
+    return;
+
+  log_writer_end_line(&s->relay->writer, out);
+  s->number = number;
+  s->mark = (struct log_mark){0};
+  instance_id(s->id, s->relay->query.project, s->relay->query.name, number);
 }
 
 /* ---- the stream ---- */
@@ -373,6 +526,8 @@ static void relay_free(void *arg) {
   for (size_t i = 0; i < r->count; i++)
     source_free(r->sources[i]);
   free(r->sources);
+  free(r->newest.times);
+  log_notices_fini(&r->notices);
   log_query_fini(&r->query);
   free(r);
 }
@@ -380,19 +535,15 @@ static void relay_free(void *arg) {
 static void emit(struct source *s, int64_t until, struct buf *out) {
   const struct log_query *q = &s->relay->query;
   const Node__LogChunk *chunk = s->chunks[0].item->log;
-  if (q->previous && s->number != chunk->number) {
-    log_writer_end_line(&s->relay->writer, out);
-    s->number = chunk->number;
-    s->mark = (struct log_mark){0};
-    instance_id(s->id, q->project, q->name, s->number);
-  }
   if (!s->at && PB_GET(chunk, lost, false))
     log_writer_note(&s->relay->writer, out, LOG_NOTE_LINES_MISSING, s->id,
                     q->requests ? "lines are missing here: requests arrived faster than they could be read"
                                 : "lines are missing here: they were deleted by log rotation before they were read");
-  do
-    put_line(s, chunk->lines[s->at++], out);
-  while (s->at < chunk->n_lines && out->len < PIECE && (chunk->lines[s->at]->ns <= until || s->in_pieces));
+  do {
+    const Node__LogLine *line = chunk->lines[s->at++];
+    enter_instance(s, PB_GET(line, number, chunk->number), out);
+    put_line(s, line, out);
+  } while (s->at < chunk->n_lines && out->len < PIECE && (chunk->lines[s->at]->ns <= until || s->in_pieces));
   if (s->at < chunk->n_lines)
     return;
   drop_chunk(s);
@@ -461,7 +612,8 @@ static enum api_piece fill(void *arg, struct buf *out) {
   const struct log_query *q = &r->query;
   struct loop *loop = r->request->api->loop;
   if (q->events && !r->begun)
-    buf_printf(out, "event: start\ndata: {\"time_ns\":\"%" PRId64 "\"}\n\n", q->resume.began_ns ? q->resume.began_ns : loop_wall(loop));
+    buf_printf(out, "event: start\ndata: {\"time_ns\":\"%" PRId64 "\"%s}\n\n", q->resume.began_ns ? q->resume.began_ns : loop_wall(loop),
+               q->history ? ",\"history\":true" : "");
   if (r->begun && q->follow)
     update_sources(r);
   if (!r->begun && !r->count)
@@ -476,7 +628,11 @@ static enum api_piece fill(void *arg, struct buf *out) {
   give_up_unreachable(r);
   if (is_over(r)) {
     log_writer_end_line(&r->writer, out);
+    if (q->history && !end_search(r, out))
+      return API_PIECE_SOME;
     run_output_end(&r->run_output, r->any_output, out);
+    if (q->history && q->events)
+      buf_add_str(out, "event: end\ndata: {}\n\n");
     return API_PIECE_LAST;
   }
   for (size_t i = 0; i < r->count; i++)
@@ -496,6 +652,7 @@ void api_get_logs(struct api_request *request) {
   struct err err;
   struct relay *r = xcalloc(1, sizeof *r);
   r->request = request;
+  r->requested_ns = loop_wall(request->api->loop);
   r->timer = (struct loop_timer){.cb = wake, .arg = r};
   if (log_query_parse(request, &r->query, &err) < 0) {
     api_fail(request, &err);
@@ -506,7 +663,9 @@ void api_get_logs(struct api_request *request) {
   const struct log_query *q = &r->query;
   r->writer = (struct log_writer){.events = q->events, .timestamps = q->timestamps};
   r->run_output = (struct run_output){.query = q, .cache = &request->api->cache, .writer = &r->writer};
-  if (q->previous)
+  r->notices.query = q;
+  r->newest.limit = q->limit;
+  if (q->history)
     add_node_sources(r);
   else
     update_sources(r);

@@ -102,3 +102,16 @@ void log_writer_note(struct log_writer *w, struct buf *out, enum log_note kind, 
   log_writer_end_line(w, out);
   buf_printf(out, "orca: %s: %s\n", instance, text);
 }
+
+void log_writer_notice(struct log_writer *w, struct buf *out, const struct log_notice *notice) {
+  if (!w->events) {
+    log_writer_note(w, out, LOG_NOTE_LINES_MISSING, notice->instance, notice->text);
+    return;
+  }
+
+  buf_printf(out, "event: note\ndata: {\"instance\":\"%s\",\"kind\":\"%s\",\"text\":", notice->instance, notice->kind);
+  add_quoted(out, (const uint8_t *)notice->text, strlen(notice->text));
+  if (*notice->node)
+    buf_printf(out, ",\"node\":\"%s\"", notice->node);
+  buf_add_str(out, ",\"lines_missing\":true}\n\n");
+}

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "common/buf.h"
+#include "common/spec/ids.h"
 
 #define LOG_END_MISSING "the last lines may be missing: they could not be read before the container was removed"
 
@@ -17,6 +18,12 @@ struct log_writer {
 
 enum log_note { LOG_NOTE_STATE, LOG_NOTE_LINES_MISSING };
 
+struct log_notice { /* a note of a history search */
+  const char *kind;
+  char instance[INSTANCE_ID_MAX], node[64], text[320];
+};
+
+void log_writer_notice(struct log_writer *w, struct buf *out, const struct log_notice *notice);
 /* Writes a note, such as a lost connection, which would otherwise look like an idle log. */
 void log_writer_note(struct log_writer *w, struct buf *out, enum log_note kind, const char *instance, const char *text);
 /* Writes a line, or a part of one, as plain text. Consecutive parts with the same `source` (any pointer but NULL) and stream are joined. */

@@ -16,10 +16,12 @@
 
 #include "common/alloc.h"
 #include "common/buf.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
 #include "common/json.h"
 #include "common/logs/line_joiner.h"
+#include "common/logs/log_settings.h"
 #include "common/logs/mark.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/current_project.h"
@@ -46,11 +48,27 @@ struct reader {
   size_t count;
   bool timestamps, plain, said_lost, got_some; /* plain: lines without the instance's name */
   bool lines_missing;
+  bool expects_history, searching, failed; /* searching: a history search has started, and not ended */
   long long began_ns;
   const struct seen *torn; /* the instance whose line is incomplete on the terminal */
   unsigned label_width;
   const regex_t *only; /* --grep; NULL: all lines */
 };
+
+/* A search is never resumed, and can return any number of instances. Only those with an unfinished line must be remembered. */
+static void forget_instances(struct reader *r) {
+  size_t kept = 0;
+  for (size_t i = 0; i < r->count; i++) {
+    const struct seen *s = &r->list[i];
+    if (!s->pieces[0] && !s->pieces[1] && !s->in_pieces[0] && !s->in_pieces[1])
+      continue;
+
+    if (r->torn == s)
+      r->torn = &r->list[kept];
+    r->list[kept++] = *s;
+  }
+  r->count = kept;
+}
 
 static struct seen *position_of(struct reader *r, const json_t *line) {
   const char *instance = json_text(line, "instance");
@@ -60,6 +78,8 @@ static struct seen *position_of(struct reader *r, const json_t *line) {
   for (size_t i = 0; i < r->count; i++)
     if (r->list[i].number == number)
       return &r->list[i];
+  if (r->searching && r->count == INSTANCES_MAX)
+    forget_instances(r);
   if (!number || r->count == INSTANCES_MAX)
     return NULL;
   static const char *const colors[] = {"\033[36m", "\033[33m", "\033[32m", "\033[35m", "\033[34m",
@@ -169,6 +189,7 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
   if (!s || !ns || !text)
     return;
   log_mark_seen(&s->mark, err, ns);
+  regmatch_t whole = {.rm_eo = (regoff_t)json_string_length(json_object_get(line, "text"))}; /* it may contain NUL */
   if (r->only && line_joiner_must_end(&s->joined[err], ns, strlen(text)))
     judge_pieces(r, s, err);
   if (r->only && (partial || s->pieces[err])) {
@@ -177,29 +198,46 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
     line_joiner_add(&s->joined[err], ns, text, strnlen(text, LOG_LINE_MAX));
     if (!partial)
       judge_pieces(r, s, err);
-  } else if (!r->only || regexec(r->only, text, 0, NULL, 0) == 0) {
+  } else if (!r->only || regexec(r->only, text, 1, &whole, REG_STARTEND) == 0) {
     print_line(r, s, err, line, data);
   }
 }
 
 static void on_note(struct reader *r, const json_t *note) {
   r->lines_missing |= json_flag(note, "lines_missing");
+  r->failed |= strcmp(json_text(note, "kind"), "failed") == 0;
   fflush(stdout);
   fprintf(stderr, "orcactl: %s: %s\n", CLEAN(json_text(note, "instance")), CLEAN(json_text(note, "text")));
+}
+
+/* Returns whether to read on. An API server without log history ignores the parameters that it does not know. */
+static bool on_start(struct reader *r, const json_t *start) {
+  r->began_ns = strtoll(json_text(start, "time_ns"), NULL, 10);
+  r->searching = json_flag(start, "history");
+  if (!r->expects_history || r->searching)
+    return true;
+
+  r->failed = ctl_value(r->ctl, "until") != NULL;
+  fprintf(stderr, "orcactl: the API server runs a release without log history, so %s: run `orcactl update`\n",
+          r->failed ? "--until is not supported" : "lines may be missing");
+  return !r->failed;
 }
 
 static bool on_event(void *arg, const char *event, const char *data) {
   struct reader *r = arg;
   json_t *json = json_loads(data, JSON_ALLOW_NUL, NULL);
+  bool read_on = true;
   r->got_some = true;
   if (json && strcmp(event, "log") == 0)
     on_line(r, json, data);
   else if (json && strcmp(event, "note") == 0)
     on_note(r, json);
   else if (json && strcmp(event, "start") == 0 && !r->began_ns)
-    r->began_ns = strtoll(json_text(json, "time_ns"), NULL, 10);
+    read_on = on_start(r, json);
+  else if (strcmp(event, "end") == 0)
+    r->searching = false;
   json_decref(json);
-  return !ferror(stdout); /* the pipe was closed */
+  return read_on && !ferror(stdout); /* the pipe was closed */
 }
 
 /* ---- the stream ---- */
@@ -269,10 +307,6 @@ static void exit_cleanly_on_signals(void) {
   sigaction(SIGTERM, &act, NULL);
 }
 
-static int add_option(const struct ctl *ctl, struct buf *query, const char *option) {
-  return api_add_query(query, option, ctl_value(ctl, option));
-}
-
 enum run_output logs_follow_run(struct ctl *ctl, const char *job, long long run) {
   char path[512], query[80];
   struct err err;
@@ -295,45 +329,70 @@ enum run_output logs_follow_run(struct ctl *ctl, const char *job, long long run)
   return r.count ? RUN_OUTPUT_PRINTED : RUN_OUTPUT_EMPTY;
 }
 
+/* The API server searches only the log history. The client also applies --grep, for followed logs, access logs and earlier releases. */
+static void add_pattern(const struct ctl *ctl, struct buf *url) {
+  const char *pattern = ctl_value(ctl, "grep");
+  char escaped[3 * LOG_PATTERN_MAX + 8];
+  if (!pattern || ctl_flag(ctl, "follow") || ctl_flag(ctl, "requests"))
+    return;
+
+  buf_add_str(url, "&history=true");
+  if (strlen(pattern) <= LOG_PATTERN_MAX && http_escape(pattern, escaped, sizeof escaped) >= 0)
+    buf_printf(url, "&grep=%s&unfiltered=true%s", escaped, ctl_flag(ctl, "ignore-case") ? "&ignore_case=true" : "");
+}
+
+static int build_url(struct ctl *ctl, const char *name, struct buf *url) {
+  static const char *const flags[] = {"follow", "release", "previous", "requests"};
+  static const char *const options[] = {"tail", "since", "until", "instance", "member", "container"};
+  char path[512];
+  struct err err;
+  if (api_service_path(name, "/logs", "events=true", path, &err) < 0)
+    return ctl_fail(ctl, &err);
+  buf_add_str(url, path);
+
+  for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+    if (ctl_flag(ctl, flags[i]))
+      buf_printf(url, "&%s=true", flags[i]);
+  for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+    if (api_add_query(url, options[i], ctl_value(ctl, options[i])) < 0)
+      return ctl_usage(ctl, "--%s is too long", options[i]);
+
+  add_pattern(ctl, url);
+  return CTL_OK;
+}
+
 static int show(struct ctl *ctl, const char *name) {
   static regex_t only; /* kept until the process ends */
   const char *pattern = ctl_value(ctl, "grep");
-  int fault = pattern ? regcomp(&only, pattern, REG_EXTENDED | REG_NOSUB) : 0;
+  int fault = pattern ? regcomp(&only, pattern, REG_EXTENDED | REG_NOSUB | (ctl_flag(ctl, "ignore-case") ? REG_ICASE : 0)) : 0;
   if (fault) {
     char why[200];
     regerror(fault, &only, why, sizeof why);
     return ctl_usage(ctl, "--grep %s: %s", pattern, why);
   }
+
   const char *tail = ctl_value(ctl, "tail");
-  bool follow = ctl_flag(ctl, "follow");
-  struct buf query = BUF_INIT(4096);
-  char path[512];
-  struct err err;
   if (tail && strcmp(tail, "all") != 0 && (!*tail || strspn(tail, "0123456789") != strlen(tail) || strlen(tail) > 18))
     return ctl_usage(ctl, "--tail %s: expected a number", tail);
-  buf_add_str(&query, follow ? "events=true&follow=true" : "events=true");
-  if (ctl_flag(ctl, "release"))
-    buf_add_str(&query, "&release=true");
-  if (ctl_flag(ctl, "previous"))
-    buf_add_str(&query, "&previous=true");
-  if (ctl_flag(ctl, "requests"))
-    buf_add_str(&query, "&requests=true");
-  bool fits = add_option(ctl, &query, "tail") == 0 && add_option(ctl, &query, "since") == 0 && add_option(ctl, &query, "instance") == 0 &&
-              add_option(ctl, &query, "member") == 0 && add_option(ctl, &query, "container") == 0 && query.len < 256;
+
+  AUTO_BUF struct buf url = BUF_INIT(8192);
+  int code = build_url(ctl, name, &url);
+  if (code != CTL_OK)
+    return code;
+
+  bool follow = ctl_flag(ctl, "follow");
   struct reader r = {
       .ctl = ctl, .timestamps = ctl_flag(ctl, "timestamps"), .only = pattern ? &only : NULL, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
-  int code;
-  if (!fits)
-    code = ctl_usage(ctl, "--since, --instance or --container is too long");
-  else if (api_service_path(name, "/logs", buf_str(&query), path, &err) < 0)
-    code = ctl_fail(ctl, &err);
-  else {
-    exit_cleanly_on_signals();
-    code = read_all(&r, path, follow, follow);
-  }
+  r.expects_history = !follow && !ctl_flag(ctl, "requests") && (pattern || ctl_value(ctl, "since") || ctl_value(ctl, "until"));
+  exit_cleanly_on_signals();
+  code = read_all(&r, buf_str(&url), follow, follow);
   free(r.list);
-  buf_free(&query);
-  return code;
+
+  if (code == CTL_OK && r.searching && !ctl_stdout_closed()) {
+    fprintf(stderr, "orcactl: the search was interrupted, so its output is incomplete\n");
+    r.failed = true;
+  }
+  return code == CTL_OK && r.failed ? CTL_FAILED : code;
 }
 
 /* The names of all services of a project. */
@@ -389,6 +448,8 @@ int cmd_logs(struct ctl *ctl) {
   struct err err;
   if (!ctl->argc && !project)
     return ctl_usage(ctl, "`logs` requires NAME..., or -p PROJECT for all services in a project");
+  if (ctl_value(ctl, "until") && (ctl_flag(ctl, "follow") || ctl_flag(ctl, "requests") || ctl_flag(ctl, "summarize")))
+    return ctl_usage(ctl, "--until cannot be used with --follow, --requests or --summarize");
   if (ctl_flag(ctl, "summarize") && ctl_flag(ctl, "requests"))
     return ctl_usage(ctl, "--summarize cannot be used with --requests");
   if (ctl_flag(ctl, "summarize"))

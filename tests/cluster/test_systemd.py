@@ -200,6 +200,8 @@ def test_the_sandbox_lets_the_daemons_work(node):
     assert node.sh(f"{web}/file?/run/secrets/in_file") == SECRETS["in_file"]
     assert "no progress" not in node.sh("orcactl status")
     assert "one starting" in node.sh("orcactl logs web --tail 5")
+    found = node.sh("orcactl logs web --grep 'one start.ng' 2>&1")
+    assert "one starting" in found and "has not stored" not in found
     assert "/file" in node.sh("orcactl logs web --requests --tail 5")
     assert node.sh("orcactl exec web -- /app no-such-way 2>&1 </dev/null; echo $?").endswith("1")
     assert '"ok"' in node.sh(f"curl -s -m 5 --cacert /etc/orca/keys/ca.pem https://{node.address}:6880/api/v1/health")

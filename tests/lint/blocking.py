@@ -19,6 +19,8 @@ ALLOWED = {
     ("proxy_check", "poll"): "without a timeout",
     ("background_file", "file_write"): "on its own thread",
     ("background_file", "pthread_join"): "the thread has ended, or the loop has",
+    ("log_store", "fsync"): "on the log worker's thread",
+    ("log_worker", "pthread_join"): "the thread has ended, or the loop has",
     ("daemon", "flock"): "with LOCK_NB",
     ("seed_sync", "flock"): "with LOCK_NB",
     ("file", "fsync"): "only for file_write(), whose callers are checked",

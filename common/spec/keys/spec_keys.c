@@ -1,4 +1,5 @@
 /* Keys of cluster.toml; larger tables stand in keys_*.c. Order here is the order of printing and of the reference. */
+#include "common/logs/log_settings.h"
 #include "common/overlay/overlay.h"
 #include "common/spec/keys/spec_keys.h"
 
@@ -93,6 +94,18 @@ static const struct spec_key logs_keys[] = {
      .otherwise = "\"10Mi\"",
      .help = "Maximum size of each container log file."},
     {.name = "max_files", .kind = SPEC_INTEGER, .min = 1, .max = 1000, .otherwise = "3", .help = "Number of log files to keep per container."},
+    {.name = "retention",
+     .kind = SPEC_DURATION,
+     .field = "retention_ms",
+     .max = LOG_RETENTION_MAX_MS,
+     .otherwise = "\"14d\"",
+     .help = "How long each node keeps its log history. `\"0s\"` disables and deletes the history."},
+    {.name = "history_size",
+     .kind = SPEC_SIZE,
+     .min = 4 << 20,
+     .max = BYTES_MAX,
+     .otherwise = "\"1Gi\"",
+     .help = "Disk budget for the compressed log history on each node. The services that use the most lose their oldest lines first."},
     {.name = "forward", .kind = SPEC_TABLES, .table = &spec_forward_table, .help = "Log receivers, up to four."},
     {.name = "buffer",
      .kind = SPEC_SIZE,
@@ -101,7 +114,8 @@ static const struct spec_key logs_keys[] = {
      .otherwise = "\"256Mi\"",
      .help = "Size of each node's buffer for logs that a `forward` receiver has not yet accepted."},
 };
-static const struct spec_table logs_table = {"[logs]", "Container log rotation and forwarding. Rotation settings apply to newly created containers.",
+static const struct spec_table logs_table = {"[logs]",
+                                             "Container log rotation, history and forwarding. Rotation settings apply to newly created containers.",
                                              &model__log_rotation__descriptor, KEYS(logs_keys)};
 
 static const struct spec_key policy_keys[] = {

@@ -310,9 +310,6 @@ def test_logs_of_removed_instances_stay_with_their_service(cluster):
     assert previous() == [(f"shop/web.{number}", f"{text}{n}") for number, text in ((1, "a"), (2, "b")) for n in range(501, 2501)]
     assert previous("--instance", "2", "--tail", "1") == [("shop/web.2", "b2500")]
     assert cluster.ctl("logs", "web", "--previous", "-f", check=False).returncode
-    for file in cluster.dir.glob("*/**/agent/logs/shop.web.1.*"):
-        os.utime(file, (0, time.time() - 8 * 86400))
-    assert {instance for instance, _ in previous()} == {"shop/web.2"}
     cluster.ctl("rm", "shop/web", "--purge", "--yes")
     wait_for(lambda: not cluster.containers("shop/web"))
     deploy("d")

@@ -277,8 +277,51 @@ static void a_rescheduled_run_gets_a_note_that_does_not_fail_it(void **state) {
   rig_free(rig);
 }
 
+static struct rig *rig_with_old_node(void) {
+  struct rig *rig = rig_new();
+  char key[KEY_MAX];
+  Model__Node node = MODEL__NODE__INIT;
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  node.name = status.name = TEXT("n1");
+  key_named(key, KEY_NODES, "n1");
+  put(rig->world, key, &node.base);
+  key_named(key, KEY_NODE_STATUS, "n1");
+  put(rig->world, key, &status.base);
+
+  put_service(rig->world, "shop", "web", 1, 1);
+  put_instance(rig->world, "shop", "web", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  return rig;
+}
+
+static void a_search_reads_the_containers_of_a_node_without_history(void **state) {
+  (void)state;
+  struct rig *rig = rig_with_old_node();
+  request_logs(rig, "/api/v1/services/web/logs?events=true&grep=line&unfiltered=true&until=1970-01-01T00:00:00.000000005Z", 1);
+  push_line(rig->reads[0], 4, "line-4", false);
+  push_line(rig->reads[0], 5, "line-5", false);
+  bus_reply(rig->reads[0], NULL);
+  RUN_LOOP_UNTIL(rig->world->loop, wakes == 3);
+  fill(rig);
+
+  assert_non_null(strstr(buf_str(&rig->out), "line-4"));
+  assert_null(strstr(buf_str(&rig->out), "line-5"));
+  assert_non_null(strstr(buf_str(&rig->out), "\"kind\":\"unsupported\""));
+  rig_free(rig);
+}
+
+static void grep_skips_a_node_without_history_and_reports_it(void **state) {
+  (void)state;
+  struct rig *rig = rig_with_old_node();
+  request_logs(rig, "/api/v1/services/web/logs?events=true&grep=line", 0);
+  assert_non_null(strstr(buf_str(&rig->out), "\"kind\":\"unsupported\""));
+  assert_non_null(strstr(buf_str(&rig->out), "event: end"));
+  rig_free(rig);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_gap_is_reported_where_it_is),
+                                     cmocka_unit_test(a_search_reads_the_containers_of_a_node_without_history),
+                                     cmocka_unit_test(grep_skips_a_node_without_history_and_reports_it),
                                      cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin),
                                      cmocka_unit_test(the_saved_tail_replaces_a_lost_last_attempt),
                                      cmocka_unit_test(a_lost_earlier_attempt_is_reported),

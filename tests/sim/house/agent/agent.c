@@ -25,7 +25,6 @@
 #include "orca-agent/pushes/layer_upload.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/keeper/verdicts.h"
-#include "orca-agent/logs/kept_logs.h"
 #include "orca-agent/logs/log_stream.h"
 #include "orca-agent/logs/log_tail.h"
 #include "orca-agent/network/egress.h"
@@ -66,11 +65,6 @@ void usage_add(struct usage *u, Node__StatusReport *m) {
 
 void log_streams_changed(struct log_streams *all) {
   (void)all;
-}
-
-void kept_logs_save(struct kept_logs *logs, const struct agent_action *removal) {
-  (void)logs;
-  (void)removal;
 }
 
 bool log_streams_hold(struct log_streams *all, const struct agent_action *removal) {

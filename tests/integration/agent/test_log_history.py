@@ -1,0 +1,235 @@
+"""Log history: lines outlive their containers, are found exactly once, and stay within the disk budget."""
+import collections
+import concurrent.futures
+import contextlib
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import time
+import urllib.parse
+
+import pytest
+
+from agent_node import make_image
+from orca import Cluster, docker, wait_for
+
+IDLE = "while :; do sleep 1000 & wait; done"
+
+
+def command(script):
+    return json.dumps(["/bin/sh", "-c", script])
+
+
+def service(script, name="web", extra="", on_stop=":"):
+    script = f"trap '{on_stop}; exit 0' TERM; {script}; {IDLE}"
+    return (f'[[service]]\nname = "{name}"\nimage = "{make_image()}"\ncommand = {command(script)}\nstop_grace = "60s"\n{extra}\n'
+            '[service.deploy]\nmin_ready = "200ms"\n')
+
+
+def configure(cluster, settings):
+    (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[logs]\n{settings}\n')
+
+
+def history_of(cluster):
+    return cluster.run / "state/agent/log-history"
+
+
+def search(cluster, name="web", **query):
+    """Returns the lines, and the kinds of the notes."""
+    response = cluster.api("GET", f"/api/v1/services/{name}/logs?events=true&history=true&{urllib.parse.urlencode(query)}", timeout=60)
+    assert response.status == 200 and response.text.endswith("event: end\ndata: {}\n\n"), response.text[-500:]
+    events = [json.loads(line[6:]) for line in response.text.split("\n") if line.startswith("data: ")]
+    return [event for event in events if "stream" in event], {event["kind"] for event in events if "kind" in event}
+
+
+def texts(cluster, name="web", **query):
+    lines, notes = search(cluster, name, **query)
+    return [line["text"] for line in lines], notes
+
+
+def wait_written(container, last):
+    wait_for(lambda: docker("logs", "--tail", "1", container) == last, 90, every=0.2, message=f"the container has written {last}")
+
+
+def restart_agent(cluster, signo=signal.SIGKILL):
+    old = cluster.kill("agent", signo)
+    wait_for(lambda: cluster.pid("agent") != old and cluster.ctl("logs", "web", "--since", "0s", check=False).returncode == 0, 60, every=0.2)
+
+
+@pytest.mark.main("services/logs")
+def test_search_finds_removed_containers_but_not_those_of_a_deleted_service(cluster):
+    for version in "ab":
+        cluster.deploy("shop", service(f"echo start {version}", on_stop=f"echo Stop {version} >&2"))
+    wait_for(lambda: len(cluster.containers("shop/web")) == 1)
+
+    lines, notes = search(cluster)
+    assert [(line["text"], line["instance"], line["revision"], line["stream"], line["node"]) for line in lines] == [
+        ("start a", "shop/web.1", 1, "stdout", "n1"), ("start b", "shop/web.2", 2, "stdout", "n1"), ("Stop a", "shop/web.1", 1, "stderr", "n1")]
+    assert not notes
+
+    restart_agent(cluster)
+    for options, expected in ((["--since", "1h"], "start a\nstart b\nStop a\n"), (["--until", lines[1]["time"]], "start a\n"), ([], "start b\n"),
+                              (["-i", "--grep", "^stop|t b$"], "start b\nStop a\n"), (["--previous", "--tail", "1"], "Stop a\n")):
+        done = cluster.ctl("logs", "web", *options)
+        assert (done.stdout, done.stderr) == (expected, ""), options
+    assert texts(cluster, limit=1, grep="start") == (["start b"], {"limit"})
+    assert cluster.api("GET", "/api/v1/services/web/logs?since=1h&history=false").text == "start b\n"
+
+    for pattern in ("(", "((a{1000}){1000}){1000}"):
+        assert texts(cluster, grep=pattern) == ([], {"failed"})
+    for query in ("until=x", "since=1h&until=2h", "limit=0", "limit=10001", "limit=1&tail=1", "grep=a&follow=true", "grep=" + "a" * 1001):
+        assert cluster.api("GET", f"/api/v1/services/web/logs?{query}").status == 400, query
+
+    cluster.ctl("rm", "shop/web", "--purge", "--yes")
+    wait_for(lambda: not cluster.containers("shop/web"))
+    cluster.deploy("shop", service("echo start c"))
+    assert texts(cluster) == (["start c"], set())
+
+
+@pytest.mark.long
+def test_jobs_sidecars_release_commands_and_former_nodes(cluster):
+    n2 = cluster.join("n2")
+    job = f'[[job]]\nname = "report"\nimage = "{make_image()}"\ncommand = {command("busybox seq 3000")}\nschedule = "0 4 29 2 *"\n'
+    sidecar = f'[[service.containers]]\nname = "tools"\nimage = "{make_image()}"\ncommand = {command(f"trap exit TERM; echo sidecar; {IDLE}")}\n'
+    release = f'release = {{ command = {command("echo migrated")} }}\n'
+    cluster.deploy("shop", service("echo first", extra=release + 'placement = { node = "n2" }') + sidecar + job)
+    cluster.deploy("shop", service("echo second", extra='placement = { node = "n1" }') + job)
+    for _ in range(2):
+        cluster.ctl("run", "report")
+    wait_for(lambda: len(cluster.containers("shop/web")) == 1 and not cluster.containers("shop/report"), 60)
+
+    lines, notes = search(cluster)
+    assert [(line["text"], line["node"]) for line in lines] == [("migrated", "n2"), ("first", "n2"), ("second", "n1")] and not notes
+    assert texts(cluster, limit=2) == (["first", "second"], {"limit"})
+    assert texts(cluster, container="tools") == (["sidecar"], set())
+    assert texts(cluster, release="true") == (["migrated"], set())
+    assert texts(cluster, "report", run=1) == ([str(n) for n in range(1, 3001)], set())
+    assert cluster.ctl("logs", "report", "--grep", "^7$").stdout == "7\n7\n"
+    assert texts(cluster, "report", grep="absent") == ([], set())
+
+    n2.stop()
+    wait_for(lambda: n2.state() != "ready")
+    assert texts(cluster) == (["second"], {"unreachable"})
+    assert "node n2 is not connected" in cluster.ctl("logs", "web", "--since", "1h").stderr
+
+
+@pytest.mark.long
+def test_rotation_removal_and_expiry_are_reported(cluster):
+    configure(cluster, 'max_size = "16Ki"')
+    text = service("trap 'busybox seq 20000' USR1; echo ready")
+    cluster.deploy("shop", text)
+    container = cluster.running("shop/web")[0]["Id"]
+    assert texts(cluster) == (["ready"], set())
+
+    cluster.kill("agent", signal.SIGSTOP)
+    try:
+        docker("kill", "-s", "USR1", container)
+        wait_written(container, "20000")
+    finally:
+        restart_agent(cluster)
+    lines, notes = texts(cluster, instance=1)
+    assert notes == {"unread"} and lines == ["ready", *map(str, range(int(lines[1]), 20001))]
+
+    configure(cluster, 'retention = "1s"')
+    cluster.deploy("shop", text)
+    wait_for(lambda: texts(cluster) == ([], {"expired"}))
+
+    configure(cluster, 'retention = "0s"')
+    cluster.deploy("shop", service("echo unstored"))
+    wait_for(lambda: not any(history_of(cluster).iterdir()))
+    done = cluster.ctl("logs", "web", "--grep", "unstored")
+    assert done.stdout == "unstored\n" and "log history is disabled" in done.stderr
+
+    configure(cluster, 'retention = "1d"')
+    cluster.deploy("shop", service("echo unstored"))
+    wait_for(lambda: texts(cluster) == (["unstored"], set()))
+    cluster.kill("agent", signal.SIGSTOP)
+    try:
+        docker("rm", "-f", cluster.running("shop/web")[0]["Id"])
+    finally:
+        restart_agent(cluster)
+    wait_for(lambda: texts(cluster) == (["unstored"] * 2, {"unread"}))
+
+
+@pytest.fixture
+def small_disk():
+    with Cluster(start=False) as cluster, contextlib.ExitStack() as stack:
+        history_of(cluster).mkdir(parents=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m,mode=0700", "tmpfs", history_of(cluster)], check=True, timeout=10)
+        stack.callback(subprocess.run, ["umount", "--lazy", history_of(cluster)], check=True, timeout=10)
+        cluster.start()
+        yield cluster
+
+
+def test_history_never_fills_a_disk_and_resumes_after_a_full_one(small_disk):
+    cluster, root = small_disk, history_of(small_disk)
+    noise = "busybox head -c 14000000 /dev/urandom | busybox base64 -w 4000; echo done"
+    cluster.deploy("shop", service(f"trap '{noise}' USR1") + service("trap 'echo later' USR1; echo quiet", name="db"))
+    assert texts(cluster, "db") == (["quiet"], set())
+
+    docker("kill", "-s", "USR1", cluster.running("shop/web")[0]["Id"])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        stored = pool.submit(wait_for, lambda: texts(cluster, grep="^done$") == (["done"], {"evicted"}), 60, 0.3)
+        while concurrent.futures.wait([stored], 0.002).not_done:
+            assert shutil.disk_usage(root).free >= (8 << 20) // 10
+        stored.result()
+    assert texts(cluster, "db") == (["quiet"], set())
+
+    def fill():
+        with open(root / "filler", "ab") as filler:
+            filler.write(bytes(shutil.disk_usage(root).free))
+        docker("kill", "-s", "USR1", database)
+        written.append("later")
+        wait_for(lambda: docker("logs", database).split() == written)
+        return "unstored" in texts(cluster, "db")[1]
+
+    database, written = cluster.running("shop/db")[0]["Id"], ["quiet"]
+    wait_for(fill, 60)
+    assert cluster.ctl("logs", "db", "--since", "1h").stdout.endswith("later\n")
+
+    os.unlink(root / "filler")
+    lines, notes = texts(cluster, "db")
+    assert lines and lines == written[-len(lines):] and notes <= {"evicted"} and (notes or lines == written)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_million_lines_across_rollouts_crashes_and_agent_restarts(cluster):
+    """Each revision writes a quarter of its lines at its start, before a crash, after its restart, and when it is stopped."""
+    rollouts, quarter = 20, 12500
+    chance = random.Random(1)
+    configure(cluster, 'max_size = "256Ki"\nmax_files = 20')
+
+    def burst(number):
+        first, middle = number * quarter, number * quarter + quarter // 2
+        return f"busybox seq {first} {middle - 1} >&2 & busybox seq {middle} {first + quarter - 1}; wait $!"
+
+    def disturb(within):
+        time.sleep(chance.uniform(0, within))
+        restart_agent(cluster, chance.choice([signal.SIGKILL, signal.SIGKILL, signal.SIGTERM]))
+
+    def only_container(marker):
+        found = cluster.containers("shop/web")
+        return len(found) == 1 and docker("exec", found[0]["Id"], "ls", marker, check=False) == marker and found[0]["Id"]
+
+    for n in range(rollouts):
+        script = (f"trap '{burst(4 * n + 1)}; exit 1' USR1; "
+                  f"if [ -e /started{n} ]; then {burst(4 * n + 2)}; touch /restarted; else {burst(4 * n)}; touch /started{n}; fi")
+        cluster.deploy("shop", service(script, on_stop=burst(4 * n + 3)), "--no-wait")
+        disturb(2)
+        container = wait_for(lambda: only_container(f"/started{n}"), 120, every=0.3)
+
+        docker("kill", "-s", "USR1", container)
+        disturb(0.5)
+        wait_for(lambda: only_container("/restarted"), 120, every=0.3)
+
+    cluster.ctl("stop", "shop/web")
+    wait_for(lambda: not cluster.containers("shop/web"), 60)
+    done = cluster.ctl("logs", "web", "--since", "1h", timeout=300)
+    counts = collections.Counter(map(int, done.stdout.split()))
+    wrong = [(n, counts[n]) for n in range(1_000_000) if counts[n] != 1]
+    assert (len(wrong), wrong[:5], len(counts), done.stderr) == (0, [], 1_000_000, "")
+    assert cluster.ctl("logs", "web", "--grep", "^654321$").stdout == "654321\n"
