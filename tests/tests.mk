@@ -36,6 +36,7 @@ $(TOOLS): $(B)/tests/%: $(B)/tests/tools/%.o $(B)/libcommon.a
 	$(call say,LD)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %/libcommon.a,$^) $(B)/libcommon.a $(LIBS)
 OBJECTS += $(TOOL_C:%.c=$(B)/%.o)
+$(B)/tests/agent-log-history: $(B)/orca-agent.a
 $(B)/tests/openapi: $(B)/orca-apiserver.a
 $(B)/openapi.json: $(B)/tests/openapi
 	@$< >$@
