@@ -98,7 +98,7 @@ def test_jobs_sidecars_release_commands_and_former_nodes(cluster):
     cluster.deploy("shop", service("echo first", extra=release + 'placement = { node = "n2" }') + sidecar + job)
     cluster.deploy("shop", service("echo second", extra='placement = { node = "n1" }') + job)
     for _ in range(2):
-        cluster.ctl("run", "report")
+        assert "succeeded" in cluster.api("POST", "/api/v1/jobs/report/run?wait=true", timeout=60).text
     wait_for(lambda: len(cluster.containers("shop/web")) == 1 and not cluster.containers("shop/report"), 60)
 
     lines, notes = search(cluster)
