@@ -9,7 +9,7 @@
 #include "common/bus/pb.h"
 #include "common/json.h"
 #include "common/overlay/local_network.h"
-#include "common/logs/log_settings.h"
+#include "common/spec/rules/log_settings.h"
 #include "common/spec/members.h"
 #include "common/spec/pairs.h"
 #include "common/spec/roles.h"

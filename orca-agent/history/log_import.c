@@ -59,8 +59,6 @@ static int import_file(struct log_store *store, const char *directory, const cha
     log_block_extend(&append.gap, append.lines.header.min_ns);
   int rc = log_store_append(store, &series, &append, err);
   log_batch_free(&append.lines);
-  if (rc == 0 && unlink(path) < 0)
-    return err_errno(err, errno, "%s", path);
   return rc;
 }
 
@@ -70,12 +68,18 @@ int log_import(struct log_store *store, const char *directory, struct err *err) 
     return errno == ENOENT ? 0 : err_errno(err, errno, "%s", directory);
 
   int rc = 0;
-  for (const struct dirent *entry; store->settings.retention_ns && (entry = readdir(dir));)
-    if (import_file(store, directory, entry->d_name, err) < 0)
+  for (const struct dirent *entry; (entry = readdir(dir));) {
+    if (entry->d_name[0] == '.')
+      continue;
+
+    if (store->settings.retention_ns && import_file(store, directory, entry->d_name, err) < 0)
       rc = -1;
+    else if (unlinkat(dirfd(dir), entry->d_name, 0) < 0)
+      rc = err_errno(err, errno, "%s/%s", directory, entry->d_name);
+  }
   closedir(dir);
 
-  if (rc == 0 && file_remove_tree(directory) < 0)
+  if (rc == 0 && rmdir(directory) < 0)
     return err_errno(err, errno, "%s", directory);
   return rc;
 }

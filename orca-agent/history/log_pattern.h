@@ -9,7 +9,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/logs/log_settings.h"
+#include "common/spec/rules/log_settings.h"
 
 #define LOG_LITERALS_MAX 8u
 

@@ -5,7 +5,7 @@
 #ifndef ORCA_AGENT_HISTORY_LOG_STORE_H
 #define ORCA_AGENT_HISTORY_LOG_STORE_H
 
-#include "common/logs/log_settings.h"
+#include "common/spec/rules/log_settings.h"
 #include "orca-agent/history/log_segment.h"
 
 struct log_store { /* the owner sets the first three fields, and zeroes the others */

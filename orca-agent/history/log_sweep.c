@@ -1,12 +1,12 @@
 #include "orca-agent/history/log_sweep.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/file.h"
 #include "common/loop.h"
 #include "orca-agent/history/log_budget.h"
 #include "orca-agent/history/log_segment.h"
@@ -51,6 +51,20 @@ static int delete_segment(const char *directory, struct log_segment segment, con
   return marked ? 0 : log_marker_advance(directory, marker, newest_ns, err);
 }
 
+/* Leaves files that are not ours, such as a segment that an administrator has decompressed. */
+static int remove_directory(const char *directory, struct err *err) {
+  static const char *const markers[] = {LOG_MARKER_EXPIRED, LOG_MARKER_EVICTED};
+  for (size_t i = 0; i < sizeof markers / sizeof *markers; i++) {
+    AUTO_FREE char *path = xasprintf("%s/%s", directory, markers[i]);
+    if (unlink(path) < 0 && errno != ENOENT)
+      return err_errno(err, errno, "%s", path);
+  }
+
+  if (rmdir(directory) < 0 && errno != ENOTEMPTY)
+    return err_errno(err, errno, "%s", directory);
+  return 0;
+}
+
 static int sweep_service(const char *directory, int64_t cutoff_ns, uint64_t quota, uint64_t *used, struct err *err) {
   AUTO_FREE struct log_segment *list = NULL;
   size_t count = 0, deleted = 0;
@@ -71,10 +85,8 @@ static int sweep_service(const char *directory, int64_t cutoff_ns, uint64_t quot
 
   if (*used <= quota && log_marker_read(directory, LOG_MARKER_EVICTED) >= cutoff_ns)
     return 0;
-  if (file_remove_tree(directory) < 0)
-    return err_errno(err, errno, "%s", directory);
   *used = 0;
-  return 0;
+  return remove_directory(directory, err);
 }
 
 int log_sweep(const char *root, int64_t cutoff_ns, uint64_t target, uint64_t *ret_used, struct err *err) {

@@ -7,7 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/logs/log_settings.h"
+#include "common/spec/rules/log_settings.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"

@@ -1,7 +1,7 @@
 /* Keys of cluster.toml; larger tables stand in keys_*.c. Order here is the order of printing and of the reference. */
-#include "common/logs/log_settings.h"
 #include "common/overlay/overlay.h"
 #include "common/spec/keys/spec_keys.h"
+#include "common/spec/rules/log_settings.h"
 
 static const struct spec_choice challenges[] = {{"http-01", MODEL__ACME_CHALLENGE__ACME_HTTP_01, false, false},
                                                 {"dns-01", MODEL__ACME_CHALLENGE__ACME_DNS_01, false, false},

@@ -1,6 +1,6 @@
 /* Defaults of [logs] and limits of a log search, which agents and masters share. Threads: pure functions. */
-#ifndef ORCA_COMMON_LOGS_LOG_SETTINGS_H
-#define ORCA_COMMON_LOGS_LOG_SETTINGS_H
+#ifndef ORCA_COMMON_SPEC_RULES_LOG_SETTINGS_H
+#define ORCA_COMMON_SPEC_RULES_LOG_SETTINGS_H
 
 #include "proto/model.pb-c.h"
 

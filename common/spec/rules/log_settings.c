@@ -1,4 +1,4 @@
-#include "common/logs/log_settings.h"
+#include "common/spec/rules/log_settings.h"
 
 #include <sys/param.h>
 
