@@ -60,7 +60,7 @@ ifneq ($(COV),)
 CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
-LIBS := -lczmq -lzmq -lyaml -lprotobuf-c -llmdb -lcurl -lmicrohttpd -ljansson -lwslay -lsodium -lssl -lcrypto -lidn2 -lmnl -lncursesw -lcrypt -lnghttp2 -lz -lbrotlienc -lzstd -lbz2 -llzma -lm -pthread
+LIBS := -lczmq -lzmq -lyaml -lprotobuf-c -llmdb -lcurl -lmicrohttpd -ljansson -lwslay -lsodium -lfido2 -lssl -lcrypto -lidn2 -lmnl -lncursesw -lcrypt -lnghttp2 -lz -lbrotlienc -lzstd -lbz2 -llzma -lm -pthread
 LLHTTP := /usr/share/llhttp
 LLHTTP_CPPFLAGS := -isystem /usr/share/include/llhttp
 

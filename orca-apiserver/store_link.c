@@ -17,6 +17,7 @@
 #include "orca-apiserver/access/key_change.h"
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/needed_images.h"
 #include "orca-apiserver/gateway/cluster_ca.h"
@@ -29,8 +30,6 @@
 #include "orca-apiserver/store_members.h"
 
 #define AGAIN (NS_PER_SEC)
-#define FIRST_TOKEN_ID "first"
-#define RESTORED_TOKEN_ID "restored"
 #define RESTORED_STATE_FILE "apiserver/restored-state"
 #define RESTORED_TOKEN_FILE "apiserver/restored-token"
 

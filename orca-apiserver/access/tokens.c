@@ -1,5 +1,6 @@
 #include "orca-apiserver/access/tokens.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
@@ -14,8 +15,40 @@ int api_token_make_text(char out[API_TOKEN_TEXT_MAX], struct err *err) {
   return crypto_random_id(out + sizeof PREFIX - 1, LETTERS, err);
 }
 
+static bool has_root_access(const Model__Token *t) {
+  return api_role_from_text(PB_STR(t->role)) == API_ROLE_ADMIN && t->n_projects == 0 && !t->expires_ms;
+}
+
 static bool api_token_is_root(const Model__Token *t) {
-  return api_role_from_text(PB_STR(t->role)) == API_ROLE_ADMIN && t->n_projects == 0 && !t->expires_ms && t->hash.len == 32;
+  return has_root_access(t) && !t->user && t->hash.len == 32;
+}
+
+bool api_token_id_is_builtin(const char *id) {
+  return strcmp(id, FIRST_TOKEN_ID) == 0 || strcmp(id, RESTORED_TOKEN_ID) == 0;
+}
+
+const char *api_token_only_project(const Model__Token *t) {
+  return t->n_projects == 1 ? t->projects[0] : "";
+}
+
+void api_token_scope_text(const Model__Token *t, char out[API_TOKEN_SCOPE_MAX]) {
+  if (api_role_from_text(t->role) == API_ROLE_NODE) {
+    snprintf(out, API_TOKEN_SCOPE_MAX, "join token");
+    return;
+  }
+  size_t used = (size_t)snprintf(out, API_TOKEN_SCOPE_MAX, "%s for %s", t->role, t->n_projects ? "" : "all projects");
+  for (size_t i = 0; i < t->n_projects && used < API_TOKEN_SCOPE_MAX - 20; i++)
+    used += (size_t)snprintf(out + used, API_TOKEN_SCOPE_MAX - used, "%s%s", i ? ", " : "", t->projects[i]);
+}
+
+static void put_by_id(const struct api_cache *cache, const char *id, const ProtobufCMessage *record, struct storec_txn *txn) {
+  uint64_t mod;
+  api_record(cache, API_TOKENS, id, &mod);
+  api_put(txn, API_TOKENS, id, mod, record);
+}
+
+void api_token_replace(const struct api_cache *cache, const Model__Token *token, struct storec_txn *txn) {
+  put_by_id(cache, token->id, &token->base, txn);
 }
 
 bool api_token_sees(const Model__Token *who, const Model__Token *other) {
@@ -49,6 +82,17 @@ bool api_token_is_over(const Model__Token *t, int64_t now_ms) {
   return t->expires_ms && !t->declared && t->expires_ms + API_TOKEN_KEPT_MS < now_ms;
 }
 
+void api_tokens_drop_expired(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
+  size_t dropped = 0;
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; dropped < 50 && (token = api_next(&all));) {
+    if (!api_token_is_over(token, now_ms))
+      continue;
+    storec_delete(txn, all.key);
+    dropped++;
+  }
+}
+
 static bool is_full(const struct api_cache *cache, int64_t now_ms) {
   size_t left = 0;
   struct api_records all = api_records(cache, API_TOKENS);
@@ -69,6 +113,9 @@ int api_token_check_new(const struct api_cache *cache, const Model__Token *by, c
                    PB_STR(by->name));
   if (new->expires_ms &&new->expires_ms <= now_ms)
     return err_set(err, ERR_INVALID, "expires: this time is in the past");
+  const Model__Token *same = api_record(cache, API_TOKENS, new->name, NULL);
+  if (same && same->user)
+    return err_set(err, ERR_CONFLICT, "a user named %s already exists: choose another name for the token", new->name);
   if (name_in_use(cache, new->name))
     return err_set(err, ERR_CONFLICT, "a token named %s already exists", new->name);
   if (is_full(cache, now_ms))
@@ -93,16 +140,86 @@ static bool is_same_token(const void *arg, const Model__Token *token) {
   return arg == token;
 }
 
-int api_token_check_removal(const struct api_cache *cache, const Model__Token *token, struct storec_txn *txn, struct err *err) {
-  if (token->declared)
-    return err_set(err, ERR_CONFLICT, "%s is declared in cluster.toml: remove its [[token]] there and deploy", PB_STR(token->name));
+/* Call it before `token` loses its access, along with the other tokens that `goes` selects. */
+static int require_other_root(const struct api_cache *cache, const Model__Token *token, bool (*goes)(const void *arg, const Model__Token *token),
+                              const void *arg, struct storec_txn *txn, struct err *err) {
   if (!api_token_is_root(token))
     return 0;
-  const struct api_smap_entry *other = other_root(cache, is_same_token, token);
+
+  const struct api_smap_entry *other = other_root(cache, goes, arg);
   if (!other)
     return err_set(err, ERR_CONFLICT, "%s is the last admin token for all projects that does not expire: create another one first",
                    PB_STR(token->name));
+
   storec_if_mod_revision(txn, other->key, ((const struct api_object *)other->value)->mod);
+  return 0;
+}
+
+int api_token_delete(const struct api_cache *cache, const Model__Token *token, struct storec_txn *txn, struct err *err) {
+  if (token->declared)
+    return err_set(err, ERR_CONFLICT, "%s is declared in cluster.toml: remove its [[token]] there and deploy", PB_STR(token->name));
+  if (require_other_root(cache, token, is_same_token, token, txn, err) < 0)
+    return -1;
+
+  put_by_id(cache, token->id, NULL, txn);
+  return api_tokens_delete_owned(cache, token, NULL, txn, err);
+}
+
+/* ---- personal tokens ---- */
+
+bool api_token_is_owned_by(const Model__Token *token, const Model__Token *owner) {
+  return token->owner && strcmp(token->owner, owner->id) == 0 && owner->created_ms <= token->created_ms;
+}
+
+void api_token_set_owner(Model__Token *token, const Model__Token *owner) {
+  token->owner = owner->id;
+  token->role = owner->role;
+  token->projects = owner->projects;
+  token->n_projects = owner->n_projects;
+  PB_SET(token, expires_ms, owner->expires_ms);
+
+  /* An older token would count as that of an earlier user with the same name. */
+  if (token->created_ms < owner->created_ms)
+    PB_SET(token, created_ms, owner->created_ms);
+}
+
+struct owned_tokens {
+  const Model__Token *owner, *except;
+};
+
+static bool is_owned(const void *arg, const Model__Token *token) {
+  const struct owned_tokens *owned = arg;
+  return token != owned->except && api_token_is_owned_by(token, owned->owner);
+}
+
+int api_tokens_delete_owned(const struct api_cache *cache, const Model__Token *owner, const Model__Token *except, struct storec_txn *txn,
+                            struct err *err) {
+  const struct owned_tokens owned = {owner, except};
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; (token = api_next(&all));) {
+    if (!is_owned(&owned, token))
+      continue;
+    if (require_other_root(cache, token, is_owned, &owned, txn, err) < 0)
+      return -1;
+
+    storec_delete(txn, all.key);
+  }
+  return 0;
+}
+
+int api_tokens_follow_owner(const struct api_cache *cache, const Model__Token *owner, struct storec_txn *txn, struct err *err) {
+  const struct owned_tokens owned = {owner, NULL};
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; (token = api_next(&all));) {
+    if (!is_owned(&owned, token))
+      continue;
+    if (!has_root_access(owner) && require_other_root(cache, token, is_owned, &owned, txn, err) < 0)
+      return -1;
+
+    Model__Token updated = *token;
+    api_token_set_owner(&updated, owner);
+    api_token_replace(cache, &updated, txn);
+  }
   return 0;
 }
 
@@ -144,6 +261,8 @@ static int check_decl(const struct api_cache *cache, const Model__ClusterSpec *c
   for (const Model__Token *t; (t = api_next(&all));) {
     if (t->declared)
       continue;
+    if (t->user && strcmp(PB_STR(t->name), name) == 0)
+      return err_set(err, ERR_UNPROCESSABLE, "cluster.token: a user named %s already exists: use another name", name);
     if (strcmp(PB_STR(t->name), name) == 0 || strcmp(PB_STR(t->id), name) == 0)
       return err_set(err, ERR_UNPROCESSABLE,
                      "cluster.token: a token named %s was already created with `orcactl token create`: delete it, or use another name", name);

@@ -360,6 +360,7 @@ static void on_write_done(void *arg, bool succeeded, uint64_t revision, const st
     api_fail(w->request, err);
     free_write(w);
   } else if (succeeded) {
+    w->parts_committed++;
     w->request->audit.done = !w->more;
     api_wait_for_revision(w->api, revision, 5 * NS_PER_SEC, w->more ? try_write : on_write_visible, w);
   } else if (++w->tries == TRIES) {

@@ -128,7 +128,7 @@ struct api_write {
   void *ctx;
   struct spec_faults faults;
   int64_t began_ms; /* one time for all that it does: `orcactl undo` knows by it what was removed together */
-  unsigned tries;
+  unsigned tries, parts_committed;
   bool more; /* the last build returned 2 */
 };
 /* Takes ctx. The request is answered by `answer`, or with the error. */

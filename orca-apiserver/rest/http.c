@@ -29,7 +29,7 @@
 #define BODIES_PER_TOKEN ((size_t)64 << 20)
 #define ARCHIVE_LIMIT (1800 * NS_PER_SEC)
 #define DELIVERY_MAX ((size_t)2 << 20) /* a webhook's body, which is read before anything is known of its sender */
-#define LOGIN_MAX ((size_t)16 << 10)
+#define CREDENTIALS_MAX ((size_t)16 << 10)
 #define DRAIN_MAX (8 * (unsigned long long)API_BODY_MAX)
 #define STREAMS_MAX 256
 #define STREAMS_PER_TOKEN 64 /* so that the clients of one token leave some for others */
@@ -363,21 +363,21 @@ static bool is_delivery(const struct api_request *r) {
   return r->route && r->route->permission == API_PERM_SIGNED;
 }
 
-static bool is_login(const struct api_request *r) {
-  return r->route && r->route->permission == API_PERM_LOGIN;
+static bool takes_credentials(const struct api_request *r) {
+  return r->route && (r->route->permission == API_PERM_LOGIN || r->route->permission == API_PERM_ACCOUNT);
 }
 
 static size_t body_max(const struct api_request *r) {
   if (takes_archive(r))
     return API_ARCHIVE_MAX;
-  if (is_login(r))
-    return LOGIN_MAX;
+  if (takes_credentials(r))
+    return CREDENTIALS_MAX;
   return is_delivery(r) ? DELIVERY_MAX : API_BODY_MAX;
 }
 
 static void reject_large_body(struct api_request *r) {
-  if (is_login(r))
-    api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu KiB", LOGIN_MAX >> 10);
+  if (takes_credentials(r))
+    api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu KiB", CREDENTIALS_MAX >> 10);
   else
     api_fail_with(r, ERR_TOO_LARGE, "body: larger than %zu MiB", body_max(r) >> 20);
 }
@@ -470,7 +470,7 @@ static void take_body(struct exchange *x, const char *data, size_t len) {
   struct api_request *r = x->request;
   if (x->too_large || x->too_many || !r->route->takes)
     return;
-  while ((is_delivery(r) || is_login(r)) && !has_room(x, len) && displace_delivery(x))
+  while ((is_delivery(r) || takes_credentials(r)) && !has_room(x, len) && displace_delivery(x))
     ;
   x->too_many = !has_room(x, len);
   x->too_large = !x->too_many && (r->body.len + len > body_max(r) || buf_add(&r->body, data, len) < 0);

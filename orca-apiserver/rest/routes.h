@@ -134,6 +134,29 @@ void api_get_certificate(struct api_request *request);
 void api_get_domain_dns(struct api_request *request); /* api_domain_dns.c */
 void api_post_certificate_retry(struct api_request *request);
 void api_post_certificate_renew(struct api_request *request);
+void api_post_password_login(struct api_request *request); /* api_login.c */
+void api_post_challenge(struct api_request *request);
+void api_post_passkey_login(struct api_request *request);
+void api_post_recovery_login(struct api_request *request);
+void api_post_invitation(struct api_request *request); /* api_invitation.c */
+void api_post_invitation_accept(struct api_request *request);
+void api_post_cli_login(struct api_request *request); /* api_personal_tokens.c */
+void api_get_cli_login(struct api_request *request);
+void api_post_account_token(struct api_request *request);
+void api_delete_account_token(struct api_request *request);
+void api_get_account(struct api_request *request); /* api_account.c */
+void api_put_account_password(struct api_request *request);
+void api_delete_account_password(struct api_request *request);
+void api_put_account_totp(struct api_request *request);
+void api_delete_account_totp(struct api_request *request);
+void api_post_account_passkey(struct api_request *request);
+void api_delete_account_passkey(struct api_request *request);
+void api_post_account_recovery_codes(struct api_request *request);
+void api_get_users(struct api_request *request); /* api_users.c */
+void api_post_user(struct api_request *request);
+void api_put_user(struct api_request *request);
+void api_post_user_reset(struct api_request *request);
+void api_delete_user(struct api_request *request);
 void api_get_tokens(struct api_request *request); /* api_tokens.c */
 void api_get_token(struct api_request *request);
 void api_post_token(struct api_request *request);

@@ -202,6 +202,7 @@ schemas:
       status: {type: string, enum: [ok, unavailable]}
       version: {type: string}
       single_sign_on: {type: boolean}
+      users: {type: boolean, description: Present if a user can log in}
       error: {type: string}
       code: {type: string}
 
@@ -2097,6 +2098,231 @@ schemas:
       revision: {type: integer}
       notes: *strings
 
+  User:
+    type: object
+    required: [name, handle, role, projects, state, yours, created, invited_by, invitation_expires, last_login, require_second_factor, password, totp, recovery_codes, passkeys]
+    properties:
+      name: {type: string}
+      handle: {type: string, description: "WebAuthn user handle in base64"}
+      role: {type: string, enum: [admin, deployer, viewer]}
+      projects: *strings
+      state: {type: string, enum: [active, invited, expired]}
+      yours: {type: boolean}
+      created: *time
+      invited_by: {type: string}
+      invitation_expires: *time
+      last_login: *time
+      require_second_factor: {type: boolean}
+      password: {type: boolean}
+      totp: {type: boolean}
+      recovery_codes: {type: integer}
+      passkeys: {type: array, items: {$ref: "#/components/schemas/Passkey"}}
+
+  Passkey:
+    type: object
+    required: [id, name, origin, created, last_used]
+    properties:
+      id: {type: string}
+      name: {type: string}
+      origin: {type: string}
+      created: *time
+      last_used: *time
+
+  Users:
+    type: object
+    required: [users]
+    properties:
+      users: {type: array, items: {$ref: "#/components/schemas/User"}}
+
+  OneUser:
+    type: object
+    required: [user]
+    properties:
+      user: {$ref: "#/components/schemas/User"}
+
+  NewUser:
+    type: object
+    required: [name, role]
+    additionalProperties: false
+    properties:
+      name: {type: string}
+      role: {type: string, enum: [admin, deployer, viewer]}
+      projects: {type: array, maxItems: 64, items: {type: string}}
+      require_second_factor: {type: boolean}
+      expires: {type: string, description: "Lifetime or expiration time of the invitation"}
+      adopt_token: {type: boolean, description: "Make the request's token a personal token of the user"}
+
+  UserUpdate:
+    type: object
+    additionalProperties: false
+    properties:
+      role: {type: string, enum: [admin, deployer, viewer]}
+      projects: {type: array, maxItems: 64, items: {type: string}}
+      require_second_factor: {type: boolean}
+
+  UserReset:
+    type: object
+    additionalProperties: false
+    properties:
+      expires: {type: string, description: "Lifetime or expiration time of the invitation"}
+
+  InvitedUser:
+    type: object
+    required: [user, invitation, url]
+    properties:
+      user: {$ref: "#/components/schemas/User"}
+      invitation: {type: string}
+      url: {type: string, description: "Public URL of the web UI; empty if it has none"}
+
+  RemovedUser:
+    type: object
+    required: [removed, remaining_tokens]
+    properties:
+      removed: {type: string}
+      remaining_tokens: *strings
+
+  InvitationCode:
+    type: object
+    required: [invitation]
+    additionalProperties: false
+    properties:
+      invitation: {type: string}
+
+  InvitationAcceptance:
+    type: object
+    required: [invitation]
+    additionalProperties: false
+    properties:
+      invitation: {type: string}
+      password: {type: string}
+      totp_key: {type: string, description: "20 random bytes in base32"}
+      code: {type: string}
+      passkey: {$ref: "#/components/schemas/PasskeyRegistration"}
+
+  PasswordLogin:
+    type: object
+    required: [name, password]
+    additionalProperties: false
+    properties:
+      name: {type: string}
+      password: {type: string}
+      code: {type: string}
+      totp_key: {type: string, description: "20 random bytes in base32"}
+      device: {type: string, description: "Device token from an earlier login"}
+
+  PasskeyLogin:
+    type: object
+    required: [id, client_data, authenticator_data, signature]
+    additionalProperties: false
+    properties:
+      id: {type: string, contentEncoding: base64}
+      client_data: {type: string, contentEncoding: base64}
+      authenticator_data: {type: string, contentEncoding: base64}
+      signature: {type: string, contentEncoding: base64}
+
+  RecoveryLogin:
+    type: object
+    required: [name, recovery_code]
+    additionalProperties: false
+    properties:
+      name: {type: string}
+      recovery_code: {type: string}
+
+  Login:
+    type: object
+    required: [status]
+    properties:
+      status: {type: string, enum: [ok, code_required, totp_setup_required]}
+      name: {type: string}
+      device: {type: string}
+      recovery_codes: *strings
+
+  Challenge:
+    type: object
+    required: [challenge]
+    properties:
+      challenge: {type: string}
+
+  NewCliLogin:
+    type: object
+    required: [hash, device]
+    additionalProperties: false
+    properties:
+      hash: {type: string, description: "SHA-256 of a token with 256 random bits, in hexadecimal"}
+      device: {type: string}
+
+  CliLogin:
+    type: object
+    required: [ticket, code, url, expires_in]
+    properties:
+      ticket: {type: string}
+      code: {type: string}
+      url: {type: string, description: "Public URL of the web UI; empty if it has none"}
+      expires_in: {type: integer, description: "Seconds"}
+
+  CliLoginStatus:
+    type: object
+    required: [approved]
+    properties:
+      approved: {type: boolean}
+
+  CliApproval:
+    type: object
+    required: [ticket, code]
+    additionalProperties: false
+    properties:
+      ticket: {type: string}
+      code: {type: string}
+
+  Account:
+    type: object
+    required: [user, single_sign_on, recent_login, credential_ids, tokens]
+    properties:
+      user: {anyOf: [{$ref: "#/components/schemas/User"}, {type: "null"}]}
+      single_sign_on: {type: boolean}
+      recent_login: {type: boolean, description: "Whether this session may change credentials"}
+      credential_ids: *strings
+      tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
+
+  AccountChange:
+    type: object
+    required: [status]
+    properties:
+      status: {type: string, enum: [ok]}
+      recovery_codes: *strings
+
+  NewPassword:
+    type: object
+    required: [password]
+    additionalProperties: false
+    properties:
+      password: {type: string}
+
+  NewTotp:
+    type: object
+    required: [totp_key, code]
+    additionalProperties: false
+    properties:
+      totp_key: {type: string, description: "20 random bytes in base32"}
+      code: {type: string}
+
+  NewPasskey:
+    type: object
+    required: [passkey]
+    additionalProperties: false
+    properties:
+      passkey: {$ref: "#/components/schemas/PasskeyRegistration"}
+
+  PasskeyRegistration:
+    type: object
+    required: [algorithm, client_data, authenticator_data]
+    additionalProperties: false
+    properties:
+      name: {type: string}
+      algorithm: {type: integer, description: "COSE identifier: -7, -8 or -257"}
+      client_data: {type: string, contentEncoding: base64}
+      authenticator_data: {type: string, contentEncoding: base64}
+
   NewToken:
     type: object
     required: [name, role]
@@ -2122,6 +2348,7 @@ schemas:
       expires: *time
       expired: {type: boolean}
       last_used: *time
+      owner: {type: string, description: The user of a personal token}
       declared: {type: boolean}
       yours: {type: boolean}
 

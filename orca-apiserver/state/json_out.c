@@ -4,6 +4,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/crypto/crypto.h"
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
 
@@ -155,6 +158,12 @@ void api_json_time(struct api_json *j, const char *key, int64_t unix_ms) {
 void api_json_raw(struct api_json *j, const char *key, const char *json) {
   begin(j, key);
   buf_add_str(j->out, json);
+}
+
+void api_json_base64(struct api_json *j, const char *key, const void *data, size_t len) {
+  AUTO_FREE char *text = xmalloc(CRYPTO_BASE64_LEN(len) + 1);
+  crypto_base64(data, len, text);
+  api_json_str(j, key, text);
 }
 
 void api_json_strings(struct api_json *j, const char *key, char *const *list, size_t count) {

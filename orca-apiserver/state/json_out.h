@@ -27,6 +27,7 @@ void api_json_bool(struct api_json *j, const char *key, bool value);
 void api_json_null(struct api_json *j, const char *key);
 void api_json_time(struct api_json *j, const char *key, int64_t unix_ms); /* RFC 3339 UTC; null when 0 */
 void api_json_raw(struct api_json *j, const char *key, const char *json); /* text that is valid JSON */
+void api_json_base64(struct api_json *j, const char *key, const void *data, size_t len);
 void api_json_strings(struct api_json *j, const char *key, char *const *list, size_t count);
 void api_json_id(struct api_json *j, const char *key, const char *project, const char *name); /* "shop/api" */
 

@@ -53,7 +53,7 @@ static void check_ca(const struct search *s, int64_t expires_ms) {
 /* Join tokens and single sign-on sessions are meant to expire. */
 static void check_token(const struct search *s, const Model__Token *token) {
   int64_t left_ms = token->expires_ms - s->now_ms;
-  if (!token->expires_ms || token->account || strcmp(PB_STR(token->role), "node") == 0)
+  if (!token->expires_ms || token->account || token->owner || strcmp(PB_STR(token->role), "node") == 0)
     return;
   if (!token->last_used_ms || s->now_ms - token->last_used_ms > TOKEN_IN_USE_MS || left_ms >= NOTICE_MS || -left_ms > TOKEN_EXPIRED_MS)
     return;

@@ -34,7 +34,7 @@ min_ready = "100ms"
 """
 
 
-HELPERS = ("git", "acme", "login", "chat", "notify", "fetch", "post")
+HELPERS = ("git", "acme", "login", "credential", "chat", "notify", "fetch", "post")
 SECRETS = {"in_env": "value-of-the-environment-93af", "in_file": "value-of-the-file-c071"}
 
 

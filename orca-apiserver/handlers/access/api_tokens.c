@@ -10,29 +10,12 @@
 #include "orca-apiserver/access/node_join.h"
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/handlers/access/expires_field.h"
+#include "orca-apiserver/handlers/access/token_json.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
 static const Model__Token *own(const struct api_request *r) {
   return api_auth_token(&r->api->cache, &r->who);
-}
-
-static void token_json(struct api_request *r, const Model__Token *t, const char *key, struct api_json *json) {
-  int64_t used = api_token_last_used(&r->api->uses, PB_STR(t->id));
-  api_json_object(json, key);
-  api_json_str(json, "name", PB_STR(t->name));
-  api_json_str(json, "role", PB_STR(t->role));
-  if (t->has_uses)
-    api_json_u64(json, "uses", t->uses);
-  api_json_strings(json, "projects", t->projects, t->n_projects);
-  api_json_time(json, "created", t->created_ms);
-  api_json_str(json, "created_by", PB_STR(t->created_by));
-  api_json_time(json, "expires", t->expires_ms);
-  api_json_bool(json, "expired", t->expires_ms && t->expires_ms <= api_now_ms(r->api));
-  api_json_time(json, "last_used", used > t->last_used_ms ? used : t->last_used_ms);
-  api_json_bool(json, "declared", t->declared);
-  api_json_bool(json, "yours", strcmp(PB_STR(t->id), r->who.token_id) == 0);
-  api_json_object_end(json);
 }
 
 void api_get_tokens(struct api_request *r) {
@@ -41,7 +24,7 @@ void api_get_tokens(struct api_request *r) {
   struct api_json json = api_reply_json(r, 200);
   api_json_array(&json, "tokens");
   for (const Model__Token *token; (token = api_next(&all));)
-    if (api_token_sees(who, token))
+    if (!token->user && api_token_sees(who, token))
       token_json(r, token, NULL, &json);
   api_json_array_end(&json);
   api_reply_end(r);
@@ -50,10 +33,13 @@ void api_get_tokens(struct api_request *r) {
 /* NULL: ERR_NOT_FOUND, also for a token that the caller can't see. */
 static const Model__Token *find(struct api_request *r, uint64_t *mod, struct err *err) {
   const Model__Token *t = api_token_by_name(&r->api->cache, r->param, mod);
-  api_audit_target(r, t && t->n_projects == 1 ? t->projects[0] : "", "token %s", r->param);
-  if (t && api_token_sees(own(r), t))
+  api_audit_target(r, t ? api_token_only_project(t) : "", "token %s", r->param);
+  if (!t || !api_token_sees(own(r), t))
+    err_set(err, ERR_NOT_FOUND, "token not found: %s", r->param);
+  else if (t->user)
+    err_set(err, ERR_NOT_FOUND, "%s is a user, not a token: see `orcactl user --help`", r->param);
+  else
     return t;
-  err_set(err, ERR_NOT_FOUND, "token not found: %s", r->param);
   return NULL;
 }
 
@@ -90,23 +76,6 @@ static void making_free(void *ctx) {
   free(m);
 }
 
-static void read_projects(const json_t *value, struct making *m, struct spec_faults *faults) {
-  size_t i, count = json_array_size(value);
-  json_t *one;
-  if (!json_is_array(value) || count > API_TOKEN_PROJECTS_MAX) {
-    api_fault(faults, "projects", "must be a list of at most 64 project names");
-    return;
-  }
-  m->token.projects = xcalloc(count + 1, sizeof(char *));
-  json_array_foreach(value, i, one) {
-    const char *name = json_string_value(one);
-    if (!name || !spec_name_valid(name))
-      api_fault(faults, "projects", "must contain valid project names");
-    else
-      m->token.projects[m->token.n_projects++] = xstrdup(name);
-  }
-}
-
 static void read_body(struct api_request *r, struct making *m, struct spec_faults *faults) {
   const char *key;
   json_t *value;
@@ -123,7 +92,7 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
       else
         m->token.role = xstrdup(text);
     } else if (strcmp(key, "projects") == 0) {
-      read_projects(value, m, faults);
+      token_read_projects(value, &m->token, faults);
     } else if (strcmp(key, "expires") == 0) {
       api_read_expires(r, value, faults, &m->token.expires_ms);
       m->token.has_expires_ms = m->token.expires_ms != 0;
@@ -156,40 +125,17 @@ static void read_body(struct api_request *r, struct making *m, struct spec_fault
     PB_SET(&m->token, uses, 1);
 }
 
-/* Deletes tokens that expired long ago. */
-static void drop_expired(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
-  size_t dropped = 0;
-  struct api_records all = api_records(cache, API_TOKENS);
-  for (const Model__Token *token; dropped < 50 && (token = api_next(&all));) {
-    if (!api_token_is_over(token, now_ms))
-      continue;
-    storec_delete(txn, all.key);
-    dropped++;
-  }
-}
-
-static void scope_text(const Model__Token *t, char out[200]) {
-  if (api_role_from_text(t->role) == API_ROLE_NODE) {
-    snprintf(out, 200, "join token");
-    return;
-  }
-  size_t used = (size_t)snprintf(out, 200, "%s for %s", t->role, t->n_projects ? "" : "all projects");
-  for (size_t i = 0; i < t->n_projects && used < 180; i++)
-    used += (size_t)snprintf(out + used, 200 - used, "%s%s", i ? ", " : "", t->projects[i]);
-}
-
 static int build_new(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct making *m = w->ctx;
   int64_t now = api_now_ms(w->api);
-  char scope[200];
+  char scope[API_TOKEN_SCOPE_MAX];
   if (api_token_check_new(&w->api->cache, own(w->request), &m->token, now, err) < 0)
     return -1;
-  drop_expired(&w->api->cache, now, txn);
+  api_tokens_drop_expired(&w->api->cache, now, txn);
   PB_SET(&m->token, created_ms, now);
   api_put(txn, API_TOKENS, m->token.name, 0, &m->token.base);
-  scope_text(&m->token, scope);
-  api_service_event(w->api, txn, w->request, "token.created", m->token.n_projects == 1 ? m->token.projects[0] : "", "", "token %s: %s", m->token.name,
-                    scope);
+  api_token_scope_text(&m->token, scope);
+  api_service_event(w->api, txn, w->request, "token.created", api_token_only_project(&m->token), "", "token %s: %s", m->token.name, scope);
   return 0;
 }
 
@@ -208,7 +154,7 @@ void api_post_token(struct api_request *r) {
   model__token__init(&m->token);
   read_body(r, m, &faults);
   if (m->token.name)
-    api_audit_target(r, m->token.n_projects == 1 ? m->token.projects[0] : "", "token %s", m->token.name);
+    api_audit_target(r, api_token_only_project(&m->token), "token %s", m->token.name);
   m->token.created_by = xstrdup(r->who.name);
   if (faults.count) {
     api_fail_faults(r, ERR_INVALID, &faults);
@@ -232,10 +178,9 @@ void api_post_token(struct api_request *r) {
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
   const Model__Token *t = find(w->request, &mod, err);
-  if (!t || api_token_check_removal(&w->api->cache, t, txn, err) < 0)
+  if (!t || api_token_delete(&w->api->cache, t, txn, err) < 0)
     return -1;
-  api_put(txn, API_TOKENS, t->id, mod, NULL);
-  api_service_event(w->api, txn, w->request, "token.removed", t->n_projects == 1 ? t->projects[0] : "", "", "token %s", t->name);
+  api_service_event(w->api, txn, w->request, "token.removed", api_token_only_project(t), "", "token %s", t->name);
   return 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include "common/bus/pb.h"
 #include "common/packages/version.h"
+#include "orca-apiserver/accounts/users.h"
 #include "orca-apiserver/assistant/conversation.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/calls.h"
@@ -19,6 +20,8 @@ void api_get_health(struct api_request *r) {
   api_json_str(&json, "version", orca_version);
   if (api_settings(&api->cache)->oidc)
     api_json_bool(&json, "single_sign_on", true); /* for the page's login */
+  if (users_can_log_in(&r->api->cache))
+    api_json_bool(&json, "users", true);
   api_reply_end(r);
 }
 

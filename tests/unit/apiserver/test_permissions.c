@@ -12,6 +12,7 @@ enum scope {
   MAKES,   /* makes something in project shop, which need not be there: another project's token is denied (403) */
   CLUSTER, /* of the whole cluster: each token of some projects is denied (403) */
   SIGNED,  /* takes no token, and refuses a body without a signature (401) */
+  USER,    /* requires a user's browser session: every token is denied (403) */
   ABSENT,  /* says nothing of projects, and is not there (404) */
 };
 
@@ -91,6 +92,29 @@ static const struct {
     {"POST /api/v1/certificates/{name}/renew", 'd', MAKES, "/api/v1/certificates/a.test/renew", NULL, NULL},
     {"PUT /api/v1/certificates/{name}", 'd', MAKES, "/api/v1/certificates/a.test", NULL, "{\"chain\":\"x\",\"key\":\"y\"}"},
     {"DELETE /api/v1/certificates/{name}", 'd', MAKES, "/api/v1/certificates/a.test", NULL, NULL},
+    {"POST /api/v1/session/password", 'o', SAME, "/api/v1/session/password", NULL, NULL},
+    {"POST /api/v1/session/challenge", 'o', SAME, "/api/v1/session/challenge", NULL, NULL},
+    {"POST /api/v1/session/passkey", 'o', SAME, "/api/v1/session/passkey", NULL, NULL},
+    {"POST /api/v1/session/recovery", 'o', SAME, "/api/v1/session/recovery", NULL, NULL},
+    {"POST /api/v1/session/invitation", 'o', SAME, "/api/v1/session/invitation", NULL, NULL},
+    {"POST /api/v1/session/invitation/accept", 'o', SAME, "/api/v1/session/invitation/accept", NULL, NULL},
+    {"POST /api/v1/session/cli", 'o', SAME, "/api/v1/session/cli", NULL, NULL},
+    {"GET /api/v1/session/cli", 'o', SAME, "/api/v1/session/cli", NULL, NULL},
+    {"POST /api/v1/account/tokens", 'v', USER, "/api/v1/account/tokens", NULL, NULL},
+    {"DELETE /api/v1/account/tokens/{name}", 'v', ABSENT, "/api/v1/account/tokens/ci", NULL, NULL},
+    {"GET /api/v1/account", 'v', SAME, "/api/v1/account", NULL, NULL},
+    {"PUT /api/v1/account/password", 'v', USER, "/api/v1/account/password", NULL, NULL},
+    {"DELETE /api/v1/account/password", 'v', USER, "/api/v1/account/password", NULL, NULL},
+    {"PUT /api/v1/account/totp", 'v', USER, "/api/v1/account/totp", NULL, NULL},
+    {"DELETE /api/v1/account/totp", 'v', USER, "/api/v1/account/totp", NULL, NULL},
+    {"POST /api/v1/account/passkeys", 'v', USER, "/api/v1/account/passkeys", NULL, NULL},
+    {"DELETE /api/v1/account/passkeys/{name}", 'v', USER, "/api/v1/account/passkeys/ci", NULL, NULL},
+    {"POST /api/v1/account/recovery-codes", 'v', USER, "/api/v1/account/recovery-codes", NULL, NULL},
+    {"GET /api/v1/users", 'a', LIST, "/api/v1/users", NULL, NULL},
+    {"POST /api/v1/users", 'a', MAKES, "/api/v1/users", NULL, "{\"name\":\"new\",\"role\":\"viewer\",\"projects\":[\"shop\"]}"},
+    {"PUT /api/v1/users/{name}", 'a', NAMED, "/api/v1/users/anna", NULL, NULL},
+    {"POST /api/v1/users/{name}/reset", 'a', NAMED, "/api/v1/users/anna/reset", NULL, NULL},
+    {"DELETE /api/v1/users/{name}", 'a', NAMED, "/api/v1/users/anna", NULL, NULL},
     {"GET /api/v1/tokens", 'a', LIST, "/api/v1/tokens", NULL, NULL},
     {"POST /api/v1/tokens", 'a', MAKES, "/api/v1/tokens", NULL, "{\"name\":\"new\",\"role\":\"viewer\",\"projects\":[\"shop\"]}"},
     {"GET /api/v1/tokens/{name}", 'a', NAMED, "/api/v1/tokens/ci", NULL, NULL},
@@ -267,6 +291,8 @@ static void fill(struct world *w) {
   put_token(w, "ci", "secret-ci", "deployer", "shop", 0);
   put_token(w, "expired", "secret-expired", "admin", NULL, 1);
   put_token(w, "nobody", "secret-nobody", "superuser", NULL, 0);
+  json_decref(
+      answer_to(w, "POST", "/api/v1/users", "secret-spare", "{\"name\":\"anna\",\"role\":\"viewer\",\"projects\":[\"shop\"]}", NULL, NULL, 200));
   put_service(w, "shop", "api", 2, 1);
   put_revision(w, "shop", "api", 1, "x:1", "a.test");
   put_revision(w, "shop", "api", 2, "x:2", "a.test");
@@ -464,7 +490,7 @@ static void every_route_role_and_project(void **state) {
         want = 401;
       else if (who[k].level >= level && (scope == ABSENT || (scope == NAMED && who[k].is_another)))
         want = 404;
-      else if (who[k].level < level || (scope == MAKES && who[k].is_another) || (scope == CLUSTER && limited))
+      else if (who[k].level < level || scope == USER || (scope == MAKES && who[k].is_another) || (scope == CLUSTER && limited))
         want = 403;
       if (want ? a.status != want : is_refusal(a.status))
         fail_msg("%s with token %s: %d, not %d", expected[row].route, who[k].token ? who[k].token : "none", a.status, want);
