@@ -22,6 +22,10 @@
 #define SECRETS_OF {"project", 'p', "PROJECT", "project that owns the secret (default: global, shared with all projects)"}
 #define ALL_PROJECTS {"all-projects", 0, NULL, "select global secrets, which are shared with all projects"}
 #define OF_CLUSTER {"cluster", 0, NULL, "select secrets that only cluster.toml can reference"}
+#define USER_OPTIONS {"role", 0, "ROLE", "admin, deployer (deploy and operate) or viewer"}, \
+    {"project", 'p', "PROJECT", "limit the user to this project (repeatable)"}, \
+    {"second-factor", 0, "POLICY", "`required` (a passkey, or a password with an authenticator app) or `optional`"}
+#define INVITATION_EXPIRES {"expires", 0, "WHEN", "lifetime or expiration time of the link (default: 3d; at most 30d)"}
 #define NODE_ROOT {"root", 0, "DIR", "root directory of a node that was created with --root"}
 #define ENGINE {"docker", 0, "SOCKET", "Docker socket (default: /run/docker.sock)"}
 #define SYNC_OPTIONS {"use-local", 0, "PATH", "overwrite this file or directory in the volume with the local version (repeatable)"}, \
@@ -427,6 +431,24 @@ const struct ctl_command ctl_commands[] = {
   {"keys fetch", "", 0, 0, cmd_keys_fetch, "fetch the masters' current keys and CA for this node",
    "Use this command if the node was down during a key rotation. Run as root on the node, with an admin context. Restarts the agent and the proxy.",
    "sudo orcactl keys fetch", {NODE_ROOT}},
+  {"user", "COMMAND", 0, 0, NULL, "manage user accounts", NULL, NULL, {{0}}},
+  {"user invite", "NAME", 1, 1, cmd_user_invite, "create a user and print a single-use invitation link",
+   "The link lets the user create a passkey or choose a password. Without --project, the user has access to all projects.",
+   "orcactl user invite anna --role deployer -p shop\norcactl user invite sam --role admin --me",
+   {USER_OPTIONS, INVITATION_EXPIRES, {"me", 0, NULL, "make your current token a personal token of the new user"}}},
+  {"user list", "", 0, 0, cmd_user_list, "list users with their roles, projects and login methods", "An asterisk marks your own account.",
+   "orcactl user list", {{0}}},
+  {"user update", "NAME", 1, 1, cmd_user_update, "change a user's role, projects or second factor requirement",
+   "The change applies immediately to the user's sessions and personal tokens. --project replaces the list of projects.",
+   "orcactl user update anna -p shop -p blog\norcactl user update anna --second-factor required",
+   {USER_OPTIONS, {"all-projects", 0, NULL, "give the user access to all projects"}}},
+  {"user reset", "NAME", 1, 1, cmd_user_reset, "delete a user's credentials and print a new invitation link",
+   "Use it for lost or stolen credentials, or an expired invitation. Revokes the user's sessions and personal tokens, except the token that\n"
+   "runs the command.",
+   "orcactl user reset anna", {INVITATION_EXPIRES}},
+  {"user rm", "NAME", 1, 1, cmd_user_rm, "remove a user",
+   "Revokes the user's sessions and personal tokens, and closes their log streams and shells. Lists other tokens that the user created.",
+   "orcactl user rm anna", {{0}}},
   {"token", "COMMAND", 0, 0, NULL, "manage API tokens and join tokens", NULL, NULL, {{0}}},
   {"token create", "", 0, 0, cmd_token_create, "create a token and print it once",
    "A token that is limited to some projects cannot see the others. A token cannot have more permissions than its creator. With --join, prints a\n"
@@ -564,14 +586,16 @@ const struct ctl_command ctl_commands[] = {
    "The current certificate is served until the new one is issued. Let's Encrypt allows only a few certificates per week for the same name.",
    "orcactl cert renew shop.example.com", {{0}}},
   {"login", "HOST", 1, 1, cmd_login, "log in to a cluster",
-   "HOST can include a port. Reads an API token from a prompt or stdin, verifies it and saves it in a context named after the host, unless you pass\n"
+   "Reads an API token from a prompt or stdin. With --web, or if you press Enter at the prompt, you approve the login in a browser instead.\n"
+   "HOST can include a port. The token is verified and saved in a context named after the host, unless you pass\n"
    "--context. Remote connections use TLS 1.3. If `[cluster] domain` is set, orca.DOMAIN has a publicly trusted certificate. Otherwise, the\n"
    "cluster CA is verified against the hash that `orcactl init` printed. If the context already has a different token that may still be\n"
    "valid, that token is kept as context NAME-previous.",
    "orcactl login orca.example.com\norcactl login 10.0.0.1 --ca-hash sha256:HASH",
-   {{"ca-hash", 0, "SHA256", "expected hash of the cluster CA; if omitted, you must confirm the hash interactively, even with --yes"}}},
+   {{"ca-hash", 0, "SHA256", "expected hash of the cluster CA; if omitted, you must confirm the hash interactively, even with --yes"},
+    {"web", 0, NULL, "approve the login in a browser, which creates a personal token"}}},
   {"logout", "", 0, 0, cmd_logout, "log out of a cluster",
-   "Deletes the context and the local copy of its token. The token remains valid until it expires or an admin revokes it with `orcactl token rm`.\n"
+   "Deletes the context and the local copy of its token. A personal token is revoked. Other tokens remain valid until `orcactl token rm`.\n"
    "Asks for confirmation before deleting an admin token, and refuses to delete the admin context that `orcactl init` created on a master.",
    "orcactl logout\norcactl logout --context staging",
    {{0}}},
@@ -730,6 +754,7 @@ const struct ctl_command ctl_commands[] = {
     {"no-acme", 0, NULL, "order no certificates, and serve the example over HTTP; replaces --email"},
     {"network", 0, "CIDR", "IP range for cluster traffic, or `public` for the SSH addresses (default: a private network shared by all servers, if any)"},
     {"packages", 0, "SOURCE", "repository URL, URL/install-CHANNEL.sh or directory (default: this machine's package source)"},
+    {"user", 0, "NAME", "name of your admin account (default: your local username; not with --local)"},
     {"local", 0, NULL, "set up this server instead of using SSH"},
     {"public-address", 0, "IP", "with --local: the IP address at which you reach this server, if it is behind NAT"}}},
   {"init", "", 0, 0, cmd_init, "create a cluster with this server as its first master",

@@ -176,6 +176,8 @@ static void complete_value(const struct line *line) {
     const char *command, *value, *words[4]; /* command NULL: any */
   } known[] = {{NULL, "FORMAT", {"table", "wide", "json", NULL}},
                {"install-service", "ROLE", {"master", "worker", NULL}},
+               {"user invite", "ROLE", {"admin", "deployer", "viewer", NULL}},
+               {"user update", "ROLE", {"admin", "deployer", "viewer", NULL}},
                {"token create", "ROLE", {"admin", "deployer", "viewer", NULL}},
                {"top", "BY", {"cpu", "memory", "requests", NULL}}};
   const char *value = line->value_of->value, *command = line->command ? line->command->name : "";

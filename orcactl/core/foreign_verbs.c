@@ -7,9 +7,22 @@
 #include "orcactl/terminal/text.h"
 
 const struct foreign_alias foreign_aliases[] = {
-    {"apply", "deploy"},  {"up", "deploy"},         {"diff", "plan"},         {"describe", "inspect"},      {"ls", "status"},
-    {"list", "status"},   {"list-units", "status"}, {"stats", "top"},         {"undo", "undelete"},         {"env", "preview"},
-    {"jobs", "job list"}, {"secret", "secrets"},    {"tokens", "token list"}, {"contexts", "context list"}, {0},
+    {"apply", "deploy"},
+    {"up", "deploy"},
+    {"diff", "plan"},
+    {"describe", "inspect"},
+    {"ls", "status"},
+    {"list", "status"},
+    {"list-units", "status"},
+    {"stats", "top"},
+    {"undo", "undelete"},
+    {"env", "preview"},
+    {"jobs", "job list"},
+    {"secret", "secrets"},
+    {"tokens", "token list"},
+    {"users", "user list"},
+    {"contexts", "context list"},
+    {0},
 };
 
 const struct foreign_alias foreign_subcommand_aliases[] = {
@@ -69,8 +82,8 @@ const struct foreign_hint foreign_hints[] = {
                  "`orcactl stop --all`"},
     {"server agent daemon",
      "run `systemctl start orca-master.target` (or orca-worker.target) on the server, or `orcactl node add USER@HOST` to add one"},
-    {"invite user users access team teams orgs members acl",
-     "use `orcactl token create --name NAME --role ROLE` to grant access, and `orcactl token list` to review it"},
+    {"invite access team teams orgs members acl",
+     "use `orcactl user invite NAME --role ROLE` for people, and `orcactl token create --name NAME --role ROLE` for programs"},
     {"token:revoke", "use `orcactl token rm NAME`"},
     {"auth signin signout account", "use `orcactl login HOST`, `orcactl logout` or `orcactl whoami`"},
     {"use switch use-context", "use `orcactl context use NAME`"},

@@ -14,12 +14,14 @@ const struct resource_source *resource_source(const struct ctl_command *c) {
                                       secrets = {"/api/v1/secrets", {"secrets", NULL}, "orcactl secrets list"},
                                       certificates = {"/api/v1/certificates", {"certificates", NULL}, "orcactl cert list"},
                                       previews = {"/api/v1/environments", {"environments", NULL}, "orcactl preview list"},
-                                      tokens = {"/api/v1/tokens", {"tokens", NULL}, "orcactl token list"};
+                                      tokens = {"/api/v1/tokens", {"tokens", NULL}, "orcactl token list"},
+                                      users = {"/api/v1/users", {"users", NULL}, "orcactl user list"};
   static const struct {
     const char *verb;
     const struct resource_source *source;
-  } of[] = {{"ps", &both},          {"inspect", &both},    {"explain", &both}, {"logs", &both},    {"exec", &both},         {"shell", &both},
-            {"preview", &previews}, {"secrets", &secrets}, {"job", &jobs},     {"token", &tokens}, {"cert", &certificates}, {"context", NULL}};
+  } of[] = {{"ps", &both},    {"inspect", &both},      {"explain", &both},    {"logs", &both}, {"exec", &both},
+            {"shell", &both}, {"preview", &previews},  {"secrets", &secrets}, {"job", &jobs},  {"token", &tokens},
+            {"user", &users}, {"cert", &certificates}, {"context", NULL}};
   if (strncmp(c->args, "NAME", 4) != 0 && strncmp(c->args, "[NAME", 5) != 0)
     return NULL;
   size_t len = strcspn(c->name, " ");

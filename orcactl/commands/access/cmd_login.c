@@ -1,5 +1,5 @@
-/* orcactl login: creates a context for another cluster. The CA is verified by its hash; the token is read without echo. Both are tested before they
- * are saved. */
+/* orcactl login: creates a context for another cluster. The CA is verified by its hash; the token is read without echo, or approved in a browser.
+ * Both are tested before they are saved. */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orcactl/commands/access/browser_login.h"
 #include "orcactl/connect/ca_pin.h"
 #include "orcactl/connect/server_address.h"
 #include "orcactl/core/api.h"
@@ -55,14 +56,19 @@ static int accept_ca(struct ctl *ctl, const struct server_address *place, const 
   return rc;
 }
 
+/* On a terminal, the token may stay empty. */
 static int read_token(struct context *c, struct err *err) {
+  bool is_optional = isatty(STDIN_FILENO);
+  if (is_optional)
+    fputs("Press Enter to log in with a browser, or paste an API token.\n", stderr);
+
   struct buf text = BUF_INIT(1024);
   int rc = prompt_hidden("Token (input is not shown): ", &text, err);
   size_t len = rc == 0 ? strcspn(buf_str(&text), "\r\n") : 0;
   while (len && buf_str(&text)[len - 1] == ' ')
     len--;
-  if (rc == 0 && (!len || len >= sizeof c->token))
-    rc = err_set(err, ERR_INVALID, len ? "the token is too long" : "no token was given");
+  if (rc == 0 && ((!len && !is_optional) || len >= sizeof c->token))
+    rc = err_set(err, ERR_INVALID, len ? "the token is too long" : "no token was given: pass one on stdin, or use --web to log in with a browser");
   for (size_t i = 0; rc == 0 && i < len; i++)
     if (buf_str(&text)[i] <= ' ' || buf_str(&text)[i] >= 0x7f)
       rc = err_set(err, ERR_INVALID, "the token contains invalid characters");
@@ -97,7 +103,23 @@ static int make_context(struct ctl *ctl, const struct server_address *place, con
   }
   if (place->tls && !place->is_public && accept_ca(ctl, place, expected, c, code, err) < 0)
     return *code != CTL_OK ? 1 : -1;
-  return read_token(c, err);
+  return ctl_flag(ctl, "web") ? 0 : read_token(c, err);
+}
+
+static int log_in_with_browser(struct ctl *ctl, struct context *c, struct err *err) {
+  char hostname[HOST_NAME_MAX + 1] = "", device[64] = "";
+  if (gethostname(hostname, sizeof hostname - 1) == 0)
+    name_of(hostname, device);
+  if (browser_login(ctl, spec_name_valid(device) ? device : "cli", err) < 0)
+    return -1;
+
+  AUTO_JSON json_t *session = NULL;
+  if (api_call(ctl, "GET", "/api/v1/session", NULL, &session, err) < 0)
+    return -1;
+
+  ctl_say(ctl, "Approved by %s.\n", CLEAN(json_text(session, "name")));
+  memcpy(c->token, ctl->context.token, sizeof c->token);
+  return 0;
 }
 
 /* A token that cannot be read or checked may still be valid. */
@@ -141,8 +163,11 @@ int cmd_login(struct ctl *ctl) {
   if (rc == 0) {
     ctl->context = context;
     ctl->has_context = true;
-    rc = api_call(ctl, "GET", "/api/v1/cluster/info", NULL, &info, &err);
   }
+  if (rc == 0 && !*context.token)
+    rc = log_in_with_browser(ctl, &context, &err);
+  if (rc == 0)
+    rc = api_call(ctl, "GET", "/api/v1/cluster/info", NULL, &info, &err);
   if (rc == 0)
     rc = save_login(ctl, &context, &err);
   if (rc == 0) {

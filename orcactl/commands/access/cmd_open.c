@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "orcactl/commands/access/browser.h"
 #include "orcactl/commands/access/cmd_web.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/current_project.h"
@@ -12,32 +13,17 @@
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
 
-static bool is_set(const char *variable) {
-  const char *value = getenv(variable);
-  return value && *value;
-}
-
-static const char *find_browser(void) {
-  if (is_set("BROWSER"))
-    return getenv("BROWSER");
-  return is_set("DISPLAY") || is_set("WAYLAND_DISPLAY") ? "xdg-open" : NULL;
-}
-
-static bool is_http(const char *url) {
-  return strncmp(url, "http://", 7) == 0 || strncmp(url, "https://", 8) == 0;
-}
-
 static int open_url(struct ctl *ctl, const char *url) {
-  if (!is_http(url) || strcmp(url, CLEAN(url)) != 0)
-    return ctl_error(ctl, ERR_INVALID, "the server returned an invalid URL: %s", url);
+  struct err err;
+  if (browser_check_url(url, &err) < 0)
+    return ctl_fail(ctl, &err);
 
   ctl_say(ctl, "%s\n", url);
   ctl_print_done(ctl, "url", json_string(url));
-  const char *browser = find_browser();
+  const char *browser = browser_find();
   if (!browser || ctl->output == CTL_JSON)
     return CTL_OK;
 
-  struct err err;
   fflush(stdout);
   unsetenv("ORCA_TOKEN");
   if (run_program((const char *const[]){browser, url, NULL}, &err) < 0)
@@ -47,7 +33,7 @@ static int open_url(struct ctl *ctl, const char *url) {
 
 /* Returns NULL for wildcard domains, UDP ports and port ranges. The caller frees the URL. */
 static char *url_of_address(const char *address) {
-  if (is_http(address))
+  if (browser_url_is_http(address))
     return strchr(address, '*') ? NULL : xstrdup(address);
   return strpbrk(address, "/-") ? NULL : xasprintf("http://%s/", address);
 }

@@ -23,6 +23,7 @@ int cmd_whoami(struct ctl *ctl) {
   AUTO_BUF struct buf projects = BUF_INIT((size_t)1 << 16);
   view_join(json_object_get(session, "projects"), &projects);
   view_line("Name", json_text(session, "name"));
+  view_line("Token", json_text(session, "personal_token"));
   view_line("Role", json_text(session, "role"));
   view_line("Projects", projects.len ? buf_str(&projects) : "(all)");
   view_line("Context", json_text(session, "context"));
@@ -46,20 +47,42 @@ static int confirm_logout(struct ctl *ctl, const json_t *session) {
   return ctl_confirm(ctl, question);
 }
 
-static int report_logout(struct ctl *ctl, const json_t *session) {
+static const char *token_name(const json_t *session) {
+  return json_text(session, *json_text(session, "personal_token") ? "personal_token" : "name");
+}
+
+/* Returns whether the token was revoked. Other tokens may be shared, so they stay valid. */
+static bool revoke_personal_token(struct ctl *ctl, const json_t *session) {
+  static const struct api_collection tokens = {"/api/v1/account/tokens", "a valid token name"};
+  const char *name = json_text(session, "personal_token");
+  if (!*name)
+    return false;
+
+  char path[512];
+  struct err err;
+  if (api_item_path(&tokens, name, "", path, &err) == 0 && api_call(ctl, "DELETE", path, NULL, NULL, &err) == 0)
+    return true;
+
+  view_say(stderr, "warning: failed to revoke the token: %s", err.msg);
+  return false;
+}
+
+static int report_logout(struct ctl *ctl, const json_t *session, bool revoked) {
   struct err err;
   AUTO_JSON json_t *contexts = context_all(&err);
   if (!contexts)
     return ctl_fail(ctl, &err);
 
-  const char *current = json_text(contexts, "current"), *token = json_text(session, "name");
+  const char *current = json_text(contexts, "current"), *token = token_name(session);
   AUTO_JSON json_t *result =
-      allocated(json_pack("{s:[s], s:s, s:b, s:s}", "removed", ctl->context.name, "token_name", token, "revoked", false, "current", current));
+      allocated(json_pack("{s:[s], s:s, s:b, s:s}", "removed", ctl->context.name, "token_name", token, "revoked", revoked, "current", current));
   if (ctl->output == CTL_JSON)
     return ctl_print_json(ctl, result);
 
   view_say(stdout, "Logged out of %s and deleted context %s.", ctl->context.url, ctl->context.name);
-  if (session)
+  if (revoked)
+    view_say(stdout, "Revoked your personal token %s.", token);
+  else if (session)
     view_say(stdout, "The token is still valid. An admin can revoke it with `orcactl token rm %s`.", token);
   else
     puts("Logging out does not revoke the token. An admin can revoke it with `orcactl token rm NAME`.");
@@ -93,7 +116,9 @@ int cmd_logout(struct ctl *ctl) {
   int code = confirm_logout(ctl, session);
   if (code != CTL_OK)
     return code;
+
+  bool revoked = revoke_personal_token(ctl, session);
   if (context_remove(ctl->context.name, &err) < 0)
     return ctl_fail(ctl, &err);
-  return report_logout(ctl, session);
+  return report_logout(ctl, session, revoked);
 }

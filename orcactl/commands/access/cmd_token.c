@@ -4,27 +4,14 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "orcactl/commands/access/project_list.h"
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/core/api.h"
-#include "orcactl/infra/current_project.h"
 #include "orcactl/terminal/table.h"
 #include "orcactl/terminal/text.h"
 #include "orcactl/views/view.h"
-
-/* --project may be repeated, and each value may be a list separated by commas. */
-static json_t *projects(const struct ctl *ctl) {
-  json_t *list = json_array();
-  const char *p;
-  for (size_t i = 0, len; (p = ctl_value_at(ctl, "project", i)); i++)
-    for (; *(p += strspn(p, ",")); p += len) {
-      len = strcspn(p, ",");
-      json_array_append_new(list, json_stringn(p, len));
-    }
-  return list;
-}
 
 int cmd_token_create(struct ctl *ctl) {
   const char *name = ctl_value(ctl, "name"), *role = ctl_value(ctl, "role"), *expires = ctl_value(ctl, "expires");
@@ -32,7 +19,7 @@ int cmd_token_create(struct ctl *ctl) {
     return token_create_join(ctl);
   if (!name || !role)
     return ctl_usage(ctl, "specify --name NAME and --role admin|deployer|viewer");
-  json_t *body = json_pack("{s:s,s:s,s:o}", "name", name, "role", role, "projects", projects(ctl)), *reply;
+  json_t *body = json_pack("{s:s,s:s,s:o}", "name", name, "role", role, "projects", project_list_read(ctl)), *reply;
   if (body && expires)
     json_object_set_new(body, "expires", json_string(expires));
   struct err err;
@@ -56,8 +43,7 @@ int cmd_token_create(struct ctl *ctl) {
   }
   json_decref(reply);
 
-  AUTO_JSON json_t *names = projects(ctl);
-  json_each(project, names) current_project_warn_if_unknown(ctl, json_as_text(project));
+  project_list_warn_if_unknown(ctl);
   return CTL_OK;
 }
 
@@ -87,7 +73,10 @@ static void row(struct table *t, const json_t *one) {
   table_cell(t, TABLE_PLAIN, AGE(json_text(one, "created")));
   table_cell(t, TABLE_PLAIN, AGE(json_text(one, "last_used")));
   table_cell(t, expired ? TABLE_RED : TABLE_PLAIN, until);
-  table_cell(t, TABLE_PLAIN, json_flag(one, "declared") ? "cluster.toml" : json_text(one, "created_by"));
+  if (*json_text(one, "owner"))
+    table_cellf(t, TABLE_PLAIN, "%s (personal)", json_text(one, "owner"));
+  else
+    table_cell(t, TABLE_PLAIN, json_flag(one, "declared") ? "cluster.toml" : json_text(one, "created_by"));
   buf_free(&of);
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "orcactl/commands/access/browser.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -15,7 +16,7 @@ json_t *web_link(struct ctl *ctl, struct err *err) {
       err_set(err, ERR_UNSUPPORTED, "the master's version does not support login links: open %.200s/ and log in with a token", ctl->context.url);
     return NULL;
   }
-  const char *address = *json_text(reply, "url") ? json_text(reply, "url") : ctl->context.url;
+  const char *address = browser_base_url(ctl, reply);
   json_t *link = allocated(
       json_pack("{s:o, s:s}", "url", json_sprintf("%s/#login=%s", address, json_text(reply, "code")), "expires", json_text(reply, "expires")));
   json_decref(reply);

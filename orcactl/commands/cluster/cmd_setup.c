@@ -15,6 +15,7 @@
 #include "common/spec/spec_table.h"
 #include "common/text_elide.h"
 #include "orcactl/commands/access/cmd_web.h"
+#include "orcactl/commands/access/owner_account.h"
 #include "orcactl/commands/access/token_join.h"
 #include "orcactl/connect/context.h"
 #include "orcactl/core/api.h"
@@ -484,6 +485,8 @@ static int set_up(struct ctl *ctl, struct server *servers) {
     return code;
   if (find_node(ctl, servers, &node, &err) < 0 || open_cluster(ctl, servers, node, &err) < 0)
     return ctl_fail(ctl, &err);
+
+  owner_account_create(ctl);
   for (int i = node && node != servers ? 0 : 1; i < ctl->argc && code == CTL_OK; i++)
     code = add_server(ctl, &servers[i], ctl->argc > 2 && cluster_plan_is_master((size_t)i, (size_t)ctl->argc));
   if (code != CTL_OK)
@@ -495,6 +498,7 @@ static int set_up(struct ctl *ctl, struct server *servers) {
 
   if (ctl->output != CTL_JSON) {
     view_say(stdout, "The cluster is ready. To change it, edit the files in %s/ and run `orcactl deploy` there.", infra_dir(ctl));
+    owner_account_print_invitation(ctl);
     say_link(ctl);
   }
   ctl_print_done(ctl, "context", json_string(ctl->context.name));
@@ -502,6 +506,12 @@ static int set_up(struct ctl *ctl, struct server *servers) {
 }
 
 int cmd_setup(struct ctl *ctl) {
+  const char *user = ctl_value(ctl, "user");
+  if (user && ctl_flag(ctl, "local"))
+    return ctl_usage(ctl, "--user cannot be combined with --local: run `orcactl user invite NAME --role admin` afterward");
+  if (user && !spec_name_valid(user))
+    return ctl_usage(ctl, "--user must consist of lowercase letters, digits and hyphens");
+
   if (ctl_flag(ctl, "local"))
     return local_setup_run(ctl);
 
