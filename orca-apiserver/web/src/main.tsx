@@ -3,18 +3,39 @@ import { render } from "preact";
 import { ApiError, errorText } from "./api/client.js";
 import { logInByLink, refreshSession, session, sessionEvents } from "./api/session.js";
 import { Frame } from "./frame/frame.js";
-import { Login } from "./frame/login.js";
 import { applyTheme } from "./frame/theme.js";
+import { Invitation } from "./login/invitation.js";
+import { Login } from "./login/login.js";
 import { notify } from "./ui/action.js";
+
+let invitation: string | undefined;
+
+function closeInvitation(): void {
+  invitation = undefined;
+  history.replaceState(null, "", "/");
+  show();
+}
 
 /** `error` is why a login that began elsewhere has failed. */
 function show(error?: unknown): void {
+  if (invitation !== undefined) {
+    render(<Invitation key={invitation} invitation={invitation} onDone={closeInvitation} />, document.body);
+    return;
+  }
+
   const who = session();
   render(who ? <Frame key={JSON.stringify(who)} session={who} /> : <Login error={error} />, document.body);
 }
 
-/** False: the address is no link that logs in. Its code leaves the address and the history at once. */
+/** False: the URL is neither an invitation nor a login link. A login code is removed from the URL and the history immediately. */
 function followLink(): boolean {
+  const invited = /^#invite=(.*)$/.exec(location.hash)?.[1];
+  if (invited !== invitation) {
+    invitation = invited;
+    show();
+  }
+  if (invited !== undefined) return true;
+
   const code = /^#login=(.*)$/.exec(location.hash)?.[1];
   if (code === undefined) return false;
   history.replaceState(null, "", "/");

@@ -65,8 +65,11 @@ export const ROUTES: readonly Route[] = [
 
   { address: "secrets", title: "Secrets", section: "Access", icon: "lock", role: "deployer", load: async () => (await import("./pages/access/secrets.js")).Secrets },
   { address: "tokens", title: "Tokens", section: "Access", icon: "key", role: "admin", load: async () => (await import("./pages/access/tokens.js")).Tokens },
+  { address: "users", title: "Users", section: "Access", icon: "user", role: "admin", load: async () => (await import("./pages/access/users.js")).Users },
   { address: "registries", title: "Registries", section: "Access", icon: "layers", role: "admin", load: async () => (await import("./pages/access/registries.js")).Registries },
   { address: "audit", title: "Audit log", section: "Access", icon: "list", role: "admin", load: async () => (await import("./pages/access/audit.js")).Audit },
+  { address: "account", title: "Your account", load: async () => (await import("./pages/access/account.js")).Account },
+  { address: "cli-login/:ticket?", title: "Approve a CLI login", load: async () => (await import("./pages/access/cli_login.js")).CliLogin },
 
   { address: "new/:source?/:template?", title: "New application", section: "New application", icon: "plus", role: "deployer", load: async () => (await import("./pages/create/new_application.js")).NewApplication },
   { address: "deploy/:project?/:service?", title: "Deploy a file", section: "New application", under: "services", icon: "file", role: "deployer", load: async () => (await import("./editor/deploy_page.js")).DeployPage },

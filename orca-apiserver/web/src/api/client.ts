@@ -22,6 +22,9 @@ export function errorText(error: unknown): string {
 /** Dispatches "changed" after each accepted change, and "unauthorized" when the session has ended. */
 export const apiEvents = new EventTarget();
 
+/** These routes ignore the session cookie, so their 401 does not mean that the session has ended. */
+const USER_LOGIN = /^\/api\/v1\/session\/(password|passkey|recovery|invitation)/;
+
 /** The URL of a route. Parameters that are undefined or empty are left out. */
 export function urlOf<M extends Method, P extends Path<M>>(_method: M, path: P, parameters: Parameters<M, P>): string {
   const query = new URLSearchParams();
@@ -48,7 +51,7 @@ export async function request(method: Method, url: string, init: RequestInit = {
     if (error instanceof DOMException && error.name === "AbortError") throw error;
     throw new ApiError(0, error instanceof DOMException && error.name === "TimeoutError" ? "The API is not responding." : "The API can't be reached.");
   });
-  if (response.status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));
+  if (response.status === 401 && !USER_LOGIN.test(url)) apiEvents.dispatchEvent(new Event("unauthorized"));
   if (!response.ok) throw await failure(response);
   if (method !== "GET" && !url.includes("dry_run=true") && url !== "/api/v1/session") apiEvents.dispatchEvent(new Event("changed"));
   return response;

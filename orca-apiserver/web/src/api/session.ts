@@ -1,7 +1,7 @@
 /** Who is logged in. The API decides what it permits; the role only decides what the page offers. */
 import { apiEvents, get, request, send } from "./client.js";
 import { forgetAnswers } from "./live.js";
-import type { Role, Session } from "./types.js";
+import type { Role, Schema, Session } from "./types.js";
 
 /** The session of the last visit is stored under this key, since its cookie can't be read here. */
 const KEY = "orca";
@@ -20,6 +20,9 @@ function stored(): Session | undefined {
 }
 
 let current = stored();
+let wasRevoked = false;
+/** Settles once the response to the last change of credentials has set its cookie. */
+let replacement: Promise<unknown> | undefined;
 
 function setSession(next: Session | undefined): void {
   if (JSON.stringify(next) === JSON.stringify(current)) return;
@@ -32,6 +35,11 @@ function setSession(next: Session | undefined): void {
 
 export function session(): Session | undefined {
   return current;
+}
+
+/** Whether the server ended the last session, rather than the user. */
+export function sessionWasRevoked(): boolean {
+  return wasRevoked;
 }
 
 /** Whether the token has this role or a higher one. */
@@ -67,9 +75,37 @@ export async function logInByLink(code: string): Promise<void> {
   await refreshSession();
 }
 
+/** Exempts this browser from the rate limit that other clients' wrong passwords cause. */
+export function deviceToken(user: string): string {
+  return localStorage.getItem(`${KEY}-device-${user}`) ?? "";
+}
+
+export async function finishLogin({ name, device }: Schema<"Login">): Promise<void> {
+  if (name && device) localStorage.setItem(`${KEY}-device-${name}`, device);
+  await refreshSession();
+}
+
+/** Wraps a request that replaces the session cookie. Other requests in flight may then get 401 although the user is still logged in. */
+export function replacingSession<T>(change: Promise<T>): Promise<T> {
+  replacement = Promise.allSettled([change]);
+  return change;
+}
+
 export async function logOut(): Promise<void> {
   await send("DELETE", "/session", {});
+  wasRevoked = false;
   setSession(undefined);
 }
 
-apiEvents.addEventListener("unauthorized", () => { setSession(undefined); });
+async function onUnauthorized(): Promise<void> {
+  if (replacement) {
+    await replacement;
+    const response = await fetch("/api/v1/session").catch(() => undefined);
+    if (response?.ok) return;
+  }
+
+  wasRevoked ||= current !== undefined;
+  setSession(undefined);
+}
+
+apiEvents.addEventListener("unauthorized", () => { void onUnauthorized(); });

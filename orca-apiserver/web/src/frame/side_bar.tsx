@@ -24,7 +24,7 @@ function Account({ session }: { readonly session: Session }): VNode {
   return (
     <div class="account">
       <div class="account-name" title={session.projects.length ? `Projects: ${session.projects.join(", ")}` : "All projects"}>
-        <Icon name="user" /><span class="clipped">{session.name}</span> <span class="dim">({session.role})</span>
+        <Icon name="user" /><a class="clipped" href={address("account")}>{session.name}</a> <span class="dim">({session.role})</span>
       </div>
       <Choice label="Theme" value={theme} onChange={(next) => { chooseTheme(next); setTheme(next); }}
         options={[["system", "System"], ["light", "Light"], ["dark", "Dark"]]} icons={{ system: "screen", light: "sun", dark: "moon" }} />

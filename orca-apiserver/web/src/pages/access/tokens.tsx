@@ -2,8 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
-import { hasAllProjects, session } from "../../api/session.js";
-import type { Role, Schema } from "../../api/types.js";
+import type { Schema } from "../../api/types.js";
 import { ActionButton } from "../../ui/action.js";
 import { Badge } from "../../ui/badge.js";
 import { Command } from "../../ui/code.js";
@@ -12,18 +11,12 @@ import { Form, SelectField, TextField } from "../../ui/form.js";
 import { Time } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { PageHeader } from "../../ui/layout.js";
-import { NameField } from "../../ui/name_field.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { usePermissions } from "./permissions.js";
 
 type Token = Schema<"Token">;
-
-const ROLES: Readonly<Record<Role, string>> = {
-  viewer: "Can view status, events and logs.",
-  deployer: "Can also deploy, restart services and open shells.",
-  admin: "Can also manage secrets, tokens and restores. With access to all projects, can manage nodes.",
-};
 
 function Revoke({ token: { name, yours, role } }: { readonly token: Token }): VNode {
   const text = yours ? "This is your current token. You will be logged out and will need another token to log in."
@@ -35,7 +28,7 @@ function Revoke({ token: { name, yours, role } }: { readonly token: Token }): VN
 }
 
 const COLUMNS: readonly Column<Token>[] = [
-  { title: "Name", cell: (t) => <div><strong>{t.name}</strong> {t.yours && <span class="tag">yours</span>}</div> },
+  { title: "Name", cell: (t) => <div><strong>{t.name}</strong> {t.owner && <span class="tag">personal: {t.owner}</span>} {t.yours && <span class="tag">yours</span>}</div> },
   { title: "Role", cell: (t) => (t.role !== "node" ? t.role : t.uses ? "join token" : "join token (used)") },
   { title: "Projects", cell: (t) => <span>{t.projects.join(", ") || (t.role === "node" ? "–" : "all")}</span> },
   { title: "Last used", cell: (t) => <Time of={t.last_used} none="never" /> },
@@ -46,12 +39,11 @@ const COLUMNS: readonly Column<Token>[] = [
 
 function NewToken({ onClose }: { readonly onClose: () => void }): VNode {
   const [name, setName] = useState("");
-  const [role, setRole] = useState<Role>("viewer");
-  const [projects, setProjects] = useState(session()?.projects.join(", ") ?? "");
+  const permissions = usePermissions();
   const [expires, setExpires] = useState("");
   const [value, setValue] = useState("");
   const create = async (): Promise<void> => {
-    setValue((await send("POST", "/tokens", {}, { name: name.trim(), role, projects: projects.split(/[\s,]+/).filter(Boolean), expires: expires || undefined })).value);
+    setValue((await send("POST", "/tokens", {}, { name: name.trim(), ...permissions.value, expires: expires || undefined })).value);
   };
   return (
     <Dialog title={value ? `Token ${name}` : "New token"} onClose={onClose}>
@@ -62,9 +54,8 @@ function NewToken({ onClose }: { readonly onClose: () => void }): VNode {
         </Form>
       ) : (
         <Form key="new" submit="Create token" onSubmit={create} onCancel={onClose}>
-          <TextField label="Name" name="name" required placeholder="ci" value={name} onChange={setName} hint="Identifies the person or system in the audit log." />
-          <SelectField label="Role" name="role" value={role} onChange={setRole} options={["viewer", "deployer", "admin"]} hint={ROLES[role]} />
-          <NameField of="projects" label="Projects" name="projects" required={!hasAllProjects()} value={projects} onChange={setProjects} hint={`Separated by commas.${hasAllProjects() ? " Leave empty for all projects." : ""}`} />
+          <TextField label="Name" name="name" required placeholder="ci" value={name} onChange={setName} hint="Identifies the token in the audit log." />
+          {permissions.fields}
           <SelectField label="Expires" name="expires" value={expires} onChange={setExpires} options={[["", "never"], ["24h", "in a day"], ["720h", "in 30 days"], ["2160h", "in 90 days"], ["8760h", "in a year"]]} />
         </Form>
       )}
@@ -77,7 +68,7 @@ export function Tokens(): VNode {
   const [adding, setAdding] = useState(false);
   return (
     <>
-      <PageHeader title="Tokens" description="Create a separate API token for each person and CI job.">
+      <PageHeader title="Tokens" description="Create a separate API token for each CI job and script. Invite people as users.">
         <button type="button" class="primary" onClick={() => { setAdding(true); }}><Icon name="plus" />New token</button>
       </PageHeader>
       <Loaded of={live}>{({ tokens }) => <Table label="Tokens" columns={COLUMNS} rows={tokens} rowKey={(t) => t.name} empty="There are no tokens." />}</Loaded>
