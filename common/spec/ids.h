@@ -21,6 +21,7 @@
 #define KEY_JOB_RUNS "/job-runs/"
 #define KEY_SECRETS "/secrets/"
 #define KEY_CERTIFICATES "/certs/"
+#define KEY_USERS_CHANGED "/wanted/users"
 #define KEY_TOKENS "/tokens/"
 #define KEY_WEBHOOKS "/webhooks/"
 #define KEY_GIT "/git"

@@ -401,6 +401,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_DEPLOYS:
   case API_LEADER:
   case API_WANTED:
+  case API_USERS_CHANGED:
   case API_HISTORY_APISERVER:
   case API_HISTORY_SCHEDULER:
   case API_FILES:

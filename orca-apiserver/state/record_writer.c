@@ -65,9 +65,17 @@ void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struc
     log_warn("failed to store an event", "error", err ? err->msg : "a conflict");
 }
 
-void writer_serialize_spec_change(const struct record_writer *writer, struct storec_txn *txn) {
-  const struct api_object *last = api_cache_object(writer->cache, API_WANTED, KEY_WANTED);
+static void serialize_change(const struct record_writer *writer, enum api_kind kind, const char *key, struct storec_txn *txn) {
+  const struct api_object *last = api_cache_object(writer->cache, kind, key);
   Model__Wanted wanted = MODEL__WANTED__INIT;
   PB_SET(&wanted, changed_ms, writer_now_ms(writer));
-  api_put_at(txn, KEY_WANTED, last ? last->mod : 0, &wanted.base);
+  api_put_at(txn, key, last ? last->mod : 0, &wanted.base);
+}
+
+void writer_serialize_spec_change(const struct record_writer *writer, struct storec_txn *txn) {
+  serialize_change(writer, API_WANTED, KEY_WANTED, txn);
+}
+
+void writer_serialize_user_change(const struct record_writer *writer, struct storec_txn *txn) {
+  serialize_change(writer, API_USERS_CHANGED, KEY_USERS_CHANGED, txn);
 }

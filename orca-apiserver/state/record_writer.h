@@ -30,6 +30,8 @@ void writer_service_event_v(struct record_writer *writer, struct storec_txn *txn
 
 /* Makes txn conflict with every other change of specs that is planned on the same state. */
 void writer_serialize_spec_change(const struct record_writer *writer, struct storec_txn *txn);
+/* The same for changes of users and their credentials. It also makes a cluster backup due. */
+void writer_serialize_user_change(const struct record_writer *writer, struct storec_txn *txn);
 
 /* The `done` of a transaction that only tells of something: without it the event is missing. */
 void api_ignore_commit(void *arg, bool succeeded, uint64_t revision, const struct err *err);

@@ -180,6 +180,8 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   const Model__Token *t = find(w->request, &mod, err);
   if (!t || api_token_delete(&w->api->cache, t, txn, err) < 0)
     return -1;
+  if (t->owner)
+    writer_serialize_user_change(&w->api->writer, txn);
   api_service_event(w->api, txn, w->request, "token.removed", api_token_only_project(t), "", "token %s", t->name);
   return 0;
 }

@@ -132,8 +132,6 @@ static int approve(struct user_request *u, Model__Token *user, struct storec_txn
   api_audit_target(u->request, api_token_only_project(user), "token %s", name);
   api_service_event(u->request->api, txn, u->request, "token.created", api_token_only_project(user), "", "token %s: personal token of %s", name,
                     user->name);
-
-  /* Rewriting the user makes this transaction conflict with a concurrent removal or role change. */
   return USER_CHANGED;
 }
 
@@ -154,6 +152,7 @@ static int build_revocation(struct api_write *w, struct storec_txn *txn, struct 
 
   api_audit_target(r, api_token_only_project(token), "token %s", token->name);
   api_service_event(w->api, txn, r, "token.removed", api_token_only_project(token), "", "token %s", token->name);
+  writer_serialize_user_change(&w->api->writer, txn);
   return api_token_delete(&w->api->cache, token, txn, err);
 }
 

@@ -91,8 +91,10 @@ static const Model__Token *load_user(struct api_write *w, struct err *err) {
   return stored;
 }
 
-static void record_event(struct api_write *w, struct storec_txn *txn, const char *kind) {
+static void record_change(struct api_write *w, struct storec_txn *txn, const char *kind) {
   const struct change *c = w->ctx;
+  writer_serialize_user_change(&w->api->writer, txn);
+
   char scope[API_TOKEN_SCOPE_MAX];
   api_token_scope_text(c->user, scope);
   api_service_event(w->api, txn, w->request, kind, api_token_only_project(c->user), "", "user %s: %s", c->user->name, scope);
@@ -191,7 +193,7 @@ static int build_invite(struct api_write *w, struct storec_txn *txn, struct err 
     return -1;
 
   api_put(txn, API_TOKENS, name, 0, &c->user->base);
-  record_event(w, txn, "user.invited");
+  record_change(w, txn, "user.invited");
   return 0;
 }
 
@@ -229,7 +231,7 @@ static int build_update(struct api_write *w, struct storec_txn *txn, struct err 
     return -1;
 
   api_token_replace(cache, c->user, txn);
-  record_event(w, txn, "user.updated");
+  record_change(w, txn, "user.updated");
   return 0;
 }
 
@@ -262,7 +264,7 @@ static int build_reset(struct api_write *w, struct storec_txn *txn, struct err *
   }
 
   api_token_replace(cache, c->user, txn);
-  record_event(w, txn, "user.reset");
+  record_change(w, txn, "user.reset");
   return 0;
 }
 
@@ -285,7 +287,7 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
 
   cancel_invitations_by(cache, user->name, txn);
   secrets_delete_internal(SECRETS_OF_USERS, user->name, txn);
-  record_event(w, txn, "user.removed");
+  record_change(w, txn, "user.removed");
   return 0;
 }
 

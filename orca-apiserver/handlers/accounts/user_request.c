@@ -23,6 +23,10 @@ int user_request_store_totp_key(struct user_request *u, const char *name, const 
   return secrets_put_internal(u->cache, ring, SECRETS_OF_USERS, name, key, u->now_ms, txn, err);
 }
 
+static bool is_login(const struct user_request *u) {
+  return u->request->route->permission == API_PERM_LOGIN;
+}
+
 static void user_request_free(void *arg) {
   struct user_request *u = arg;
   struct api *api = u->request->api;
@@ -49,7 +53,7 @@ static int create_session(struct user_request *u, Model__Token *user, struct err
   if (session_make(u->cache, &u->request->api->keyring, &who, user_record_login(user, u->now_ms), u->session, err) < 0)
     return -1;
 
-  if (u->request->route->permission != API_PERM_LOGIN)
+  if (!is_login(u))
     return 0;
 
   char device[USER_DEVICE_TOKEN_LEN + 1];
@@ -58,6 +62,11 @@ static int create_session(struct user_request *u, Model__Token *user, struct err
   json_object_set_new(u->response, "device", json_string(device));
   u->request->who = who; /* for the audit log */
   return 0;
+}
+
+/* An accepted invitation also changes the number of recovery codes. */
+static bool is_routine_login(const struct user_request *u, const Model__Token *before, const Model__Token *after) {
+  return is_login(u) && before->user->totp == after->user->totp && before->user->n_recovery_codes == after->user->n_recovery_codes;
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -71,7 +80,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   u->session[0] = 0;
   json_decref(u->response);
   u->response = allocated(json_pack("{s:s}", "status", "ok"));
-  if (u->request->route->permission == API_PERM_LOGIN)
+  if (is_login(u))
     u->request->who = (struct api_principal){0};
 
   const Model__Token *stored = u->ops->find(u, err);
@@ -88,6 +97,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   if (outcome == USER_LOGGED_IN && create_session(u, user, err) < 0)
     return -1;
 
+  if (!is_routine_login(u, stored, user))
+    writer_serialize_user_change(&w->api->writer, txn);
   api_token_replace(u->cache, user, txn);
   if (outcome != USER_FAILURE_COUNTED)
     return 0;
@@ -136,14 +147,13 @@ static int start_task(struct user_request *u, struct err *err) {
 
 static int prepare(struct user_request *u, struct err *err) {
   struct api_request *r = u->request;
-  bool is_login = r->route->permission == API_PERM_LOGIN;
-  if (!is_login && !u->ops->find(u, err))
+  if (!is_login(u) && !u->ops->find(u, err))
     return -1;
   if (u->ops->fields && body_fields_check(u->body, u->ops->fields, err) < 0)
     return -1;
 
   /* Another site could log the browser in to an account of its choice. */
-  if (is_login && page_request_is_forged(r))
+  if (is_login(u) && page_request_is_forged(r))
     return err_set(err, ERR_DENIED, "cross-site logins are not allowed: send the request from the web UI, or add the Orca-Page header");
   if (page_origin(r, u->origin, err) < 0)
     return -1;

@@ -413,10 +413,12 @@ int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, co
   return next * 1000;
 }
 
-/* Returns the time of the first deploy, new volume or secret change after since_ms, or INT64_MAX. Temporary projects and one-off tasks do not count.
+/* Returns the time of the first deploy, new volume, secret or user change after since_ms, or INT64_MAX. Temporary projects and one-off tasks do not
+ * count.
  */
 static int64_t first_change_after(const struct api_cache *cache, int64_t since_ms) {
-  int64_t first = INT64_MAX;
+  const Model__Wanted *users = api_record_at(cache, API_USERS_CHANGED, KEY_USERS_CHANGED, NULL);
+  int64_t first = users && users->changed_ms > since_ms ? users->changed_ms : INT64_MAX;
 
   struct api_records revisions = api_records(cache, API_REVISIONS);
   for (const Model__Revision *revision; (revision = api_next(&revisions));) {
