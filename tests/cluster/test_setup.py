@@ -62,6 +62,8 @@ def test_setup_without_a_certificate_authority(tmp_path):
         for options, error in (("--no-acme --email ops@example.test", "cannot be combined"), ("--email ops@example.test --acme-directory ca", "expected a URL")):
             assert error in own.sh(f"{setup} {options}", check=False).stderr
 
-        assert "The cluster is ready" in own.sh(f"{setup} --no-acme", timeout=200).stdout
+        output = own.sh(f"{setup} --no-acme --user sam", timeout=200).stdout
+        assert "The cluster is ready" in output and "/#invite=" in output
+        assert "/deploy" in own.sh("orcactl audit --actor sam -o json").stdout
         assert "example.test" not in (tmp_path / "infra/cluster.toml").read_text()
         server.sh("curl -fsS -H 'Host: hello.example.test' http://127.0.0.1/healthz")

@@ -1,4 +1,5 @@
 """The packages on a machine with systemd: installed, started, restarted daemon by daemon and upgraded, under load."""
+import json
 import os
 import pathlib
 import re
@@ -234,6 +235,16 @@ def test_only_its_daemon_starts_a_helper(node):
     for helper in HELPERS:
         wanted = {"fetch": "600 orca-agent", "post": "660 root orca-post-callers"}.get(helper, "600 orca-apiserver")
         assert node.sh(f"stat -c '%a %U %G' /run/orca-helpers/{helper}").startswith(wanted)
+
+
+def test_a_password_is_checked_in_the_helpers_sandbox(node):
+    def post(path, **body):
+        return node.sh(f"curl -sS -H 'Orca-Page: 1' -d '{json.dumps(body)}' http://127.0.0.1:6880/api/v1/session/{path}")
+
+    invitation = json.loads(node.sh("orcactl user invite anna --role viewer -o json"))["invitation"]
+    assert "recovery_codes" in post("invitation/accept", invitation=invitation, password="a long password")
+    assert '"status":"ok"' in post("password", name="anna", password="a long password")
+    assert "wrong username or password" in post("password", name="anna", password="a wrong password")
 
 
 def install_git(n):

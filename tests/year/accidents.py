@@ -6,7 +6,7 @@ import subprocess
 import time
 from typing import Any
 
-from year import advice, checks
+from year import advice, checks, team
 from year.company import Company, eventually, on_each
 from year.daily import RESTART_SECONDS, SWITCHOVER_SECONDS, apply_api_key, prepare_blog_deploy, push
 from year.ledger import HOME, ORDERS, PAGES, POSTS, STATEFUL, STREAMS, UPLOADS, Stream, with_dependents
@@ -247,3 +247,5 @@ def total_loss(company: Company, chance: random.Random) -> None:
     saved = advice.time_after("state is from", plan)
     checks.require("the restored state is recent", checks.outdated_state(saved, state.backed_up["_/cluster"], state.changes, lost_at))
     _finish_recovery(company, chance, plan)
+    for colleague in state.employees():
+        team.log_in(company, first, colleague)

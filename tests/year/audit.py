@@ -1,7 +1,7 @@
 """Observes the applications after a step, and applies the checks."""
 import time
 
-from year import checks
+from year import checks, team
 from year.clients import Clients, fetch
 from year.company import Company, eventually
 from year.ledger import STATEFUL, STREAMS, Stream
@@ -73,6 +73,7 @@ def audit(company: Company, clients: Clients) -> str:
     checks.require("the expected release serves", wrong_sites(company))
     eventually("the worker and the cron job run", ACTIVITY_SECONDS, lambda: _wrong_background_work(company, began))
     eventually("the help site runs its latest commit", ACTIVITY_SECONDS, lambda: wrong_help_site(company, state.help_version))
+    eventually("exactly the current colleagues have access", checks.DETECTION_SECONDS, lambda: team.wrong_access(company))
 
     clients.drain()
     lost = {stream.name: _check_data(company, stream) for stream in STATEFUL}

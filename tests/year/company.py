@@ -10,6 +10,7 @@ import secrets
 import time
 from typing import Callable, Iterable
 
+from accounts.totp import TotpApp
 from machines import DEBS, version_of
 from orca import wait_for
 from servers.git_host import git
@@ -21,6 +22,16 @@ from year.office import Office
 from year.server import Server
 
 WEBHOOK_SECRET = "the-secret-of-the-git-host"
+
+
+@dataclasses.dataclass
+class Colleague:
+    name: str
+    token: str
+    app: TotpApp
+    cookie: str = ""
+    recovery_codes: list[str] = dataclasses.field(default_factory=list)
+    employed: bool = True
 
 
 @dataclasses.dataclass
@@ -42,6 +53,7 @@ class State:
     changes: list[Window] = dataclasses.field(default_factory=list)  # the periods between two audits in which those values changed
 
     token: str = ""
+    colleagues: list[Colleague] = dataclasses.field(default_factory=list)
     recovery_key: str = ""
     backed_up: dict[str, float] = dataclasses.field(default_factory=dict)  # by service: when its latest backup was requested
 
@@ -50,6 +62,9 @@ class State:
         if values != self.audited:
             self.changes.append(Window(self.audited_at, now))
         self.audited, self.audited_at = values, now
+
+    def employees(self) -> list[Colleague]:
+        return [colleague for colleague in self.colleagues if colleague.employed]
 
     def next_name(self, prefix: str) -> str:
         self.counters[prefix] = self.counters.get(prefix, 0) + 1
@@ -169,9 +184,16 @@ class Company:
     def back_up(self) -> None:
         """Stands for the nightly schedule."""
         for service in (*(stream.service for stream in STATEFUL), "_/cluster"):
-            requested = time.time()
-            self.run(f"orcactl backup create {service}")
-            self.state.backed_up[service] = requested
+            self._back_up(service)
+
+    def back_up_state(self) -> None:
+        """Stands for the automatic backup that follows a change within 15 minutes."""
+        self._back_up("_/cluster")
+
+    def _back_up(self, service: str) -> None:
+        requested = time.time()
+        self.run(f"orcactl backup create {service}")
+        self.state.backed_up[service] = requested
 
     def publish_orca(self) -> str:
         """Publishes this tree's packages with a higher version, installs orcactl from them, and returns that version."""

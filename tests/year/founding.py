@@ -8,7 +8,7 @@ import shutil
 from docker_images.engine_images import engine_image
 from orca import wait_for
 from servers.git_host import git
-from year import images
+from year import images, team
 from year.company import WEBHOOK_SECRET, Company
 
 APPS = pathlib.Path(__file__).with_name("apps")
@@ -105,4 +105,5 @@ def found(company: Company) -> None:
     _deploy_shop_and_wiki(company)
     _deploy_blog(company)
     _deploy_help(company)
+    team.add_colleague(company, company.state.servers[0])
     company.back_up()

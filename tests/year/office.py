@@ -10,6 +10,7 @@ import subprocess
 import time
 from typing import Any, Iterator, NamedTuple, Sequence
 
+from orca import Answer
 from servers.git_host import GitHost
 from servers.package_repo import PackageRepo
 from workstation import Workstation
@@ -94,14 +95,17 @@ class Office:
         summary = self.attempt("orcactl status", timeout=30, quiet=True).text.partition("\n")[0]
         return Status(asked, summary.startswith("Healthy"), summary)
 
-    def request(self, server: Server, method: str, path: str, headers: dict[str, str], body: str | None = None) -> Any:
+    def exchange(self, server: Server, method: str, path: str, headers: dict[str, str], body: str | None = None) -> Answer:
         """Calls the REST API on a master."""
         trust = ssl.create_default_context(cadata=server.sh("cat /etc/orca/keys/ca.pem"))
         with contextlib.closing(http.client.HTTPSConnection(str(server.address), 6880, timeout=120, context=trust)) as connection:
             connection.request(method, f"/api/v1/{path}", body, {"Content-Type": "application/json", **headers})
             response = connection.getresponse()
-            text = response.read().decode()
+            return Answer(response.status, dict(response.getheaders()), response.read())
 
+    def request(self, server: Server, method: str, path: str, headers: dict[str, str], body: str | None = None) -> Any:
+        response = self.exchange(server, method, path, headers, body)
+        text = response.text
         self.log(f"{method} {path} on {server.name}: {response.status} {text[:600]}")
         if response.status >= 300:
             raise Violation(f"commands succeed: {method} {path} on {server.name} returned {response.status}: {text}")

@@ -112,6 +112,19 @@ def test_groups_decide_what_a_person_may(cluster):
     assert visit(f"http://{cluster.address}:{cluster.ports['api']}/api/v1/session", session)[0] == 401
 
 
+def test_a_personal_token_does_not_outlive_its_owners_role(cluster):
+    headers = {"Cookie": log_in(cluster, "ann")[1]["Set-Cookie"].split(";")[0], "Orca-Page": "1"}
+    login = cluster.api("POST", "/api/v1/session/cli", {"hash": hashlib.sha256(b"orca_personal").hexdigest(), "device": "laptop"}, token=None).json()
+    assert cluster.api("POST", "/api/v1/account/tokens", {"ticket": login["ticket"], "code": login["code"]}, token=None, headers=headers).status == 200
+    [token] = cluster.api("GET", "/api/v1/account", token="orca_personal").json()["tokens"]
+    assert token["role"] == "admin" and token["expires"]
+
+    log_in(cluster, "ann", lambda claims: {**claims, "groups": ["dev"]})
+    assert cluster.api("GET", "/api/v1/account", token="orca_personal").status == 401
+    cluster.ctl("token", "rm", token["owner"])
+    assert token["name"] not in cluster.ctl("token", "list").stdout
+
+
 def test_who_is_refused(cluster):
     status, _, text = log_in(cluster, "eve")
     assert status == 403 and "not a member of any group" in text

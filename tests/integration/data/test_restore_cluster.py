@@ -6,6 +6,8 @@ import subprocess
 import time
 
 import pytest
+from accounts.person import Person
+from accounts.totp import TotpApp
 from backups import backups, container, deploy, inside, local, read, service, settings, write
 from databases.engines import Database
 from orca import BIN, Cluster, busybox_image, destroy_volumes, docker, wait_for
@@ -63,6 +65,9 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         c.deploy("shop", SERVICE)
         inside(c, "sh", "-c", "echo precious >/data/words")
         c.ctl("backup", "create", "shop/db")
+        anna, app = Person(c, "anna"), TotpApp()
+        assert anna.accept(**app.enrollment()).status == 200
+        token = anna.personal_token()
         shown = c.ctl("backup", "key").stdout
         key = shown.split()[0]
         assert "backed up the cluster's state and keys" in shown
@@ -90,6 +95,8 @@ def test_an_empty_machine_becomes_the_lost_cluster(backend, monkeypatch):
         assert inside(c, "sh", "-c", "echo $PASSWORD") == "of the shop"
         assert time.monotonic() - began < 300
         assert not list((c.run / "keys/apiserver").glob("restored-token"))
+        assert anna.log_in().json()["status"] == "code_required" and anna.log_in(code=app.next_code()).json()["status"] == "ok"
+        assert c.api("GET", "/api/v1/session", token=token).json()["name"] == "anna"
 
 
 @pytest.mark.long
