@@ -57,8 +57,8 @@ static int print_invitation(struct ctl *ctl, json_t *response) {
 
   const json_t *user = json_object_get(response, "user");
   AUTO_BUF struct buf projects = BUF_INIT((size_t)1 << 16);
-  view_say(stderr, "Invited %s as %s for %s. This link works once, and expires %s:", json_text(user, "name"), json_text(user, "role"),
-           projects_of(user, &projects), WHEN(json_text(user, "invitation_expires")));
+  view_say(stderr, "Invited %s as %s for %s. This link works once, and expires on %.10s:", json_text(user, "name"), json_text(user, "role"),
+           projects_of(user, &projects), json_text(user, "invitation_expires"));
   fflush(stderr);
   view_say(stdout, "%s", link);
   fflush(stdout);
