@@ -124,6 +124,11 @@ static int remove_passkey(struct user_request *u, Model__Token *user, struct sto
 
 void api_delete_account_passkey(struct api_request *r) {
   static const struct user_request_ops ops = {NULL, NULL, find, remove_passkey};
+  if (strspn(r->param, "0123456789abcdef") != PASSKEY_TAG_LEN || r->param[PASSKEY_TAG_LEN]) {
+    api_fail_with(r, ERR_INVALID, "invalid passkey ID: use one from GET /api/v1/account");
+    return;
+  }
+
   user_request_start(r, &ops);
 }
 

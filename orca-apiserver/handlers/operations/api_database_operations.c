@@ -173,7 +173,7 @@ static int read_restore(const json_t *body, struct spec_set *set, struct err *er
 
 static int check_restored_spec(const struct api_request *r, const Model__ServiceSpec *spec, struct err *err) {
   if (!api_auth_sees(&r->api->cache, &r->who, spec->project))
-    return err_set(err, ERR_DENIED, "token %s has no access to project %s", r->who.name, spec->project);
+    return err_set(err, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, spec->project);
   if (!*spec_env(spec, "POSTGRES_RESTORE_STANZA") || !*spec_env(spec, "POSTGRES_RESTORE_TO") || spec->n_volumes != 1)
     return err_set(err, ERR_UNPROCESSABLE, "service: expected one volume, and the variables POSTGRES_RESTORE_STANZA and POSTGRES_RESTORE_TO");
   return 0;

@@ -87,8 +87,8 @@ static void answer_change(struct api_write *w) {
 static int check_may_cancel(const struct api_request *r, const Model__Operation *operation, struct err *err) {
   enum api_permission permission = operation_permission(operation);
   if (!api_auth_allows(&r->who, permission))
-    return err_set(err, ERR_DENIED, "token %s has the %s role, but cancelling this operation requires the %s role", r->who.name,
-                   api_role_text(r->who.role), api_role_text(api_role_for(permission)));
+    return err_set(err, ERR_DENIED, "%s %s has the %s role, but cancelling this operation requires the %s role", api_principal_noun(&r->who),
+                   r->who.name, api_role_text(r->who.role), api_role_text(api_role_for(permission)));
   if (operation_is(operation, OPERATION_MOVE) && api_auth_is_limited(&r->api->cache, &r->who))
     return err_set(err, ERR_DENIED, "token %s is limited to some projects: this requires a token for all projects", r->who.name);
   return 0;

@@ -214,7 +214,7 @@ static int check_rights(struct api_request *r, const struct spec_set *set, struc
   Model__ServiceBuild build = *spec->build;
   api_audit_target(r, spec->project, "build of %s/%s", spec->project, spec->name);
   if (!api_request_sees(r, spec->project))
-    return err_set(err, ERR_DENIED, "token %s has no access to project %s", r->who.name, spec->project);
+    return err_set(err, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, spec->project);
   if (preview_get(&r->api->cache, spec->project, NULL))
     return err_set(err, ERR_UNPROCESSABLE, "%s is a preview and cannot be deployed to directly", spec->project);
   build.repo = NULL;

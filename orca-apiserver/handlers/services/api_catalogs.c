@@ -108,7 +108,7 @@ void api_post_catalog_render(struct api_request *r) {
   if (!spec_name_valid(project))
     api_fail_with(r, ERR_INVALID, "`project`: expected 1 to 63 lowercase letters, digits and hyphens");
   else if (!api_request_sees(r, project))
-    api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, project);
+    api_fail_with(r, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, project);
   else if (!*template || *template == '.' || strchr(template, '/') || strlen(template) > TEMPLATE_NAME_MAX)
     api_fail_with(r, ERR_INVALID, "`template`: expected the name of a template in the catalog");
   else if (!template_takes_domain(domain))

@@ -65,8 +65,8 @@ static bool may_touch(struct api_request *r, const struct spec_set *set) {
   set_audit_target(r, set);
   for (size_t i = 0; i < set->service_count; i++)
     if (!api_auth_sees(&r->api->cache, &r->who, set->services[i]->project)) {
-      api_fail_with(r, ERR_DENIED, "token %s has no access to project %s: select one of its projects with -p PROJECT", r->who.name,
-                    set->services[i]->project);
+      api_fail_with(r, ERR_DENIED, "%s %s has no access to project %s: select one of its projects with -p PROJECT", api_principal_noun(&r->who),
+                    r->who.name, set->services[i]->project);
       return false;
     }
   return true;

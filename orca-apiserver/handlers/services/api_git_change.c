@@ -342,7 +342,7 @@ static bool sees_project(struct api_request *r) {
   if (!spec_name_valid(r->param))
     api_fail_with(r, ERR_INVALID, "a project name must be 1 to 63 lowercase letters, digits and hyphens");
   else if (!api_request_sees(r, r->param))
-    api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, r->param);
+    api_fail_with(r, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, r->param);
   return !r->answered;
 }
 

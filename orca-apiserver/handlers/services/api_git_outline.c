@@ -84,7 +84,7 @@ void api_post_git_outline(struct api_request *r) {
   int rc = *json_text(json_object_get(r->json, "build"), "repo") ? spec_set_from_json(body, &set, &faults)
                                                                  : err_set(&err, ERR_INVALID, "expected `project`, and `build` with `repo`");
   if (rc == 0 && !api_request_sees(r, project))
-    rc = err_set(&err, ERR_DENIED, "token %s has no access to project %s", r->who.name, project);
+    rc = err_set(&err, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, project);
   if (rc == 0) {
     api_audit_target(r, project, "a repository for %s", project);
     scope_check(&(struct scope){.cache = &r->api->cache, .who = &r->who, .set = &set}, set.services[0], "", &faults);

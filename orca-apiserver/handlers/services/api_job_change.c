@@ -301,7 +301,7 @@ void api_post_task(struct api_request *r) {
   } else if (faults.count) {
     api_fail_faults(r, ERR_INVALID, &faults);
   } else if (!api_auth_sees(&r->api->cache, &r->who, t->set.services[0]->project)) {
-    api_fail_with(r, ERR_DENIED, "token %s has no access to project %s", r->who.name, t->set.services[0]->project);
+    api_fail_with(r, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, t->set.services[0]->project);
   } else {
     api_write_start(r, build_task, answer_task, t, task_free);
     t = NULL;

@@ -161,7 +161,9 @@ static int check_body(struct api_request *r, const char *keys, struct err *err) 
   }
   if (!spec_name_valid(project))
     return err_set(err, ERR_INVALID, "`project`: expected 1 to 63 lowercase letters, digits and hyphens");
-  return api_request_sees(r, project) ? 0 : err_set(err, ERR_DENIED, "token %s has no access to project %s", r->who.name, project);
+  return api_request_sees(r, project)
+             ? 0
+             : err_set(err, ERR_DENIED, "%s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, project);
 }
 
 static void answer(struct api_request *r, const char *keys, int (*write)(struct api_request *r, struct use *use, struct err *err)) {

@@ -108,7 +108,7 @@ static const struct {
     {"PUT /api/v1/account/totp", 'v', USER, "/api/v1/account/totp", NULL, NULL},
     {"DELETE /api/v1/account/totp", 'v', USER, "/api/v1/account/totp", NULL, NULL},
     {"POST /api/v1/account/passkeys", 'v', USER, "/api/v1/account/passkeys", NULL, NULL},
-    {"DELETE /api/v1/account/passkeys/{name}", 'v', USER, "/api/v1/account/passkeys/ci", NULL, NULL},
+    {"DELETE /api/v1/account/passkeys/{name}", 'v', USER, "/api/v1/account/passkeys/0123456789abcdef", NULL, NULL},
     {"POST /api/v1/account/recovery-codes", 'v', USER, "/api/v1/account/recovery-codes", NULL, NULL},
     {"GET /api/v1/users", 'a', LIST, "/api/v1/users", NULL, NULL},
     {"POST /api/v1/users", 'a', MAKES, "/api/v1/users", NULL, "{\"name\":\"new\",\"role\":\"viewer\",\"projects\":[\"shop\"]}"},
