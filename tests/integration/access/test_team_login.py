@@ -9,6 +9,7 @@ import tomllib
 import urllib.parse
 
 import pytest
+from accounts.person import Person
 from earlier_release import program_of
 from masters import three_masters
 from orca import APP, Answer, wait_for
@@ -113,6 +114,22 @@ def test_only_the_team_gets_in_and_the_application_gets_no_credential(cluster):
     assert ann.api("DELETE", "/session").status == 200
     expect_closed(socket)
     assert ann.get("/in/").status == 401
+
+
+def test_removing_a_user_ends_their_visit(cluster):
+    cluster.deploy("shop", service("wiki", DOMAIN + TEAM))
+    person = Person(cluster, "ann", "viewer", "-p", "shop")
+    assert person.accept().status == 200
+
+    ann = Visitor(cluster)
+    ann.session = person.cookie
+    assert "X-Orca-User: ann\r\n" in ann.log_in().get("/headers").text
+
+    socket = ann.socket()
+    assert cluster.api("DELETE", "/api/v1/users/ann").status == 200
+    expect_closed(socket)
+    assert Person(cluster, "ann", "viewer", "-p", "shop").accept().status == 200
+    assert ann.get().status == 401
 
 
 @pytest.mark.long

@@ -279,9 +279,11 @@ def test_a_local_build_has_the_kept_edits(cluster, files):
 
 
 def test_pushes_keep_edits_and_commits_are_conditional(cluster, tmp_path):
+    deployer = cluster.api("POST", "/api/v1/tokens", {"name": "dora", "role": "deployer"}).json()["value"]
+
     def commit(**env):
         body = {"toml": idle(**env).replace(" # public", ""), "secrets": {"KEY": "value"}}
-        return cluster.api("POST", "/api/v1/git/services/web", body, headers={"If-Match": cluster.service("web")["etag"]})
+        return cluster.api("POST", "/api/v1/git/services/web", body, deployer, headers={"If-Match": cluster.service("web")["etag"]})
 
     with GitHost() as host:
         repo = Repository(cluster, host, tmp_path / "repo")
