@@ -55,9 +55,14 @@ bool sse_feed(struct sse *s, const char *data, size_t len, bool (*on_event)(void
     if (data[i] == '\n' || data[i] == '\r') {
       if (!end_of_line(s, on_event, arg))
         return false;
-    } else if (buf_add_byte(&s->line, (uint8_t)data[i]) < 0) {
-      return false;
+      continue;
     }
+
+    size_t start = i;
+    while (i + 1 < len && data[i + 1] != '\n' && data[i + 1] != '\r')
+      i++;
+    if (buf_add(&s->line, data + start, i + 1 - start) < 0)
+      return false;
   }
   return true;
 }

@@ -14,6 +14,7 @@
 #include "orca-agent/docker/docker_parse.h"
 
 #define CONNECT_RETRY (20 * NS_PER_MS)
+#define BATCH_DELAY (2 * NS_PER_MS) /* Docker fills the socket's buffer in about this time */
 #define HEAD_TIMEOUT (30 * NS_PER_SEC)
 
 struct docker_logs {
@@ -25,7 +26,7 @@ struct docker_logs {
   void *arg;
   const char *socket_path; /* of the node's configuration */
   struct err why;
-  bool have_head, over;
+  bool have_head, over, batched;
   struct log_lines lines;
   char request[512];
   uint8_t buf[LOG_LINES_BUFFER];
@@ -79,6 +80,16 @@ static void hand_on(struct docker_logs *d) {
   }
 }
 
+static void on_received(struct docker_logs *d, bool socket_is_empty) {
+  if (!d->batched || !socket_is_empty || d->lines.response.state == HTTP_RESPONSE_DONE) {
+    hand_on(d);
+    return;
+  }
+
+  loop_io_remove(d->loop, &d->io);
+  loop_timer_in(d->loop, &d->timer, BATCH_DELAY);
+}
+
 static void on_io(void *arg, uint32_t events) {
   (void)events;
   struct docker_logs *d = arg;
@@ -96,8 +107,12 @@ static void on_io(void *arg, uint32_t events) {
   } else if (!log_lines_received(&d->lines, (size_t)got)) {
     fail(d, ERR_INVALID, d->lines.response.status ? d->lines.fault : "the socket is not a Docker socket");
   } else if (d->have_head || accept_head(d)) {
-    hand_on(d);
+    on_received(d, (size_t)got < room);
   }
+}
+
+void docker_logs_batch(struct docker_logs *d) {
+  d->batched = true;
 }
 
 struct log_lines *docker_logs_lines(struct docker_logs *d) {

@@ -33,6 +33,8 @@ struct docker_logs_options {
 };
 /* Returns NULL and sets *err on failure. Callbacks are never called before it returns. */
 struct docker_logs *docker_logs_open(struct loop *loop, const struct docker_logs_options *options, struct err *err);
+/* Receives many lines at a time, for 2 ms of latency. Docker sends each line separately, and a wakeup costs more than a line does. */
+void docker_logs_batch(struct docker_logs *logs);
 void docker_logs_close(struct docker_logs *logs); /* accepts NULL */
 struct log_lines *docker_logs_lines(struct docker_logs *logs);
 void docker_logs_pause(struct docker_logs *logs); /* call it from `readable`, which must then return false */

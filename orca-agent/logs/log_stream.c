@@ -500,6 +500,8 @@ static void read_again(struct log_stream *s) {
   }
   struct err err;
   s->read = docker_logs_open(agent->loop, &o, &err);
+  if (s->read && s->polled)
+    docker_logs_batch(s->read);
   if (!s->read && s->follow)
     log_stream_read_in(s, RETRY);
   else if (!s->read)

@@ -103,7 +103,7 @@ def measure(kind, length):
     lines = KBPS * 1000 * SECONDS // length
     with Cluster(start=False) as c:
         receiver = Receiver(c.address, kind)
-        (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "bench"\n[logs]\nmax_size = "100Mi"\nforward = [{{ type = "{kind}", url = "{receiver.url}" }}]\n')
+        (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "bench"\n[logs]\nretention = "0s"\nmax_size = "100Mi"\nforward = [{{ type = "{kind}", url = "{receiver.url}" }}]\n')
         c.start()
         c.deploy("bench", SERVICE.format(image=APP, lines=lines, chars=length - 1, kbps=KBPS), "--no-wait")
         result = watch(c.pid("agent"), receiver, lines, length)

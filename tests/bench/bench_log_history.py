@@ -2,8 +2,6 @@
 import concurrent.futures
 import contextlib
 import pathlib
-import socket
-import struct
 import subprocess
 import time
 from collections.abc import Callable
@@ -12,22 +10,16 @@ from typing import Any
 from figures import cpu_seconds, pss_bytes, table
 from orca import APP, BIN, Cluster
 from rounds import interleave, medians, ratio, spread, target
+from servers.private_docker import PrivateDocker
 
 BYTES = 1_000_000_000
 NEEDLE = "connection refused"
 ROUNDS = 5
 CPU_SECONDS = 30
-SERVICE = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\n'
+SERVICE = f'[[service]]\nname = "web"\nimage = "{APP}"\n'
 WRITER = SERVICE + '[service.env]\nLOG_LINES = "10000000"\nLOG_LEN = "149"\nLOG_KBPS = "150"\n'
 
 Search = Callable[[], str]
-
-
-def dockerd_pid() -> int:
-    with socket.socket(socket.AF_UNIX) as connection:
-        connection.connect("/run/docker.sock")
-        pid = int(struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
-    return pid if pid > 1 else int(pathlib.Path("/run/docker.pid").read_text())  # with socket activation, the peer is systemd
 
 
 def zstdcat_grep(directory: pathlib.Path) -> str:
@@ -85,20 +77,24 @@ def measure_searches(cluster: Cluster) -> dict[str, Any]:
                         target("a one-minute range of logs, s", spread([run["seconds"] for run in samples["one minute"]]), 1)]}
 
 
-def cpu_percent(cluster: Cluster, retention: str) -> dict[str, float]:
+def cpu_percent(cluster: Cluster, dockerd: int, retention: str) -> dict[str, float]:
     (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[logs]\nretention = "{retention}"\n')
     cluster.deploy("bench", WRITER)
     time.sleep(6)  # until the polling interval has settled
 
-    pids = {"agent": cluster.pid("agent"), "dockerd": dockerd_pid()}
+    pids = {"agent": cluster.pid("agent"), "dockerd": dockerd}
     before = {name: cpu_seconds(pid) for name, pid in pids.items()}
     time.sleep(CPU_SECONDS)
     return {name: (cpu_seconds(pid) - before[name]) * 100 / CPU_SECONDS for name, pid in pids.items()}
 
 
-def measure_collection(cluster: Cluster) -> dict[str, float]:
-    disabled, enabled = cpu_percent(cluster, "0s"), cpu_percent(cluster, "14d")
-    stored = cluster.ctl("logs", "web", "--since", f"{CPU_SECONDS}s")
+def measure_collection() -> dict[str, float]:
+    """Uses its own Docker Engine, whose CPU time has no other cause."""
+    with PrivateDocker() as engine, Cluster(docker_socket=engine.socket) as cluster:
+        engine.load()
+        disabled, enabled = (cpu_percent(cluster, engine.process.pid, retention) for retention in ("0s", "14d"))
+        stored = cluster.ctl("logs", "web", "--since", f"{CPU_SECONDS}s")
+
     assert stored.stdout.count("\n") > 950 * CPU_SECONDS and not stored.stderr, stored.stderr
     return {name: enabled[name] - disabled[name] for name in enabled}
 
@@ -106,8 +102,9 @@ def measure_collection(cluster: Cluster) -> dict[str, float]:
 def main() -> dict[str, Any]:
     with Cluster() as cluster:
         result = measure_searches(cluster)
-        result["cpu_percent"] = cpu = measure_collection(cluster)
+    result["cpu_percent"] = cpu = measure_collection()
 
+    result["targets"].append(target("keeping 1,000 lines/s, % of a core in the agent", spread([cpu["agent"]]), 3))
     result["targets"].append(target("keeping 1,000 lines/s, % of a core in the agent and dockerd", spread([sum(cpu.values())]), 3))
     table("Log history", ["", "measured"], [*([f"search: {name}", f"{seconds:.2f} s"] for name, seconds in result["seconds"].items()),
                                             ["1 GB on disk", f"{result['stored_mb']:.0f} MB"], ["agent and search process", f"{result['peak_mb']:.1f} MB"],

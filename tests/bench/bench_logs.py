@@ -51,7 +51,7 @@ def docker_logs(container):
 def main():
     results, rows = {}, []
     with Cluster(start=False) as c:
-        (c.infra / "cluster.toml").write_text('[cluster]\nname = "bench"\n[logs]\nmax_size = "1Gi"\nmax_files = 2\n')
+        (c.infra / "cluster.toml").write_text('[cluster]\nname = "bench"\n[logs]\nretention = "0s"\nmax_size = "1Gi"\nmax_files = 2\n')
         c.start()
         idle = resident(c.pid("agent"))
         for length in (100, 1000, 15000):

@@ -154,6 +154,21 @@ def test_rotation_removal_and_expiry_are_reported(cluster):
     wait_for(lambda: texts(cluster) == (["unstored"] * 2, {"unread"}))
 
 
+@pytest.mark.long
+def test_previous_shows_what_an_earlier_release_kept_of_many_instances(cluster):
+    """More instances than orcactl tracks for resuming a stream."""
+    cluster.deploy("shop", service("echo running"))
+    kept, now, numbers = history_of(cluster).with_name("logs"), time.time_ns(), range(1000, 2100)
+    kept.mkdir()
+    for n in numbers:
+        varint = bytes((now + n) >> shift & 127 | (shift < 56) << 7 for shift in range(0, 63, 7))
+        (kept / f"shop.web.{n}.{now // 10**6}.{n:012}+").write_bytes(b"\x0a\x10\x08" + varint + b"\x1a\x04%d" % n)
+
+    restart_agent(cluster)
+    assert cluster.ctl("logs", "web", "--previous").stdout.split() == [str(n) for n in numbers]
+    assert not kept.exists()
+
+
 @pytest.fixture
 def small_disk():
     with Cluster(start=False) as cluster, contextlib.ExitStack() as stack:
