@@ -78,8 +78,9 @@ def test_search_finds_removed_containers_but_not_those_of_a_deleted_service(clus
     assert texts(cluster, limit=1, grep="start") == (["start b"], {"limit"})
     assert cluster.api("GET", "/api/v1/services/web/logs?since=1h&history=false").text == "start b\n"
 
-    for pattern in ("(", "((a{1000}){1000}){1000}"):
-        assert texts(cluster, grep=pattern) == ([], {"failed"})
+    assert texts(cluster, grep="(") == ([], {"failed"})
+    if b"san_init" not in (cluster.programs / "orca-agent").read_bytes():  # a sanitized search has no memory limit
+        assert texts(cluster, grep="((a{1000}){1000}){1000}") == ([], {"failed"})
     for query in ("until=x", "since=1h&until=2h", "limit=0", "limit=10001", "limit=1&tail=1", "grep=a&follow=true", "grep=" + "a" * 1001):
         assert cluster.api("GET", f"/api/v1/services/web/logs?{query}").status == 400, query
 
