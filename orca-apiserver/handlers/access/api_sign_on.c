@@ -177,11 +177,11 @@ static int ask(struct sign_on *s, const char *code, struct err *err) {
 
 /* The page's own address, as the browser has it. */
 static int find_address(struct api_request *r, char out[400], struct err *err) {
-  const char *host = api_request_header(r, "Host"), *proto = api_request_header(r, "X-Forwarded-Proto");
-  bool plain = host && *host && strlen(host) < 300 && !host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-[]")];
-  if (!plain)
-    return err_set(err, ERR_INVALID, "the request has no valid Host header");
-  snprintf(out, 400, "%s://%s/api/v1/session/callback", proto && strcmp(proto, "https") == 0 ? "https" : "http", host);
+  char origin[PAGE_ORIGIN_MAX];
+  if (page_origin(r, origin, err) < 0)
+    return -1;
+
+  snprintf(out, 400, "%s/api/v1/session/callback", origin);
   return 0;
 }
 
