@@ -127,7 +127,7 @@ def test_logs_requests_graphs_and_scaling(b, c):
     b.sees("00000599", "live")
     assert "00000007" not in b.text()
     b.fill("[type=search]", "00000007")  # older than what is shown at first
-    b.sees("1 of the last 602 lines")
+    b.sees("1 line\n", "00000007")
     b.click("Requests")
     b.sees("talk.test/other")
     b.fill("[type=search]", "wanted")

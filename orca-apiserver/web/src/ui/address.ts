@@ -41,9 +41,18 @@ export function parseAddress(hash: string): { readonly name: string } & PageProp
   return { name, parts, query: new URLSearchParams(query.join("?")) };
 }
 
-/** Changes a parameter of the present address, without a step in the browser's history. */
-export function setQuery(key: string, value: string): void {
+/** The present address with these parameters changed. An empty value removes its parameter. */
+export function changedQuery(changes: Readonly<Record<string, string>>): string {
   const { name, parts, query } = parseAddress(location.hash);
-  history.replaceState(null, "", withQuery(address(name, ...parts), { ...Object.fromEntries(query), [key]: value }));
+  return withQuery(address(name, ...parts), { ...Object.fromEntries(query), ...changes });
+}
+
+/** Changes parameters of the present address, without a step in the browser's history. */
+export function setQueries(changes: Readonly<Record<string, string>>): void {
+  history.replaceState(null, "", changedQuery(changes));
   dispatchEvent(new HashChangeEvent("hashchange"));
+}
+
+export function setQuery(key: string, value: string): void {
+  setQueries({ [key]: value });
 }

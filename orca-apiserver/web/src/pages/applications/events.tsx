@@ -8,6 +8,7 @@ import { Choice, Filter, matches } from "../../ui/form.js";
 import { Time } from "../../ui/format.js";
 import { Empty, PageHeader } from "../../ui/layout.js";
 import { Words } from "../../ui/links.js";
+import { eventLogAddress } from "../../ui/log_address.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
 
@@ -24,6 +25,12 @@ function Subject({ event: { project, service, instance, node } }: { readonly eve
   return service ? <a href={withQuery(address("events"), { project, service })}>{instance || `${project}/${service}`}</a> : <>{node || project}</>;
 }
 
+function LogLink({ event }: { readonly event: Event }): VNode | null {
+  const { project, service, instance, time, message, kind } = event;
+  if (!instance || !(isProblem(event) || kind === "instance.exited")) return null;
+  return <a class="button small quiet" href={eventLogAddress({ service: `${project}/${service}`, instance, time, reason: message })} aria-label={`Logs of ${instance} at this event`}>Logs</a>;
+}
+
 const COLUMNS: readonly Column<Event>[] = [
   { title: "Event", cell: (e) => (
     <>
@@ -34,6 +41,7 @@ const COLUMNS: readonly Column<Event>[] = [
   { title: "Resource", cell: (e) => <span class="clipped"><Subject event={e} /></span> },
   { title: "By", minor: true, cell: (e) => <span class="clipped nodes" title={e.actor}>{e.actor}</span> },
   { title: "Time", numeric: true, cell: (e) => <Time of={e.time} /> },
+  { title: "", cell: (e) => <LogLink event={e} /> },
 ];
 
 /** `events` are oldest first, as the API gives them. */

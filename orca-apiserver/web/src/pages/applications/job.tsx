@@ -73,7 +73,7 @@ export function Job({ parts: [project = "", name = ""], query }: PageProps): VNo
                 "Inherits from": inherit && <a href={address("service", project, inherit)}>{inherit}</a>,
               }} />
             </Card>
-            {run && <Card title={`Logs for run ${run}`}><Log key={run} label={`Logs for run ${run}`} source={{ name, project, run }} short /></Card>}
+            {run && <Card title={`Logs for run ${run}`}><Log key={run} label={`Logs for run ${run}`} source={{ name, project, run }} query={query} short /></Card>}
             <Card title="Runs" flush><Table label="Runs" columns={COLUMNS} rows={runs} rowKey={(r) => r.run ?? 0} empty="No runs yet." /></Card>
             {!task && spec && <Settings at={{ project, name, isJob: true }} spec={spec} />}
             {!task && may("deployer") && <Card title="Console"><Console key={`${project}/${name}`} at={{ project, name }} /></Card>}

@@ -1,30 +1,22 @@
-/** The log of a service or job and the requests to a service: live, with a search. */
+/** The log of a service or job and the requests to a service: live, or from the log history. */
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
 import { urlOf } from "../../api/client.js";
-import type { Parameters } from "../../api/types.js";
-import { address, setQuery, type PageProps } from "../../ui/address.js";
+import { address, setQueries, setQuery, type PageProps } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
-import { Choice, Filter, matches, type Option } from "../../ui/form.js";
+import { Choice, matches, type Option } from "../../ui/form.js";
 import { count } from "../../ui/format.js";
 import { PageHeader } from "../../ui/layout.js";
 import { Notice } from "../../ui/notice.js";
-import { Output, plain, useStream } from "./stream.js";
+import { rangeOf, SearchField, TimeRange, Toggle } from "./log_controls.js";
+import { LogHistory } from "./log_history.js";
+import { textOf, type LogEvent, type LogSource } from "./log_search.js";
+import { Output, useStream } from "./stream.js";
 import { numberOf, type TabProps } from "./tab.js";
 
 const LINES_AT_FIRST = 200;
 const LINES_SEARCHED = 5000;
 const LINES_SHOWN = 1000;
 const CLOCK = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
-
-/** The data of the events "log" and "note". */
-interface LogEvent {
-  readonly instance: string;
-  readonly time?: string;
-  readonly stream?: string;
-  readonly text?: string;
-  readonly base64?: string;
-}
 
 interface Line {
   readonly text: string;
@@ -38,10 +30,6 @@ let lineCount = 0;
 function lineOf(event: LogEvent, text: string, isError: boolean, source: string): Line {
   const time = event.time ? <time class="dim" dateTime={event.time} title={event.time}>{CLOCK.format(new Date(event.time))} </time> : null;
   return { text: `${source} ${text}`, isError, view: <div key={lineCount++} class={isError ? "log-line bad-text" : "log-line"}>{time}{source && <span class="dim">{source} </span>}{text}</div> };
-}
-
-function textOf({ text, base64 = "" }: LogEvent): string {
-  return plain(text ?? new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))));
 }
 
 function parseOutput(name: string, data: unknown): Line | undefined {
@@ -60,34 +48,58 @@ function parseRequest(name: string, data: unknown): Line | undefined {
 
 interface LogProps {
   readonly label: string;
-  readonly source: Parameters<"GET", "/services/{name}/logs">;
+  readonly source: LogSource;
+  readonly query: URLSearchParams;
   readonly short?: boolean;
   /** More controls. */
   readonly children?: ComponentChildren;
 }
 
-export function Log({ label, source, short, children }: LogProps): VNode {
-  const [filter, setFilter] = useState("");
-  const [onlyErrors, setOnlyErrors] = useState(false);
-  const isSearch = filter !== "" || onlyErrors;
-  const isOver = Boolean(source.previous) || Boolean(source.release);
-  const url = urlOf("GET", "/services/{name}/logs", { ...source, ...(isOver ? { events: true } : { follow: true }), tail: isSearch ? LINES_SEARCHED : LINES_AT_FIRST });
-  const { items, state, error } = useStream(url, { parse: source.requests ? parseRequest : parseOutput, max: LINES_SEARCHED, endless: !isOver && !source.run });
+function emptyText(source: LogSource, isFiltered: boolean): string {
+  if (isFiltered) return "No line matches.";
+  return source.requests ? "No requests yet." : "No output.";
+}
+
+/** The access log has no history, so the browser filters its recent lines. */
+function LiveLog({ label, source, query, short }: LogProps): VNode {
+  const filter = query.get("search") ?? "";
+  const onlyErrors = query.has(source.requests ? "failed" : "stderr");
+  const isFiltered = filter !== "" || onlyErrors;
+
+  const url = urlOf("GET", "/services/{name}/logs", { ...source, follow: true, tail: isFiltered ? LINES_SEARCHED : LINES_AT_FIRST });
+  const { items, state, error } = useStream(url, { parse: source.requests ? parseRequest : parseOutput, max: LINES_SEARCHED, endless: !source.run });
   const found = items.filter((line) => (!onlyErrors || line.isError) && matches(filter, line.text));
-  const none = state === "connecting" ? "" : isSearch ? "No line matches." : source.requests ? "No requests yet." : "No output.";
+  const idleTone = error ? "warning" : "neutral";
+
+  return (
+    <>
+      {error && <Notice tone={state === "refused" ? "bad" : "warning"} alert>{error}</Notice>}
+      <div class="row" role="status">
+        <Badge tone={state === "live" ? "good" : idleTone}>{state}</Badge>
+        {isFiltered && <span class="dim">{found.length} of the last {count(items.length, "line")}</span>}
+      </div>
+      <Output label={label} short={short}>{found.length ? found.slice(-LINES_SHOWN).map((line) => line.view) : <div class="log-line dim">{state !== "connecting" && emptyText(source, isFiltered)}</div>}</Output>
+    </>
+  );
+}
+
+export function Log({ children, ...props }: LogProps): VNode {
+  const { source, query } = props;
+  if (source.requests) {
+    return <><div class="row"><SearchField label="Search requests" query={query} /><Toggle label="Only failed" name="failed" query={query} /></div><LiveLog {...props} /></>;
+  }
+
+  const canFollow = !source.previous && !source.release;
   return (
     <>
       <div class="row">
-        <Filter label={source.requests ? "Search requests" : "Search logs"} value={filter} onChange={setFilter} />
+        <SearchField label="Search logs" query={query} />
+        <TimeRange query={query} canFollow={canFollow} />
         {children}
-        <label class="check"><input type="checkbox" checked={onlyErrors} onChange={(event) => { setOnlyErrors(event.currentTarget.checked); }} />{source.requests ? "Only failed" : "Only stderr"}</label>
-        <span class="row total" role="status">
-          {isSearch && <span class="dim">{found.length} of the last {count(items.length, "line")}</span>}
-          <Badge tone={state === "live" ? "good" : error ? "warning" : "neutral"}>{state}</Badge>
-        </span>
+        <Toggle label="Regex" name="regex" query={query} />
+        <Toggle label="Only stderr" name="stderr" query={query} />
       </div>
-      {error && <Notice tone={state === "refused" ? "bad" : "warning"} alert>{error}</Notice>}
-      <Output label={label} short={short}>{found.length ? found.slice(-LINES_SHOWN).map((line) => line.view) : <div class="log-line dim">{none}</div>}</Output>
+      {rangeOf(query, canFollow) === "live" ? <LiveLog {...props} /> : <LogHistory {...props} />}
     </>
   );
 }
@@ -110,10 +122,10 @@ export function LogsTab({ at, id, detail, spec, query }: TabProps): VNode {
     : { instance: query.get("instance") ?? undefined, container: query.get("container") ?? undefined };
   return (
     <>
-      <div class="row"><Choice label="Log type" value={kind} onChange={(next) => { setQuery("show", next); }} options={kinds} /></div>
-      <Log key={kind} label={`Logs for ${id}`} source={{ ...at, ...source }}>
+      <div class="row"><Choice label="Log type" value={kind} onChange={(next) => { setQueries({ show: next, search: "" }); }} options={kinds} /></div>
+      <Log key={kind} label={`Logs for ${id}`} source={{ ...at, ...source }} query={query}>
         {!kind && <Select label="Instance" name="instance" all="All instances" options={detail.instances.map(numberOf)} query={query} />}
-        {!kind && sidecars.length > 0 && <Select label="Sidecar" name="container" all="Main container" options={sidecars} query={query} />}
+        {!kind && (sidecars.length > 0 || query.has("container")) && <Select label="Sidecar" name="container" all="Main container" options={sidecars} query={query} />}
       </Log>
     </>
   );
@@ -122,7 +134,8 @@ export function LogsTab({ at, id, detail, spec, query }: TabProps): VNode {
 /** The log alone, of a service or of a job. */
 export function LogPage({ parts: [project = "", name = ""], query }: PageProps): VNode {
   const instance = query.get("instance") ?? undefined;
+  const container = query.get("container") ?? undefined;
   const run = Number(query.get("run")) || undefined;
   const title = `Logs for ${project}/${name}${instance ? `.${instance}` : ""}${run ? ` (run ${run})` : ""}`;
-  return <><PageHeader title={title} crumbs={[{ title: "Projects", href: address("projects") }, { title: project, href: address("project", project) }]} /><Log label={title} source={{ name, project, instance, run }} /></>;
+  return <><PageHeader title={title} crumbs={[{ title: "Projects", href: address("projects") }, { title: project, href: address("project", project) }]} /><Log label={title} source={{ name, project, instance, container, run }} query={query} /></>;
 }

@@ -7,7 +7,9 @@ import { address, serviceAddress, withQuery } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { cores, size, Time } from "../../ui/format.js";
 import { Card, Facts } from "../../ui/layout.js";
+import { crashLogAddress } from "../../ui/log_address.js";
 import { Table, type Column } from "../../ui/table.js";
+import { ON_EVENTS, useLive } from "../../ui/use_live.js";
 import { Commit, shortImage } from "../../ui/version.js";
 import { RecentCrashes } from "./crashes.js";
 import { ServiceDatabases } from "../data/attach.js";
@@ -28,14 +30,22 @@ function InstanceState({ instance }: { readonly instance: Instance }): VNode {
   return <>{state === "running" && !ready ? <Badge tone="warning">not ready</Badge> : <Badge state={state} />}{notes.filter(Boolean).map((note) => <div key={note} class="second dim">{note}</div>)}</>;
 }
 
-function instanceColumns(id: string): readonly Column<Instance>[] {
+function Restarts({ id, at, instance }: Pick<TabProps, "id" | "at"> & { readonly instance: Instance }): VNode {
+  const explanation = useLive("/services/{name}/explain", instance.restarts ? at : null, ON_EVENTS).data;
+  const time = explanation?.instances.find((one) => one.id === instance.id)?.last_end?.time;
+  if (!time) return <>{instance.restarts}</>;
+
+  return <a href={crashLogAddress({ service: id, instance: instance.id, time, reason: "" })} title="Logs at the last restart">{instance.restarts}</a>;
+}
+
+function instanceColumns({ id, at }: TabProps): readonly Column<Instance>[] {
   const link = (tab: string, title: string, i: Instance): VNode => <a class="button small quiet" href={withQuery(serviceAddress(id, tab), { instance: numberOf(i) })} aria-label={`${title} of ${i.id}`}>{title}</a>;
   return [
     { title: "Instance", cell: (i) => <span class="row"><strong>{i.id.slice(i.id.indexOf("/") + 1)}</strong>{i.member !== undefined && <span class="tag">member {i.member}</span>}{i.roles.map((role) => <span key={role} class="tag">{role}</span>)}</span> },
     { title: "State", cell: (i) => <InstanceState instance={i} /> },
     { title: "Node", cell: (i) => (i.node ? <a class="clipped nodes" href={address("node", i.node)} title={i.node}>{i.node}</a> : "–") },
     { title: "Revision", minor: true, numeric: true, cell: (i) => i.revision },
-    { title: "Restarts", minor: true, numeric: true, cell: (i) => i.restarts },
+    { title: "Restarts", minor: true, numeric: true, cell: (i) => <Restarts id={id} at={at} instance={i} /> },
     { title: "CPU", minor: true, numeric: true, cell: (i) => (i.state === "running" ? cores(i.cpu) : "–") },
     { title: "Memory", numeric: true, cell: (i) => (i.state === "running" ? size(i.memory) : "–") },
     { title: "Started", minor: true, numeric: true, cell: (i) => <Time of={i.started} /> },
@@ -77,7 +87,7 @@ function Details({ id, at, detail: { service }, spec }: TabProps): VNode {
 }
 
 export function OverviewTab(props: TabProps): VNode {
-  const { id, at, detail, spec } = props;
+  const { at, detail, spec } = props;
   const [isScaling, setScaling] = useState(false);
   const scale = may("deployer") && typeof spec.replicas !== "string" && <button type="button" class="small" onClick={() => { setScaling(true); }}>Scale</button>;
   return (
@@ -86,7 +96,7 @@ export function OverviewTab(props: TabProps): VNode {
       <Trouble {...props} />
       <RecentCrashes at={at} />
       <Members {...props} />
-      <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(id)} rows={detail.instances} rowKey={(i) => i.id} empty="No running instances." /></Card>
+      <Card title="Instances" flush actions={scale}><Table label="Instances" columns={instanceColumns(props)} rows={detail.instances} rowKey={(i) => i.id} empty="No running instances." /></Card>
       <Processes {...props} />
       <Graphs {...props} since="1h" metrics={detail.addresses.length ? ["requests_rate", "cpu", "memory"] : ["cpu", "memory"]} />
       <ServiceDatabases {...props} />

@@ -45,7 +45,7 @@ function reasonsOf(why: Schema<"Explanation">): readonly string[] {
 
 export function Trouble(props: TabProps): VNode | null {
   const { id, at, spec, detail: { service, rollout, instances } } = props;
-  const isWell = (["running", "completed"].includes(service.status) && !service.last_error && instances.every((i) => !i.reason || i.ready)) || ["stopped", "paused", "asleep"].includes(service.status);
+  const isWell = (["running", "completed"].includes(service.status) && !service.last_error && instances.every((i) => !i.reason || i.ready || i.state === "stopping")) || ["stopped", "paused", "asleep"].includes(service.status);
   const why = useLive("/services/{name}/explain", isWell ? null : at).data;
   if (isWell) return null;
   const hasFailed = rollout !== null && ["failed", "rolled_back", "rolling_back"].includes(rollout.state);
