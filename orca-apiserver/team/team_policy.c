@@ -4,14 +4,16 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 
-bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview) {
+bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview, const char *name) {
   if (!preview)
     return false;
 
   struct api_records services = api_records_of_project(cache, API_SERVICES, PB_STR(preview->from));
-  for (const Model__Service *service; (service = api_next(&services));)
-    if (team_auth_covers_previews(api_service_spec(cache, service)))
+  for (const Model__Service *service; (service = api_next(&services));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, service);
+    if (team_auth_covers_previews(spec) || (spec && team_auth_is_on(spec->proxy) && strcmp(service->name, name) == 0))
       return true;
+  }
 
   struct api_records jobs = api_records_of_project(cache, API_JOBS, PB_STR(preview->from));
   for (const Model__Job *job; (job = api_next(&jobs));)
@@ -21,7 +23,8 @@ bool team_protects_preview(const struct api_cache *cache, const Model__Preview *
 }
 
 bool team_protects(const struct api_cache *cache, const Model__ServiceSpec *spec) {
-  return spec && (team_auth_is_on(spec->proxy) || team_protects_preview(cache, api_record(cache, API_PREVIEWS, PB_STR(spec->project), NULL)));
+  return spec && (team_auth_is_on(spec->proxy) ||
+                  team_protects_preview(cache, api_record(cache, API_PREVIEWS, PB_STR(spec->project), NULL), PB_STR(spec->name)));
 }
 
 size_t team_protect_earlier_revisions(const struct api_cache *cache, const Model__Revision *deployed, struct storec_txn *txn) {

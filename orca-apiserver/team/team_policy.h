@@ -7,8 +7,8 @@
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/records.h"
 
-/* Returns whether all services of the preview require the login, whatever its branch specifies. preview may be NULL. */
-bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview);
+/* Returns whether production requires the login for this service of a preview, whatever its branch specifies. preview may be NULL. */
+bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview, const char *name);
 /* spec may be NULL. */
 bool team_protects(const struct api_cache *cache, const Model__ServiceSpec *spec);
 

@@ -12,6 +12,7 @@
 #include "orca-apiserver/team/team_policy.h"
 
 struct copying {
+  const struct api_cache *cache;
   const Model__Preview *preview;
   const Model__ServiceSpec *const *sources;
   struct api_smap servers; /* production's, which the copies may not reach */
@@ -66,7 +67,7 @@ static void copy_with_jobs(struct copying *c, const Model__ServiceSpec *service)
     AUTO_PB Model__ServiceSpec *copy = preview_spec(source, c->preview);
     preview_deny_servers(copy, source->preview, parent_rules(c, source), &c->servers);
     preview_database_await(copy, c->sources);
-    if (c->requires_login && copy->n_domains)
+    if (copy->n_domains && (c->requires_login || team_protects_preview(c->cache, c->preview, source->name)))
       team_auth_turn_on(&copy->proxy);
     json_array_append_new(json_object_get(c->body, source->job ? "jobs" : "services"), spec_service_to_json(copy));
 
@@ -86,7 +87,7 @@ json_t *preview_body(const struct api_cache *cache, const struct keyring *keyrin
   if (preview_check_env_files(cache, preview, err) < 0)
     return NULL;
 
-  struct copying c = {.preview = preview, .sources = sources, .requires_login = team_protects_preview(cache, preview)};
+  struct copying c = {.cache = cache, .preview = preview, .sources = sources};
   for (size_t i = 0; sources[i]; i++)
     c.requires_login |= team_auth_covers_previews(sources[i]);
 

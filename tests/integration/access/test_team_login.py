@@ -195,7 +195,8 @@ def test_the_previews_of_a_compose_repository_are_protected_whatever_their_branc
 
         checkout.push(compose(", proxy: {auth: team}"))
         c.ctl("repo", "sync", "-p", "shop")
-        assert c.get(HOST).status == 401
+        c.ctl("preview", "create", "stale", "--from", "shop", "--branch", "open")
+        assert [c.get(name).status for name in (HOST, f"before.{HOST}", f"stale.{HOST}")] == [401] * 3
 
 
 @pytest.mark.long
