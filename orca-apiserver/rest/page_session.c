@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/spec/spec.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/access/session.h"
-#include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/rest/api.h"
+#include "orca-apiserver/team/login_urls.h"
 
 /* orca-proxy, which ends TLS, says so. A client that says it falsely only gets a stricter cookie. */
 static bool is_https(struct api_request *r) {
@@ -41,17 +41,8 @@ int page_origin(struct api_request *r, char out[PAGE_ORIGIN_MAX], struct err *er
 }
 
 void page_public_url(const struct api *api, char out[PAGE_ORIGIN_MAX]) {
-  const Model__ClusterSpec *cluster = api_settings(&api->cache);
-  char domain[SPEC_DOMAIN_MAX];
-  const Model__Certificate *cert = spec_api_domain(cluster, domain) ? site_cert_get(&api->cache, domain, NULL) : NULL;
-  unsigned port = cluster->has_https_port ? cluster->https_port : api->config->port_https;
-
-  if (!cert || !cert->chain_pem.len)
-    out[0] = 0;
-  else if (port == 443)
-    snprintf(out, PAGE_ORIGIN_MAX, "https://%s", domain);
-  else
-    snprintf(out, PAGE_ORIGIN_MAX, "https://%s:%u", domain, (uint16_t)port);
+  AUTO_FREE char *url = login_domain_url(&api->cache, api->config);
+  snprintf(out, PAGE_ORIGIN_MAX, "%s", url ? url : "");
 }
 
 bool page_request_is_forged(struct api_request *r) {

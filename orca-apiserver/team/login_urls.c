@@ -91,18 +91,24 @@ static char *listener_origin(const struct api_cache *cache, const char *address)
   return NULL;
 }
 
-char *team_login_url(const struct api_cache *cache, const struct node_config *node) {
+char *login_domain_url(const struct api_cache *cache, const struct node_config *node) {
   const Model__ClusterSpec *cluster = api_settings(cache);
   char domain[SPEC_DOMAIN_MAX], served_by[SITE_NAME_MAX];
-  if (spec_api_domain(cluster, domain)) {
-    if (site_cert_serving(cache, domain, served_by))
-      return format_origin(true, domain, proxy_port(cluster, node, true));
-    if (cluster->n_trusted_proxies) /* a load balancer terminates TLS */
-      return format_origin(true, domain, default_port(true));
-  }
+  if (!spec_api_domain(cluster, domain))
+    return NULL;
 
+  if (site_cert_serving(cache, domain, served_by))
+    return format_origin(true, domain, proxy_port(cluster, node, true));
+  if (cluster->n_trusted_proxies) /* a load balancer terminates TLS */
+    return format_origin(true, domain, default_port(true));
+  return NULL;
+}
+
+char *team_login_url(const struct api_cache *cache, const struct node_config *node) {
   const Model__Master *master = api_record(cache, API_MASTERS, node->name, NULL);
-  char *origin = master ? listener_origin(cache, master->public_address) : NULL;
+  char *origin = login_domain_url(cache, node);
+  if (!origin && master)
+    origin = listener_origin(cache, master->public_address);
   if (!origin)
     origin = listener_origin(cache, node->address);
   return origin ? origin : format_origin(false, node_api_address(node->address), node->port_api);

@@ -20,6 +20,8 @@ bool return_url_parse(const char *text, struct return_url *ret);
 bool return_url_is_of_service(const struct api_cache *cache, const struct node_config *node, const struct return_url *url,
                               const Model__Service *service);
 
+/* Returns https://orca.DOMAIN if browsers can use it, or NULL. The caller frees it. */
+char *login_domain_url(const struct api_cache *cache, const struct node_config *node);
 /* Returns the web UI's origin: its domain, or else an address of this master. The caller frees it. */
 char *team_login_url(const struct api_cache *cache, const struct node_config *node);
 
