@@ -165,6 +165,20 @@ int api_token_delete(const struct api_cache *cache, const Model__Token *token, s
   return api_tokens_delete_owned(cache, token, NULL, txn, err);
 }
 
+void api_token_cancel_invitations(const struct api_cache *cache, const char *creator, struct storec_txn *txn) {
+  struct api_records all = api_records(cache, API_TOKENS);
+  for (const Model__Token *token; (token = api_next(&all));) {
+    if (!token->user || !token->user->invitation_expires_ms || strcmp(PB_STR(token->created_by), creator) != 0 || strcmp(token->name, creator) == 0)
+      continue;
+
+    Model__Token updated = *token;
+    Model__User user = *token->user;
+    PB_SET(&user, invitation_expires_ms, 0);
+    updated.user = &user;
+    api_token_replace(cache, &updated, txn);
+  }
+}
+
 /* ---- personal tokens ---- */
 
 bool api_token_is_owned_by(const Model__Token *token, const Model__Token *owner) {
@@ -341,9 +355,16 @@ int api_tokens_declare(const struct api_cache *cache, const Model__ClusterSpec *
       return -1;
   if (check_root_stays(cache, cluster, txn, err) < 0)
     return -1;
-  for (const Model__Token *t; txn && (t = api_next(&all));)
-    if (t->declared && !decl_of(cluster, PB_STR(t->name)))
+  for (const Model__Token *t; txn && (t = api_next(&all));) {
+    if (!t->declared)
+      continue;
+
+    const Model__TokenDecl *declaration = decl_of(cluster, PB_STR(t->name));
+    if (!declaration || !matches_declaration(t, declaration))
+      api_token_cancel_invitations(cache, t->name, txn);
+    if (!declaration)
       storec_delete(txn, all.key);
+  }
   for (size_t i = 0; txn && i < cluster->n_tokens; i++) {
     uint64_t mod;
     const Model__Token *old = api_token_by_name(cache, cluster->tokens[i]->name, &mod);

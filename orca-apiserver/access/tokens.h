@@ -35,6 +35,8 @@ int api_token_check_new(const struct api_cache *cache, const Model__Token *by, c
 int api_token_delete(const struct api_cache *cache, const Model__Token *token, struct storec_txn *txn, struct err *err);
 /* Stores a changed copy of a cached record, unless another transaction changes that record first. */
 void api_token_replace(const struct api_cache *cache, const Model__Token *token, struct storec_txn *txn);
+/* Whoever created an invitation knows its link, and could use it to regain revoked permissions. */
+void api_token_cancel_invitations(const struct api_cache *cache, const char *creator, struct storec_txn *txn);
 void api_tokens_drop_expired(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn);
 
 bool api_token_id_is_builtin(const char *id);                  /* created from a file on a master */

@@ -42,7 +42,11 @@ int user_check_name(const struct api_cache *cache, const char *name, struct err 
     return err_set(err, ERR_INVALID, "name: must be 1 to %d lowercase letters, digits and hyphens", USER_NAME_MAX);
   if (api_token_id_is_builtin(name))
     return err_set(err, ERR_CONFLICT, "the name %s is reserved: choose another", name);
-  if (user_find(cache, name, NULL))
+
+  const Model__Token *existing = user_find(cache, name, NULL);
+  if (existing && credentials_exist(existing->user))
+    return err_set(err, ERR_CONFLICT, "user %s already exists: choose another name", name);
+  if (existing)
     return err_set(err, ERR_CONFLICT, "user %s already exists: to get a new invitation link, run `orcactl user reset %s`", name, name);
 
   uint64_t mod;

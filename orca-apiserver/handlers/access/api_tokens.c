@@ -11,6 +11,7 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/handlers/access/expires_field.h"
 #include "orca-apiserver/handlers/access/token_json.h"
+#include "orca-apiserver/handlers/access/token_revocation.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -178,12 +179,7 @@ void api_post_token(struct api_request *r) {
 static int build_removal(struct api_write *w, struct storec_txn *txn, struct err *err) {
   uint64_t mod;
   const Model__Token *t = find(w->request, &mod, err);
-  if (!t || api_token_delete(&w->api->cache, t, txn, err) < 0)
-    return -1;
-  if (t->owner)
-    writer_serialize_user_change(&w->api->writer, txn);
-  api_service_event(w->api, txn, w->request, "token.removed", api_token_only_project(t), "", "token %s", t->name);
-  return 0;
+  return t ? token_revoke(w->request, t, txn, err) : -1;
 }
 
 void api_delete_token(struct api_request *r) {

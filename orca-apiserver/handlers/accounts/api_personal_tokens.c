@@ -12,6 +12,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/accounts/credentials.h"
 #include "orca-apiserver/accounts/login_ticket.h"
+#include "orca-apiserver/handlers/access/token_revocation.h"
 #include "orca-apiserver/handlers/accounts/user_request.h"
 #include "orca-apiserver/rest/routes.h"
 
@@ -71,10 +72,12 @@ void api_get_cli_login(struct api_request *r) {
 
 static const Model__Token *find_approver(struct user_request *u, struct err *err) {
   const Model__Token *token = api_auth_token(u->cache, &u->request->who);
-  if (token && (token->user || token->account))
+  if (!token || !(token->user || token->account))
+    err_set(err, ERR_DENIED, "a token cannot approve a login: log in with your user account or single sign-on");
+  else if (token->user && !user_login_is_recent(&u->request->who, u->now_ms)) /* the new token outlives the session */
+    err_set(err, ERR_DENIED, "approving requires a recent login: log in to the web UI again");
+  else
     return token;
-
-  err_set(err, ERR_DENIED, "a token cannot approve a login: log out, and log in with your user account or single sign-on");
   return NULL;
 }
 
@@ -150,10 +153,7 @@ static int build_revocation(struct api_write *w, struct storec_txn *txn, struct 
   if (!user || !token || !api_token_is_owned_by(token, user))
     return err_set(err, ERR_NOT_FOUND, "personal token not found: %s", r->param);
 
-  api_audit_target(r, api_token_only_project(token), "token %s", token->name);
-  api_service_event(w->api, txn, r, "token.removed", api_token_only_project(token), "", "token %s", token->name);
-  writer_serialize_user_change(&w->api->writer, txn);
-  return api_token_delete(&w->api->cache, token, txn, err);
+  return token_revoke(r, token, txn, err);
 }
 
 void api_delete_account_token(struct api_request *r) {

@@ -135,19 +135,6 @@ static int create_invitation(struct api_write *w, struct err *err) {
   return invitation_create(c->user->user, expires_ms, c->invitation, err);
 }
 
-/* Whoever created an invitation knows its link, and could use it to regain lost permissions. */
-static void cancel_invitations_by(const struct api_cache *cache, const char *name, struct storec_txn *txn) {
-  struct api_records all = api_records(cache, API_TOKENS);
-  for (const Model__Token *token; (token = api_next(&all));) {
-    if (!token->user || !token->user->invitation_hash.len || strcmp(PB_STR(token->created_by), name) != 0 || strcmp(token->name, name) == 0)
-      continue;
-
-    AUTO_PB Model__Token *copy = (Model__Token *)(void *)pb_clone(&token->base);
-    invitation_clear(copy->user);
-    api_token_replace(cache, copy, txn);
-  }
-}
-
 /* ---- invite ---- */
 
 static int adopt_token(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -219,14 +206,14 @@ static int build_update(struct api_write *w, struct storec_txn *txn, struct err 
   if (pb_equal(&old->base, &c->user->base))
     return 1;
 
-  bool was_required = old->user->require_second_factor, is_required = c->user->user->require_second_factor;
-  if (was_required && !is_required && !api_auth_is_cluster_admin(cache, &w->request->who))
+  bool lifts_requirement = old->user->require_second_factor && !c->user->user->require_second_factor;
+  if (lifts_requirement && !api_auth_is_cluster_admin(cache, &w->request->who))
     return err_set(err, ERR_DENIED, "only an admin of all projects can make the second factor optional");
-  if (is_required && old->user->password_hash && password_next_step(old->user) == PASSWORD_SUFFICES)
+  if (c->user->user->require_second_factor && old->user->password_hash && password_next_step(old->user) == PASSWORD_SUFFICES)
     user_end_sessions(c->user, api_now_ms(w->api));
 
   if (api_role_from_text(c->user->role) != API_ROLE_ADMIN || !api_token_sees(c->user, old))
-    cancel_invitations_by(cache, old->name, txn);
+    api_token_cancel_invitations(cache, old->name, txn);
   if (api_tokens_follow_owner(cache, c->user, txn, err) < 0)
     return -1;
 
@@ -254,15 +241,13 @@ static int build_reset(struct api_write *w, struct storec_txn *txn, struct err *
 
   if (user_reset(c->user, err) < 0 || create_invitation(w, err) < 0)
     return -1;
+  if (api_tokens_delete_owned(cache, old, admin, txn, err) < 0)
+    return -1;
 
-  /* Without credentials, this only renews the link. */
-  if (credentials_exist(old->user)) {
-    if (api_tokens_delete_owned(cache, old, admin, txn, err) < 0)
-      return -1;
-    cancel_invitations_by(cache, old->name, txn);
-    secrets_delete_internal(SECRETS_OF_USERS, old->name, txn);
-  }
-
+  /* A user without credentials who renews their own link has not been compromised. */
+  if (credentials_exist(old->user) || !api_token_is_owned_by(admin, old))
+    api_token_cancel_invitations(cache, old->name, txn);
+  secrets_delete_internal(SECRETS_OF_USERS, old->name, txn);
   api_token_replace(cache, c->user, txn);
   record_change(w, txn, "user.reset");
   return 0;
@@ -285,7 +270,7 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   if (api_token_delete(cache, user, txn, err) < 0)
     return -1;
 
-  cancel_invitations_by(cache, user->name, txn);
+  api_token_cancel_invitations(cache, user->name, txn);
   secrets_delete_internal(SECRETS_OF_USERS, user->name, txn);
   record_change(w, txn, "user.removed");
   return 0;

@@ -102,6 +102,9 @@ int cmd_user_reset(struct ctl *ctl) {
   AUTO_JSON json_t *response = NULL;
   if (call_user(ctl, "POST", "/reset", body, &response, &err) < 0)
     return ctl_fail(ctl, &err);
+
+  if (json_flag(json_object_get(response, "user"), "yours"))
+    view_say(stderr, "note: the token that ran this command is still valid. To revoke it, run `orcactl logout`.");
   return print_invitation(ctl, response);
 }
 

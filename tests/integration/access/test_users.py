@@ -147,6 +147,11 @@ def test_admins_cannot_grant_more_than_they_have(c):
     assert gus.request("PUT", "users/gus", {"projects": []}).status == 403
     assert gus.request("POST", "users", {"name": "wide", "role": "viewer"}).status == 403
 
+    leaked = c.ctl("token", "create", "--name", "leaked", "--role", "admin").stdout.strip()
+    invitation = c.api("POST", "/api/v1/users", {"name": "intruder", "role": "admin"}, token=leaked).json()["invitation"]
+    c.ctl("token", "rm", "leaked")
+    assert gus.accept(invitation=invitation).status == 401
+
     temporary = c.ctl("token", "create", "--name", "temporary", "--role", "admin", "--expires", "1h").stdout.strip()
     assert c.api("POST", "/api/v1/users/boss/reset", {}, token=temporary).status == 403
     assert c.ctl("user", "invite", "nobody", "--role", "admin", "-p", "", check=False).returncode == 2
@@ -164,7 +169,7 @@ def test_an_adopted_token_acts_as_its_owner_and_the_last_admin_token_stays():
         c.ctl("token", "rm", "admin")
         assert other.request("DELETE", "users/sam").status == 409 and other.request("PUT", "users/sam", {"role": "viewer"}).status == 409
         other.personal_token()
-        assert other.request("DELETE", "users/sam").status == 200 and whoami(c, token).status == 401
+        assert other.request("POST", "users/sam/reset", {}).status == 200 and whoami(c, token).status == 401
 
 
 @pytest.mark.long

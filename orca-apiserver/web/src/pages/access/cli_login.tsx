@@ -3,17 +3,21 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
 import { session } from "../../api/session.js";
+import type { Schema } from "../../api/types.js";
+import { UserLogin } from "../../login/user_login.js";
 import { address, navigate, type PageProps } from "../../ui/address.js";
 import { Form, TextField } from "../../ui/form.js";
 import { Card, Empty, Facts, PageHeader } from "../../ui/layout.js";
 import { Notice } from "../../ui/notice.js";
+import { Loaded, useLive } from "../../ui/use_live.js";
 
-function Approval({ ticket }: { readonly ticket: string }): VNode {
+function Approval({ ticket, account }: { readonly ticket: string; readonly account: Schema<"Account"> }): VNode {
   const [code, setCode] = useState("");
   const [isApproved, setApproved] = useState(false);
   const [, device, from] = /^\d+\.[0-9a-f]+_([\w-]+)_([\w.:]+)\.[0-9a-f]{32}$/.exec(ticket) ?? [];
   if (!device) return <Empty icon="terminal" title="This link is incomplete" command={`orcactl login --web ${location.host}`}>Open the whole link that this command prints.</Empty>;
   if (isApproved) return <Notice tone="good" title="Login approved">You can return to your terminal.</Notice>;
+  if (!account.recent_login && !account.single_sign_on) return <Card title="Log in with your user account to continue"><UserLogin user={account.user?.name ?? ""} /></Card>;
 
   const approve = async (): Promise<void> => {
     await send("POST", "/account/tokens", {}, { ticket, code });
@@ -31,5 +35,6 @@ function Approval({ ticket }: { readonly ticket: string }): VNode {
 }
 
 export function CliLogin({ parts: [ticket = ""] }: PageProps): VNode {
-  return <><PageHeader title="Approve a CLI login" /><Approval ticket={ticket} /></>;
+  const live = useLive("/account", {});
+  return <><PageHeader title="Approve a CLI login" /><Loaded of={live}>{(account) => <Approval ticket={ticket} account={account} />}</Loaded></>;
 }
