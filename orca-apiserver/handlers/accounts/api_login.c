@@ -34,7 +34,8 @@ static int prepare_password(struct user_request *u, struct err *err) {
   if (wait_ms)
     return reject_until(u, wait_ms, err);
 
-  u->anonymous = !known_device;
+  if (known_device)
+    api_text_copy(u->account, sizeof u->account, user->name);
   u->task = allocated(json_pack("{s:s, s:s, s:s*}", "task", "verify-password", "password", json_text(u->body, "password"), "hash",
                                 user ? user->user->password_hash : NULL));
   return 0;
@@ -136,6 +137,7 @@ static int prepare_passkey(struct user_request *u, struct err *err) {
   if (!expected.key || passkey_check_client_data(&expected, json_text(u->body, "client_data"), &u->challenge_ms, err) < 0)
     return -1;
 
+  api_text_copy(u->account, sizeof u->account, user->name);
   u->task = allocated(json_pack("{s:s, s:o, s:i, s:o}", "task", "verify-passkey", "hostname", passkey_hostname(passkey->origin), "algorithm",
                                 passkey->algorithm, "public_key", public_key_of(passkey)));
   json_object_update_missing(u->task, u->body);

@@ -8,6 +8,7 @@
 #define TASKS_AT_ONCE 2 /* each hash needs 64 MiB */
 #define WAITING_MAX 48
 #define ANONYMOUS_WAITING_MAX 24
+#define TASKS_PER_CLIENT 4
 #define TASK_TIMEOUT (20 * NS_PER_SEC)
 
 static struct child_queue queue = {.at_once = TASKS_AT_ONCE};
@@ -133,16 +134,31 @@ static void on_task_done(void *arg, const struct child_result *result) {
   api_write_start(u->request, build, respond, u, user_request_free);
 }
 
+/* Anonymous clients are identified by their address, and all others by their account. */
+static bool is_same_client(const struct user_request *a, const struct user_request *b) {
+  if (strcmp(a->account, b->account) != 0 || a->request->route != b->request->route)
+    return false;
+  return *a->account || memcmp(a->request->from.key, b->request->from.key, sizeof a->request->from.key) == 0;
+}
+
+static int reject_busy(struct err *err) {
+  return err_set(err, ERR_BUSY, "too many logins are in progress: try again in a moment");
+}
+
 static int start_task(struct user_request *u, struct err *err) {
+  unsigned own_tasks = 0;
+  for (const struct child *task = queue.first; task; task = task->next)
+    own_tasks += is_same_client(task->arg, u);
+  if (own_tasks >= TASKS_PER_CLIENT)
+    return reject_busy(err);
+
   char *input = allocated(json_dumps(u->task, JSON_COMPACT));
   const struct subprocess_options options = {.helper = "orca-credential", .input = input, .output_max = (size_t)16 << 10};
-  unsigned waiting_max = u->anonymous ? ANONYMOUS_WAITING_MAX : WAITING_MAX;
+  unsigned waiting_max = *u->account ? WAITING_MAX : ANONYMOUS_WAITING_MAX;
 
   int rc = child_enqueue(&queue, waiting_max, &u->child, u->request->api->loop, &options, TASK_TIMEOUT, on_task_done, u, err);
   secrets_text_free(input);
-  if (rc < 0 && err->code == ERR_BUSY)
-    return err_set(err, ERR_BUSY, "too many logins are in progress: try again in a moment");
-  return rc;
+  return rc < 0 && err->code == ERR_BUSY ? reject_busy(err) : rc;
 }
 
 static int prepare(struct user_request *u, struct err *err) {
@@ -167,6 +183,7 @@ void user_request_start(struct api_request *r, const struct user_request_ops *op
   struct user_request *u = xmalloc(sizeof *u);
   *u = (struct user_request){
       .ops = ops, .request = api_request_ref(r), .cache = &r->api->cache, .body = json_incref(r->json), .now_ms = api_now_ms(r->api)};
+  api_text_copy(u->account, sizeof u->account, r->who.name);
 
   struct err err;
   if (prepare(u, &err) < 0) {

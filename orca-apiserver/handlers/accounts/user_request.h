@@ -42,7 +42,7 @@ struct user_request {
   int64_t now_ms;
 
   json_t *task, *checked; /* input and result of orca-credential */
-  bool anonymous;         /* anyone can request this task, so it must not fill the queue */
+  char account[64];       /* whose share of the queue the task uses; "": an anonymous client's */
   struct login_attempt attempt;
   int64_t challenge_ms;
 

@@ -113,6 +113,7 @@ def test_a_stranger_cannot_lock_the_owner_out(c):
     with concurrent.futures.ThreadPoolExecutor(30) as pool:
         statuses = list(pool.map(lambda _: attempt("192.0.2.1", password="a wrong guess"), range(30)))
     assert set(statuses) == {401, 429} and statuses.count(401) <= 16
+    assert 429 in (attempt("192.0.2.1", password="a wrong guess") for _ in range(16))
     assert attempt("192.0.2.1", device=device) == 200 and attempt("192.0.2.2") == 200
 
 
