@@ -83,7 +83,7 @@ bool api_find_scope(struct api_request *r, char project[64]) {
   if (!asked || !*asked) {
     if (!api_auth_is_limited(&r->api->cache, &r->who))
       return true;
-    api_fail_with(r, ERR_NOT_FOUND, "this token is limited to some projects: specify one with -p PROJECT (API: ?project=)");
+    api_fail_with(r, ERR_NOT_FOUND, "this %s is limited to some projects: specify one with -p PROJECT (API: ?project=)", api_principal_noun(&r->who));
     return false;
   }
   if (!spec_name_valid(asked))

@@ -3,7 +3,7 @@ import json
 import random
 import re
 
-from year import advice, checks
+from year import advice, checks, team
 from year.audit import wrong_help_site, wrong_sites
 from year.clients import fetch
 from year.company import Company, eventually
@@ -144,6 +144,8 @@ def apply_api_key(company: Company) -> None:
 def rotate_secret(company: Company, chance: random.Random) -> None:
     if chance.random() < 0.5:
         company.run("orcactl secrets rotate-key --yes")
+        for colleague in company.state.employees():  # the rotation ends all sessions
+            team.log_in(company, company.state.servers[0], colleague)
 
     company.state.api_key = company.state.next_name("key-")
     apply_api_key(company)

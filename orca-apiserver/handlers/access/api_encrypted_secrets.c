@@ -42,7 +42,7 @@ static void on_changed(void *arg, int status, const json_t *answer) {
 static int set_values(struct decrypting *d, json_t *secrets, struct err *err) {
   char project[80];
   snprintf(project, sizeof project, "project=%s", d->project);
-  /* A deployer may set secrets in this way only. */
+  /* With the admin role, an unchanged value gets no new version. */
   const struct api_principal who = api_principal_of_project(d->request->who.name, API_ROLE_ADMIN, d->project);
   d->change = own_request_new(d->request->api, &who, "POST", "/api/v1/secrets", json_pack("{s:O}", "secrets", secrets),
                               (const char *const[]){project, NULL}, on_changed, d, err);

@@ -183,7 +183,7 @@ def test_doctor_without_a_cluster(tmp_path):
 
 
 def test_contexts_and_logins_that_lead_nowhere(tmp_path):
-    assert orcactl(tmp_path, "login", "127.0.0.1", stdin=subprocess.DEVNULL).stderr == "orcactl: no token was given\n"
+    assert orcactl(tmp_path, "login", "127.0.0.1", stdin=subprocess.DEVNULL).stderr == "orcactl: no token was given: pass one on stdin, or use --web to log in with a browser\n"
     nobody = orcactl(tmp_path, "login", "127.0.0.1:1", input="orca_x\n")
     assert nobody.returncode == 3 and "Check `listen` and `tls` under `[api]`" in nobody.stderr and "systemctl" not in nobody.stderr
     for blind in (("--yes",), ()):  # which CA is right nobody has said

@@ -92,7 +92,7 @@ def test_a_token_sees_only_what_it_may_do(shop):
     with Terminal(shop, "tui", LC_ALL="C", NO_COLOR="1") as t:
         t.sees("shop/web")
         t.type("ry", "shop/web: ", "role")
-        t.type(":secrets\r", "requires the admin role")
+        t.type(":secrets\r", "requires the deployer role")
         t.type(":nodes\r", "n1")
         t.program.terminate()
         assert t.end() == 0
