@@ -7,7 +7,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/session.h"
 #include "orca-apiserver/rest/api.h"
-#include "orca-apiserver/team/login_urls.h"
+#include "orca-apiserver/access/login_urls.h"
 
 /* orca-proxy, which ends TLS, says so. A client that says it falsely only gets a stricter cookie. */
 static bool is_https(struct api_request *r) {

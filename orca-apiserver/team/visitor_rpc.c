@@ -4,7 +4,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/rest/api.h"
-#include "orca-apiserver/team/login_urls.h"
+#include "orca-apiserver/access/login_urls.h"
 #include "orca-apiserver/team/visitor_ticket.h"
 
 struct pending_check {

@@ -6,7 +6,7 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/route_claims.h"
-#include "orca-apiserver/team/login_urls.h"
+#include "orca-apiserver/access/login_urls.h"
 #include "orca-apiserver/team/team_policy.h"
 #include "orca-apiserver/team/visitor_ticket.h"
 

@@ -2,7 +2,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
-#include "orca-apiserver/team/login_urls.h"
+#include "orca-apiserver/access/login_urls.h"
 #include "orca-apiserver/team/visitor_ticket.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,7 +1,7 @@
 /* The codes, cookies and return URLs of the team login, and how deploys store it. */
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "orca-apiserver/team/login_urls.h"
+#include "orca-apiserver/access/login_urls.h"
 #include "orca-apiserver/team/visitor_ticket.h"
 #include "tests/unit/apiserver/world.h"
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/team/login_urls.h"
+#include "orca-apiserver/access/login_urls.h"
 
 #include <stdio.h>
 #include <stdlib.h>

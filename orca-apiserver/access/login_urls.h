@@ -1,6 +1,6 @@
 /* Where the team login sends a browser: to the web UI, and back to the service. Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_TEAM_LOGIN_URLS_H
-#define ORCA_APISERVER_TEAM_LOGIN_URLS_H
+#ifndef ORCA_APISERVER_LOGIN_URLS_H
+#define ORCA_APISERVER_LOGIN_URLS_H
 
 #include "common/spec/node_config.h"
 #include "common/spec/team_auth.h"
