@@ -203,6 +203,26 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
   }
 }
 
+/* A piped search needs only the text, and decoding whole events would take most of its time. The keys cannot occur inside a string, where quotes are
+ * escaped. Returns false if the event needs on_line(). */
+static bool print_text_only(const struct reader *r, const char *data) {
+  static const char key[] = ",\"text\":";
+  if (!r->searching || r->only || r->timestamps || r->ctl->tty || r->ctl->output == CTL_JSON)
+    return false;
+
+  const char *field = strstr(data, key);
+  if (!field || strstr(data, ",\"base64\":"))
+    return false;
+  AUTO_JSON json_t *text = json_loads(field + strlen(key), JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
+  if (!json_is_string(text))
+    return false;
+
+  fwrite(json_string_value(text), 1, json_string_length(text), stdout);
+  if (!strstr(data, ",\"partial\":true"))
+    putchar('\n');
+  return true;
+}
+
 static void on_note(struct reader *r, const json_t *note) {
   r->lines_missing |= json_flag(note, "lines_missing");
   r->failed |= strcmp(json_text(note, "kind"), "failed") == 0;
@@ -225,6 +245,9 @@ static bool on_start(struct reader *r, const json_t *start) {
 
 static bool on_event(void *arg, const char *event, const char *data) {
   struct reader *r = arg;
+  if (strcmp(event, "log") == 0 && print_text_only(r, data))
+    return !ferror(stdout);
+
   json_t *json = json_loads(data, JSON_ALLOW_NUL, NULL);
   bool read_on = true;
   r->got_some = true;

@@ -166,8 +166,18 @@ def test_previous_shows_what_an_earlier_release_kept_of_many_instances(cluster):
         (kept / f"shop.web.{n}.{now // 10**6}.{n:012}+").write_bytes(b"\x0a\x10\x08" + varint + b"\x1a\x04%d" % n)
 
     restart_agent(cluster)
-    assert cluster.ctl("logs", "web", "--previous").stdout.split() == [str(n) for n in numbers]
+    assert cluster.ctl("logs", "web", "--previous", "--grep", ".").stdout.split() == [str(n) for n in numbers]
     assert not kept.exists()
+
+
+def test_piped_lines_are_unmodified(cluster):
+    cluster.deploy("shop", service(r"""busybox printf '{"a":1,"text":"b","partial":true}\n\n\377\na\000b\r\n%040000d\nend\n' 7"""))
+    wait_written(cluster.running("shop/web")[0]["Id"], "end")
+
+    expected = b'{"a":1,"text":"b","partial":true}\n\n\xff\na\0b\r\n' + b"%040000d\nend\n" % 7
+    for options in (["--since", "1h"], ["--grep", "^"]):
+        done = subprocess.run([cluster.programs / "orcactl", "logs", "web", *options], env=cluster.env, capture_output=True, check=True, timeout=60)
+        assert done.stdout == expected, options
 
 
 @pytest.fixture
