@@ -206,6 +206,9 @@ static int64_t step_read(struct log_collector *c) {
     return INT64_MAX;
   }
 
+  if (c->all->agent->core->docker == AGENT_DOCKER_DOWN) /* the API version is negotiated again first */
+    return now + READ_RETRY;
+
   bool urgent = c->read < c->requested && !c->read_failures;
   if (!urgent && now < c->read_at)
     return c->read_at;

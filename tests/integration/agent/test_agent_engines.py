@@ -1,4 +1,6 @@
 """Every engine that people run: the agent works with it, or says by name why not."""
+import itertools
+
 import pytest
 from agent_node import IMAGE, Agent, service
 from servers.fake_engine import FakeEngine
@@ -20,7 +22,9 @@ def test_docker_29_refuses_old_versions_and_gives_local_images_a_digest():
         mark = a.mark()
         engine.hang_up()
         a.wait(lambda kind, v: kind == "node" and v["docker_ok"], mark)
-        assert {path.split("/")[1] for _, path in engine.asked if path != "/version"} == {"v1.43"}
+        # The log history may poll just before the hangup.
+        paths = itertools.dropwhile(lambda path: "/logs?" in path, [path for _, path in engine.asked])
+        assert {path.split("/")[1] for path in paths if path != "/version"} == {"v1.43"}
 
 
 @pytest.mark.parametrize("engine, words", [
