@@ -82,7 +82,7 @@ const struct foreign_hint foreign_hints[] = {
                  "`orcactl stop --all`"},
     {"server agent daemon",
      "run `systemctl start orca-master.target` (or orca-worker.target) on the server, or `orcactl node add USER@HOST` to add one"},
-    {"invite access team teams orgs members acl",
+    {"invite user:add user:create access team teams orgs members acl",
      "use `orcactl user invite NAME --role ROLE` for people, and `orcactl token create --name NAME --role ROLE` for programs"},
     {"token:revoke", "use `orcactl token rm NAME`"},
     {"auth signin signout account", "use `orcactl login HOST`, `orcactl logout` or `orcactl whoami`"},

@@ -52,7 +52,7 @@ def test_words_of_other_tools_lead_to_the_right_verb(tmp_path):
 
 
 @pytest.mark.parametrize("typed, hint", [
-    ("invite", "token create"), ("user add", "token create"), ("console", "shell NAME"), ("ssh", "shell NAME"), ("pull", "orcactl export"),
+    ("invite", "user invite"), ("user add", "user invite"), ("console", "shell NAME"), ("ssh", "shell NAME"), ("pull", "orcactl export"),
     ("secrets get", "cannot be read"), ("env set", "environment variables"), ("config", "environment variables"), ("config:set", "environment variables"),
     ("cron", "job list"), ("releases", "history"), ("domains", "cert list"), ("pg:backups:capture", "backup create"), ("help destroy", "rm --purge"),
     ("statsu", "did you mean `status`"), ("volumes", "did you mean `volume`"), ("secrets lst", "did you mean `secrets list`")])
