@@ -25,7 +25,7 @@ bool log_budget_disk_is_low(const struct statvfs *disk) {
 }
 
 uint64_t log_budget_segment_size(uint64_t allowed) {
-  uint64_t size = MAX(allowed / 64, 4 * LOG_FILE_COST);
+  uint64_t size = MAX(allowed / 64, 16 * LOG_FILE_COST);
   return MIN(size, 4 * MIB);
 }
 

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/statvfs.h>
 
-#define LOG_FILE_COST (UINT64_C(16) << 10) /* charged per file and directory, which also limits their number */
+#define LOG_FILE_COST (UINT64_C(4) << 10) /* charged per file and directory, which also limits their number */
 
 /* Returns the configured size, reduced if the history would leave too little of the disk free. */
 uint64_t log_budget_allowed(uint64_t configured, uint64_t used, const struct statvfs *disk);

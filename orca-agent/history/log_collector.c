@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/list.h"
 #include "common/log.h"
 #include "common/spec/sandbox_name.h"
@@ -18,7 +19,9 @@
 #define READ_RETRY NS_PER_SEC
 #define READ_ATTEMPTS 3u /* then a flush no longer waits */
 #define STORE_RETRY (10 * NS_PER_SEC)
-#define READS_MAX 8u        /* concurrent polls; flushes do not wait for a turn */
+#define READS_MAX 8u     /* concurrent polls; flushes do not wait for a turn */
+#define BACKFILLS_MAX 2u /* of those, first reads of containers that are older than BACKFILL_AGE */
+#define BACKFILL_AGE (60 * NS_PER_SEC)
 #define RECORD_OVERHEAD 32u /* bytes per line in Docker's files */
 
 struct log_collector {
@@ -37,7 +40,7 @@ struct log_collector {
   uint64_t drain; /* the ticket after which the segment is closed; 0: none */
 
   struct log_stream *stream;
-  bool reading, paused;
+  bool reading, backfilling, paused;
   bool stopped_during_read; /* the container has not run since the last read started */
   bool complete;            /* and that read succeeded */
   bool first_read;          /* the read started without a mark */
@@ -82,7 +85,8 @@ static void add_gap(struct log_collector *c, int64_t from_ns, int64_t to_ns) {
 
 static void end_read(struct log_collector *c) {
   c->all->reading -= c->reading;
-  c->reading = c->paused = false;
+  c->all->backfilling -= c->backfilling;
+  c->reading = c->backfilling = c->paused = false;
 }
 
 static void close_stream(struct log_collector *c) {
@@ -136,14 +140,20 @@ static int64_t next_interval(const struct log_collector *c) {
 /* Without a mark, only the size of the log shows that its beginning may have been deleted. */
 static bool may_have_rotated(const struct log_collector *c) {
   const struct log_settings *settings = &c->all->worker.settings;
-  return c->first_read && c->read_bytes >= settings->max_size * MAX(settings->max_files - 1, 1);
+  if (!c->first_read || !c->read_bytes)
+    return false;
+
+  /* A single file is truncated, so any size is possible once the container has run unobserved. */
+  if (settings->max_files == 1)
+    return c->backfilling || c->read_bytes >= settings->max_size;
+  return c->read_bytes >= settings->max_size * (settings->max_files - 1);
 }
 
 static void on_caught_up(void *arg) {
   struct log_collector *c = arg;
-  end_read(c);
   if (may_have_rotated(c))
     add_gap(c, MIN(c->started_ns, c->first_ns), c->first_ns);
+  end_read(c);
 
   c->read = c->in_read;
   c->complete = c->stopped_during_read;
@@ -172,10 +182,16 @@ static void on_stream_failed(void *arg, const struct err *why) {
   fail_read(c, why->code, why->msg);
 }
 
+static bool needs_backfill(const struct log_collector *c) {
+  return !c->stream && !c->filling.mark.ns && c->started_ns && loop_wall(c->all->agent->loop) - c->started_ns > BACKFILL_AGE;
+}
+
 static void start_read(struct log_collector *c) {
   static const struct log_sink_ops ops = {.push = on_lines, .end = on_stream_failed, .caught_up = on_caught_up};
   c->reading = true;
   c->all->reading++;
+  c->backfilling = needs_backfill(c);
+  c->all->backfilling += c->backfilling;
   c->in_read = c->requested;
   c->stopped_during_read = c->gone || c->state == AGENT_C_EXITED || c->state == AGENT_C_CREATED;
   c->first_read = !c->filling.mark.ns;
@@ -212,7 +228,7 @@ static int64_t step_read(struct log_collector *c) {
   bool urgent = c->read < c->requested && !c->read_failures;
   if (!urgent && now < c->read_at)
     return c->read_at;
-  if (!urgent && c->all->reading >= READS_MAX)
+  if (!urgent && (c->all->reading >= READS_MAX || (needs_backfill(c) && c->all->backfilling >= BACKFILLS_MAX)))
     return now + POLL_MIN;
 
   start_read(c);
@@ -296,6 +312,7 @@ static int run_abandon(struct log_store *store, void *arg, struct err *err) {
 static void on_abandoned(void *arg, const struct err *why) {
   struct log_collector *c = arg;
   log_warn("a container was removed before its log was stored", "instance", c->instance, "error", why ? why->msg : c->store_error);
+  c->all->has_orphans = true;
   collector_free(c);
 }
 
@@ -342,7 +359,7 @@ static int64_t step_write(struct log_collector *c) {
   c->writing.end = end;
   c->filling = (struct log_append){.mark = c->writing.mark};
   c->in_write = c->read;
-  submit(c, (struct log_job){.run = run_append, .done = on_appended});
+  submit(c, (struct log_job){.run = run_append, .done = on_appended, .urgent = c->drain > c->stored});
 
   if (c->paused) {
     c->paused = false;
@@ -426,6 +443,14 @@ struct log_collector *log_collectors_find(const struct log_collectors *all, cons
   while (c && strcmp(c->container, container) != 0)
     c = c->next;
   return c;
+}
+
+char *log_collectors_containers(const struct log_collectors *all) {
+  AUTO_BUF struct buf ids = BUF_INIT(SIZE_MAX / 2);
+  for (const struct log_collector *c = all->list; c; c = c->next)
+    if (buf_printf(&ids, "%.12s ", c->container) < 0)
+      out_of_memory();
+  return xstrdup(buf_str(&ids));
 }
 
 /* A sandbox runs on production data, and nobody can read its logs after its deletion. */

@@ -13,7 +13,8 @@ struct log_collectors {
   struct log_streams *streams;
   struct log_worker worker;
   struct log_collector *list;
-  unsigned reading;
+  unsigned reading, backfilling;
+  bool has_orphans;          /* the store may have a series without an end and without a collector */
   uint64_t ticket;           /* of the latest flush request */
   struct loop_timer changed; /* the owner's; is set when a collector has completed a flush, has failed or has ended */
 };
@@ -23,6 +24,8 @@ void log_collectors_update(struct log_collectors *all);
 /* Call log_worker_stop() first. */
 void log_collectors_free(struct log_collectors *all);
 struct log_collector *log_collectors_find(const struct log_collectors *all, const char *container);
+/* Returns the container IDs, separated by spaces. The caller frees them. */
+char *log_collectors_containers(const struct log_collectors *all);
 
 /* Stores all lines that the service's containers have written until now. Returns a ticket for the functions below. */
 uint64_t log_collectors_flush(struct log_collectors *all, const char *project, const char *service);

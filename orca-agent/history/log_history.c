@@ -5,9 +5,11 @@
 #include "common/log.h"
 #include "orca-agent/history/log_collector.h"
 #include "orca-agent/history/log_import.h"
+#include "orca-agent/history/log_orphans.h"
 #include "orca-agent/history/search_calls.h"
 
 #define DRAIN_TIMEOUT (30 * NS_PER_SEC)
+#define FORCED_DRAIN_TIMEOUT NS_PER_SEC /* the container has survived SIGKILL, and its successor may be waiting for a volume */
 #define SWEEP_EVERY (300 * NS_PER_SEC)
 
 struct held_removal {
@@ -29,6 +31,9 @@ struct log_history {
 
   struct log_job sweep;
   struct loop_timer sweep_timer;
+  struct log_job orphans;
+  char *existing; /* the containers that this job skips */
+  int64_t orphans_at;
 
   struct held_removal *removals;
   log_removal_fn *remove_container;
@@ -39,9 +44,44 @@ struct log_history {
 
 static int run_sweep(struct log_store *store, void *arg, struct err *err) {
   const struct log_history *history = arg;
-  if (log_store_sweep(store, err) < 0)
+  struct err sweep_error;
+  int rc = log_store_sweep(store, &sweep_error);
+  if (log_import(store, history->import_directory, err) < 0)
     return -1;
-  return log_import(store, history->import_directory, err);
+
+  if (rc < 0)
+    *err = sweep_error;
+  return rc;
+}
+
+static int run_orphans(struct log_store *store, void *arg, struct err *err) {
+  const struct log_history *history = arg;
+  return log_orphans_close(store, history->existing, err);
+}
+
+static void on_orphans_closed(void *arg, const struct err *why) {
+  struct log_history *history = arg;
+  if (!why)
+    return;
+
+  log_warn("failed to close the log history of removed containers", "error", why->msg);
+  history->collectors.has_orphans = true;
+  history->orphans_at = loop_now(history->agent->loop) + SWEEP_EVERY;
+}
+
+/* A collector that is added later opens its series after this job. */
+static void close_orphans(struct log_history *history) {
+  const struct agent_core *core = history->agent->core;
+  struct log_collectors *collectors = &history->collectors;
+  if (!collectors->has_orphans || history->orphans.busy || loop_now(history->agent->loop) < history->orphans_at)
+    return;
+  if (!collectors->worker.settings.retention_ns || !core->ever_listed || !agent_core_all_inspected(core))
+    return;
+
+  collectors->has_orphans = false;
+  free(history->existing);
+  history->existing = log_collectors_containers(collectors);
+  log_worker_submit(&collectors->worker, &history->orphans);
 }
 
 static void on_swept(void *arg, const struct err *why) {
@@ -79,6 +119,7 @@ static void follow_core(struct log_history *history) {
 
 static bool on_round(void *arg) {
   follow_core(arg);
+  close_orphans(arg);
   return false;
 }
 
@@ -119,7 +160,10 @@ bool log_history_hold(struct log_history *history, const struct agent_action *ac
                                    .timer = {.cb = on_removal_due, .arg = removal},
                                    .next = history->removals};
   history->removals = removal;
-  loop_timer_in(history->agent->loop, &removal->timer, DRAIN_TIMEOUT);
+
+  const struct agent_instance *i = agent_core_find(history->agent->core, action->instance);
+  bool forced = i && i->c.state == AGENT_C_RUNNING && i->stop_tries >= 2;
+  loop_timer_in(history->agent->loop, &removal->timer, forced ? FORCED_DRAIN_TIMEOUT : DRAIN_TIMEOUT);
   return true;
 }
 
@@ -139,11 +183,13 @@ struct log_history *log_history_open(struct agent_context *agent, struct log_str
       .import_directory = xasprintf("%s/logs", files_dir(agent->files)),
       .collectors = {.agent = agent,
                      .streams = streams,
+                     .has_orphans = true,
                      .worker = {.loop = agent->loop, .store.root = root},
                      .changed = {.cb = on_collectors_changed, .arg = history}},
       .searches = {.agent = agent, .collectors = &history->collectors, .root = root},
       .hook = {.cb = on_round, .arg = history},
       .sweep = {.run = run_sweep, .done = on_swept, .arg = history},
+      .orphans = {.run = run_orphans, .done = on_orphans_closed, .arg = history},
       .sweep_timer = {.cb = on_sweep_due, .arg = history},
       .remove_container = remove_container,
       .arg = arg,
@@ -173,6 +219,7 @@ void log_history_close(struct log_history *history) {
   loop_timer_cancel(loop, &history->collectors.changed);
   loop_timer_cancel(loop, &history->sweep_timer);
   free(history->import_directory);
+  free(history->existing);
   free(history->root);
   free(history);
 }

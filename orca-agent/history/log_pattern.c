@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/logs/colors.h"
 
 #define SPECIAL "\\.[]()*+?{}|^$"
 
@@ -59,6 +60,14 @@ static bool find_literals(struct log_pattern *pattern, const char *at) {
   return false;
 }
 
+/* regcomp(3) reads \d as the letter, so the search would silently miss its lines. */
+static bool has_digit_escape(const char *at) {
+  for (; (at = strchr(at, '\\')) && at[1]; at += 2)
+    if (at[1] == 'd' || at[1] == 'D')
+      return true;
+  return false;
+}
+
 int log_pattern_init(struct log_pattern *pattern, const void *text, size_t len, bool ignore_case, struct err *err) {
   *pattern = (struct log_pattern){.ignore_case = ignore_case};
   if (!len)
@@ -67,6 +76,8 @@ int log_pattern_init(struct log_pattern *pattern, const void *text, size_t len, 
     return err_set(err, ERR_INVALID, "grep: expected at most %u bytes without NUL", LOG_PATTERN_MAX);
 
   AUTO_FREE char *source = xmemdup(text, len);
+  if (has_digit_escape(source))
+    return err_set(err, ERR_INVALID, "grep: POSIX regular expressions have no \\d or \\D: use [0-9] or [^0-9]");
   if (find_literals(pattern, source))
     return 0;
 
@@ -119,7 +130,8 @@ bool log_scan_start(struct log_scan *scan, const struct log_pattern *pattern, co
   if (pattern->ignore_case && pattern->literal_count)
     scan->haystack = lowercase_copy(&scan->lowercase, text, len);
 
-  bool possible = !pattern->literal_count;
+  scan->has_colors = len && (pattern->literal_count || pattern->has_regex) && memchr(text, '\033', len);
+  bool possible = !pattern->literal_count || scan->has_colors;
   for (size_t i = 0; i < pattern->literal_count; i++) {
     scan->next[i] = find_next(scan, &pattern->literals[i], 0);
     possible |= scan->next[i] != SIZE_MAX;
@@ -127,7 +139,7 @@ bool log_scan_start(struct log_scan *scan, const struct log_pattern *pattern, co
   return possible;
 }
 
-bool log_scan_matches(struct log_scan *scan, const uint8_t *line, size_t len) {
+static bool matches_as_written(struct log_scan *scan, const uint8_t *line, size_t len) {
   const struct log_pattern *pattern = scan->pattern;
   size_t from = (size_t)(line - scan->text);
   bool possible = !pattern->literal_count;
@@ -145,6 +157,17 @@ bool log_scan_matches(struct log_scan *scan, const uint8_t *line, size_t len) {
   if (!matches && errno == ENOMEM) /* glibc reports this as REG_NOMATCH */
     out_of_memory();
   return matches;
+}
+
+bool log_scan_matches(struct log_scan *scan, const uint8_t *line, size_t len) {
+  if (matches_as_written(scan, line, len))
+    return true;
+  if (!scan->has_colors)
+    return false;
+
+  AUTO_FREE uint8_t *plain = (uint8_t *)log_without_colors(line, len, &len);
+  AUTO(log_scan_fini) struct log_scan again = {0};
+  return plain && log_scan_start(&again, scan->pattern, plain, len) && matches_as_written(&again, plain, len);
 }
 
 void log_scan_fini(struct log_scan *scan) {

@@ -30,6 +30,7 @@ struct log_scan { /* starts zeroed */
   const uint8_t *text, *haystack;
   size_t len;
   size_t next[LOG_LITERALS_MAX]; /* the offset of each literal's next occurrence, or SIZE_MAX */
+  bool has_colors;               /* a line also matches without its color codes */
   struct buf lowercase;
 };
 

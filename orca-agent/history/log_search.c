@@ -194,7 +194,7 @@ static void examine_end(struct search *s, const struct log_segment *last) {
 
   bool is_new = last->modified_ns > s->task->listed_ns - 20 * NS_PER_MS; /* file times come from a coarse clock */
   if (!(last->summary.flags & LOG_BLOCK_END) && !is_new)
-    add_gap(s, NODE__LOG_GAP_KIND__LOG_GAP_UNREAD, last->name.number, last->modified_ns, last->modified_ns);
+    add_gap(s, NODE__LOG_GAP_KIND__LOG_GAP_UNREAD, last->name.number, log_segment_read_until(last), s->task->listed_ns);
 }
 
 /* Counts lines from the last segment backward, until the source contains its tail. */

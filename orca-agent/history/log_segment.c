@@ -48,6 +48,9 @@ int log_segment_list(const char *directory, const char *container, struct log_se
   struct log_segment *list = NULL;
   size_t count = 0, capacity = 0;
   for (const struct dirent *entry; dir && (entry = readdir(dir));) {
+    if (container && !strstr(entry->d_name, container)) /* much faster than parsing */
+      continue;
+
     struct log_segment segment = {0};
     if (log_segment_parse_name(entry->d_name, &segment.name) && (!container || strcmp(segment.name.container, container) == 0))
       ARRAY_PUSH(list, count, capacity) = segment;
@@ -127,6 +130,10 @@ int log_segment_inspect(const char *directory, struct log_segment *segment, bool
 
   segment->damaged = !count_blocks(fd, size, verify, segment);
   return 0;
+}
+
+int64_t log_segment_read_until(const struct log_segment *segment) {
+  return segment->summary.mark_ns ? segment->summary.mark_ns : segment->modified_ns;
 }
 
 /* ---- markers ---- */

@@ -25,8 +25,8 @@ struct log_segment {
   /* Set by log_segment_inspect(): */
   uint64_t size;            /* of its complete blocks */
   struct log_block summary; /* their time range and flags, and the last mark */
-  int64_t modified_ns;
-  bool damaged; /* something other than an incomplete block follows */
+  int64_t modified_ns;      /* the store sets it to the end of the time range */
+  bool damaged;             /* something other than an incomplete block follows */
 };
 
 void log_segment_path(const char *directory, const struct log_segment_name *name, char out[PATH_MAX]);
@@ -41,6 +41,8 @@ bool log_segment_read_header(int fd, uint64_t offset, struct log_block *ret);
 bool log_segment_read_payload(int fd, uint64_t offset, const struct log_block *header, struct buf *payload);
 /* Updates size and summary for the next block. */
 void log_segment_count_block(struct log_segment *segment, const struct log_block *header);
+/* Returns the time after which the container may have written lines that the segment lacks. */
+int64_t log_segment_read_until(const struct log_segment *segment);
 
 int64_t log_marker_read(const char *directory, const char *marker); /* 0: none */
 int log_marker_advance(const char *directory, const char *marker, int64_t ns, struct err *err);

@@ -23,7 +23,7 @@ static int sweep_to(struct log_store *store, uint64_t target, struct err *err) {
     return -1;
 
   int rc = log_sweep(store->root, cutoff_ns, target, &store->used, err);
-  store->measured = rc == 0;
+  store->measured = rc >= 0;
   return rc;
 }
 
@@ -59,8 +59,10 @@ static int make_room(struct log_store *store, uint64_t bytes, struct err *err) {
 }
 
 int log_store_sweep(struct log_store *store, struct err *err) {
-  store->measured = false;
-  return evict_for(store, 0, err);
+  int skipped = sweep_to(store, store->settings.history_size, err);
+  if (skipped < 0 || evict_for(store, 0, err) != 0)
+    return -1;
+  return skipped ? -1 : 0;
 }
 
 /* ---- segments ---- */
@@ -79,6 +81,12 @@ static int sync_path(const char *path, struct err *err) {
   if (fd < 0 || fsync(fd) < 0)
     return err_errno(err, errno, "%s", path);
   return 0;
+}
+
+/* The modification time decides when a segment expires, and which one is evicted first. */
+static int set_modified(const char *path, int64_t ns, struct err *err) {
+  const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {ns / NS_PER_SEC, ns % NS_PER_SEC}};
+  return utimensat(AT_FDCWD, path, times, 0) < 0 ? err_errno(err, errno, "%s", path) : 0;
 }
 
 static int write_block(struct log_store *store, struct log_series *series, const struct buf *block, struct err *err) {
@@ -101,7 +109,9 @@ static int write_block(struct log_store *store, struct log_series *series, const
   memcpy(&header, block->data, sizeof header);
   log_segment_count_block(&series->last, &header);
   series->text_size += header.text_size;
-  return 0;
+
+  int64_t newest_ns = MIN(series->last.summary.max_ns, store->now_ns);
+  return newest_ns > 0 ? set_modified(path, newest_ns, err) : 0;
 }
 
 /* Writes a block without lines, at the series' current mark. */
@@ -113,12 +123,19 @@ static int write_header(struct log_store *store, struct log_series *series, stru
   return write_block(store, series, &block, err);
 }
 
-static int start_segment(struct log_store *store, struct log_series *series, struct err *err) {
-  AUTO_FREE char *directory = directory_of(store, series);
-  if (access(directory, F_OK) < 0)
-    store->used += LOG_FILE_COST;
+static int create_directory(const struct log_store *store, const char *directory, struct err *err) {
   if (file_mkdir_p(directory, 0700, err) < 0)
     return -1;
+  return sync_path(store->root, err);
+}
+
+static int start_segment(struct log_store *store, struct log_series *series, struct err *err) {
+  AUTO_FREE char *directory = directory_of(store, series);
+  if (access(directory, F_OK) < 0) {
+    store->used += LOG_FILE_COST;
+    if (create_directory(store, directory, err) < 0)
+      return -1;
+  }
 
   struct log_segment *last = &series->last;
   last->name.sequence++;
@@ -138,15 +155,16 @@ static int close_segment(struct log_store *store, struct log_series *series, uin
 
   if (sync_path(path, err) < 0)
     return -1;
-  if (sync_path(directory, err) < 0)
-    return -1;
-  return sync_path(store->root, err);
+  return sync_path(directory, err);
+}
+
+static bool spans_too_long(const struct log_store *store, int64_t first_ns, int64_t last_ns) {
+  return first_ns && last_ns - first_ns > store->settings.retention_ns / SEGMENTS_PER_RETENTION;
 }
 
 static bool is_full(const struct log_store *store, const struct log_series *series, int64_t next_ns) {
-  int64_t first_ns = series->last.summary.min_ns;
   return series->last.size >= log_budget_segment_size(store->allowed) || series->text_size >= SEGMENT_TEXT_MAX ||
-         (first_ns && next_ns - first_ns > store->settings.retention_ns / SEGMENTS_PER_RETENTION);
+         spans_too_long(store, series->last.summary.min_ns, next_ns);
 }
 
 /* Ensures that the last segment accepts another block. A sweep may have deleted it. */
@@ -173,11 +191,9 @@ static int repair_segment(const char *directory, struct log_segment *segment, st
   if (!segment->size)
     return unlink(path) < 0 ? err_errno(err, errno, "%s", path) : 0;
 
-  /* The modification time decides when the segment expires. */
-  const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {segment->modified_ns / NS_PER_SEC, segment->modified_ns % NS_PER_SEC}};
-  if (truncate(path, (off_t)segment->size) < 0 || utimensat(AT_FDCWD, path, times, 0) < 0)
+  if (truncate(path, (off_t)segment->size) < 0)
     return err_errno(err, errno, "%s", path);
-  return 0;
+  return set_modified(path, segment->modified_ns, err);
 }
 
 int log_store_open_series(struct log_store *store, struct log_series *series, struct err *err) {
@@ -202,12 +218,12 @@ int log_store_open_series(struct log_store *store, struct log_series *series, st
   return start_segment(store, series, err);
 }
 
-int log_store_append(struct log_store *store, struct log_series *series, const struct log_append *append, struct err *err) {
+static int append_block(struct log_store *store, struct log_series *series, const struct log_append *append, struct err *err) {
   AUTO_BUF struct buf block = BUF_INIT(3 * LOG_BLOCK_MAX);
   log_block_encode(&append->lines, &append->mark, &block);
   if (make_room(store, block.len, err) < 0)
     return -1;
-  if (prepare_segment(store, series, append->lines.header.max_ns, err) < 0)
+  if (prepare_segment(store, series, MAX(append->lines.header.max_ns, append->gap.max_ns), err) < 0)
     return -1;
 
   if (append->gap.max_ns && write_header(store, series, append->gap, LOG_BLOCK_GAP, err) < 0)
@@ -217,9 +233,40 @@ int log_store_append(struct log_store *store, struct log_series *series, const s
   return append->end ? close_segment(store, series, LOG_BLOCK_END, err) : 0;
 }
 
+/* The first read of a quiet container returns the lines of many days, which must not expire together. */
+static int append_in_parts(struct log_store *store, struct log_series *series, const struct log_append *append, struct log_append *part,
+                           struct err *err) {
+  struct log_batch_position at = {0};
+  for (struct log_line line; log_batch_next(&append->lines, &at, &line) > 0;) {
+    if (spans_too_long(store, part->lines.header.min_ns, line.ns)) {
+      if (append_block(store, series, part, err) < 0)
+        return -1;
+      log_batch_free(&part->lines);
+      part->gap = (struct log_block){0};
+    }
+
+    log_batch_add(&part->lines, &line);
+    log_mark_seen(&part->mark, line.err, line.ns);
+  }
+
+  part->mark = append->mark;
+  part->end = append->end;
+  return append_block(store, series, part, err);
+}
+
+int log_store_append(struct log_store *store, struct log_series *series, const struct log_append *append, struct err *err) {
+  if (!spans_too_long(store, append->lines.header.min_ns, append->lines.header.max_ns))
+    return append_block(store, series, append, err);
+
+  struct log_append part = {.mark = log_block_mark(&series->last.summary), .gap = append->gap};
+  int rc = append_in_parts(store, series, append, &part, err);
+  log_batch_free(&part.lines);
+  return rc;
+}
+
 int log_store_abandon(const struct log_store *store, const struct log_series *series, struct err *err) {
   AUTO_FREE char *directory = directory_of(store, series);
-  if (file_mkdir_p(directory, 0700, err) < 0)
+  if (create_directory(store, directory, err) < 0)
     return -1;
   return log_marker_advance(directory, LOG_MARKER_EVICTED, store->now_ns, err);
 }

@@ -30,7 +30,7 @@ struct log_append {
   bool end;             /* close and sync the segment: the container is about to be removed */
 };
 
-/* Applies the retention period and the budget. */
+/* Applies the retention period and the budget. After an error about one directory, the store remains usable. */
 int log_store_sweep(struct log_store *store, struct err *err);
 /* Recovers the series, whose stored name takes precedence, or creates it. ERR_NOT_FOUND: it is new, and its name has no created_ms. */
 int log_store_open_series(struct log_store *store, struct log_series *series, struct err *err);

@@ -74,19 +74,26 @@ static int sweep_service(const char *directory, int64_t cutoff_ns, uint64_t quot
   if (measure(directory, list, count, used, err) < 0)
     return -1;
 
+  int rc = 0;
   for (; deleted < count; deleted++) {
     bool expired = list[deleted].modified_ns < cutoff_ns;
     if (!expired && *used <= quota)
-      return 0;
+      return rc;
     if (delete_segment(directory, list[deleted], expired ? LOG_MARKER_EXPIRED : LOG_MARKER_EVICTED, err) < 0)
-      return -1;
+      rc = -1;
     *used -= list[deleted].size + LOG_FILE_COST;
   }
 
+  if (rc < 0)
+    return -1;
   if (*used <= quota && log_marker_read(directory, LOG_MARKER_EVICTED) >= cutoff_ns)
     return 0;
   *used = 0;
   return remove_directory(directory, err);
+}
+
+bool log_sweep_is_service(const struct dirent *entry) {
+  return entry->d_name[0] != '.' && strchr(entry->d_name, '.') && entry->d_type != DT_REG;
 }
 
 int log_sweep(const char *root, int64_t cutoff_ns, uint64_t target, uint64_t *ret_used, struct err *err) {
@@ -98,7 +105,7 @@ int log_sweep(const char *root, int64_t cutoff_ns, uint64_t target, uint64_t *re
   char **directories = NULL;
   size_t count = 0, capacity = 0;
   for (const struct dirent *entry; (entry = readdir(dir));)
-    if (entry->d_name[0] != '.' && strchr(entry->d_name, '.') && entry->d_type != DT_REG) /* PROJECT.SERVICE, unlike lost+found */
+    if (log_sweep_is_service(entry))
       ARRAY_PUSH(directories, count, capacity) = xasprintf("%s/%s", root, entry->d_name);
   closedir(dir);
 
@@ -106,12 +113,12 @@ int log_sweep(const char *root, int64_t cutoff_ns, uint64_t target, uint64_t *re
   int rc = 0;
   for (size_t i = 0; i < count; i++)
     if (sweep_service(directories[i], cutoff_ns, UINT64_MAX, &usage[i], err) < 0)
-      rc = -1;
+      rc = 1;
 
   uint64_t quota = log_budget_quota(usage, count, target);
   for (size_t i = 0; i < count; i++) {
     if (usage[i] > quota && sweep_service(directories[i], cutoff_ns, quota, &usage[i], err) < 0)
-      rc = -1;
+      rc = 1;
     *ret_used += usage[i];
   }
 

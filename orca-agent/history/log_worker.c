@@ -54,11 +54,11 @@ static void on_finished(void *arg) {
 void log_worker_submit(struct log_worker *worker, struct log_job *job) {
   assert(!job->busy);
   job->busy = true;
-  job->next = NULL;
 
   struct log_job **last = &worker->queue;
-  while (*last)
+  while (*last && (!job->urgent || (*last)->urgent))
     last = &(*last)->next;
+  job->next = *last;
   *last = job;
   start_next(worker);
 }

@@ -11,7 +11,8 @@ struct log_job {
   int (*run)(struct log_store *store, void *arg, struct err *err); /* on the worker's thread */
   void (*done)(void *arg, const struct err *why);                  /* why: NULL on success. May free or resubmit the job */
   void *arg;
-  bool busy; /* queued or running: the loop must not touch the data that `run` uses */
+  bool urgent; /* runs before the queued jobs that are not */
+  bool busy;   /* queued or running: the loop must not touch the data that `run` uses */
   struct log_job *next;
 };
 

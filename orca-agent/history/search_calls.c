@@ -10,12 +10,15 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/list.h"
+#include "common/spec/sandbox_name.h"
 #include "common/subprocess.h"
 #include "orca-agent/history/search_tool.h"
 #include "orca-agent/replies.h"
 
 #define RUNNING_MAX 6u /* at SEARCH_MEMORY_MAX each, they fit into the unit's MemoryMax */
+#define RESERVED 2u    /* of those, for projects without a running search */
 #define CALLS_MAX 256u
+#define PROJECT_CALLS_MAX 64u
 #define FLUSH_TIMEOUT (10 * NS_PER_SEC)
 #define QUEUE_TIMEOUT (30 * NS_PER_SEC)
 #define READ_SIZE ((size_t)64 << 10)
@@ -119,7 +122,9 @@ static Node__LogContainer *describe_container(const struct search_call *s, const
   Node__LogContainer *container = pb_new(&node__log_container__descriptor);
   container->id = xstrndup(i->c.id, 12);
   PB_SET(container, number, i->number);
-  container->unstored = xstrdup(collector ? log_collector_problem(collector, s->ticket) : "log history is disabled");
+
+  const char *excluded = project_is_sandbox(i->project) ? "sandboxes have no log history" : "log history is disabled";
+  container->unstored = xstrdup(collector ? log_collector_problem(collector, s->ticket) : excluded);
   return container;
 }
 
@@ -163,6 +168,13 @@ static int start_process(struct search_call *s, struct err *err) {
   return loop_io_add(s->all->agent->loop, &s->io, s->process.output, EPOLLIN, err);
 }
 
+static unsigned count_of_project(const struct search_calls *all, const char *project, bool running) {
+  unsigned count = 0;
+  for (const struct search_call *s = all->list; s; s = s->next)
+    count += s->running == running && strcmp(s->project, project) == 0;
+  return count;
+}
+
 static void try_start(void *arg) {
   struct search_call *s = arg;
   struct search_calls *all = s->all;
@@ -176,7 +188,8 @@ static void try_start(void *arg) {
   }
 
   struct err err;
-  if (all->ready && all->running < RUNNING_MAX) {
+  unsigned slots = count_of_project(all, s->project, true) ? RUNNING_MAX - RESERVED : RUNNING_MAX;
+  if (all->ready && all->running < slots) {
     if (start_process(s, &err) < 0)
       fail(s, ERR_INTERNAL, err.msg);
   } else if (waited < QUEUE_TIMEOUT) {
@@ -216,6 +229,10 @@ void search_calls_add(struct search_calls *all, struct bus_call *call, const Nod
   struct search_call parsed = {.all = all, .call = call, .arrived = loop_now(all->agent->loop), .output = BUF_INIT(2 * SEARCH_FRAME_MAX)};
   if (!parse_subject(PB_STR(what->instance), &parsed)) {
     reply_error(&call, ERR_INVALID, "invalid service name");
+    return;
+  }
+  if (count_of_project(all, parsed.project, false) >= PROJECT_CALLS_MAX) {
+    reply_error(&call, ERR_BUSY, "this project has reached the limit of %u queued log searches: retry later", PROJECT_CALLS_MAX);
     return;
   }
   if (all->count == CALLS_MAX) {

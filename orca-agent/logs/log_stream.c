@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -27,6 +28,7 @@
 #define CHUNK_BYTES ((size_t)32 << 10)
 #define WINDOW_MIN 128u
 #define POLLED_WINDOW_MIN 8u
+#define POLLED_WINDOW_LARGE 4096u /* below this, a miss is more likely a fluctuation than a burst */
 #define WINDOW_MAX (UINT64_C(1) << 20)
 #define AGAIN_MIN (50 * NS_PER_MS)
 #define CHECK_SOON (100 * NS_PER_MS)
@@ -142,7 +144,7 @@ static void widen(struct log_stream *s) {
   if (s->file.fd >= 0)
     leave_file(s);
   if (s->from == FROM_MARK && s->window < WINDOW_MAX) {
-    s->window *= 8;
+    s->window *= s->polled && s->window >= WINDOW_MIN && s->window < POLLED_WINDOW_LARGE ? 2 : 8;
   } else if (s->from == FROM_MARK && s->window != DOCKER_LOGS_ALL) {
     s->window = DOCKER_LOGS_ALL;
   } else {
@@ -398,7 +400,6 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
   else if (s->mark.ns && (s->from != FROM_TIME || s->fresh))
     s->from = FROM_MARK;
   if (s->polled) {
-    s->window = s->fresh + s->fresh / 8 + POLLED_WINDOW_MIN; /* Docker's CPU time grows with the window */
     s->sink->caught_up(s->sink_arg);
     return;
   }
@@ -609,7 +610,14 @@ struct log_stream *log_streams_open_polled(struct log_streams *all, const char *
   return s;
 }
 
+/* Docker makes several system calls for each line in the window, so the window closely follows the log's rate. */
 void log_stream_poll(struct log_stream *s) {
+  int64_t period = loop_now(s->all->agent->loop) - s->began;
+  double scale = s->period ? (double)period / (double)s->period : 1;
+  uint64_t expected = (uint64_t)((double)s->fresh * MIN(scale, 8));
+
+  s->period = period;
+  s->window = expected + expected / 16 + POLLED_WINDOW_MIN;
   log_stream_read_in(s, 0);
 }
 

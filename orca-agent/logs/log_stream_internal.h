@@ -34,6 +34,7 @@ struct log_stream {
   bool no_file; /* this container's can't be read */
   struct loop_timer again, pause_timer;
   int64_t began;
+  int64_t period; /* of a polled stream: the time in which the `fresh` lines were written; 0: unknown */
   bool starved, lost, caught_up, told_live;
   bool read_to_end; /* the last successful read began while the container was stopped, and it has not run since */
   unsigned checks, failures;

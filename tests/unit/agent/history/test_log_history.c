@@ -15,6 +15,7 @@
 #include "common/loop.h"
 #include "orca-agent/history/log_budget.h"
 #include "orca-agent/history/log_import.h"
+#include "orca-agent/history/log_orphans.h"
 #include "orca-agent/history/log_pattern.h"
 #include "orca-agent/history/log_search.h"
 #include "tests/lib/folder.h"
@@ -311,6 +312,7 @@ static void a_noisy_service_evicts_itself_and_old_lines_expire(void **state) {
   struct rig *r = *state;
   struct err err;
   r->store.settings.history_size = MIB;
+  r->store.now_ns = 1000;
   struct log_series quiet = open_series(r, "db", 1), noisy = open_series(r, "web", 2);
   add(r, 1, false, false, "quiet");
   commit(r, &quiet, false);
@@ -379,6 +381,70 @@ static void logs_of_an_earlier_release_are_imported_once(void **state) {
   assert_string_equal(search(r, "web", ""), "old ");
 }
 
+static void an_orphan_has_a_gap_until_it_is_noticed(void **state) {
+  struct rig *r = *state;
+  struct err err;
+  collect(r);
+  r->task.listed_ns = 1000 * NS_PER_SEC;
+  r->read.since_ns = 400;
+  search(r, "web", "");
+  assert_int_equal(r->gaps, GAP(UNREAD));
+
+  for (r->store.now_ns = 300; r->store.now_ns <= 700; r->store.now_ns += 200)
+    assert_int_equal(log_orphans_close(&r->store, r->store.now_ns == 300 ? "000000000001 " : "", &err), 0);
+  search(r, "web", "");
+  assert_int_equal(r->gaps, GAP(UNREAD));
+
+  r->read.since_ns = 501;
+  search(r, "web", "");
+  assert_int_equal(r->gaps, 0);
+}
+
+static void an_unreadable_directory_affects_no_other(void **state) {
+  struct rig *r = *state;
+  struct err err;
+  AUTO_FREE char *loop = xasprintf("%s/shop.web.bak", r->root);
+  assert_int_equal(symlink(loop, loop), 0);
+  assert_int_equal(log_store_sweep(&r->store, &err), -1);
+  assert_non_null(strstr(err.msg, loop));
+
+  collect(r);
+  assert_string_equal(search(r, "web", "a"), "a ");
+}
+
+static void files_expire_by_the_age_of_their_lines(void **state) {
+  struct rig *r = *state;
+  struct err err;
+  const int64_t day = 86400 * NS_PER_SEC;
+  struct log_series series = open_series(r, "web", 1);
+  add(r, r->store.now_ns - 13 * day, false, false, "old");
+  add(r, r->store.now_ns, false, false, "new");
+  commit(r, &series, true);
+  assert_string_equal(search(r, "web", ""), "old new ");
+
+  r->store.now_ns += 2 * day;
+  assert_int_equal(log_store_sweep(&r->store, &err), 0);
+  assert_string_equal(search(r, "web", ""), "new ");
+}
+
+static void color_codes_do_not_hide_a_match(void **state) {
+  static const char *const codes[] = {"", "", "\033[m", "\033[1;31m", "\033[K"};
+  struct rig *r = *state;
+  struct log_series series = open_series(r, "web", 1);
+  for (r->read.since_ns = 1; r->read.since_ns < 100; r->read.since_ns++) {
+    AUTO_BUF struct buf line = BUF_INIT(200);
+    for (const char *c = "ERROR db"; *c; c++)
+      buf_printf(&line, "%s%c", codes[below(r, 5)], *c);
+    buf_add(&line, "\033[1", below(r, 4));
+    add(r, r->read.since_ns, false, false, buf_str(&line));
+    commit(r, &series, false);
+
+    assert_non_null(strstr(search(r, "web", "ERROR db"), buf_str(&line)));
+    assert_non_null(strstr(search(r, "web", "^ER+OR"), buf_str(&line)));
+    assert_string_equal(search(r, "web", "ERROR web"), "");
+  }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -387,6 +453,10 @@ int main(void) {
                                      TEST(damage_and_a_missing_end_are_reported),
                                      TEST(long_lines_match_across_blocks_and_segments),
                                      TEST(searches_agree_with_a_model),
+                                     TEST(an_orphan_has_a_gap_until_it_is_noticed),
+                                     TEST(an_unreadable_directory_affects_no_other),
+                                     TEST(files_expire_by_the_age_of_their_lines),
+                                     TEST(color_codes_do_not_hide_a_match),
                                      TEST(patterns_agree_with_regexec),
                                      TEST(a_noisy_service_evicts_itself_and_old_lines_expire),
                                      TEST(the_budget_yields_to_the_disk),
