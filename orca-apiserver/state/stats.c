@@ -300,6 +300,9 @@ void api_stats_traffic(const struct api_stats *f, const char *service, int64_t n
     if (t->seq == p->seq && now_ms - p->at_ms <= REPORTS_MS + LATE_MS) {
       ret->from_first_report |= t->is_first;
       ret->unreliable |= t->spans_outage || p->interval_ms < QUEUED_MS;
+
+      /* When a watch ends, the proxy returns to its long interval. Until then, silence does not mean that there were no requests. */
+      ret->unreliable |= now_ms - p->at_ms > p->interval_ms + LATE_MS;
     }
     if (t->seq != p->seq || p->interval_ms <= 0 || now_ms - p->at_ms > p->interval_ms + LATE_MS)
       continue;

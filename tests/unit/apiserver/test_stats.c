@@ -42,9 +42,13 @@ static void rates(void **state) {
   api_stats_traffic(&f, "shop/web", T0 + 2000, &r);
   assert_true(r.requests == 500);
   assert_int_equal(r.p99_us, 64 << 3); /* 990 of 1,000 */
+  /* The watch may have ended, and the next report is not due yet. */
+  assert_false(r.unreliable);
+  api_stats_traffic(&f, "shop/web", T0 + 9000, &r);
+  assert_true(r.unreliable);
   /* Silence: no rate, but known. */
   api_stats_traffic(&f, "shop/web", T0 + 60000, &r);
-  assert_true(r.known && r.requests == 0 && r.p50_us == -1);
+  assert_true(r.known && !r.unreliable && r.requests == 0 && r.p50_us == -1);
   /* A report that does not tell of it. */
   report(&f, "n1", 0, 0, 0, 0, T0 + 4000);
   report(&f, "n2", 0, 0, 0, 0, T0 + 4000);
