@@ -6,18 +6,21 @@ import subprocess
 import time
 from collections.abc import Callable
 from typing import Any
+from urllib.parse import quote
 
 from figures import cpu_seconds, pss_bytes, table
 from orca import APP, BIN, Cluster
-from rounds import interleave, medians, ratio, spread, target
+from rounds import interleave, medians, ratio, spread, target, text
 from servers.private_docker import PrivateDocker
 
 BYTES = 1_000_000_000
 NEEDLE = "connection refused"
 ROUNDS = 5
-CPU_SECONDS = 30
+CPU_SECONDS = 10
+IDLE_CONTAINERS = 20
 SERVICE = f'[[service]]\nname = "web"\nimage = "{APP}"\n'
 WRITER = SERVICE + '[service.env]\nLOG_LINES = "10000000"\nLOG_LEN = "149"\nLOG_KBPS = "150"\n'
+IDLE = SERVICE + f'replicas = {IDLE_CONTAINERS}\n[service.env]\nLOG_LINES = "100"\n'
 
 Search = Callable[[], str]
 
@@ -36,6 +39,7 @@ def time_round(searches: dict[str, Search]) -> dict[str, dict[str, float]]:
 
     assert outputs.pop("one minute").count("\n") == 60_000
     assert outputs.pop("newest 1,000").count("request=") == 1000
+    assert NEEDLE in outputs.pop("as in the web UI")
     assert len(set(outputs.values())) == 1 and NEEDLE in outputs["text"]
     return results
 
@@ -66,6 +70,7 @@ def measure_searches(cluster: Cluster) -> dict[str, Any]:
     since, until = (time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(start + offset)) for offset in (3600, 3660))
     searches: dict[str, Search] = {
         "text": logs("--grep", NEEDLE), "ignoring case": logs("-i", "--grep", NEEDLE), "zstdcat | grep -F": lambda: zstdcat_grep(root / "bench.web"),
+        "as in the web UI": lambda: str(cluster.api("GET", f"/api/v1/services/web/logs?limit=1000&ignore_case=true&grep={quote(NEEDLE)}", timeout=120).text),
         "one minute": logs("--since", since, "--until", until),
         "newest 1,000": lambda: str(cluster.api("GET", "/api/v1/services/web/logs?limit=1000&until=1h").text)}
     samples = interleave(searches, ROUNDS, time_round)
@@ -77,36 +82,41 @@ def measure_searches(cluster: Cluster) -> dict[str, Any]:
                         target("a one-minute range of logs, s", spread([run["seconds"] for run in samples["one minute"]]), 1)]}
 
 
-def cpu_percent(cluster: Cluster, dockerd: int, retention: str) -> dict[str, float]:
+def cpu_percent(cluster: Cluster, dockerd: int, workload: str, retention: str) -> list[dict[str, float]]:
     (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[logs]\nretention = "{retention}"\n')
-    cluster.deploy("bench", WRITER)
-    time.sleep(6)  # until the polling interval has settled
+    cluster.deploy("bench", workload)
+    time.sleep(8)  # until the polling interval has settled
 
-    pids = {"agent": cluster.pid("agent"), "dockerd": dockerd}
-    before = {name: cpu_seconds(pid) for name, pid in pids.items()}
-    time.sleep(CPU_SECONDS)
-    return {name: (cpu_seconds(pid) - before[name]) * 100 / CPU_SECONDS for name, pid in pids.items()}
+    pids, samples = {"agent": cluster.pid("agent"), "dockerd": dockerd}, []
+    for _ in range(ROUNDS):
+        before = {name: cpu_seconds(pid) for name, pid in pids.items()}
+        time.sleep(CPU_SECONDS)
+        samples.append({name: (cpu_seconds(pid) - before[name]) * 100 / CPU_SECONDS for name, pid in pids.items()})
+    return samples
 
 
-def measure_collection() -> dict[str, float]:
-    """Uses its own Docker Engine, whose CPU time has no other cause."""
+def measure_collection(workload: str, least_lines: int) -> dict[str, Any]:
+    """The CPU time that the history adds. Uses its own Docker Engine, whose CPU time has no other cause."""
     with PrivateDocker() as engine, Cluster(docker_socket=engine.socket) as cluster:
         engine.load()
-        disabled, enabled = (cpu_percent(cluster, engine.process.pid, retention) for retention in ("0s", "14d"))
-        stored = cluster.ctl("logs", "web", "--since", f"{CPU_SECONDS}s")
+        disabled, enabled = (cpu_percent(cluster, engine.process.pid, workload, retention) for retention in ("0s", "14d"))
+        stored = cluster.ctl("logs", "web", "--since", "1h")
 
-    assert stored.stdout.count("\n") > 950 * CPU_SECONDS and not stored.stderr, stored.stderr
-    return {name: enabled[name] - disabled[name] for name in enabled}
+    assert stored.stdout.count("\n") >= least_lines and not stored.stderr, stored.stderr
+    added = [{name: on[name] - off[name] for name in on} for on, off in zip(enabled, disabled)]
+    return {**{name: spread([one[name] for one in added]) for name in added[0]}, "both": spread([sum(one.values()) for one in added])}
 
 
 def main() -> dict[str, Any]:
     with Cluster() as cluster:
         result = measure_searches(cluster)
-    result["cpu_percent"] = cpu = measure_collection()
+    result["cpu_percent"] = cpu = measure_collection(WRITER, 2 * ROUNDS * CPU_SECONDS * 1000)
+    result["idle_cpu_percent"] = idle = measure_collection(IDLE, IDLE_CONTAINERS * 100)
 
-    result["targets"].append(target("keeping 1,000 lines/s, % of a core in the agent", spread([cpu["agent"]]), 3))
-    result["targets"].append(target("keeping 1,000 lines/s, % of a core in the agent and dockerd", spread([sum(cpu.values())]), 3))
+    result["targets"].append(target("keeping 1,000 lines/s, % of a core in the agent", cpu["agent"], 3))
+    result["targets"].append(target("keeping 1,000 lines/s, % of a core in the agent and dockerd", cpu["both"], 3))
     table("Log history", ["", "measured"], [*([f"search: {name}", f"{seconds:.2f} s"] for name, seconds in result["seconds"].items()),
                                             ["1 GB on disk", f"{result['stored_mb']:.0f} MB"], ["agent and search process", f"{result['peak_mb']:.1f} MB"],
-                                            *([f"1,000 lines/s: {name}", f"{percent:.2f}%"] for name, percent in cpu.items())])
+                                            *([f"1,000 lines/s, % of a core: {name}", text(percent)] for name, percent in cpu.items()),
+                                            *([f"{IDLE_CONTAINERS} idle containers, % of a core: {name}", text(percent)] for name, percent in idle.items())])
     return result
