@@ -48,7 +48,7 @@ void log_notices_add_gap(struct log_notices *notices, const char *node, const No
     break;
   case NODE__LOG_GAP_KIND__LOG_GAP_EVICTED:
     log_notices_add(notices, "evicted", node, gap->number,
-                    "lines %s were evicted on node %s: to keep more, raise [logs] history_size or free disk space", range, node);
+                    "some lines %s were evicted on node %s: to keep more, raise [logs] history_size or free disk space", range, node);
     break;
   case NODE__LOG_GAP_KIND__LOG_GAP_DAMAGED:
     log_notices_add(notices, "damaged", node, gap->number, "lines %s may be missing: a history file on node %s is damaged", range, node);

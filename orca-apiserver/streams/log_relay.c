@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -51,11 +52,12 @@ struct source {
   struct chunk chunks[CHUNKS_MAX];
   size_t count, at; /* at: line of the first one */
   struct log_mark mark;
-  bool first; /* existed when the stream started */
-  bool live;  /* its history is complete */
-  bool over;  /* the agent has ended it */
-  bool away;  /* currently not readable */
-  bool known; /* it still exists in the store */
+  bool first;     /* existed when the stream started */
+  bool live;      /* its history is complete */
+  bool over;      /* the agent has ended it */
+  bool away;      /* currently not readable */
+  bool known;     /* it still exists in the store */
+  bool measuring; /* its agent cannot apply `limit`, so a first read only finds the cutoff */
   bool held, told_away, in_pieces;
   bool end_lost; /* its container was removed before the agent had read all of its log */
   bool counted;  /* run_output_instance_ended() was called */
@@ -142,6 +144,14 @@ static void refuse(struct source *s, const char *why) {
   wake(s->relay);
 }
 
+static void measure_lines(struct relay *r, const Node__LogChunk *chunk) {
+  for (size_t i = 0; i < chunk->n_lines; i++) {
+    const Node__LogLine *line = chunk->lines[i];
+    if (line->ns >= r->query.since_ns && line->ns < r->query.until_ns)
+      newest_times_add(&r->newest, line->ns);
+  }
+}
+
 static void on_item(void *arg, const uint8_t *body, size_t len) {
   struct source *s = arg;
   struct err err;
@@ -157,6 +167,12 @@ static void on_item(void *arg, const uint8_t *body, size_t len) {
       refuse(s, "a log line has no timestamp");
       return;
     }
+  if (s->measuring) {
+    measure_lines(s->relay, item->log);
+    pb_free(item);
+    return;
+  }
+
   if (s->kind == SOURCE_HISTORY)
     take_search_report(s, item->log);
   s->told_away = false;
@@ -191,6 +207,13 @@ static void on_done(void *arg, const uint8_t *body, size_t len) {
   struct source *s = arg;
   s->call = NULL;
   s->held = false;
+  if (s->measuring) {
+    s->measuring = false;
+    s->relay->cutoff_ns = newest_times_cutoff(&s->relay->newest);
+    wake(s->relay);
+    return;
+  }
+
   s->over = true;
   if (!awaits_saved_tail(s))
     count_as_ended(s);
@@ -263,12 +286,13 @@ static void request_log(struct source *s, struct bus_conn *conn) {
     /* Without a position, the client has seen nothing of this instance: start at the beginning of the stream if only a part was requested. */
     int64_t began = q->resume.began_ns ? q->resume.began_ns : q->resume.count ? q->resume.places[0].mark.ns + 1 : 0;
     int64_t since = resumed && (q->has_tail || !q->resume.began_ns) && began > q->since_ns ? began : q->since_ns;
+    since = MAX(since, r->cutoff_ns);
     if (since)
       PB_SET(&read, since_ns, since);
     if (q->has_tail && s->first && !resumed)
       PB_SET(&read, tail, q->tail);
-    if (q->limit && s->kind != SOURCE_HISTORY && q->until_ns == INT64_MAX)
-      PB_SET(&read, tail, q->limit);
+    if (s->measuring && q->until_ns == INT64_MAX)
+      PB_SET(&read, tail, q->limit + 1);
   }
   s->call = bus_call(conn, NODE_CALL(READ_LOGS, read_logs, &read), 0, &ops, s);
   s->away = false;
@@ -422,6 +446,7 @@ static struct source *add_search_source(struct relay *r, enum source_kind kind, 
   }
 
   s->kind = kind;
+  s->measuring = r->query.limit && kind != SOURCE_HISTORY;
   s->known = true;
   api_text_copy(s->node, sizeof s->node, node);
   if (!number)
@@ -494,13 +519,40 @@ static void take_search_report(struct source *s, const Node__LogChunk *chunk) {
   r->cutoff_ns = newest_times_cutoff(&r->newest);
 }
 
+/* A search without a start time asks for what is retained. Expiry matters to it only if it finds nothing, or if Docker may have older lines. */
+static bool expiry_matters(const struct relay *r, int64_t cutoff_ns) {
+  const struct log_query *q = &r->query;
+  struct api_records all = api_records_of(&r->request->api->cache, API_INSTANCES, q->project, q->name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    if (!is_searched(q, instance, PB_STR(instance->node)))
+      continue;
+    if (instance->created_ms < cutoff_ns / NS_PER_MS)
+      return true;
+    if (q->only)
+      return false;
+  }
+  return q->since_ns || (!r->any_output && (q->events || !q->previous));
+}
+
+static void report_range(struct relay *r) {
+  const struct log_query *q = &r->query;
+  const struct api_cache *cache = &r->request->api->cache;
+  int64_t retention_ns = log_settings_of(api_cache_cluster(cache, NULL)).retention_ns;
+  if (r->cutoff_ns)
+    log_notices_add(&r->notices, "limit", "", 0, "showing only the newest %u matching lines", q->limit);
+  else if (expiry_matters(r, r->requested_ns - retention_ns))
+    log_notices_add_retention(&r->notices, retention_ns, r->requested_ns);
+
+  const Model__JobRun *run = q->run ? log_query_run(q, cache) : NULL;
+  if (run && run->attempts > 1 && run->instance == q->only)
+    log_notices_add(&r->notices, "attempts", "", 0, "showing only the last of %u attempts: for the others, search without selecting a run",
+                    run->attempts);
+}
+
 /* Writes the notes after the lines, where a reader sees them. Returns whether all are written. */
 static bool end_search(struct relay *r, struct buf *out) {
-  const Model__ClusterSpec *cluster = api_cache_cluster(&r->request->api->cache, NULL);
-  if (!r->range_reported && r->cutoff_ns)
-    log_notices_add(&r->notices, "limit", "", 0, "showing only the newest %u matching lines", r->query.limit);
-  else if (!r->range_reported)
-    log_notices_add_retention(&r->notices, log_settings_of(cluster).retention_ns, r->requested_ns);
+  if (!r->range_reported)
+    report_range(r);
   r->range_reported = true;
 
   return log_notices_write(&r->notices, &r->writer, out, PIECE);
@@ -647,6 +699,34 @@ static enum api_piece fill(void *arg, struct buf *out) {
 
 /* ---- the request ---- */
 
+/* Returns the node of a searched instance if all of them are on disconnected nodes, or else NULL. */
+static const char *node_of_outage(const struct relay *r) {
+  const struct api *api = r->request->api;
+  const char *node = NULL;
+  struct api_records all = api_records_of(&api->cache, API_INSTANCES, r->query.project, r->query.name);
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    if (!*PB_STR(instance->node) || !is_searched(&r->query, instance, instance->node))
+      continue;
+    if (api->gateway && gateway_agent(api->gateway, instance->node))
+      return NULL;
+    node = instance->node;
+  }
+  return node;
+}
+
+/* Other nodes respond even if they never ran the service, which must not look like success. A client that sends only `since` may not know notes. */
+static int check_outage(struct relay *r, struct err *err) {
+  const struct log_query *q = &r->query;
+  const char *node = q->history ? node_of_outage(r) : NULL;
+  if (!node)
+    return 0;
+
+  if (!q->grep && !q->limit && q->until_ns == INT64_MAX && !api_request_flag(r->request, "history"))
+    return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", node);
+  log_notices_add(&r->notices, "failed", node, 0, "no node with a current instance is connected");
+  return 0;
+}
+
 void api_get_logs(struct api_request *request) {
   static const struct api_stream_ops ops = {.fill = fill, .free = relay_free};
   struct err err;
@@ -654,7 +734,8 @@ void api_get_logs(struct api_request *request) {
   r->request = request;
   r->requested_ns = loop_wall(request->api->loop);
   r->timer = (struct loop_timer){.cb = wake, .arg = r};
-  if (log_query_parse(request, &r->query, &err) < 0) {
+  r->notices.query = &r->query;
+  if (log_query_parse(request, &r->query, &err) < 0 || check_outage(r, &err) < 0) {
     api_fail(request, &err);
     relay_free(r);
     return;
@@ -663,7 +744,6 @@ void api_get_logs(struct api_request *request) {
   const struct log_query *q = &r->query;
   r->writer = (struct log_writer){.events = q->events, .timestamps = q->timestamps};
   r->run_output = (struct run_output){.query = q, .cache = &request->api->cache, .writer = &r->writer};
-  r->notices.query = q;
   r->newest.limit = q->limit;
   if (q->history)
     add_node_sources(r);

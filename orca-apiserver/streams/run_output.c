@@ -142,7 +142,7 @@ void run_output_end(const struct run_output *o, bool any_lines, struct buf *out)
     return;
   }
 
-  bool filtered = q->previous || q->grep || q->limit || q->until_ns != INT64_MAX;
+  bool filtered = q->previous || q->grep || (q->limit && q->limit < LAST_LINES) || q->until_ns != INT64_MAX;
   if (q->job && !filtered && (!q->follow || q->run) && !any_lines && !log_query_is_resumed(q))
     write_saved_tail(o, out);
 }

@@ -20,6 +20,7 @@
 #include "common/crypto/crypto.h"
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/logs/colors.h"
 #include "common/logs/line_joiner.h"
 #include "common/logs/mark.h"
 #include "common/spec/rules/log_settings.h"
@@ -168,11 +169,20 @@ static void print_line(struct reader *r, struct seen *s, bool err, const json_t 
   s->in_pieces[err] = json_flag(line, "partial");
 }
 
+/* The text may contain NUL. */
+static bool line_matches(const regex_t *pattern, const char *text, size_t len) {
+  if (regexec(pattern, text, 1, &(regmatch_t){.rm_eo = (regoff_t)len}, REG_STARTEND) == 0)
+    return true;
+
+  AUTO_FREE char *plain = log_without_colors(text, len, &len);
+  return plain && regexec(pattern, plain, 1, &(regmatch_t){.rm_eo = (regoff_t)len}, REG_STARTEND) == 0;
+}
+
 /* Prints the held pieces, as one line, if it matches. */
 static void judge_pieces(struct reader *r, struct seen *s, bool err) {
   if (!s->pieces[err])
     return;
-  if (regexec(r->only, buf_str(&s->joined[err].text), 0, NULL, 0) == 0) {
+  if (line_matches(r->only, buf_str(&s->joined[err].text), s->joined[err].text.len)) {
     json_object_del(json_array_get(s->pieces[err], json_array_size(s->pieces[err]) - 1), "partial");
     json_each(piece, s->pieces[err]) print_line(r, s, err, piece, NULL);
   }
@@ -189,7 +199,6 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
   if (!s || !ns || !text)
     return;
   log_mark_seen(&s->mark, err, ns);
-  regmatch_t whole = {.rm_eo = (regoff_t)json_string_length(json_object_get(line, "text"))}; /* it may contain NUL */
   if (r->only && line_joiner_must_end(&s->joined[err], ns, strlen(text)))
     judge_pieces(r, s, err);
   if (r->only && (partial || s->pieces[err])) {
@@ -198,7 +207,7 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
     line_joiner_add(&s->joined[err], ns, text, strnlen(text, LOG_LINE_MAX));
     if (!partial)
       judge_pieces(r, s, err);
-  } else if (!r->only || regexec(r->only, text, 1, &whole, REG_STARTEND) == 0) {
+  } else if (!r->only || line_matches(r->only, text, json_string_length(json_object_get(line, "text")))) {
     print_line(r, s, err, line, data);
   }
 }
@@ -352,15 +361,19 @@ enum run_output logs_follow_run(struct ctl *ctl, const char *job, long long run)
   return r.count ? RUN_OUTPUT_PRINTED : RUN_OUTPUT_EMPTY;
 }
 
+static bool is_search(const struct ctl *ctl) {
+  return !ctl_flag(ctl, "follow") && !ctl_flag(ctl, "requests") && (ctl_value(ctl, "grep") || ctl_value(ctl, "since") || ctl_value(ctl, "until"));
+}
+
 /* The API server searches only the log history. The client also applies --grep, for followed logs, access logs and earlier releases. */
 static void add_pattern(const struct ctl *ctl, struct buf *url) {
   const char *pattern = ctl_value(ctl, "grep");
   char escaped[3 * LOG_PATTERN_MAX + 8];
-  if (!pattern || ctl_flag(ctl, "follow") || ctl_flag(ctl, "requests"))
+  if (!is_search(ctl))
     return;
 
   buf_add_str(url, "&history=true");
-  if (strlen(pattern) <= LOG_PATTERN_MAX && http_escape(pattern, escaped, sizeof escaped) >= 0)
+  if (pattern && strlen(pattern) <= LOG_PATTERN_MAX && http_escape(pattern, escaped, sizeof escaped) >= 0)
     buf_printf(url, "&grep=%s&unfiltered=true%s", escaped, ctl_flag(ctl, "ignore-case") ? "&ignore_case=true" : "");
 }
 
@@ -406,7 +419,7 @@ static int show(struct ctl *ctl, const char *name) {
   bool follow = ctl_flag(ctl, "follow");
   struct reader r = {
       .ctl = ctl, .timestamps = ctl_flag(ctl, "timestamps"), .only = pattern ? &only : NULL, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
-  r.expects_history = !follow && !ctl_flag(ctl, "requests") && (pattern || ctl_value(ctl, "since") || ctl_value(ctl, "until"));
+  r.expects_history = is_search(ctl);
   exit_cleanly_on_signals();
   code = read_all(&r, buf_str(&url), follow, follow);
   free(r.list);
@@ -418,7 +431,7 @@ static int show(struct ctl *ctl, const char *name) {
   return code == CTL_OK && r.failed ? CTL_FAILED : code;
 }
 
-/* The names of all services of a project. */
+/* The names of all services of a project, and for a search also of its jobs. */
 static json_t *services_of(struct ctl *ctl, const char *project, struct err *err) {
   char path[512], escaped[200];
   json_t *reply, *names = json_array();
@@ -427,6 +440,8 @@ static json_t *services_of(struct ctl *ctl, const char *project, struct err *err
   } else {
     snprintf(path, sizeof path, "/api/v1/status?project=%s", escaped);
     if (api_call(ctl, "GET", path, NULL, &reply, err) == 0) {
+      if (is_search(ctl) && !ctl_value(ctl, "container") && !ctl_value(ctl, "member"))
+        json_array_extend(json_object_get(reply, "services"), json_object_get(reply, "jobs"));
       json_each(one, json_object_get(reply, "services"))
           json_array_append_new(names, json_sprintf("%s/%s", json_text(one, "project"), json_text(one, "name")));
       json_decref(reply);
@@ -462,6 +477,19 @@ static int follow_all(struct ctl *ctl, const json_t *names) {
   return worst;
 }
 
+/* Continues after a service has failed, and returns the first failure. */
+static int show_all(struct ctl *ctl, const json_t *names) {
+  int result = CTL_OK;
+  json_each(name, names) {
+    int code = show(ctl, json_string_value(name));
+    if (result == CTL_OK)
+      result = code;
+    if (code == CTL_USAGE || (code != CTL_OK && ctl->unreachable))
+      break;
+  }
+  return result;
+}
+
 int cmd_logs(struct ctl *ctl) {
   current_project_apply(ctl);
   if (!ctl->argc && !ctl_value(ctl, "project"))
@@ -485,12 +513,12 @@ int cmd_logs(struct ctl *ctl) {
   for (int i = 0; i < ctl->argc; i++)
     json_array_append_new(names, json_string(ctl->argv[i]));
   int rc = CTL_OK;
-  if (json_array_size(names) > FOLLOWED_MAX)
+  if (!is_search(ctl) && json_array_size(names) > FOLLOWED_MAX)
     rc = ctl_usage(ctl, "too many services (%zu): specify at most %d", json_array_size(names), FOLLOWED_MAX);
   else if (ctl_flag(ctl, "follow"))
     rc = follow_all(ctl, names);
-  for (size_t i = 0; !ctl_flag(ctl, "follow") && rc == CTL_OK && i < json_array_size(names); i++)
-    rc = show(ctl, json_string_value(json_array_get(names, i)));
+  else
+    rc = show_all(ctl, names);
   json_decref(names);
   return rc;
 }

@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import random
+import select
 import shutil
 import signal
 import subprocess
@@ -110,6 +111,7 @@ def test_jobs_sidecars_release_commands_and_former_nodes(cluster):
     assert texts(cluster, "report", run=1) == ([str(n) for n in range(1, 3001)], set())
     assert cluster.ctl("logs", "report", "--grep", "^7$").stdout == "7\n7\n"
     assert texts(cluster, "report", grep="absent") == ([], set())
+    assert cluster.ctl("logs", "-p", "shop", "--grep", "^7$|second").stdout == "second\n7\n7\n"
 
     n2.stop()
     wait_for(lambda: n2.state() != "ready")
@@ -137,6 +139,7 @@ def test_rotation_removal_and_expiry_are_reported(cluster):
     configure(cluster, 'retention = "1s"')
     cluster.deploy("shop", text)
     wait_for(lambda: texts(cluster) == ([], {"expired"}))
+    assert cluster.api("GET", "/api/v1/services/web/logs?previous=true").text == ""
 
     configure(cluster, 'retention = "0s"')
     cluster.deploy("shop", service("echo unstored"))
@@ -153,6 +156,7 @@ def test_rotation_removal_and_expiry_are_reported(cluster):
     finally:
         restart_agent(cluster)
     wait_for(lambda: texts(cluster) == (["unstored"] * 2, {"unread"}))
+    wait_for(lambda: texts(cluster, since="1s") == ([], set()), message="the gap has an end")
 
 
 @pytest.mark.long
@@ -168,6 +172,51 @@ def test_previous_shows_what_an_earlier_release_kept_of_many_instances(cluster):
     restart_agent(cluster)
     assert cluster.ctl("logs", "web", "--previous", "--grep", ".").stdout.split() == [str(n) for n in numbers]
     assert not kept.exists()
+
+
+@pytest.mark.long
+def test_a_search_fails_if_every_instance_is_unreachable(cluster):
+    n2 = cluster.join("n2")
+    cluster.deploy("shop", service("echo far", name="db", extra='placement = { node = "n2" }') + service("echo near", extra='placement = { node = "n1" }'))
+    n2.stop()
+    wait_for(lambda: "unreachable" in texts(cluster)[1])
+
+    assert cluster.api("GET", "/api/v1/services/db/logs?since=1h").status == 503
+    for options in (["--since", "1h"], ["--grep", "ar"]):
+        done = cluster.ctl("logs", "db", "web", *options, check=False)
+        assert (done.returncode, done.stdout) == (1, "near\n") and "n2 is not connected" in done.stderr
+
+
+@pytest.mark.long
+def test_limit_and_patterns_apply_to_lines_from_docker(cluster):
+    configure(cluster, 'retention = "0s"')
+    cluster.deploy("shop", service(r"busybox printf '\033[31mERROR\033[0m db\n'; busybox seq 3000"))
+    wait_written(cluster.running("shop/web")[0]["Id"], "3000")
+
+    lines, notes = search(cluster, limit=2)
+    assert [line["text"] for line in lines] == ["2999", "3000"] and notes == {"unstored", "limit"}
+    assert texts(cluster, limit=2, until=lines[0]["time"]) == (["2997", "2998"], notes)
+    assert cluster.ctl("logs", "web", "--grep", "^ERROR db").stdout == "\033[31mERROR\033[0m db\n"
+    assert "use [0-9]" in cluster.ctl("logs", "web", "--grep", r"\d+", check=False).stderr
+
+
+@pytest.mark.long
+def test_stalled_searches_of_one_project_do_not_block_another(cluster):
+    cluster.deploy("shop", service("busybox seq 200000"))
+    cluster.deploy("blog", service("echo hello", name="db"))
+    wait_for(lambda: texts(cluster, grep="^200000$")[0], 60, 0.5)
+
+    with contextlib.ExitStack() as stack:
+        argv = [cluster.programs / "orcactl", "logs", "web", "--since", "1h"]
+        readers = [stack.enter_context(subprocess.Popen(argv, env=cluster.env, stdout=subprocess.PIPE)) for _ in range(6)]
+        for reader in readers:
+            stack.callback(reader.kill)
+
+        def started():
+            return len(select.select([reader.stdout for reader in readers], [], [], 0)[0])
+
+        wait_for(lambda: started() >= 4)
+        assert texts(cluster, "db") == (["hello"], set()) and started() == 4
 
 
 def test_piped_lines_are_unmodified(cluster):

@@ -155,8 +155,24 @@ def test_a_search_names_an_unreachable_node(b, c):
 
     worker.stop()
     b.click("Refresh")
-    b.sees("Some lines may be missing")
+    b.sees("The search failed", "node n2 is not connected")
+
+    deploy(c, "near", "busybox seq 100001 101000; exec sleep 1000", 'placement.node = "n1"\n')
+    go(b, "service/near/app/logs?since=1h")
+    b.sees("101000", "Some lines may be missing")
     assert "n2" in b.run("document.querySelector('.notice.warning').innerText")
+
+
+@pytest.mark.long
+def test_a_finished_run_shows_its_whole_log(b, c):
+    job = f'[[job]]\nname = "report"\nimage = "{IMAGE}"\npull = "never"\nschedule = "0 4 29 2 *"\ncommand = ["busybox", "seq", "100001", "100031"]\n'
+    c.deploy("runs", job, "-p", "runs")
+    assert "succeeded" in c.api("POST", "/api/v1/jobs/report/run?wait=true", timeout=60).text
+    wait_for(lambda: not c.containers("runs/report"), 60)
+
+    log_in(b, c.token())
+    go(b, "job/runs/report")
+    b.sees("31 lines", "100001", "100031")
 
 
 @pytest.mark.long
@@ -169,3 +185,15 @@ def test_a_search_reports_expired_lines(b, c):
     log_in(b, c.token())
     go(b, "service/old/app/logs?since=1h")
     b.sees("Some lines may be missing", "expired")
+
+
+@pytest.mark.long
+def test_a_search_works_without_the_history(b, c):
+    deploy(c, "plain", "busybox seq 100001 103000; exec sleep 1000")
+    (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n[logs]\nretention = "0s"\n')
+    c.ctl("-C", str(c.infra), "deploy", "--no-wait")
+    wait_for(lambda: "disabled" in c.ctl("logs", "plain/app", "--since", "0s").stderr)
+
+    log_in(b, c.token())
+    go(b, "service/plain/app/logs?search=00007")
+    b.sees("1 line\n", "100007", "log history is disabled")

@@ -318,8 +318,21 @@ static void grep_skips_a_node_without_history_and_reports_it(void **state) {
   rig_free(rig);
 }
 
+static void a_search_of_a_run_reports_earlier_attempts(void **state) {
+  (void)state;
+  for (uint64_t attempts = 1; attempts <= 2; attempts++) {
+    struct rig *rig = rig_with_old_node();
+    put_job(rig->world, "shop", "report", 1, "shop:1");
+    put_attempt(rig->world, attempts, MODEL__RUN_STATE__RUN_SUCCEEDED);
+    request_logs(rig, "/api/v1/services/report/logs?events=true&grep=line&run=1", 0);
+    assert_int_equal(strstr(buf_str(&rig->out), "\"kind\":\"attempts\"") != NULL, attempts == 2);
+    rig_free(rig);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_gap_is_reported_where_it_is),
+                                     cmocka_unit_test(a_search_of_a_run_reports_earlier_attempts),
                                      cmocka_unit_test(a_search_reads_the_containers_of_a_node_without_history),
                                      cmocka_unit_test(grep_skips_a_node_without_history_and_reports_it),
                                      cmocka_unit_test(a_failed_read_with_buffered_lines_does_not_spin),

@@ -28,7 +28,7 @@ const COLUMNS: readonly Column<Schema<"JobRun">>[] = [
   { title: "Duration", numeric: true, cell: (r) => between(r.started, r.ended) },
   { title: "By", minor: true, cell: (r) => r.by },
   { title: "Node", minor: true, cell: (r) => r.node },
-  { title: "", cell: ({ run, started }) => run !== null && started && <button type="button" class="small" aria-label={`Logs for run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Logs</button> },
+  { title: "", cell: ({ run, started, node }) => run !== null && Boolean(started ?? node) && <button type="button" class="small" aria-label={`Logs for run ${run}`} onClick={() => { setQuery("run", String(run)); }}>Logs</button> },
 ];
 
 function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
@@ -55,7 +55,7 @@ function Actions({ job }: { readonly job: Schema<"Job"> }): VNode {
 export function Job({ parts: [project = "", name = ""], query }: PageProps): VNode {
   const detail = useLive("/jobs/{name}", { name, project }) as Live<Schema<"JobDetail">>; /* only `?run=` returns a Run */
   const job = detail.data?.job;
-  const run = Number(query.get("run")) || job?.runs.find((one) => one.started)?.run;
+  const run = Number(query.get("run")) || job?.runs.find((one) => one.started ?? one.node)?.run;
   return (
     <>
       <PageHeader title={`${project}/${name}`} crumbs={[{ title: "Jobs", href: address("jobs") }, { title: project, href: address("project", project) }]} badge={job && <Badge state={job.status} />}>

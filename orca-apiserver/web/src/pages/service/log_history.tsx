@@ -5,10 +5,11 @@ import { changedQuery } from "../../ui/address.js";
 import { count } from "../../ui/format.js";
 import { Words } from "../../ui/links.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
-import { literalPattern, nanoseconds, oneNanosecondAfter, textOf, useLogSearch, type LogEvent, type LogSource, type SearchResult } from "./log_search.js";
+import { LINES_SEARCHED, literalPattern, nanoseconds, oneNanosecondAfter, textOf, useLogSearch, type LogEvent, type LogSource, type SearchResult } from "./log_search.js";
 import { Output } from "./stream.js";
 
 const PAGE_LINES = 1000;
+const UNIT_SECONDS = new Map([["s", 1], ["m", 60], ["h", 3600], ["d", 86400]]);
 const DATE_AND_TIME = new Intl.DateTimeFormat(undefined, { month: "short", day: "2-digit", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
 
 function isFailure({ kind }: LogEvent): boolean {
@@ -54,13 +55,21 @@ function linesView(lines: readonly LogEvent[], at: string | undefined): VNode[] 
   return views;
 }
 
+/** A relative start would move past the fixed end of an older page. */
+function absoluteSince(since = ""): string {
+  const [, amount, unit = ""] = /^(\d{1,5})([smhd])$/.exec(since) ?? [];
+  const seconds = UNIT_SECONDS.get(unit);
+  return seconds ? new Date(Date.now() - Number(amount) * seconds * 1000).toISOString() : since;
+}
+
 /** Pages overlap by a line, so that lines with the same timestamp are not skipped. */
-function Paging({ result: { lines, hasOlder, hasNewer }, isAround }: { readonly result: SearchResult; readonly isAround: boolean }): VNode {
+function Paging({ result: { lines, hasOlder, hasNewer }, since, isAround }: { readonly result: SearchResult; readonly since: string | undefined; readonly isAround: boolean }): VNode {
+  const start = useMemo(() => absoluteSince(since), [since]);
   const oldest = lines[0]?.time;
   const newest = lines.at(-1)?.time;
   return (
     <>
-      {hasOlder && oldest && <a class="button small" href={changedQuery(isAround ? { at: oldest } : { until: oneNanosecondAfter(oldest) })}>Older lines</a>}
+      {hasOlder && oldest && <a class="button small" href={changedQuery(isAround ? { at: oldest } : { since: start, until: oneNanosecondAfter(oldest) })}>Older lines</a>}
       {hasNewer && newest && <a class="button small" href={changedQuery({ at: newest })}>Newer lines</a>}
     </>
   );
@@ -75,7 +84,7 @@ function summary({ lines, hasOlder }: SearchResult, shown: number, isAround: boo
 export function LogHistory({ label, source, query, short }: { readonly label: string; readonly source: LogSource; readonly query: URLSearchParams; readonly short?: boolean }): VNode {
   const { search = "", since, until, at, regex, stderr } = Object.fromEntries(query) as Partial<Record<string, string>>;
   const filter = search ? { grep: regex ? search : literalPattern(search), ignore_case: true } : {};
-  const { result, error, repeat } = useLogSearch({ ...source, ...filter, since: since === "all" ? undefined : since, until, limit: PAGE_LINES }, at);
+  const { result, error, repeat } = useLogSearch({ ...source, ...filter, since: since === "all" ? undefined : since, until, limit: stderr ? LINES_SEARCHED : PAGE_LINES }, at);
 
   const shown = useMemo(() => result?.lines.filter(({ stream }) => !stderr || stream === "stderr"), [result, stderr]);
   const views = useMemo(() => shown && linesView(shown, at), [shown, at]);
@@ -88,7 +97,7 @@ export function LogHistory({ label, source, query, short }: { readonly label: st
       <div class="row">
         <span class="dim" role="status">{result && shown ? summary(result, shown.length, Boolean(at)) : "Searching…"}</span>
         <span class="row total">
-          {result && <Paging result={result} isAround={Boolean(at)} />}
+          {result && <Paging result={result} since={since} isAround={Boolean(at)} />}
           <button type="button" class="small" onClick={repeat}>Refresh</button>
         </span>
       </div>

@@ -7,6 +7,7 @@ import { plain } from "./stream.js";
 export type LogSource = Parameters<"GET", "/services/{name}/logs">;
 
 const CONTEXT_LINES = 250;
+export const LINES_SEARCHED = 5000;
 
 /** The data of the events "log" and "note". */
 export interface LogEvent {
@@ -75,10 +76,42 @@ async function search(source: LogSource, signal: AbortSignal, from = 0n, max = I
   return result;
 }
 
+function isUnsearched({ kind }: LogEvent): boolean {
+  return kind === "unstored" || kind === "unsupported";
+}
+
+/** Nodes search only their history. If they report other lines, the browser searches the newest of those. */
+async function searchNewest(source: LogSource, signal: AbortSignal): Promise<SearchResult> {
+  const stored = await search(source, signal);
+  if (!source.grep || !stored.notes.some(isUnsearched)) return stored;
+
+  const pattern = new RegExp(source.grep, "i");
+  const recent = await search({ ...source, grep: undefined, limit: LINES_SEARCHED }, signal);
+  const keyOf = ({ instance, time, stream }: LogEvent): string => [instance, time, stream].join();
+  const known = new Set(stored.lines.map(keyOf));
+  const found = [...stored.lines, ...recent.lines.filter((line) => !known.has(keyOf(line)) && pattern.test(textOf(line)))];
+  const lines = found.sort((a, b) => Number(nanoseconds(a.time) - nanoseconds(b.time))).slice(-(source.limit ?? Infinity));
+
+  const notes = [...stored.notes.filter((note) => !isUnsearched(note)), ...recent.notes];
+  if (recent.hasOlder) notes.push({ instance: "", text: `Outside the log history, only the newest ${LINES_SEARCHED} lines were searched.` });
+  return { lines, notes, hasOlder: stored.hasOlder || lines.length < found.length, hasNewer: false };
+}
+
+/** Notes follow the lines, so a stream that was closed early is repeated up to its last line. */
+async function searchAfter(source: LogSource, at: string, signal: AbortSignal): Promise<SearchResult> {
+  const range = { ...source, since: at, until: undefined, limit: undefined };
+  const first = await search(range, signal, nanoseconds(at), CONTEXT_LINES);
+  const last = first.lines.at(-1)?.time;
+  if (!first.hasNewer || !last) return first;
+
+  const { notes } = await search({ ...range, until: oneNanosecondAfter(last) }, signal);
+  return { ...first, notes };
+}
+
 async function searchAround(source: LogSource, at: string, signal: AbortSignal): Promise<SearchResult> {
   const [before, after] = await Promise.all([
-    search({ ...source, since: undefined, until: at, limit: CONTEXT_LINES }, signal),
-    search({ ...source, since: at, until: undefined, limit: undefined }, signal, nanoseconds(at), CONTEXT_LINES),
+    searchNewest({ ...source, since: undefined, until: at, limit: CONTEXT_LINES }, signal),
+    searchAfter(source, at, signal),
   ]);
   return { lines: [...before.lines, ...after.lines], notes: [...before.notes, ...after.notes], hasOlder: before.hasOlder, hasNewer: after.hasNewer };
 }
@@ -101,7 +134,7 @@ export function useLogSearch(source: LogSource, at?: string): Search {
     const [parameters, around] = JSON.parse(key) as [LogSource, string | null];
     const leaving = new AbortController();
     const { signal } = leaving;
-    (around ? searchAround(parameters, around, signal) : search(parameters, signal)).then(
+    (around ? searchAround(parameters, around, signal) : searchNewest(parameters, signal)).then(
       (result) => { if (!signal.aborted) setOutcome({ key, result }); },
       (error: unknown) => { if (!signal.aborted) setOutcome({ key, error }); },
     );

@@ -9,13 +9,13 @@ import { PageHeader } from "../../ui/layout.js";
 import { Notice } from "../../ui/notice.js";
 import { rangeOf, SearchField, TimeRange, Toggle } from "./log_controls.js";
 import { LogHistory } from "./log_history.js";
-import { textOf, type LogEvent, type LogSource } from "./log_search.js";
+import { LINES_SEARCHED, textOf, type LogEvent, type LogSource } from "./log_search.js";
 import { Output, useStream } from "./stream.js";
 import { numberOf, type TabProps } from "./tab.js";
 
 const LINES_AT_FIRST = 200;
-const LINES_SEARCHED = 5000;
 const LINES_SHOWN = 1000;
+const SAVED_TAIL_EVENTS = 13; /* ten lines and their notes */
 const CLOCK = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
 
 interface Line {
@@ -70,6 +70,9 @@ function LiveLog({ label, source, query, short }: LogProps): VNode {
   const { items, state, error } = useStream(url, { parse: source.requests ? parseRequest : parseOutput, max: LINES_SEARCHED, endless: !source.run });
   const found = items.filter((line) => (!onlyErrors || line.isError) && matches(filter, line.text));
   const idleTone = error ? "warning" : "neutral";
+
+  /* Once the container is removed, the stream of a run has only its saved tail. */
+  if (source.run && state === "ended" && items.length <= SAVED_TAIL_EVENTS) return <LogHistory label={label} source={source} query={query} short={short} />;
 
   return (
     <>
