@@ -224,7 +224,7 @@ static struct page choose_page(const struct team_request *request, const Node__V
     return (struct page){.status = 200, .detail = ""};
   }
   if (!request->is_navigation)
-    return (struct page){.status = 401, .detail = "this service requires the team login: open it in a browser"};
+    return (struct page){.status = 401, .detail = "this service requires the team login: open or reload it in a browser"};
 
   add_login_redirect(fields, request, PB_STR(visitor->login_url), random);
   return (struct page){.status = 302, .detail = "this service requires the team login"};

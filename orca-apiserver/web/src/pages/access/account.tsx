@@ -94,7 +94,7 @@ function Credentials(props: Props): VNode {
     { title: "Site", minor: true, cell: (key) => key.origin },
     { title: "Created", minor: true, cell: (key) => <Time of={key.created} /> },
     { title: "Last used", cell: (key) => <Time of={key.last_used} none="never" /> },
-    { title: "", cell: (key) => editable && <Remove what={`passkey ${key.name}`} run={() => send("DELETE", "/account/passkeys/{name}", { name: key.id })} /> },
+    { title: "", cell: (key) => editable && <Remove what={`the passkey "${key.name}"`} run={() => send("DELETE", "/account/passkeys/{name}", { name: key.id })} /> },
   ];
   const passwordActions = (
     <>

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
+import { session } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton, notify } from "../../ui/action.js";
 import { setQuery, type PageProps } from "../../ui/address.js";
@@ -34,7 +35,7 @@ function routeOf({ name, project, cluster }: Place): { name: string; project?: s
 
 function SecretDialog({ secret, initial, all, onClose }: { readonly secret?: Secret; readonly initial?: Place; readonly all: readonly Secret[]; readonly onClose: () => void }): VNode {
   const [scope, setScope] = useState<keyof typeof SCOPES>(initial?.cluster ? "cluster" : "project");
-  const [project, setProject] = useState(initial?.project ?? "");
+  const [project, setProject] = useState(initial?.project ?? session()?.projects[0] ?? "");
   const [name, setName] = useState(initial?.name ?? "");
   const [value, setValue] = useState("");
   const [hasLines, setHasLines] = useState(false);

@@ -7,6 +7,16 @@ import type { PageProps } from "../../ui/address.js";
 import { PageHeader } from "../../ui/layout.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 
+let completedChallenge = "";
+
+/** A challenge works once, but the page is mounted again if the session's permissions have changed since the last visit. */
+function returnOnce(challenge: string, callback: string): void {
+  if (completedChallenge === challenge) return;
+
+  completedChallenge = challenge;
+  location.replace(callback);
+}
+
 export function TeamLogin({ parts: [project = "", name = ""], query }: PageProps): VNode {
   const [error, setError] = useState<unknown>();
   const url = query.get("url");
@@ -17,7 +27,7 @@ export function TeamLogin({ parts: [project = "", name = ""], query }: PageProps
     if (!url || !challenge) return;
 
     /* Only the API's URL is followed: it has checked the host. */
-    send("POST", "/services/{name}/team-login", { project, name }, { url, challenge }).then((callback) => { location.replace(callback.url); }, setError);
+    send("POST", "/services/{name}/team-login", { project, name }, { url, challenge }).then((callback) => { returnOnce(challenge, callback.url); }, setError);
   }, [project, name, url, challenge]);
 
   const progress = url && challenge ? `Opening ${project}/${name}…` : "To log in to a service, open its URL.";
