@@ -2168,8 +2168,9 @@ schemas:
 
   InvitedUser:
     type: object
-    required: [user, invitation, url]
+    required: [user, invitation, url, remaining_tokens]
     properties:
+      remaining_tokens: *strings
       user: {$ref: "#/components/schemas/User"}
       invitation: {type: string}
       url: {type: string, description: "Public URL of the web UI; empty if it has none"}

@@ -10,7 +10,7 @@
 static const Model__Token *invited_user(const struct api *api, const json_t *body, struct err *err) {
   const Model__Token *user = user_by_invitation(&api->cache, json_text(body, "invitation"), api_now_ms(api));
   if (!user)
-    err_set(err, ERR_UNAUTHENTICATED, "this invitation has expired or was already used: log in, or ask an admin for a new link");
+    err_set(err, ERR_UNAUTHENTICATED, "this invitation was canceled, has expired or was already used: log in, or ask an admin for a new link");
   return user;
 }
 

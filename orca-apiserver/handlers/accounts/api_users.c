@@ -63,6 +63,20 @@ static void change_start(struct api_request *r, const struct body_field *fields,
   api_write_start(r, build, respond, c, change_free);
 }
 
+/* Tokens that the user created for CI stay valid, but the user may have kept copies. */
+static void write_remaining_tokens(struct api_write *w, const char *name, struct api_json *json) {
+  const Model__Token *admin = caller(w->request);
+  struct api_records all = api_records(&w->api->cache, API_TOKENS);
+  api_json_array(json, "remaining_tokens");
+  for (const Model__Token *token; (token = api_next(&all));) {
+    bool is_valid = !token->user && !token->owner && (!token->expires_ms || token->expires_ms > api_now_ms(w->api));
+    bool is_used_up = token->has_uses && !token->uses;
+    if (is_valid && !is_used_up && strcmp(PB_STR(token->created_by), name) == 0 && api_token_sees(admin, token))
+      api_json_str(json, NULL, token->name);
+  }
+  api_json_array_end(json);
+}
+
 static void respond_with_user(struct api_write *w) {
   const struct change *c = w->ctx;
   struct api_json json = api_reply_json(w->request, 200);
@@ -72,6 +86,7 @@ static void respond_with_user(struct api_write *w) {
     page_public_url(w->api, url);
     api_json_str(&json, "invitation", c->invitation);
     api_json_str(&json, "url", url);
+    write_remaining_tokens(w, c->user->name, &json);
   }
   api_reply_end(w->request);
 }
@@ -212,7 +227,10 @@ static int build_update(struct api_write *w, struct storec_txn *txn, struct err 
   if (c->user->user->require_second_factor && old->user->password_hash && password_next_step(old->user) == PASSWORD_SUFFICES)
     user_end_sessions(c->user, api_now_ms(w->api));
 
-  if (api_role_from_text(c->user->role) != API_ROLE_ADMIN || !api_token_sees(c->user, old))
+  bool is_demoted = api_role_from_text(c->user->role) != API_ROLE_ADMIN || !api_token_sees(c->user, old);
+  if (is_demoted && old == user_of(cache, &w->request->who))
+    return err_set(err, ERR_CONFLICT, "you cannot reduce your own permissions: ask another admin");
+  if (is_demoted)
     api_token_cancel_invitations(cache, old->name, txn);
   if (api_tokens_follow_owner(cache, c->user, txn, err) < 0)
     return -1;
@@ -266,7 +284,7 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   if (!user)
     return -1;
   if (user == user_of(cache, &w->request->who))
-    return err_set(err, ERR_CONFLICT, "you cannot remove your own account: ask another admin, or use an admin token");
+    return err_set(err, ERR_CONFLICT, "you cannot remove your own account: ask another admin");
   if (api_token_delete(cache, user, txn, err) < 0)
     return -1;
 
@@ -276,21 +294,10 @@ static int build_removal(struct api_write *w, struct storec_txn *txn, struct err
   return 0;
 }
 
-/* Tokens that the user created for CI stay valid, but the user may have kept copies. */
 static void respond_removed(struct api_write *w) {
-  const struct change *c = w->ctx;
-  const Model__Token *admin = caller(w->request);
   struct api_json json = api_reply_json(w->request, 200);
-  api_json_str(&json, "removed", c->user->name);
-
-  struct api_records all = api_records(&w->api->cache, API_TOKENS);
-  api_json_array(&json, "remaining_tokens");
-  for (const Model__Token *token; (token = api_next(&all));) {
-    bool is_valid = !token->user && !token->owner && (!token->expires_ms || token->expires_ms > api_now_ms(w->api));
-    if (is_valid && strcmp(PB_STR(token->created_by), c->user->name) == 0 && api_token_sees(admin, token))
-      api_json_str(&json, NULL, token->name);
-  }
-  api_json_array_end(&json);
+  api_json_str(&json, "removed", w->request->param);
+  write_remaining_tokens(w, w->request->param, &json);
   api_reply_end(w->request);
 }
 

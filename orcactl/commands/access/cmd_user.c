@@ -46,6 +46,12 @@ static const char *projects_of(const json_t *user, struct buf *text) {
   return text->len ? buf_str(text) : "all projects";
 }
 
+static void warn_of_remaining_tokens(const struct ctl *ctl, const json_t *response) {
+  json_each(token, json_object_get(response, "remaining_tokens")) {
+    view_say(stderr, "warning: a token that %s created is still valid: revoke it with `orcactl token rm %s`", ctl->argv[0], json_as_text(token));
+  }
+}
+
 /* ---- invitations ---- */
 
 static int print_invitation(struct ctl *ctl, json_t *response) {
@@ -103,6 +109,7 @@ int cmd_user_reset(struct ctl *ctl) {
   if (call_user(ctl, "POST", "/reset", body, &response, &err) < 0)
     return ctl_fail(ctl, &err);
 
+  warn_of_remaining_tokens(ctl, response);
   if (json_flag(json_object_get(response, "user"), "yours"))
     view_say(stderr, "note: the token that ran this command is still valid. To revoke it, run `orcactl logout`.");
   return print_invitation(ctl, response);
@@ -179,8 +186,6 @@ int cmd_user_rm(struct ctl *ctl) {
     return ctl_print_json(ctl, response);
 
   view_say(stdout, "%s: removed", ctl->argv[0]);
-  json_each(token, json_object_get(response, "remaining_tokens")) {
-    view_say(stderr, "warning: a token that %s created is still valid: revoke it with `orcactl token rm %s`", ctl->argv[0], json_as_text(token));
-  }
+  warn_of_remaining_tokens(ctl, response);
   return CTL_OK;
 }

@@ -146,6 +146,7 @@ def test_admins_cannot_grant_more_than_they_have(c):
     assert [user["name"] for user in gus.request("GET", "users").json()["users"]] == ["gus"]
     assert [gus.request("POST", f"users/{name}/reset", {}).status for name in ("boss", "both")] == [404, 404]
     assert gus.request("PUT", "users/gus", {"projects": []}).status == 403
+    assert gus.request("PUT", "users/gus", {"role": "viewer"}).status == 409
     assert gus.request("POST", "users", {"name": "wide", "role": "viewer"}).status == 403
 
     leaked = c.ctl("token", "create", "--name", "leaked", "--role", "admin").stdout.strip()

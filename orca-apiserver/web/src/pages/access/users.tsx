@@ -2,7 +2,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { send } from "../../api/client.js";
-import { refreshSession } from "../../api/session.js";
 import type { Schema } from "../../api/types.js";
 import { ActionButton, notify, warn } from "../../ui/action.js";
 import { Badge } from "../../ui/badge.js";
@@ -38,8 +37,6 @@ function UserEditor({ user, onInvited, onClose }: EditorProps): VNode {
     const edited = Object.entries(settings).filter(([key, value]) => JSON.stringify(value) !== JSON.stringify(user?.[key as keyof User]));
     if (user) await send("PUT", "/users/{name}", { name: user.name }, Object.fromEntries(edited));
     else onInvited(await send("POST", "/users", {}, { name: name.trim().toLowerCase(), ...settings }));
-
-    if (user?.yours) await refreshSession();
     onClose();
   };
   return (
@@ -53,12 +50,13 @@ function UserEditor({ user, onInvited, onClose }: EditorProps): VNode {
   );
 }
 
-function InvitationLink({ invited: { user, url, invitation }, onClose }: { readonly invited: Invited; readonly onClose: () => void }): VNode {
+function InvitationLink({ invited: { user, url, invitation, remaining_tokens: tokens }, onClose }: { readonly invited: Invited; readonly onClose: () => void }): VNode {
   return (
     <Dialog title={`Invitation for ${user.name}`} onClose={onClose}>
       <Form submit="Done" onSubmit={() => { onClose(); return undefined; }}>
         <Notice tone="warning" title="This link is shown only once">Send it to {user.name} over a private channel. It works once, and expires <Time of={user.invitation_expires} />.</Notice>
         <Command text={`${url || location.origin}/#invite=${invitation}`} what="the link" />
+        {tokens.length > 0 && <Notice tone="warning">These tokens that {user.name} created are still valid: {tokens.join(", ")}.</Notice>}
       </Form>
     </Dialog>
   );
