@@ -63,10 +63,9 @@ int ctl_fail(struct ctl *ctl, const struct err *err) {
       fprintf(stderr, "The request to %s used ORCA_TOKEN.\n", ctl->context.url);
       return CTL_DENIED;
     }
-    fprintf(
-        stderr,
-        "The request used the token of context %s (%s). Run `orcactl login` to enter a new token, or `orcactl context list` to see other clusters.\n",
-        ctl->context.name, ctl->context.url);
+    fprintf(stderr,
+            "The request used the token of context %s (%s). Run `orcactl login` to log in again, or `orcactl context list` to see other clusters.\n",
+            ctl->context.name, ctl->context.url);
     return CTL_DENIED;
   case ERR_DENIED:
     return CTL_DENIED;

@@ -9,7 +9,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
-#include "orcactl/commands/access/browser_login.h"
+#include "orcactl/commands/access/personal_token.h"
 #include "orcactl/connect/ca_pin.h"
 #include "orcactl/connect/server_address.h"
 #include "orcactl/core/api.h"
@@ -106,11 +106,25 @@ static int make_context(struct ctl *ctl, const struct server_address *place, con
   return ctl_flag(ctl, "web") ? 0 : read_token(c, err);
 }
 
+/* Otherwise, the user would still be logged in after `orcactl logout`. */
+static void revoke_previous_token(const struct ctl *ctl, const char *user) {
+  AUTO(api_end) struct ctl saved = {.command = ctl->command, .has_context = true};
+  struct err err;
+  if (context_load(ctl->context.name, &saved.context, &err) < 0 || strcmp(saved.context.url, ctl->context.url) != 0)
+    return;
+
+  AUTO_JSON json_t *session = NULL;
+  if (api_call(&saved, "GET", "/api/v1/session", NULL, &session, &err) < 0 || strcmp(json_text(session, "name"), user) != 0)
+    return;
+  if (personal_token_revoke(&saved, session))
+    ctl_say(ctl, "Revoked your previous token %s.\n", CLEAN(json_text(session, "personal_token")));
+}
+
 static int log_in_with_browser(struct ctl *ctl, struct context *c, struct err *err) {
   char hostname[HOST_NAME_MAX + 1] = "", device[64] = "";
   if (gethostname(hostname, sizeof hostname - 1) == 0)
     name_of(hostname, device);
-  if (browser_login(ctl, spec_name_valid(device) ? device : "cli", err) < 0)
+  if (personal_token_obtain(ctl, spec_name_valid(device) ? device : "cli", err) < 0)
     return -1;
 
   AUTO_JSON json_t *session = NULL;
@@ -118,6 +132,7 @@ static int log_in_with_browser(struct ctl *ctl, struct context *c, struct err *e
     return -1;
 
   ctl_say(ctl, "Approved by %s.\n", CLEAN(json_text(session, "name")));
+  revoke_previous_token(ctl, json_text(session, "name"));
   memcpy(c->token, ctl->context.token, sizeof c->token);
   return 0;
 }

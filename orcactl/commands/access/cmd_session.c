@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "orcactl/commands/access/personal_token.h"
 #include "orcactl/connect/environment_context.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
@@ -34,9 +35,11 @@ int cmd_whoami(struct ctl *ctl) {
 /* The cluster stores only hashes, so this may be the last usable admin token even if others are listed. session is NULL if it is unknown. */
 static int confirm_logout(struct ctl *ctl, const json_t *session) {
   const char *role = json_text(session, "role"), *name = ctl->context.name;
-  if (strcmp(role, "viewer") == 0 || strcmp(role, "deployer") == 0)
+  if (strcmp(role, "viewer") == 0 || strcmp(role, "deployer") == 0 || json_array_size(json_object_get(session, "projects")))
     return CTL_OK;
 
+  if (*json_text(session, "personal_token"))
+    return ctl_confirm(ctl, "To log in again, you will need your passkey or password. Revoke your personal token?");
   if (*ctl->context.node)
     return ctl_error(ctl, ERR_CONFLICT,
                      "context %s was created with this master and may hold the only admin token: save another one from `orcactl token create --name "
@@ -49,22 +52,6 @@ static int confirm_logout(struct ctl *ctl, const json_t *session) {
 
 static const char *token_name(const json_t *session) {
   return json_text(session, *json_text(session, "personal_token") ? "personal_token" : "name");
-}
-
-/* Returns whether the token was revoked. Other tokens may be shared, so they stay valid. */
-static bool revoke_personal_token(struct ctl *ctl, const json_t *session) {
-  static const struct api_collection tokens = {"/api/v1/account/tokens", "a valid token name"};
-  const char *name = json_text(session, "personal_token");
-  if (!*name)
-    return false;
-
-  char path[512];
-  struct err err;
-  if (api_item_path(&tokens, name, "", path, &err) == 0 && api_call(ctl, "DELETE", path, NULL, NULL, &err) == 0)
-    return true;
-
-  view_say(stderr, "warning: failed to revoke the token: %s", err.msg);
-  return false;
 }
 
 static int report_logout(struct ctl *ctl, const json_t *session, bool revoked) {
@@ -113,11 +100,12 @@ int cmd_logout(struct ctl *ctl) {
     view_say(stderr, "warning: failed to check the token: %s", err.msg);
   }
 
-  int code = confirm_logout(ctl, session);
+  bool is_rejected = !session && err.code == ERR_UNAUTHENTICATED && !*ctl->context.node;
+  int code = is_rejected ? CTL_OK : confirm_logout(ctl, session);
   if (code != CTL_OK)
     return code;
 
-  bool revoked = revoke_personal_token(ctl, session);
+  bool revoked = personal_token_revoke(ctl, session);
   if (context_remove(ctl->context.name, &err) < 0)
     return ctl_fail(ctl, &err);
   return report_logout(ctl, session, revoked);

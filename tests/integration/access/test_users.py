@@ -4,12 +4,14 @@ import contextlib
 import copy
 import http.client
 import json
+import re
+import subprocess
 
 import pytest
 
 from accounts.person import PASSWORD, Person, invitation_of
 from accounts.totp import TotpApp
-from orca import Cluster, ProxyConnection, wait_for
+from orca import BIN, Cluster, ProxyConnection, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -137,6 +139,19 @@ def test_personal_tokens_follow_their_owner(c):
         assert "token rm finns-ci" in c.ctl("user", "rm", "finn", "--yes").stderr
     Person(c, "finn", "viewer", "-p", "blog")
     assert not finn.is_logged_in() and whoami(c, token).status == 401 and finn.log_in().status == 401
+
+
+def test_a_second_cli_login_replaces_the_token_and_logout_revokes_it(c, tmp_path):
+    hal, env = joined(c, "hal", "admin", "-p", "shop"), {**c.env, "ORCA_HOME": str(tmp_path), "BROWSER": "true"}
+    for _ in range(2):
+        with subprocess.Popen(["timeout", "60", BIN / "orcactl", "login", "--web", f"http://{c.address}:{c.ports['api']}"], env=env, text=True, stderr=subprocess.PIPE) as cli:
+            approval = {"code": re.findall(r"\w{4}-\w{4}", cli.stderr.readline())[0], "ticket": cli.stderr.readline().strip().rpartition("/")[2]}
+            assert hal.request("POST", "account/tokens", approval).status == 200
+            assert cli.communicate()[1] == "" and cli.returncode == 0
+        assert len(hal.request("GET", "account").json()["tokens"]) == 1
+
+    subprocess.run([BIN / "orcactl", "logout"], env=env, stdin=subprocess.DEVNULL, check=True, timeout=30)
+    assert hal.request("GET", "account").json()["tokens"] == [] and not list(tmp_path.glob("tokens/*"))
 
 
 def test_admins_cannot_grant_more_than_they_have(c):

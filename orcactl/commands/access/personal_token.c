@@ -1,4 +1,4 @@
-#include "orcactl/commands/access/browser_login.h"
+#include "orcactl/commands/access/personal_token.h"
 
 #include <time.h>
 
@@ -57,7 +57,7 @@ static int wait_for_approval(struct ctl *ctl, time_t deadline, struct err *err) 
   }
 }
 
-int browser_login(struct ctl *ctl, const char *device, struct err *err) {
+int personal_token_obtain(struct ctl *ctl, const char *device, struct err *err) {
   AUTO_JSON json_t *login = NULL;
   if (request_login(ctl, device, &login, err) < 0)
     return -1;
@@ -71,4 +71,19 @@ int browser_login(struct ctl *ctl, const char *device, struct err *err) {
   fflush(stderr);
   start_browser(url);
   return wait_for_approval(ctl, time(NULL) + json_int(login, "expires_in"), err);
+}
+
+bool personal_token_revoke(struct ctl *ctl, const json_t *session) {
+  static const struct api_collection tokens = {"/api/v1/account/tokens", "a valid token name"};
+  const char *name = json_text(session, "personal_token");
+  if (!*name)
+    return false;
+
+  char path[512];
+  struct err err;
+  if (api_item_path(&tokens, name, "", path, &err) == 0 && api_call(ctl, "DELETE", path, NULL, NULL, &err) == 0)
+    return true;
+
+  view_say(stderr, "warning: failed to revoke the token: %s", err.msg);
+  return false;
 }
