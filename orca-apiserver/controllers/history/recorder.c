@@ -16,6 +16,7 @@ struct recorder {
   struct controller controller;
   const struct controller_context *ctx;
   struct history history;
+  struct traffic_meter meter;
   struct history_files *files; /* NULL without a state directory */
   struct history_sync *sync;
   struct otlp_sender *otlp;
@@ -38,7 +39,7 @@ static void on_timer(void *arg) {
   if (!r->cache_loaded)
     return;
 
-  sampler_observe(&r->history, ctx->cache, ctx->stats, ctx->started_ms);
+  sampler_observe(&r->history, &r->meter, ctx->cache, ctx->stats, ctx->started_ms);
   if (ctx->store->is_connected(ctx->host))
     history_prune(&r->history, sampler_keeps_subject, ctx->cache);
 
@@ -83,6 +84,7 @@ static void stop(void *arg) {
   otlp_sender_free(r->otlp);
   history_sync_free(r->sync);
   history_files_close(r->files);
+  traffic_meter_fini(&r->meter);
   history_fini(&r->history);
 }
 

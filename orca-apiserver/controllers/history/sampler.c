@@ -13,6 +13,7 @@ struct sampler {
   struct history *history;
   const struct api_cache *cache;
   const struct api_stats *stats;
+  const struct traffic_meter *meter; /* NULL after the first observation of an interval */
   int64_t started_ms;
 };
 
@@ -100,7 +101,13 @@ static void observe_service(const struct sampler *s, const Model__Service *servi
   char key[HISTORY_KEY_MAX];
   history_service_key(key, PB_STR(service->project), PB_STR(service->name));
 
+  /* The average becomes the sample, and the latest report can then raise its peak. */
   struct api_rates rates;
+  if (s->meter && traffic_meter_read(s->meter, s->stats, key + strlen(HISTORY_SERVICE), s->history->now_ms, &rates) && rates.known) {
+    const double p99_ms = if_known(rates.p99_us >= 0, (double)rates.p99_us / 1000);
+    history_put(s->history, key, service->created_ms, (const double[HISTORY_METRICS]){NAN, NAN, NAN, NAN, rates.requests, rates.errors_5xx, p99_ms});
+  }
+
   api_stats_traffic(s->stats, key + strlen(HISTORY_SERVICE), s->history->now_ms, &rates);
   const bool includes_old_requests = rates.from_first_report && service->created_ms < s->started_ms;
   const bool has_traffic = rates.known && !rates.unreliable && !includes_old_requests;
@@ -116,8 +123,10 @@ static void observe_service(const struct sampler *s, const Model__Service *servi
   history_put(s->history, key, service->created_ms, values);
 }
 
-void sampler_observe(struct history *h, const struct api_cache *cache, const struct api_stats *stats, int64_t started_ms) {
-  const struct sampler s = {.history = h, .cache = cache, .stats = stats, .started_ms = started_ms};
+void sampler_observe(struct history *h, struct traffic_meter *meter, const struct api_cache *cache, const struct api_stats *stats,
+                     int64_t started_ms) {
+  const bool is_sample = h->now_ms / HISTORY_SAMPLE_MS != meter->at_ms / HISTORY_SAMPLE_MS;
+  const struct sampler s = {.history = h, .cache = cache, .stats = stats, .meter = is_sample ? meter : NULL, .started_ms = started_ms};
 
   struct api_records nodes = api_records(cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));)
@@ -126,6 +135,9 @@ void sampler_observe(struct history *h, const struct api_cache *cache, const str
   struct api_records services = api_records(cache, API_SERVICES);
   for (const Model__Service *service; (service = api_next(&services));)
     observe_service(&s, service);
+
+  if (is_sample)
+    traffic_meter_reset(meter, stats, h->now_ms);
 }
 
 bool sampler_keeps_subject(const void *cache, const char *key, int64_t created_ms) {

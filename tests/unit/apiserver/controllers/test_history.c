@@ -278,8 +278,9 @@ static void files_survive_a_crash_and_failed_writes(void **state) {
 }
 
 static double sample(struct world *w, struct history *h, unsigned metric, int64_t now) {
+  AUTO(traffic_meter_fini) struct traffic_meter meter = {0};
   history_set_time(h, now);
-  sampler_observe(h, &w->api.cache, &w->api.stats, START);
+  sampler_observe(h, &meter, &w->api.cache, &w->api.stats, START);
   return point_at(h, metric, now).mean;
 }
 
@@ -322,7 +323,7 @@ static void missing_reports_are_not_a_drop_in_usage(void **state) {
   assert_null(history_find(&h, WEB, 0));
 }
 
-static double sample_requests(struct world *w, struct history *h, uint64_t total, int64_t now) {
+static void report_requests(struct world *w, uint64_t total, int64_t now) {
   Node__ServiceStats service = NODE__SERVICE_STATS__INIT, *list = &service;
   Node__ProxyStats stats = NODE__PROXY_STATS__INIT;
   service.project = TEXT("shop");
@@ -332,7 +333,32 @@ static double sample_requests(struct world *w, struct history *h, uint64_t total
   stats.n_services = total > 0;
 
   api_stats_set_proxy(&w->api.stats, "n1", &stats, now);
+}
+
+static double sample_requests(struct world *w, struct history *h, uint64_t total, int64_t now) {
+  report_requests(w, total, now);
   return sample(w, h, REQUESTS, now);
+}
+
+/* The proxy reports every second while it is watched, and every ten seconds otherwise. */
+static void averages_include_bursts_and_have_no_dips(void **state) {
+  struct world *w = *state;
+  AUTO_HISTORY struct history h = {0};
+  AUTO(traffic_meter_fini) struct traffic_meter meter = {0};
+  put_service(w, "shop", "web", 1, 1);
+
+  for (unsigned second = 0; second <= 180; second++) {
+    const int64_t now = START + second * INT64_C(1000);
+    if (second <= 68 || second % 10 == 8)
+      report_requests(w, 1 + 2 * second + (second >= 32 ? 1500 : 0), now);
+    if (second % 5)
+      continue;
+
+    history_set_time(&h, now);
+    sampler_observe(&h, &meter, &w->api.cache, &w->api.stats, START);
+    if (second >= 15)
+      assert_near(point_at(&h, REQUESTS, now).mean, second / 15 == 3 ? 102 : 2);
+  }
 }
 
 static void requests_during_an_outage_are_not_a_spike(void **state) {
@@ -379,6 +405,7 @@ int main(void) {
 #define T(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
   const struct CMUnitTest tests[] = {
       T(thirty_days_keep_their_spikes_and_gaps),
+      T(averages_include_bursts_and_have_no_dips),
       T(a_wrong_clock_erases_nothing),
       T(a_new_owner_of_a_name_starts_empty),
       T(memory_and_files_are_bounded),
