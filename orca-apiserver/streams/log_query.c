@@ -9,8 +9,10 @@
 #include "common/bus/pb.h"
 #include "common/spec/rules/log_settings.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/streams/member_query.h"
 #include "orca-apiserver/streams/sidecar_query.h"
@@ -185,6 +187,18 @@ static int parse_sidecar(const struct api_request *request, struct log_query *q,
   return 0;
 }
 
+/* The record of a finished run has only its last lines, so the history is the better source if its node can be asked. */
+static bool is_run_in_history(const struct api_request *request, const struct log_query *q) {
+  const struct api_cache *cache = &request->api->cache;
+  if (!q->run || q->follow || request->last_event_id || api_request_query(request, "resume") || value_of(request, "history"))
+    return false;
+
+  const Model__JobRun *run = log_query_run(q, cache);
+  if (!run || !api_run_is_over(run) || !request->api->gateway)
+    return false;
+  return gateway_agent(request->api->gateway, PB_STR(run->node)) && node_has_feature_level(cache, PB_STR(run->node), FEATURE_LEVEL_TEAMS);
+}
+
 static int parse_options(struct api_request *request, struct log_query *q, struct err *err) {
   const char *tail = api_request_query(request, "tail"), *instance = api_request_query(request, "instance"),
              *resume = api_request_query(request, "resume"), *run = api_request_query(request, "run");
@@ -230,6 +244,7 @@ static int parse_options(struct api_request *request, struct log_query *q, struc
       return err_set(err, ERR_NOT_FOUND, "no such instance: %s/%s.%" PRIu64 "; use `--previous` for the logs of removed instances", q->project,
                      q->name, q->only);
   }
+  q->history |= is_run_in_history(request, q);
   if (q->history && q->run && !q->only) {
     const Model__JobRun *selected = log_query_run(q, &request->api->cache);
     q->only = selected && selected->instance ? selected->instance : UINT64_MAX; /* a run without a container has no lines */

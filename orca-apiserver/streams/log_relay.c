@@ -22,6 +22,7 @@
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/streams/log_merge.h"
 #include "orca-apiserver/streams/log_notices.h"
 #include "orca-apiserver/streams/log_query.h"
@@ -474,15 +475,20 @@ static void add_old_node(struct relay *r, const char *node) {
       add_search_source(r, SOURCE_LOG, node, instance->number);
 }
 
-/* Any node may have run an instance. */
+/* Any node may have run an instance. Only a finished run records its node. */
 static void add_node_sources(struct relay *r) {
   const struct api_cache *cache = &r->request->api->cache;
   struct api_records all = api_records(cache, API_NODES);
   if (r->query.only == UINT64_MAX)
     return;
 
+  const Model__JobRun *run = r->query.run ? log_query_run(&r->query, cache) : NULL;
+  const char *only_node = run && api_run_is_over(run) && run->instance == r->query.only ? PB_STR(run->node) : "";
   for (const Model__Node *node; (node = api_next(&all));) {
     const char *name = PB_STR(node->name);
+    if (*only_node && strcmp(name, only_node) != 0)
+      continue;
+
     if (node_has_feature_level(cache, name, FEATURE_LEVEL_TEAMS))
       add_search_source(r, SOURCE_HISTORY, name, r->query.only);
     else if (api_cache_node_status(cache, name)) /* else it has never connected */

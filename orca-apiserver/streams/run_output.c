@@ -48,7 +48,7 @@ static void write_saved_tail(const struct run_output *o, struct buf *out) {
     left += at[i] == '\n' || i + 1 == len;
 
   bool may_be_cut = left >= LAST_LINES || len > LAST_BYTES - UTF8_CHARACTER_MAX;
-  if (q->follows_run && !q->has_tail && may_be_cut)
+  if (q->run && q->events && !q->has_tail && may_be_cut)
     log_writer_note(o->writer, out, LOG_NOTE_LINES_MISSING, id,
                     "earlier lines may be missing: the container was removed, and only the end of its log was saved");
 

@@ -109,6 +109,7 @@ def test_jobs_sidecars_release_commands_and_former_nodes(cluster):
     assert texts(cluster, container="tools") == (["sidecar"], set())
     assert texts(cluster, release="true") == (["migrated"], set())
     assert texts(cluster, "report", run=1) == ([str(n) for n in range(1, 3001)], set())
+    assert cluster.api("GET", "/api/v1/services/report/logs?run=1").text.split() == [str(n) for n in range(1, 3001)]
     assert cluster.ctl("logs", "report", "--grep", "^7$").stdout == "7\n7\n"
     assert texts(cluster, "report", grep="absent") == ([], set())
     assert cluster.ctl("logs", "-p", "shop", "--grep", "^7$|second").stdout == "second\n7\n7\n"
