@@ -3209,7 +3209,7 @@ schemas:
       instance: {type: string}
       text: {type: string}
       lines_missing: {type: boolean, description: "The stream may lack lines at this position. In the log history, `text` gives the time range."}
-      kind: {type: string, enum: [unreachable, unsupported, expired, evicted, unread, damaged, unstored, attempts, failed, limit], description: "Only in the log history."}
+      kind: {type: string, enum: [unreachable, unsupported, expired, evicted, unread, damaged, unstored, deleted, attempts, failed, limit], description: "Only in the log history."}
       node: {type: string}
 
   TextChunk:

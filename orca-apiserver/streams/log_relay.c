@@ -23,6 +23,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/streams/log_merge.h"
 #include "orca-apiserver/streams/log_notices.h"
 #include "orca-apiserver/streams/log_query.h"
@@ -540,6 +541,20 @@ static bool expiry_matters(const struct relay *r, int64_t cutoff_ns) {
   return q->since_ns || (!r->any_output && (q->events || !q->previous));
 }
 
+/* `orcactl undelete` creates a new service, whose user expects the earlier lines. */
+static void report_deletion(struct relay *r) {
+  const struct log_query *q = &r->query;
+  char id[SERVICE_ID_MAX], time[32];
+  const Model__Removed *removed = api_record(&r->request->api->cache, API_REMOVED, service_id(id, q->project, q->name), NULL);
+  if (!removed || !removed->service || removed->service->created_ms == q->created_ms)
+    return;
+  if (!q->events || q->only || MAX(q->since_ns, r->cutoff_ns) / NS_PER_MS > removed->removed_ms)
+    return;
+
+  api_time_text(removed->removed_ms, time);
+  log_notices_add(&r->notices, "deleted", "", 0, "lines before %s are not searched: the service was deleted then", time);
+}
+
 static void report_range(struct relay *r) {
   const struct log_query *q = &r->query;
   const struct api_cache *cache = &r->request->api->cache;
@@ -548,6 +563,7 @@ static void report_range(struct relay *r) {
     log_notices_add(&r->notices, "limit", "", 0, "showing only the newest %u matching lines", q->limit);
   else if (expiry_matters(r, r->requested_ns - retention_ns))
     log_notices_add_retention(&r->notices, retention_ns, r->requested_ns);
+  report_deletion(r);
 
   const Model__JobRun *run = q->run ? log_query_run(q, cache) : NULL;
   if (run && run->attempts > 1 && run->instance == q->only)

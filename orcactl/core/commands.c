@@ -145,7 +145,7 @@ const struct ctl_command ctl_commands[] = {
     {"volumes", 'v', NULL, "not supported; delete volumes with `orcactl volume rm`"}}},
   {"undelete", "[NAME...]", 0, -1, cmd_undo, "restore deleted services",
    "Redeploys services that `down`, `rm --purge` or `deploy --prune` deleted in the last 7 days, with their previous specs and volumes. Without\n"
-   "names, restores all services from the most recent deletion. Jobs are not restored. To revert a deploy, use `orcactl rollback`.",
+   "names, restores all services from the most recent deletion. Jobs, logs and metrics are not restored. To revert a deploy, use `orcactl rollback`.",
    "orcactl undelete -p shop\norcactl undelete shop/web",
    {{"project", 'p', "PROJECT", "restore only this project's services (default: the current directory's project, except with `undo`)"}}},
   {"run", "[IMAGE] [--] [COMMAND...]", 0, -1, cmd_run, "run a one-off command in a new container",

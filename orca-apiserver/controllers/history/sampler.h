@@ -12,7 +12,7 @@
 void sampler_observe(struct history *h, struct traffic_meter *meter, const struct api_cache *cache, const struct api_stats *stats,
                      int64_t started_ms);
 
-/* A history_filter_fn. A service's history ends with the service. A removed node's history stays until it expires. */
+/* A history_filter_fn. A service's history ends when it can no longer be restored. A removed node's history stays until it expires. */
 bool sampler_keeps_subject(const void *cache, const char *key, int64_t created_ms);
 
 #endif

@@ -88,7 +88,7 @@ def test_search_finds_removed_containers_but_not_those_of_a_deleted_service(clus
     cluster.ctl("rm", "shop/web", "--purge", "--yes")
     wait_for(lambda: not cluster.containers("shop/web"))
     cluster.deploy("shop", service("echo start c"))
-    assert texts(cluster) == (["start c"], set())
+    assert texts(cluster) == (["start c"], {"deleted"})
 
 
 @pytest.mark.long

@@ -319,6 +319,14 @@ static void missing_reports_are_not_a_drop_in_usage(void **state) {
   history_prune(&h, sampler_keeps_subject, &w->api.cache);
   assert_non_null(history_find(&h, WEB, 0));
   api_cache_del(&w->api.cache, KEY_SERVICES "shop/web");
+  Model__Service service = MODEL__SERVICE__INIT;
+  Model__Removed removed = MODEL__REMOVED__INIT;
+  removed.service = &service;
+  put(w, KEY_REMOVED "shop/web", &removed.base);
+  history_prune(&h, sampler_keeps_subject, &w->api.cache);
+  assert_non_null(history_find(&h, WEB, 0));
+
+  api_cache_del(&w->api.cache, KEY_REMOVED "shop/web");
   history_prune(&h, sampler_keeps_subject, &w->api.cache);
   assert_null(history_find(&h, WEB, 0));
 }
