@@ -138,8 +138,40 @@ void log_stream_note(struct log_stream *s, const struct log_line *line) {
   s->fresh++;
 }
 
+/* A power cut can tear a record, and Docker appends after it. No read crosses that record in either direction: Docker returns an error, or nothing.
+ * A polled stream bisects for the largest readable window, salvages the lines before the tear, and then continues with that window after a gap. */
+static void recover(struct log_stream *s, bool readable) {
+  struct log_recovery *r = &s->recovery;
+  stop_reading(s);
+  log_stream_read_in(s, 0);
+
+  if (s->fresh) { /* the mark has moved */
+    *r = (struct log_recovery){0};
+    s->window = WINDOW_MIN;
+    return;
+  }
+  if (r->salvaging) {
+    s->from = FROM_TIME;
+    s->after_ns = s->mark.ns;
+    s->lost = true;
+    return;
+  }
+
+  if (readable)
+    r->readable = s->window;
+  else
+    r->unreadable = MIN(s->window, 8 * WINDOW_MAX);
+  r->salvaging = r->readable + 1 >= r->unreadable;
+  s->window = r->salvaging ? DOCKER_LOGS_ALL : (r->readable + r->unreadable) / 2;
+}
+
 /* The requested lines do not include the mark. */
 static void widen(struct log_stream *s) {
+  if (s->polled && (s->recovery.unreadable || (!s->got_line && s->window != DOCKER_LOGS_ALL))) {
+    recover(s, s->got_line);
+    return;
+  }
+
   stop_reading(s);
   if (s->file.fd >= 0)
     leave_file(s);
@@ -163,6 +195,7 @@ static int push_some(struct log_stream *s) {
   struct log_line line;
   int rc = 1;
   while (n < CHUNK_LINES && bytes < CHUNK_BYTES && (rc = log_lines_next(from, &line)) == 1) {
+    s->got_line = true;
     enum taken taken = judge(s, &line);
     if (taken == TAKEN_MISSED) {
       widen(s); /* no line of this read was sent: the mark precedes all new lines */
@@ -192,6 +225,12 @@ static int push_some(struct log_stream *s) {
     leave_file(s);
     s->no_file = true;
     log_stream_read_in(s, 0);
+    return -1;
+  }
+  if (rc < 0 && s->polled && n)
+    rc = 1; /* the next call reaches the fault again, after these lines were sent */
+  if (rc < 0 && s->polled && s->from == FROM_MARK) {
+    recover(s, false);
     return -1;
   }
   if (rc < 0) {
@@ -240,7 +279,9 @@ static void on_patience(void *arg) {
 
   if (s->file.fd < 0 && s->fresh) {
     s->from = FROM_MARK;
-    s->tail = s->window = DOCKER_LOGS_ALL;
+    s->tail = DOCKER_LOGS_ALL;
+    s->window = s->polled ? WINDOW_MIN : DOCKER_LOGS_ALL;
+    s->recovery = (struct log_recovery){0};
   }
 }
 
@@ -393,13 +434,19 @@ static void on_read_done(void *arg, struct docker_logs *logs, const struct err *
     widen(s);
     return;
   }
+  if (s->from == FROM_MARK && s->recovery.salvaging) {
+    recover(s, false);
+    return;
+  }
   s->read_to_end = is_last_read(s);
   s->tail = DOCKER_LOGS_ALL; /* the start time applied only to the first read */
   if (s->file.fd >= 0)
     s->from = FROM_PLACE;
-  else if (s->mark.ns && (s->from != FROM_TIME || s->fresh))
+  else if (s->mark.ns && (s->from != FROM_TIME || s->fresh || s->recovery.salvaging))
     s->from = FROM_MARK;
   if (s->polled) {
+    s->lost &= s->from == FROM_TIME;
+    s->recovery = (struct log_recovery){0};
     s->sink->caught_up(s->sink_arg);
     return;
   }
@@ -461,6 +508,7 @@ static void read_again(struct log_stream *s) {
     s->seen_phase = i->phase;
   }
   s->fresh = 0;
+  s->got_line = false;
   s->began = loop_now(agent->loop);
   if (s->call && i && i->c.state == AGENT_C_UNKNOWN && i->want == AGENT_WANT_STOP && !i->c.id[0]) {
     struct err why;
@@ -488,6 +536,8 @@ static void read_again(struct log_stream *s) {
     break;
   case FROM_TIME:
     o.since_ns = s->after_ns;
+    if (s->recovery.readable)
+      o.tail = s->recovery.readable;
     break;
   case FROM_PLACE:
     break;

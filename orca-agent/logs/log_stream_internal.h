@@ -11,6 +11,12 @@
 
 enum from { FROM_START, FROM_MARK, FROM_TIME, FROM_PLACE /* in `file` */ };
 
+/* The progress of a polled stream around a torn record; see log_stream.c. */
+struct log_recovery {
+  uint64_t readable, unreadable; /* the largest window that lacks the mark, and the smallest that fails; 0: none */
+  bool salvaging;                /* this read starts at the beginning of the log */
+};
+
 struct log_stream {
   struct log_streams *all;
   struct bus_call *call; /* NULL: a reader on this node, */
@@ -29,6 +35,8 @@ struct log_stream {
   bool before_mark;              /* this read has returned an older line of the mark's stream */
   bool in_pieces[2];             /* per output stream: the last line continues */
   uint64_t window, fresh, lines; /* number of lines sent */
+  struct log_recovery recovery;
+  bool got_line; /* in this read, old or new */
   struct docker_logs *read, *wake;
   struct log_file file;
   bool no_file; /* this container's can't be read */
