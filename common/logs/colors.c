@@ -13,8 +13,12 @@ static size_t sequence_length(const char *text) {
   return text[last] >= '@' && text[last] <= '~' ? last + 1 : 0;
 }
 
+bool log_has_controls(const void *text, size_t len) {
+  return len && (memchr(text, '\033', len) || memchr(text, '\r', len));
+}
+
 char *log_without_colors(const void *line, size_t len, size_t *ret_len) {
-  if (!memchr(line, '\033', len))
+  if (!log_has_controls(line, len))
     return NULL;
 
   char *copy = xmemdup(line, len);
@@ -27,6 +31,8 @@ char *log_without_colors(const void *line, size_t len, size_t *ret_len) {
       copy[kept++] = copy[at++];
   }
 
+  if (kept && copy[kept - 1] == '\r')
+    kept--;
   copy[kept] = 0;
   *ret_len = kept;
   return copy;

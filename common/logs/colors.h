@@ -2,9 +2,12 @@
 #ifndef ORCA_COMMON_LOGS_COLORS_H
 #define ORCA_COMMON_LOGS_COLORS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
-/* Returns a terminated copy without ANSI control sequences, or NULL if the line has no escape character. The caller frees it. */
+/* Returns false if log_without_colors() would change no line of the text. */
+bool log_has_controls(const void *text, size_t len);
+/* Returns a terminated copy without ANSI control sequences and a final carriage return, or NULL if there are none. The caller frees it. */
 char *log_without_colors(const void *line, size_t len, size_t *ret_len);
 
 #endif

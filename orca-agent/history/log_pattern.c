@@ -130,7 +130,7 @@ bool log_scan_start(struct log_scan *scan, const struct log_pattern *pattern, co
   if (pattern->ignore_case && pattern->literal_count)
     scan->haystack = lowercase_copy(&scan->lowercase, text, len);
 
-  scan->has_colors = len && (pattern->literal_count || pattern->has_regex) && memchr(text, '\033', len);
+  scan->has_colors = (pattern->literal_count || pattern->has_regex) && log_has_controls(text, len);
   bool possible = !pattern->literal_count || scan->has_colors;
   for (size_t i = 0; i < pattern->literal_count; i++) {
     scan->next[i] = find_next(scan, &pattern->literals[i], 0);

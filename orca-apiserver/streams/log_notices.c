@@ -55,7 +55,7 @@ void log_notices_add_gap(struct log_notices *notices, const char *node, const No
     break;
   default:
     log_notices_add(notices, "unread", node, gap->number,
-                    "lines %s may be missing: they were rotated out or removed with the container before node %s stored them", range, node);
+                    "lines %s may be missing: Docker's log was rotated, damaged or removed before node %s could store them", range, node);
   }
 }
 

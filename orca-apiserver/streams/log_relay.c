@@ -14,6 +14,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/logs/last_lines.h"
 #include "common/logs/newest_times.h"
@@ -555,6 +556,35 @@ static void report_deletion(struct relay *r) {
   log_notices_add(&r->notices, "deleted", "", 0, "lines before %s are not searched: the service was deleted then", time);
 }
 
+/* A node takes its history with it. */
+static void report_removed_nodes(struct relay *r, int64_t retained_ns) {
+  const struct log_query *q = &r->query;
+  const struct api_cache *cache = &r->request->api->cache;
+  if (!q->events || (q->only && r->any_output))
+    return;
+
+  int64_t from_ns = MAX(q->since_ns, retained_ns);
+  from_ns = MAX(from_ns, r->cutoff_ns);
+
+  size_t count;
+  const struct api_smap_entry *events = api_cache_all(cache, API_HISTORY_APISERVER, &count); /* ordered by time */
+  while (count--) {
+    const struct api_object *object = events[count].value;
+    AUTO_PB Model__Event *event = (void *)pb_unpack(&model__event__descriptor, object->bytes, object->len, NULL);
+    if (!event)
+      continue;
+    if (event->ms < from_ns / NS_PER_MS || event->ms < q->created_ms)
+      return;
+    if (strcmp(PB_STR(event->kind), "node.removed") != 0 && strcmp(PB_STR(event->kind), "master.removed") != 0)
+      continue;
+
+    char time[32];
+    api_time_text(event->ms, time);
+    log_notices_add(&r->notices, "deleted", "", 0, "lines before %s may be missing: a node was removed with its log history", time);
+    return;
+  }
+}
+
 static void report_range(struct relay *r) {
   const struct log_query *q = &r->query;
   const struct api_cache *cache = &r->request->api->cache;
@@ -564,6 +594,7 @@ static void report_range(struct relay *r) {
   else if (expiry_matters(r, r->requested_ns - retention_ns))
     log_notices_add_retention(&r->notices, retention_ns, r->requested_ns);
   report_deletion(r);
+  report_removed_nodes(r, r->requested_ns - retention_ns);
 
   const Model__JobRun *run = q->run ? log_query_run(q, cache) : NULL;
   if (run && run->attempts > 1 && run->instance == q->only)

@@ -34,11 +34,11 @@ static void write_saved_tail(const struct run_output *o, struct buf *out) {
   if (q->since_ns && ns < q->since_ns)
     return;
 
-  char id[INSTANCE_ID_MAX], text[160];
+  char id[INSTANCE_ID_MAX], text[200];
   size_t len = run->has_last_lines ? run->last_lines.len : 0;
   instance_id(id, q->project, q->name, run->instance);
-  snprintf(text, sizeof text, "run %" PRIu64 " has ended (%s) and its container was removed%s", run->number, api_run_state_text(run->state),
-           len ? "; showing the saved log tail" : "; no log was saved");
+  snprintf(text, sizeof text, "run %" PRIu64 " has ended (%s) and its container was removed%s%s", run->number, api_run_state_text(run->state),
+           len ? "; showing the saved log tail" : "; no log tail was saved", q->history ? "" : " (use `--since` to search the log history)");
   if (!q->run) /* not needed when one run was requested */
     log_writer_note(o->writer, out, LOG_NOTE_STATE, id, text);
 

@@ -424,6 +424,8 @@ static int show(struct ctl *ctl, const char *name) {
   code = read_all(&r, buf_str(&url), follow, follow);
   free(r.list);
 
+  if (code == CTL_OK && ctl->tty && !r.count && !follow && !r.expects_history && !tail && !ctl_flag(ctl, "requests"))
+    fprintf(stderr, "orcactl: %s: no lines found: use `--since` to search the log history\n", CLEAN(name));
   if (code == CTL_OK && r.searching && !ctl_stdout_closed()) {
     fprintf(stderr, "orcactl: the search was interrupted, so its output is incomplete\n");
     r.failed = true;

@@ -191,13 +191,13 @@ def test_a_search_fails_if_every_instance_is_unreachable(cluster):
 @pytest.mark.long
 def test_limit_and_patterns_apply_to_lines_from_docker(cluster):
     configure(cluster, 'retention = "0s"')
-    cluster.deploy("shop", service(r"busybox printf '\033[31mERROR\033[0m db\n'; busybox seq 3000"))
+    cluster.deploy("shop", service(r"busybox printf '\033[31mERROR\033[0m db\r\n'; busybox seq 3000"))
     wait_written(cluster.running("shop/web")[0]["Id"], "3000")
 
     lines, notes = search(cluster, limit=2)
     assert [line["text"] for line in lines] == ["2999", "3000"] and notes == {"unstored", "limit"}
     assert texts(cluster, limit=2, until=lines[0]["time"]) == (["2997", "2998"], notes)
-    assert cluster.ctl("logs", "web", "--grep", "^ERROR db").stdout == "\033[31mERROR\033[0m db\n"
+    assert cluster.ctl("logs", "web", "--grep", "^ERROR db$").stdout == "\033[31mERROR\033[0m db\n"
     assert "use [0-9]" in cluster.ctl("logs", "web", "--grep", r"\d+", check=False).stderr
 
 
@@ -218,6 +218,31 @@ def test_stalled_searches_of_one_project_do_not_block_another(cluster):
 
         wait_for(lambda: started() >= 4)
         assert texts(cluster, "db") == (["hello"], set()) and started() == 4
+
+
+@pytest.mark.long
+def test_history_continues_after_a_torn_record_in_dockers_log(cluster):
+    cluster.deploy("shop", service("trap 'busybox seq 300; echo end' USR1; trap 'echo more' USR2; echo ready; echo torn"))
+    container = cluster.running("shop/web")[0]["Id"]
+    wait_for(lambda: texts(cluster) == (["ready", "torn"], set()))
+    path = f"{docker('info', '-f', '{{.DockerRootDir}}')}/containers/{container}/local-logs/container.log"
+
+    cluster.kill("agent", signal.SIGSTOP)
+    try:
+        docker("kill", container)
+        os.truncate(path, os.path.getsize(path) - 7)
+        docker("start", container)
+        wait_for(lambda: docker("logs", "--tail", "1", container, check=False) == "torn")
+    finally:
+        restart_agent(cluster)
+
+    expected = ["ready", "torn"] * 2
+    wait_for(lambda: texts(cluster) == (expected, {"unread"}))
+    for name, lines in (("USR2", ["more"]), ("USR1", [*map(str, range(1, 301)), "end"])):
+        docker("kill", "-s", name, container)
+        wait_written(container, lines[-1])
+        expected += lines
+        assert texts(cluster) == (expected, {"unread"})
 
 
 def test_piped_lines_are_unmodified(cluster):

@@ -330,8 +330,22 @@ static void a_search_of_a_run_reports_earlier_attempts(void **state) {
   }
 }
 
+static void a_search_reports_a_removed_node(void **state) {
+  (void)state;
+  struct rig *rig = rig_with_old_node();
+  Model__Event event = MODEL__EVENT__INIT;
+  event.kind = TEXT("node.removed");
+  PB_SET(&event, ms, loop_wall(rig->world->loop) / NS_PER_MS);
+  put(rig->world, KEY_HISTORY_APISERVER "1", &event.base);
+
+  request_logs(rig, "/api/v1/services/web/logs?events=true&grep=line", 0);
+  assert_non_null(strstr(buf_str(&rig->out), "a node was removed"));
+  rig_free(rig);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_gap_is_reported_where_it_is),
+                                     cmocka_unit_test(a_search_reports_a_removed_node),
                                      cmocka_unit_test(a_search_of_a_run_reports_earlier_attempts),
                                      cmocka_unit_test(a_search_reads_the_containers_of_a_node_without_history),
                                      cmocka_unit_test(grep_skips_a_node_without_history_and_reports_it),
