@@ -2,6 +2,7 @@
 import datetime
 import json
 import os
+import signal
 import urllib.parse
 
 import pytest
@@ -142,6 +143,22 @@ def test_a_spike_of_last_week_links_to_its_logs(b, c):
         b.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **near_spike)
     assert selected_end() == spike + HOUR
     b.sees("No lines found")
+
+
+@pytest.mark.long
+def test_a_gap_after_the_selected_time_is_reported(b, c):
+    deploy(c, "gap", "busybox seq 100001 100200; exec sleep 1000")
+    wait_for(lambda: c.ctl("logs", "gap/app", "--grep", "100200").stdout)
+    c.kill("agent", signal.SIGSTOP)
+    try:
+        docker("rm", "-f", c.running("gap/app")[0]["Id"])
+    finally:
+        c.kill("agent", signal.SIGKILL)
+    wait_for(lambda: c.ctl("logs", "gap/app", "--grep", "100200", check=False).stdout == "100200\n" * 2, 60, 0.3)
+
+    log_in(b, c.token())
+    go(b, "service/gap/app/logs?at=2020-01-01T00:00:00Z")
+    b.sees("Newer lines", "Some lines may be missing")
 
 
 @pytest.mark.long
