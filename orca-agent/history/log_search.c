@@ -9,9 +9,8 @@
 #include "common/logs/newest_times.h"
 #include "common/loop.h"
 #include "orca-agent/history/log_cursor.h"
+#include "orca-agent/logs/log_chunk.h"
 
-#define CHUNK_LINES 512u
-#define CHUNK_BYTES ((size_t)32 << 10)
 #define GAPS_LISTED 16u /* further gaps are merged into one of each kind */
 #define GAP_KINDS 4u
 
@@ -40,9 +39,9 @@ struct search {
   void *arg;
   Node__LogGap gaps[GAPS_LISTED + GAP_KINDS];
   size_t gap_count;
-  Node__LogLine lines[CHUNK_LINES];
+  Node__LogLine lines[LOG_CHUNK_LINES];
   size_t line_count, text_len;
-  uint8_t text[CHUNK_BYTES + LOG_LINE_MAX];
+  uint8_t text[LOG_CHUNK_BYTES + LOG_LINE_MAX];
 };
 
 /* ---- output ---- */
@@ -104,7 +103,7 @@ static int send_lines(struct search *s, struct err *err) {
   if (!s->line_count)
     return 0;
 
-  Node__LogLine *lines[CHUNK_LINES];
+  Node__LogLine *lines[LOG_CHUNK_LINES];
   Node__LogChunk chunk = NODE__LOG_CHUNK__INIT;
   chunk.lines = lines;
   for (; chunk.n_lines < s->line_count; chunk.n_lines++)
@@ -118,7 +117,7 @@ static int send_lines(struct search *s, struct err *err) {
 static int add_line(struct search *s, const struct log_segment_name *name, const struct log_line *line, struct err *err) {
   /* Masters without log history take the instance from the chunk. */
   bool other_instance = s->task->read->has_previous_since_ms && s->lines[0].number != name->number;
-  if ((other_instance || s->line_count == CHUNK_LINES || s->text_len >= CHUNK_BYTES) && send_lines(s, err) < 0)
+  if ((other_instance || s->line_count == LOG_CHUNK_LINES || s->text_len >= LOG_CHUNK_BYTES) && send_lines(s, err) < 0)
     return -1;
 
   Node__LogLine *added = &s->lines[s->line_count++];

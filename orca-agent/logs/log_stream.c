@@ -21,11 +21,10 @@
 #include "common/log.h"
 #include "common/logs/mark.h"
 #include "orca-agent/logs/docker_logs.h"
+#include "orca-agent/logs/log_chunk.h"
 #include "orca-agent/logs/log_feed.h"
 #include "orca-agent/replies.h"
 
-#define CHUNK_LINES 512u
-#define CHUNK_BYTES ((size_t)32 << 10)
 #define WINDOW_MIN 128u
 #define POLLED_WINDOW_MIN 8u
 #define POLLED_WINDOW_LARGE 4096u /* below this, a miss is more likely a fluctuation than a burst */
@@ -106,8 +105,8 @@ static bool ended_for_good(const struct agent_instance *i) {
 
 /* ---- lines of one read ---- */
 
-static Node__LogLine lines[CHUNK_LINES];
-static Node__LogLine *line_list[CHUNK_LINES];
+static Node__LogLine lines[LOG_CHUNK_LINES];
+static Node__LogLine *line_list[LOG_CHUNK_LINES];
 
 enum taken { TAKEN_NO, TAKEN_YES, TAKEN_MISSED };
 
@@ -194,7 +193,7 @@ static int push_some(struct log_stream *s) {
   size_t at = from->at, n = 0, bytes = 0;
   struct log_line line;
   int rc = 1;
-  while (n < CHUNK_LINES && bytes < CHUNK_BYTES && (rc = log_lines_next(from, &line)) == 1) {
+  while (n < LOG_CHUNK_LINES && bytes < LOG_CHUNK_BYTES && (rc = log_lines_next(from, &line)) == 1) {
     s->got_line = true;
     enum taken taken = judge(s, &line);
     if (taken == TAKEN_MISSED) {
