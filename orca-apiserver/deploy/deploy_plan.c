@@ -21,6 +21,7 @@
 #include "orca-apiserver/access/tokens.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/deploy/built_image.h"
+#include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/removed_settings.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/stored_files.h"
@@ -144,6 +145,18 @@ uint64_t api_plan_last_revision(const struct api_cache *cache, const char *proje
     if (API_MSG(&list[i], Model__Revision)->number > last)
       last = API_MSG(&list[i], Model__Revision)->number;
   return last;
+}
+
+/* Logs and metrics belong to a name and a creation time. Deploy records and secrets refer to revisions of that pair, so no number is reused. */
+static void continue_deleted_service(const struct api_cache *cache, Model__Service *service, int64_t now_ms) {
+  char id[SERVICE_ID_MAX];
+  const Model__Removed *removed = api_record(cache, API_REMOVED, service_id(id, service->project, service->name), NULL);
+  if (!removed || !removed->service || removed->removed_ms + API_REMOVED_KEPT_MS < now_ms)
+    return;
+
+  PB_SET(service, created_ms, removed->service->created_ms);
+  if (service->last_revision < removed->service->last_revision)
+    PB_SET(service, last_revision, removed->service->last_revision);
 }
 
 static Model__Service *new_service(const struct api_cache *cache, const char *project, const char *name, int64_t now_ms) {
@@ -294,6 +307,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   }
   item->service_mod = mod;
   Model__Service *s = old ? (Model__Service *)(void *)pb_clone(&old->base) : new_service(cache, spec->project, spec->name, o->now_ms);
+  if (!old && o->undelete)
+    continue_deleted_service(cache, s, o->now_ms);
   item->service = s;
 
   bool may_start = !item->follows_parent && !o->keeps_stopped;

@@ -65,6 +65,7 @@ struct api_plan_options {
   const json_t *new_secrets;       /* those of them that are still to be set; may be NULL */
   bool by_preview;                 /* the set makes a preview */
   bool keeps_stopped;              /* stopped services and schedules get their new spec, but are not started */
+  bool undelete;                   /* a created service continues the deleted one with its name */
   bool by_commit;                  /* the set is about to be committed to the infra repository */
   const struct api_principal *who; /* prune ignores the projects that it can't see */
   const struct node_config *node;  /* services can't use its daemons' ports */

@@ -248,6 +248,11 @@ static int parse_options(struct api_request *request, struct log_query *q, struc
   if (q->history && q->run && !q->only) {
     const Model__JobRun *selected = log_query_run(q, &request->api->cache);
     q->only = selected && selected->instance ? selected->instance : UINT64_MAX; /* a run without a container has no lines */
+
+    /* A restored service reuses instance numbers, but not revisions. */
+    const Model__Revision *revision = selected ? api_cache_revision(&request->api->cache, q->project, q->name, selected->revision) : NULL;
+    if (revision)
+      q->created_ms = MAX(q->created_ms, revision->created_ms);
   }
   if (!resume && !q->previous)
     resume = request->last_event_id;

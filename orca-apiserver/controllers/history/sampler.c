@@ -146,7 +146,7 @@ bool sampler_keeps_subject(const void *cache, const char *key, int64_t created_m
 
   const Model__Service *service = api_record(cache, API_SERVICES, key + strlen(HISTORY_SERVICE), NULL);
   const Model__Removed *removed = api_record(cache, API_REMOVED, key + strlen(HISTORY_SERVICE), NULL);
-  if (!service && removed) /* a failed atomic deploy restores it */
+  if (!service && removed) /* `orcactl undelete` or a failed atomic deploy can restore it */
     service = removed->service;
   return service && service->created_ms == created_ms;
 }

@@ -135,6 +135,7 @@ int deploy_request_plan(struct api_request *r, struct deploy_request *d, bool di
     return -1;
   struct api_plan_options options = {.prune = d->prune,
                                      .diffs = diffs,
+                                     .undelete = api_request_flag(r, "undelete"),
                                      .dry_run = api_request_flag(r, "dry_run"),
                                      .apply_secrets = api_request_flag(r, "apply_secrets"),
                                      .own_secrets = d->set.secrets,

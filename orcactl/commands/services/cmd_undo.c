@@ -54,7 +54,7 @@ static int deploy(struct ctl *ctl, const json_t *chosen, struct err *err) {
   json_t *specs = json_array();
   json_each(service, chosen) json_array_append(specs, json_object_get(service, "spec"));
   json_t *body = json_pack("{s:o}", "services", specs);
-  int rc = api_call(ctl, "POST", "/api/v1/deploy", body, NULL, err);
+  int rc = api_call(ctl, "POST", "/api/v1/deploy?undelete=true", body, NULL, err);
   json_decref(body);
   return rc;
 }

@@ -18,8 +18,8 @@ function Restore({ service }: { readonly service: Deleted }): VNode {
   if (isParentDeleted) return <span class="dim">Restore {inherit} first</span>;
 
   return (
-    <ActionButton role="deployer" class="small" icon="undo" label={`Restore ${id}`} run={() => send("POST", "/deploy", { only_new: true }, { services: [service.spec] })} done={`Restoring ${id}.`}
-      question={{ title: `Restore ${id}?`, text: "The service is deployed again with its previous settings, domains and volumes.", button: "Restore" }}>Restore</ActionButton>
+    <ActionButton role="deployer" class="small" icon="undo" label={`Restore ${id}`} run={() => send("POST", "/deploy", { only_new: true, undelete: true }, { services: [service.spec] })} done={`Restoring ${id}.`}
+      question={{ title: `Restore ${id}?`, text: "The service is deployed again with its previous settings, domains, volumes, logs and metrics.", button: "Restore" }}>Restore</ActionButton>
   );
 }
 
