@@ -4,10 +4,13 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/controllers/history/recorder.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/route_claims.h"
 
 #define HOUR_MS INT64_C(3600000)
 #define VALUES_MAX ((size_t)2100000) /* in a response: enough for one day of a full history */
@@ -32,6 +35,13 @@ static bool matches(const char *filter, const char *value) {
   return !filter || strcmp(filter, value) == 0;
 }
 
+static bool selects_service(const struct query *q, const Model__Service *service) {
+  char id[SERVICE_ID_MAX];
+  service_id(id, service->project, service->name);
+  return matches(q->project, service->project) && (matches(q->service, id) || matches(q->service, service->name)) &&
+         api_request_sees(q->request, service->project);
+}
+
 static bool is_requested(const struct query *q, const struct api_smap_entry *entry) {
   const char *name = subject_name(entry);
   if (is_node(entry))
@@ -40,8 +50,7 @@ static bool is_requested(const struct query *q, const struct api_smap_entry *ent
   const Model__Service *service = api_record(&q->request->api->cache, API_SERVICES, name, NULL);
   if (q->node || !service || !history_find(q->history, entry->key, service->created_ms))
     return false;
-  return matches(q->project, service->project) && (matches(q->service, name) || matches(q->service, service->name)) &&
-         api_request_sees(q->request, service->project);
+  return selects_service(q, service);
 }
 
 static size_t count_values(const struct query *q) {
@@ -84,11 +93,69 @@ static void subject_json(const struct query *q, const struct api_smap_entry *ent
   }
 }
 
+/* A service that the caller cannot see counts as missing. */
+static bool has_service(const struct query *q) {
+  struct api_records all = api_records_with_sandboxes(&q->request->api->cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));)
+    if (selects_service(q, service))
+      return true;
+  return false;
+}
+
+static bool has_node(const struct query *q) {
+  struct api_records all = api_records(&q->request->api->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&all));)
+    if (matches(q->node, PB_STR(node->name)))
+      return true;
+
+  AUTO_FREE char *key = xasprintf(HISTORY_NODE "%s", q->node);
+  return history_find(q->history, key, 0) != NULL; /* a removed node */
+}
+
+static void metric_warning_json(const struct query *q, struct api_json *json) {
+  AUTO_BUF struct buf text = BUF_INIT(1024);
+  buf_add_str(&text, "Unknown metric.");
+
+  const struct {
+    bool selected;
+    const char *title;
+    const char *const *metrics;
+  } kinds[] = {{q->node || (!q->service && !q->project), "Nodes", history_node_metrics}, {!q->node, "Services", history_service_metrics}};
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    if (!kinds[i].selected)
+      continue;
+
+    buf_printf(&text, " %s have", kinds[i].title);
+    for (unsigned m = 0; m < HISTORY_METRICS; m++) {
+      if (matches(q->metric, kinds[i].metrics[m]))
+        return;
+      buf_printf(&text, " %s%c", kinds[i].metrics[m], m + 1 < HISTORY_METRICS ? ',' : '.');
+    }
+  }
+  api_json_str(json, NULL, buf_str(&text));
+}
+
+/* These are not errors, because released clients expect status 200. */
+static void query_warnings_json(const struct query *q, struct api_json *json) {
+  const bool of_services = q->service || q->project;
+  if (api_request_query(q->request, "until"))
+    api_json_str(json, NULL, "The until parameter is not supported. Every series ends at the current time.");
+  if (q->node && of_services)
+    api_json_str(json, NULL, "The node parameter cannot be combined with service or project. Use separate requests.");
+  if (q->node && !has_node(q))
+    api_json_str(json, NULL, "Unknown node. Check its name.");
+  if (of_services && !has_service(q))
+    api_json_str(json, NULL, "No service matches. Check the service and project names.");
+  if (q->metric)
+    metric_warning_json(q, json);
+}
+
 static void warnings_json(const struct query *q, struct api_json *json) {
   const struct api *api = q->request->api;
   const struct err *error = recorder_save_error(&api->controllers);
 
   api_json_array(json, "warnings");
+  query_warnings_json(q, json);
   if (error) {
     const char *cause = error->sys_errno ? strerror(error->sys_errno) : err_code_text(error->code);
     AUTO_FREE char *text =

@@ -50,7 +50,16 @@ def test_a_month_survives_a_crash_but_not_its_service(c):
     month = seeded_peaks(c, spike)
     assert len(month) == 590 - len(GAP_AGES) and month[spike] == SPIKE and points(c, MONTH)[spike] <= 2
     assert [history(c, f"since={since}")["interval"] for since in ("1h", "24h", "7d", "30d")] == [15, 300, HOUR, HOUR]
-    assert history(c, MONTH, token=token_of(c, "viewer", "blog", "--project", "blog"))["series"] == []
+
+    outsider = token_of(c, "viewer", "blog", "--project", "blog")
+    hidden = history(c, MONTH, token=outsider)
+    assert hidden["series"] == [] and hidden["warnings"] == history(c, "service=shop/absent", token=outsider)["warnings"]
+    for query in (MONTH, "node=n1&metric=memory", "project=shop&service=web", "metric=requests_rate"):
+        assert history(c, query)["warnings"] == [], query
+    for query, expected in (("until=1h", "until"), ("metric=typo", "cpu_percent"), ("node=n1&metric=requests_rate", "Unknown metric"),
+                            ("node=" + "n" * 600, "Unknown node"), ("service=typo", "No service"), ("node=n1&service=web", "combined")):
+        [warning] = history(c, query)["warnings"]
+        assert expected in warning, query
 
     damaged = directory / "1h-10"
     damaged.write_bytes(damaged.read_bytes()[:500])
@@ -58,6 +67,10 @@ def test_a_month_survives_a_crash_but_not_its_service(c):
     remaining = seeded_peaks(c, spike)
     assert remaining.items() <= month.items() and len(remaining) == len(month) - 24
     assert "checksum mismatch" in c.log("apiserver")
+
+    c.ctl("rm", "shop/web", "--purge", "--yes")
+    c.ctl("undelete", "shop/web")
+    assert seeded_peaks(c, spike) == remaining
 
     old_files = {file: file.read_bytes() for file in directory.glob("1h-??")}
     assert c.api("DELETE", "/api/v1/services/web?project=shop&purge=true").status == 200
