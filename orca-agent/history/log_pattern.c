@@ -4,6 +4,7 @@
 #include <locale.h>
 
 #include "common/alloc.h"
+#include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/logs/colors.h"
 
@@ -139,6 +140,37 @@ bool log_scan_start(struct log_scan *scan, const struct log_pattern *pattern, co
   return possible;
 }
 
+static bool regex_matches(const regex_t *regex, const char *line, size_t len) {
+  errno = 0;
+  regmatch_t range = {.rm_eo = (regoff_t)len};
+  bool matches = regexec(regex, line, 1, &range, REG_STARTEND) == 0;
+  if (!matches && errno == ENOMEM) /* glibc reports this as REG_NOMATCH */
+    out_of_memory();
+  return matches;
+}
+
+/* Returns 0 if the text does not start with a UTF-8 character. */
+static size_t character_length(const char *text, size_t len) {
+  for (size_t n = 1; n <= 4 && n <= len; n++)
+    if (pb_utf8_valid(text, n))
+      return n;
+  return 0;
+}
+
+/* `.` matches no invalid byte. The copy has U+FFFD for each, like the text that clients receive. */
+static char *replace_invalid_bytes(const char *line, size_t len, size_t *ret_len) {
+  char *copy = xmalloc(3 * len + 1), *end = copy;
+  for (size_t at = 0; at < len;) {
+    size_t n = character_length(line + at, len - at);
+    end = n ? mempcpy(end, line + at, n) : stpcpy(end, "\xef\xbf\xbd");
+    at += n ? n : 1;
+  }
+
+  *end = 0;
+  *ret_len = (size_t)(end - copy);
+  return copy;
+}
+
 static bool matches_as_written(struct log_scan *scan, const uint8_t *line, size_t len) {
   const struct log_pattern *pattern = scan->pattern;
   size_t from = (size_t)(line - scan->text);
@@ -151,12 +183,14 @@ static bool matches_as_written(struct log_scan *scan, const uint8_t *line, size_
   if (!possible || !pattern->has_regex)
     return possible;
 
-  errno = 0;
-  regmatch_t range = {.rm_eo = (regoff_t)len};
-  bool matches = regexec(&pattern->regex, (const char *)line, 1, &range, REG_STARTEND) == 0;
-  if (!matches && errno == ENOMEM) /* glibc reports this as REG_NOMATCH */
-    out_of_memory();
-  return matches;
+  const char *text = (const char *)line;
+  if (regex_matches(&pattern->regex, text, len))
+    return true;
+  if (pb_utf8_valid(text, len))
+    return false;
+
+  AUTO_FREE char *valid = replace_invalid_bytes(text, len, &len);
+  return regex_matches(&pattern->regex, valid, len);
 }
 
 bool log_scan_matches(struct log_scan *scan, const uint8_t *line, size_t len) {

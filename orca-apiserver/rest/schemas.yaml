@@ -3183,6 +3183,7 @@ schemas:
     properties:
       time_ns: {type: string}
       history: {type: boolean, description: "The request searches the log history, and its last event is `end`."}
+      sidecars: {type: array, items: {type: string}, description: "In a search: the names that `container` accepts."}
 
   LogEnd:
     type: object

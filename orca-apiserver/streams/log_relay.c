@@ -542,7 +542,7 @@ static bool expiry_matters(const struct relay *r, int64_t cutoff_ns) {
   return q->since_ns || (!r->any_output && (q->events || !q->previous));
 }
 
-/* `orcactl undelete` creates a new service, whose user expects the earlier lines. */
+/* A deploy after a deletion creates a new service, whose user may expect the earlier lines. */
 static void report_deletion(struct relay *r) {
   const struct log_query *q = &r->query;
   char id[SERVICE_ID_MAX], time[32];
@@ -712,13 +712,37 @@ static bool is_over(const struct relay *r) {
   return !q->follow || (!r->count && !api_cache_service(cache, q->project, q->name, NULL) && !api_cache_job(cache, q->project, q->name, NULL));
 }
 
+/* Lists the sidecars of all kept revisions. Their names need no escaping. */
+static void write_sidecars(const struct relay *r, struct buf *out) {
+  struct api_smap names = {0};
+  struct api_records all = api_records_of(&r->request->api->cache, API_REVISIONS, r->query.project, r->query.name);
+  for (const Model__Revision *revision; (revision = api_next(&all));)
+    for (size_t i = 0; revision->spec && i < revision->spec->n_containers; i++)
+      api_smap_slot(&names, PB_STR(revision->spec->containers[i]->name));
+
+  buf_add_str(out, ",\"sidecars\":[");
+  for (size_t i = 0; i < names.count; i++)
+    buf_printf(out, "%s\"%s\"", i ? "," : "", names.list[i].key);
+  buf_add_byte(out, ']');
+  api_smap_clear(&names, NULL);
+}
+
+static void write_start(const struct relay *r, struct buf *out) {
+  const struct log_query *q = &r->query;
+  buf_printf(out, "event: start\ndata: {\"time_ns\":\"%" PRId64 "\"", q->resume.began_ns ? q->resume.began_ns : loop_wall(r->request->api->loop));
+  if (q->history) {
+    buf_add_str(out, ",\"history\":true");
+    write_sidecars(r, out);
+  }
+  buf_add_str(out, "}\n\n");
+}
+
 static enum api_piece fill(void *arg, struct buf *out) {
   struct relay *r = arg;
   const struct log_query *q = &r->query;
   struct loop *loop = r->request->api->loop;
   if (q->events && !r->begun)
-    buf_printf(out, "event: start\ndata: {\"time_ns\":\"%" PRId64 "\"%s}\n\n", q->resume.began_ns ? q->resume.began_ns : loop_wall(loop),
-               q->history ? ",\"history\":true" : "");
+    write_start(r, out);
   if (r->begun && q->follow)
     update_sources(r);
   if (!r->begun && !r->count)

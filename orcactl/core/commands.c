@@ -144,8 +144,8 @@ const struct ctl_command ctl_commands[] = {
     {"remove-orphans", 0, NULL, "ignored (for Compose compatibility); orphans are always deleted"},
     {"volumes", 'v', NULL, "not supported; delete volumes with `orcactl volume rm`"}}},
   {"undelete", "[NAME...]", 0, -1, cmd_undo, "restore deleted services",
-   "Redeploys services that `down`, `rm --purge` or `deploy --prune` deleted in the last 7 days, with their previous specs and volumes. Without\n"
-   "names, restores all services from the most recent deletion. Jobs, logs and metrics are not restored. To revert a deploy, use `orcactl rollback`.",
+   "Redeploys services that `down`, `rm --purge` or `deploy --prune` deleted in the last 7 days, with their specs, volumes, logs and metrics.\n"
+   "Without names, restores all services from the most recent deletion. Jobs are not restored. To revert a deploy, use `orcactl rollback`.",
    "orcactl undelete -p shop\norcactl undelete shop/web",
    {{"project", 'p', "PROJECT", "restore only this project's services (default: the current directory's project, except with `undo`)"}}},
   {"run", "[IMAGE] [--] [COMMAND...]", 0, -1, cmd_run, "run a one-off command in a new container",
@@ -251,7 +251,7 @@ const struct ctl_command ctl_commands[] = {
    "orcactl logs -f shop/web\norcactl logs shop/web --since 12h --until 8h --grep 'error|panic'\norcactl logs shop/web.1 -n 100 --since 10m",
    {{"follow", 'f', NULL, "stream new lines"},
     {"tail", 'n', "N", "show only the last N lines from each instance"},
-    {"grep", 'g', "REGEX", "filter lines with an extended regular expression (applied after --tail)"},
+    {"grep", 'g', "REGEX", "filter lines with an extended regular expression (applied after --tail; repeat to match any)"},
     {"ignore-case", 'i', NULL, "ignore case in --grep"},
     {"since", 0, "WHEN", "show lines since a duration ago (10m) or a timestamp (2026-01-02T03:04:05Z)"},
     {"until", 0, "WHEN", "show lines before a duration ago or a timestamp"},

@@ -35,7 +35,7 @@
 
 struct seen { /* one instance */
   uint64_t number;
-  char label[80]; /* "web.3" */
+  char label[128]; /* "web.3", "web.3/sidecar" */
   const char *color;
   struct log_mark mark;
   bool in_pieces[2];            /* of each stream: the line that was printed last continues */
@@ -54,6 +54,8 @@ struct reader {
   const struct seen *torn; /* the instance whose line is incomplete on the terminal */
   unsigned label_width;
   const regex_t *only; /* --grep; NULL: all lines */
+  json_t *sidecars;    /* receives the names of the service's sidecars; may be NULL */
+  const char *sidecar; /* labels the lines; may be NULL */
 };
 
 /* A search is never resumed, and can return any number of instances. Only those with an unfinished line must be remembered. */
@@ -88,6 +90,8 @@ static struct seen *position_of(struct reader *r, const json_t *line) {
   struct seen *s = &r->list[r->count];
   *s = (struct seen){.number = number, .color = colors[r->count % (sizeof colors / sizeof *colors)]};
   snprintf(s->label, sizeof s->label, "%.60s", CLEAN(slash ? slash + 1 : instance));
+  if (r->sidecar)
+    snprintf(s->label + strlen(s->label), sizeof s->label - strlen(s->label), "/%.63s", CLEAN(r->sidecar));
   unsigned width = text_width(s->label);
   r->label_width = width > r->label_width ? width : r->label_width;
   r->count++;
@@ -198,6 +202,11 @@ static void on_line(struct reader *r, json_t *line, const char *data) {
   const char *text = json_text_or_null(line, "text");
   if (!s || !ns || !text)
     return;
+  if (r->sidecar) {
+    json_object_set_new(line, "container", json_string(r->sidecar));
+    data = NULL;
+  }
+
   log_mark_seen(&s->mark, err, ns);
   if (r->only && line_joiner_must_end(&s->joined[err], ns, strlen(text)))
     judge_pieces(r, s, err);
@@ -243,6 +252,8 @@ static void on_note(struct reader *r, const json_t *note) {
 static bool on_start(struct reader *r, const json_t *start) {
   r->began_ns = strtoll(json_text(start, "time_ns"), NULL, 10);
   r->searching = json_flag(start, "history");
+  if (r->sidecars)
+    json_array_extend(r->sidecars, json_object_get(start, "sidecars"));
   if (!r->expects_history || r->searching)
     return true;
 
@@ -397,15 +408,52 @@ static int build_url(struct ctl *ctl, const char *name, struct buf *url) {
   return CTL_OK;
 }
 
-static int show(struct ctl *ctl, const char *name) {
-  static regex_t only; /* kept until the process ends */
-  const char *pattern = ctl_value(ctl, "grep");
-  int fault = pattern ? regcomp(&only, pattern, REG_EXTENDED | REG_NOSUB | (ctl_flag(ctl, "ignore-case") ? REG_ICASE : 0)) : 0;
-  if (fault) {
-    char why[200];
-    regerror(fault, &only, why, sizeof why);
-    return ctl_usage(ctl, "--grep %s: %s", pattern, why);
+static int compile_pattern(struct ctl *ctl, const char *pattern, regex_t *ret) {
+  int fault = regcomp(ret, pattern, REG_EXTENDED | REG_NOSUB | (ctl_flag(ctl, "ignore-case") ? REG_ICASE : 0));
+  if (!fault)
+    return CTL_OK;
+
+  char why[200];
+  regerror(fault, ret, why, sizeof why);
+  return ctl_usage(ctl, "--grep %s: %s", pattern, why);
+}
+
+static bool has_back_reference(const char *at) {
+  for (; (at = strchr(at, '\\')) && at[1]; at += 2)
+    if (at[1] >= '1' && at[1] <= '9')
+      return true;
+  return false;
+}
+
+/* Replaces repeated --grep options with one that matches any of them. */
+static int join_patterns(struct ctl *ctl) {
+  static char *joined; /* the option points to it until the program exits */
+  size_t groups = 0;
+  const char *pattern;
+  for (size_t i = 0; (pattern = ctl_value_at(ctl, "grep", i)); i++) {
+    if (groups && has_back_reference(pattern))
+      return ctl_usage(ctl, "--grep %s: a back-reference cannot follow a pattern with groups: combine the patterns with |", pattern);
+
+    regex_t regex;
+    if (compile_pattern(ctl, pattern, &regex) != CTL_OK)
+      return CTL_USAGE;
+    groups += regex.re_nsub;
+    regfree(&regex);
+
+    AUTO_FREE char *earlier = joined;
+    joined = i ? xasprintf("%s|%s", earlier, pattern) : xstrdup(pattern);
+    ctl_set_option(ctl, "grep", joined);
   }
+  return CTL_OK;
+}
+
+/* sidecar, sidecars: see struct reader. */
+static int show_container(struct ctl *ctl, const char *name, const char *sidecar, json_t *sidecars) {
+  static regex_t only; /* kept until the next call */
+  const char *pattern = ctl_value(ctl, "grep");
+  regfree(&only);
+  if (pattern && compile_pattern(ctl, pattern, &only) != CTL_OK)
+    return CTL_USAGE;
 
   const char *tail = ctl_value(ctl, "tail");
   if (tail && strcmp(tail, "all") != 0 && (!*tail || strspn(tail, "0123456789") != strlen(tail) || strlen(tail) > 18))
@@ -415,11 +463,15 @@ static int show(struct ctl *ctl, const char *name) {
   int code = build_url(ctl, name, &url);
   if (code != CTL_OK)
     return code;
+  if (api_add_query(&url, "container", sidecar) < 0)
+    return ctl_error(ctl, ERR_INVALID, "%s: the name of a sidecar is too long", name);
 
   bool follow = ctl_flag(ctl, "follow");
   struct reader r = {
       .ctl = ctl, .timestamps = ctl_flag(ctl, "timestamps"), .only = pattern ? &only : NULL, .list = xcalloc(INSTANCES_MAX, sizeof *r.list)};
   r.expects_history = is_search(ctl);
+  r.sidecar = sidecar;
+  r.sidecars = sidecars;
   exit_cleanly_on_signals();
   code = read_all(&r, buf_str(&url), follow, follow);
   free(r.list);
@@ -431,6 +483,21 @@ static int show(struct ctl *ctl, const char *name) {
     r.failed = true;
   }
   return code == CTL_OK && r.failed ? CTL_FAILED : code;
+}
+
+/* A search of a whole project includes sidecars. Returns the first failure. */
+static int show(struct ctl *ctl, const char *name) {
+  AUTO_JSON json_t *sidecars = json_array();
+  int result = show_container(ctl, name, NULL, sidecars);
+  if (ctl->argc || ctl_value(ctl, "container") || ctl_flag(ctl, "release"))
+    return result;
+
+  json_each(sidecar, sidecars) {
+    int code = show_container(ctl, name, json_as_text(sidecar), NULL);
+    if (result == CTL_OK)
+      result = code;
+  }
+  return result;
 }
 
 /* The names of all services of a project, and for a search also of its jobs. */
@@ -507,6 +574,8 @@ int cmd_logs(struct ctl *ctl) {
     return ctl_usage(ctl, "--summarize cannot be used with --requests");
   if (ctl_flag(ctl, "summarize"))
     return ctl->argc == 1 ? cmd_logs_summarize(ctl) : ctl_usage(ctl, "--summarize takes one NAME");
+  if (join_patterns(ctl) != CTL_OK)
+    return CTL_USAGE;
   if (ctl->argc == 1)
     return show(ctl, ctl->argv[0]);
   json_t *names = ctl->argc ? json_array() : services_of(ctl, project, &err);

@@ -87,8 +87,20 @@ def test_search_finds_removed_containers_but_not_those_of_a_deleted_service(clus
 
     cluster.ctl("rm", "shop/web", "--purge", "--yes")
     wait_for(lambda: not cluster.containers("shop/web"))
-    cluster.deploy("shop", service("echo start c"))
+    cluster.ctl("undelete", "shop/web")
+    wait_for(lambda: texts(cluster, grep="start") == (["start a", "start b", "start b"], set()), every=0.2)
+    assert [line["revision"] for line in search(cluster, grep="start")[0]] == [1, 2, 3]
+
+    cluster.ctl("rm", "shop/web", "--purge", "--yes")
+    wait_for(lambda: not cluster.containers("shop/web"))
+    script = rf"trap exit TERM; busybox printf 'bad \377 byte\n'; {IDLE}"
+    cluster.deploy("shop", service("echo start c") + f'[[service.containers]]\nname = "tools"\nimage = "{make_image()}"\ncommand = {command(script)}\n')
     assert texts(cluster) == (["start c"], {"deleted"})
+
+    found = cluster.ctl("logs", "-p", "shop", "-g", "start", "-g", "bad.*byte", "-o", "json").stdout.splitlines()
+    assert [(line["text"], line.get("container")) for line in map(json.loads, found)] == [("start c", None), ("bad \ufffd byte", "tools")]
+    for first, second in (("[a", "b]"), ("(a)", r"(b)\1")):
+        assert cluster.ctl("logs", "web", "-g", first, "-g", second, check=False).returncode == 2
 
 
 @pytest.mark.long
@@ -113,11 +125,23 @@ def test_jobs_sidecars_release_commands_and_former_nodes(cluster):
     assert cluster.ctl("logs", "report", "--grep", "^7$").stdout == "7\n7\n"
     assert texts(cluster, "report", grep="absent") == ([], set())
     assert cluster.ctl("logs", "-p", "shop", "--grep", "^7$|second").stdout == "second\n7\n7\n"
+    assert cluster.ctl("logs", "-p", "shop", "--grep", "sidecar").stdout == "sidecar\n"
 
     n2.stop()
     wait_for(lambda: n2.state() != "ready")
     assert texts(cluster) == (["second"], {"unreachable"})
     assert "node n2 is not connected" in cluster.ctl("logs", "web", "--since", "1h").stderr
+
+
+@pytest.mark.long
+def test_a_restored_service_shows_only_its_latest_release(cluster):
+    cluster.deploy("shop", service("echo start", extra=f'release = {{ command = {command("echo migrated")} }}'))
+    cluster.ctl("rm", "shop/web", "--purge", "--yes")
+    wait_for(lambda: not cluster.containers("shop/web"))
+
+    cluster.ctl("undelete", "shop/web")
+    wait_for(lambda: texts(cluster) == (["migrated", "start"] * 2, set()), every=0.2)
+    assert texts(cluster, release="true") == (["migrated"], set())
 
 
 @pytest.mark.long

@@ -7,6 +7,7 @@ import { plain } from "./stream.js";
 export type LogSource = Parameters<"GET", "/services/{name}/logs">;
 
 const CONTEXT_LINES = 250;
+const POSIX_SYNTAX = /\[:[a-z]+:\]|\\[<>]/; /* JavaScript reads these as literal text */
 export const LINES_SEARCHED = 5000;
 
 /** The data of the events "log" and "note". */
@@ -83,7 +84,7 @@ function isUnsearched({ kind }: LogEvent): boolean {
 /** Nodes search only their history. If they report other lines, the browser searches the newest of those. */
 async function searchNewest(source: LogSource, signal: AbortSignal): Promise<SearchResult> {
   const stored = await search(source, signal);
-  if (!source.grep || !stored.notes.some(isUnsearched)) return stored;
+  if (!source.grep || POSIX_SYNTAX.test(source.grep) || !stored.notes.some(isUnsearched)) return stored;
 
   const pattern = new RegExp(source.grep, "i");
   const recent = await search({ ...source, grep: undefined, limit: LINES_SEARCHED }, signal);
