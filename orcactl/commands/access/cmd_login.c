@@ -106,21 +106,7 @@ static int make_context(struct ctl *ctl, const struct server_address *place, con
   return ctl_flag(ctl, "web") ? 0 : read_token(c, err);
 }
 
-/* Otherwise, the user would still be logged in after `orcactl logout`. */
-static void revoke_previous_token(const struct ctl *ctl, const char *user) {
-  AUTO(api_end) struct ctl saved = {.command = ctl->command, .has_context = true};
-  struct err err;
-  if (context_load(ctl->context.name, &saved.context, &err) < 0 || strcmp(saved.context.url, ctl->context.url) != 0)
-    return;
-
-  AUTO_JSON json_t *session = NULL;
-  if (api_call(&saved, "GET", "/api/v1/session", NULL, &session, &err) < 0 || strcmp(json_text(session, "name"), user) != 0)
-    return;
-  if (personal_token_revoke(&saved, session))
-    ctl_say(ctl, "Revoked your previous token %s.\n", CLEAN(json_text(session, "personal_token")));
-}
-
-static int log_in_with_browser(struct ctl *ctl, struct context *c, struct err *err) {
+static int log_in_with_browser(struct ctl *ctl, struct context *c, char user[64], struct err *err) {
   char hostname[HOST_NAME_MAX + 1] = "", device[64] = "";
   if (gethostname(hostname, sizeof hostname - 1) == 0)
     name_of(hostname, device);
@@ -132,7 +118,7 @@ static int log_in_with_browser(struct ctl *ctl, struct context *c, struct err *e
     return -1;
 
   ctl_say(ctl, "Approved by %s.\n", CLEAN(json_text(session, "name")));
-  revoke_previous_token(ctl, json_text(session, "name"));
+  snprintf(user, 64, "%s", json_text(session, "name"));
   memcpy(c->token, ctl->context.token, sizeof c->token);
   return 0;
 }
@@ -162,8 +148,26 @@ static int save_login(const struct ctl *ctl, const struct context *login, struct
   return context_save(login, true, err);
 }
 
+/* Replaces the user's previous personal token. If that were kept as another context, the user would stay logged in after `orcactl logout`. */
+static int save_browser_login(const struct ctl *ctl, const struct context *login, const char *user, struct err *err) {
+  AUTO(api_end) struct ctl saved = {.command = ctl->command, .has_context = true};
+  if (context_load(login->name, &saved.context, err) < 0 || strcmp(saved.context.url, login->url) != 0)
+    return save_login(ctl, login, err);
+
+  AUTO_JSON json_t *session = NULL;
+  bool is_personal = api_call(&saved, "GET", "/api/v1/session", NULL, &session, err) == 0 && *json_text(session, "personal_token");
+  if (!is_personal || strcmp(json_text(session, "name"), user) != 0)
+    return save_login(ctl, login, err);
+
+  if (context_save(login, true, err) < 0)
+    return -1;
+  if (personal_token_revoke(&saved, session))
+    ctl_say(ctl, "Revoked your previous token %s.\n", CLEAN(json_text(session, "personal_token")));
+  return 0;
+}
+
 int cmd_login(struct ctl *ctl) {
-  char digits[65];
+  char digits[65], user[64] = "";
   const char *hash = server_ca_hash(ctl_value(ctl, "ca-hash"), digits);
   struct context context = {0};
   struct server_address place;
@@ -180,11 +184,11 @@ int cmd_login(struct ctl *ctl) {
     ctl->has_context = true;
   }
   if (rc == 0 && !*context.token)
-    rc = log_in_with_browser(ctl, &context, &err);
+    rc = log_in_with_browser(ctl, &context, user, &err);
   if (rc == 0)
     rc = api_call(ctl, "GET", "/api/v1/cluster/info", NULL, &info, &err);
   if (rc == 0)
-    rc = save_login(ctl, &context, &err);
+    rc = *user ? save_browser_login(ctl, &context, user, &err) : save_login(ctl, &context, &err);
   if (rc == 0) {
     ctl_say(ctl, "Logged in to cluster %s at %s. The current context is %s.\n",
             CLEAN(*json_text(info, "name") ? json_text(info, "name") : json_text(info, "id")), context.url, context.name);

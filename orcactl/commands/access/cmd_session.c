@@ -35,10 +35,13 @@ int cmd_whoami(struct ctl *ctl) {
 /* The cluster stores only hashes, so this may be the last usable admin token even if others are listed. session is NULL if it is unknown. */
 static int confirm_logout(struct ctl *ctl, const json_t *session) {
   const char *role = json_text(session, "role"), *name = ctl->context.name;
-  if (strcmp(role, "viewer") == 0 || strcmp(role, "deployer") == 0 || json_array_size(json_object_get(session, "projects")))
+  if (strcmp(role, "viewer") == 0 || strcmp(role, "deployer") == 0)
     return CTL_OK;
 
-  if (*json_text(session, "personal_token"))
+  bool is_personal = *json_text(session, "personal_token");
+  if (is_personal && json_array_size(json_object_get(session, "projects")))
+    return CTL_OK;
+  if (is_personal)
     return ctl_confirm(ctl, "To log in again, you will need your passkey or password. Revoke your personal token?");
   if (*ctl->context.node)
     return ctl_error(ctl, ERR_CONFLICT,
