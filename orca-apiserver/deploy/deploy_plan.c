@@ -215,6 +215,7 @@ static Model__Revision *with_rules(const Model__Revision *current, const Model__
   changed.preview = spec->preview;
   changed.compose = spec->compose;
   shallow.spec = &changed;
+  shallow.has_login_inherited = false;
   return (Model__Revision *)(void *)pb_clone(&shallow.base);
 }
 

@@ -15,6 +15,7 @@
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/team/team_policy.h"
 
 void process_record_image(const struct api_cache *cache, Model__Revision *revision, const Model__Revision *parent) {
   pushed_images_pin(cache, revision);
@@ -135,6 +136,7 @@ static void return_service(const struct process_change *change, const struct pro
   else if (number == rollout->stable_revision) /* its instances can stay */
     PB_SET(service, generation, rollout->stable_generation);
 
+  team_prepare_rollback(change->writer->cache, child->service, number, change->txn);
   put_service(change, child, service, NULL);
   writer_service_event(change->writer, change->txn, change->record->by, "service.rollback", service->project, service->name,
                        "to revision %" PRIu64 ", together with %s", number, change->parent->name);

@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "common/spec/team_auth.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/team/team_policy.h"
 
 static bool is_project(void *own, const char *project) {
   return strcmp(own, project) == 0;
@@ -21,7 +22,8 @@ int rollback_check_revision(const struct api_cache *cache, const Model__Service 
     return -1;
 
   const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, number);
-  if (team_auth_is_on(spec->proxy) && team_auth_bypass(spec))
+  AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
+  if (team_auth_is_on(target->spec->proxy) && team_auth_bypass(spec))
     return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s has `%s`, which bypasses the team login: deploy its image instead", number,
                    service->project, service->name, team_auth_bypass(spec));
   if (major_version_check(cache, spec, err) < 0 || image_volumes_check_service(cache, service, spec, err) < 0)

@@ -1,8 +1,11 @@
 #include "orca-apiserver/team/team_policy.h"
 
+#include <assert.h>
+
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/state/route_claims.h"
 
 bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview, const char *name) {
   if (!preview)
@@ -27,6 +30,79 @@ bool team_protects(const struct api_cache *cache, const Model__ServiceSpec *spec
                   team_protects_preview(cache, api_record(cache, API_PREVIEWS, PB_STR(spec->project), NULL), PB_STR(spec->name)));
 }
 
+static bool lacks_login(const Model__ServiceSpec *spec, const Model__ServiceSpec *from) {
+  return from && team_auth_is_on(from->proxy) && !team_auth_is_on(spec->proxy);
+}
+
+static bool lacks_preview_login(const Model__ServiceSpec *spec, const Model__ServiceSpec *from) {
+  return team_auth_covers_previews(from) && !team_auth_covers_previews(spec);
+}
+
+void team_inherit_login(Model__Revision *revision, const Model__ServiceSpec *from) {
+  Model__ServiceSpec *spec = revision->spec;
+  if (lacks_login(spec, from)) {
+    team_auth_turn_on(&spec->proxy);
+    PB_SET(revision, login_inherited, true);
+  }
+  if (!lacks_preview_login(spec, from))
+    return;
+
+  if (!spec->preview)
+    spec->preview = pb_new(&model__preview_rules__descriptor);
+  PB_SET(spec->preview, auth, MODEL__PROXY_AUTH__PROXY_AUTH_TEAM);
+}
+
+static void drop_inherited_login(Model__Revision *revision) {
+  static const Model__ProxyRules none = MODEL__PROXY_RULES__INIT;
+  Model__ServiceSpec *spec = revision->spec;
+  if (!revision->login_inherited || !team_auth_is_on(spec->proxy))
+    return;
+
+  PB_SET(revision, login_inherited, false);
+  spec->proxy->has_auth = false;
+  const char *own = forward_auth_url(spec->proxy);
+  char *url = own ? xstrdup(own) : NULL;
+  free(spec->proxy->forward_auth);
+  spec->proxy->forward_auth = url;
+  if (pb_equal(&spec->proxy->base, &none.base))
+    pb_free(TAKE(spec->proxy));
+}
+
+Model__Revision *team_rollback_target(const struct api_cache *cache, const Model__Service *service, uint64_t number) {
+  const Model__Revision *stored = api_cache_revision(cache, service->project, service->name, number);
+  assert(stored && stored->spec);
+
+  Model__Revision *target = (void *)pb_clone(&stored->base);
+  drop_inherited_login(target);
+  team_inherit_login(target, api_service_spec(cache, service));
+  team_inherit_login(target, routed_spec(cache, service));
+  return target;
+}
+
+void team_prepare_rollback(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct storec_txn *txn) {
+  char key[KEY_MAX];
+  uint64_t mod;
+  key_numbered(key, KEY_REVISIONS, service->project, service->name, number);
+  const Model__Revision *stored = api_record_at(cache, API_REVISIONS, key, &mod);
+
+  AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
+  if (!pb_equal(&stored->base, &target->base))
+    api_put_at(txn, key, mod, &target->base);
+}
+
+const char *team_rollback_note(const struct api_cache *cache, const Model__Service *service, const Model__Revision *target) {
+  const Model__ServiceSpec *current = api_service_spec(cache, service);
+  if (!current || !target || !target->spec)
+    return NULL;
+
+  bool was_deployed_with_login = team_auth_is_on(target->spec->proxy) && !target->login_inherited;
+  if (team_auth_is_on(current->proxy) == was_deployed_with_login)
+    return NULL;
+  if (was_deployed_with_login)
+    return "this revision requires the team login: to make the service public, deploy it without auth = \"team\"";
+  return "the team login stays: to make the service public, deploy it without auth = \"team\"";
+}
+
 size_t team_protect_earlier_revisions(const struct api_cache *cache, const Model__Revision *deployed, struct storec_txn *txn) {
   struct api_records revisions = api_records_of(cache, API_REVISIONS, deployed->project, deployed->name);
   size_t bytes = 0;
@@ -35,19 +111,11 @@ size_t team_protect_earlier_revisions(const struct api_cache *cache, const Model
     if (earlier->number == deployed->number || !earlier->spec || earlier->spec->job)
       continue;
 
-    bool opens_service = team_auth_is_on(deployed->spec->proxy) && !team_auth_is_on(earlier->spec->proxy);
-    bool opens_previews = team_auth_covers_previews(deployed->spec) && !team_auth_covers_previews(earlier->spec);
-    if (!opens_service && !opens_previews)
+    if (!lacks_login(earlier->spec, deployed->spec) && !lacks_preview_login(earlier->spec, deployed->spec))
       continue;
 
     AUTO_PB Model__Revision *changed = (void *)pb_clone(&earlier->base);
-    if (opens_service)
-      team_auth_turn_on(&changed->spec->proxy);
-    if (opens_previews && !changed->spec->preview)
-      changed->spec->preview = pb_new(&model__preview_rules__descriptor);
-    if (opens_previews)
-      PB_SET(changed->spec->preview, auth, MODEL__PROXY_AUTH__PROXY_AUTH_TEAM);
-
+    team_inherit_login(changed, deployed->spec);
     bytes += model__revision__get_packed_size(changed);
     if (txn)
       api_put_at(txn, revisions.key, revisions.mod, &changed->base);

@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
@@ -15,6 +16,7 @@
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/team/team_policy.h"
 #include "orca-apiserver/views/deploy_result.h"
 
 #define HOW_TO_RESTORE "to restore it, deploy the previous files with `orcactl deploy --prune`"
@@ -32,16 +34,21 @@ static const Model__Service *service_of(const struct way_back *w, const Model__D
 }
 
 /* NULL: the service is new, or an earlier deploy had removed it. */
-static const Model__ServiceSpec *former_spec(const struct way_back *w, const Model__DeployedService *entry) {
+static const Model__Revision *former_revision(const struct way_back *w, const Model__DeployedService *entry) {
   if (!entry->before || entry->before->leaving)
     return NULL;
 
   const Model__Removed *removed = removal_find(w->cache, entry);
   if (removed)
-    return removed->revision->spec;
+    return removed->revision;
   if (entry->rules_before && entry->rules_before->number == entry->before->revision)
-    return entry->rules_before->spec;
-  return api_spec(w->cache, entry->project, entry->name, entry->before->revision);
+    return entry->rules_before;
+  return api_cache_revision(w->cache, entry->project, entry->name, entry->before->revision);
+}
+
+static const Model__ServiceSpec *former_spec(const struct way_back *w, const Model__DeployedService *entry) {
+  const Model__Revision *revision = former_revision(w, entry);
+  return revision ? revision->spec : NULL;
 }
 
 /* ---- which services return ---- */
@@ -231,6 +238,9 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
   const Model__ServiceSpec *spec = api_service_spec(w->cache, service);
   const Model__JobRun *release = api_release_run(w->cache, service);
   struct volume_use use;
+  const char *login = team_rollback_note(w->cache, service, former_revision(w, entry));
+  if (login)
+    deploy_add_note(entry, "%s", login);
   if (!entry->rolls)
     return;
 
@@ -246,7 +256,10 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
 static void put_rules_before(const struct way_back *w, const Model__DeployedService *entry) {
   char key[KEY_MAX];
   key_numbered(key, KEY_REVISIONS, entry->project, entry->name, entry->rules_before->number);
-  storec_put_message(w->txn, key, &entry->rules_before->base, 0);
+
+  AUTO_PB Model__Revision *before = (void *)pb_clone(&entry->rules_before->base);
+  team_inherit_login(before, api_spec(w->cache, entry->project, entry->name, before->number));
+  storec_put_message(w->txn, key, &before->base, 0);
 }
 
 /* Returns whether this deploy's proxy and build settings still need a revert: an earlier atomic deploy reverted the service, but left them. */

@@ -11,6 +11,7 @@
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/team/team_policy.h"
 
 #define ACTOR "orca"
 #define NOTE_MAX 4096u
@@ -152,6 +153,7 @@ static void roll_back_group(const struct secret_edit *edit, const Model__Service
   wake_for_rollout(service);
 
   Model__DeployedService *entry = deploy_add_service(record, writer->cache, "rollback", service, NULL);
+  team_prepare_rollback(writer->cache, parent, to->number, edit->txn);
   api_put_service(edit->txn, mod, service);
 
   AUTO_FREE char *reason = xasprintf("%s failed with the new image or environment of %s", failed, parent->name);

@@ -29,6 +29,7 @@
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/wanted_replicas.h"
+#include "orca-apiserver/team/team_policy.h"
 
 #define REPLICAS_MAX 10000
 #define CHILDREN_TEXT_MAX 300
@@ -111,6 +112,10 @@ static int roll_back_secrets(struct api_write *w, const Model__Service *old, con
                          api_service_spec(&w->api->cache, service), &note);
   if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, record, &note, err) < 0)
     return -1;
+
+  const char *login = team_rollback_note(&w->api->cache, old, api_cache_revision(&w->api->cache, old->project, old->name, service->revision));
+  if (login)
+    buf_printf(&note, "%s%s", note.len ? "; " : "", login);
 
   edit_report_rollback(&w->api->cache, service, &note);
   if (*c->directories.skipped)
@@ -205,6 +210,7 @@ static int apply(struct api_write *w, const Model__Service *old, Model__Service 
       return err_set(err, ERR_UNPROCESSABLE, "%s. Nothing was changed: run `orcactl deploy` from a checkout of revision %" PRIu64 " instead",
                      c->directories.conflict, to);
     api_serialize_spec_change(api, txn);
+    team_prepare_rollback(&api->cache, old, to, txn);
     PB_SET(s, revision, to);
     PB_SET(s, promoted_revision, to);
     rollout_verdicts_clear(s);

@@ -155,6 +155,27 @@ def test_rollbacks_and_failed_rollouts_keep_the_login(cluster):
 
 
 @pytest.mark.long
+def test_a_rollback_neither_opens_a_protected_service_nor_locks_a_public_one(cluster):
+    c = cluster
+
+    def roll_back(revision):
+        done = c.ctl("rollback", "shop/wiki", "--to", revision, "--wait")
+        return done.stdout + done.stderr
+
+    for text, login in [("one", ""), ("two", TEAM), ("three", "")]:
+        c.deploy("shop", service("wiki", f'{DOMAIN}{login}env.TEXT = "{text}"'))
+    assert "team login" not in roll_back("1") and c.get(HOST).text == "one\n"
+    assert "requires the team login" in roll_back("2") and c.get(HOST).status == 401
+    assert "the team login stays" in roll_back("3") and c.get(HOST).status == 401
+
+    c.deploy("shop", service("wiki", f'{DOMAIN}env.TEXT = "three"'))
+    assert c.get(HOST).status == 200
+    broken = service("broken", 'env = { EXIT_AFTER_MS = "1", EXIT_CODE = "1", START_DELAY_MS = "9000" }')
+    failed = c.deploy("shop", service("wiki", f'{DOMAIN}{TEAM}env.TEXT = "three"') + broken, "--atomic", check=False)
+    assert failed.returncode == 1 and "the team login stays" in failed.stdout + failed.stderr and c.get(HOST).status == 401
+
+
+@pytest.mark.long
 def test_only_visitors_wake_a_service_and_forward_auth_still_applies(cluster):
     c = cluster
     wiki = service("wiki", f'{DOMAIN}{TEAM}proxy.forward_auth = "http://door:8080/"\nreplicas = "auto"\nscale = {{ min = 0, max = 1, wake = true, cooldown = "2s" }}')
