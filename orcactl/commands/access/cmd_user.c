@@ -70,7 +70,7 @@ static int print_invitation(struct ctl *ctl, json_t *response) {
   fflush(stdout);
 
   if (strstr(link, "://127.") || strstr(link, "://localhost"))
-    view_say(stderr, "note: this URL works only on this machine. For a colleague, replace its host with the web UI's public address.");
+    view_say(stderr, "note: this URL works only on this machine. For a colleague, replace everything before `/#` with the web UI's public URL.");
   return CTL_OK;
 }
 

@@ -35,7 +35,7 @@ export function TeamLogin({ parts: [project = "", name = ""], query }: PageProps
     <>
       <PageHeader title="Team login" description={error === undefined ? progress : undefined} />
       {error instanceof ApiError && error.status === 404
-        ? <Notice tone="warning" title="You have no access to this service">You are logged in as {session()?.name}. Ask an admin for access to project {project}, or log out and use another account.</Notice>
+        ? <Notice tone="warning" title="You have no access to this service">You are logged in as {session()?.name}. Ask an admin for access to project {project} or, for a preview, its parent project. You can also log out and use another account.</Notice>
         : <ErrorNotice error={error} />}
     </>
   );
