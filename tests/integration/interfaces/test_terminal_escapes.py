@@ -167,6 +167,7 @@ VERBS = [
     ("undelete",), ("undo", "web"), ("export", "--dry-run"), ("drift", "-p", "shop"), ("mcp",), ("drill", "address"), ("drill", "node", "nothing"), ("drill", "backup"), ("ask", "is web well?"), ("generate", "a web server"), ("master", "list"), ("master", "promote", "n1"), ("master", "rm", "n1"),
     ("db", "status", "web"), ("db", "switchover", "web"), ("db", "shell", "nothing"), ("db", "restore", "web", "--to", "latest"), ("db", "upgrade", "nothing", "--to", "18"),
     ("db", "import", "web", "--from", "nothing"),
+    ("user", "invite", "u", "--role", "viewer"), ("user", "list"), ("user", "update", "u", "--role", "deployer"), ("user", "reset", "u", "-y"), ("user", "rm", "u", "-y"),
     ("operations", "list"), ("operations", "follow", "x"), ("operations", "cancel", "x"), ("operations", "retry", "x"),
     ("changes",), ("whatif", "node-down", "n1"), ("whatif", "drain", "n1"), ("whatif", "node-add"), ("whatif", "scale", "web", "2"), ("pause", "web"), ("resume", "web"), ("rebalance", "--dry-run"), ("node", "reboot", "nothing"), ("update", "--check"), ("cleanup", "--dry-run"),
     ("preview", "create", "x", "--no-wait"), ("preview", "list"), ("preview", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "failover", "p/x", "-y"), ("volume", "rename", "p/x", "y"),

@@ -59,7 +59,7 @@ def test_the_sidebar_is_short_and_leads_to_every_page(b, c):
         go(b, entry)
         reached.update(tabs(b))
     assert reached == set("overview events projects previews services jobs builds webhooks new deploy databases volumes backups nodes operations certificates "
-                          "alerts doctor assistant secrets tokens registries audit".split())
+                          "alerts doctor assistant secrets tokens users registries audit".split())
 
     b.press("/")
     b.fill("[role=combobox]", "audit")
