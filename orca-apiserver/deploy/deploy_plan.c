@@ -342,7 +342,7 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
     item->change = API_CHANGE_SCALE;
   }
   item->defers_compose = item->change == API_CHANGE_NONE && compose_deploy_only_adds_settings(set, spec, current->spec);
-  if (!item->revision && !item->defers_compose && !spec_same_rules(spec, current->spec)) {
+  if (!item->revision && !item->defers_compose && (!spec_same_rules(spec, current->spec) || (current->login_inherited && !item->follows_parent))) {
     item->revision = with_rules(current, spec);
     item->keeps_images_of = old->revision;
     if (item->change == API_CHANGE_NONE)

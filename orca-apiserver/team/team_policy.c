@@ -88,6 +88,9 @@ void team_prepare_rollback(const struct api_cache *cache, const Model__Service *
   AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
   if (!pb_equal(&stored->base, &target->base))
     api_put_at(txn, key, mod, &target->base);
+
+  /* The current revision serves until the target is ready, and again if the target fails. */
+  team_protect_earlier_revisions(cache, target, txn);
 }
 
 const char *team_rollback_note(const struct api_cache *cache, const Model__Service *service, const Model__Revision *target) {
@@ -96,7 +99,8 @@ const char *team_rollback_note(const struct api_cache *cache, const Model__Servi
     return NULL;
 
   bool was_deployed_with_login = team_auth_is_on(target->spec->proxy) && !target->login_inherited;
-  if (team_auth_is_on(current->proxy) == was_deployed_with_login)
+  bool has_login = team_auth_is_on(current->proxy) || team_auth_is_on(routed_spec(cache, service)->proxy);
+  if (has_login == was_deployed_with_login)
     return NULL;
   if (was_deployed_with_login)
     return "this revision requires the team login: to make the service public, deploy it without auth = \"team\"";

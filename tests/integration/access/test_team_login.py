@@ -174,6 +174,11 @@ def test_a_rollback_neither_opens_a_protected_service_nor_locks_a_public_one(clu
     failed = c.deploy("shop", service("wiki", f'{DOMAIN}{TEAM}env.TEXT = "three"') + broken, "--atomic", check=False)
     assert failed.returncode == 1 and "the team login stays" in failed.stdout + failed.stderr and c.get(HOST).status == 401
 
+    # A deploy makes the inherited login the revision's own.
+    for text, login in [("three", TEAM), ("four", "")]:
+        c.deploy("shop", service("wiki", f'{DOMAIN}{login}env.TEXT = "{text}"'))
+    assert "requires the team login" in roll_back("3") and c.get(HOST).status == 401
+
 
 @pytest.mark.long
 def test_only_visitors_wake_a_service_and_forward_auth_still_applies(cluster):
