@@ -330,7 +330,7 @@ static void identify(struct log_collector *c) {
     name->created_ms = MAX(name->created_ms, i->assigned->revision->created_ms);
 }
 
-/* Both return the time of the next step. */
+/* step_open() and step_write() return the time of the next step. */
 static int64_t step_open(struct log_collector *c) {
   if (c->gone && *c->store_error) {
     submit(c, (struct log_job){.run = run_abandon, .done = on_abandoned});

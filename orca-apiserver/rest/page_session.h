@@ -11,7 +11,7 @@
 
 /* The origin at which the client reached the API, such as https://orca.example.com. */
 int page_origin(struct api_request *request, char out[PAGE_ORIGIN_MAX], struct err *err);
-/* https://orca.DOMAIN once that hostname has a certificate; otherwise "". */
+/* https://orca.DOMAIN if it has a certificate or a load balancer terminates TLS; otherwise "". */
 void page_public_url(const struct api *api, char out[PAGE_ORIGIN_MAX]);
 /* Whether another site may have made a browser send this request. */
 bool page_request_is_forged(struct api_request *request);

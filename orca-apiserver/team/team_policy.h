@@ -16,7 +16,7 @@ bool team_protects(const struct api_cache *cache, const Model__ServiceSpec *spec
 void team_inherit_login(Model__Revision *revision, const Model__ServiceSpec *from);
 /* Returns a copy of an existing revision as a rollback would run it. It has the login if it was deployed with it, or if the service has it now. */
 Model__Revision *team_rollback_target(const struct api_cache *cache, const Model__Service *service, uint64_t number);
-/* Stores that copy. `service` is the record before the rollback. */
+/* Stores that copy, and adds its login to the other revisions. `service` is the record before the rollback. */
 void team_prepare_rollback(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct storec_txn *txn);
 /* Returns a note if only one of the service and the target was deployed with the login; otherwise NULL. */
 const char *team_rollback_note(const struct api_cache *cache, const Model__Service *service, const Model__Revision *target);

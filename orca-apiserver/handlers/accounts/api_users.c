@@ -41,7 +41,7 @@ void api_get_users(struct api_request *r) {
   api_reply_end(r);
 }
 
-/* ---- steps of all changes ---- */
+/* ---- shared by invite, update, reset and remove ---- */
 
 static void change_free(void *arg) {
   struct change *c = arg;
