@@ -10,8 +10,9 @@ enum feature_level {
   FEATURE_LEVEL_OPERATIONS = 3,   /* database upgrades, imports and restores, drills and restores of several backups as stored operations */
   FEATURE_LEVEL_APPLICATIONS = 4, /* inherited settings, interactive tasks, generated Dockerfiles and deploys from application repositories */
   FEATURE_LEVEL_TEAMS = 5,        /* user accounts, the team login for domains, log history and shared metrics history */
+  FEATURE_LEVEL_CHECKPOINTS = 6,  /* volume snapshots, checkpoints, rehearsals and previews with data */
 
-  FEATURE_LEVEL_CURRENT = FEATURE_LEVEL_TEAMS,
+  FEATURE_LEVEL_CURRENT = FEATURE_LEVEL_CHECKPOINTS,
 };
 
 #endif

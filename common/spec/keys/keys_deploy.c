@@ -41,6 +41,13 @@ static const struct spec_key deploy_keys[] = {
      .help = "Roll back to the last good revision when a rollout fails."},
     {KEY("min_ready", REACH_NOTHING), .kind = SPEC_DURATION, .field = "min_ready_ms", .max = MS_MAX, .otherwise = "\"5s\"",
      .help = "How long an instance must stay ready to be considered available."},
+    {KEY("checkpoint", REACH_NOTHING), .kind = SPEC_BOOL, .level = FEATURE_LEVEL_CHECKPOINTS, .otherwise = "(false)",
+     .help = "Take a checkpoint of the data of the service and its dependencies before each deploy, for `orcactl rollback --with-data`."},
+    {KEY("rehearse", REACH_NOTHING), .kind = SPEC_BOOL, .level = FEATURE_LEVEL_CHECKPOINTS, .otherwise = "(false)",
+     .help = "Rehearse Git pushes and automatic image updates on a copy of production's data, and deploy them only if that passes."},
+    {KEY("smoke_test", REACH_NOTHING), .kind = SPEC_STRINGS, .level = FEATURE_LEVEL_CHECKPOINTS, .check = spec_check_nonempty, .otherwise = "(none)",
+     .help = "Command that a rehearsal runs in the service's container once all services are ready. It must succeed within `timeout`. "
+             "It is not run in a shell."},
 };
 const struct spec_table spec_deploy_table = {"[service.deploy]", "Settings for rolling updates, canary releases and blue-green deploys.",
                                              &model__deploy_policy__descriptor, KEYS(deploy_keys), .finish = spec_finish_deploy};
