@@ -240,6 +240,8 @@ void api_post_image_layer(struct api_request *request);
 void api_get_environments(struct api_request *request); /* api_environments.c */
 void api_post_environment(struct api_request *request);
 void api_delete_environment(struct api_request *request);
+void api_get_preview_data(struct api_request *request); /* api_preview_data.c */
+void api_put_preview_data(struct api_request *request);
 void api_get_volumes(struct api_request *request);
 void api_get_volume(struct api_request *request);
 void api_post_volume_move(struct api_request *request); /* api_volume_change.c */

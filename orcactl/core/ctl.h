@@ -147,6 +147,7 @@ int cmd_build(struct ctl *ctl);
 int cmd_env_list(struct ctl *ctl);
 int cmd_env_create(struct ctl *ctl);
 int cmd_env_rm(struct ctl *ctl);
+int cmd_env_data(struct ctl *ctl);
 int cmd_changes(struct ctl *ctl);
 int cmd_commands(struct ctl *ctl);
 int cmd_cleanup(struct ctl *ctl);

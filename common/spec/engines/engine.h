@@ -29,6 +29,7 @@ enum engine_action {
   ENGINE_LOAD_PARTIAL,        /* DATA_MOUNT DIRECTORY...: also accepts the dumps of earlier templates */
   ENGINE_SHELL,               /* CLIENT_ARGUMENT... */
   ENGINE_CHECK_RESTORE,       /* MOUNT...: only reads. Fails if the server has ignored the restored files; "unable" for a stale password */
+  ENGINE_SANITIZE,            /* erases deleted data and sets the passwords in ORCA_NEW_*. It must run only in a sandbox, as the last command */
 
   /* Only for PostgreSQL, and described in postgres_copy.sh. These must come last. */
   ENGINE_DESCRIBE,

@@ -24,6 +24,7 @@
 #define OPERATION_DRILL_NODE "drill-node"
 #define OPERATION_DRILL_ADDRESS "drill-address"
 #define OPERATION_DRILL_BACKUP "drill-backup"
+#define OPERATION_PREVIEW_DATA "preview-data"
 /* These have records of their own, and are only presented as operations: see views/operation_adapters.h. */
 #define OPERATION_BUILD "build"
 #define OPERATION_BACKUP "backup"
