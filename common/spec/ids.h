@@ -37,6 +37,7 @@
 #define KEY_IMAGE_COPIES "/image-copies/"
 #define KEY_OPERATIONS "/operations/"
 #define KEY_COMMANDS "/commands/"
+#define KEY_CHECKPOINTS "/checkpoints/"
 #define KEY_PROJECTS "/projects/"
 #define KEY_PREVIEWS "/previews/"
 #define KEY_REPOSITORIES "/repositories/"

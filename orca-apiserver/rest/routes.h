@@ -55,6 +55,9 @@ void api_get_metrics(struct api_request *request); /* metrics.c */
 void api_post_deploy(struct api_request *request); /* api_deploy.c */
 void api_get_deploys(struct api_request *request); /* api_deploys.c */
 void api_get_deploy(struct api_request *request);
+void api_get_checkpoints(struct api_request *request); /* api_checkpoints.c */
+void api_delete_checkpoint(struct api_request *request);
+void api_post_data_rollback(struct api_request *request);
 void api_get_status(struct api_request *request); /* api_service.c */
 void api_get_service(struct api_request *request);
 void api_get_history(struct api_request *request);

@@ -59,6 +59,7 @@
   X(API_IMAGE_COPIES, KEY_IMAGE_COPIES, model__image_copies__descriptor, API_KEEP_MESSAGE)                                                           \
   X(API_OPERATIONS, KEY_OPERATIONS, model__operation__descriptor, API_KEEP_MESSAGE)                                                                  \
   X(API_COMMANDS, KEY_COMMANDS, model__command_run__descriptor, API_KEEP_MESSAGE)                                                                    \
+  X(API_CHECKPOINTS, KEY_CHECKPOINTS, model__checkpoint__descriptor, API_KEEP_MESSAGE)                                                               \
   X(API_PROJECTS, KEY_PROJECTS, model__project__descriptor, API_KEEP_MESSAGE)                                                                        \
   X(API_PREVIEWS, KEY_PREVIEWS, model__preview__descriptor, API_KEEP_MESSAGE)                                                                        \
   X(API_REPOSITORIES, KEY_REPOSITORIES, model__repository_link__descriptor, API_KEEP_MESSAGE)                                                        \

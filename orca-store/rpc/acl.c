@@ -51,6 +51,7 @@ static const char *const *const may_write[ACL_ROLE_COUNT] = {
                                             "/image-copies/",
                                             "/operations/",
                                             "/commands/",
+                                            "/checkpoints/",
                                             "/projects/",
                                             "/previews/",
                                             "/alerts/",

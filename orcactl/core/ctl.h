@@ -166,6 +166,7 @@ int cmd_whatif_drain(struct ctl *ctl);
 int cmd_whatif_node_add(struct ctl *ctl);
 int cmd_whatif_scale(struct ctl *ctl);
 int cmd_rollback(struct ctl *ctl);
+int cmd_checkpoint(struct ctl *ctl);
 int cmd_rm(struct ctl *ctl);
 int cmd_down(struct ctl *ctl);
 int cmd_run(struct ctl *ctl);
