@@ -389,6 +389,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_IMAGE_COPIES:
   case API_OPERATIONS:
   case API_COMMANDS:
+  case API_CHECKPOINTS:
   case API_PROJECTS:
   case API_PREVIEWS:
   case API_REPOSITORIES:
