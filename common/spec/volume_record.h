@@ -58,7 +58,7 @@ const Model__VolumeCopy *volume_current(const Model__VolumeRecord *record);     
 const Model__VolumeCopy *volume_standby(const Model__VolumeRecord *record);               /* NULL: it has no standby copy */
 const Model__VolumeCopy *volume_spare(const Model__VolumeRecord *record);                 /* likewise */
 const char *volume_home(const Model__VolumeRecord *record);                               /* the node of the current copy, or "" */
-const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record);      /* its operation, unless that is a backup */
+const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record);      /* its operation, unless that only reads */
 bool volume_stops_users(const Model__VolumeRecord *record);                               /* its operation needs the current copy for itself */
 bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service);        /* its restore wants a loading instance of this service */
 /* Which record an instance on the node uses: that of the volume itself if its copy is there, else the node's slot. A per-node instance never uses

@@ -8,6 +8,8 @@
 
 #include "orca-apiserver/state/volumes/volume_snapshot.h"
 
+/* Fails if the spec could not start on data that was rolled back: managed PostgreSQL with an outdated member image. */
+int volume_rollback_check_spec(const Model__ServiceSpec *spec, struct err *err);
 /* Whether volume_rollback_begin() would succeed. Fails with ERR_BUSY while another operation holds a volume. */
 int volume_rollback_check(const struct api_cache *cache, const char *project, const char *snapshot, struct err *err);
 /* Holds the volumes and fills new copies, while their users run. id: never used before. Changes nothing if it fails. */

@@ -9,6 +9,7 @@
 
 struct volume_snapshot_sources { /* borrowed from the cache */
   const Model__VolumeRecord *records[VOLUME_GROUP_MAX];
+  const char *databases[VOLUME_GROUP_MAX]; /* the managed PostgreSQL service of each, or NULL */
   size_t count;
   uint64_t max_pause_ms;
 };
