@@ -230,8 +230,10 @@ static void start_side(struct side *side, const struct instance_command *command
 
   Node__StartExec start = NODE__START_EXEC__INIT;
   start.instance = side->instance;
-  start.argv = script.argv;
-  start.n_argv = script.argc;
+  start.argv = command->argc ? command->argv : script.argv;
+  start.n_argv = command->argc ? command->argc : script.argc;
+  start.env = command->env;
+  start.n_env = command->env_count;
   start.operation = pipe->operation;
   PB_SET(&start, attempt, pipe->attempt);
   PB_SET(&start, session, side->session);

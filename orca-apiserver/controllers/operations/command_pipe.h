@@ -11,6 +11,13 @@ struct instance_command {
   const Model__Instance *instance;
   enum engine_action action; /* of PostgreSQL */
   const char *argument;      /* may be NULL */
+
+  char **argv; /* replaces the action, unless argc is 0 */
+  size_t argc;
+  char **env; /* NAME=VALUE */
+  size_t env_count;
+  int64_t timeout_ms; /* of task_command(). 0: two minutes, during which the operation cannot be cancelled */
+  bool once;          /* task_command() does not repeat it after an interruption */
 };
 
 struct command_pipe_request {

@@ -7,24 +7,28 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/access/quoted_output.h"
+#include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/operations/operation.h"
 
 #define RETRY NS_PER_SEC
 #define COMMAND_TIMEOUT_S 120
 #define DISCONNECTED_MAX_S 300 /* the agents keep a pipe's commands for longer */
+#define LOG_TIMEOUT (10 * NS_PER_SEC)
+#define LOG_MAX ((size_t)256 << 10)
 #define RESPONSE_MAX ((size_t)64 << 10)
 
 struct task {
   struct controller *controller;
   char *phase, *name;
   enum task_state state;
-  char *output, *error;
+  char *output, *error, *log;
   uint64_t bytes;
   int64_t started, not_before, last_running; /* by the loop's clock */
 
   struct command_pipe *pipe;
   struct own_request *request;
+  struct bus_call *log_call;
   bool is_short; /* a command or deploy that is running now */
   bool resumes;  /* the commands of a pipe may already be running */
 };
@@ -39,7 +43,9 @@ static void task_free(void *arg) {
   free(task->phase);
   free(task->name);
   free(task->output);
+  bus_call_cancel(task->log_call);
   free(task->error);
+  free(task->log);
   free(task);
 }
 
@@ -62,7 +68,7 @@ static struct task *task_named(struct operation_tasks *all, const Model__Operati
 }
 
 static struct task_result result_of(const struct task *task) {
-  return (struct task_result){task->state, PB_STR(task->output), PB_STR(task->error), task->bytes};
+  return (struct task_result){task->state, PB_STR(task->output), PB_STR(task->error), task->bytes, PB_STR(task->log)};
 }
 
 static void repeat_later(struct task *task) {
@@ -84,7 +90,7 @@ static void start_pipe(struct task *task, const struct command_pipe_request *req
   struct err err;
   task->started = now_of(task);
   task->pipe = command_pipe_start(task->controller, request, &err);
-  task->is_short = task->pipe && !request->producer;
+  task->is_short = task->pipe && !request->producer && !request->consumer->timeout_ms;
   if (!task->pipe)
     api_set_text(&task->error, err.msg);
 }
@@ -97,6 +103,8 @@ static void drop_pipe(struct task *task) {
 static void take_result(struct operation_tasks *all, struct task *task, const char *project, const char *what) {
   const struct command_pipe_status *status = command_pipe_status(task->pipe);
   const struct command_output *output = status->output;
+  free(task->log);
+  task->log = xasprintf("%.*s%.*s", (int)output->out.len, output->out.text, (int)output->errors.len, output->errors.text);
 
   if (!output->has_exit_code) {
     task->state = TASK_INTERRUPTED;
@@ -114,26 +122,28 @@ static void take_result(struct operation_tasks *all, struct task *task, const ch
   drop_pipe(task);
 }
 
-static bool has_timed_out(const struct task *task) {
-  return now_of(task) - task->started > COMMAND_TIMEOUT_S * NS_PER_SEC;
+static bool has_timed_out(const struct task *task, int64_t timeout_s) {
+  return now_of(task) - task->started > timeout_s * NS_PER_SEC;
 }
 
 struct task_result task_command(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *command,
                                 const char *what, bool until_success) {
   const Model__Instance *instance = command->instance;
-  AUTO_FREE char *name = xasprintf("command %d %s/%s.%" PRIu64, (int)command->action, instance->project, instance->service, instance->number);
+  AUTO_FREE char *name = xasprintf("command %d %s/%s.%" PRIu64 " %s", (int)command->action, instance->project, instance->service, instance->number,
+                                   command->argc ? what : "");
   struct task *task = task_named(all, operation, name);
+  int64_t timeout_s = command->timeout_ms ? command->timeout_ms / 1000 : COMMAND_TIMEOUT_S;
 
   if (task->pipe && command_pipe_status(task->pipe)->ended) {
     take_result(all, task, instance->project, what);
-  } else if (task->pipe && has_timed_out(task)) {
-    AUTO_FREE char *error = xasprintf("%s: timed out after %d s", what, COMMAND_TIMEOUT_S);
+  } else if (task->pipe && has_timed_out(task, timeout_s)) {
+    AUTO_FREE char *error = xasprintf("%s: timed out after %" PRId64 " s", what, timeout_s);
     drop_pipe(task);
     task->state = TASK_FAILED;
     api_set_text(&task->error, error);
   }
 
-  if (task->state == TASK_INTERRUPTED || (task->state == TASK_FAILED && until_success))
+  if ((task->state == TASK_INTERRUPTED && !command->once) || (task->state == TASK_FAILED && until_success))
     repeat_later(task);
   start_pipe(task, &(struct command_pipe_request){.operation = operation->id, .consumer = command});
   return result_of(task);
@@ -178,6 +188,60 @@ struct task_result task_pipe(struct operation_tasks *all, const Model__Operation
     task->state = TASK_FAILED;
     api_set_text(&task->error, error);
   }
+  return result_of(task);
+}
+
+/* ---- logs ---- */
+
+static void on_log_chunk(void *arg, const uint8_t *item, size_t len) {
+  struct task *task = arg;
+  AUTO_PB Node__LogChunk *chunk = (void *)pb_unpack(&node__log_chunk__descriptor, item, len, NULL);
+
+  for (size_t i = 0; chunk && i < chunk->n_lines && task->bytes < LOG_MAX; i++) {
+    const Node__LogLine *line = chunk->lines[i];
+    AUTO_FREE char *before = task->log;
+    task->log =
+        xasprintf("%s%.*s%s", PB_STR(before), (int)line->text.len, line->text.len ? (const char *)line->text.data : "", line->partial ? "" : "\n");
+    task->bytes += line->text.len + 1;
+  }
+}
+
+static void end_log(struct task *task, const char *error) {
+  task->log_call = NULL;
+  task->state = error ? TASK_FAILED : TASK_SUCCEEDED;
+  api_set_text(&task->error, error);
+  controller_run_within(task->controller, 0);
+}
+
+static void on_log_done(void *arg, const uint8_t *body, size_t len) {
+  (void)body;
+  (void)len;
+  end_log(arg, NULL);
+}
+
+static void on_log_failed(void *arg, const struct err *why) {
+  end_log(arg, why->msg);
+}
+
+struct task_result task_log(struct operation_tasks *all, const Model__Operation *operation, const Model__Instance *instance, unsigned lines) {
+  static const struct bus_call_ops ops = {.done = on_log_done, .failed = on_log_failed, .item = on_log_chunk};
+  const struct controller_context *ctx = all->controller->ctx;
+  char id[INSTANCE_ID_MAX];
+  instance_id(id, instance->project, instance->service, instance->number);
+
+  struct task *task = task_named(all, operation, id);
+  if (task->state != TASK_PENDING || task->log_call)
+    return result_of(task);
+
+  Node__ReadLogs read = NODE__READ_LOGS__INIT;
+  read.instance = id;
+  PB_SET(&read, tail, lines);
+
+  struct bus_conn *agent = ctx->nodes->agent(ctx->host, PB_STR(instance->node));
+  if (agent)
+    task->log_call = bus_call(agent, NODE_CALL(READ_LOGS, read_logs, &read), LOG_TIMEOUT, &ops, task);
+  else
+    end_log(task, "its node is not connected");
   return result_of(task);
 }
 
@@ -250,7 +314,7 @@ const char *task_deploy_response(const struct operation_tasks *all, const Model_
 
 bool tasks_must_wait(const struct operation_tasks *all, const Model__Operation *operation) {
   const struct task *task = api_smap_get(&all->by_operation, operation->id);
-  if (!task || !task->is_short || has_timed_out(task))
+  if (!task || !task->is_short || has_timed_out(task, COMMAND_TIMEOUT_S))
     return false;
   return !task->pipe || !command_pipe_status(task->pipe)->ended;
 }

@@ -19,15 +19,19 @@ struct task_result { /* the texts are valid until the next request, and never NU
   const char *output; /* a command's standard output without its last newline, or the response to a deploy */
   const char *error;  /* without secrets. For a pending task: why it is delayed */
   uint64_t bytes;     /* that a pipe has transferred */
+  const char *log;    /* the end of both output streams. It may contain secrets */
 };
 
-/* Runs a command. It is repeated after an interruption, and with `until_success` also after a failure. what: starts the error. */
+/* Runs a command. It is repeated after an interruption, and with `until_success` also after a failure. what: starts the error, and
+ * identifies a command with `argv`. */
 struct task_result task_command(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *command,
                                 const char *what, bool until_success);
-/* Pipes a dump from one instance to another, and resumes it after a lost connection. took_over: an earlier leader may have started it. Only this
- * task can end as TASK_INTERRUPTED, when one of its commands is gone. */
+/* Pipes a dump from one instance to another, and resumes it after a lost connection. took_over: an earlier leader may have started it. It ends
+ * as TASK_INTERRUPTED when one of its commands is gone. */
 struct task_result task_pipe(struct operation_tasks *all, const Model__Operation *operation, const struct instance_command *dump,
                              const struct instance_command *load, bool took_over);
+/* Reads the last lines of an instance's log. */
+struct task_result task_log(struct operation_tasks *all, const Model__Operation *operation, const Model__Instance *instance, unsigned lines);
 /* Deploys a service with the permissions of the operation's caller. replaces_source: the deploy requires that the source is unchanged since the
  * operation stopped it. Otherwise the service must be new. */
 struct task_result task_deploy(struct operation_tasks *all, const Model__Operation *operation, json_t *service, bool replaces_source);
