@@ -143,6 +143,8 @@ static void on_call(void *host, struct bus_conn *conn, struct bus_call *call, co
       backup_relay_assign(all->backups.relay, call, request->backup_task);
     break;
   case NODE__CALL__BODY_HOLD_VOLUMES:
+    if (request->hold_volumes->free_space)
+      snapshot_store_evict_all(all->snapshots.store);
     volume_hold_start(&all->volumes, call, request->hold_volumes);
     break;
   case NODE__CALL__BODY_PAUSE_VOLUMES:

@@ -246,7 +246,10 @@ const char *volume_home(const Model__VolumeRecord *record) {
 }
 
 const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record) {
-  return record && record->operation && record->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP ? record->operation : NULL;
+  const Model__VolumeOperation *op = record ? record->operation : NULL;
+  if (!op || op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP || op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SNAPSHOT)
+    return NULL;
+  return op;
 }
 
 bool volume_stops_users(const Model__VolumeRecord *record) {
@@ -285,6 +288,8 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
   volume_record_id(id, record);
   if (operation && operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE)
     snprintf(out, VOLUME_TEXT, "volume %.130s is being moved to %.63s", id, PB_STR(operation->node));
+  else if (operation && operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK)
+    snprintf(out, VOLUME_TEXT, "volume %.130s is being rolled back", id);
   else if (operation && operation->backup)
     snprintf(out, VOLUME_TEXT, "volume %.130s is being restored from backup %.140s", id, operation->backup);
   else if (operation)

@@ -13,12 +13,9 @@
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_pause.h"
 
-#define COPY_MOUNT "/snapshot"
 #define COMMAND_TIMEOUT (INT64_C(20) * 3600 * NS_PER_SEC)
 #define POLL (200 * NS_PER_MS)
-#define CPU_SHARES 8192 /* eight times the default, so that busy neighbors do not prolong the pause */
 #define PAUSES_MAX 3u
-#define LIVE_SLOWDOWN 3u                /* a pass that competes with the application may be this much slower than one in the pause */
 #define CACHED_MIN (UINT64_C(64) << 20) /* bytes; a smaller snapshot is quickly copied again */
 #define HOOK_REMEDY "write a dump with `dump_volume` or `pre_hook`"
 
@@ -84,7 +81,7 @@ static void on_abandoned(void *arg, const struct exec_result *result) {
 }
 
 static void abandon(struct snapshot *s) {
-  run_tool(s, "abandon", COPY_MOUNT, on_abandoned);
+  run_tool(s, "abandon", SNAPSHOT_COPIES, on_abandoned);
 }
 
 static void note_error(struct snapshot *s, const char *cause) {
@@ -177,7 +174,7 @@ static void on_paused(void *arg, const struct err *err) {
   }
 
   s->paused_at = volume_pause_has_writers(s->ctx->volumes, s->copies) ? loop_now(s->ctx->agent->loop) : 0;
-  run_tool(s, "finish", COPY_MOUNT, on_finished);
+  run_tool(s, "finish", SNAPSHOT_COPIES, on_finished);
 }
 
 static void begin_pause(struct snapshot *s) {
@@ -205,15 +202,12 @@ static void on_copied(void *arg, const struct exec_result *result) {
     return;
   }
 
-  char *rest;
-  s->bytes = strtoull(result->output, &rest, 10);
-  uint64_t pass_ms = strtoull(rest, &rest, 10);
-  bool untracked = strtoull(rest, NULL, 10) != 0;
-  uint64_t slowdown = untracked ? 1 : LIVE_SLOWDOWN; /* without tracking, the pause repeats the whole pass */
+  const struct snapshot_estimate estimate = snapshot_estimate_parse(result->output);
+  s->bytes = estimate.bytes;
 
   if (code == SNAPSHOT_TOOL_OK)
     succeed(s);
-  else if (pass_ms > slowdown * s->max_pause_ms && volume_pause_has_writers(s->ctx->volumes, s->copies))
+  else if (estimate.pause_ms > s->max_pause_ms && volume_pause_has_writers(s->ctx->volumes, s->copies))
     abandon_as_too_slow(s);
   else
     begin_pause(s);
@@ -233,9 +227,9 @@ static void on_started(void *arg, const char *id, const char *error) {
 
 /* The container runs until the release, so that `docker volume prune` cannot replace the snapshot with an empty volume. */
 static void start_container(struct snapshot *s) {
-  json_array_append_new(s->mounts, snapshot_store_claim(s->ctx->store, s->name, s->owner, COPY_MOUNT));
+  json_array_append_new(s->mounts, snapshot_store_claim(s->ctx->store, s->name, s->owner, SNAPSHOT_COPIES));
   json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
-  json_object_set_new(host, "CpuShares", json_integer(CPU_SHARES));
+  json_object_set_new(host, "CpuShares", json_integer(SNAPSHOT_CPU_SHARES));
   json_t *body = tool_container_json(s->ctx->agent->core, NULL, json_pack("[s]", "infinity"), TAKE(s->mounts), host);
   json_object_set_new(body, "Entrypoint", json_pack("[s]", "/usr/bin/sleep"));
 
@@ -255,7 +249,7 @@ static void copy(void *arg) {
   else if (snapshot_store_measure(s->ctx->store, &fs) && snapshot_space_check(&fs, 0, &s->failure) < 0)
     abandon(s);
   else
-    run_tool(s, "copy", COPY_MOUNT, on_copied);
+    run_tool(s, "copy", SNAPSHOT_COPIES, on_copied);
 }
 
 /* ---- requests ---- */

@@ -9,9 +9,8 @@
 #ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_H
 #define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_H
 
+#include "common/spec/snapshot_tool_words.h"
 #include "orca-agent/snapshots/snapshot_store.h"
-
-#define SNAPSHOT_SOURCES "/volumes"
 
 struct snapshot_context {
   struct agent_context *agent;

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/alloc.h"
+#include "orca-agent/snapshots/snapshot_postgres.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/loop.h"
@@ -49,14 +51,24 @@ static int64_t uptime_ms(void) {
   return (now.wall_ns - now.boot_ns) / NS_PER_MS;
 }
 
-static int copy_live(const char *from, const char *to, struct err *err) {
-  struct change_scan source = {0}, copy = {0};
-  if (visit_volumes(from, &source, err) < 0)
+/* Scans the source, and sets the pass's missing_bytes. */
+static int measure(const char *from, const char *to, struct change_scan *source, struct mirror_pass *pass, struct err *err) {
+  struct change_scan copy = {0};
+  if (visit_volumes(from, source, err) < 0)
     return -1;
   if (visit_volumes(to, &copy, err) < 0)
     return -1;
 
-  struct mirror_pass pass = {.missing_bytes = source.bytes > copy.bytes ? source.bytes - copy.bytes : 0};
+  pass->missing_bytes = source->bytes > copy.bytes ? source->bytes - copy.bytes : 0;
+  return 0;
+}
+
+static int copy_live(const char *from, const char *to, struct err *err) {
+  struct change_scan source = {0};
+  struct mirror_pass pass = {0};
+  if (measure(from, to, &source, &pass, err) < 0)
+    return -1;
+
   int64_t previous_ms = INT64_MAX;
   for (unsigned n = 1;; n++) {
     int64_t begun_ms = uptime_ms();
@@ -85,6 +97,49 @@ static int copy_paused(const char *from, const char *to, struct err *err) {
   return pass.disturbed ? SNAPSHOT_TOOL_CHANGED : SNAPSHOT_TOOL_OK;
 }
 
+static int visit_databases(const char *root, int (*visit)(const char *volume, struct err *err), struct err *err) {
+  AUTO(close_directory) DIR *directory = opendir(root);
+  if (!directory)
+    return err_errno(err, errno, "%s", root);
+
+  for (const struct dirent *entry; (errno = 0, entry = readdir(directory));) {
+    AUTO_FREE char *path = xasprintf("%s/%s", root, entry->d_name);
+    if (strstr(entry->d_name, SNAPSHOT_DATABASE_SUFFIX) && visit(path, err) < 0)
+      return -1;
+  }
+  return errno ? err_errno(err, errno, "%s", root) : 0;
+}
+
+static int seal(const char *from, const char *to, struct err *err) {
+  (void)from;
+  if (visit_databases(to, snapshot_postgres_seal, err) < 0)
+    return -1;
+
+  return visit_volumes(to, NULL, err);
+}
+
+static int seal_for_rollback(const char *from, const char *to, struct err *err) {
+  if (visit_databases(to, snapshot_postgres_check_image, err) < 0)
+    return -1;
+
+  return seal(from, to, err);
+}
+
+static int restore(const char *from, const char *to, struct err *err) {
+  struct change_scan source = {0};
+  struct mirror_pass pass = {.paused = true};
+  if (measure(from, to, &source, &pass, err) < 0)
+    return -1;
+  if (mirror_tree(from, to, &pass, err) < 0)
+    return -1;
+  if (pass.disturbed)
+    return SNAPSHOT_TOOL_CHANGED;
+
+  if (visit_databases(to, snapshot_postgres_request_rollback, err) < 0)
+    return -1;
+  return visit_volumes(to, NULL, err);
+}
+
 static int abandon(const char *from, const char *to, struct err *err) {
   char mark[COPY_MARK_MAX];
   if (mirror_clear(to, err) < 0)
@@ -111,7 +166,8 @@ int snapshot_tool_main(const char *work, const char *from, const char *argument)
   static const struct {
     const char *name;
     int (*run)(const char *from, const char *argument, struct err *err);
-  } commands[] = {{"copy", copy_live}, {"finish", copy_paused}, {"abandon", abandon}, {"unchanged", check_unchanged}};
+  } commands[] = {{"copy", copy_live},  {"finish", copy_paused},       {"seal", seal}, {"seal-for-rollback", seal_for_rollback}, {"restore", restore},
+                  {"abandon", abandon}, {"unchanged", check_unchanged}};
   struct err err;
 
   int code = err_set(&err, ERR_INVALID, "unknown command: snapshot %.40s", work);
@@ -122,5 +178,7 @@ int snapshot_tool_main(const char *work, const char *from, const char *argument)
     return code;
 
   fputs(err.msg, stderr);
+  if (err.code == ERR_UNSUPPORTED)
+    return SNAPSHOT_TOOL_UNSUPPORTED;
   return err.code == ERR_NO_SPACE ? SNAPSHOT_TOOL_NO_SPACE : EXIT_FAILURE;
 }

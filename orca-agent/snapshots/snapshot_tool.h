@@ -3,6 +3,9 @@
  *   copy FROM TO          copies while the writers run; prints the size in bytes, the estimated duration of a pass in ms,
  *                         and 1 if a file system does not track changes, else 0
  *   finish FROM TO        copies the last changes while the writers are paused
+ *   seal FROM TO          prepares the copies of databases (snapshot_postgres.h), and flushes TO
+ *   seal-for-rollback …   also checks that the databases could be rolled back
+ *   restore FROM TO       copies a snapshot for a rollback, and flushes TO
  *   abandon FROM TO       empties TO, and prints a mark
  *   unchanged FROM MARK   checks that no file has changed since the mark
  *
@@ -10,11 +13,7 @@
 #ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_TOOL_H
 #define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_TOOL_H
 
-enum snapshot_tool_exit {
-  SNAPSHOT_TOOL_OK = 0,
-  SNAPSHOT_TOOL_CHANGED = 10, /* files may have changed meanwhile, so the copy is not consistent */
-  SNAPSHOT_TOOL_NO_SPACE = 11
-};
+#include "common/spec/snapshot_tool_words.h"
 
 /* Returns the exit code. */
 int snapshot_tool_main(const char *work, const char *from, const char *argument);

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
+#include "common/spec/snapshot_tool_words.h"
 #include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
@@ -17,18 +18,26 @@
 #define LONGEST (24 * 3600 * NS_PER_SEC)
 
 /* The programs of a TASK_MIRROR, each in a container of its own. */
-static const struct {
-  const char *program, *args[5], *what;
-} mirror_steps[] = {
+struct mirror_step {
+  const char *program; /* NULL: the agent */
+  const char *args[5], *what;
+};
+
+static const struct mirror_step mirror_steps[] = {
     {"/usr/bin/find", {"/to", "-mindepth", "1", "-delete"}, "emptied"},
     {"/usr/bin/cp", {"--archive", "--reflink=auto", "/from/.", "/to"}, "copied"},
     {"/usr/bin/sync", {"--file-system", "/to"}, "flushed to disk"},
+    {0},
 };
+
+/* The services still run while a snapshot is restored, so this tool is used: it leaves them the disk's reserve. */
+static const struct mirror_step snapshot_steps[] = {{NULL, {"snapshot", "restore", "/from", "/to"}, "copied from its snapshot"}, {0}};
 
 struct run {
   struct volume_context *ctx;
   const Node__VolumeTask *task;
   char name[AGENT_NAME_MAX], container[AGENT_NAME_MAX + 8];
+  const struct mirror_step *steps;
   size_t step;
   struct err err;
   volume_docker_fn *done;
@@ -74,10 +83,12 @@ static void end_mirror(struct run *run) {
 
 static void on_step_ended(void *arg, const struct docker_reply *reply) {
   struct run *run = arg;
-  if (reply->code != ERR_NONE || json_int(reply->json, "StatusCode"))
-    err_set(&run->err, ERR_IO, "volume %s was not %s: %.200s", run->task->volume, mirror_steps[run->step].what,
+  if (run->task->snapshot && json_int(reply->json, "StatusCode") == SNAPSHOT_TOOL_NO_SPACE)
+    err_set(&run->err, ERR_NO_SPACE, "not enough disk space for another copy of volume %s: free space on Docker's disk", run->task->volume);
+  else if (reply->code != ERR_NONE || json_int(reply->json, "StatusCode"))
+    err_set(&run->err, ERR_IO, "volume %s was not %s: %.200s", run->task->volume, run->steps[run->step].what,
             reply->code != ERR_NONE ? reply->message : "is the disk full, or the storage read-only?");
-  if (run->err.code != ERR_NONE || ++run->step == sizeof mirror_steps / sizeof *mirror_steps)
+  if (run->err.code != ERR_NONE || !run->steps[++run->step].what)
     end_mirror(run);
   else
     start_step(run);
@@ -108,11 +119,9 @@ static json_t *extract_binds(json_t *mounts) {
   return binds;
 }
 
-/* The old contents are saved first, so this fails the operation before it has changed anything. */
-static int check_host_path(const struct run *run, struct err *err) {
-  const struct volume_context *ctx = run->ctx;
-  return host_directory_check_contents(run->task, ctx->agent->core->cluster, docker_engine(ctx->agent->docker)->root,
-                                       ctx->agent->daemon->config.state_dir, err);
+int volume_docker_check_host_path(const struct volume_context *ctx, const Node__VolumeTask *task, struct err *err) {
+  return host_directory_check_contents(task, ctx->agent->core->cluster, docker_engine(ctx->agent->docker)->root, ctx->agent->daemon->config.state_dir,
+                                       err);
 }
 
 static void start_step(struct run *run) {
@@ -121,13 +130,19 @@ static void start_step(struct run *run) {
   source.copy = source.from;
   source.from_defined = !source.from_defined;
 
+  /* The old contents are saved first, so this fails the operation before it has changed anything. */
   struct err err;
-  if ((host_directory_is_copy_of(&source) || host_directory_is_copy_of(run->task)) && check_host_path(run, &err) < 0) {
+  if ((host_directory_is_copy_of(&source) || host_directory_is_copy_of(run->task)) && volume_docker_check_host_path(run->ctx, run->task, &err) < 0) {
     on_step_started(run, "", err.msg);
     return;
   }
 
-  json_t *mounts = json_pack("[o, o]", volume_docker_mount(core, &source, "/from", false), volume_docker_mount(core, run->task, "/to", true));
+  char from[32], to[32];
+  const char *directory = run->task->snapshot ? "/volume" : "", *suffix = run->task->database ? SNAPSHOT_DATABASE_SUFFIX : "";
+  snprintf(from, sizeof from, "/from%s%s", directory, suffix);
+  snprintf(to, sizeof to, "/to%s%s", directory, suffix);
+
+  json_t *mounts = json_pack("[o, o]", volume_docker_mount(core, &source, from, false), volume_docker_mount(core, run->task, to, true));
   if (!mounts) {
     on_step_started(run, "", "its device is not allowed by [policy] in cluster.toml");
     return;
@@ -136,12 +151,14 @@ static void start_step(struct run *run) {
     docker_mount_require_volume(json_array_get(mounts, 1));
 
   json_t *args = json_array();
-  for (const char *const *arg = mirror_steps[run->step].args; *arg; arg++)
+  for (const char *const *arg = run->steps[run->step].args; *arg; arg++)
     json_array_append_new(args, json_string(*arg));
   json_t *host = json_pack("{s:[s, s, s, s, s, s]}", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
   json_object_set_new(host, "Binds", extract_binds(mounts));
-  tool_container_start(run->ctx->agent, run->container, tool_container_json(core, mirror_steps[run->step].program, args, mounts, host),
-                       on_step_started, run);
+  if (run->task->snapshot)
+    json_object_set_new(host, "Tmpfs", json_pack("{s:s}", "/to", ""));
+  tool_container_start(run->ctx->agent, run->container, tool_container_json(core, run->steps[run->step].program, args, mounts, host), on_step_started,
+                       run);
 }
 
 /* Checks that the source volume exists, because Docker's mount error would be unclear. */
@@ -175,7 +192,7 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
 
 void volume_docker_run(struct volume_context *ctx, const Node__VolumeTask *task, volume_docker_fn *done, void *arg) {
   struct run *run = xmalloc(sizeof *run);
-  *run = (struct run){.ctx = ctx, .task = task, .done = done, .arg = arg};
+  *run = (struct run){.ctx = ctx, .task = task, .steps = task->snapshot ? snapshot_steps : mirror_steps, .done = done, .arg = arg};
   volume_docker_name(ctx->agent->core, task->copy, run->name);
   snprintf(run->container, sizeof run->container, "%s-copy", run->name);
   /* That of an agent that was killed may still write to the copy, and keeps Docker from deleting it. */

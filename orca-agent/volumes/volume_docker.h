@@ -18,6 +18,9 @@ json_t *volume_docker_json(const struct agent_core *core, const char *copy, cons
  * cluster does not allow its device, or the device is hidden from the agent; the log says which. */
 json_t *volume_docker_mount(const struct agent_core *core, const Node__VolumeTask *permit, const char *target, bool write);
 
+/* Fails if the contents of the task's host path could not be replaced safely. */
+int volume_docker_check_host_path(const struct volume_context *ctx, const Node__VolumeTask *task, struct err *err);
+
 void volume_docker_list(struct volume_context *ctx, docker_done_fn *done, void *arg); /* GET /volumes, at least of this cluster */
 
 typedef void volume_docker_fn(void *arg, const char *error); /* "": it has succeeded */

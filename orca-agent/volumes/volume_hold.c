@@ -10,6 +10,9 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/spec/snapshot_tool_words.h"
+#include "common/cleanup.h"
+#include "orca-agent/volumes/host_directory.h"
 #include "common/spec/volume_record.h"
 #include "common/spec/volume_tool_words.h"
 #include "orca-agent/replies.h"
@@ -88,8 +91,18 @@ static void on_started(void *arg, const char *id, const char *error) {
     end(hold);
 }
 
+static char *target_of(const Node__VolumeTask *permit, bool write) {
+  char project[64], name[VOLUME_NAME_MAX], portable[VOLUME_NAME_MAX], slot[64];
+  volume_id_parse(permit->volume, project, name, slot);
+  if (!permit->snapshot)
+    return xasprintf("%s/%s", permit->basis ? COPY_BASIS : COPY_VOLUMES, name);
+
+  volume_portable_name(name, portable);
+  return xasprintf("%s/%s%s%s%s", write ? SNAPSHOT_COPIES : SNAPSHOT_SOURCES, portable, *slot ? "@" : "", slot,
+                   permit->database ? SNAPSHOT_DATABASE_SUFFIX : "");
+}
+
 static json_t *mounts_of(const struct volume_context *ctx, const char *operation, struct err *err) {
-  char project[64], name[VOLUME_NAME_MAX], slot[64], target[VOLUME_NAME_MAX + 16];
   json_t *mounts = json_array();
   size_t at = 0;
   err_set(err, ERR_BUSY, "node %s has not been notified of the transfer yet", ctx->agent->core->node);
@@ -97,9 +110,13 @@ static json_t *mounts_of(const struct volume_context *ctx, const char *operation
     bool write = permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE;
     if (permit->basis && !volume_list_has(ctx, permit->copy))
       continue;
-    volume_id_parse(permit->volume, project, name, slot);
-    snprintf(target, sizeof target, "%s/%s", permit->basis ? COPY_BASIS : COPY_VOLUMES, name);
-    if ((!write && !volume_list_has(ctx, permit->copy)) ||
+    if (host_directory_is_copy_of(permit) && volume_docker_check_host_path(ctx, permit, err) < 0) {
+      json_array_clear(mounts);
+      break;
+    }
+
+    AUTO_FREE char *target = target_of(permit, write);
+    if ((!write && !permit->definition && !volume_list_has(ctx, permit->copy)) ||
         json_array_append_new(mounts, volume_docker_mount(ctx->agent->core, permit, target, write)) < 0) {
       err_set(err, volume_list_number(ctx) ? ERR_NOT_FOUND : ERR_BUSY, "node %s does not have volume %s", ctx->agent->core->node, permit->volume);
       json_array_clear(mounts);
@@ -119,9 +136,14 @@ static void hide_keys(json_t *mounts) {
       json_array_remove(mounts, i);
 }
 
-static json_t *container_json(const struct agent_core *core, const char *operation, json_t *mounts) {
+static json_t *container_json(const struct agent_core *core, const char *operation, bool snapshot, json_t *mounts) {
   json_t *host =
       json_pack("{s:{s:s}, s:[s, s, s, s, s, s]}", "Tmpfs", "/tmp", "", "CapAdd", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD");
+  if (snapshot) {
+    json_object_set_new(json_object_get(host, "Tmpfs"), SNAPSHOT_COPIES, json_string("")); /* for the index, beside the copies */
+    json_object_set_new(host, "CpuShares", json_integer(SNAPSHOT_CPU_SHARES));
+  }
+
   json_t *body = tool_container_json(core, NULL, json_pack("[s]", "infinity"), mounts, host);
   json_object_set_new(body, "Entrypoint", json_pack("[s]", "/usr/bin/sleep"));
   hide_keys(json_object_get(json_object_get(body, "HostConfig"), "Mounts"));
@@ -133,7 +155,10 @@ void volume_hold_start(struct volume_context *ctx, struct bus_call *call, const 
   static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
   const char *operation = PB_STR(request->operation);
   struct err err;
-  if (access(COPY_RSYNC, X_OK) < 0) {
+  size_t at = 0;
+  const Node__VolumeTask *first = volume_tasks_next_permit(ctx, operation, &at);
+  bool snapshot = first && first->snapshot;
+  if (first && !snapshot && access(COPY_RSYNC, X_OK) < 0) {
     reply_error(&call, ERR_UNSUPPORTED, "rsync is not installed: run `apt-get install rsync` on the node");
     return;
   }
@@ -154,7 +179,7 @@ void volume_hold_start(struct volume_context *ctx, struct bus_call *call, const 
   snprintf(hold->name, sizeof hold->name, "orca-%s-%s-move-%08x", ctx->agent->core->cluster8, ctx->agent->core->node,
            crypto_crc32c(0, operation, strlen(operation)));
   bus_answer_on(call, &ops, hold);
-  tool_container_start(ctx->agent, hold->name, container_json(ctx->agent->core, operation, mounts), on_started, hold);
+  tool_container_start(ctx->agent, hold->name, container_json(ctx->agent->core, operation, snapshot, mounts), on_started, hold);
 }
 
 const char *volume_hold_container(const struct volume_context *ctx, const char *operation) {

@@ -1,4 +1,4 @@
-/* The containers in which a master runs the programs of a move, or of a pass to a standby copy (HoldVolumes in node.proto). Threads: the loop's. */
+/* The containers in which a master runs the programs of a move, a standby pass or a snapshot (HoldVolumes in node.proto). Threads: the loop's. */
 #ifndef ORCA_AGENT_VOLUMES_VOLUME_HOLD_H
 #define ORCA_AGENT_VOLUMES_VOLUME_HOLD_H
 

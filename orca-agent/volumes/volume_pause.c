@@ -298,13 +298,14 @@ static struct volume_pause *enqueue(struct volume_context *ctx, const char *oper
   return p;
 }
 
-static void begin(struct volume_context *ctx, struct bus_call *call, const char *operation) {
+static void begin(struct volume_context *ctx, struct bus_call *call, const char *operation, uint64_t limit_ms) {
   struct volume_pause *p = enqueue(ctx, operation, json_array());
   size_t at = 0;
   for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(ctx, operation, &at));)
     json_array_append_new(p->copies, json_string(permit->copy));
 
-  p->for_standby = true;
+  p->limit_ms = limit_ms;
+  p->for_standby = !limit_ms;
   reply_later(&p->call, call);
   start_queued(ctx);
 }
@@ -343,7 +344,7 @@ void volume_pause_answer(struct volume_context *ctx, struct bus_call *call, cons
     reply_later(&p->call, call);
     resume(p);
   } else {
-    begin(ctx, call, operation);
+    begin(ctx, call, operation, request->max_pause_ms);
   }
 }
 

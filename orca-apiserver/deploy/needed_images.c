@@ -119,7 +119,7 @@ static bool is_copy_needed(const struct search *s, const char *name, int64_t now
     for (size_t i = 0; i < record->n_copies; i++) {
       if (strcmp(PB_STR(record->copies[i]->name), name) != 0)
         continue;
-      if (!is_collectable(s, record, now_ms))
+      if (!is_collectable(s, record, now_ms) || record->copies[i]->snapshot)
         return true;
       recorded = true;
     }

@@ -194,7 +194,7 @@ void volume_rows_json(const struct api_cache *cache, const Model__VolumeRecord *
 }
 
 static void operation_json(const char *key, const Model__VolumeOperation *op, struct api_json *json) {
-  static const char *const works[] = {"backup", "move", "restore", "switch"};
+  static const char *const works[] = {"backup", "move", "restore", "switch", "snapshot", "rollback"};
   static const char *const phases[] = {"filling", "stopping", "finishing", "loading", "unloading", "writing back"};
   if (!op) {
     api_json_null(json, key);
@@ -215,6 +215,8 @@ static void operation_json(const char *key, const Model__VolumeOperation *op, st
 
 static const char *role_name(Model__CopyRole role) {
   static const char *const roles[] = {"current", "new", "old", "discarded"};
+  if (role == MODEL__COPY_ROLE__COPY_SNAPSHOT)
+    return "snapshot";
   if (role == MODEL__COPY_ROLE__COPY_STANDBY || role == MODEL__COPY_ROLE__COPY_SPARE)
     return role == MODEL__COPY_ROLE__COPY_STANDBY ? "standby" : "spare";
   return (size_t)role < sizeof roles / sizeof *roles ? roles[role] : "unknown";

@@ -76,6 +76,7 @@ int volume_end_open(struct volume_end *end, struct err *err) {
   if (!conn)
     return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", end->node);
   hold.operation = PB_BORROW(end->operation);
+  hold.has_free_space = hold.free_space = end->free_space;
   end->holder = bus_call(conn, NODE_CALL(HOLD_VOLUMES, hold_volumes, &hold), 0, &ops, end);
   return 0;
 }
@@ -90,6 +91,7 @@ static void on_pause_done(void *arg, const uint8_t *body, size_t len) {
 
 static void on_pause_failed(void *arg, const struct err *why) {
   struct volume_end *end = arg;
+  end->pause_expired = why->code == ERR_TIMEOUT;
   end->pause = NULL;
   fail(end, why->msg);
 }
@@ -102,6 +104,8 @@ int volume_end_pause(struct volume_end *end, bool resume, struct err *err) {
     return err_set(err, ERR_UNAVAILABLE, "the agent on node %s is not connected", end->node);
   pause.operation = PB_BORROW(end->operation);
   PB_SET(&pause, resume, resume);
+  if (end->max_pause_ms)
+    PB_SET(&pause, max_pause_ms, end->max_pause_ms);
   end->pause = bus_call(conn, NODE_CALL(PAUSE_VOLUMES, pause_volumes, &pause), PAUSE_LIMIT, &ops, end);
   return 0;
 }

@@ -15,6 +15,9 @@ struct volume_end {
   struct bus_call *holder; /* open for as long as the container is needed; NULL again if the agent does not know of the copying yet */
   struct bus_call *run, *input, *pause;
   uint64_t session;
+  uint64_t max_pause_ms; /* set by a snapshot: see PauseVolumes */
+  bool free_space;       /* likewise: see HoldVolumes */
+  bool pause_expired;    /* that is the failure */
   bool ready, running;
   int exit_code;
   struct buf text;   /* the beginning of what the program has written, when nothing else takes it */

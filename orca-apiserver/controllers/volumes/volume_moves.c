@@ -51,15 +51,6 @@ static void note(struct volume_edit *edit, const struct volume_group *group, con
   }
 }
 
-static bool copies_are_reported(const struct api_cache *cache, const struct volume_group *group) {
-  for (size_t i = 0; i < group->count; i++) {
-    const Model__VolumeCopy *copy = volume_copy(group->records[i], group->records[i]->operation->copy);
-    if (!copy || !node_found_copy(cache, copy->node, copy->name))
-      return false;
-  }
-  return true;
-}
-
 /* The images are requested once the transfer has begun. The master that the target reports to knows the move by then, and grants them. */
 static void follow_fill(struct volume_edit *edit, const struct volume_group *group, struct move *move) {
   enum prefetch_state images = move_images_step(&move->images, group);
@@ -91,7 +82,7 @@ static void follow_move(struct volume_edit *edit, const struct volume_group *gro
     follow_fill(edit, group, move);
   } else if (op->phase == PHASE(FINISH) && status->state == TRANSFER_COPIED) {
     volume_transfer_finish(move->transfer);
-  } else if (op->phase == PHASE(FINISH) && status->state == TRANSFER_DONE && copies_are_reported(edit->cache, group)) {
+  } else if (op->phase == PHASE(FINISH) && status->state == TRANSFER_DONE && volume_group_is_reported(edit->cache, group)) {
     note(edit, group, op->runner, &status->copied);
     volume_operation_advance(edit, group);
   }

@@ -222,9 +222,24 @@ static void check_removal(void *arg, const char *node, const Node__VolumeTask *t
   removals->open |= !result || *result || node_found_copy(removals->cache, node, task->copy);
 }
 
+static void check_snapshot_copy(struct round *r, const Model__VolumeRecord *cached, const Model__VolumeCopy *copy) {
+  if (cached->operation && cached->operation->copy == copy->number)
+    return;
+
+  if (!copy->has_moment_ms || (copy->expires_ms && copy->expires_ms < r->edit->now_ms))
+    volume_set_role(r->edit, volume_edit_record(r->edit, cached), copy->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
+  else if (!api_cache_node(r->cache, PB_STR(copy->node), NULL) || node_has(r->cache, cached, copy) == 0)
+    volume_drop_copy(volume_edit_record(r->edit, cached), copy->number);
+}
+
 static void check_other_copies(struct round *r, const Model__VolumeRecord *cached) {
   for (size_t i = 0; i < cached->n_copies; i++) {
     const Model__VolumeCopy *copy = cached->copies[i];
+    if (copy->role == MODEL__COPY_ROLE__COPY_SNAPSHOT) {
+      check_snapshot_copy(r, cached, copy);
+      continue;
+    }
+
     struct removals removals = {r->cache, PB_STR(copy->name), false};
     bool old = copy->role == MODEL__COPY_ROLE__COPY_OLD, discarded = copy->role == MODEL__COPY_ROLE__COPY_DISCARDED;
     if (discarded)

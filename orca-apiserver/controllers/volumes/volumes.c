@@ -7,6 +7,7 @@
 #include "orca-apiserver/controllers/volumes/volume_moves.h"
 #include "orca-apiserver/controllers/volumes/volume_passes.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
+#include "orca-apiserver/controllers/volumes/volume_snapshots.h"
 
 #define SOON (2 * NS_PER_MS)            /* a new service waits for two rounds */
 #define BUSY NS_PER_SEC                 /* while operations have time limits */
@@ -17,6 +18,7 @@ struct volumes {
   struct controller controller;
   struct volume_moves moves;
   struct volume_passes passes;
+  struct volume_snapshots snapshots;
   struct api_smap seen; /* when this master first saw each phase of an operation */
 };
 
@@ -38,11 +40,13 @@ static void stop(void *arg) {
   struct volumes *v = arg;
   volume_moves_fini(&v->moves);
   volume_passes_fini(&v->passes);
+  volume_snapshots_fini(&v->snapshots);
   api_smap_clear(&v->seen, free);
 }
 
 static void copy_volumes(struct volumes *v, struct volume_edit *edit) {
   volume_moves_step(&v->moves, edit);
+  volume_snapshots_step(&v->snapshots, edit);
   int64_t next_ms = volume_passes_step(&v->passes, edit);
   if (next_ms != INT64_MAX)
     controller_run_within(&v->controller, (next_ms - edit->now_ms) * NS_PER_MS);
@@ -117,6 +121,7 @@ static void start(void *arg) {
   struct volumes *v = arg;
   volume_moves_init(&v->moves, v->controller.ctx, run_soon, v);
   v->passes = (struct volume_passes){.ctx = v->controller.ctx, .changed = run_soon, .arg = v};
+  v->snapshots = (struct volume_snapshots){.ctx = v->controller.ctx, .runner = v->moves.runner, .changed = run_soon, .arg = v};
   controller_run_in(&v->controller, SOON);
 }
 

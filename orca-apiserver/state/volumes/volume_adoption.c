@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/volumes/snapshot_parts.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define OLD_COPIES_MAX 64u /* of one volume: reports can't make its record grow without a limit */
@@ -206,11 +207,22 @@ static Model__VolumeRecord *open_owner(struct volume_edit *edit, const char *nod
   return volume_edit_open(edit, project, name, own || *slot ? node : "");
 }
 
+static bool has_snapshot_name(const char *copy) {
+  return strncmp(copy, SNAPSHOT_COPY_PREFIX, strlen(SNAPSHOT_COPY_PREFIX)) == 0;
+}
+
 /* A copy that a master has is as trustworthy as the state: it is how a new cluster takes over the volumes of an earlier one. */
 static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const Model__FoundCopy *found) {
   bool first = !volume_exists(record), trusted = first && api_record(edit->cache, API_MASTERS, node, NULL);
   if (record->n_copies >= OLD_COPIES_MAX)
     return;
+
+  /* It may be incomplete, or modified by a sandbox, although its labels name this volume. */
+  if (has_snapshot_name(found->name)) {
+    volume_set_orphaned_snapshot(edit, volume_add_copy(edit, record, node, found->name, MODEL__COPY_ROLE__COPY_SNAPSHOT, "found on its node"));
+    return;
+  }
+
   if (first) {
     volume_create(edit, record, storage_by_specs(edit->cache, record->project, record->name), MODEL__VOLUME_STATE__VOLUME_LOST);
     api_set_text(&record->reason, UNCONFIRMED);
@@ -255,6 +267,11 @@ static const Model__FoundCopy *living(const struct api_cache *cache, const Model
   return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
 }
 
+/* Returns whether the copy can never have become the active one. */
+static bool is_snapshot(const Model__VolumeCopy *copy) {
+  return copy->role == MODEL__COPY_ROLE__COPY_SNAPSHOT || has_snapshot_name(PB_STR(copy->name));
+}
+
 /* The copy that counts after the hold. Another copy may have come into use after the state was saved: without a container that has one, nobody can
  * tell. Only the loss of the recorded copy's node outweighs a copy that was old then. NULL: none counts; *ret_undecided: because of that doubt. */
 static const Model__VolumeCopy *survivor(const struct api_cache *cache, const Model__VolumeRecord *record, bool *ret_undecided) {
@@ -264,7 +281,7 @@ static const Model__VolumeCopy *survivor(const struct api_cache *cache, const Mo
   size_t later = 0;
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    const Model__FoundCopy *found = copy->content_only ? NULL : living(cache, copy);
+    const Model__FoundCopy *found = copy->content_only || is_snapshot(copy) ? NULL : living(cache, copy);
     if (found && found->in_use && (!used || copy == current))
       used = copy;
     later += found && copy != current && (home_answers || copy->role == MODEL__COPY_ROLE__COPY_NEW || (state && copy->since_ms >= state->held_ms));
@@ -291,6 +308,10 @@ const char *volume_survives_on(const struct api_cache *cache, const Model__Volum
 static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
   bool undecided;
   const Model__VolumeCopy *current = volume_current(cached), *counts = survivor(edit->cache, cached, &undecided);
+  bool has_candidates = false;
+  for (size_t i = 0; i < cached->n_copies; i++)
+    has_candidates |= !is_snapshot(cached->copies[i]);
+
   bool pending = cached->standby != NULL;
   for (size_t i = 0; i < cached->n_copies; i++)
     pending |= cached->copies[i]->role == MODEL__COPY_ROLE__COPY_DISCARDED || cached->copies[i]->expires_ms;
@@ -308,7 +329,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
       api_set_text(&record->copies[i]->origin, "replicated, possibly incomplete");
   /* Any of them may have come into use after the state was saved, on a node that does not answer now: none is deleted by itself. */
   for (size_t i = 0; i < cached->n_copies; i++)
-    if (cached->copies[i] != current || undecided || (counts && counts != current))
+    if (!is_snapshot(cached->copies[i]) && (cached->copies[i] != current || undecided || (counts && counts != current)))
       volume_set_role(edit, record, cached->copies[i]->number, MODEL__COPY_ROLE__COPY_OLD, false);
   if (undecided) {
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNDECIDED);
@@ -316,7 +337,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
     volume_set_role(edit, record, counts->number, MODEL__COPY_ROLE__COPY_CURRENT, false);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
     volume_edit_event(edit, record, "warn", "volume.kept", "keeps copy %u on %s active, because it is in use", counts->number, counts->node);
-  } else if (!volume_exists(record) && record->n_copies) {
+  } else if (!volume_exists(record) && has_candidates) {
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNCONFIRMED);
   }
 }

@@ -195,6 +195,8 @@ void volume_set_role(const struct volume_edit *edit, Model__VolumeRecord *record
   copy->has_expires_ms = role == MODEL__COPY_ROLE__COPY_OLD && expires;
   copy->expires_ms = copy->has_expires_ms ? edit->now_ms + VOLUME_OLD_COPY_DAYS * DAY_MS : 0;
   api_set_text(&copy->replaced_by, NULL);
+  pb_free(copy->snapshot);
+  copy->snapshot = NULL;
 }
 
 void volume_set_replaced(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, const char *operation, bool expires) {
@@ -202,6 +204,12 @@ void volume_set_replaced(const struct volume_edit *edit, Model__VolumeRecord *re
   volume_set_role(edit, record, number, MODEL__COPY_ROLE__COPY_OLD, expires);
   if (at < record->n_copies)
     api_set_text(&record->copies[at]->replaced_by, operation);
+}
+
+void volume_set_orphaned_snapshot(const struct volume_edit *edit, Model__VolumeCopy *copy) {
+  PB_SET(copy, role, MODEL__COPY_ROLE__COPY_SNAPSHOT);
+  PB_SET(copy, moment_ms, copy->since_ms);
+  PB_SET(copy, expires_ms, edit->now_ms + VOLUME_OLD_COPY_DAYS * DAY_MS);
 }
 
 void volume_drop_copy(Model__VolumeRecord *record, uint32_t number) {

@@ -1,9 +1,11 @@
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
@@ -26,6 +28,15 @@ bool volume_group_find(const struct api_cache *cache, const char *project, const
   return ret->count != 0;
 }
 
+bool volume_group_is_reported(const struct api_cache *cache, const struct volume_group *group) {
+  for (size_t i = 0; i < group->count; i++) {
+    const Model__VolumeCopy *copy = volume_copy(group->records[i], group->records[i]->operation->copy);
+    if (!copy || !node_found_copy(cache, copy->node, copy->name))
+      return false;
+  }
+  return true;
+}
+
 const Model__VolumeOperation *volume_operation_result(const struct api_cache *cache, const char *project, const char *id) {
   struct api_records all = volumes_of_project(cache, project);
   for (const Model__VolumeRecord *record; (record = api_next(&all));)
@@ -40,7 +51,7 @@ Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Mo
   Model__VolumeOperation *op = (Model__VolumeOperation *)(void *)pb_clone(&shared->base);
   pb_free(record->operation); /* a backup on a node that is gone */
   record->operation = op;
-  if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP)
+  if (volume_replacement(record))
     standby_give_up_pass(record);
   api_set_text(&op->by, edit->by);
   PB_SET(op, requested_ms, edit->now_ms);
@@ -49,10 +60,16 @@ Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Mo
   PB_SET(op, phase, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH ? PHASE(STOP) : PHASE(FILL));
   if (op->phase == PHASE(STOP))
     PB_SET(op, stopped_ms, edit->now_ms);
-  if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP)
+  if (volume_replacement(record))
     PB_SET(record, state,
            op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? MODEL__VOLUME_STATE__VOLUME_MOVING : MODEL__VOLUME_STATE__VOLUME_RESTORING);
   return op;
+}
+
+int volume_busy_with_reader(const Model__VolumeRecord *record, struct err *err) {
+  const Model__VolumeOperation *op = record->operation;
+  const char *reader = op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP ? "backup " : "a snapshot";
+  return err_set(err, ERR_BUSY, "%s%s is reading volume %s/%s: wait for it to finish", reader, PB_STR(op->backup), record->project, record->name);
 }
 
 int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *backup, const char *node,
@@ -60,7 +77,7 @@ int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *
   char why[VOLUME_TEXT];
   Model__VolumeRecord *held = volume_edit_record(edit, record);
   if (held->operation && !volume_replacement(held))
-    return err_set(err, ERR_BUSY, "backup %s is reading volume %s/%s", PB_STR(held->operation->backup), held->project, held->name);
+    return volume_busy_with_reader(held, err);
   if (held->state != MODEL__VOLUME_STATE__VOLUME_READY) {
     volume_why_not_ready(held, why);
     return err_set(err, held->operation ? ERR_BUSY : ERR_CONFLICT, "%s", why);
@@ -85,8 +102,10 @@ static void end(const struct volume_edit *edit, Model__VolumeRecord *record, con
   }
   PB_SET(op, ended_ms, edit->now_ms);
   api_set_text(&op->error, error);
-  pb_free(record->last_operation);
-  record->last_operation = op;
+
+  Model__VolumeOperation **result = op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SNAPSHOT ? &record->failed_snapshot : &record->last_operation;
+  pb_free(*result);
+  *result = op;
 }
 
 static void discard_new_copies(const struct volume_edit *edit, Model__VolumeRecord *record) {
@@ -96,6 +115,8 @@ static void discard_new_copies(const struct volume_edit *edit, Model__VolumeReco
 }
 
 static const char *work_name(const Model__VolumeOperation *op) {
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK)
+    return "rollback";
   return op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? "move" : op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE ? "restore" : "switch";
 }
 
@@ -128,6 +149,9 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
                       : op->fill == MODEL__VOLUME_FILL__FILL_CLONE ? "was modified by restoring"
                                                                    : "was reset to restore",
                       PB_STR(op->backup), op->node);
+  else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK)
+    volume_edit_event(edit, record, "warn", "volume.reverted", "was rolled back to %s by %s", PB_STR(volume_copy(before, op->copy)->origin),
+                      PB_STR(op->by));
   else if (is_failover(before))
     volume_edit_event(edit, record, "warn", "volume.failed_over", "failed over to its standby copy on %s, requested by %s", op->node, PB_STR(op->by));
   else if (is_reset)
@@ -150,6 +174,19 @@ static void replace_current(const struct volume_edit *edit, Model__VolumeRecord 
   standby_follow_switch(edit, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, expires);
 }
 
+static void keep_for_undo(Model__VolumeRecord *record, uint32_t replaced) {
+  Model__VolumeCopy *undo = TAKE(record->operation->undo), *copy = PB_BORROW(volume_copy(record, replaced));
+  assert(copy && !copy->snapshot);
+
+  PB_SET(copy, role, MODEL__COPY_ROLE__COPY_SNAPSHOT);
+  PB_SET(copy, moment_ms, undo->moment_ms);
+  copy->has_expires_ms = undo->has_expires_ms;
+  copy->expires_ms = undo->expires_ms;
+  copy->snapshot = TAKE(undo->snapshot);
+  api_set_text(&copy->origin, undo->origin);
+  pb_free(undo);
+}
+
 static void switch_copies(struct volume_edit *edit, const struct volume_group *group) {
   for (size_t i = 0; i < group->count; i++) {
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
@@ -157,6 +194,8 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     replace_current(edit, record, op->into ? op->into : op->copy);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
+    if (op->undo)
+      keep_for_undo(record, op->saved ? op->saved : volume_current(group->records[i])->number);
     discard_new_copies(edit, record); /* what was written back */
     if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && !op->into)
       PB_SET(record, unwritten, true); /* after a reset, the node may create the directory */
@@ -202,16 +241,19 @@ void volume_operation_advance(struct volume_edit *edit, const struct volume_grou
 }
 
 struct progress {
-  const struct volume_edit *edit;
-  const Model__VolumeOperation *operation;
+  const struct api_cache *cache;
+  int64_t now_ms;
+  const Model__VolumeOperation *operation; /* of the volume that is being checked */
   int64_t since_ms;                        /* start of the phase, for its time limits */
   char waits_for[VOLUME_TEXT], error[512]; /* "": nothing */
 };
 
 /* Nobody waits for a node that is gone to let go of a copy that is replaced elsewhere: whatever still runs there changes only that copy. */
 static bool is_left_behind(const struct progress *p, const char *node) {
-  return p->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && strcmp(node, PB_STR(p->operation->node)) != 0 &&
-         node_is_gone(p->edit->cache, node);
+  if (p->operation->undo) /* a committed rollback completes on the remaining nodes; a removed node's volumes are lost in any case */
+    return !api_cache_node(p->cache, node, NULL);
+
+  return p->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && strcmp(node, PB_STR(p->operation->node)) != 0 && node_is_gone(p->cache, node);
 }
 
 static void check_task(void *arg, const char *node, const Node__VolumeTask *task) {
@@ -220,7 +262,7 @@ static void check_task(void *arg, const char *node, const Node__VolumeTask *task
                  task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR;
   if (!reports || is_left_behind(p, node))
     return;
-  const char *result = node_task_result(p->edit->cache, node, task->id);
+  const char *result = node_task_result(p->cache, node, task->id);
   if (!result)
     snprintf(p->waits_for, sizeof p->waits_for, "node %.63s has not %s %.130s", node,
              task->kind == NODE__VOLUME_TASK_KIND__TASK_RELEASE ? "stopped the containers using" : "created the copy of", task->volume);
@@ -229,7 +271,7 @@ static void check_task(void *arg, const char *node, const Node__VolumeTask *task
 }
 
 static void check_users(struct progress *p, const Model__VolumeRecord *record) {
-  const struct api_cache *cache = p->edit->cache;
+  const struct api_cache *cache = p->cache;
   struct api_records all = volume_instances(cache, record);
   for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
@@ -246,26 +288,40 @@ static bool is_reported(const struct api_cache *cache, const Model__VolumeRecord
   return taken_as_it_is || (copy && node_found_copy(cache, copy->node, copy->name));
 }
 
+static void check_source(struct progress *p, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *source = volume_copy(record, p->operation->source);
+  if (p->operation->source && !p->operation->undo && (!source || source->role != MODEL__COPY_ROLE__COPY_SNAPSHOT))
+    snprintf(p->error, sizeof p->error, "the snapshot of %.64s was deleted", record->name);
+}
+
 static void check_progress(struct progress *p, const struct volume_group *group) {
   const Model__VolumeOperation *op = group->operation;
   for (size_t i = 0; i < group->count; i++) {
-    volume_each_task(p->edit->cache, group->records[i], check_task, p);
+    p->operation = group->records[i]->operation;
+    check_source(p, group->records[i]);
+    volume_each_task(p->cache, group->records[i], check_task, p);
     if (op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD))
       check_users(p, group->records[i]);
   }
   for (size_t i = 0; i < group->count && op->phase == PHASE(FINISH) && !p->waits_for[0]; i++) {
-    if (is_reported(p->edit->cache, group->records[i]))
+    if (is_reported(p->cache, group->records[i]))
       continue;
-    snprintf(p->waits_for, sizeof p->waits_for, "node %.63s does not have the copy of %.64s", op->node, group->records[i]->name);
-    if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && p->edit->now_ms - p->since_ms > NODE_LIMIT_MS)
+    snprintf(p->waits_for, sizeof p->waits_for, "node %.63s does not have the copy of %.64s", group->records[i]->operation->node,
+             group->records[i]->name);
+    if (op->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && p->now_ms - p->since_ms > NODE_LIMIT_MS)
       snprintf(p->error, sizeof p->error, "%s", p->waits_for);
   }
 }
 
-static void check_limits(struct progress *p) {
-  const Model__VolumeOperation *op = p->operation;
-  const struct api_cache *cache = p->edit->cache;
-  int64_t now = p->edit->now_ms;
+bool volume_operation_phase_is_done(const struct api_cache *cache, const struct volume_group *group) {
+  struct progress p = {.cache = cache};
+  check_progress(&p, group);
+  return !p.waits_for[0] && !p.error[0];
+}
+
+static void check_limits(struct progress *p, const Model__VolumeOperation *op) {
+  const struct api_cache *cache = p->cache;
+  int64_t now = p->now_ms;
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(op->node));
   if (!api_cache_node(cache, PB_STR(op->node), NULL))
     snprintf(p->error, sizeof p->error, "node %.63s was removed", op->node);
@@ -306,14 +362,16 @@ static bool correct_times(struct volume_edit *edit, const struct volume_group *g
 
 void volume_operation_step(struct volume_edit *edit, const struct volume_group *group, int64_t seen_ms) {
   const Model__VolumeOperation *op = group->operation;
-  struct progress p = {.edit = edit, .operation = op, .since_ms = op->since_ms > seen_ms ? op->since_ms : seen_ms};
-  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP || correct_times(edit, group))
+  struct progress p = {.cache = edit->cache, .now_ms = edit->now_ms, .since_ms = op->since_ms > seen_ms ? op->since_ms : seen_ms};
+  if (!volume_replacement(group->records[0]) || correct_times(edit, group))
     return;
   check_progress(&p, group);
-  check_limits(&p);
-  bool by_others =
-      op->phase == PHASE(FILL) || op->phase == PHASE(LOAD) || (op->phase == PHASE(FINISH) && op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE);
-  if (op->phase == PHASE(WRITE_BACK) && !api_cache_node(edit->cache, PB_STR(op->node), NULL))
+  for (size_t i = 0; i < group->count && !op->undo; i++)
+    check_limits(&p, group->records[i]->operation);
+
+  bool owner_finishes = op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK;
+  bool by_others = op->phase == PHASE(FILL) || op->phase == PHASE(LOAD) || (op->phase == PHASE(FINISH) && owner_finishes);
+  if (op->phase == PHASE(WRITE_BACK) && !op->undo && !api_cache_node(edit->cache, PB_STR(op->node), NULL))
     lose_written_back(edit, group, p.error);
   else if (p.error[0])
     volume_operation_fail(edit, group, p.error);

@@ -12,6 +12,7 @@
  *   WRITE_BACK  storage of a driver gets the new content. It can't be undone,    volume_operation_step()
  *               so it is repeated until it succeeds
  *
+ * The owner of a rollback ends its phases FILL and FINISH (volume_rollback.h). Backups and snapshots only read, and have no phases.
  * Phases without work are skipped. Threads: pure functions. */
 #ifndef ORCA_APISERVER_VOLUMES_VOLUME_OPERATION_H
 #define ORCA_APISERVER_VOLUMES_VOLUME_OPERATION_H
@@ -27,6 +28,8 @@ struct volume_group {                      /* borrowed from the cache */
 };
 /* false: no volume is held by this operation. */
 bool volume_group_find(const struct api_cache *cache, const char *project, const char *id, struct volume_group *ret);
+/* Returns whether the nodes have reported the copies that the operation fills. */
+bool volume_group_is_reported(const struct api_cache *cache, const struct volume_group *group);
 /* The operation after its end, until the next one on its volumes ends. NULL: it is not known. */
 const Model__VolumeOperation *volume_operation_result(const struct api_cache *cache, const char *project, const char *id);
 
@@ -35,9 +38,14 @@ const Model__VolumeOperation *volume_operation_result(const struct api_cache *ca
 int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *backup, const char *node,
                            struct err *err);
 
+/* Fails with ERR_BUSY, naming the backup or snapshot that holds the volume. */
+int volume_busy_with_reader(const Model__VolumeRecord *record, struct err *err);
+
 /* Gives an opened record an operation with the common fields of `shared`, in its first phase. The caller sets the fields that differ. */
 Model__VolumeOperation *volume_operation_join(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared);
 
+/* Returns whether the nodes have completed the work of the current phase. */
+bool volume_operation_phase_is_done(const struct api_cache *cache, const struct volume_group *group);
 /* Ends the current phase. For a backup that is the end of its hold. */
 void volume_operation_advance(struct volume_edit *edit, const struct volume_group *group);
 /* Ends the operation, and leaves the volumes as they were. Not in the phase WRITE_BACK, where it does nothing. */

@@ -158,9 +158,12 @@ static void order(const struct orders *o, const char *node, Node__VolumeTaskKind
   char id[400], volume[VOLUME_ID_MAX];
   if (!copy)
     return;
+
+  /* The task that fills a rollback's copy lasts until the commit. A restarted agent repeats it, and the commit must wait for that. */
+  bool from_snapshot = operation && from && from->number == operation->source;
   /* A result counts for one phase of one operation. The times tell operations apart, and a copy that is discarded a second time. */
   snprintf(id, sizeof id, "%" PRIx64 ".%d.%d.%.223s", (uint64_t)(operation ? operation->requested_ms : copy->since_ms),
-           operation ? (int)operation->phase : 0, (int)kind, PB_STR(copy->name));
+           operation && !from_snapshot ? (int)operation->phase : 0, (int)kind, PB_STR(copy->name));
   volume_record_id(volume, o->record);
   Node__VolumeTask task = NODE__VOLUME_TASK__INIT;
   task.id = id;
@@ -169,6 +172,8 @@ static void order(const struct orders *o, const char *node, Node__VolumeTaskKind
   task.volume = volume;
   task.from = from ? from->name : NULL;
   task.operation = operation ? operation->id : NULL;
+  task.has_snapshot = task.snapshot = from_snapshot || (operation && operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_SNAPSHOT);
+  task.has_database = task.database = task.snapshot && operation->database;
   PB_SET(&task, from_defined, from && is_defined(o->record, from));
   bool defined = operation && (task.from_defined || is_defined(o->record, copy));
   if (defined)
@@ -230,6 +235,14 @@ static void order_operation(const struct orders *o, const Model__VolumeOperation
     order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_READ, current, NULL);
     return;
   }
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SNAPSHOT) {
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_READ, current, NULL);
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_WRITE, copy, NULL);
+    return;
+  }
+
+  if (op->fill == MODEL__VOLUME_FILL__FILL_SNAPSHOT && !op->undo)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_MIRROR, copy, volume_copy(o->record, op->source));
   if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER)
     permit_transfer(o, PB_STR(op->id), copy);
   if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_STOP && copy && copy->role == MODEL__COPY_ROLE__COPY_OLD) /* its node may just have returned */

@@ -33,8 +33,7 @@ static int check_free(const struct api_cache *cache, const Model__VolumeRecord *
     return err_set(err, ERR_CONFLICT, "%s: wait for it to finish", why);
   }
   if (record->operation && !node_is_gone(cache, record->operation->node))
-    return err_set(err, ERR_BUSY, "backup %s is reading volume %s/%s: wait for it to finish", PB_STR(record->operation->backup), record->project,
-                   record->name);
+    return volume_busy_with_reader(record, err);
   return 0;
 }
 
@@ -73,6 +72,15 @@ static int check_no_backup_target(const struct api_cache *cache, const char *pro
   return 0;
 }
 
+int volume_check_host_path(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
+  if (record->storage != STORAGE(HOST_PATH))
+    return 0;
+  if (!volume_host_path(cache, record->project, record->name))
+    return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first", record->name);
+
+  return check_no_backup_target(cache, record->project, record->name, err);
+}
+
 /* ---- adding a volume to an operation ---- */
 
 static Model__VolumeOperation operation_of(const char *id, Model__VolumeWork work, const char *node) {
@@ -108,7 +116,7 @@ static void add_write_back(const struct volume_edit *edit, Model__VolumeRecord *
   PB_SET(op, saved, saved->number);
 }
 
-static void join_filled(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, Model__VolumeFill fill,
+void volume_join_filled(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, Model__VolumeFill fill,
                         const char *origin) {
   Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
   PB_SET(op, fill, fill);
@@ -165,9 +173,9 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
     return -1;
   snprintf(origin, sizeof origin, "backup %s", request->backup);
   if (named)
-    join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
+    volume_join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
   else if (exists && volume_is_reachable(edit->cache, v->record))
-    join_filled(edit, open_or_create(edit, links, at), shared, is_emptied(request, v->name) ? FILL(EMPTY) : FILL(CLONE), origin);
+    volume_join_filled(edit, open_or_create(edit, links, at), shared, is_emptied(request, v->name) ? FILL(EMPTY) : FILL(CLONE), origin);
   else if (v->storage != STORAGE(DOCKER) && loaders)
     return err_set(err, ERR_CONFLICT,
                    "volume %s/%s uses a driver and does not exist yet: run `orcactl volume reset %s/%s` or deploy the service first", links->project,
@@ -263,7 +271,7 @@ int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *recor
                      linked->name, volume_home(linked));
     snprintf(origin, sizeof origin, "moved from %s", volume_home(linked));
     Model__VolumeRecord *moved = volume_edit_record(edit, linked);
-    join_filled(edit, moved, &shared, FILL(TRANSFER), origin);
+    volume_join_filled(edit, moved, &shared, FILL(TRANSFER), origin);
     if (MUTANT(MOVE_EMPTIES) && strcmp(volume_home(linked), node) == 0)
       api_set_text(&moved->copies[moved->n_copies - 1]->name, volume_current(linked)->name);
   }
@@ -357,9 +365,7 @@ static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cach
                        const Model__VolumeOperation *shared, struct err *err) {
   if (check_free(edit->cache, cached, err) < 0 || check_unused(edit->cache, cached, true, err) < 0)
     return -1;
-  if (cached->storage == STORAGE(HOST_PATH) && !volume_host_path(edit->cache, cached->project, cached->name))
-    return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first", cached->name);
-  if (cached->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, cached->project, cached->name, err) < 0)
+  if (volume_check_host_path(edit->cache, cached, err) < 0)
     return -1;
   if (!node_found_copy(edit->cache, copy->node, copy->name))
     return err_set(err, ERR_CONFLICT, "node %s does not have copy %u of %s/%s", copy->node, copy->number, cached->project, cached->name);
@@ -466,7 +472,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
   const char *user = volume_first_user(edit->cache, record);
   if (check_cluster(edit->cache, err) < 0 || (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING && check_free(edit->cache, record, err) < 0))
     return -1;
-  if (number && (!copy || copy->role != MODEL__COPY_ROLE__COPY_OLD))
+  if (number && (!copy || (copy->role != MODEL__COPY_ROLE__COPY_OLD && copy->role != MODEL__COPY_ROLE__COPY_SNAPSHOT)))
     return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no old copy %u: `orcactl volume inspect` lists its copies", record->project, record->name,
                    number);
   /* A node's own volume outlives its node for nobody. */
@@ -547,6 +553,10 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
     moved->has_expires_ms = copy->has_expires_ms;
     moved->expires_ms = copy->expires_ms;
     PB_SET(moved, content_only, copy->content_only);
+    if (copy->snapshot && strcmp(project, record->project) == 0)
+      moved->snapshot = api_copy_or_new(copy->snapshot, &model__snapshot_part__descriptor);
+    else if (copy->snapshot)
+      volume_set_orphaned_snapshot(edit, moved);
     volume_drop_copy(from, copy->number);
   }
   volume_record_id(id, to);

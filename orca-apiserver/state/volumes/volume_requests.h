@@ -8,6 +8,12 @@
 
 #define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
 
+/* Fails if the volume is a host path that must not be overwritten. */
+int volume_check_host_path(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err);
+/* Adds an opened record to an operation, with a new copy on that operation's node. */
+void volume_join_filled(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, Model__VolumeFill fill,
+                        const char *origin);
+
 struct volume_restore {
   const char *id; /* of the operation; never used before */
   const char *backup;
@@ -44,7 +50,7 @@ int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *r
 bool volume_fails_over_with(const Model__VolumeRecord *linked, const Model__VolumeRecord *record);
 bool volume_begins_empty_with(const struct api_cache *cache, const Model__VolumeRecord *linked, const Model__VolumeRecord *record);
 
-/* Deletes a volume that no spec names, with all its copies. number: only this old copy. */
+/* Deletes a volume that no spec names, with all its copies. number: only this old copy or snapshot. */
 int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err);
 /* No data is copied. replace: a volume that has the new name already becomes an old copy. new_slot: a member's number, or "" for none; NULL: it keeps
  * its slot. */

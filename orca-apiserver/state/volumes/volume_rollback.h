@@ -8,8 +8,6 @@
 
 #include "orca-apiserver/state/volumes/volume_snapshot.h"
 
-/* Fails if the spec could not start on data that was rolled back: managed PostgreSQL with an outdated member image. */
-int volume_rollback_check_spec(const Model__ServiceSpec *spec, struct err *err);
 /* Whether volume_rollback_begin() would succeed. Fails with ERR_BUSY while another operation holds a volume. */
 int volume_rollback_check(const struct api_cache *cache, const char *project, const char *snapshot, struct err *err);
 /* Holds the volumes and fills new copies, while their users run. id: never used before. Changes nothing if it fails. */
@@ -30,11 +28,12 @@ struct volume_rollback_status {
   const char *error; /* FAILED: borrowed */
 };
 
+/* FILLED and STOPPED revert to the state before them while a restarted agent checks its copies. */
 struct volume_rollback_status volume_rollback_status(const struct api_cache *cache, const char *project, const char *id);
 
 /* Stops the instances that mount the volumes. */
 void volume_rollback_stop(struct volume_edit *edit, const char *project, const char *id);
-/* Switches all volumes. The replaced data becomes the complete snapshot `undo`, whose `sources` are ignored. */
+/* Only in the state STOPPED. Switches all volumes. The replaced data becomes the complete snapshot `undo`, whose `sources` are ignored. */
 void volume_rollback_commit(struct volume_edit *edit, const char *project, const char *id, const struct volume_snapshot_request *undo);
 /* Before the commit: discards the new copies, and releases the volumes unchanged. */
 void volume_rollback_abort(struct volume_edit *edit, const char *project, const char *id, const char *error);

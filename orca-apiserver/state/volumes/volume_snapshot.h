@@ -23,7 +23,7 @@ struct volume_snapshot_request {
   const char *id;     /* never used before; at most 63 bytes */
   const char *origin; /* for people: "checkpoint 7" */
   const struct volume_snapshot_sources *sources;
-  int64_t expires_ms; /* when the copies are discarded; 0: only on request */
+  int64_t expires_ms; /* when the copies are discarded; 0: only on request, and the snapshot fails unless a rollback could use it */
 };
 
 /* Changes nothing if it fails: with ERR_BUSY while another operation holds a volume, and with ERR_NO_SPACE if a disk is too full. */
@@ -51,5 +51,13 @@ void volume_snapshot_discard(struct volume_edit *edit, const char *project, cons
 /* Turns the copies of a complete snapshot into ready volumes of another project, under their portable names. No data is copied. The volumes of a
  * managed PostgreSQL primary become those of member 1, which can start without other members and without an archive. */
 int volume_snapshot_hand_over(struct volume_edit *edit, const char *project, const char *id, const char *to_project, struct err *err);
+
+/* ---- for the volume layer ---- */
+
+/* Marks the copy as one of `parts`. The record must be held by the operation that creates the snapshot. */
+void volume_snapshot_describe(const struct volume_snapshot_request *request, const Model__VolumeRecord *record, size_t parts,
+                              Model__VolumeCopy *copy);
+/* Stores the result and releases the volumes. */
+void volume_snapshot_complete(struct volume_edit *edit, const struct volume_group *group, const struct volume_snapshot_status *result);
 
 #endif

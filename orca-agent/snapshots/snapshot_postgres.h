@@ -1,0 +1,16 @@
+/* Adjusts a copy of a managed PostgreSQL member's volume. The member image's part is orca_postgres/rollback.py. Threads: one; it blocks. */
+#ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_POSTGRES_H
+#define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_POSTGRES_H
+
+#include "common/err.h"
+
+/* Fails unless the copy is a primary's. Deletes its etcd data, so that it can start without the other members. */
+int snapshot_postgres_seal(const char *volume, struct err *err);
+
+/* Fails with ERR_UNSUPPORTED if the member's image could not complete a rollback. */
+int snapshot_postgres_check_image(const char *volume, struct err *err);
+
+/* Makes the member complete a rollback at its next start. */
+int snapshot_postgres_request_rollback(const char *volume, struct err *err);
+
+#endif
