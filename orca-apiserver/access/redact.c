@@ -142,7 +142,8 @@ static bool is_in_reach(const struct collecting *c, const Model__Secret *secret)
   struct former_owner former;
   bool is_former = former_secret_owner(secret, &former);
   const char *project = is_former ? former.project : PB_STR(secret->project), *name = is_former ? former.name : PB_STR(secret->name);
-  return !api_auth_is_limited(c->cache, c->who) || (*project ? api_auth_sees(c->cache, c->who, project) : api_smap_has(&c->globals, name));
+  return !api_auth_is_limited(c->cache, c->who) ||
+         (*project ? api_auth_sees(c->cache, c->who, api_sandbox_origin(c->cache, project)) : api_smap_has(&c->globals, name));
 }
 
 static int add_secrets(const struct collecting *c, const struct keyring *ring, struct err *err) {

@@ -25,6 +25,10 @@ const Model__Secret *secrets_get(const struct api_cache *cache, const char *proj
 }
 
 const Model__Secret *secrets_find(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Secret *rehearsed = project_is_sandbox(project) ? secrets_get(cache, project, name, NULL) : NULL;
+  if (rehearsed)
+    return rehearsed;
+
   project = api_sandbox_origin(cache, project);
   const Model__Secret *own = *project ? secrets_get(cache, project, name, NULL) : NULL;
   const Model__Secret *global = own ? NULL : secrets_get(cache, "", name, NULL);

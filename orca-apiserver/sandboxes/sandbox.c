@@ -8,6 +8,8 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define LIFETIME_MS (INT64_C(24) * 3600 * 1000)
@@ -54,11 +56,28 @@ int sandbox_check_node(const struct api_cache *cache, const char *node, struct e
   return 0;
 }
 
+const char *sandbox_node_of(const Model__Sandbox *sandbox, const Model__SandboxService *entry) {
+  return entry->node ? entry->node : PB_STR(sandbox->node);
+}
+
+const Model__ServiceSpec *sandbox_spec_of(const struct api_cache *cache, const char *sandbox, const char *name) {
+  return api_spec(cache, sandbox, name, SANDBOX_REVISION);
+}
+
+static bool occupies(const struct api_cache *cache, const Model__Sandbox *sandbox, const char *node) {
+  for (size_t i = 0; sandbox->phase != MODEL__SANDBOX_PHASE__SANDBOX_QUEUED && i < sandbox->n_services; i++) {
+    const char *own = sandbox_node_of(sandbox, sandbox->services[i]);
+    if (!node_is_gone(cache, own) && nodes_may_share_docker(cache, own, node))
+      return true;
+  }
+  return false;
+}
+
 bool sandbox_is_on(const struct api_cache *cache, const char *node) {
   struct api_records all = api_records_of_sandboxes(cache, API_PROJECTS);
 
   for (const Model__Project *other; (other = api_next(&all));)
-    if (other->sandbox && !node_is_gone(cache, other->sandbox->node) && nodes_may_share_docker(cache, PB_STR(other->sandbox->node), node))
+    if (other->sandbox && occupies(cache, other->sandbox, node))
       return true;
   return false;
 }
@@ -66,7 +85,7 @@ bool sandbox_is_on(const struct api_cache *cache, const char *node) {
 static int check_disk_space(const Model__NodeStatus *node, const struct sandbox_plan *plan, struct err *err) {
   uint64_t needed = 0;
   for (const struct sandbox_entry *entry = plan->entries; entry < plan->entries + plan->count; entry++) {
-    if (!entry->backup)
+    if (!entry->backup || (entry->node && strcmp(entry->node, node->name) != 0))
       continue;
 
     bool is_dump = restore_rules_of(entry->revision->spec, entry->backup).load != RESTORE_FILES;
@@ -79,9 +98,42 @@ static int check_disk_space(const Model__NodeStatus *node, const struct sandbox_
   return 0;
 }
 
-/* The copy runs exactly the image that production has resolved. It is stopped until its turn. */
-static void put_service(const struct api_cache *cache, const Model__Revision *original, Model__ServiceSpec *spec, int64_t now_ms,
-                        struct storec_txn *txn) {
+static int check_plan(const struct api_cache *cache, const struct sandbox_plan *plan, const char *default_node, enum feature_level level,
+                      struct err *err) {
+  const char *outdated = feature_level_blocker(cache, level);
+  if (outdated)
+    return err_set(err, ERR_CONFLICT, "node %s runs an earlier release: finish `orcactl update`", outdated);
+
+  for (const struct sandbox_entry *entry = plan->entries; entry < plan->entries + plan->count; entry++) {
+    const char *node = entry->node ? entry->node : default_node;
+    if (entry->from_snapshot) /* its node is known when the snapshot begins */
+      continue;
+    if (sandbox_check_node(cache, node, err) < 0 || check_disk_space(api_cache_node_status(cache, node), plan, err) < 0)
+      return -1;
+  }
+  return 0;
+}
+
+/* The copy runs exactly the images that production has resolved. A new revision resolves its own, as it would in a deploy. */
+static void put_images(const struct api_cache *cache, const Model__Revision *original, const char *sandbox, struct storec_txn *txn) {
+  char key[KEY_MAX];
+  key_numbered(key, KEY_REVISION_STATUS, sandbox, original->name, SANDBOX_REVISION);
+
+  bool is_stored = api_cache_revision(cache, original->project, original->name, original->number) != NULL;
+  const Model__RevisionStatus *own = is_stored ? api_cache_revision_status(cache, original->project, original->name, original->number) : NULL;
+  const Model__RevisionStatus *parent = process_resolved_image(cache, original);
+  if (own) {
+    api_put_at(txn, key, 0, &own->base);
+  } else if (original->n_pushed) {
+    pushed_images_put_status(original, key, txn);
+  } else if (parent) {
+    Model__RevisionStatus inherited = *parent; /* shares its parts */
+    inherited.n_containers = 0;
+    api_put_at(txn, key, 0, &inherited.base);
+  }
+}
+
+static void put_revision(const Model__Revision *original, Model__ServiceSpec *spec, bool changed, struct storec_txn *txn) {
   char key[KEY_MAX], hash[65];
   spec_hash(spec, hash);
 
@@ -89,21 +141,20 @@ static void put_service(const struct api_cache *cache, const Model__Revision *or
   revision.project = spec->project;
   revision.spec = spec;
   revision.spec_hash = hash;
-  PB_SET(&revision, number, 1);
-  PB_SET(&revision, force_pull, false);
-  key_numbered(key, KEY_REVISIONS, spec->project, spec->name, 1);
+  PB_SET(&revision, number, SANDBOX_REVISION);
+  PB_SET(&revision, force_pull, changed && original->force_pull);
+  key_numbered(key, KEY_REVISIONS, spec->project, spec->name, SANDBOX_REVISION);
   api_put_at(txn, key, 0, &revision.base);
+}
 
-  const Model__RevisionStatus *resolved = api_cache_revision_status(cache, original->project, original->name, original->number);
-  key_numbered(key, KEY_REVISION_STATUS, spec->project, spec->name, 1);
-  if (resolved)
-    api_put_at(txn, key, 0, &resolved->base);
-
+/* It is stopped until its turn. */
+static void put_service(const Model__ServiceSpec *spec, int64_t now_ms, struct storec_txn *txn) {
   Model__Service service = MODEL__SERVICE__INIT;
   service.project = spec->project;
   service.name = spec->name;
-  PB_SET(&service, revision, 1);
-  PB_SET(&service, last_revision, 1);
+  PB_SET(&service, revision, SANDBOX_REVISION);
+  PB_SET(&service, last_revision, SANDBOX_REVISION);
+  PB_SET(&service, generation, 1);
   PB_SET(&service, replicas, 1);
   PB_SET(&service, spec_replicas, 1);
   PB_SET(&service, stopped, true);
@@ -112,29 +163,54 @@ static void put_service(const struct api_cache *cache, const Model__Revision *or
   api_put_service(txn, 0, &service);
 }
 
-int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan, const char *owner, const char *node, struct storec_txn *txn,
-                   char ret_name[64], struct err *err) {
-  assert(plan->count && !sandbox_is_on(writer->cache, node));
-  const struct api_cache *cache = writer->cache;
+/* No run is requested until its turn. */
+static void put_job(const Model__ServiceSpec *spec, int64_t now_ms, struct storec_txn *txn) {
+  Model__Job job = MODEL__JOB__INIT;
+  job.project = spec->project;
+  job.name = spec->name;
+  PB_SET(&job, revision, SANDBOX_REVISION);
+  PB_SET(&job, last_revision, SANDBOX_REVISION);
+  PB_SET(&job, created_ms, now_ms);
+  PB_SET(&job, updated_ms, now_ms);
+
+  char key[KEY_MAX];
+  key_service(key, KEY_JOBS, spec->project, spec->name);
+  api_put_at(txn, key, 0, &job.base);
+}
+
+static const Model__SandboxService *list_entry(Model__Sandbox *sandbox, const struct sandbox_entry *entry) {
+  Model__SandboxService *listed = sandbox->services[sandbox->n_services++] = pb_new(&model__sandbox_service__descriptor);
+  listed->name = xstrdup(entry->revision->name);
+  api_set_text(&listed->node, entry->node);
+  PB_SET(listed, from_snapshot, entry->from_snapshot);
+  PB_SET(listed, job, entry->revision->spec->job != NULL);
+  PB_SET(listed, changed, entry->changed);
+  if (!entry->backup)
+    return listed;
+
+  PB_SET(listed, backup, entry->backup->number);
+  if (!sandbox->data_ms || entry->backup->requested_ms < sandbox->data_ms)
+    PB_SET(sandbox, data_ms, entry->backup->requested_ms);
+  return listed;
+}
+
+static bool has_changes(const struct sandbox_plan *plan) {
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->entries[i].changed)
+      return true;
+  return false;
+}
+
+/* sandbox has its owner, node and phase. */
+static int put_new(struct record_writer *writer, const struct sandbox_plan *plan, Model__Sandbox *sandbox, struct storec_txn *txn, char ret_name[64],
+                   struct err *err) {
   int64_t now_ms = writer_now_ms(writer);
-
-  const char *outdated = feature_level_blocker(cache, FEATURE_LEVEL_RECOVERY);
-  if (outdated)
-    return err_set(err, ERR_CONFLICT, "node %s runs an earlier release: finish `orcactl update`", outdated);
-  if (sandbox_check_node(cache, node, err) < 0)
-    return -1;
-  if (check_disk_space(api_cache_node_status(cache, node), plan, err) < 0)
-    return -1;
-
   char id[ID_LEN + 1];
   if (crypto_random_id(id, ID_LEN, err) < 0)
     return -1;
   snprintf(ret_name, 64, SANDBOX_PREFIX "%s", id);
 
-  AUTO_PB Model__Sandbox *sandbox = pb_new(&model__sandbox__descriptor);
-  sandbox->origin = xstrdup(plan->entries[0].service->project);
-  sandbox->owner = xstrdup(owner);
-  sandbox->node = xstrdup(node);
+  sandbox->origin = xstrdup(plan->entries[0].revision->project);
   sandbox->services = xcalloc(plan->count, sizeof *sandbox->services);
   PB_SET(sandbox, since_ms, now_ms);
   PB_SET(sandbox, deadline_ms, now_ms + LIFETIME_MS);
@@ -142,20 +218,53 @@ int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan
   char limitation[SANDBOX_LIMITATION_MAX];
   memcpy(limitation, plan->limitation, sizeof limitation);
   for (const struct sandbox_entry *entry = plan->entries; entry < plan->entries + plan->count; entry++) {
-    AUTO_PB Model__ServiceSpec *spec = sandbox_spec(entry->revision->spec, ret_name, node, limitation);
-    put_service(cache, entry->revision, spec, now_ms, txn);
+    const char *node = sandbox_node_of(sandbox, list_entry(sandbox, entry));
+    AUTO_PB Model__ServiceSpec *spec = sandbox_spec(entry->revision->spec, ret_name, entry->from_snapshot ? NULL : node, limitation);
+    if (has_changes(plan))
+      sandbox_spec_add_deploy_steps(spec, entry->revision->spec, entry->changed);
 
-    Model__SandboxService *listed = sandbox->services[sandbox->n_services++] = pb_new(&model__sandbox_service__descriptor);
-    listed->name = xstrdup(spec->name);
-    if (entry->backup)
-      PB_SET(listed, backup, entry->backup->number);
+    put_revision(entry->revision, spec, entry->changed, txn);
+    put_images(writer->cache, entry->revision, ret_name, txn);
+    if (spec->job)
+      put_job(spec, now_ms, txn);
+    else
+      put_service(spec, now_ms, txn);
   }
   api_set_text(&sandbox->limitation, *limitation ? limitation : NULL);
 
   Model__Project project = MODEL__PROJECT__INIT;
   project.name = ret_name;
   PB_SET(&project, created_ms, now_ms);
-  sandbox_put(cache, &project, sandbox, txn);
+  sandbox_put(writer->cache, &project, sandbox, txn);
+  return 0;
+}
+
+int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan, const char *owner, const char *node, struct storec_txn *txn,
+                   char ret_name[64], struct err *err) {
+  assert(plan->count && !sandbox_is_on(writer->cache, node));
+  if (check_plan(writer->cache, plan, node, FEATURE_LEVEL_RECOVERY, err) < 0)
+    return -1;
+
+  AUTO_PB Model__Sandbox *sandbox = pb_new(&model__sandbox__descriptor);
+  sandbox->owner = xstrdup(owner);
+  sandbox->node = xstrdup(node);
+  if (put_new(writer, plan, sandbox, txn, ret_name, err) < 0)
+    return -1;
+
   writer_serialize_spec_change(writer, txn); /* no deploy may delete the stored files of these revisions meanwhile */
   return 0;
+}
+
+int sandbox_enqueue(struct record_writer *writer, const struct sandbox_plan *plan, const char *operation, struct storec_txn *txn, char ret_name[64],
+                    struct err *err) {
+  assert(plan->count && plan->entries[0].node);
+  if (check_plan(writer->cache, plan, plan->entries[0].node, FEATURE_LEVEL_CHECKPOINTS, err) < 0)
+    return -1;
+
+  AUTO_PB Model__Sandbox *sandbox = pb_new(&model__sandbox__descriptor);
+  sandbox->owner = xasprintf("operation %s", operation);
+  sandbox->operation = xstrdup(operation);
+  sandbox->node = xstrdup(plan->entries[0].node);
+  PB_SET(sandbox, phase, MODEL__SANDBOX_PHASE__SANDBOX_QUEUED);
+  return put_new(writer, plan, sandbox, txn, ret_name, err);
 }

@@ -10,10 +10,12 @@
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_reach.h"
 #include "common/spec/volume_record.h"
+#include "orca-apiserver/deploy/previews/preview_database.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/service_startup.h"
 
 #define OOM_KILL_FIRST 1000
+#define DISPOSAL_GRACE_MS 1000
 
 struct filter {
   const char *service;
@@ -129,15 +131,23 @@ static void keep_probe_host(Model__Probe *probe, const Model__ServiceSpec *origi
   probe->headers[probe->n_headers++] = header;
 }
 
+/* NAME.PROJECT must resolve to the copy. */
+static void add_qualified_alias(Model__ServiceSpec *copy, const char *name, const char *project) {
+  AUTO_FREE char *qualified = xasprintf("%s.%s", name, project);
+  if (names_contain(copy->aliases, copy->n_aliases, qualified))
+    return;
+
+  copy->aliases = xreallocarray(copy->aliases, copy->n_aliases + 1, sizeof *copy->aliases);
+  copy->aliases[copy->n_aliases++] = TAKE(qualified);
+}
+
 static void isolate_network(Model__ServiceSpec *copy, const Model__ServiceSpec *original) {
   copy->egress = pb_new(&model__egress__descriptor);
 
-  /* NAME.PROJECT must resolve to the copy. */
-  AUTO_FREE char *qualified = xasprintf("%s.%s", original->name, original->project);
-  if (!names_contain(copy->aliases, copy->n_aliases, qualified)) {
-    copy->aliases = xreallocarray(copy->aliases, copy->n_aliases + 1, sizeof *copy->aliases);
-    copy->aliases[copy->n_aliases++] = TAKE(qualified);
-  }
+  if (!copy->job)
+    add_qualified_alias(copy, original->name, original->project);
+  for (size_t i = 0; i < original->n_roles; i++)
+    add_qualified_alias(copy, original->roles[i]->name, original->project);
 
   /* Probes follow the protocol. */
   pb_free(TAKE(copy->proxy));
@@ -158,9 +168,16 @@ static void yield_memory(Model__ContainerOptions **options) {
   PB_SET(*options, oom_score_adj, OOM_KILL_FIRST);
 }
 
+Model__ServiceSpec *sandbox_detached_spec(const Model__ServiceSpec *spec) {
+  Model__ServiceSpec *copy = spec_flattened(spec); /* the sandbox may not have its parent */
+  if (copy->identity)
+    preview_database_detach(copy);
+  return copy;
+}
+
 /* The backup of a host path is restored into a volume. Mounts of sidecars are withheld like other host paths. */
 static Model__ServiceSpec *replace_backed_up_paths(const Model__ServiceSpec *spec) {
-  Model__ServiceSpec *copy = spec_flattened(spec); /* the sandbox may not have its parent */
+  Model__ServiceSpec *copy = sandbox_detached_spec(spec);
   size_t kept = 0;
 
   for (size_t i = 0; i < copy->n_mounts; i++) {
@@ -187,6 +204,31 @@ static Model__ServiceSpec *replace_backed_up_paths(const Model__ServiceSpec *spe
   return copy;
 }
 
+static void run_one_instance(Model__ServiceSpec *copy, const Model__ServiceSpec *original) {
+  PB_SET(copy, replicas, 1);
+  copy->has_replicas_mode = false;
+  copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
+
+  copy->deploy = pb_new(&model__deploy_policy__descriptor);
+  PB_SET(copy->deploy, timeout_ms, (uint64_t)startup_timeout_ms(original));
+  PB_SET(copy->deploy, auto_rollback, false);
+}
+
+void sandbox_spec_add_deploy_steps(Model__ServiceSpec *copy, const Model__ServiceSpec *original, bool changed) {
+  PB_SET(copy, stop_grace_ms, DISPOSAL_GRACE_MS);
+  if (changed && original->release)
+    copy->release = api_copy_or_new(original->release, &model__release_step__descriptor);
+  if (!original->deploy || !copy->deploy)
+    return;
+
+  if (changed && original->deploy->has_min_ready_ms)
+    PB_SET(copy->deploy, min_ready_ms, original->deploy->min_ready_ms);
+
+  copy->deploy->smoke_test = xcalloc(original->deploy->n_smoke_test + 1, sizeof *copy->deploy->smoke_test);
+  for (size_t i = 0; i < original->deploy->n_smoke_test; i++)
+    copy->deploy->smoke_test[copy->deploy->n_smoke_test++] = xstrdup(original->deploy->smoke_test[i]);
+}
+
 Model__ServiceSpec *sandbox_spec(const Model__ServiceSpec *spec, const char *sandbox, const char *node, char limitation[SANDBOX_LIMITATION_MAX]) {
   AUTO_PB Model__ServiceSpec *portable = replace_backed_up_paths(spec);
   Model__ServiceSpec *copy = spec_filter(portable, keeps, &(struct filter){.service = spec->name, .limitation = limitation});
@@ -194,14 +236,12 @@ Model__ServiceSpec *sandbox_spec(const Model__ServiceSpec *spec, const char *san
   isolate_network(copy, spec);
 
   PB_SET(copy, keep_image_volumes, false);
-  PB_SET(copy, replicas, 1);
-  copy->has_replicas_mode = false;
-  copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
-  copy->placement = pb_new(&model__placement__descriptor);
-  copy->placement->node = xstrdup(node);
-  copy->deploy = pb_new(&model__deploy_policy__descriptor);
-  PB_SET(copy->deploy, timeout_ms, (uint64_t)startup_timeout_ms(spec));
-  PB_SET(copy->deploy, auto_rollback, false);
+  if (!copy->job)
+    run_one_instance(copy, spec);
+  if (node) {
+    copy->placement = pb_new(&model__placement__descriptor);
+    copy->placement->node = xstrdup(node);
+  }
 
   if (copy->runtime != MODEL__RUNTIME__RUNTIME_WASM)
     yield_memory(&copy->options);

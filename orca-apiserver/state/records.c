@@ -23,7 +23,7 @@ struct api_records api_records_of_sandboxes(const struct api_cache *cache, enum 
 
 struct api_records api_records(const struct api_cache *cache, enum api_kind kind) {
   struct api_records records = api_records_with_sandboxes(cache, kind);
-  if (kind != API_SERVICES && kind != API_VOLUMES && kind != API_BACKUPS)
+  if (kind != API_SERVICES && kind != API_JOBS && kind != API_VOLUMES && kind != API_BACKUPS)
     return records;
 
   struct api_records sandboxes = api_records_of_sandboxes(cache, kind);

@@ -52,7 +52,7 @@ static struct startup judge_instance(const Model__ServiceSpec *spec, const Model
     int64_t settle_ms = status->ended_ms ? SETTLE_AFTER_CRASH_MS : SETTLE_MS;
     /* The second condition bounds the wait when the node's clock is ahead. */
     bool settled = times.now_ms - status->ready_since_ms >= settle_ms || (waited > DEFAULT_TIMEOUT_MS && !status->restarts);
-    if (settled)
+    if (settled || (times.trusts_probe && spec->readiness))
       return (struct startup){.result = STARTUP_READY, .instance = instance};
     if (status->restarts < CRASHES_MAX || !timed_out)
       return (struct startup){.result = STARTUP_PENDING};
@@ -82,7 +82,7 @@ static struct startup judge_instance(const Model__ServiceSpec *spec, const Model
     return crashed;
   }
 
-  if (spec->identity && waited > BLOCKED_MS)
+  if (spec->identity && !project_is_sandbox(spec->project) && waited > BLOCKED_MS)
     return outcome(STARTUP_BLOCKED, "is running, but member %u is not ready yet; it may need the other members", instance->member);
 
   struct startup unready =

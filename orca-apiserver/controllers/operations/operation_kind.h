@@ -2,7 +2,7 @@
 #ifndef ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
 #define ORCA_APISERVER_CONTROLLERS_OPERATIONS_OPERATION_KIND_H
 
-#include "orca-apiserver/controllers/operations/database_checks.h"
+#include "orca-apiserver/exec/database_checks.h"
 #include "orca-apiserver/controllers/operations/operation_tasks.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/record_writer.h"

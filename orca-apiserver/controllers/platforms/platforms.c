@@ -203,7 +203,7 @@ bool platforms_look_up(const struct controller_set *set, const Model__Revision *
 static void consider_all(struct platforms *p) {
   const struct api_cache *cache = p->ctx->cache;
   struct api_records statuses = api_records(cache, API_INSTANCE_STATUS), instances = api_records(cache, API_INSTANCES),
-                     services = api_records_with_sandboxes(cache, API_SERVICES), jobs = api_records(cache, API_JOBS);
+                     services = api_records_with_sandboxes(cache, API_SERVICES), jobs = api_records_with_sandboxes(cache, API_JOBS);
   for (const Model__InstanceStatus *status; (status = api_next(&statuses));) {
     const Model__Instance *one =
         lacks_image(status) ? api_cache_instance(cache, PB_STR(status->project), PB_STR(status->service), status->number) : NULL;

@@ -78,13 +78,14 @@ static void copies_of_every_key_are_valid(void **state) {
   unsigned invalid = 0;
   for (size_t i = 0; i < set.service_count; i++) {
     Model__ServiceSpec *spec = set.services[i];
-    if (spec->job || spec->identity)
+    if (spec->job && spec->job->schedule)
       continue;
     if (spec->build || spec->inherit) /* as in a stored revision */
       api_set_text(&spec->image, "built:1");
 
     char limitation[SANDBOX_LIMITATION_MAX] = "";
     AUTO_PB Model__ServiceSpec *copy = sandbox_spec(spec, SANDBOX_PREFIX "a", "n1", limitation);
+    sandbox_spec_add_deploy_steps(copy, spec, true);
     if (spec_check_all(copy, &(Model__ClusterSpec)MODEL__CLUSTER_SPEC__INIT, &err) < 0) {
       print_error("%s: %s\n", spec->name, err.msg);
       invalid++;
@@ -100,9 +101,9 @@ static void dependencies_come_first_and_cycles_end(void **state) {
                                      SERVICE("unrelated") "volumes = ['other:/other']\n");
 
   assert_int_equal(plan.count, 3);
-  assert_string_equal(plan.entries[0].service->name, "cache");
-  assert_string_equal(plan.entries[1].service->name, "search");
-  assert_string_equal(plan.entries[2].service->name, "db");
+  assert_string_equal(plan.entries[0].revision->name, "cache");
+  assert_string_equal(plan.entries[1].revision->name, "search");
+  assert_string_equal(plan.entries[2].revision->name, "db");
   assert_string_equal(plan.limitation, "the dependency search has no complete backup");
 }
 
@@ -165,10 +166,10 @@ static void only_a_test_of_the_service_clears_its_failure(void **state) {
 
 static void hostnames_are_whole_words(void **state) {
   (void)state;
-  assert_true(sandbox_text_has_host("postgres://user@DB.shop:5432/app", "db"));
-  assert_true(sandbox_text_has_host("redis://redis", "redis"));
-  assert_false(sandbox_text_has_host("redis://cache", "redis"));
-  assert_false(sandbox_text_has_host("mariadb db-2 /data/app.db", "db"));
+  assert_true(text_has_hostname("postgres://user@DB.shop:5432/app", "db"));
+  assert_true(text_has_hostname("redis://redis", "redis"));
+  assert_false(text_has_hostname("redis://cache", "redis"));
+  assert_false(text_has_hostname("mariadb db-2 /data/app.db", "db"));
 }
 
 static void a_sandbox_is_hidden_and_its_name_reserved(void **state) {

@@ -1,6 +1,6 @@
-/* The database checks that operations are waiting for. They are kept in memory, so a new leader repeats them. Threads: the loop's. */
-#ifndef ORCA_APISERVER_CONTROLLERS_OPERATIONS_DATABASE_CHECKS_H
-#define ORCA_APISERVER_CONTROLLERS_OPERATIONS_DATABASE_CHECKS_H
+/* The database checks that a controller is waiting for. They are kept in memory, so a new leader repeats them. Threads: the loop's. */
+#ifndef ORCA_APISERVER_EXEC_DATABASE_CHECKS_H
+#define ORCA_APISERVER_EXEC_DATABASE_CHECKS_H
 
 #include "orca-apiserver/exec/engine_checks.h"
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/operations/database_checks.h"
+#include "orca-apiserver/exec/database_checks.h"
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
