@@ -2,9 +2,33 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/state/records.h"
 
 #define QUOTED_MAX 220u
-#define REDACTED_MAX ((size_t)64 << 10)
+#define REDACTED_MAX ((size_t)1 << 20)
+
+static int redact_output(const struct api_cache *cache, const struct keyring *ring, const char *project, ProtobufCBinaryData output, struct buf *to,
+                         struct err *err) {
+  const struct api_principal who = api_principal_of_project("apiserver", API_ROLE_DEPLOYER, api_sandbox_origin(cache, project));
+  struct redactor *redactor = redactor_new(cache, ring, &who, err);
+  if (!redactor)
+    return -1;
+
+  redact(redactor, (const char *)output.data, output.len, to);
+  redactor_free(redactor);
+  return 0;
+}
+
+char *redacted_tail(const struct api_cache *cache, const struct keyring *ring, const char *project, ProtobufCBinaryData output, size_t limit) {
+  struct err err;
+  AUTO_BUF struct buf text = BUF_INIT(REDACTED_MAX);
+  if (output.len && redact_output(cache, ring, project, output, &text, &err) < 0)
+    return xasprintf("(output withheld: %s)", err.msg);
+
+  char *tail = xstrdup(buf_str(&text) + (text.len > limit ? text.len - limit : 0));
+  pb_make_utf8(tail);
+  return tail;
+}
 
 char *with_quoted_output(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *message,
                          ProtobufCBinaryData output) {
@@ -12,14 +36,9 @@ char *with_quoted_output(const struct api_cache *cache, const struct keyring *ri
     return xstrdup(message);
 
   struct err err;
-  const struct api_principal who = api_principal_of_project("apiserver", API_ROLE_DEPLOYER, project);
-  struct redactor *redactor = redactor_new(cache, ring, &who, &err);
-  if (!redactor)
-    return xasprintf("%s (output withheld: %s)", message, err.msg);
-
   AUTO_BUF struct buf text = BUF_INIT(REDACTED_MAX);
-  redact(redactor, (const char *)output.data, output.len, &text);
-  redactor_free(redactor);
+  if (redact_output(cache, ring, project, output, &text, &err) < 0)
+    return xasprintf("%s (output withheld: %s)", message, err.msg);
 
   size_t end = 0;
   for (size_t i = 0; i < text.len; i++) {

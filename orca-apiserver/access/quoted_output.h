@@ -8,5 +8,7 @@
  * The caller frees it. */
 char *with_quoted_output(const struct api_cache *cache, const struct keyring *ring, const char *project, const char *message,
                          ProtobufCBinaryData output);
+/* Returns the last `limit` bytes of the output without the project's secrets. The caller frees it. */
+char *redacted_tail(const struct api_cache *cache, const struct keyring *ring, const char *project, ProtobufCBinaryData output, size_t limit);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_task.h"
@@ -74,4 +75,12 @@ void encrypted_file_decrypt(struct api_request *request, const char *project, co
   struct err err;
   if (decrypt(d, &err) < 0)
     finish(d, NULL, &err);
+}
+
+bool encrypted_file_changes(const struct api *api, const char *project, const char *name, const json_t *value) {
+  const Model__Secret *old = spec_secret_name_valid(name, strlen(name)) ? secrets_get(&api->cache, project, name, NULL) : NULL;
+  const char *text = json_as_text(value);
+  size_t len = json_string_length(value);
+  bool stays = old && (secrets_has_value(&api->keyring, old, text, len) || former_secret_retired(&api->cache, &api->keyring, old, text, len));
+  return !stays;
 }

@@ -10,5 +10,7 @@ typedef void encrypted_file_fn(struct api_request *request, void *arg, json_t *v
 
 /* Calls `done` once, possibly before returning. The request's token must have access to the project. */
 void encrypted_file_decrypt(struct api_request *request, const char *project, const char *text, encrypted_file_fn *done, void *arg);
+/* Whether deploying a file with this value sets the secret. A value from before a rotation does not. */
+bool encrypted_file_changes(const struct api *api, const char *project, const char *name, const json_t *value);
 
 #endif

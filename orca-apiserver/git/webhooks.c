@@ -14,6 +14,7 @@
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_requests.h"
+#include "orca-apiserver/rehearsals/image_rehearsal.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
@@ -127,6 +128,12 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct webh
     snprintf(done, 300, "%.63s/%.63s is %s", hook->project, hook->service,
              old->leaving ? "being removed" : "stopped: start it, then repeat the delivery or run `orcactl redeploy`");
     return 1;
+  }
+
+  const struct image_rehearsal rehearsal = {.project = old->project, .name = old->name, .actor = w->request->who.name};
+  if (image_rehearsal_start(&w->api->writer, &w->api->keyring, &rehearsal, txn)) {
+    snprintf(done, 300, "%.63s/%.63s: rehearsing the image; run `orcactl operations list` for the result", old->project, old->name);
+    return 0;
   }
 
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);

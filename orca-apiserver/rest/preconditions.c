@@ -174,10 +174,10 @@ static bool check_listed_subjects(struct api_request *request, struct storec_txn
 }
 
 bool preconditions_supported(const struct api_route *route) {
-  static void (*const handlers[])(struct api_request *) = {api_post_deploy,   api_delete_service, api_post_scale,    api_post_stop,
-                                                           api_post_start,    api_post_pause,     api_post_resume,   api_post_restart,
-                                                           api_post_redeploy, api_post_promote,   api_post_rollback, api_post_git_service,
-                                                           api_delete_job,    api_post_job_run,   api_post_job_stop, api_post_job_start};
+  static void (*const handlers[])(struct api_request *) = {
+      api_post_deploy,      api_post_rehearsal, api_delete_service, api_post_scale,    api_post_stop,     api_post_start,
+      api_post_pause,       api_post_resume,    api_post_restart,   api_post_redeploy, api_post_promote,  api_post_rollback,
+      api_post_git_service, api_delete_job,     api_post_job_run,   api_post_job_stop, api_post_job_start};
   for (size_t i = 0; i < sizeof handlers / sizeof handlers[0]; i++)
     if (route->handler == handlers[i])
       return true;
@@ -220,7 +220,7 @@ bool preconditions_check(struct api_request *request, struct storec_txn *txn) {
     api_fail_with(request, ERR_INVALID, "If-Match: %s does not support conditional requests: remove the header", request->route->path);
     return false;
   }
-  if (request->route->handler == api_post_deploy)
+  if (request->route->handler == api_post_deploy || request->route->handler == api_post_rehearsal)
     return check_listed_subjects(request, txn);
 
   const char *project;

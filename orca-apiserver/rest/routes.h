@@ -53,6 +53,7 @@ void api_get_package(struct api_request *request);
 void api_get_openapi(struct api_request *request); /* openapi.c */
 void api_get_metrics(struct api_request *request); /* metrics.c */
 void api_post_deploy(struct api_request *request); /* api_deploy.c */
+void api_post_rehearsal(struct api_request *request);
 void api_get_deploys(struct api_request *request); /* api_deploys.c */
 void api_get_deploy(struct api_request *request);
 void api_get_checkpoints(struct api_request *request); /* api_checkpoints.c */

@@ -263,6 +263,13 @@ schemas:
           securitySchemes: {type: object, additionalProperties: true}
           schemas: {type: object, additionalProperties: true}
 
+  Rehearse:
+    allOf:
+      - {$ref: "#/components/schemas/Deploy"}
+      - type: object
+        properties:
+          encrypted_secrets: {type: object, additionalProperties: {type: string}}
+
   Deploy:
     type: object
     properties:
@@ -1191,6 +1198,40 @@ schemas:
       target: {type: string}
       missing: {type: integer}
 
+  Rehearsal:
+    type: object
+    required: [result, data_time, notes, services]
+    properties:
+      result: {type: string, enum: [running, passed, failed, could_not_rehearse]}
+      data_time: *time
+      data_age_ms: {type: integer}
+      image: {type: string}
+      notes: *strings
+      services:
+        type: array
+        items:
+          type: object
+          required: [service, job, changed, ready, image, log]
+          properties:
+            service: {type: string}
+            job: {type: boolean}
+            changed: {type: boolean}
+            ready: {type: boolean}
+            image: {type: string}
+            log: {type: string}
+            migration:
+              type: object
+              required: [duration_ms, log]
+              properties:
+                duration_ms: {type: integer}
+                log: {type: string}
+            smoke_test:
+              type: object
+              required: [passed, log]
+              properties:
+                passed: {type: boolean}
+                log: {type: string}
+
   Operation:
     type: object
     required: [id, kind, state, phase, error, cancel_requested, by, created, ended, progress, subject, projects, cancellable, steps]
@@ -1201,6 +1242,7 @@ schemas:
       phase: {type: string}
       error: {type: string}
       cancel_requested: {type: boolean}
+      rehearsal: {$ref: "#/components/schemas/Rehearsal"}
       by: {type: string}
       created: *time
       ended: *time
@@ -3534,6 +3576,16 @@ responses:
       description: Accepted
       content:
         application/json: {schema: {$ref: "#/components/schemas/Recovery"}}
+
+  RehearsalAccepted:
+    "200":
+      description: The deploy starts no containers, so nothing is rehearsed
+      content:
+        application/json: {schema: {type: object, required: [id], properties: {id: {type: string, enum: [none]}}}}
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Operation"}}
 
   OperationAccepted:
     "202":

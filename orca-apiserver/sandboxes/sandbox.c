@@ -8,6 +8,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -194,6 +195,17 @@ static const Model__SandboxService *list_entry(Model__Sandbox *sandbox, const st
   return listed;
 }
 
+/* A deploy does not repeat a release command that has succeeded. */
+static bool was_released(const struct api_cache *cache, const Model__Revision *revision) {
+  if (!api_cache_revision(cache, revision->project, revision->name, revision->number))
+    return false;
+
+  const Model__Rollout *rollout = api_cache_rollout(cache, revision->project, revision->name);
+  const Model__JobRun *run = api_last_run(cache, revision->project, revision->name, true);
+  return (rollout && rollout->stable_revision == revision->number) ||
+         (run && run->revision == revision->number && run->state == MODEL__RUN_STATE__RUN_SUCCEEDED);
+}
+
 static bool has_changes(const struct sandbox_plan *plan) {
   for (size_t i = 0; i < plan->count; i++)
     if (plan->entries[i].changed)
@@ -222,6 +234,8 @@ static int put_new(struct record_writer *writer, const struct sandbox_plan *plan
     AUTO_PB Model__ServiceSpec *spec = sandbox_spec(entry->revision->spec, ret_name, entry->from_snapshot ? NULL : node, limitation);
     if (has_changes(plan))
       sandbox_spec_add_deploy_steps(spec, entry->revision->spec, entry->changed);
+    if (was_released(writer->cache, entry->revision))
+      pb_free(TAKE(spec->release));
 
     put_revision(entry->revision, spec, entry->changed, txn);
     put_images(writer->cache, entry->revision, ret_name, txn);

@@ -62,6 +62,56 @@ static void database_json(const Model__DatabaseWork *work, struct api_json *json
   api_json_object_end(json);
 }
 
+static const char *rehearsal_result(const Model__Operation *operation) {
+  if (operation->state == OPERATION(RUNNING))
+    return "running";
+  if (operation->state == OPERATION(SUCCEEDED))
+    return "passed";
+  return operation->rehearsal->result == MODEL__REHEARSAL_RESULT__REHEARSAL_FAILED ? "failed" : "could_not_rehearse";
+}
+
+static void rehearsed_service_json(const Model__RehearsedService *service, struct api_json *json) {
+  api_json_object(json, NULL);
+  api_json_id(json, "service", service->project, service->name);
+  api_json_bool(json, "job", service->job);
+  api_json_bool(json, "changed", service->changed);
+  api_json_bool(json, "ready", service->ready);
+  api_json_str(json, "image", service->images ? PB_STR(service->images->image) : "");
+  api_json_str(json, "log", PB_STR(service->log));
+
+  if (service->has_migration_ms) {
+    api_json_object(json, "migration");
+    api_json_u64(json, "duration_ms", service->migration_ms);
+    api_json_str(json, "log", PB_STR(service->migration_log));
+    api_json_object_end(json);
+  }
+  if (service->smoke_test_log) {
+    api_json_object(json, "smoke_test");
+    api_json_bool(json, "passed", service->smoke_tested);
+    api_json_str(json, "log", service->smoke_test_log);
+    api_json_object_end(json);
+  }
+  api_json_object_end(json);
+}
+
+static void rehearsal_json(const Model__Operation *operation, struct api_json *json) {
+  const Model__RehearsalWork *work = operation->rehearsal;
+  api_json_object(json, "rehearsal");
+  api_json_str(json, "result", rehearsal_result(operation));
+  api_json_time(json, "data_time", work->data_ms);
+  if (work->data_ms && operation->ended_ms > work->data_ms)
+    api_json_u64(json, "data_age_ms", (uint64_t)(operation->ended_ms - work->data_ms));
+  if (work->update)
+    api_json_str(json, "image", PB_STR(work->update->image));
+  api_json_strings(json, "notes", work->notes, work->n_notes);
+
+  api_json_array(json, "services");
+  for (size_t i = 0; i < work->n_services; i++)
+    rehearsed_service_json(work->services[i], json);
+  api_json_array_end(json);
+  api_json_object_end(json);
+}
+
 static void drill_json(const Model__DrillWork *drill, struct api_json *json) {
   api_json_object(json, "drill");
   api_json_bool(json, "was_drained", drill->was_drained);
@@ -94,6 +144,8 @@ void operation_json(const Model__Operation *operation, struct api_json *json) {
 
   if (operation->database)
     database_json(operation->database, json);
+  if (operation->rehearsal)
+    rehearsal_json(operation, json);
   if (operation->drill)
     drill_json(operation->drill, json);
 
@@ -158,6 +210,8 @@ void operations_health_summary(struct health_summary *summary, const struct api_
     if (operation_is(operation, OPERATION_RESTORE_CLUSTER) || !operation_is_visible(cache, operation, who))
       continue;
     if (summary->project && !names_contain(operation->projects, operation->n_projects, summary->project))
+      continue;
+    if (operation->rehearsal && !operation->rehearsal->update && operation->ended_ms) /* the client or the push has reported it */
       continue;
 
     if (operation->state == OPERATION(RUNNING))

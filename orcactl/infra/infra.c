@@ -272,14 +272,14 @@ static int get_module(void *arg, const char *project, const char *module, struct
   return rc;
 }
 
-void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]) {
+void infra_deploy_path(const struct ctl *ctl, const char *more, char out[INFRA_PATH_MAX]) {
   const char *prune = ctl_value(ctl, "prune");
   const char *const parts[] = {more, prune ? "prune=true" : "", prune && *prune ? "allow_empty=true" : "",
                                ctl->applies_secrets ? "apply_secrets=true" : "", ctl_flag(ctl, "overwrite") ? "overwrite=true" : ""};
-  size_t start = (size_t)snprintf(out, 128, "/api/v1/deploy"), used = start;
-  for (size_t i = 0; i < sizeof parts / sizeof *parts && used < 128; i++)
+  size_t start = (size_t)snprintf(out, INFRA_PATH_MAX, "/api/v1/deploy"), used = start;
+  for (size_t i = 0; i < sizeof parts / sizeof *parts && used < INFRA_PATH_MAX; i++)
     if (*parts[i])
-      used += (size_t)snprintf(out + used, 128 - used, "%c%s", used == start ? '?' : '&', parts[i]);
+      used += (size_t)snprintf(out + used, INFRA_PATH_MAX - used, "%c%s", used == start ? '?' : '&', parts[i]);
 }
 
 /* A master of an earlier release refuses the parameter, and has no "outdated" in its plans. What else it refuses, the request that follows reports.
@@ -290,7 +290,7 @@ void infra_choose_secrets(struct ctl *ctl, const struct spec_set *set, const jso
   json_t *plan;
   for (size_t i = 0; ctl->argc && i < set->service_count; i++)
     any |= spec_names_secrets(set->services[i]);
-  char path[128];
+  char path[INFRA_PATH_MAX];
   infra_deploy_path(ctl, "dry_run=true", path);
   if (!any || ctl->applies_secrets || api_call(ctl, "POST", path, body, &plan, &err) < 0)
     return;

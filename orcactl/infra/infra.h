@@ -5,6 +5,8 @@
 #include "common/spec/spec.h"
 #include "orcactl/core/ctl.h"
 
+#define INFRA_PATH_MAX 256
+
 /* Reads the infra directory, prints all errors as file:line:column, keeps only the services named in ctl->argv (all if empty) and replaces ${env.X}.
  * Returns an exit code; CTL_OK: the caller frees *ret and *body. */
 int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body);
@@ -17,7 +19,7 @@ const char *infra_variable(const char *name); /* the value of ${env.NAME}, or NU
 /* Only reads it and prints its errors. Returns an exit code. */
 int infra_check(struct ctl *ctl, const char *dir);
 /* The request path of a deploy, with the parameters of --prune and with `more` ("wait=true", or ""). */
-void infra_deploy_path(const struct ctl *ctl, const char *more, char out[128]);
+void infra_deploy_path(const struct ctl *ctl, const char *more, char out[INFRA_PATH_MAX]);
 /* Makes a deploy of named services apply their new secrets, by the paths that follow. */
 void infra_choose_secrets(struct ctl *ctl, const struct spec_set *set, const json_t *body);
 /* Removes services that aren't in the list, cluster.toml, and files that are no longer mounted. -1: a name matches nothing. */

@@ -70,7 +70,7 @@ static json_t *hashes_ahead(const Model__ServiceSpec *spec, const json_t *body) 
 
 static int send_missing(struct ctl *ctl, const struct spec_set *set, const Model__ServiceSpec *spec, json_t *hashes, struct err *err) {
   json_t *request = allocated(json_pack("{s:O}", "parts", hashes)), *answer = NULL;
-  char path[128];
+  char path[INFRA_PATH_MAX];
   snprintf(path, sizeof path, "/api/v1/modules/parts?project=%.63s", spec->project);
   int rc = api_call(ctl, "POST", path, request, &answer, err);
   const json_t *missing = json_object_get(answer, "missing");
@@ -103,7 +103,7 @@ static int send_ahead(struct ctl *ctl, const struct spec_set *set, const Model__
 
 int module_upload(struct ctl *ctl, const struct spec_set *set, const json_t *body) {
   struct err err;
-  char path[128];
+  char path[INFRA_PATH_MAX];
   if (json_object_size(json_object_get(body, "files")) == set->file_count)
     return CTL_OK;
   infra_deploy_path(ctl, "dry_run=true", path);

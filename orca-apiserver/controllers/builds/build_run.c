@@ -29,6 +29,7 @@
 #include "orca-apiserver/deploy/previews/preview_egress.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/redeploy.h"
+#include "orca-apiserver/rehearsals/image_rehearsal.h"
 #include "orca-apiserver/rest/build_files.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/build_bases.h"
@@ -203,6 +204,12 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
   const Model__ServiceSpec *spec = spec_of(run);
   const Model__Build *newest = api_build_last_good(ctx->cache, run->project, run->name);
   if (!spec || run->spec || strcmp(PB_STR(spec->image), run->record->image) == 0 || (newest && newest->number > run->record->number))
+    return;
+
+  const struct image_rehearsal rehearsal = {run->project,           run->name, run->record->image, run->record->commit, run->record->subject,
+                                            PB_STR(run->record->by)};
+  bool replaces_lost_image = strcmp(rehearsal.actor, BUILD_BY_RECOVERY) == 0;
+  if (!replaces_lost_image && image_rehearsal_start(ctx->writer, ctx->keyring, &rehearsal, txn))
     return;
 
   const struct commit commit = {PB_STR(run->record->commit), PB_STR(run->record->subject)};

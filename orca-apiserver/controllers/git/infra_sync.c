@@ -13,6 +13,7 @@
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/controllers/rehearsals/push_rehearsal.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
@@ -32,6 +33,7 @@
 #define LOOK_AGAIN (30 * NS_PER_SEC)
 #define DEFAULT_INTERVAL_MS 300000
 #define DEPLOY_MAX_MS 1800000 /* then its master is taken for gone */
+#define REHEARSALS_MAX 3u     /* production can change during each */
 #define STORED_PARTS_MAX 8192 /* hashes in a request to orca-git, which has at most 1 MiB */
 #define SHORT 10              /* characters of a commit in texts */
 
@@ -41,6 +43,9 @@ struct infra_sync {
   struct git_task *fetch;
   struct status_reports statuses;
   struct own_request *deploy;
+  struct push_rehearsal *rehearsal;
+  char rehearsed[80];    /* its parameter for the deploy; "": it has not passed */
+  unsigned rehearsals;   /* of the current commit */
   infra_drift_fn *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
   void *drift_arg;
   json_t *body, *names; /* of the deploy that is being started */
@@ -226,6 +231,13 @@ static bool has_returned_service(const json_t *answer) {
 
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
+  if (status == 409 && *s->rehearsed && s->rehearsals < REHEARSALS_MAX) {
+    own_request_free(TAKE(s->deploy));
+    s->rehearsed[0] = 0;
+    start_deploy(s);
+    return;
+  }
+
   char why[400] = "";
   bool ok = status < 400 && json_flag(answer, "ok");
   if (!ok)
@@ -284,16 +296,43 @@ static void on_checked(void *arg, int status, const json_t *answer) {
   start_deploy(s);
 }
 
+static void on_rehearsed(void *arg, const char *parameter, int status, const char *error) {
+  struct infra_sync *s = arg;
+  (void)status;
+  push_rehearsal_free(TAKE(s->rehearsal));
+  if (error) {
+    s->stays = false;
+    store_result(s, "failed", NULL, error);
+    return;
+  }
+
+  api_text_copy(s->rehearsed, sizeof s->rehearsed, parameter);
+  start_deploy(s);
+}
+
+static int rehearse(struct infra_sync *s, const char *overwrite, struct err *err) {
+  const struct api_principal who = api_principal_of_cluster(GIT_ACTOR);
+  const char *const query[] = {"prune", "allow_empty", overwrite, NULL};
+  const struct controller_request request = {.who = &who, .method = "POST", .body = json_copy(s->body), .query = query, .by_git = true, .arg = s};
+  if (s->encrypted)
+    json_object_set(request.body, "encrypted_secrets", s->encrypted);
+
+  s->rehearsals++;
+  s->rehearsal = push_rehearsal_start(s->ctx, request, on_rehearsed, err);
+  return s->rehearsal ? 0 : -1;
+}
+
 /* Takes the next step. Secrets are set only when the deploy is accepted and all of their files can be read: a refused push changes nothing. */
 static void start_deploy(struct infra_sync *s) {
   struct err err;
   const char *overwrite = s->whole ? "overwrite" : "overwrite=false";
   int rc;
-  if (!json_object_size(s->encrypted) && !json_object_size(s->repairs)) {
-    json_t *body = s->body;
-    s->body = NULL;
-    rc = call(s, "/api/v1/deploy", body, (const char *const[]){"wait", "prune", "allow_empty", overwrite, s->atomic ? "atomic" : NULL, NULL},
-              on_deployed, &err);
+  if (!*s->rehearsed && push_may_need_rehearsal(s->ctx->cache, s->body, NULL)) {
+    rc = rehearse(s, overwrite, &err);
+  } else if (!json_object_size(s->encrypted) && !json_object_size(s->repairs)) {
+    const char *const query[] = {
+        "wait", "prune", "allow_empty", overwrite, s->atomic ? "atomic" : "atomic=false", *s->rehearsed ? s->rehearsed : NULL, NULL};
+    rc = call(s, "/api/v1/deploy", *s->rehearsed ? json_incref(s->body) : TAKE(s->body), query, on_deployed, &err);
   } else if (!s->checked) {
     rc = call(s, "/api/v1/deploy", json_incref(s->body), (const char *const[]){"dry_run", "prune", "allow_empty", overwrite, NULL}, on_checked, &err);
   } else if (json_object_size(s->untried)) {
@@ -399,6 +438,8 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     json_decref(s->untried);
     s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
     s->checked = false;
+    s->rehearsed[0] = 0;
+    s->rehearsals = 0;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was force-pushed and no longer contains commit %.*s", SHORT, old ? PB_STR(old->commit) : "");
     const char *differs = json_text_or_null(answer, "differs");
@@ -709,6 +750,7 @@ static void stop(void *arg) {
   struct infra_sync *s = arg;
   git_task_cancel(s->fetch);
   status_reports_close(&s->statuses);
+  push_rehearsal_free(s->rehearsal);
   own_request_free(s->deploy);
   if (s->drift)
     s->drift(s->drift_arg, NULL, NULL);

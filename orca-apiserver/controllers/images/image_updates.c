@@ -16,6 +16,7 @@
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/images/update_actor.h"
+#include "orca-apiserver/rehearsals/image_rehearsal.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */
 #define DEFAULT_INTERVAL_MS 300000
@@ -52,7 +53,16 @@ static void with_tag(const char *image, const struct image_ref *ref, const char 
 
 static bool store_update(struct image_updates *u, const Model__Service *old, uint64_t mod, const Model__ServiceSpec *spec, const char *image) {
   const struct controller_context *ctx = u->ctx;
+  if (image_rehearsal_blocks(ctx->cache, old, image, controller_now_ms(ctx)))
+    return false;
+
   struct storec_txn *txn = storec_txn_new();
+  const struct image_rehearsal rehearsal = {.project = old->project, .name = old->name, .image = image, .actor = IMAGE_UPDATE_ACTOR};
+  if (image_rehearsal_start(ctx->writer, ctx->keyring, &rehearsal, txn)) {
+    controller_commit(&u->controller, txn);
+    return true;
+  }
+
   struct err err;
   if (api_deploy_image(ctx->writer, old, mod, image, (struct commit){"", ""}, IMAGE_UPDATE_ACTOR, txn, &err) < 0) {
     storec_txn_free(txn);

@@ -24,6 +24,7 @@ static const struct {
     {"job.failed", "job-failed", REPEATS, "job", " failed", NULL},
     {"job.timed_out", "job-failed", REPEATS, "job", " failed", NULL},
     {"build.failed", "build-failed", EACH, "a build of", " failed", NULL},
+    {"rehearsal.failed", "rehearsal-failed", EACH, "the new image of", " was not deployed", NULL},
     {"rollout.rolling_back", "rollback", EACH, "", " failed to deploy", "deploy.rolled_back"},
     {"rollout.failed", "rollout-failed", EACH, "the rollout of", " failed", "deploy.failed"},
     {"rollout.completed", "deployed", BY_CHOICE, "", " was deployed", "deploy.succeeded"},

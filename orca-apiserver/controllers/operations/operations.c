@@ -12,8 +12,9 @@
 #define POLL NS_PER_SEC
 #define IDLE (60 * NS_PER_SEC)
 
-static const struct operation_kind *const kinds[] = {&restore_cluster_kind, &restore_backups_kind, &db_upgrade_kind,    &db_import_kind,
-                                                     &db_restore_kind,      &drill_node_kind,      &drill_address_kind, &drill_backup_kind};
+static const struct operation_kind *const kinds[] = {&restore_cluster_kind, &restore_backups_kind, &db_upgrade_kind,
+                                                     &db_import_kind,       &db_restore_kind,      &drill_node_kind,
+                                                     &drill_address_kind,   &drill_backup_kind,    &rehearsal_kind};
 
 struct operations {
   struct controller controller;
@@ -52,6 +53,8 @@ static bool take_over(const struct operations *self, Model__Operation *operation
 static void check_caller(const struct operation_round *round) {
   struct api_principal who;
   Model__Operation *operation = round->operation;
+  if (operation->rehearsal && operation->rehearsal->automatic)
+    return;
 
   if (!operation->irreversible && !operation_caller(round->cache, operation, round->now_ms, &who))
     operation_fail(operation, "token %s was deleted, has expired or no longer has the required permissions", PB_STR(operation->by));
@@ -79,6 +82,7 @@ static void advance(struct operations *self, const Model__Operation *stored, str
   AUTO_PB Model__Operation *operation = api_copy_or_new(stored, &model__operation__descriptor);
   const struct operation_round round = {.cache = ctx->cache,
                                         .stats = ctx->stats,
+                                        .keyring = ctx->keyring,
                                         .writer = ctx->writer,
                                         .now_ms = controller_now_ms(ctx),
                                         .operation = operation,

@@ -10,6 +10,7 @@
 #include "common/spec/application/app_files.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/builds.h"
+#include "orca-apiserver/controllers/rehearsals/push_rehearsal.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/link_status.h"
 #include "orca-apiserver/deploy/build_request.h"
@@ -25,7 +26,7 @@
 #define NOTES_MAX 30u
 #define RETRIES_MAX 6u /* after 1, 2, 4, 8, 16 and 32 seconds */
 
-enum phase { READING, CHECKING, PROVIDING, CHOOSING, BUILDING, STARTING, POSTING, RETRYING, ENDING, DONE };
+enum phase { READING, CHECKING, PROVIDING, CHOOSING, BUILDING, REHEARSING, STARTING, POSTING, RETRYING, ENDING, DONE };
 
 struct sync {
   struct controller *controller;
@@ -37,8 +38,10 @@ struct sync {
 
   struct git_task *task;
   struct own_request *request;
-  int pack;       /* the fetched commit, until it is offered to a build; -1: none */
-  json_t *answer; /* of orca-git, without "deploy" */
+  struct push_rehearsal *rehearsal;
+  char *rehearsed; /* its parameter for the deploy; NULL: it has not passed */
+  int pack;        /* the fetched commit, until it is offered to a build; -1: none */
+  json_t *answer;  /* of orca-git, without "deploy" */
   struct commit_plan plan;
 
   unsigned retries;
@@ -86,12 +89,20 @@ static void add_notes(struct sync *s, const json_t *notes) {
 
 /* ---- the deploy ---- */
 
-/* Whoever may push to the branch is a deployer of this project, and nothing more. mode: one more parameter. */
+static void on_rehearsed(void *arg, const char *parameter, int status, const char *error);
+
+/* Whoever may push to the branch is a deployer of this project, and nothing more. mode: one more parameter. Without `done`, the
+ * deploy is only rehearsed. */
 static void post_deploy(struct sync *s, const char *mode, own_request_fn *done) {
   const Model__RepositoryLink *link = s->link;
   const struct api_principal who = api_principal_of_project(REPOSITORY_ACTOR, API_ROLE_DEPLOYER, link->preview_of ? link->preview_of : link->project);
-  const char *const query[] = {
-      "prune", s->overwrite ? "overwrite" : "overwrite=false", s->applies_secrets ? "apply_secrets" : "apply_secrets=false", mode, s->claim, NULL};
+  const char *const query[] = {"prune",
+                               s->overwrite ? "overwrite" : "overwrite=false",
+                               s->applies_secrets ? "apply_secrets" : "apply_secrets=false",
+                               mode,
+                               s->claim,
+                               s->rehearsed,
+                               NULL};
   const struct controller_request request = {.who = &who,
                                              .method = "POST",
                                              .path = "/api/v1/deploy",
@@ -102,14 +113,30 @@ static void post_deploy(struct sync *s, const char *mode, own_request_fn *done) 
                                              .done = done,
                                              .arg = s};
   struct err err;
-  s->request = s->ctx->requests->start(s->ctx->host, &request, &err);
-  if (!s->request)
+  if (done)
+    s->request = s->ctx->requests->start(s->ctx->host, &request, &err);
+  else
+    s->rehearsal = push_rehearsal_start(s->ctx, request, on_rehearsed, &err);
+  if (!s->request && !s->rehearsal)
     fail(s, err.msg);
 }
 
 static void retry_later(struct sync *s) {
   s->retry_at = loop_now(s->ctx->loop) + (NS_PER_SEC << s->retries++);
   enter(s, RETRYING);
+}
+
+static void on_rehearsed(void *arg, const char *parameter, int status, const char *error) {
+  struct sync *s = arg;
+  push_rehearsal_free(TAKE(s->rehearsal));
+  api_set_text(&s->rehearsed, parameter);
+
+  if (!error)
+    enter(s, CHOOSING);
+  else if (own_request_is_transient(status) && s->retries < RETRIES_MAX)
+    retry_later(s);
+  else
+    fail(s, error);
 }
 
 static void on_refused(struct sync *s, int status, const json_t *refusal) {
@@ -223,6 +250,7 @@ static void on_checked(void *arg, int status, const json_t *answer) {
 
 static void start_check(struct sync *s) {
   s->phase = CHECKING;
+  api_set_text(&s->rehearsed, NULL);
   post_deploy(s, "dry_run", on_checked);
 }
 
@@ -316,6 +344,8 @@ void sync_free(struct sync *s) {
   json_decref(s->answer);
   json_decref(s->notes);
   json_decref(s->missing_secrets);
+  push_rehearsal_free(s->rehearsal);
+  free(s->rehearsed);
   free(s->claim);
   pb_free(s->link);
   free(s);
@@ -423,8 +453,17 @@ static void choose_images(struct sync *s, Model__RepositoryLink *link, struct st
     commit_plan_set_image(&s->plan, spec->name, image);
   }
 
-  if (!hold_for_confirmation(s)) /* a service may have been created during the builds */
+  if (hold_for_confirmation(s)) /* a service may have been created during the builds */
+    return;
+
+  AUTO_JSON json_t *body = s->rehearsed || link->preview_of ? NULL : allocated(spec_set_to_json(&s->plan.set));
+  if (!body || !push_may_need_rehearsal(s->ctx->cache, body, link->project)) {
     claim_services(s, link);
+    return;
+  }
+
+  record_commit(s, link, MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING, "rehearsing");
+  s->after_commit = REHEARSING;
 }
 
 static void follow_build(struct sync *s) {
@@ -479,6 +518,8 @@ struct storec_txn *sync_step(struct sync *s, const Model__RepositoryLink *stored
     start_check(s);
   if (s->phase == BUILDING)
     follow_build(s);
+  if (s->phase == REHEARSING && !s->rehearsal)
+    post_deploy(s, NULL, NULL);
   if (s->phase == STARTING) {
     s->phase = POSTING;
     post_deploy(s, commit_plan_is_atomic(&s->plan, s->ctx->cache) ? "atomic" : "atomic=false", on_posted);

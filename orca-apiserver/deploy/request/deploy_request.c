@@ -29,6 +29,9 @@ void deploy_request_free(void *ctx) {
   api_rebuilt_fini(&d->rebuilt);
   json_decref(d->new_secrets);
   json_decref(d->kept_secrets);
+  json_decref(d->encrypted_files);
+  json_decref(d->decrypted);
+  free(d->operation);
   free(d);
 }
 

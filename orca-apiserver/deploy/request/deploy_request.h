@@ -19,8 +19,12 @@ struct deploy_request {
   char id[DEPLOY_ID_MAX]; /* of its record; "": none */
   Model__HostPaths *host_paths;
   struct api_rebuilt rebuilt;
-  json_t *new_secrets;  /* of the set, still to be set: deploy_secrets.h */
-  json_t *kept_secrets; /* see deploy_secrets_keep_rotated() */
+  json_t *new_secrets;     /* of the set, still to be set: deploy_secrets.h */
+  json_t *kept_secrets;    /* see deploy_secrets_keep_rotated() */
+  bool rehearses;          /* POST /rehearsals */
+  json_t *encrypted_files; /* of a rehearsal, still to be decrypted: {PROJECT: TEXT} */
+  json_t *decrypted;       /* the values that they would change: {PROJECT: {NAME: VALUE}} */
+  char *operation;         /* the rehearsal's ID; NULL: there is nothing to rehearse */
   struct deploy_edits edits;
   struct seed_findings directories;
   struct api_request *request; /* referenced while agents are asked */

@@ -24,6 +24,7 @@
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/preview_policy.h"
 #include "orca-apiserver/deploy/removal.h"
+#include "orca-apiserver/deploy/request/deploy_rehearsal.h"
 #include "orca-apiserver/deploy/request/deploy_request.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/deploy/secret_changes.h"
@@ -291,6 +292,7 @@ static bool put_items(struct api_write *w, const struct api_plan *plan, struct p
     if (count && (storec_txn_ops(txn) > PART_OPS || bytes > PART_BYTES))
       return false;
     put_item(w, plan, item, p, txn);
+    deploy_rehearsal_pin(w->ctx, item, txn);
     count++;
   }
   return true;
@@ -359,15 +361,45 @@ static bool refresh_host_paths(const struct api_cache *cache, const struct deplo
   return count > 0;
 }
 
+static int check_cluster_access(const struct api_request *r, const struct api_plan *plan, struct err *err) {
+  if (plan->cluster_changes && !deploy_may_change_cluster(r))
+    return err_set(err, ERR_DENIED, "cluster.toml has changed: this requires an admin token for all projects");
+  return 0;
+}
+
+static bool deploy_is_partly_stored(const struct api_write *w) {
+  const struct deploy_request *d = w->ctx;
+  return *d->id && api_record(&w->api->cache, API_DEPLOYS, d->id, NULL);
+}
+
+int deploy_transaction_rehearse(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  struct deploy_request *d = w->ctx;
+  AUTO(api_plan_free) struct api_plan plan = {0};
+  if (deploy_request_plan(w->request, d, false, &plan, &w->faults, err) < 0 || check_cluster_access(w->request, &plan, err) < 0)
+    return -1;
+
+  AUTO_JSON json_t *sealed = sealed_files_select(&w->api->cache, &d->set);
+  int staged = stage_files(w, &d->set, sealed, txn, err);
+  if (staged)
+    return staged < 0 ? -1 : 2;
+  if (put_files(w, d->set.file_count, sealed, txn, err) < 0)
+    return -1;
+
+  for (size_t i = 0; i < d->set.service_count; i++)
+    expect_files(&w->api->cache, d->set.services[i], &d->set, txn);
+  api_files_sweep(&w->api->cache, &d->set, txn); /* those of earlier rehearsals */
+  return deploy_rehearsal_put(d, &plan, txn, err);
+}
+
 int deploy_transaction_build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct deploy_request *d = w->ctx;
   struct api_plan plan;
   d->only_new &= !(w->more && *d->id);
   if (repository_deploy_guard(w->request, &d->set, txn, err) < 0 || deploy_request_plan(w->request, d, false, &plan, &w->faults, err) < 0)
     return -1;
-  if (plan.cluster_changes && !deploy_may_change_cluster(w->request)) {
+  if (check_cluster_access(w->request, &plan, err) < 0 || (!deploy_is_partly_stored(w) && deploy_rehearsal_check(d, &plan, err) < 0)) {
     api_plan_free(&plan);
-    return err_set(err, ERR_DENIED, "cluster.toml has changed: this requires an admin token for all projects");
+    return -1;
   }
   bool all = true;
   size_t changes = plan.cluster_changes;

@@ -6,5 +6,7 @@
 
 /* The api_write.build of a struct deploy_request. */
 int deploy_transaction_build(struct api_write *w, struct storec_txn *txn, struct err *err);
+/* The same for POST /rehearsals. It changes nothing in production. */
+int deploy_transaction_rehearse(struct api_write *w, struct storec_txn *txn, struct err *err);
 
 #endif

@@ -59,11 +59,7 @@ static void write_names(const struct decrypting *d, json_t *secrets, bool change
   json_t *value;
   api_json_array(json, changed ? "changed" : "unchanged");
   json_object_foreach(secrets, name, value) {
-    const Model__Secret *old = spec_secret_name_valid(name, strlen(name)) ? secrets_get(&api->cache, d->project, name, NULL) : NULL;
-    const char *text = json_as_text(value);
-    size_t len = json_string_length(value);
-    bool stays = old && (secrets_has_value(&api->keyring, old, text, len) || former_secret_retired(&api->cache, &api->keyring, old, text, len));
-    if (stays != changed)
+    if (encrypted_file_changes(api, d->project, name, value) == changed)
       api_json_str(json, NULL, name);
   }
   api_json_array_end(json);

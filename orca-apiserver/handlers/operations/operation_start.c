@@ -7,8 +7,6 @@
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/operation_view.h"
 
-#define RUNNING_MAX 8u /* of each project, and of the cluster */
-
 struct start {
   const char *kind;
   operation_plan_fn *plan;
@@ -49,17 +47,6 @@ int operation_check_keys(const json_t *body, const char *const *keys, struct err
   return err_set(err, ERR_INVALID, "body: expected an object with no other keys than %s", buf_str(&names));
 }
 
-static int check_capacity(const struct api_cache *cache, const Model__Operation *operation, struct err *err) {
-  struct api_records all = api_records(cache, API_OPERATIONS);
-  size_t running = 0;
-  for (const Model__Operation *other; (other = api_next(&all));)
-    running += other->state == OPERATION(RUNNING) && strcmp(operation_project(other), operation_project(operation)) == 0;
-
-  if (running >= RUNNING_MAX)
-    return err_set(err, ERR_CONFLICT, "%u operations are already running: wait for one of those in `orcactl operations list`", RUNNING_MAX);
-  return 0;
-}
-
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct start *start = w->ctx;
   struct api_request *r = w->request;
@@ -79,7 +66,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   api_audit_target(r, operation_project(operation), "operation %s %s", operation->id, PB_STR(operation->subject));
   if (cluster_is_held(cache))
     return err_set(err, ERR_CONFLICT, "the cluster is on hold after a restore: run `orcactl backup restore --all` to continue the recovery");
-  if (operations_check_supported(cache, err) < 0 || check_capacity(cache, operation, err) < 0)
+  if (operations_check_supported(cache, err) < 0 || operation_check_capacity(cache, operation, err) < 0)
     return -1;
 
   /* Two requests must not both find that nothing is running. */
@@ -90,17 +77,21 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   return 0;
 }
 
-static void answer(struct api_write *w) {
-  const struct start *start = w->ctx;
-  const Model__Operation *operation = api_record(&w->api->cache, API_OPERATIONS, start->id, NULL);
+void operation_reply_started(struct api_request *r, const char *id) {
+  const Model__Operation *operation = api_record(&r->api->cache, API_OPERATIONS, id, NULL);
   if (!operation) {
-    api_fail_with(w->request, ERR_UNAVAILABLE, "operation %s was stored, but this master is behind: see `orcactl operations list`", start->id);
+    api_fail_with(r, ERR_UNAVAILABLE, "operation %s was stored, but this master is behind: see `orcactl operations list`", id);
     return;
   }
 
-  struct api_json json = api_reply_json(w->request, 202);
+  struct api_json json = api_reply_json(r, 202);
   operation_json(operation, &json);
-  api_reply_end(w->request);
+  api_reply_end(r);
+}
+
+static void answer(struct api_write *w) {
+  const struct start *start = w->ctx;
+  operation_reply_started(w->request, start->id);
 }
 
 static void free_start(void *ctx) {

@@ -1,7 +1,9 @@
-/* POST /deploy: checks a deploy, asks the nodes about its paths and images, writes it and responds with the plan. */
+/* POST /deploy: checks a deploy, asks the nodes about its paths and images, writes it and responds with the plan.
+ * POST /rehearsals takes the same steps, but starts a rehearsal instead. */
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/spec/rules/spec_files.h"
 #include "orca-apiserver/deploy/checks/dropped_secrets.h"
 #include "orca-apiserver/deploy/checks/missing_mounts.h"
@@ -19,6 +21,9 @@
 #include "orca-apiserver/deploy/runtime/path_survey.h"
 #include "orca-apiserver/deploy/runtime/seed_survey.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/git/encrypted_file.h"
+#include "orca-apiserver/handlers/operations/operation_start.h"
+#include "orca-apiserver/rehearsals/rehearsal.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/preconditions.h"
 #include "orca-apiserver/rest/routes.h"
@@ -90,6 +95,50 @@ static void end_unwritten(struct deploy_request *d) {
   deploy_request_free(d);
 }
 
+static void answer_rehearsal(struct api_write *w) {
+  const struct deploy_request *d = w->ctx;
+  if (d->operation)
+    operation_reply_started(w->request, d->operation);
+  else
+    api_reply_one(w->request, "id", REHEARSAL_NONE);
+}
+
+static void continue_rehearsal(struct deploy_request *d);
+
+static void on_decrypted(struct api_request *r, void *arg, json_t *values, struct err *err) {
+  struct deploy_request *d = arg;
+  AUTO_FREE char *project = xstrdup(json_object_iter_key(json_object_iter(d->encrypted_files)));
+  if (err) {
+    err_context(err, "services/%s/" SPEC_ENCRYPTED_SECRETS, project);
+    api_fail(r, err);
+    end_unwritten(d);
+    return;
+  }
+
+  json_t *changed = allocated(json_object()), *value;
+  const char *name;
+  json_object_foreach(values, name, value) {
+    if (spec_secret_name_valid(name, strlen(name)) && json_is_string(value) && encrypted_file_changes(r->api, project, name, value))
+      json_object_set(changed, name, value);
+  }
+
+  json_object_set_new(d->decrypted, project, changed);
+  json_object_del(d->encrypted_files, project);
+  continue_rehearsal(d);
+}
+
+static void continue_rehearsal(struct deploy_request *d) {
+  struct api_request *r = d->request;
+  void *next = json_object_iter(d->encrypted_files);
+  if (next) {
+    encrypted_file_decrypt(r, json_object_iter_key(next), json_string_value(json_object_iter_value(next)), on_decrypted, d);
+    return;
+  }
+
+  api_write_start(r, deploy_transaction_rehearse, answer_rehearsal, d, deploy_request_free);
+  api_request_unref(r);
+}
+
 /* Continues when the agents have reported the current images. */
 static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   struct deploy_request *d = arg;
@@ -98,6 +147,10 @@ static void continue_deploy(void *arg, struct api_rebuilt *rebuilt) {
   deploy_request_keep_secrets(r, d);
   deploy_secrets_add_notes(&r->api->cache, &r->api->keyring, &d->set);
 
+  if (d->rehearses) {
+    continue_rehearsal(d);
+    return;
+  }
   if (!api_request_flag(r, "dry_run")) {
     api_write_start(r, deploy_transaction_build, answer, d, deploy_request_free);
     api_request_unref(r);
@@ -167,8 +220,8 @@ static void start_deploy(struct api_request *r, struct deploy_request *d) {
   path_survey_start(&nodes, path_survey_list(&d->set), policy_after(r, d->set.cluster), on_paths_found, d);
 }
 
-void api_post_deploy(struct api_request *r) {
-  struct deploy_request *d = xcalloc(1, sizeof *d);
+/* Takes d. */
+static void read_deploy(struct api_request *r, const json_t *body, struct deploy_request *d) {
   d->plan = BUF_INIT(DEPLOY_PLAN_MAX);
   d->kept_secrets = allocated(json_array());
   d->prune = api_request_flag(r, "prune");
@@ -178,7 +231,7 @@ void api_post_deploy(struct api_request *r) {
   if (api_request_flag(r, "dry_run"))
     api_audit_skip(r);
   struct spec_faults faults = {0};
-  if (deploy_body_read(r->json, &d->set, &faults) < 0) {
+  if (deploy_body_read(body, &d->set, &faults) < 0) {
     if (faults.count)
       api_fail_faults(r, ERR_INVALID, &faults);
     else
@@ -194,4 +247,35 @@ void api_post_deploy(struct api_request *r) {
   spec_faults_free(&faults);
   if (d)
     deploy_request_free(d);
+}
+
+void api_post_deploy(struct api_request *r) {
+  read_deploy(r, r->json, xcalloc(1, sizeof(struct deploy_request)));
+}
+
+static int check_encrypted_files(struct api_request *r, json_t *files, struct err *err) {
+  bool is_valid = !files || json_is_object(files);
+  const char *project;
+  json_t *text;
+  json_object_foreach(files, project, text) {
+    is_valid &= spec_name_valid(project) && json_is_string(text);
+    if (is_valid && !api_request_sees(r, project))
+      return err_set(err, ERR_DENIED, "encrypted_secrets: %s %s has no access to project %s", api_principal_noun(&r->who), r->who.name, project);
+  }
+  return is_valid ? 0 : err_set(err, ERR_INVALID, "encrypted_secrets: expected {PROJECT: the contents of its " SPEC_ENCRYPTED_SECRETS "}");
+}
+
+void api_post_rehearsal(struct api_request *r) {
+  json_t *files = json_object_get(r->json, "encrypted_secrets");
+  struct err err;
+  if (check_encrypted_files(r, files, &err) < 0) {
+    api_fail(r, &err);
+    return;
+  }
+
+  AUTO_JSON json_t *body = json_copy(r->json);
+  json_object_del(body, "encrypted_secrets");
+
+  const struct deploy_request request = {.rehearses = true, .encrypted_files = json_copy(files), .decrypted = allocated(json_object())};
+  read_deploy(r, body, xmemdup(&request, sizeof request));
 }

@@ -70,6 +70,18 @@ bool operation_has_expired(const struct api_cache *cache, const Model__Operation
   return !is_recovery && newer >= OPERATIONS_KEPT;
 }
 
+int operation_check_capacity(const struct api_cache *cache, const Model__Operation *operation, struct err *err) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+  size_t running = 0;
+  for (const Model__Operation *other; (other = api_next(&all));)
+    running += other->state == OPERATION(RUNNING) && strcmp(operation_project(other), operation_project(operation)) == 0;
+
+  if (running >= OPERATIONS_RUNNING_MAX)
+    return err_set(err, ERR_CONFLICT, "%u operations are already running: wait for one of those in `orcactl operations list`",
+                   OPERATIONS_RUNNING_MAX);
+  return 0;
+}
+
 void operation_add_project(Model__Operation *operation, const char *project) {
   size_t capacity = operation->n_projects;
   if (!names_contain(operation->projects, operation->n_projects, project))

@@ -18,6 +18,7 @@
 #define OPERATION(state) MODEL__OPERATION_STATE__OPERATION_##state
 #define OPERATION_RESTORE_CLUSTER "restore-cluster"
 #define OPERATION_RESTORE_BACKUPS "restore-backups"
+#define OPERATION_REHEARSAL "rehearsal"
 #define OPERATION_DB_UPGRADE "db-upgrade"
 #define OPERATION_DB_IMPORT "db-import"
 #define OPERATION_DB_RESTORE "db-restore"
@@ -37,7 +38,8 @@
 #define OPERATION_PHASE_CLEANUP "cleanup"
 #define OPERATION_ERROR_MAX 900
 #define OPERATION_KEPT_MS (INT64_C(7) * 86400000)
-#define OPERATIONS_KEPT 50u /* ended records of each project, and of the cluster */
+#define OPERATIONS_RUNNING_MAX 8u /* of each project, and of the cluster */
+#define OPERATIONS_KEPT 50u       /* ended records of each project, and of the cluster */
 
 Model__Operation *operation_new(const struct api_cache *cache, const char *kind, const char *by, int64_t now_ms);
 /* The transaction conflicts if the stored record differs from the cached one. */
@@ -47,6 +49,8 @@ bool operation_is(const Model__Operation *operation, const char *kind);
 const Model__Operation *operation_running(const struct api_cache *cache, const char *kind, const char *subject); /* borrowed; NULL: none */
 /* Returns whether the record is to be deleted: it ended too long ago, or too many newer ones have ended. */
 bool operation_has_expired(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms);
+/* Fails if too many operations of its project are running. */
+int operation_check_capacity(const struct api_cache *cache, const Model__Operation *operation, struct err *err);
 void operation_add_project(Model__Operation *operation, const char *project);
 const char *operation_project(const Model__Operation *operation); /* "" unless it has exactly one */
 bool operation_error_is_cancellation(const char *error);          /* of a record that is presented as an operation; may be NULL */

@@ -6,6 +6,7 @@
 #include "common/json.h"
 #include "orcactl/commands/data/backup_follow.h"
 #include "orcactl/core/api.h"
+#include "orcactl/views/rehearsal_view.h"
 #include "orcactl/views/view.h"
 
 #define INTERRUPT_NOTE "the operation continues in the cluster: see `orcactl operations list`"
@@ -73,6 +74,8 @@ int operation_report_failure(struct ctl *ctl, const json_t *operation) {
 static int report_end(struct ctl *ctl, const json_t *operation) {
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, operation);
+  else
+    rehearsal_print(operation);
   return operation_has_state(operation, "succeeded") ? CTL_OK : operation_report_failure(ctl, operation);
 }
 
@@ -111,7 +114,7 @@ static int poll_operation(struct ctl *ctl, const char *id, bool exists, json_t *
 int operation_wait(struct ctl *ctl, const char *id, const struct operation_watch *watch, json_t **ret, struct err *err) {
   int64_t last_active = monotonic_ms();
   AUTO_JSON json_t *shown = allocated(json_object());
-  ctl_set_interrupt_note(INTERRUPT_NOTE);
+  ctl_set_interrupt_note("%s", watch->interrupt_note ? watch->interrupt_note : INTERRUPT_NOTE);
 
   for (bool exists = false;; exists = true, backup_pause()) {
     AUTO_JSON json_t *operation = NULL;

@@ -9,6 +9,7 @@
 #include "common/json.h"
 #include "orcactl/commands/services/build_follow.h"
 #include "orcactl/commands/services/cmd_deploy.h"
+#include "orcactl/commands/services/deploy_rehearsal.h"
 #include "orcactl/core/api.h"
 #include "orcactl/views/view.h"
 
@@ -82,7 +83,9 @@ static int build_and_wait(struct ctl *ctl, uint64_t number) {
     return code;
 
   AUTO_JSON json_t *result = allocated(json_pack("{s:s, s:I, s:s}", "service", ctl->argv[0], "number", (json_int_t)number, "image", image));
-  code = wait_for_rollout(ctl, result);
+  code = image_rehearsal_wait(ctl, image);
+  if (code == CTL_OK)
+    code = wait_for_rollout(ctl, result);
   json_object_set_new(result, "ok", json_boolean(code == CTL_OK));
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, result);

@@ -18,6 +18,7 @@
 #include "common/tls/cert.h"
 #include "orcactl/commands/services/cmd_commands.h"
 #include "orcactl/commands/services/deploy_build.h"
+#include "orcactl/commands/services/deploy_rehearsal.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
@@ -36,7 +37,7 @@
 struct deploy {
   struct ctl *ctl;
   struct progress progress;
-  json_t *plan, *done;
+  json_t *plan, *done, *rehearsal;
   bool synced;
 };
 
@@ -249,6 +250,8 @@ static int finish_deploy(struct deploy *d) {
     json_t *out = d->plan ? json_copy(d->plan) : json_object();
     if (d->done)
       json_object_update(out, d->done);
+    if (d->rehearsal)
+      json_object_set(out, "operation", d->rehearsal);
     ctl_print_json_line(d->ctl, out);
     json_decref(out);
   } else {
@@ -288,7 +291,7 @@ static int confirm_prune(struct ctl *ctl, const json_t *body, const struct spec_
   size_t i;
   if (ctl->yes)
     return CTL_OK;
-  char path[128];
+  char path[INFRA_PATH_MAX];
   infra_deploy_path(ctl, "dry_run=true", path);
   if (api_call(ctl, "POST", path, body, &plan, &err) < 0)
     return infra_refused(ctl, set, &err);
@@ -315,15 +318,19 @@ static int send_seeds(struct deploy *d, json_t *seeds, struct err *err) {
   return 0;
 }
 
-static void deploy_path(const struct deploy *d, const char *query, char path[128]) {
+static void deploy_path(const struct deploy *d, const char *query, char path[INFRA_PATH_MAX]) {
   AUTO_FREE char *synced = xasprintf("%s%ssynced=true", query, *query ? "&" : "");
-  infra_deploy_path(d->ctl, d->synced ? synced : query, path);
+  if (d->synced)
+    query = synced;
+
+  AUTO_FREE char *rehearsed = xasprintf("rehearsal=%.63s%s%s", json_text(d->rehearsal, "id"), *query ? "&" : "", query);
+  infra_deploy_path(d->ctl, d->rehearsal ? rehearsed : query, path);
 }
 
 static int send_deploy(struct deploy *d, const struct spec_set *set, const json_t *body, json_t *seeds) {
   struct ctl *ctl = d->ctl;
   struct err err;
-  char path[128];
+  char path[INFRA_PATH_MAX];
   bool atomic = ctl_flag(ctl, "atomic"), waits = !ctl_flag(ctl, "no-wait") && !ctl_flag(ctl, "detach");
   if (!waits || json_array_size(seeds)) {
     deploy_path(d, atomic ? "atomic=true" : "", path);
@@ -395,7 +402,7 @@ static int send_certificates(struct ctl *ctl, const struct spec_set *set) {
 /* Certificates and secrets replace what running services use, so they are sent only for a deploy that will be accepted. */
 static int send_credentials(struct ctl *ctl, const struct spec_set *set, const json_t *body, json_t *replies) {
   struct err err;
-  char path[128];
+  char path[INFRA_PATH_MAX];
   json_t *encrypted = encrypted_files_read(ctl, set, &err);
   if (!encrypted)
     return ctl_fail(ctl, &err);
@@ -414,6 +421,18 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
   return rc;
 }
 
+static int rehearse(struct deploy *d, const struct spec_set *set, json_t *body) {
+  infra_choose_secrets(d->ctl, set, body);
+  int rc = deploy_rehearse(d->ctl, set, body, &d->rehearsal);
+  ctl_set_interrupt_note("the deploy may have started: run `orcactl status` to check");
+
+  if (rc != CTL_OK && d->rehearsal && d->ctl->output == CTL_JSON) {
+    AUTO_JSON json_t *result = allocated(json_pack("{s:b, s:O}", "ok", false, "operation", d->rehearsal));
+    ctl_print_json_line(d->ctl, result);
+  }
+  return rc;
+}
+
 int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
   struct deploy d = deploy_of(ctl);
   struct err err;
@@ -428,6 +447,8 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
     rc = deploy_build(ctl, set, body, NULL);
   if (rc == CTL_OK)
     rc = module_upload(ctl, set, body);
+  if (rc == CTL_OK && ctl_flag(ctl, "rehearse"))
+    rc = rehearse(&d, set, body);
   if (rc == CTL_OK) /* last, so that a failed or interrupted build or upload changes no secret */
     rc = send_credentials(ctl, set, body, replies);
   if (rc == CTL_OK)
@@ -442,12 +463,15 @@ int deploy_set(struct ctl *ctl, struct spec_set *set, json_t *body) {
     encrypted_files_revert(ctl, replies);
   json_decref(seeds);
   progress_free(&d.progress);
+  json_decref(d.rehearsal);
   json_decref(d.plan);
   json_decref(d.done);
   return rc;
 }
 
 int cmd_deploy(struct ctl *ctl) {
+  if (ctl_flag(ctl, "confirm") && ctl_flag(ctl, "rehearse"))
+    return ctl_usage(ctl, "--confirm cannot be combined with --rehearse: set `rehearse = true` in [service.deploy] to rehearse pushes");
   if (ctl_flag(ctl, "confirm"))
     return ctl->argc ? ctl_usage(ctl, "--confirm applies to the infra repository and can't be combined with names") : cmd_deploy_confirm(ctl);
   if (ctl_flag(ctl, "dry-run"))

@@ -113,7 +113,7 @@ static int apply_edits(struct built *one, json_t *merged, struct err *err) {
 
 /* The deploy keeps web UI edits, so the images must have them too. The request's body stays as the files have it. */
 static int fetch_edits(struct builder *b) {
-  char path[128];
+  char path[INFRA_PATH_MAX];
   struct err err;
   infra_deploy_path(b->ctl, "dry_run=true", path);
   if (api_call(b->ctl, "POST", path, b->body, &b->plan, &err) < 0)
@@ -220,7 +220,7 @@ static int choose_builder(const struct builder *b, struct built *one) {
 
 /* A changed cluster.toml comes first: it has the limits of builds and the labels of nodes. */
 static int prepare(struct builder *b) {
-  if (b->prepared)
+  if (b->prepared || ctl_flag(b->ctl, "rehearse")) /* nothing may change before a rehearsal has passed */
     return CTL_OK;
   b->prepared = true;
 
