@@ -84,7 +84,7 @@ static json_t *describe(const struct operation_round *round, const char *id, con
 
 json_t *copy_describe_source(const struct operation_round *round) {
   const char *id = round->operation->database->source;
-  const struct instance_command command = {copy_await_primary(round, id), ENGINE_DESCRIBE, NULL};
+  const struct instance_command command = {.instance = copy_await_primary(round, id), .action = ENGINE_DESCRIBE};
   AUTO_JSON json_t *server = describe(round, id, &command);
   if (!json_flag(server, "timescaledb"))
     return TAKE(server);
@@ -113,12 +113,12 @@ static json_t *describe_empty_target(const struct operation_round *round, const 
 }
 
 json_t *copy_describe_target(const struct operation_round *round) {
-  const struct instance_command command = {copy_await_primary(round, round->operation->database->target), ENGINE_DESCRIBE, NULL};
+  const struct instance_command command = {.instance = copy_await_primary(round, round->operation->database->target), .action = ENGINE_DESCRIBE};
   return describe_empty_target(round, &command);
 }
 
 json_t *copy_reserve_target(const struct operation_round *round) {
-  const struct instance_command command = {copy_target_instance(round), ENGINE_RESERVE, NULL};
+  const struct instance_command command = {.instance = copy_target_instance(round), .action = ENGINE_RESERVE};
   return describe_empty_target(round, &command);
 }
 
@@ -147,7 +147,7 @@ bool copy_unlock(const struct operation_round *round, const struct instance_comm
 }
 
 static bool unlock(const struct operation_round *round) {
-  if (!copy_unlock(round, &(struct instance_command){locked_instance(round), ENGINE_UNLOCK, NULL}))
+  if (!copy_unlock(round, &(struct instance_command){.instance = locked_instance(round), .action = ENGINE_UNLOCK}))
     return false;
 
   round->operation->database->has_locked_instance = false;
@@ -182,7 +182,7 @@ static void lock(const struct operation_round *round, const Model__Service *sour
     PB_SET(work, target_instance, target->number);
   }
 
-  const struct instance_command command = {choose_source(round, source), ENGINE_LOCK, NULL};
+  const struct instance_command command = {.instance = choose_source(round, source), .action = ENGINE_LOCK};
   if (!command.instance)
     return;
 
@@ -211,8 +211,9 @@ static void report_progress(const struct operation_round *round, uint64_t bytes)
 
 static void copy(const struct operation_round *round) {
   Model__DatabaseWork *work = round->operation->database;
-  const struct instance_command dump = {locked_instance(round), ENGINE_EXPORT, NULL};
-  const struct instance_command load = {copy_target_instance(round), ENGINE_IMPORT, is_upgrade(round) && work->attempts > 1 ? work->last_role : NULL};
+  const struct instance_command dump = {.instance = locked_instance(round), .action = ENGINE_EXPORT};
+  const struct instance_command load = {
+      .instance = copy_target_instance(round), .action = ENGINE_IMPORT, .argument = is_upgrade(round) && work->attempts > 1 ? work->last_role : NULL};
   if (!dump.instance || !load.instance) {
     start_again(round, "an instance was replaced");
     return;
@@ -235,7 +236,7 @@ static void copy(const struct operation_round *round) {
 
 static void verify(const struct operation_round *round, const Model__Service *source) {
   Model__DatabaseWork *work = round->operation->database;
-  const struct instance_command command = {locked_instance(round), ENGINE_LOCK_TIME, NULL};
+  const struct instance_command command = {.instance = locked_instance(round), .action = ENGINE_LOCK_TIME};
   if (!command.instance) {
     start_again(round, "an instance was replaced");
     return;

@@ -70,7 +70,7 @@ static bool source_survives(const struct operation_round *round) {
 /* Returns whether the attempt is over. */
 static bool try_to_empty(const struct operation_round *round) {
   Model__DatabaseWork *work = round->operation->database;
-  const struct instance_command command = {copy_target_instance(round), ENGINE_EMPTY_RESERVED, work->last_role};
+  const struct instance_command command = {.instance = copy_target_instance(round), .action = ENGINE_EMPTY_RESERVED, .argument = work->last_role};
   if (!copy_instance_runs(round, command.instance) || !database_service(round->cache, work->source))
     return true;
 
@@ -122,7 +122,7 @@ static void follow_failover(const struct operation_round *round) {
 /* Returns whether the target accepts clients. */
 static bool release_target(const struct operation_round *round) {
   follow_failover(round);
-  if (!copy_unlock(round, &(struct instance_command){copy_target_instance(round), ENGINE_RELEASE, NULL}))
+  if (!copy_unlock(round, &(struct instance_command){.instance = copy_target_instance(round), .action = ENGINE_RELEASE}))
     return false;
 
   round->operation->database->has_target_instance = false;

@@ -24,7 +24,7 @@ static const Model__Service *restored_service(const struct operation_round *roun
 static void archive(const struct operation_round *round) {
   const Model__Service *source = database_service(round->cache, round->operation->database->source);
   struct err err;
-  const struct instance_command command = {source ? database_primary(round->cache, source, &err) : NULL, ENGINE_ARCHIVE_WAL, NULL};
+  const struct instance_command command = {.instance = source ? database_primary(round->cache, source, &err) : NULL, .action = ENGINE_ARCHIVE_WAL};
   if (!command.instance) {
     phase_complete(round, NOT_ARCHIVED);
     return;

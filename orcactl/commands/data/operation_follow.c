@@ -114,7 +114,7 @@ static int poll_operation(struct ctl *ctl, const char *id, bool exists, json_t *
 int operation_wait(struct ctl *ctl, const char *id, const struct operation_watch *watch, json_t **ret, struct err *err) {
   int64_t last_active = monotonic_ms();
   AUTO_JSON json_t *shown = allocated(json_object());
-  ctl_set_interrupt_note("%s", watch->interrupt_note ? watch->interrupt_note : INTERRUPT_NOTE);
+  ctl_set_interrupt_note(INTERRUPT_NOTE);
 
   for (bool exists = false;; exists = true, backup_pause()) {
     AUTO_JSON json_t *operation = NULL;

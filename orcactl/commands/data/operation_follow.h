@@ -20,7 +20,6 @@ struct operation_watch { /* each field may be NULL */
   void (*step_ended)(void *arg, const json_t *step);
   void *arg;
   int64_t (*blocked_timeout_ms)(const json_t *operation); /* see operation_follow_until() */
-  const char *interrupt_note;
 };
 /* Waits until the operation has ended, also through a master failover. */
 int operation_wait(struct ctl *ctl, const char *id, const struct operation_watch *watch, json_t **ret, struct err *err);

@@ -9,8 +9,8 @@
 #include "orcactl/views/rehearsal_view.h"
 #include "orcactl/views/view.h"
 
-static int follow(struct ctl *ctl, const char *id, const char *interrupt_note, json_t **ret) {
-  const struct operation_watch watch = {.progress = ctl->output == CTL_JSON ? NULL : stdout, .interrupt_note = interrupt_note};
+static int follow(struct ctl *ctl, const char *id, json_t **ret) {
+  const struct operation_watch watch = {.progress = ctl->output == CTL_JSON ? NULL : stdout};
   if (watch.progress)
     view_say(stdout, "Rehearsing in a sandbox (operation %s)", id);
 
@@ -43,8 +43,7 @@ int deploy_rehearse(struct ctl *ctl, const struct spec_set *set, json_t *body, j
   if (operation_start(ctl, path, request, &started, &err) < 0)
     return infra_refused(ctl, set, &err);
   if (json_object_get(started, "rehearsal"))
-    return follow(ctl, json_text(started, "id"),
-                  "nothing will be deployed; the rehearsal finishes and cleans up automatically: see `orcactl operations list`", ret);
+    return follow(ctl, json_text(started, "id"), ret);
 
   if (ctl->output != CTL_JSON)
     puts("Nothing to rehearse: this deploy starts no new revision.");
@@ -66,5 +65,5 @@ int image_rehearsal_wait(struct ctl *ctl, const char *image) {
   }
 
   AUTO_JSON json_t *ended = NULL;
-  return newest ? follow(ctl, json_text(newest, "id"), NULL, &ended) : CTL_OK;
+  return newest ? follow(ctl, json_text(newest, "id"), &ended) : CTL_OK;
 }

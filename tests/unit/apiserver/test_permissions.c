@@ -39,6 +39,7 @@ static const struct {
     {"GET /api/v1/metrics/history", 'v', LIST, "/api/v1/metrics/history", NULL, NULL},
     {"GET /api/v1/openapi.json", 'o', SAME, "/api/v1/openapi.json", NULL, NULL},
     {"POST /api/v1/deploy", 'd', MAKES, "/api/v1/deploy", NULL, "{\"services\":[{\"name\":\"api\",\"project\":\"shop\",\"image\":\"y\"}]}"},
+    {"POST /api/v1/rehearsals", 'd', MAKES, "/api/v1/rehearsals", NULL, "{\"services\":[{\"name\":\"api\",\"project\":\"shop\",\"image\":\"y\"}]}"},
     {"GET /api/v1/deploys", 'v', LIST, "/api/v1/deploys", NULL, NULL},
     {"GET /api/v1/deploys/{name}", 'v', NAMED, "/api/v1/deploys/0a1b2c3d", NULL, NULL},
     {"GET /api/v1/status", 'v', LIST, "/api/v1/status", NULL, NULL},

@@ -1,0 +1,259 @@
+"""A deploy is rehearsed on a copy of production's data, and reaches production only if that passes."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+from backups import PROGRAMS, container, in_background, read, write
+from orca import BIN, busybox_image, docker, wait_for
+from servers.git_host import Checkout, GitHost
+from servers.registry import Registry
+
+IMAGE = f"orca-test/rehearsal-{os.getpid()}:1"
+FAILS_ON_ROWS = 'if grep row /data/words; then echo damaged >/data/words; echo "cannot migrate with $KEY"; exit 3; fi'
+MIGRATES = "echo migrated >>/data/words"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def image():
+    busybox_image(IMAGE, *PROGRAMS, "httpd", "wget")
+    yield
+    docker("rmi", "-f", IMAGE, check=False)
+
+
+def app(release="test 1", deploy="", more="", source=f'image = "{IMAGE}"', start="echo serving"):
+    return f"""[[service]]
+name = "app"
+{source}
+port = 8080
+volumes = ["data:/data"]
+stop_signal = "SIGKILL"
+command = {json.dumps(["sh", "-c", f"{start}; exec httpd -f -p 8080 -h /data"])}
+release.command = {json.dumps(["sh", "-c", release])}
+{more}
+[service.deploy]
+min_ready = "0s"
+{deploy}
+"""
+
+
+def in_production(c, text):
+    c.deploy("shop", text)
+    write(c, "row", name="app")
+    return container(c, "app")["Id"]
+
+
+def rehearsals(c):
+    found = [one for one in c.api("GET", "/api/v1/operations").json()["operations"] if one["kind"] == "rehearsal"]
+    return sorted(found, key=lambda one: one["created"])
+
+
+def plan(c, text):
+    c.write("shop", text)
+    done = c.ctl("-C", str(c.infra), "plan", "--rehearse", "-o", "json", check=False, timeout=200)
+    operation = json.loads(done.stdout)["operation"]
+    assert done.returncode == (operation["rehearsal"]["result"] != "passed"), done.stderr
+    return operation
+
+
+def wait_until_clean(c, volumes=1):
+    def is_clean():
+        names = docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.volume").split()
+        return len(names) == volumes and not [one for one in c.containers() if "orca-sandbox--" in one["Name"]]
+    wait_for(is_clean, 90, every=0.5, message="the sandbox and its volumes are removed")
+
+
+def variant(tag, script):
+    """An image whose /migrate is the script."""
+    subprocess.run(["docker", "build", "-qt", tag, "-"], input=f"FROM {IMAGE}\nRUN echo '{script}' >/migrate\n", text=True, check=True, timeout=120)
+    return tag
+
+
+@pytest.mark.main("services/rehearsals")
+def test_only_a_deploy_that_works_on_the_data_reaches_production(cluster):
+    c = cluster
+    c.ctl("secrets", "set", "KEY", "swordfish-42", "-p", "shop")
+    secret = 'env.KEY = "${secrets.KEY}"'
+    before = in_production(c, app(more=secret))
+
+    failed = c.deploy("shop", app(FAILS_ON_ROWS, more=secret), "--rehearse", check=False)
+    assert failed.returncode == 1 and "the rehearsal failed: the release command of app failed" in failed.stderr, failed
+    assert "| cannot migrate with" in failed.stdout and "swordfish" not in failed.stdout + failed.stderr
+    assert (container(c, "app")["Id"], read(c, name="app"), len(c.service("app")["revisions"])) == (before, "row", 1)
+
+    passed = c.deploy("shop", app(MIGRATES, 'smoke_test = ["wget", "-qO-", "http://127.0.0.1:8080/words"]'), "--rehearse").stdout
+    assert "the smoke test passed\n  | row\n  | migrated" in passed and "| serving" in passed, passed
+    assert "the release command took" in passed and "The data was a snapshot from" in passed
+    assert read(c, name="app") == "row\nmigrated"
+
+    assert "Nothing to rehearse" in c.ctl("-C", str(c.infra), "deploy", "--rehearse").stdout
+    wait_until_clean(c)
+
+
+@pytest.mark.long
+def test_crashes_and_smoke_tests_fail_it(cluster):
+    c = cluster
+    before = in_production(c, app())
+
+    for text, result, cause in ((app(start="grep row /data/words && exit 4"), "failed", "app crashes"),
+                                (app(deploy='smoke_test = ["grep", "other", "/data/words"]'), "failed", "the smoke test of app failed"),
+                                (app(source='image = "orca-test/missing:1"\npull = "never"'), "could_not_rehearse", "image"),
+                                (app(more='env.DATABASE_URL = "postgres://db.invalid/shop"'), "could_not_rehearse", "outside the project")):
+        operation = plan(c, text)
+        assert operation["rehearsal"]["result"] == result and cause in operation["error"], operation
+
+    assert container(c, "app")["Id"] == before
+    wait_until_clean(c)
+
+
+@pytest.mark.long
+def test_the_deploy_runs_the_rehearsed_image_and_nothing_else(cluster):
+    c = cluster
+    in_production(c, app())
+    tag = variant(IMAGE + "-moving", MIGRATES)
+    spec = c.service("app")["spec"] | {"image": tag, "release": {"command": ["sh", "/migrate"]}}
+    operation = c.api("POST", "/api/v1/rehearsals", {"services": [spec]}).json()["id"]
+    path = f"/api/v1/deploy?rehearsal={operation}&wait=true"
+
+    assert c.api("POST", path, {"services": [spec]}).status == 422
+    c.ctl("operations", "follow", operation, timeout=120)
+    assert c.api("POST", path, {"services": [spec | {"env": {"OTHER": "1"}}]}).status == 409
+
+    variant(tag, "echo damaged >/data/words")
+    assert c.api("POST", path, {"services": [spec]}, timeout=90).status == 200
+    assert read(c, name="app") == "row\nmigrated"
+    docker("rmi", "-f", tag)
+
+
+@pytest.mark.long
+def test_a_compose_job_gets_new_files_and_secrets_only_in_the_sandbox(cluster, tmp_path):
+    def deploy(script, password, *flags):
+        shared = {"image": IMAGE, "stop_signal": "SIGKILL", "environment": {"PASSWORD": password}}
+        services = {"migrate": shared | {"command": ["sh", "/migrate"], "volumes": ["data:/data", "./migrate:/migrate:ro"]},
+                    "app": shared | {"command": ["sleep", "9999"], "volumes": ["data:/data"],
+                                     "depends_on": {"migrate": {"condition": "service_completed_successfully"}},
+                                     "x-orca": {"deploy": {"min_ready": "0s", "smoke_test": ["grep", "migrated", "/data/words"]}}}}
+        (tmp_path / "migrate").write_text(script)
+        (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"data": {}}}))
+        return c.ctl("deploy", "-f", str(tmp_path / "compose.yaml"), "-p", "shop", *flags, check=False, timeout=200)
+
+    c = cluster
+    assert deploy("echo row >/data/words", "first-password").returncode == 0
+    secrets = c.api("GET", "/api/v1/secrets").text
+
+    failed = deploy(f"KEY=$PASSWORD; {FAILS_ON_ROWS}", "second-password", "--rehearse")
+    assert failed.returncode == 1 and "job migrate failed" in failed.stderr and "second-password" not in failed.stdout + failed.stderr, failed
+    assert c.api("GET", "/api/v1/secrets").text == secrets and read(c, name="app") == "row"
+
+    passed = deploy(f"test $PASSWORD = second-password && {MIGRATES}", "second-password", "--rehearse")
+    assert passed.returncode == 0 and "the job took" in passed.stdout, passed
+    assert read(c, name="app") == "row\nmigrated"
+
+
+@pytest.mark.long
+def test_it_survives_killed_daemons_and_a_cancellation_cleans_up(cluster):
+    def start(release):
+        c.write("shop", app(release))
+        client = in_background(c, "-C", str(c.infra), "deploy", "--rehearse")
+        wait_for(lambda: [one for one in rehearsals(c) if "release command" in one["progress"]["detail"]], 90, every=0.2)
+        return client
+
+    c = cluster
+    in_production(c, app())
+    client = start("sleep 9999")
+    for path in ("status", "volumes", "events", "jobs"):
+        assert "orca-sandbox--" not in c.api("GET", f"/api/v1/{path}").text
+    c.ctl("operations", "cancel", rehearsals(c)[0]["id"])
+    assert "Nothing was deployed" in client.communicate(timeout=60)[0] and client.returncode == 1
+    wait_until_clean(c)
+
+    client = start(f"sleep 3; {MIGRATES}")
+    for daemon in ("apiserver", "agent", "scheduler"):
+        c.kill(daemon)
+    said = client.communicate(timeout=200)[0]
+    assert client.returncode == 0 and read(c, name="app") == "row\nmigrated", said
+    wait_until_clean(c)
+
+
+@pytest.mark.long
+def test_a_push_to_the_infra_repository_sets_no_secret_before_it_has_passed(cluster, tmp_path):
+    def push(release):
+        (tmp_path / "recipients").write_text(c.ctl("git", "key").stdout)
+        file = subprocess.run(["age", "-a", "-R", tmp_path / "recipients"], input='KEY = "new-value"\n', text=True, check=True, capture_output=True).stdout
+        commit = checkout.push({"cluster.toml": settings, "services/shop/service.toml": app(release, "rehearse = true", secret),
+                                "services/shop/secrets.enc.toml": file})
+        if not rehearsals(c):
+            (c.infra / "cluster.toml").write_text(settings)
+            c.ctl("-C", str(c.infra), "deploy")
+        else:
+            c.ctl("git", "deploy", timeout=200)
+        return wait_for(lambda: (s := c.api("GET", "/api/v1/git").json())["commit"] == commit and s["result"] != "deploying" and s, 120, every=0.3)
+
+    c, secret = cluster, 'env.KEY = "${secrets.KEY}"'
+    c.ctl("secrets", "set", "KEY", "old-value", "-p", "shop")
+    in_production(c, app(more=secret))
+    with GitHost() as host:
+        settings = f'[cluster]\nname = "test"\n[git]\nrepo = "{host.create("acme/infra")}"\n'
+        checkout = Checkout(host, "acme/infra", tmp_path / "infra")
+
+        assert "the rehearsal failed" in push(FAILS_ON_ROWS)["message"]
+        assert c.api("GET", "/api/v1/secrets/KEY?project=shop").json()["version"] == 1 and read(c, name="app") == "row"
+
+        assert push(f"test $KEY = new-value && {MIGRATES}")["result"] == "deployed"
+        assert read(c, name="app") == "row\nmigrated" and len(rehearsals(c)) == 2
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("linked", [True, False])
+def test_a_push_to_an_application_is_built_and_then_rehearsed(cluster, tmp_path, linked):
+    def push(script):
+        checkout.push({"migrate": script})
+        return c.ctl(*(["repo", "sync", "-p", "shop"] if linked else ["build", "shop/app", "--wait"]), check=False, timeout=200)
+
+    c = cluster
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy("/bin/busybox", pathlib.Path(tmp_path, "shop"))
+        text = app("sh /migrate", "rehearse = true", source='build.context = "."' if linked else f'build.repo = "{url}"')
+        text += '[[service]]\nname = "worker"\ninherit = "app"\ncommand = ["sleep", "9999"]\nstop_signal = "SIGKILL"\ndeploy.min_ready = "0s"\n'
+        checkout.push({"Dockerfile": 'FROM scratch\nCOPY busybox /bin/\nRUN ["/bin/busybox", "--install", "/bin"]\nCOPY migrate /\n',
+                       "migrate": "echo row >/data/words", "service.toml": text})
+        if linked:
+            c.ctl("repo", "connect", url, timeout=200)
+        else:
+            c.deploy("shop", text, timeout=200)
+
+        failed = push(FAILS_ON_ROWS)
+        assert failed.returncode == 1 and "the rehearsal failed" in failed.stdout + failed.stderr, failed
+        assert read(c, name="app") == "row"
+
+        passed = push(MIGRATES)
+        assert passed.returncode == 0 and read(c, name="app") == "row\nmigrated", passed
+        assert [one["service"] for one in rehearsals(c)[1]["rehearsal"]["services"]] == ["shop/app", "shop/worker"]
+
+
+@pytest.mark.long
+def test_an_automatic_update_skips_an_image_that_fails(cluster):
+    def publish(version, script):
+        tag = variant(f"{IMAGE}-{version}", script)
+        published = registry.push(f"shop/app:{version}", tag)
+        docker("rmi", tag)
+        return published
+
+    c = cluster
+    with Registry() as registry:
+        subprocess.run([BIN / "orcactl", "registry", "login", registry.name, "-u", registry.user], input=registry.password, text=True, env=c.env, check=True)
+        first = publish("1.0.0", "test 1")
+        in_production(c, app("sh /migrate", "rehearse = true", 'update = { match = "1.x", interval = "5s" }', f'image = "{first}"'))
+
+        publish("1.1.0", FAILS_ON_ROWS)
+        wait_for(lambda: c.api("GET", "/api/v1/events?since=0&kind=rehearsal.failed").json()["events"], 120, every=0.5)
+        assert c.service("app")["spec"]["image"] == first and read(c, name="app") == "row"
+
+        publish("1.2.0", MIGRATES)
+        wait_for(lambda: len(c.api("GET", "/api/v1/events?since=0&kind=deploy.succeeded").json()["events"]) == 2, 120, every=0.5)
+        assert read(c, name="app") == "row\nmigrated"
+        assert [one["rehearsal"]["result"] for one in rehearsals(c)] == ["failed", "passed"]

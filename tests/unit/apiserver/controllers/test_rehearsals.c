@@ -1,0 +1,156 @@
+/* What a rehearsal contains, when it is impossible, and which deploys it permits. */
+#include "tests/unit/apiserver/controllers/backup_world.h"
+
+#include "common/cleanup.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/rehearsals/image_rehearsal.h"
+
+#define SERVICE(name) "[[service]]\nname = '" name "'\nimage = 'app:1'\n"
+#define WEB(image) "{\"services\":[{\"name\":\"web\",\"project\":\"shop\",\"image\":\"" image "\",\"depends_on\":[\"db\"]}]}"
+
+static int setup(void **state) {
+  *state = backup_world();
+  put_node(*state, "n1", true, NULL);
+  put_token(*state, "admin", "secret", "admin", NULL, 0);
+  return 0;
+}
+
+static void put_services(struct world *w, const char *project, const char *text) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  assert_int_equal(spec_parse_services("service.toml", text, strlen(text), project, &set, &faults), 0);
+
+  for (size_t i = 0; i < set.service_count; i++) {
+    put_spec(w, 1, set.services[i]);
+    put_service(w, project, set.services[i]->name, 1, 1);
+  }
+}
+
+/* Expects the services in their start order, or a part of the error. */
+static void expect_rehearsal(struct world *w, const char *text, const char *const *changed, const char *expected) {
+  put_services(w, "shop", text);
+  AUTO(rehearsed_change_fini) struct rehearsed_change change = {.scope = dependency_scope_of(&w->api.cache, &w->api.keyring, "shop")};
+  for (; *changed; changed++)
+    rehearsed_change_add(&change, *changed);
+
+  AUTO_PB Model__Operation *operation = rehearsal_new(&w->api.cache, "test", false, T0);
+  AUTO_BUF struct buf result = BUF_INIT(1000);
+  struct storec_txn *txn = storec_txn_new();
+  struct err err;
+  if (rehearsal_add_change(&w->api.writer, operation, &change, txn, &err) < 0)
+    buf_add_str(&result, err.msg);
+  storec_txn_free(txn);
+
+  for (size_t i = 0; i < operation->rehearsal->n_services; i++)
+    buf_printf(&result, "%s%s", i ? " " : "starts ", operation->rehearsal->services[i]->name);
+  if (!strstr(buf_str(&result), expected))
+    fail_msg("%s: expected '%s', got '%s'", text, expected, buf_str(&result));
+}
+
+static void only_data_in_the_project_can_be_rehearsed(void **state) {
+  static const char *const cases[][2] = {
+      {"env.URL = 'postgres://u:p@db.shop:5432/app'", "starts db web"},
+      {"env.DATABASE_URL = 'sqlite://files/app'", "starts web"},
+      {"env = { SMTP_HOST = 'mail.example.com', GEO_DB = 'https://example.com/a' }", "starts web"},
+      {"env.REDIS_URL = 'redis://localhost'", "starts web"},
+      {"depends_on = ['bank/ledger']", "bank/ledger is outside the project"},
+      {"internal = true\nenv.API = 'http://ledger.bank'", "a service outside the project (API)"},
+      {"env = { A = 'postgres://db/app', B = 'postgres://db.example.com/app' }", "a database outside the project (B)"},
+      {"env.DB_HOST = 'sql.example.com'", "a database outside the project (DB_HOST)"},
+      {"env.STORE = '192.0.2.1:3306'", "a database outside the project (STORE)"},
+      {"mounts = ['/srv/uploads:/uploads:rw']", "bind mount /srv/uploads"},
+      {"volumes = [{ source = 'new', target = '/new', copy_from = 'old' }]", "the new volume new"},
+      {"identity = true\nreplicas = 3", "several members"},
+  };
+  put_services(*state, "bank", SERVICE("ledger") "internal = true\n");
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    AUTO_FREE char *text = xasprintf(SERVICE("web") "%s\n", cases[i][0]);
+    expect_rehearsal(*state, text, (const char *const[]){"web", NULL}, cases[i][1]);
+  }
+}
+
+static void migrations_run_before_other_clients(void **state) {
+  expect_rehearsal(*state,
+                   SERVICE("worker") "env.DB_HOST = 'pool'\n"                             //
+                   SERVICE("web") "env.DB_HOST = 'pool'\nrelease.command = ['migrate']\n" //
+                   SERVICE("pool") "depends_on = ['db']\n",
+                   (const char *const[]){"worker", "web", NULL}, "starts db pool web worker");
+}
+
+static void declared_dependencies_decide_in_a_cycle(void **state) {
+  expect_rehearsal(*state, SERVICE("api") "env.URL = 'http://front'\n" SERVICE("front") "depends_on = ['api']\n",
+                   (const char *const[]){"front", NULL}, "starts api front");
+}
+
+static int post(struct world *w, const char *path, const char *body, const char *rehearsal) {
+  struct api_request *r = ask(w, "POST", path, "secret", body, rehearsal ? "rehearsal" : NULL, rehearsal);
+  int status = r->status;
+  api_request_unref(r);
+  return status;
+}
+
+static Model__Operation *end_newest(struct world *w, Model__RehearsalResult result) {
+  Model__Operation *operation = api_copy_or_new(operation_newest(&w->api.cache, OPERATION_REHEARSAL), &model__operation__descriptor);
+  PB_SET(operation->rehearsal, result, result);
+  operation_end(operation, result == REHEARSAL(PASSED) ? OPERATION(SUCCEEDED) : OPERATION(FAILED), NULL, api_now_ms(&w->api));
+
+  struct storec_txn *txn = storec_txn_new();
+  operation_put(&w->api.cache, operation, txn);
+  commit(w, txn);
+  return operation;
+}
+
+static void a_deploy_must_match_its_rehearsal(void **state) {
+  struct world *w = *state;
+  assert_int_equal(post(w, "/api/v1/rehearsals", WEB("app:2"), NULL), 202);
+  assert_null(api_cache_service(&w->api.cache, "shop", "web", NULL));
+
+  AUTO_PB Model__Operation *failed = end_newest(w, REHEARSAL(FAILED));
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), failed->id), 422);
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), "none"), 409);
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), ""), 404);
+
+  AUTO_PB Model__Operation *passed = end_newest(w, REHEARSAL(PASSED));
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:3"), passed->id), 409);
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), passed->id), 200);
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), passed->id), 200);
+
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:3"), NULL), 200);
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), passed->id), 409);
+}
+
+static bool starts_for(struct world *w, const char *name) {
+  struct storec_txn *txn = storec_txn_new();
+  bool started = image_rehearsal_start(&w->api.writer, &w->api.keyring,
+                                       &(struct image_rehearsal){.project = "shop", .name = name, .image = "app:2", .actor = "test"}, txn);
+  commit(w, txn);
+  return started;
+}
+
+static void the_key_covers_dependencies_and_a_failed_image_is_not_repeated(void **state) {
+  struct world *w = *state;
+  put_services(w, "shop", SERVICE("web") "depends_on = ['db']\ndeploy.rehearse = true\n" SERVICE("other"));
+  assert_false(starts_for(w, "other"));
+  assert_true(starts_for(w, "db"));
+
+  const Model__Service *db = api_cache_service(&w->api.cache, "shop", "db", NULL);
+  int64_t tomorrow = api_now_ms(&w->api) + 86400000;
+  pb_free(end_newest(w, REHEARSAL(INCONCLUSIVE)));
+  assert_false(image_rehearsal_blocks(&w->api.cache, db, "app:2", tomorrow));
+
+  pb_free(end_newest(w, REHEARSAL(FAILED)));
+  assert_true(image_rehearsal_blocks(&w->api.cache, db, "app:2", tomorrow));
+  assert_false(image_rehearsal_blocks(&w->api.cache, db, "app:3", tomorrow));
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(only_data_in_the_project_can_be_rehearsed, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(migrations_run_before_other_clients, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(declared_dependencies_decide_in_a_cycle, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_deploy_must_match_its_rehearsal, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(the_key_covers_dependencies_and_a_failed_image_is_not_repeated, setup, world_teardown),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
