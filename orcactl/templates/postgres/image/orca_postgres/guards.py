@@ -20,6 +20,8 @@ class Facts:
     data: Literal["none", "primary", "standby"] = "none"
     etcd_healthy: bool = False
     marker: str = ""  # what it has written into the archive's folder
+    rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
+    wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
 
 
 Peers = dict[str, Optional[Facts]]  # None: no answer
@@ -74,5 +76,21 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool) -> Plan:
         return Plan("create") if is_first else Plan("wait", "waiting until the first member has created the database")
     if len(primaries) == 1:
         return Plan("start") if primaries == [me.name] else Plan("wait", f"waiting for {primaries[0]}, which was the primary")
+    if any(one.rolling_back for one in holders):
+        return Plan("wait", "waiting for another member to complete the data rollback")
     return Plan("wait", f"etcd has lost its data, and it is not known which of {', '.join(one.name for one in holders)} has all commits: "
                 "restore the archive, or run `orca-postgres accept` on the member whose data you want to keep")
+
+
+def plan_rollback(me: Facts, peers: Peers) -> Plan:
+    """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit."""
+    silent = _silent(peers)
+    if silent:
+        return silent
+    if not any(me.wal_position):
+        return Plan("wait", "this member's data has no readable WAL: waiting for another member to complete the data rollback")
+
+    for peer in peers.values():
+        if peer and peer.data != "none" and (not peer.rolling_back or not peer.wal_position or (peer.wal_position, me.name) > (me.wal_position, peer.name)):
+            return Plan("wait", f"waiting for {peer.name} to complete the data rollback")
+    return Plan("start")

@@ -11,7 +11,7 @@ import time
 import traceback
 from typing import Any, Callable, Optional
 
-from . import archive, catch_up, disk, etcd, guards, patroni, recovery
+from . import archive, catch_up, disk, etcd, guards, patroni, recovery, rollback, timelines
 from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings, variable
 from .tools import request, say
 
@@ -60,6 +60,7 @@ class Member:
         self.patroni_startup_deadline = 0.0
         self.settings_applied = False
         self.marker = ""
+        self.wal_position: list[int] = []
         self.backup: Optional[threading.Thread] = None
         self.backup_error = ""
         self.archive_verdict = ("", time.monotonic())
@@ -70,7 +71,9 @@ class Member:
 
     def facts(self) -> guards.Facts:
         facts = guards.Facts(self.settings.name, self.etcd.state, etcd_healthy=self.etcd_healthy, marker=self.marker)
-        if has_data():
+        if rollback.PENDING.exists():
+            facts.data, facts.rolling_back, facts.wal_position = "standby", True, self.wal_position
+        elif has_data():
             facts.data = "standby" if (DATA / "standby.signal").exists() or (DATA / "backup_label").exists() else "primary"
         return facts
 
@@ -143,7 +146,31 @@ class Member:
             return guards.Plan("wait", str(wait))
         return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1)
 
+    def continue_rollback(self) -> str:
+        """Returns what it waits for."""
+        try:
+            if etcd.knows_database(self.settings.service):
+                rollback.discard_data()
+                return ""
+
+            plan = guards.plan_rollback(self.facts(), self.peers())
+            if plan.action == "wait":
+                return plan.why
+            newest = timelines.Repository(variable("PGBACKREST_STANZA")).newest_timeline() if archive.is_wanted() else 0
+        except Failure as wait:
+            return f"the data rollback cannot continue yet: {wait}"
+
+        self.note("database", "completing the data rollback")
+        rollback.start_new_timeline(newest)
+        return ""
+
     def keep_database(self) -> None:
+        if rollback.PENDING.exists():
+            self.wal_position = rollback.wal_position()
+            while why := self.continue_rollback():
+                self.note("database", why)
+                time.sleep(1)
+
         while (plan := self.plan_database()).action == "wait":
             self.note("database", plan.why)
             time.sleep(0.5)
@@ -311,6 +338,7 @@ class Member:
 def run(settings: Settings) -> int:
     if not os.access(VOLUME, os.W_OK):
         raise Failure(f"{VOLUME} must be owned by user {os.getuid()}")
+    rollback.accept_request()
     remove_unfinished_copy()
     check_major_version(settings.service)
     RUN.mkdir(mode=0o700, exist_ok=True)

@@ -8,14 +8,14 @@ import signal
 import subprocess
 import tempfile
 import time
-from typing import Iterator
+from typing import ContextManager, Iterator, Optional
 
-from . import archive
+from . import archive, timelines
 from .settings import DATA, VOLUME, Failure, variable
 from .tools import run, say, sql, sync_folder
 
 ROOM_TO_SPARE = 1 << 30  # bytes, for the running database
-RECOVERY_PARAMETERS = ("restore_command", "recovery_target_time", "recovery_target_name", "recovery_target_action")
+RECOVERY_PARAMETERS = ("restore_command", "recovery_target_time", "recovery_target_name", "recovery_target_action", "recovery_target_timeline")
 
 
 def _has_recovered(socket: str) -> bool:
@@ -41,21 +41,17 @@ def _cause(log: str) -> str:
 
 
 @contextlib.contextmanager
-def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool = False) -> Iterator[str]:
-    """Yields the folder with the socket of a PostgreSQL that nobody else reaches, and that archives nothing.
+def private_server(folder: pathlib.Path, parameters: dict[str, str], keep_wal: bool, env: Optional[dict[str, str]] = None) -> Iterator[str]:
+    """Yields the socket directory of a PostgreSQL that has completed its recovery, that nobody else reaches, and that archives nothing.
 
-    keep_wal: the new timeline's history and WAL are queued, and archived when the database starts."""
-    env = os.environ | {"PGBACKREST_STANZA": stanza, "PGBACKREST_PG1_PATH": str(folder), "PGBACKREST_ARCHIVE_ASYNC": "n"}
-    if folder.exists():
-        shutil.rmtree(folder)
-    folder.mkdir(mode=0o700)
-    run("pgbackrest", "restore", *target, *(["--target-action=promote"] if target else []), env=env, timeout=None)
+    keep_wal: the new timeline's history and WAL are queued for the archive."""
     _drop_invalid_lines(folder / "postgresql.conf")
     with tempfile.TemporaryDirectory() as socket, tempfile.TemporaryFile("w+") as log:
         pathlib.Path(socket, "hba").write_text("local all all trust\n")
         options = {"listen_addresses": "", "unix_socket_directories": socket, "hba_file": f"{socket}/hba", "ident_file": "/dev/null", "archive_mode": "off",
                    "synchronous_standby_names": "", "shared_buffers": "128MB", "max_logical_replication_workers": "0", "logging_collector": "off",
                    "hot_standby": "off"}  # a hot standby needs limits as high as the primary ever had
+        options |= parameters
         if keep_wal:
             options |= {"archive_mode": "on", "archive_command": ""}
         server = subprocess.Popen(["postgres", "-D", str(folder), *(f"--{name}={value}" for name, value in options.items())], env=env, stdout=log, stderr=log)
@@ -71,11 +67,22 @@ def _recovered(folder: pathlib.Path, stanza: str, *target: str, keep_wal: bool =
             server.wait()
 
 
+def _recovered(folder: pathlib.Path, stanza: str, moment: str, *target: str, keep_wal: bool = False) -> ContextManager[str]:
+    env = os.environ | {"PGBACKREST_STANZA": stanza, "PGBACKREST_PG1_PATH": str(folder), "PGBACKREST_ARCHIVE_ASYNC": "n"}
+    if folder.exists():
+        shutil.rmtree(folder)
+    folder.mkdir(mode=0o700)
+
+    action = ["--target-action=promote"] if target else []
+    run("pgbackrest", "restore", *target, *action, *timelines.restore_options(stanza, moment), env=env, timeout=None)
+    return private_server(folder, {}, keep_wal, env)
+
+
 def restore_first_data() -> None:
     stanza, moment, folder = variable("POSTGRES_RESTORE_STANZA"), variable("POSTGRES_RESTORE_TO"), VOLUME / "restoring"
     say(f"restoring {stanza} to {moment}")
     target = [] if moment == "latest" else ["--type=time", f"--target={moment}"]
-    with _recovered(folder, stanza, *target, keep_wal=stanza == os.environ.get("PGBACKREST_STANZA")) as socket:
+    with _recovered(folder, stanza, moment, *target, keep_wal=stanza == os.environ.get("PGBACKREST_STANZA")) as socket:
         say(f"the last restored commit is from {sql('select pg_last_xact_replay_timestamp()', socket) or 'the backup'}")
         sql("".join(f"alter system reset {name};" for name in RECOVERY_PARAMETERS), socket)
     folder.rename(DATA)
@@ -90,7 +97,7 @@ def prove() -> None:
     sql(f"select pg_create_restore_point('{point}')")
     archive.flush()
     try:
-        with _recovered(folder, variable("PGBACKREST_STANZA"), "--type=name", f"--target={point}") as socket:
+        with _recovered(folder, variable("PGBACKREST_STANZA"), "latest", "--type=name", f"--target={point}") as socket:
             run("pg_dumpall", "-h", socket, "-U", "postgres", "--no-sync", "-f", "/dev/null", timeout=None)
     finally:
         shutil.rmtree(folder, ignore_errors=True)  # the next proof removes what stays, and reports its error

@@ -1,0 +1,190 @@
+"""Snapshots and rollbacks of PostgreSQL members, with the real image and snapshot tool, but without a cluster."""
+import datetime
+import itertools
+import json
+import os
+import subprocess
+import sys
+import time
+
+import pytest
+from docker_images.postgres_majors import member_image
+from orca import BIN, ROOT, docker, wait_for
+
+sys.path.insert(0, str(ROOT / "orcactl/templates/postgres/image"))
+
+from orca_postgres import timelines  # noqa: E402
+from orca_postgres.guards import EtcdState, Facts, plan_rollback  # noqa: E402
+from orca_postgres.settings import Failure  # noqa: E402
+
+VOLUME = "data+postgres"
+ROWS = "select string_agg(name, ' ' order by name) from rows"
+
+
+def test_only_the_member_with_the_most_wal_continues():
+    def starters(*positions):
+        members = [Facts(f"db-{n}", EtcdState(""), "none" if at is None else "standby", rolling_back=at is not None, wal_position=at or [])
+                   for n, at in enumerate(positions, 1)]
+        return [me.name for me in members if plan_rollback(me, {one.name: one for one in members if one is not me}).action == "start"]
+
+    assert starters(None, [1, 5, 1], None) == ["db-2"]
+    assert starters([1, 9, 1], [2, 7, 1], [2, 8, 1]) == ["db-3"]
+    assert starters([2, 8, 0], [2, 8, 1], [2, 8, 1]) == ["db-2"]
+    assert starters([2, 8, 1], [], [2, 7, 1]) == []
+    assert starters([0, 0, 0], None, None) == []
+
+
+def test_a_restore_follows_the_branch_that_was_active_at_its_time():
+    def backup(label, timeline, lsn, ended):
+        return {"label": label, "archive": {"stop": f"{timeline:08X}"}, "lsn": {"stop": lsn}, "timestamp": {"stop": ended}}
+
+    rollback = timelines.mark_as_rollback("1\t0/20\tno recovery target specified\n", datetime.datetime.fromtimestamp(500, datetime.timezone.utc))
+    texts = {2: "1\t0/40\tfailover\n", 3: rollback, 4: rollback + "\n3\t0/28\tfailover\n"}
+    histories = {timeline: timelines.parse_history(text) for timeline, text in texts.items()}
+    backups = [backup("common", 1, "0/10", 100), backup("abandoned", 1, "0/30", 300), backup("failover", 2, "0/50", 400), backup("new", 4, "0/30", 600)]
+
+    assert [timelines.choose(histories, backups, at) for at in (350, 450, 550, 650)] == [(2, "abandoned"), (2, "failover"), (4, "common"), (4, "new")]
+    with pytest.raises(Failure):
+        timelines.choose(histories, backups[1:], 550)
+
+
+def tool(*words):
+    subprocess.run([BIN / "orca-agent", "snapshot", *words], check=True, timeout=120)
+
+
+class Members:
+    def __init__(self, directory):
+        self.image, self.network, self.directory = member_image(), f"orca-test-rollback-{os.getpid()}", directory
+        self.numbers = itertools.count()
+        self.archive = self.empty() / VOLUME
+        self.containers, self.names, self.volumes = [], [], []
+
+    def empty(self):
+        path = self.directory / str(next(self.numbers))
+        (path / VOLUME).mkdir(parents=True)
+        os.chown(path / VOLUME, 999, 999)
+        return path
+
+    def run(self, volume, member, network, *variables):
+        name = f"{self.network}-{next(self.numbers)}"
+        self.containers.append(name)
+        variables += (f"ORCA_MEMBER_NAME={member}", "POSTGRES_PASSWORD=password", "POSTGRES_MEMBER_KEY=key", "PGBACKREST_REPO1_PATH=/archive",
+                      "PGBACKREST_REPO1_CIPHER_TYPE=aes-256-cbc", "PGBACKREST_REPO1_CIPHER_PASS=secret", "PGBACKREST_ARCHIVE_PUSH_QUEUE_MAX=4GiB")
+        docker("run", "-d", "--init", "--name", name, *network, "-v", f"{self.archive}:/archive", "-v", f"{volume / VOLUME}:/var/lib/postgresql",
+               *(f"--env={one}" for one in variables), self.image)
+        return name
+
+    def wait(self, name, passes, message):
+        def check():
+            if docker("inspect", "-f", "{{.State.Running}}", name) != "true":
+                pytest.fail(f"{name} has exited")
+            return passes(json.loads(docker("exec", name, "orca-postgres", "status", check=False)))
+        wait_for(check, 240, every=3, message=message)
+
+    def start(self, volumes):
+        self.volumes = volumes
+        self.names = [self.run(volume, f"db-{n}", ["--network", self.network, "--network-alias", f"db-{n}"], "POSTGRES_MEMBERS=3", "PGBACKREST_STANZA=db")
+                      for n, volume in enumerate(volumes, 1)]
+        self.wait_until_well()
+
+    def wait_until_well(self):
+        self.wait(self.names[0], lambda status: all(one["ready"] and one["role"] != "replica" for one in status["members"]), "all members replicate")
+
+    def primary(self):
+        return next(name for name in self.names if self.sql("select pg_is_in_recovery()", name) == "f")
+
+    def sql(self, statement, name=None):
+        return docker("exec", name or self.primary(), "psql", "-XqAtc", statement)
+
+    def command(self, *words):
+        return subprocess.run(["docker", "exec", self.primary(), "orca-postgres", *words], check=True, timeout=300)
+
+    def insert(self, row):
+        self.sql(f"insert into rows values ('{row}')")
+
+    def snapshot(self):
+        primary, copy = self.primary(), self.empty()
+        docker("pause", primary)
+        time.sleep(0.1)  # file timestamps are coarse
+        tool("finish", self.volumes[self.names.index(primary)], copy)
+        docker("unpause", primary)
+        tool("seal-for-rollback", "-", copy)
+        return copy
+
+    def roll_back(self, snapshots):
+        """Returns the replaced volumes. The primary stops first, so it switches over."""
+        primary, replaced, copies = self.primary(), self.volumes, [self.empty() for _ in snapshots]
+        docker("stop", "-t", "50", primary)
+        docker("stop", "-t", "50", *self.names)
+        docker("rm", *self.names)
+        for snapshot, copy in zip(snapshots, copies):
+            if snapshot:
+                tool("restore", snapshot, copy)
+        self.start(copies)
+        return replaced
+
+    def expect(self, rows):
+        wait_for(lambda: [self.sql(ROWS, name) for name in self.names] == [rows] * 3, 30, every=1, message=f"all members have {rows}")
+
+    def rows_of_single_member(self, volume, *variables):
+        name = self.run(volume, "db-1", ["--network", "none", "--add-host", "db-1:127.0.0.1"], "POSTGRES_MEMBERS=1", *variables)
+        self.wait(name, lambda status: status["members"][0]["ready"], "the single member is ready")
+        self.sql("create table accepts_writes ()", name)
+        rows = self.sql(ROWS, name)
+        docker("rm", "-f", name)
+        return rows
+
+    def restored_rows(self, moment):
+        self.command("flush")
+        return self.rows_of_single_member(self.empty(), "POSTGRES_RESTORE_STANZA=db", f"POSTGRES_RESTORE_TO={moment}")
+
+    def moment(self):
+        time.sleep(1)
+        return self.sql("select date_trunc('second', clock_timestamp())")
+
+
+@pytest.fixture
+def members(tmp_path):
+    m = Members(tmp_path)
+    docker("network", "create", m.network)
+    yield m
+    for name in m.containers[-4:]:
+        subprocess.run(["docker", "logs", "--tail", "30", name], check=False, timeout=30)
+    docker("rm", "-f", *m.containers, check=False)
+    docker("network", "rm", m.network)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1500)
+def test_rollbacks_and_their_undo_keep_the_archive_usable(members):
+    m = members
+    m.start([m.empty() for _ in range(3)])
+    m.wait(m.names[0], lambda status: status["archive"]["backups"], "the first backup exists")
+    m.sql("create table rows (name text)")
+    m.insert("a")
+    snapshot = m.snapshot()
+    assert m.rows_of_single_member(m.snapshot()) == "a"
+
+    m.insert("b")
+    m.command("switchover")
+    m.wait_until_well()
+    m.command("backup")
+    abandoned = m.moment()
+    m.insert("c")
+
+    undo = m.roll_back([snapshot, None, None])
+    m.insert("d")
+    rolled_back = m.moment()
+    m.expect("a d")
+    assert m.restored_rows("latest") == "a d"
+
+    m.roll_back(undo)
+    m.insert("e")
+    m.expect("a b c e")
+
+    m.roll_back([None, None, snapshot])
+    m.insert("f")
+    m.expect("a f")
+    m.command("backup")
+    m.command("prove")
+    assert [m.restored_rows(moment) for moment in (abandoned, rolled_back, "latest")] == ["a b", "a d", "a f"]
