@@ -8,6 +8,7 @@
 #include "common/spec/job_outcome.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
+#include "orca-scheduler/checkpoint_wait.h"
 #include "orca-scheduler/job_core.h"
 #include "common/spec/rollout/current.h"
 #include "orca-scheduler/parent_rollout.h"
@@ -36,7 +37,7 @@ bool dependencies_is_rolling_out(const struct sched_service *service) {
 /* The target of a rollback has been complete, too. */
 static bool has_been_complete(const struct sched_service *service, const struct sched_revision *revision) {
   if (!service->record)
-    return job_state_of(service) && job_state_of(service)->succeeded_revision == revision->number;
+    return job_state_of(service) && job_completed_revision(job_of(service), job_state_of(service)) == revision->number;
   return (rollout_of(service) && service->rollout->stable_revision == revision->number) || service->record->promoted_revision == revision->number;
 }
 
@@ -190,6 +191,9 @@ static enum dependency_state prospect_of(const struct sched_state *state, const 
 
 void dependencies_check(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                         struct dependency_wait *ret) {
+  if (checkpoint_wait_blocks(state, service, revision, ret))
+    return;
+
   ret->state = DEPENDENCY_MET;
   ret->for_job = false;
   ret->why[0] = 0;

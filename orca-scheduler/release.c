@@ -1,6 +1,7 @@
 #include "orca-scheduler/release.h"
 
 #include "common/bus/pb.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/job_core.h"
 #include "orca-scheduler/reroute.h"
@@ -51,6 +52,8 @@ struct release_status release_status(const struct sched_service *service) {
     Model__RunState state = PB_GET(run, state, MODEL__RUN_STATE__RUN_PENDING);
     bool ran_before_reroute = run->revision == revision->record->containers_of && state == MODEL__RUN_STATE__RUN_SUCCEEDED;
     if ((PB_GET(run, revision, 0) != number && !ran_before_reroute) || PB_GET(run, number, 0) < PB_GET(service->job->state, first_number, 0))
+      continue;
+    if (data_restore_discarded(record->restored, number) && run->generation < record->restored->attempt)
       continue;
     if (state == MODEL__RUN_STATE__RUN_SUCCEEDED)
       return (struct release_status){.state = ROLLOUT_RELEASE_DONE};

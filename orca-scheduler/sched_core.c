@@ -14,6 +14,7 @@
 #include "common/spec/rollout/image_wait.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/anchor.h"
+#include "orca-scheduler/checkpoint_wait.h"
 #include "orca-scheduler/image_placement.h"
 #include "orca-scheduler/member_placement.h"
 #include "orca-scheduler/move.h"
@@ -349,6 +350,8 @@ static void write_rollout(struct run *run, struct sched_service *service, const 
     PB_SET(r, idle_revision, rollout->idle_revision);
     PB_SET(r, kept_until_ms, rollout->kept_until_ms);
   }
+  if (service->record && service->record->restored)
+    PB_SET(r, restored, service->record->restored->number);
   PB_SET(r, next_number, next_number);
   PB_SET(r, updated_ms, run->now);
   service->rollout_is_old = false;
@@ -438,13 +441,16 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   ret->replicas = PB_GET(service->record, replicas, 1);
   ret->stopped = PB_GET(service->record, stopped, 0);
   ret->watched_from_ms = core->state.synced_ms;
+  bool keeps_target = checkpoint_wait_keeps_target(&core->state, service);
+  if (checkpoint_wait_keeps_idle(&core->state, service))
+    ret->replicas = 0;
   ret->loading_member = volumes_loading_member(service);
   if (volumes_await_loader(service) && !ret->loading_member && (ret->stopped || !ret->replicas)) {
     ret->stopped = false;
     ret->replicas = 1;
   }
   /* A rollout would end the old instances now, and could start the new ones only after the operation. */
-  if (volumes_are_replaced(service) && sched_service_revision(service, rollout->revision) && !core->ignore_deadlines) {
+  if ((volumes_are_replaced(service) || keeps_target) && sched_service_revision(service, rollout->revision) && !core->ignore_deadlines) {
     ret->revision = rollout->revision;
     ret->generation = rollout->generation;
   }
@@ -476,11 +482,14 @@ static void fill_input(const struct sched_core *core, const struct sched_service
   if (ret->revision_known && !ret->promoted)
     ret->canary_weight = canary_weight(service->record, target);
   fill_verdicts(service, ret);
+  if (keeps_target) /* its release command has succeeded */
+    return;
+
   struct release_status release = release_status(service);
   ret->release = release.state;
   ret->release_placed = release.placed;
   ret->release_since_ms = release.since_ms;
-  ret->release_reason = release.reason;
+  ret->release_reason = checkpoint_wait_gate(&core->state, service) == CHECKPOINT_GATE_WAITS ? CHECKPOINT_WAIT_PHASE : release.reason;
 }
 
 static bool has_open_target(const struct rollout *rollout, const struct rollout_input *in) {
@@ -574,8 +583,22 @@ static bool keep_late_completion(struct run *run, struct sched_service *service)
   return false;
 }
 
+/* After a rollback with data, the restored revision is the stable one: it runs no release command, and no failure returns to the replaced code.
+ * Returns whether the rollout has changed. */
+static bool apply_data_restore(struct run *run, struct sched_service *service) {
+  if (!service->record || !data_restore_is_due(service->record, service->rollout))
+    return false;
+
+  const Model__DataRestore *restore = service->record->restored;
+  struct rollout rollout = {.state = MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING, .started_ms = run->now, .progress_ms = run->now};
+  rollout.revision = rollout.stable_revision = restore->revision;
+  rollout.generation = rollout.stable_generation = restore->attempt;
+  write_rollout(run, service, &rollout, next_number(service));
+  return true;
+}
+
 static void step_service(struct sched_core *core, struct run *run, struct sched_service *service) {
-  if (keep_late_completion(run, service)) {
+  if (apply_data_restore(run, service) || keep_late_completion(run, service)) {
     run->actions->more = true;
     sched_state_touch(&core->state, service);
     return;
@@ -594,7 +617,7 @@ static void step_service(struct sched_core *core, struct run *run, struct sched_
     return;
   }
 
-  service->pending += input.waits_for_job; /* its new instances may not exist yet */
+  service->pending += input.waits_for_job || checkpoint_wait_keeps_target(&core->state, service); /* its new instances may not exist yet */
   size_t count = describe_all(core, service, run->now);
   if (has_open_target(&rollout, &input))
     service->pending += describe_blockers(core, service, &input, count);

@@ -10,6 +10,7 @@
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
+#include "orca-scheduler/checkpoint_wait.h"
 #include "orca-scheduler/dependencies.h"
 #include "orca-scheduler/job_core.h"
 #include "orca-scheduler/node_loss.h"
@@ -419,9 +420,18 @@ static void apply_output(struct run *run, struct sched_service *service, const s
 /* The revision of the job, or the one that has the service's release command. */
 static const struct sched_revision *wanted_revision(const struct sched_state *state, const struct sched_service *service) {
   if (service->job->record)
-    return sched_service_revision(service, parent_rollout_job_revision(state, service));
+    return sched_service_revision(service, checkpoint_wait_job_revision(state, service, parent_rollout_job_revision(state, service)));
   const struct sched_revision *revision = service->record ? sched_service_revision(service, PB_GET(service->record, revision, 0)) : NULL;
   return revision && revision->release ? revision->release : revision;
+}
+
+/* A release command is not even requested: a queued run would outlast a rollback of its revision. A new schedule has no revision yet. */
+static void await_checkpoint(struct sched_service *service, const struct sched_revision *revision, struct job_input *input) {
+  service->pending++;
+  if (!service->job->record)
+    input->requested -= release_status(service).due;
+  else if (!revision)
+    input->revision = 0;
 }
 
 void sched_jobs_step(struct run *run, struct sched_service *service) {
@@ -440,6 +450,8 @@ void sched_jobs_step(struct run *run, struct sched_service *service) {
   struct sched_job *job = sched_service_job(service);
   const struct sched_revision *revision = wanted_revision(run->state, service);
   fill_input(service, revision, &input);
+  if (checkpoint_wait_gate(run->state, service) != CHECKPOINT_GATE_OPEN)
+    await_checkpoint(service, revision, &input);
   collect_parts(run, service, &p);
   if (input.revision_known)
     load_rules(run, job, revision, &input.rules);

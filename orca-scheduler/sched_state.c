@@ -1,4 +1,5 @@
 /* Keeps the records indexed by service and node, and counts the resources of instances on their nodes. */
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "orca-scheduler/sched_state.h"
 
 #include <inttypes.h>
@@ -261,6 +262,7 @@ void sched_state_tidy(struct sched_state *state, struct sched_service *service) 
     return;
   sched_map_remove(&state->services, service->id);
   set_listed(state->list, &state->count, service, false);
+  set_listed(state->checkpointed, &state->checkpointed_count, service, false);
   set_listed(state->waiting, &state->waiting_count, service, false);
   free_service(state, service);
 }
@@ -330,6 +332,10 @@ void sched_state_put_revision(struct sched_state *state, struct sched_service *s
     service->revisions = xgrow(service->revisions, &service->revision_size, service->revision_count + 1, sizeof(struct sched_revision *));
     memmove(service->revisions + at + 1, service->revisions + at, (service->revision_count++ - at) * sizeof(struct sched_revision *));
     service->revisions[at] = revision;
+  }
+  if (spec_takes_checkpoints(revision->spec)) {
+    state->checkpointed = xgrow(state->checkpointed, &state->checkpointed_size, state->checkpointed_count + 1, sizeof(struct sched_service *));
+    set_listed(state->checkpointed, &state->checkpointed_count, service, true);
   }
   service->avoids |= revision->spec->placement && revision->spec->placement->n_avoid;
   sched_volumes_add_user(&state->volumes, service, revision->spec);
@@ -655,6 +661,7 @@ void sched_state_fini(struct sched_state *state) {
   for (size_t i = 0; i < state->count; i++)
     free_service(state, state->list[i]);
   free(state->list);
+  free(state->checkpointed);
   free(state->waiting);
   sched_map_fini(&state->services);
   sched_volumes_fini(&state->volumes);

@@ -99,6 +99,8 @@ struct sched_state {
   uint64_t last_serial;
   struct sched_service **waiting; /* those whose next step may be due without a change of their own records, in the same order */
   size_t waiting_count, waiting_size;
+  struct sched_service **checkpointed; /* those that have or had a revision with deploy.checkpoint, in the same order */
+  size_t checkpointed_count, checkpointed_size;
   struct place_table nodes;
   size_t reporting_faults;             /* nodes whose status has any */
   size_t nodes_of[ARCHITECTURE_COUNT]; /* by the bit of their architecture */

@@ -1,12 +1,13 @@
 #include "common/spec/job_outcome.h"
 
 #include "common/bus/pb.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/spec.h"
 
 enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *spec, const Model__JobState *state, const Model__JobRun *newest) {
   if (!state || state->created_ms != job->created_ms || !spec || spec_awaits_build(spec))
     return JOB_OUTCOME_OPEN;
-  if (state->succeeded_revision == job->revision)
+  if (job_completed_revision(job, state) == job->revision)
     return JOB_OUTCOME_SUCCEEDED;
   if (state->handled < job->requested)
     return JOB_OUTCOME_OPEN;

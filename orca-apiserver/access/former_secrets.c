@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/secret_origin.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/records.h"
 
 #define NUMBER_LEN 22     /* "@@" and the digits of a revision */
@@ -44,6 +45,15 @@ static const Model__Secret *next_earlier_value(struct api_records *all, const Mo
     if (former->version < secret->version)
       return former;
   return NULL;
+}
+
+const Model__Secret *former_secret_with_version(const struct api_cache *cache, const Model__Secret *secret, uint64_t version) {
+  const Model__Secret *newest = NULL;
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  for (const Model__Secret *former; (former = next_value(&all, secret));)
+    if (former->version == version && (!newest || former->updated_ms > newest->updated_ms))
+      newest = former;
+  return newest;
 }
 
 const Model__Secret *former_secret_last(const struct api_cache *cache, const Model__Secret *secret) {
@@ -150,7 +160,7 @@ void former_secrets_trim(const struct api_cache *cache, int64_t now_ms, struct s
   for (const Model__Secret *former; trimmed < TRIM_AT_ONCE && (former = api_next(&all));) {
     struct former_owner owner;
     struct err full;
-    if (!former_secret_owner(former, &owner))
+    if (!former_secret_owner(former, &owner) || checkpoints_keep_secret(cache, owner.project, owner.name, former->version))
       continue;
     bool expired = now_ms - former->updated_ms > FORMER_SECRETS_KEPT_MS && !output_is_older(cache, owner.project, former->updated_ms) &&
                    !protects_rotation(cache, former, &owner);

@@ -16,6 +16,7 @@ bool former_secret_owner(const Model__Secret *former, struct former_owner *ret);
 
 /* The value that `secret` had when its record was at revision `mod`; NULL: it is not stored. */
 const Model__Secret *former_secret_get(const struct api_cache *cache, const Model__Secret *secret, uint64_t mod);
+const Model__Secret *former_secret_with_version(const struct api_cache *cache, const Model__Secret *secret, uint64_t version); /* likewise */
 
 /* The value that the last change of `secret` replaced; NULL: there was none, or it is not stored. */
 const Model__Secret *former_secret_last(const struct api_cache *cache, const Model__Secret *secret);

@@ -16,6 +16,7 @@
   X(rebalancing)                                                                                                                                     \
   X(maintenance)                                                                                                                                     \
   X(deploys)                                                                                                                                         \
+  X(checkpoints)                                                                                                                                     \
   X(one_offs)                                                                                                                                        \
   X(commands)                                                                                                                                        \
   X(pulls)                                                                                                                                           \

@@ -1,6 +1,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/rollout/routing_change.h"
 
 #include <assert.h>
@@ -170,6 +171,9 @@ static Model__Service *new_service(const struct api_cache *cache, const char *pr
 }
 
 static bool had_failed(const struct api_cache *cache, const Model__Service *service) {
+  if (checkpoint_service_error(service))
+    return true;
+
   const Model__Rollout *r = api_cache_rollout(cache, service->project, service->name);
   return r && r->revision == service->revision && r->generation == service->generation &&
          (r->state == MODEL__ROLLOUT_STATE__ROLLOUT_FAILED || r->state == MODEL__ROLLOUT_STATE__ROLLOUT_ROLLED_BACK);
@@ -431,6 +435,11 @@ static bool has_to_run_again(const struct api_cache *cache, const Model__Job *jo
   return awaited && api_job_outcome(cache, job, NULL) == JOB_OUTCOME_FAILED;
 }
 
+/* Returns whether a failed checkpoint has kept the job's revision from running, or a rollback with data has removed its work. */
+static bool was_reverted(const Model__Job *job) {
+  return checkpoint_job_error(job) || data_restore_discarded(job->restored, job->revision);
+}
+
 /* awaited: PROJECT/NAME of all that a `depends_on` names. */
 static void plan_job(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *spec, const Model__Revision *parent,
                      const struct api_smap *awaited, const struct api_plan_options *o, struct api_plan_item *item) {
@@ -453,7 +462,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   bool may_start = !item->follows_parent && !(o->keeps_stopped && *PB_STR(spec->job->schedule));
   item->is_job = true;
   item->awaited = !*PB_STR(spec->job->schedule) && api_smap_has(awaited, service_id(id, spec->project, spec->name));
-  if (!same || rebuilt || (item->awaited && is_due)) { /* a job succeeds once for each revision */
+  if (!same || rebuilt || was_reverted(old) || (item->awaited && is_due)) { /* a job succeeds once for each revision */
     item->change = old ? API_CHANGE_UPDATE : API_CHANGE_CREATE;
     item->job = api_job_new_revision(cache, old, spec, o->who->name, o->now_ms, &item->revision);
     if (parent)

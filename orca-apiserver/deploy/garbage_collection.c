@@ -9,6 +9,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/node_join.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -28,6 +29,9 @@ bool api_gc_revision_in_use(const struct api_cache *cache, const char *project, 
   const Model__Job *job = api_cache_job(cache, project, name, NULL);
   if ((service && number == service->revision) || (job && (number == job->revision || has_open_run(cache, job, number))) ||
       (rollout && (number == rollout->revision || number == rollout->stable_revision)))
+    return true;
+
+  if (checkpoints_keep_revision(cache, project, name, number))
     return true;
 
   char id[SERVICE_ID_MAX];

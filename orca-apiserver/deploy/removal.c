@@ -83,6 +83,7 @@ uint64_t removal_restore(struct record_writer *writer, const Model__Removed *rem
   PB_SET(&service, promoted_revision, service.revision);
   PB_SET(&service, updated_ms, writer_now_ms(writer));
   service.move = NULL;
+  service.restored = NULL;
   rollout_verdicts_clear(&service);
   wake_for_rollout(&service);
   api_put_service(txn, 0, &service);

@@ -430,6 +430,7 @@ schemas:
             notes: *strings
             requests: {type: integer}
             failed_requests: {type: integer}
+            checkpoint: {type: string}
       requests: {type: integer}
       failed_requests: {type: integer}
 
@@ -1256,6 +1257,14 @@ schemas:
       subject: {type: string}
       projects: *strings
       cancellable: {type: boolean}
+      data_rollback:
+        type: object
+        required: [checkpoint, undo, deploy, notes]
+        properties:
+          checkpoint: {type: string}
+          undo: {type: string}
+          deploy: {type: string}
+          notes: *strings
       database:
         type: object
         required: [source, target, from, to, image, data_directory, old_volume, new_volume, restore_to, bytes, deploy]
@@ -1365,6 +1374,58 @@ schemas:
     properties:
       from: {type: string}
       service: {$ref: "#/components/schemas/ServiceSpec"}
+
+  Checkpoint:
+    type: object
+    required: [id, project, kind, state, error, time, expires, bytes, pause_ms, volumes, uncovered, services]
+    properties:
+      id: {type: string}
+      project: {type: string}
+      kind: {type: string}
+      state: {type: string}
+      error: {type: string}
+      time: *time
+      expires: *time
+      bytes: {type: integer}
+      pause_ms: {type: integer}
+      volumes: *strings
+      uncovered: *strings
+      services:
+        type: array
+        items:
+          type: object
+          required: [service, job, revision, next_revision]
+          properties:
+            service: {type: string}
+            job: {type: boolean}
+            revision: {type: integer}
+            next_revision: {type: integer}
+
+  Checkpoints:
+    type: object
+    required: [checkpoints]
+    properties:
+      checkpoints: {type: array, items: {$ref: "#/components/schemas/Checkpoint"}}
+
+  DataRollbackPlan:
+    type: object
+    required: [service, checkpoint, uncovered, notes, affected]
+    properties:
+      service: {type: string}
+      checkpoint: {$ref: "#/components/schemas/Checkpoint"}
+      uncovered: *strings
+      notes: *strings
+      affected:
+        type: array
+        items:
+          type: object
+          required: [service, job, from, to, starts]
+          properties:
+            service: {type: string}
+            job: {type: boolean}
+            from: {type: integer}
+            to: {type: integer}
+            starts: {type: boolean}
 
   BackupsRestore:
     type: object
@@ -3588,6 +3649,16 @@ responses:
         application/json: {schema: {$ref: "#/components/schemas/Operation"}}
 
   OperationAccepted:
+    "202":
+      description: Accepted
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/Operation"}}
+
+  DataRollback:
+    "200":
+      description: The result of a dry run
+      content:
+        application/json: {schema: {$ref: "#/components/schemas/DataRollbackPlan"}}
     "202":
       description: Accepted
       content:

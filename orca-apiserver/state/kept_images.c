@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_inherit.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/rollback_target.h"
 
@@ -26,6 +27,9 @@ static void add(struct kept_images *images, const struct kept_image *image) {
 }
 
 static bool is_rollback_target(const struct api_cache *cache, const Model__Revision *revision) {
+  if (checkpoints_keep_revision(cache, revision->project, revision->name, revision->number))
+    return true;
+
   const Model__Service *service = api_cache_service(cache, revision->project, revision->name, NULL);
   return service && api_plan_rollback_target(cache, service) == revision->number;
 }

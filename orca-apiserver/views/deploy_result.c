@@ -8,6 +8,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
@@ -75,6 +76,11 @@ static void judge_rollout(const struct api_cache *cache, const struct api_stats 
   v->held = v->decided ? v->final && !v->busy && !view.ready
                        : view.waits_for_secret || view.build_failed || view.has_ended || (v->pending && has_lost_volume(cache, view.spec));
   api_message_copy(v->reason, sizeof v->reason, is_held && !*view.last_error ? PB_STR(view.rollout->phase) : view.last_error);
+
+  if (!v->decided && checkpoint_service_error(service)) { /* the scheduler may keep an earlier target, and never fail this one */
+    decide(v, FAILED, "failed", checkpoint_service_error(service));
+    v->busy = view.replicas && rollout_is_current(view.rollout, service);
+  }
 }
 
 static void judge_job(const struct api_cache *cache, const Model__DeployedService *entry, struct verdict *v) {

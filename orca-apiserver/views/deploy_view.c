@@ -43,6 +43,8 @@ static void service_json(const Model__DeployedService *entry, struct api_json *j
   api_json_str(json, "state", PB_STR(entry->status));
   api_json_str(json, "reason", PB_STR(entry->reason));
   api_json_bool(json, "returned", entry->returned);
+  if (entry->checkpoint)
+    api_json_str(json, "checkpoint", entry->checkpoint);
   api_json_strings(json, "notes", entry->notes, entry->n_notes);
   api_json_u64(json, "requests", entry->requests);
   api_json_u64(json, "failed_requests", entry->failed_requests);

@@ -23,6 +23,7 @@ const char *operation_why_irreversible(const Model__Operation *operation) {
   } reasons[] = {
       {OPERATION_DB_UPGRADE, "the new version may already have accepted writes"},
       {OPERATION_DB_IMPORT, "the copy is complete, and the source has been stopped"},
+      {OPERATION_DATA_ROLLBACK, "code and data have been switched. `orcactl checkpoint list` shows the checkpoint that undoes it"},
       {OPERATION_DRILL_ADDRESS, "the floating IP has already been released"},
       {OPERATION_RESTORE,
        "it is no longer preparing new copies of the volumes, or is part of a cluster recovery. `orcactl volume revert` undoes a finished restore"},
@@ -112,6 +113,15 @@ static void rehearsal_json(const Model__Operation *operation, struct api_json *j
   api_json_object_end(json);
 }
 
+static void data_rollback_json(const Model__DataRollbackWork *work, struct api_json *json) {
+  api_json_object(json, "data_rollback");
+  api_json_str(json, "checkpoint", PB_STR(work->checkpoint));
+  api_json_str(json, "undo", PB_STR(work->undo));
+  api_json_str(json, "deploy", PB_STR(work->deploy));
+  api_json_strings(json, "notes", work->notes, work->n_notes);
+  api_json_object_end(json);
+}
+
 static void drill_json(const Model__DrillWork *drill, struct api_json *json) {
   api_json_object(json, "drill");
   api_json_bool(json, "was_drained", drill->was_drained);
@@ -142,6 +152,8 @@ void operation_json(const Model__Operation *operation, struct api_json *json) {
   api_json_str(json, "detail", current_detail(operation));
   api_json_object_end(json);
 
+  if (operation->data_rollback)
+    data_rollback_json(operation->data_rollback, json);
   if (operation->database)
     database_json(operation->database, json);
   if (operation->rehearsal)

@@ -166,7 +166,9 @@ int cmd_whatif_drain(struct ctl *ctl);
 int cmd_whatif_node_add(struct ctl *ctl);
 int cmd_whatif_scale(struct ctl *ctl);
 int cmd_rollback(struct ctl *ctl);
-int cmd_checkpoint(struct ctl *ctl);
+int cmd_rollback_with_data(struct ctl *ctl); /* rollback --with-data */
+int cmd_checkpoint_list(struct ctl *ctl);
+int cmd_checkpoint_rm(struct ctl *ctl);
 int cmd_rm(struct ctl *ctl);
 int cmd_down(struct ctl *ctl);
 int cmd_run(struct ctl *ctl);

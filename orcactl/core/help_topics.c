@@ -7,7 +7,7 @@ const struct ctl_help_entry ctl_sections[] = {
                  "undelete open build "
                  "preview template db generate"},
     {"Commands, files and jobs", "exec shell run cp port-forward job queue wasm"},
-    {"Volumes and backups", "volume member backup restore-cluster operations cleanup drill"},
+    {"Volumes and backups", "volume member backup checkpoint restore-cluster operations cleanup drill"},
     {"Git and registries", "repo git drift export webhooks registry image"},
     {"Secrets and access", "secrets user token keys audit login logout whoami web context cert"},
     {"Nodes", "nodes node master setup init join install-service update rebalance whatif"},

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/checkpoints/checkpoint_notes.h"
 #include "orca-apiserver/controllers/deploys/deploy_return.h"
 #include "orca-apiserver/controllers/deploys/process_repair.h"
 #include "orca-apiserver/deploy/removal.h"
@@ -255,6 +256,7 @@ static void note_missing_revert(const Model__Deploy *deploy, Model__DeployedServ
 static void end(struct round *r, Model__Deploy *deploy) {
   PB_SET(deploy, ended_ms, writer_now_ms(r->writer));
   PB_SET(deploy, ended_at, r->cache->revision);
+  checkpoint_notes_add(r->cache, deploy);
   for (size_t i = 0; i < deploy->n_services; i++) {
     Model__DeployedService *entry = deploy->services[i];
     if (!entry->job) {

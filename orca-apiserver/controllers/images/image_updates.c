@@ -17,6 +17,7 @@
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/images/update_actor.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */
 #define DEFAULT_INTERVAL_MS 300000
@@ -115,7 +116,7 @@ static void on_tags(void *arg, json_t *answer, const struct err *err) {
   }
   char image[600];
   with_tag(spec->image, &ref, newest, image);
-  if (newest == ref.tag || !store_update(u, s, mod, spec, image))
+  if (newest == ref.tag || checkpoints_rejected_image(cache, s, image) || !store_update(u, s, mod, spec, image))
     controller_run_in(&u->controller, 0);
 }
 

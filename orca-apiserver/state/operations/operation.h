@@ -19,6 +19,7 @@
 #define OPERATION_RESTORE_CLUSTER "restore-cluster"
 #define OPERATION_RESTORE_BACKUPS "restore-backups"
 #define OPERATION_REHEARSAL "rehearsal"
+#define OPERATION_DATA_ROLLBACK "data-rollback"
 #define OPERATION_DB_UPGRADE "db-upgrade"
 #define OPERATION_DB_IMPORT "db-import"
 #define OPERATION_DB_RESTORE "db-restore"

@@ -108,6 +108,11 @@ int cmd_promote(struct ctl *ctl) {
 
 int cmd_rollback(struct ctl *ctl) {
   const char *to = ctl->argc > 1 ? ctl->argv[1] : ctl_value(ctl, "to");
+  if (ctl_flag(ctl, "with-data"))
+    return to ? ctl_usage(ctl, "--with-data restores a checkpoint, not a revision: use --checkpoint ID") : cmd_rollback_with_data(ctl);
+  if (ctl_value(ctl, "checkpoint") || ctl_flag(ctl, "dry-run"))
+    return ctl_usage(ctl, "--checkpoint and --dry-run require --with-data");
+
   char query[40] = "";
   if (to && (!*to || strspn(to, "0123456789") != strlen(to) || strlen(to) > 18))
     return ctl_usage(ctl, "%s: expected a revision number from `orcactl history`", to);

@@ -168,6 +168,7 @@ VERBS = [
     ("db", "status", "web"), ("db", "switchover", "web"), ("db", "shell", "nothing"), ("db", "restore", "web", "--to", "latest"), ("db", "upgrade", "nothing", "--to", "18"),
     ("db", "import", "web", "--from", "nothing"),
     ("user", "invite", "u", "--role", "viewer"), ("user", "list"), ("user", "update", "u", "--role", "deployer"), ("user", "reset", "u", "-y"), ("user", "rm", "u", "-y"),
+    ("checkpoint", "list"), ("checkpoint", "rm", "x", "--yes"), ("rollback", "x", "--with-data", "--yes"),
     ("operations", "list"), ("operations", "follow", "x"), ("operations", "cancel", "x"), ("operations", "retry", "x"),
     ("changes",), ("whatif", "node-down", "n1"), ("whatif", "drain", "n1"), ("whatif", "node-add"), ("whatif", "scale", "web", "2"), ("pause", "web"), ("resume", "web"), ("rebalance", "--dry-run"), ("node", "reboot", "nothing"), ("update", "--check"), ("cleanup", "--dry-run"),
     ("preview", "create", "x", "--no-wait"), ("preview", "list"), ("preview", "rm", "x", "-y"), ("build", "web"), ("build", "web", "--list"), ("build", "web", "--logs"), ("queue", "push", "q", "x"), ("queue", "list"), ("queue", "rm", "q"), ("volume", "list"), ("volume", "inspect", "p/x"), ("volume", "reset", "p/x", "-y"), ("volume", "revert", "p/x"), ("volume", "failover", "p/x", "-y"), ("volume", "rename", "p/x", "y"),

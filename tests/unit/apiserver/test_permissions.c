@@ -63,6 +63,9 @@ static const struct {
     {"POST /api/v1/services/{name}/redeploy", 'd', NAMED, "/api/v1/services/api/redeploy", NULL, NULL},
     {"POST /api/v1/services/{name}/promote", 'd', NAMED, "/api/v1/services/api/promote", NULL, NULL},
     {"POST /api/v1/services/{name}/rollback", 'd', NAMED, "/api/v1/services/api/rollback", "to=1", NULL},
+    {"POST /api/v1/services/{name}/data-rollback", 'a', NAMED, "/api/v1/services/api/data-rollback", NULL, NULL},
+    {"GET /api/v1/checkpoints", 'v', LIST, "/api/v1/checkpoints", NULL, NULL},
+    {"DELETE /api/v1/checkpoints/{name}", 'a', NAMED, "/api/v1/checkpoints/5f3a9c01", NULL, NULL},
     {"DELETE /api/v1/projects/{name}", 'd', NAMED, "/api/v1/projects/shop", NULL, NULL},
     {"POST /api/v1/stop", 'a', LIST, "/api/v1/stop", NULL, NULL},
     {"GET /api/v1/jobs", 'v', LIST, "/api/v1/jobs", NULL, NULL},
@@ -381,6 +384,11 @@ static void fill(struct world *w) {
   operation.projects = (char *[]){TEXT("shop")};
   operation.n_projects = 1;
   put(w, KEY_OPERATIONS "db-upgrade-2", &operation.base);
+  Model__Checkpoint checkpoint = MODEL__CHECKPOINT__INIT;
+  checkpoint.project = TEXT("shop");
+  checkpoint.id = checkpoint.snapshot = TEXT("5f3a9c01");
+  PB_SET(&checkpoint, complete, true);
+  put(w, KEY_CHECKPOINTS "shop/5f3a9c01", &checkpoint.base);
   Model__Alert alert = MODEL__ALERT__INIT;
   alert.id = TEXT("service-down.shop.api");
   alert.project = TEXT("shop");

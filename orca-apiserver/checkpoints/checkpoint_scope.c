@@ -1,0 +1,267 @@
+#include "orca-apiserver/checkpoints/checkpoint_scope.h"
+
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/postgres_version.h"
+#include "common/spec/rollout/routing_change.h"
+#include "common/spec/rules/spec_inherit.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/operations/database_work.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/volumes/image_volume_lookup.h"
+
+#define UNCOVERED_MAX 12u
+
+/* ---- when ---- */
+
+static bool awaits_build(const struct workload *workload) {
+  return spec_awaits_build(workload->wanted->spec) && !workload_is_stopped(workload);
+}
+
+static bool share_dependency(const struct workload *a, const struct workload *b) {
+  for (size_t i = 0; i < a->needs.count; i++)
+    if (api_smap_has(&b->needs, a->needs.list[i].key))
+      return true;
+  return false;
+}
+
+/* Builds finish one after the other, so a migration job or a worker can get its new revision before the owner does. */
+static bool is_part_of_deploy(const struct workloads *all, const struct workload *changed, const struct workload *owner) {
+  if (changed == owner)
+    return true;
+  if (api_smap_has(&owner->needs, changed->name) && (changed->job || spec_inherits(changed->wanted->spec)))
+    return true;
+
+  const Model__Build *build = api_build_get(all->cache, all->project, owner->name, 0, NULL);
+  return (awaits_build(owner) || (build && !build->ended_ms)) && share_dependency(changed, owner);
+}
+
+/* A cluster recovery can rebuild a lost image before the service's data is back. */
+static bool is_being_recovered(const struct api_cache *cache, const char *id) {
+  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+  for (size_t i = 0; recovery && operation_is_open(recovery) && i < recovery->n_steps; i++)
+    if (recovery->steps[i]->state != OPERATION(SUCCEEDED) && strcmp(PB_STR(recovery->steps[i]->subject), id) == 0)
+      return true;
+  return false;
+}
+
+bool checkpoint_is_due(const struct workloads *all, const struct workload *workload) {
+  const Model__Project *project = api_record(all->cache, API_PROJECTS, all->project, NULL);
+  if (!workload_takes_checkpoints(workload) || (project && project->sandbox) || api_record(all->cache, API_PREVIEWS, all->project, NULL))
+    return false;
+
+  /* A database upgrade keeps the old volume, and its database must not start on that volume again. */
+  char id[SERVICE_ID_MAX];
+  if (database_operation_on(all->cache, service_id(id, all->project, workload->name)) || is_being_recovered(all->cache, id))
+    return false;
+
+  for (size_t i = 0; i < all->count; i++)
+    if (all->list[i].changes && is_part_of_deploy(all, &all->list[i], workload))
+      return true;
+  return false;
+}
+
+/* ---- volumes ---- */
+
+static void append_once(char ***list, size_t *count, const char *text) {
+  if (names_contain(*list, *count, text))
+    return;
+
+  *list = xreallocarray(*list, *count + 1, sizeof **list);
+  (*list)[(*count)++] = xstrdup(text);
+}
+
+static bool shares_volume_with_running(const struct workloads *all, const Model__ServiceSpec *spec) {
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+    for (size_t i = 0; i < all->count; i++)
+      if (all->list[i].running && spec_uses_volume(all->list[i].running->spec, use.name))
+        return true;
+  return false;
+}
+
+/* A workload that has never run has no state to return to, and must not block the deploy that repairs it. */
+static int add_data(const struct workloads *all, const struct workload *root, Model__Checkpoint *checkpoint, struct volume_snapshot_sources *sources,
+                    struct err *err) {
+  for (size_t i = 0; i < root->needs.count; i++) {
+    const struct workload *needed = root->needs.list[i].value;
+    if (!needed->running && !shares_volume_with_running(all, needed->wanted->spec))
+      continue;
+    if (needed->running && volume_snapshot_add_sources(all->cache, needed->running->spec, sources, err) < 0)
+      return -1;
+    if (volume_snapshot_add_sources(all->cache, needed->wanted->spec, sources, err) < 0)
+      return -1;
+  }
+
+  for (size_t i = 0; i < sources->count; i++)
+    append_once(&checkpoint->volumes, &checkpoint->n_volumes, sources->records[i]->name);
+  return 0;
+}
+
+/* The other data of a client must match the shared data, if the deploy changes that client or if it takes checkpoints itself. */
+static int add_data_of_clients(const struct workloads *all, Model__Checkpoint *checkpoint, struct volume_snapshot_sources *sources, struct err *err) {
+  for (size_t known = 0; known != sources->count;) {
+    known = sources->count;
+    for (const struct workload *client = all->list; client < all->list + all->count; client++) {
+      bool joins = (client->changes || workload_takes_checkpoints(client)) && workload_is_client(client, checkpoint);
+      if (joins && add_data(all, client, checkpoint, sources, err) < 0)
+        return -1;
+    }
+  }
+  return 0;
+}
+
+void checkpoint_find_uncovered(const struct workloads *all, const struct workload *workload, const Model__Checkpoint *checkpoint,
+                               struct api_smap *ret) {
+  for (size_t i = 0; i < workload->outside.count; i++)
+    api_smap_slot(ret, workload->outside.list[i].key);
+
+  if (postgres_runs_patroni(workload->wanted->spec) && workload_holds(workload, checkpoint)) /* its other volume is the archive */
+    return;
+
+  struct volume_use use;
+  for (size_t at = 0; workload->running && spec_next_volume(workload->running->spec, &at, &use);) {
+    AUTO_FREE char *text = use.path ? xasprintf("bind mount %s", use.path) : xasprintf("volume %s", use.name);
+    if (!names_contain(checkpoint->volumes, checkpoint->n_volumes, use.name))
+      api_smap_slot(ret, text);
+  }
+
+  const Model__ServiceSpec *spec = workload->wanted->spec;
+  for (size_t i = 0; i < spec->n_mounts; i++) {
+    AUTO_FREE char *text = xasprintf("bind mount %s", PB_STR(spec->mounts[i]->source));
+    if (spec->mounts[i]->shared && !spec->mounts[i]->read_only) /* it has no volume record */
+      api_smap_slot(ret, text);
+  }
+
+  struct image_volume_walk walk = image_volumes_reported(all->cache);
+  for (const Model__ImageVolume *volume; (volume = image_volume_next(&walk));) {
+    if (volume->retired_ms || strcmp(PB_STR(volume->project), all->project) != 0 || strcmp(PB_STR(volume->service), workload->name) != 0)
+      continue;
+
+    AUTO_FREE char *text = xasprintf("image volume %s of %s", PB_STR(volume->path), workload->name);
+    api_smap_slot(ret, text);
+  }
+}
+
+/* ---- earlier deploys ---- */
+
+/* A revision whose image no node has resolved has never had a container. */
+static bool may_have_run(const struct workloads *all, const struct workload *workload, uint64_t number) {
+  const Model__ServiceSpec *spec = api_spec(all->cache, all->project, workload->name, number);
+  const Model__RevisionStatus *status = api_cache_revision_status(all->cache, all->project, workload->name, number);
+  return !spec || spec_awaits_build(spec) || spec->release || number == workload->wanted->number || (status && *PB_STR(status->image));
+}
+
+static bool has_failed(const struct workloads *all, const struct workload *workload, const Model__CheckpointMember *member) {
+  if (workload->job) {
+    const Model__JobState *state = api_cache_job_state(all->cache, all->project, workload->name);
+    return !*PB_STR(workload->wanted->spec->job->schedule) && job_completed_revision(workload->job, state) < member->target;
+  }
+
+  const Model__Rollout *rollout = api_cache_rollout(all->cache, all->project, workload->name);
+  const Model__Revision *stable = api_cache_revision(all->cache, all->project, workload->name, rollout ? rollout->stable_revision : 0);
+  bool is_in_effect =
+      stable && stable->number >= member->target && (stable->number == member->target || revision_of_containers(stable) > member->revision);
+  return !is_in_effect && may_have_run(all, workload, member->target);
+}
+
+/* A failed member that nobody deploys again must not turn all later checkpoints into retries. */
+static bool deploy_has_failed(const struct workloads *all, const Model__Checkpoint *checkpoint) {
+  for (const struct workload *workload = all->list; workload < all->list + all->count; workload++) {
+    const Model__CheckpointMember *member = checkpoint_member(all->cache, checkpoint, workload->name);
+    if (!member || !(member->owner || workload->changes))
+      continue;
+
+    bool was_being_built =
+        member->owner && !member->target && workload->changes && workload->running && workload->running->number == member->revision;
+    const Model__Build *build = was_being_built ? api_build_get(all->cache, all->project, workload->name, 0, NULL) : NULL;
+    if (build && build->created_ms <= checkpoint->created_ms && build->ended_ms >= checkpoint->created_ms)
+      return true;
+    if (member->target && has_failed(all, workload, member))
+      return true;
+  }
+  return false;
+}
+
+static const Model__Checkpoint *previous_checkpoint(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+  const Model__Checkpoint *previous = NULL;
+  struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, checkpoint->project);
+  for (const Model__Checkpoint *other; (other = api_next(&all));)
+    for (size_t i = 0; other->complete && i < other->n_volumes; i++)
+      if (names_contain(checkpoint->volumes, checkpoint->n_volumes, other->volumes[i]) && (!previous || other->order > previous->order))
+        previous = other;
+  return previous;
+}
+
+void checkpoint_link_failed_deploy(const struct workloads *all, Model__Checkpoint *checkpoint) {
+  const Model__Checkpoint *previous = previous_checkpoint(all->cache, checkpoint), *first = previous;
+  if (!previous)
+    return;
+
+  if (checkpoint_kind(previous) == CHECKPOINT_UNDO)
+    first = checkpoint_get(all->cache, all->project, previous->restored_follows);
+  else if (checkpoint_kind(previous) == CHECKPOINT_RETRY)
+    first = checkpoint_get(all->cache, all->project, previous->follows);
+
+  if (first && (deploy_has_failed(all, first) || deploy_has_failed(all, previous)))
+    api_set_text(&checkpoint->follows, first->id);
+}
+
+/* ---- members ---- */
+
+static bool has_known_data(const struct workload *workload) {
+  for (size_t i = 0; i < workload->needs.count; i++) {
+    const struct workload *needed = workload->needs.list[i].value;
+    if (needed->volumes.count)
+      return true;
+  }
+  return false;
+}
+
+/* A stateless workload of the same deploy may be a client whose settings do not show it. */
+static bool is_member(const struct workload *workload, const struct workload *owner, const Model__Checkpoint *checkpoint) {
+  if (workload_is_task(workload))
+    return false;
+  if (workload_is_client(workload, checkpoint))
+    return true;
+  return workload->changes && (api_smap_has(&owner->needs, workload->name) || !has_known_data(workload));
+}
+
+int checkpoint_scope(const struct workloads *all, const struct workload *owner, Model__Checkpoint *checkpoint,
+                     struct volume_snapshot_sources *sources, struct err *err) {
+  if (add_data(all, owner, checkpoint, sources, err) < 0)
+    return -1;
+  if (add_data_of_clients(all, checkpoint, sources, err) < 0)
+    return -1;
+  if (!sources->count)
+    return 0;
+
+  struct api_smap uncovered = {0};
+  for (const struct workload *workload = all->list; workload < all->list + all->count; workload++) {
+    if (workload->changes)
+      workload_record(all, workload, &checkpoint->waiting, &checkpoint->n_waiting);
+    if (is_member(workload, owner, checkpoint) || api_smap_has(&owner->needs, workload->name))
+      checkpoint_find_uncovered(all, workload, checkpoint, &uncovered);
+    if (!is_member(workload, owner, checkpoint))
+      continue;
+
+    Model__CheckpointMember *member = workload_record(all, workload, &checkpoint->members, &checkpoint->n_members);
+    PB_SET(member, owner, checkpoint_is_due(all, workload) && workload_is_client(workload, checkpoint));
+    PB_SET(member, holds_data, workload_holds(workload, checkpoint));
+    if (!workload->changes && !awaits_build(workload))
+      PB_SET(member, target, 0);
+  }
+
+  for (size_t i = 0; i < uncovered.count; i++)
+    append_once(&checkpoint->uncovered, &checkpoint->n_uncovered, i < UNCOVERED_MAX ? uncovered.list[i].key : "further data");
+  api_smap_clear(&uncovered, NULL);
+
+  checkpoint_secrets_record(all->cache, checkpoint);
+  checkpoint_link_failed_deploy(all, checkpoint);
+  return 0;
+}

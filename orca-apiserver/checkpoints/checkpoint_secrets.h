@@ -1,0 +1,17 @@
+/* The secret versions of a checkpoint.
+ *
+ * A rollback restores the values that deploys have replaced. An explicitly rotated value stays, because the old one may have been revoked, unless it
+ * is a database's password or contains one: the restored database accepts only the old password. Threads: the loop's. */
+#ifndef ORCA_APISERVER_CHECKPOINTS_CHECKPOINT_SECRETS_H
+#define ORCA_APISERVER_CHECKPOINTS_CHECKPOINT_SECRETS_H
+
+#include "orca-apiserver/access/secret_history.h"
+
+/* Records the versions that the checkpoint's members run with. */
+void checkpoint_secrets_record(const struct api_cache *cache, Model__Checkpoint *checkpoint);
+
+/* Adds the restored values to the transaction, and the outcome for each changed secret to the keys of `notes`. After an error, the transaction must
+ * be discarded. */
+int checkpoint_secrets_restore(const struct secret_edit *edit, const Model__Checkpoint *checkpoint, struct api_smap *notes, struct err *err);
+
+#endif

@@ -1,0 +1,190 @@
+#include "orca-apiserver/checkpoints/rollback_plan.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/rules/spec_inherit.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/checkpoints/checkpoint_scope.h"
+#include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/deploy/rollback_checks.h"
+#include "orca-apiserver/state/operations/database_work.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/team/team_policy.h"
+
+const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cache, const Model__Service *service, const char *id, struct err *err) {
+  const char *project = service->project, *name = service->name;
+  const Model__Checkpoint *latest = checkpoint_latest(cache, project, name);
+  if (!id && !latest) {
+    err_set(err, ERR_NOT_FOUND,
+            "%s/%s has no checkpoint: set `checkpoint = true` in [service.deploy] to take one before each deploy, or restore a backup", project,
+            name);
+    return NULL;
+  }
+
+  const Model__Checkpoint *chosen = latest;
+  if (id || latest->follows)
+    chosen = checkpoint_get(cache, project, id ? id : latest->follows);
+
+  const Model__CheckpointMember *member = chosen && chosen->complete ? checkpoint_member(cache, chosen, name) : NULL;
+  if (member && (id || member->revision))
+    return chosen;
+
+  if (id)
+    err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint %.64s: see `orcactl checkpoint list %s/%s`", project, name, id, project, name);
+  else if (member)
+    err_set(err, ERR_CONFLICT,
+            "the checkpoint of %s/%s is from before its first deploy, so the service would stay stopped: to use it, add --checkpoint %s", project,
+            name, chosen->id);
+  else
+    err_set(err, ERR_CONFLICT,
+            "the last checkpoint of %s/%s was taken after a failed deploy, which may have changed the data: to use it, add --checkpoint %s", project,
+            name, latest->id);
+  return NULL;
+}
+
+struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint) {
+  struct rollback_plan plan = {.checkpoint = checkpoint, .all = workloads_of_project(cache, checkpoint->project)};
+  workloads_link(&plan.all, ring);
+  plan.items = xcalloc(plan.all.count + 1, sizeof *plan.items);
+
+  for (const struct workload *workload = plan.all.list; workload < plan.all.list + plan.all.count; workload++) {
+    struct rollback_item item = {.workload = workload, .member = checkpoint_member(cache, checkpoint, workload->name)};
+    if (workload_is_task(workload) || (!item.member && !workload_is_client(workload, checkpoint)))
+      continue;
+
+    item.revision = item.member ? item.member->revision : 0;
+    item.starts = item.revision && !item.member->stopped && !(workload->service && workload->service->paused);
+    plan.items[plan.count++] = item;
+  }
+  return plan;
+}
+
+void rollback_plan_fini(struct rollback_plan *plan) {
+  api_smap_clear(&plan->uncovered, NULL);
+  api_smap_clear(&plan->notes, NULL);
+  workloads_fini(&plan->all);
+  free(plan->items);
+}
+
+void rollback_plan_record(const struct rollback_plan *plan, Model__DataRollbackWork *work) {
+  while (work->n_members)
+    pb_free(work->members[--work->n_members]);
+  for (size_t i = 0; i < plan->count; i++)
+    workload_record(&plan->all, plan->items[i].workload, &work->members, &work->n_members);
+}
+
+/* ---- checks ---- */
+
+/* Takes text. */
+static void add_note(struct rollback_plan *plan, char *text) {
+  api_smap_slot(&plan->notes, text);
+  free(text);
+}
+
+static int check_deleted_members(struct rollback_plan *plan, struct err *err) {
+  const Model__Checkpoint *checkpoint = plan->checkpoint;
+  for (size_t i = 0; i < checkpoint->n_members; i++) {
+    const Model__CheckpointMember *member = checkpoint->members[i];
+    if (!member->revision || checkpoint_member(plan->all.cache, checkpoint, member->name))
+      continue;
+    if (member->holds_data && !member->job && workloads_find(&plan->all, member->name))
+      return err_set(err, ERR_CONFLICT,
+                     "%s/%s was recreated after checkpoint %s, so the revision that matches its data is gone: restore a backup instead",
+                     checkpoint->project, member->name, checkpoint->id);
+
+    add_note(plan, xasprintf("%s was deleted after the checkpoint, and is not restored: deploy its earlier version afterwards", member->name));
+  }
+  return 0;
+}
+
+/* An instance that cannot be stopped would use the restored data when its node returns. */
+static int check_can_stop(const struct workloads *all, const struct workload *workload, struct err *err) {
+  char id[SERVICE_ID_MAX];
+  if (database_operation_on(all->cache, service_id(id, all->project, workload->name)))
+    return err_set(err, ERR_CONFLICT, "%s is in use by a database operation: wait for it, see `orcactl operations list`", id);
+
+  struct api_records instances = api_records_of(all->cache, API_INSTANCES, all->project, workload->name);
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (api_cache_node(all->cache, PB_STR(instance->node), NULL) && node_is_gone(all->cache, instance->node))
+      return err_set(err, ERR_CONFLICT, "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s`",
+                     id, instance->node, instance->node);
+  return 0;
+}
+
+struct caller {
+  const struct api_cache *cache;
+  const struct api_principal *who;
+};
+
+static bool caller_sees(void *arg, const char *project) {
+  const struct caller *caller = arg;
+  return api_auth_sees(caller->cache, caller->who, project);
+}
+
+static int check_revision(struct rollback_plan *plan, const struct rollback_item *item, struct caller *caller, struct err *err) {
+  const struct api_cache *cache = plan->all.cache;
+  const Model__Service *service = item->workload->service;
+  const Model__Revision *target = api_cache_revision(cache, plan->all.project, item->workload->name, item->revision);
+  if (!service)
+    return spec_check_all(target->spec, api_cache_cluster(cache, NULL), err);
+  if (rollback_check_revision(cache, service, item->revision, caller_sees, caller, err) < 0)
+    return -1;
+
+  /* That check compares a child with its parent's present revision, but the parent goes back too. */
+  bool has_restored_parent = spec_inherits(target->spec) && checkpoint_member(cache, plan->checkpoint, target->spec->inherit);
+  if (!has_restored_parent && rollback_check_group(cache, service, item->revision, err) < 0)
+    return -1;
+
+  const char *login = team_rollback_note(cache, service, target);
+  if (login)
+    add_note(plan, xasprintf("%s: %s", service->name, login));
+  return 0;
+}
+
+/* A rollback changes only its own project, so the user must stop such a client. */
+static int check_clients_elsewhere(const struct rollback_plan *plan, const struct workload *holder, struct caller *caller, struct err *err) {
+  char id[SERVICE_ID_MAX];
+  service_id(id, plan->all.project, holder->name);
+
+  struct api_records services = api_records(plan->all.cache, API_SERVICES);
+  for (const Model__Service *other; (other = api_next(&services));) {
+    const Model__ServiceSpec *spec = api_service_spec(plan->all.cache, other);
+    if (!spec || other->stopped || strcmp(other->project, plan->all.project) == 0 || !names_contain(spec->depends_on, spec->n_depends_on, id))
+      continue;
+    if (!caller_sees(caller, other->project))
+      return err_set(err, ERR_CONFLICT, "a service of another project depends on %s: ask a cluster admin to stop it first", id);
+    return err_set(err, ERR_CONFLICT, "a service of another project depends on %s: run `orcactl stop %s/%s` first", id, other->project, other->name);
+  }
+  return 0;
+}
+
+int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,
+                        struct err *err) {
+  struct caller caller = {writer->cache, who};
+  if (check_deleted_members(plan, err) < 0)
+    return -1;
+
+  for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
+    struct err cause;
+    if (check_can_stop(&plan->all, item->workload, err) < 0)
+      return -1;
+    if (workload_holds(item->workload, plan->checkpoint) && check_clients_elsewhere(plan, item->workload, &caller, err) < 0)
+      return -1;
+    if (item->revision && check_revision(plan, item, &caller, &cause) < 0)
+      return err_set(err, cause.code, "%s/%s cannot return to revision %" PRIu64 ": %s", plan->all.project, item->workload->name, item->revision,
+                     cause.msg);
+
+    checkpoint_find_uncovered(&plan->all, item->workload, plan->checkpoint, &plan->uncovered);
+  }
+  for (size_t i = 0; i < plan->checkpoint->n_uncovered; i++)
+    api_smap_slot(&plan->uncovered, plan->checkpoint->uncovered[i]);
+
+  struct storec_txn *trial = storec_txn_new();
+  int rc = checkpoint_secrets_restore(&(struct secret_edit){writer, ring, who->name, trial}, plan->checkpoint, &plan->notes, err);
+  storec_txn_free(trial);
+  return rc;
+}

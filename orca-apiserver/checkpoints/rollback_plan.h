@@ -1,0 +1,35 @@
+/* What a rollback with data would do, and whether it may. Threads: the loop's; valid while the cache does not change. */
+#ifndef ORCA_APISERVER_CHECKPOINTS_ROLLBACK_PLAN_H
+#define ORCA_APISERVER_CHECKPOINTS_ROLLBACK_PLAN_H
+
+#include "orca-apiserver/access/auth.h"
+#include "orca-apiserver/checkpoints/workloads.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
+
+struct rollback_item {
+  const struct workload *workload;
+  const Model__CheckpointMember *member; /* NULL: it became a client after the checkpoint */
+  uint64_t revision;                     /* that it returns to; 0: none matches the data */
+  bool starts;
+};
+
+struct rollback_plan {
+  const Model__Checkpoint *checkpoint;
+  struct workloads all;
+  struct rollback_item *items; /* everything that is stopped, except tasks */
+  size_t count;
+  struct api_smap uncovered, notes; /* the keys are texts for people; set by rollback_plan_check() */
+};
+
+/* Returns the service's checkpoint with this ID, or for NULL the one from before its last deploy and any failed attempts at it. NULL: err. */
+const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cache, const Model__Service *service, const char *id, struct err *err);
+
+struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint);
+void rollback_plan_fini(struct rollback_plan *plan);
+/* Checks everything but the volumes. */
+int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,
+                        struct err *err);
+/* Replaces the members of `work` with the present state of the items, in the same order. */
+void rollback_plan_record(const struct rollback_plan *plan, Model__DataRollbackWork *work);
+
+#endif

@@ -1,0 +1,252 @@
+/* `orcactl rollback --with-data`.
+ *
+ *   copy   fills new copies of the volumes from the checkpoint, while the services run
+ *   stop   stops all clients of the data. It ends with the one transaction that switches code and data (checkpoints/rollback_switch.h)
+ *   start  follows the rollouts
+ *
+ * Until the switch, any other change of a client fails the operation, and the cleanup starts the clients again. Threads: the loop's. */
+#include <string.h>
+
+#include "common/alloc.h"
+#include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/access/operation_access.h"
+#include "orca-apiserver/checkpoints/rollback_switch.h"
+#include "orca-apiserver/controllers/operations/operation_kind.h"
+#include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/volumes/volume_rollback.h"
+
+#define STOP_TIMEOUT_MINUTES 15
+
+static bool is_in(const struct operation_round *round, const char *phase) {
+  return strcmp(PB_STR(round->operation->phase), phase) == 0;
+}
+
+static Model__OperationStep *current_step(const struct operation_round *round) {
+  return operation_add_step(round->operation, round->operation->phase, round->operation->subject);
+}
+
+static void enter(const struct operation_round *round, const char *phase, const char *detail) {
+  if (round->operation->phase) {
+    Model__OperationStep *finished = current_step(round);
+    PB_SET(finished, state, OPERATION(SUCCEEDED));
+  }
+
+  operation_set_phase(round->operation, phase, round->now_ms);
+  operation_set_step(current_step(round), OPERATION(RUNNING), "%s", detail);
+}
+
+static struct volume_rollback_status volumes_status(const struct operation_round *round) {
+  return volume_rollback_status(round->cache, operation_project(round->operation), round->operation->id);
+}
+
+static void set_stopped(const struct operation_round *round, const struct workload *workload, bool stopped) {
+  if (workload_is_stopped(workload) == stopped)
+    return;
+
+  if (workload->job) {
+    Model__Job job = *workload->job; /* shares its parts */
+    PB_SET(&job, suspended, stopped);
+    PB_SET(&job, updated_ms, round->now_ms);
+    workload_put_job(workload, &job, round->txn);
+    return;
+  }
+
+  Model__Service service = *workload->service; /* shares its parts */
+  PB_SET(&service, stopped, stopped || service.paused);
+  PB_SET(&service, updated_ms, round->now_ms);
+  api_put_service(round->txn, workload->mod, &service);
+}
+
+/* ---- before the switch ---- */
+
+static int check_unchanged(const struct rollback_plan *plan, const Model__DataRollbackWork *work, struct err *err) {
+  if (plan->count != work->n_members)
+    return err_set(err, ERR_CONFLICT, "a client of the data was added or deleted during the rollback: run the rollback again");
+
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct workload *workload = plan->items[i].workload;
+    bool is_same = strcmp(workload->name, work->members[i]->name) == 0 && workload_is_unchanged(workload, work->members[i]);
+    if (!is_same || (work->stopped && !workload_is_stopped(workload)))
+      return err_set(err, ERR_CONFLICT, "%s was deployed or started during the rollback: run the rollback again", workload->name);
+  }
+  return 0;
+}
+
+static int check_plan(const struct operation_round *round, struct rollback_plan *plan, struct err *err) {
+  struct api_principal who;
+  if (!operation_caller(round->cache, round->operation, round->now_ms, &who))
+    return err_set(err, ERR_DENIED, "token %s no longer has the required permissions", PB_STR(round->operation->by));
+  return rollback_plan_check(plan, round->writer, round->keyring, &who, err);
+}
+
+static int begin(const struct operation_round *round, const Model__Checkpoint *checkpoint, struct err *err) {
+  struct volume_edit edit = volume_edit_begin(round->writer, round->txn, round->operation->by);
+  int rc = volume_rollback_begin(&edit, checkpoint->project, checkpoint->snapshot, round->operation->id, err);
+  volume_edit_end(&edit);
+  if (rc < 0)
+    return -1;
+
+  enter(round, "copy", "copying the checkpoint while the services run");
+  return 0;
+}
+
+static int stop_clients(const struct operation_round *round, struct rollback_plan *plan, struct err *err) {
+  if (check_plan(round, plan, err) < 0)
+    return -1;
+
+  rollback_plan_record(plan, round->operation->data_rollback);
+  PB_SET(round->operation->data_rollback, stopped, true);
+  for (size_t i = 0; i < plan->count; i++)
+    set_stopped(round, plan->items[i].workload, true);
+
+  enter(round, "stop", "stopping the services and jobs");
+  return 0;
+}
+
+/* The scheduler deletes an instance only when its node has confirmed the end, or has been removed. */
+static bool may_still_run(const struct workloads *all, const struct workload *workload) {
+  if (api_records_of(all->cache, API_INSTANCES, all->project, workload->name).count)
+    return true;
+
+  if (workload->service) {
+    const Model__Rollout *rollout = api_cache_rollout(all->cache, all->project, workload->name);
+    return data_restore_is_due(workload->service, rollout);
+  }
+
+  const Model__JobState *state = api_cache_job_state(all->cache, all->project, workload->name);
+  return !state || state->handled < workload->job->requested || api_live_runs(all->cache, workload->job);
+}
+
+/* Also stops one-off containers, which can start at any time. Returns the name of a client that has not stopped, or NULL. */
+static const char *await_clients(const struct operation_round *round, const struct rollback_plan *plan) {
+  const char *running = NULL;
+  for (const struct workload *task = plan->all.list; task < plan->all.list + plan->all.count; task++) {
+    if (!workload_is_task(task) || !workload_is_client(task, plan->checkpoint) || !may_still_run(&plan->all, task))
+      continue;
+
+    set_stopped(round, task, true);
+    running = task->name;
+  }
+
+  for (size_t i = 0; i < plan->count; i++)
+    if (may_still_run(&plan->all, plan->items[i].workload))
+      running = plan->items[i].workload->name;
+
+  /* The dependencies of a deleted service are unknown. */
+  struct api_records instances = api_records_of_project(round->cache, API_INSTANCES, plan->all.project);
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (!workloads_find(&plan->all, PB_STR(instance->service)))
+      running = instance->service;
+  return running;
+}
+
+static int switch_when_stopped(const struct operation_round *round, struct rollback_plan *plan, enum volume_rollback_state state, struct err *err) {
+  Model__Operation *operation = round->operation;
+  const char *running = await_clients(round, plan);
+  if (!running && state == VOLUME_ROLLBACK_FILLED) {
+    struct volume_edit edit = volume_edit_begin(round->writer, round->txn, operation->by);
+    volume_rollback_stop(&edit, plan->all.project, operation->id);
+    volume_edit_end(&edit);
+    return 0;
+  }
+
+  if (check_plan(round, plan, err) < 0)
+    return -1;
+  if (running || state != VOLUME_ROLLBACK_STOPPED) {
+    if (round->now_ms - operation->phase_ms < STOP_TIMEOUT_MINUTES * INT64_C(60000))
+      return 0;
+    return err_set(err, ERR_TIMEOUT, "%s did not stop within %d minutes: see `orcactl ps`", running ? running : "a user of the volumes",
+                   STOP_TIMEOUT_MINUTES);
+  }
+
+  if (rollback_switch(&(struct secret_edit){round->writer, round->keyring, operation->by, round->txn}, plan, operation, err) < 0)
+    return -1;
+
+  PB_SET(operation, irreversible, true);
+  enter(round, "start", "code and data are restored; waiting until the services are ready");
+  return 0;
+}
+
+static int prepare(const struct operation_round *round, struct err *err) {
+  const Model__DataRollbackWork *work = round->operation->data_rollback;
+  const Model__Checkpoint *checkpoint = checkpoint_get(round->cache, operation_project(round->operation), work->checkpoint);
+  if (!checkpoint)
+    return err_set(err, ERR_NOT_FOUND, "checkpoint %s was deleted", work->checkpoint);
+
+  AUTO(rollback_plan_fini) struct rollback_plan plan = rollback_plan_new(round->cache, round->keyring, checkpoint);
+  if (check_unchanged(&plan, work, err) < 0)
+    return -1;
+  if (!round->operation->phase)
+    return begin(round, checkpoint, err);
+
+  const struct volume_rollback_status volumes = volumes_status(round);
+  if (volumes.state == VOLUME_ROLLBACK_FAILED)
+    return err_set(err, ERR_IO, "%s", PB_STR(volumes.error));
+  if (volumes.state == VOLUME_ROLLBACK_FILLING)
+    return 0;
+  return is_in(round, "copy") ? stop_clients(round, &plan, err) : switch_when_stopped(round, &plan, volumes.state, err);
+}
+
+/* ---- after the switch ---- */
+
+/* Returns why the deploy has not started all services, or NULL. The caller frees it. */
+static char *start_failure(const Model__Deploy *deploy) {
+  if (!deploy)
+    return xstrdup("the record of their rollout is gone");
+
+  for (size_t i = 0; i < deploy->n_services; i++)
+    if (deploy->services[i]->result != MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED)
+      return xasprintf("%s: %s", deploy->services[i]->name, PB_STR(deploy->services[i]->reason));
+  return NULL;
+}
+
+static void await_start(const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+  const Model__Deploy *deploy = api_record(round->cache, API_DEPLOYS, operation->data_rollback->deploy, NULL);
+  if (deploy && deploy_is_open(deploy))
+    return;
+
+  const struct volume_rollback_status volumes = volumes_status(round);
+  AUTO_FREE char *failure = volumes.error ? xstrdup(volumes.error) : start_failure(deploy);
+  if (!failure && volumes.state == VOLUME_ROLLBACK_WRITING_BACK)
+    return;
+
+  AUTO_FREE char *error = failure ? xasprintf("code and data were switched, but the services are not ready: %s", failure) : NULL;
+  operation_set_step(current_step(round), error ? OPERATION(FAILED) : OPERATION(SUCCEEDED),
+                     "to undo the rollback, run `orcactl rollback %s --with-data --checkpoint %s`", operation->subject,
+                     operation->data_rollback->undo);
+  operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);
+}
+
+static void advance(const struct operation_round *round) {
+  struct err err;
+  if (round->operation->irreversible)
+    await_start(round);
+  else if (!round->keyring->rotating && prepare(round, &err) < 0)
+    operation_fail(round->operation, "%s. Code and data are unchanged", err.msg);
+}
+
+static void cancel(const struct operation_round *round) {
+  Model__Operation *operation = round->operation;
+  const Model__DataRollbackWork *work = operation->data_rollback;
+  if (operation->irreversible) {
+    await_start(round);
+    return;
+  }
+
+  struct volume_edit edit = volume_edit_begin(round->writer, round->txn, operation->by);
+  volume_rollback_abort(&edit, operation_project(operation), operation->id, operation->error ? operation->error : "the rollback was cancelled");
+  volume_edit_end(&edit);
+
+  AUTO(workloads_fini) struct workloads all = workloads_of_project(round->cache, operation_project(operation));
+  for (size_t i = 0; work->stopped && i < work->n_members; i++) {
+    const struct workload *workload = workloads_find(&all, work->members[i]->name);
+    if (workload && !work->members[i]->stopped)
+      set_stopped(round, workload, false);
+  }
+  operation_end_cleanup(operation, round->now_ms);
+}
+
+const struct operation_kind data_rollback_kind = {.name = OPERATION_DATA_ROLLBACK, .advance = advance, .cancel = cancel};

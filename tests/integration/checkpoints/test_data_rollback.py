@@ -1,0 +1,210 @@
+"""A deploy drops a column and rewrites uploaded files, and `orcactl rollback --with-data` restores both."""
+import concurrent.futures
+import json
+import re
+
+import pytest
+
+from databases.engines import DIALECTS, PASSWORD, Database
+from orca import docker, wait_for
+
+CLIENTS = {
+    "postgres": 'PGPASSWORD=$PASSWORD psql -h db -U postgres -XqAt -F " " -v ON_ERROR_STOP=1',
+    "mariadb": "MYSQL_PWD=$PASSWORD mariadb -h db -BN -u root app",
+    "sqlite": 'sqlite3 -bail -separator " " -cmd ".timeout 20000" /uploads/app.db',
+}
+# Neither migration can run twice.
+MIGRATIONS = {
+    1: "sql \"create table users (id int, email text); insert into users values (1, 'anna');\" && echo original >/uploads/photo",
+    2: "sql 'alter table users drop column email;' && echo rewritten >/uploads/photo",
+}
+STATE = "rows=$(sql 'select * from users;') && echo v$VERSION $(cat /uploads/photo) $rows"
+OLD, NEW = "v1 original 1 anna", "v2 rewritten 1"
+
+
+def toml(value):
+    if isinstance(value, dict):
+        return "{ " + ", ".join(f"{key} = {toml(item)}" for key, item in value.items()) + " }"
+    return json.dumps(value)
+
+
+class Shop:
+    """Every container of `web` appends what it sees to a file on the host, which no rollback changes."""
+
+    def __init__(self, cluster, engine, form="toml"):
+        self.cluster, self.engine, self.form = cluster, engine, form
+        self.database = Database(cluster, engine, "db")
+        self.image = f"orca-test/checkpoint-app:{list(CLIENTS).index(engine)}"
+        docker("tag", self.database.image, self.image)
+        self.witness = cluster.dir / "witness"
+        self.witness.mkdir()
+        with (cluster.infra / "cluster.toml").open("a") as settings:
+            settings.write(f'\n[policy]\nallow_host_paths = ["{self.witness}"]\n')
+        cluster.ctl("-C", str(cluster.infra), "deploy")
+
+    def script(self, text):
+        return f'sql() {{ echo "$1" | {CLIENTS[self.engine]}; }}; {text}'
+
+    def deploy(self, version, crashes=False, more=""):
+        serve = self.script("exit 1" if crashes else f"while :; do {STATE} >>/witness/log; sleep 0.5; done")
+        migrate = self.script(f"until sql 'select 1;' 2>/dev/null; do sleep 0.5; done; {MIGRATIONS[version]}")
+        keys = {"deploy": {"checkpoint": True, "min_ready": "0s"}, "readiness": {"exec": ["sh", "-c", self.script("sql 'select 1;'")], "interval": "1s"}}
+        if self.form == "compose":
+            return self.deploy_compose(version, serve, migrate, keys)
+
+        keys |= {"name": "web", "image": self.image, "entrypoint": ["sh", "-c"], "command": [serve], "stop_signal": "SIGKILL",
+                 "env": {"VERSION": str(version), "PASSWORD": "${secrets.PASSWORD}"}, "volumes": ["uploads:/uploads"],
+                 "mounts": [f"{self.witness}:/witness:rw"], "release": {"command": [migrate]}}
+        text = "[[service]]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in keys.items())
+        if self.engine != "sqlite":
+            text += self.database.service()
+        return self.cluster.deploy("shop", text + more, check=not crashes, timeout=200)
+
+    def deploy_compose(self, version, serve, migrate, keys):
+        app = {"image": self.image, "entrypoint": ["sh", "-c"], "stop_signal": "SIGKILL", "environment": {"VERSION": version, "PASSWORD": PASSWORD}}
+        services = {"migrate": app | {"command": [migrate], "volumes": ["uploads:/uploads"]},
+                    "web": app | {"command": [serve], "volumes": ["uploads:/uploads", f"{self.witness}:/witness"], "x-orca": keys,
+                                  "depends_on": {"migrate": {"condition": "service_completed_successfully"}}}}
+        if self.engine != "sqlite":
+            services["db"] = {"image": self.database.image, "volumes": [f"db-data:{DIALECTS[self.engine].directory}"], "x-orca": {"deploy": {"min_ready": "0s"}},
+                              "environment": {"POSTGRES_PASSWORD": PASSWORD, "MYSQL_ROOT_PASSWORD": PASSWORD, "MYSQL_DATABASE": "app"}}
+
+        directory = self.cluster.dir / "shop"
+        directory.mkdir(exist_ok=True)
+        (directory / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"uploads": {}, "db-data": {}}}).replace("$", "$$"))
+        return self.cluster.ctl("deploy", "-f", str(directory / "compose.yaml"), timeout=200)
+
+    def run(self, text):
+        return self.cluster.ctl("exec", "shop/web", "--", "sh", "-c", self.script(text)).stdout.strip()
+
+    def take_observations(self):
+        log = self.witness / "log"
+        lines = set(wait_for(lambda: log.read_text().splitlines()))
+        log.write_text("")
+        return lines
+
+    def roll_back(self, *args):
+        return self.cluster.ctl("rollback", "shop/web", "--with-data", "--yes", *args, timeout=200).stdout
+
+    def undo(self, output):
+        return self.cluster.ctl(*re.search(r"`orcactl (rollback .*)`", output)[1].split(), "--yes", timeout=200).stdout
+
+    def checkpoints(self):
+        return self.cluster.api("GET", "/api/v1/checkpoints").json()["checkpoints"]
+
+
+@pytest.mark.parametrize("engine, form", [
+    pytest.param(engine, form, marks=pytest.mark.main if (engine, form) == ("postgres", "toml") else pytest.mark.long)
+    for engine in CLIENTS for form in ("toml", "compose")])
+def test_rollback_restores_a_dropped_column_and_rewritten_files(cluster, engine, form):
+    shop = Shop(cluster, engine, form)
+    shop.deploy(1)
+    assert shop.run(STATE) == OLD and not shop.checkpoints()
+
+    deployed = shop.deploy(2).stdout
+    [checkpoint] = shop.checkpoints()
+    assert f"checkpoint {checkpoint['id']} has the data" in deployed and f"does not cover: bind mount {shop.witness}" in deployed
+    shop.run("sql 'insert into users values (2);'")
+
+    refused = cluster.ctl("rollback", "shop/web", "--with-data", check=False)
+    assert refused.returncode == 2 and "--yes" in refused.stderr
+    assert "will be lost" in refused.stdout and "shop/uploads" in refused.stdout and "shop/web: returns from revision 2 to 1" in refused.stdout
+    assert shop.run(STATE) == NEW + " 2"
+
+    shop.take_observations()
+    output = shop.roll_back()
+    assert shop.run(STATE) == OLD
+    print(deployed, output, cluster.ctl("checkpoint", "list").stdout)
+    assert checkpoint["id"] in cluster.ctl("checkpoint", "list", "shop/web").stdout
+
+    shop.undo(output)
+    assert shop.run(STATE) == NEW + " 2"
+    assert shop.take_observations() <= {OLD, NEW, NEW + " 2"}
+
+
+@pytest.mark.long
+def test_retries_of_a_failed_deploy_keep_the_undamaged_checkpoint(cluster):
+    shop = Shop(cluster, "sqlite")
+    shop.deploy(1)
+    for _ in range(3):
+        failed = shop.deploy(2, crashes=True)
+        assert failed.returncode == 1 and "orcactl rollback shop/web --with-data" in failed.stdout, failed.stdout + failed.stderr
+
+    assert shop.run(STATE) == "v1 rewritten 1"
+    assert [checkpoint["kind"] for checkpoint in shop.checkpoints()] == ["retry", "deploy"]
+    shop.roll_back()
+    assert shop.run(STATE) == OLD
+
+    cluster.ctl("checkpoint", "rm", "--yes", *(checkpoint["id"] for checkpoint in shop.checkpoints()))
+    wait_for(lambda: len(docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={cluster.id}").split()) == 1, 60, every=0.5)
+
+
+@pytest.mark.long
+def test_the_migration_runs_again_in_the_next_deploy(cluster):
+    shop = Shop(cluster, "sqlite", "compose")
+    shop.deploy(1)
+    for _ in range(2):
+        shop.deploy(2)
+        assert shop.run(STATE) == NEW
+        shop.roll_back()
+        assert shop.run(STATE) == OLD
+    assert "Nothing to change" in shop.deploy(1).stdout
+
+
+@pytest.mark.long
+def test_workers_jobs_and_a_rotated_password_go_back_too(cluster):
+    shop = Shop(cluster, "postgres")
+    worker = '[[service]]\nname = "NAME"\ninherit = "web"\ncommand = ["sleep 1000"]\nstop_signal = "SIGKILL"\ndeploy = { min_ready = "0s" }\n'
+    children = worker.replace("NAME", "worker") + '[[job]]\nname = "report"\ninherit = "web"\ncommand = ["echo v$VERSION"]\nschedule = "0 0 1 6 *"\n'
+    shop.deploy(1, more=children)
+    shop.deploy(2, more=children + worker.replace("NAME", "added"))
+    shop.run("sql \"alter user postgres password 'rotated-word';\"")
+    cluster.ctl("secrets", "set", "PASSWORD", "rotated-word", "-p", "shop")
+
+    def versions():
+        return [cluster.ctl(*args).stdout.split()[-1] for args in (("exec", "shop/worker", "--", "sh", "-c", "echo v$VERSION"), ("job", "run", "shop/report"))]
+
+    output = shop.roll_back()
+    assert "secret PASSWORD returns" in output and "shop/added: stays stopped" in output
+    assert shop.run(STATE) == OLD and versions() == ["v1", "v1"] and not cluster.running("shop/added")
+
+    shop.undo(output)
+    assert shop.run(STATE) == NEW and versions() == ["v2", "v2"] and cluster.running("shop/added")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("daemon", ["apiserver", "scheduler", "agent", "store"])
+def test_killing_a_daemon_in_any_phase_never_mixes_code_and_data(cluster, daemon):
+    shop = Shop(cluster, "postgres")
+    shop.deploy(1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        deploying = pool.submit(shop.deploy, 2)
+        assert wait_for(shop.checkpoints, 60)[0]["state"] == "copying"
+        cluster.kill(daemon)
+        if deploying.exception(250):
+            cluster.wait_healthy()
+            assert shop.run(STATE) in (OLD, NEW)
+            shop.deploy(2)
+
+    [target] = (checkpoint["id"] for checkpoint in shop.checkpoints())
+    state = NEW
+    shop.take_observations()
+    for phase in ("copy", "stop", "start"):
+        started = cluster.api("POST", f"/api/v1/services/web/data-rollback?checkpoint={target}")
+        assert started.status == 202, started.text
+
+        def operation(path="/api/v1/operations/" + started.json()["id"]):
+            return cluster.api("GET", path).json()
+
+        wait_for(lambda phase=phase: operation()["phase"] == phase, 60)
+        cluster.kill(daemon)
+        wait_for(lambda: operation().get("ended"), 200, every=0.2)
+
+        result = operation()
+        if result["data_rollback"]["undo"]:
+            assert result["state"] == "succeeded", result
+            state, target = OLD if state == NEW else NEW, result["data_rollback"]["undo"]
+        else:
+            wait_for(lambda: cluster.service("web")["status"] == "running", 90, every=0.2)
+        assert shop.run(STATE) == state
+        assert shop.take_observations() <= {OLD, NEW}
