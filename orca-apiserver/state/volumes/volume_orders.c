@@ -133,6 +133,21 @@ static bool is_defined(const Model__VolumeRecord *record, const Model__VolumeCop
          (copy->role == MODEL__COPY_ROLE__COPY_CURRENT || (record->operation && copy->number == record->operation->into));
 }
 
+/* A committed rollback must complete, although the revisions that it has restored may not mount the path. */
+static const char *host_path_of(const struct orders *o) {
+  const char *path = volume_host_path(o->cache, o->record->project, o->record->name);
+  if (path || !o->record->operation->undo)
+    return path;
+
+  struct volume_use use;
+  struct api_records revisions = api_records_of_project(o->cache, API_REVISIONS, o->record->project);
+  for (const Model__Revision *revision; (revision = api_next(&revisions));)
+    for (size_t at = 0; revision->spec && spec_next_volume(revision->spec, &at, &use);)
+      if (strcmp(use.name, o->record->name) == 0)
+        return use.path;
+  return NULL;
+}
+
 /* The task reads or writes the host path itself, which its definition has as `device`. Without one, the agent refuses the task. */
 static void order_on_host_path(const struct orders *o, const char *node, Node__VolumeTask task) {
   char copy[VOLUME_COPY_MAX];
@@ -144,7 +159,7 @@ static void order_on_host_path(const struct orders *o, const char *node, Node__V
 
   Model__Pair device = MODEL__PAIR__INIT, *options[] = {&device};
   device.key = PB_BORROW("device");
-  device.value = PB_BORROW(volume_host_path(o->cache, o->record->project, o->record->name));
+  device.value = PB_BORROW(host_path_of(o));
   Model__Volume definition = MODEL__VOLUME__INIT;
   definition.options = options;
   definition.n_options = 1;

@@ -1,0 +1,364 @@
+/* Snapshots and rollbacks in the volume records, on two nodes. */
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/spec/feature_level.h"
+#include "common/spec/spec.h"
+#include "orca-apiserver/controllers/volumes/volume_reconcile.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
+#include "orca-apiserver/state/volumes/volume_rollback.h"
+#include "tests/unit/apiserver/world.h"
+
+#define ROLE(name) MODEL__COPY_ROLE__COPY_##name
+#define CACHE (&w->api.cache)
+
+static struct world *w;
+static struct volume_edit edit;
+static struct err err;
+static int64_t now;
+static const char *unrecorded; /* a copy of shop/a that n1 also reports */
+
+static struct volume_edit *begin(void) {
+  edit = volume_edit_begin(&w->api.writer, storec_txn_new(), "admin");
+  edit.now_ms = ++now;
+  return &edit;
+}
+
+static bool commit(void) {
+  volume_edit_end(&edit);
+  bool any = storec_txn_ops(edit.txn);
+  api_commit(&w->api, edit.txn, api_ignore_commit, NULL);
+  return any;
+}
+
+static void delete_record(enum api_kind kind, const char *id) {
+  uint64_t mod;
+  assert_non_null(api_record(CACHE, kind, id, &mod));
+  api_put(begin()->txn, kind, id, mod, NULL);
+  commit();
+}
+
+static void reconcile(void) {
+  struct api_smap seen = {0};
+  int rounds = 0;
+  do {
+    assert_true(rounds++ < 10);
+    volumes_reconcile(begin(), &seen);
+  } while (commit());
+  api_smap_clear(&seen, free);
+}
+
+static int by_name(const void *a, const void *b) {
+  return strcmp((*(Model__FoundCopy *const *)a)->name, (*(Model__FoundCopy *const *)b)->name);
+}
+
+static void add_found(Model__NodeVolumes *storage, size_t *capacity, const char *name) {
+  Model__FoundCopy *found = ARRAY_PUSH(storage->copies, storage->n_copies, *capacity) = pb_new(&model__found_copy__descriptor);
+  found->name = xstrdup(name);
+  found->volume = xstrdup("shop/a");
+  PB_SET(found, in_use, strncmp(name, "-snapshot", 9) == 0); /* as if by a sandbox */
+  qsort(storage->copies, storage->n_copies, sizeof(Model__FoundCopy *), by_name);
+}
+
+/* The node has its recorded copies. All its tasks have this result; NULL: none has ended. */
+static void report(const char *node, const char *result) {
+  AUTO_PB Model__NodeStatus *status = pb_new(&model__node_status__descriptor);
+  Model__NodeVolumes *storage = status->storage = pb_new(&model__node_volumes__descriptor);
+  status->name = xstrdup(node);
+  PB_SET(status, state, MODEL__NODE_STATE__NODE_READY);
+  PB_SET(status, docker_ok, true);
+  PB_SET(status, feature_level, FEATURE_LEVEL_CHECKPOINTS);
+  PB_SET(storage, listed, true);
+
+  size_t copies = 0, results = 0;
+  struct api_records all = api_records_with_sandboxes(CACHE, API_VOLUMES);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    for (size_t i = 0; i < record->n_copies; i++)
+      if (strcmp(record->copies[i]->node, node) == 0 && record->copies[i]->role != ROLE(DISCARDED))
+        add_found(storage, &copies, record->copies[i]->name);
+  if (unrecorded)
+    add_found(storage, &copies, TAKE(unrecorded));
+
+  AUTO_PB Node__VolumeTasks *tasks = volume_tasks_of_node(CACHE, node);
+  for (size_t i = 0; result && i < tasks->n_tasks; i++) {
+    Model__VolumeTaskResult *one = ARRAY_PUSH(storage->results, storage->n_results, results) = pb_new(&model__volume_task_result__descriptor);
+    one->id = xstrdup(tasks->tasks[i]->id);
+    one->error = xstrdup(result);
+  }
+
+  char key[KEY_MAX];
+  key_named(key, KEY_NODE_STATUS, node);
+  put(w, key, &status->base);
+}
+
+static void complete_tasks(void) {
+  report("n1", "");
+  report("n2", "");
+  reconcile();
+}
+
+static const Model__VolumeRecord *volume(const char *name) {
+  AUTO_FREE char *id = xasprintf("shop/%s", name);
+  return api_record(CACHE, API_VOLUMES, id, NULL);
+}
+
+static void put_volume(const char *name, const char *slot, const char *node, Model__VolumeStorage storage) {
+  Model__VolumeRecord *record = volume_edit_open(begin(), "shop", name, slot);
+  volume_create(&edit, record, storage, MODEL__VOLUME_STATE__VOLUME_READY);
+  volume_add_copy(&edit, record, node, NULL, ROLE(CURRENT), "created");
+  commit();
+  complete_tasks();
+}
+
+static void put_user(const char *name, uint32_t replicas, const char *keys) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  AUTO_FREE char *text = xasprintf("[[service]]\nname = '%s'\nimage = 'app:1'\n%s\n", name, keys);
+  assert_int_equal(spec_parse_services("test", text, strlen(text), "shop", &set, &faults), 0);
+
+  put_spec(w, 1, set.services[0]);
+  put_service(w, "shop", name, 1, replicas);
+  spec_faults_free(&faults);
+  spec_set_free(&set);
+}
+
+static int set_up(void **state) {
+  *state = w = world_new();
+  now = T0;
+  for (uint32_t n = 1; n <= 2; n++) {
+    char key[KEY_MAX];
+    Model__Node node = MODEL__NODE__INIT;
+    node.name = TEXT(n == 1 ? "n1" : "n2");
+    PB_SET(&node, index, n);
+    key_named(key, KEY_NODES, node.name);
+    put(w, key, &node.base);
+  }
+
+  complete_tasks();
+  put_volume("a", "", "n1", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
+  put_volume("b", "", "n2", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
+  return 0;
+}
+
+/* Of shop/a and another volume. */
+static int begin_snapshot(const char *id, const char *other, const char *database) {
+  const struct volume_snapshot_sources sources = {.records = {volume("a"), volume(other)}, .databases = {NULL, database}, .count = 2};
+  int rc = volume_snapshot_begin(begin(), &(struct volume_snapshot_request){.id = id, .origin = "test", .sources = &sources}, &err);
+  assert_int_equal(commit(), rc == 0);
+  return rc;
+}
+
+static void take_snapshot(const char *other, const char *database) {
+  struct volume_group group;
+  assert_int_equal(begin_snapshot("s", other, database), 0);
+  complete_tasks();
+
+  assert_true(volume_group_find(CACHE, "shop", "s", &group));
+  volume_snapshot_complete(begin(), &group, &(struct volume_snapshot_status){.moment_ms = T0});
+  commit();
+}
+
+#define EXPECT_SNAPSHOT(id, name) assert_int_equal(volume_snapshot_status(CACHE, "shop", id).state, VOLUME_SNAPSHOT_##name)
+#define EXPECT_ROLLBACK(name) assert_int_equal(volume_rollback_status(CACHE, "shop", "r").state, VOLUME_ROLLBACK_##name)
+
+static void roll_back_until_stopped(void) {
+  assert_int_equal(volume_rollback_begin(begin(), "shop", "s", "r", &err), 0);
+  commit();
+  report("n1", "");
+  EXPECT_ROLLBACK(FILLING);
+  complete_tasks();
+  EXPECT_ROLLBACK(FILLED);
+
+  volume_rollback_stop(begin(), "shop", "r");
+  commit();
+  EXPECT_ROLLBACK(STOPPING);
+  complete_tasks();
+  complete_tasks();
+  EXPECT_ROLLBACK(STOPPED);
+}
+
+static void commit_rollback(void) {
+  volume_rollback_commit(begin(), "shop", "r", &(struct volume_snapshot_request){.id = "undo", .origin = "test"});
+  commit();
+}
+
+static void expect_refusal(const char *text) {
+  assert_int_equal(volume_rollback_check(CACHE, "shop", "s", &err), -1);
+  if (!strstr(err.msg, text))
+    fail_msg("%s", err.msg);
+}
+
+/* ---- snapshots ---- */
+
+static void a_snapshot_holds_its_volumes_and_a_failed_one_leaves_nothing(void **state) {
+  struct volume_group group;
+  (void)state;
+  assert_int_equal(begin_snapshot("s", "b", NULL), 0);
+  EXPECT_SNAPSHOT("s", COPYING);
+  assert_int_equal(begin_snapshot("second", "b", NULL), -1);
+  assert_int_equal(err.code, ERR_BUSY);
+  assert_int_equal(volume_hold_for_backup(begin(), volume("b"), "id", "shop.db.1", "n2", &err), -1);
+  assert_int_equal(volume_remove(&edit, volume("b"), 0, &err), -1);
+
+  assert_true(volume_group_find(CACHE, "shop", "s", &group));
+  volume_operation_fail(&edit, &group, "disk full");
+  commit();
+  reconcile();
+  complete_tasks();
+  assert_string_equal(volume_snapshot_status(CACHE, "shop", "s").error, "disk full");
+  assert_int_equal(volume("a")->n_copies + volume("b")->n_copies, 2);
+  assert_null(volume("b")->operation);
+}
+
+static void a_snapshot_is_unusable_without_one_of_its_volumes(void **state) {
+  (void)state;
+  take_snapshot("b", NULL);
+  assert_int_equal(volume_begin_revert(begin(), volume("b"), "revert", 2, &err), -1);
+  assert_int_equal(volume_rename(&edit, volume("b"), "shop", "c", NULL, false, &err), 0);
+  commit();
+  expect_refusal("renamed");
+
+  assert_int_equal(volume_rename(begin(), volume("c"), "shop", "b", NULL, false, &err), 0);
+  commit();
+  EXPECT_SNAPSHOT("s", COMPLETE);
+
+  delete_record(API_NODES, "n2");
+  reconcile();
+  EXPECT_SNAPSHOT("s", MISSING);
+  expect_refusal("node was removed");
+}
+
+static void a_restored_cluster_never_activates_a_snapshot(void **state) {
+  (void)state;
+  take_snapshot("b", NULL);
+  unrecorded = "-snapshot-1-9-shop.a";
+  complete_tasks();
+
+  volumes_release_cluster(begin());
+  commit();
+  assert_int_equal(volume("a")->state, MODEL__VOLUME_STATE__VOLUME_READY);
+  assert_int_equal(volume_current(volume("a"))->number, 1);
+  assert_int_equal(volume_copy(volume("a"), 3)->role, ROLE(SNAPSHOT));
+
+  now += 2 * VOLUME_UNUSED_MS;
+  reconcile();
+  assert_int_equal(volume_copy(volume("a"), 3)->role, ROLE(DISCARDED));
+  EXPECT_SNAPSHOT("s", COMPLETE);
+}
+
+static void put_members(void) {
+  put_user("db", 2, "identity = true\nvolumes = ['pg:/var/lib/postgresql']\nenv = { POSTGRES_MEMBERS = '2' }");
+  put_volume("pg", "1", "n1", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
+  put_volume("pg", "2", "n2", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
+}
+
+static void the_primarys_copy_is_handed_over_to_member_1(void **state) {
+  struct volume_snapshot_sources sources = {0};
+  (void)state;
+  put_members();
+  assert_int_equal(volume_snapshot_add_sources(CACHE, api_spec(CACHE, "shop", "db", 1), &sources, &err), -1);
+  assert_int_equal(err.code, ERR_BUSY);
+
+  take_snapshot("pg@2", "db");
+  assert_int_equal(volume_snapshot_hand_over(begin(), "shop", "s", "trial", &err), 0);
+  commit();
+  complete_tasks();
+  assert_string_equal(volume_home(volume_of_member(CACHE, "trial", "pg", 1)), "n2");
+  assert_int_equal(volume("a")->n_copies + volume("pg@2")->n_copies, 2);
+}
+
+/* ---- rollbacks ---- */
+
+static void a_rollback_waits_for_a_restarted_agent_and_switches_all_volumes(void **state) {
+  (void)state;
+  take_snapshot("b", NULL);
+  roll_back_until_stopped();
+  report("n2", NULL);
+  EXPECT_ROLLBACK(STOPPING);
+
+  complete_tasks();
+  commit_rollback();
+  EXPECT_ROLLBACK(DONE);
+  assert_int_equal(volume_current(volume("a"))->number, 3);
+  assert_int_equal(volume_current(volume("b"))->number, 3);
+  assert_string_equal(volume_copy(volume("b"), 1)->snapshot->id, "undo");
+  assert_int_equal(volume_rollback_check(CACHE, "shop", "s", &err), 0);
+  assert_int_equal(volume_rollback_check(CACHE, "shop", "undo", &err), 0);
+}
+
+static void a_failure_on_one_node_leaves_all_volumes_unchanged(void **state) {
+  (void)state;
+  take_snapshot("b", NULL);
+  roll_back_until_stopped();
+  report("n2", "disk full");
+  reconcile();
+  EXPECT_ROLLBACK(FAILED);
+
+  complete_tasks();
+  assert_int_equal(volume_current(volume("a"))->number, 1);
+  assert_int_equal(volume("a")->n_copies + volume("b")->n_copies, 4);
+}
+
+static void a_committed_write_back_cannot_be_aborted(void **state) {
+  (void)state;
+  put_user("web", 1, "mounts = [{ source = '/srv', target = '/srv', read_only = false }]");
+  put_volume(":srv", "", "n2", MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH);
+  take_snapshot(":srv", NULL);
+  roll_back_until_stopped();
+  commit_rollback();
+
+  volume_rollback_abort(begin(), "shop", "r", "canceled");
+  commit();
+  report("n2", "disk full");
+  reconcile();
+  EXPECT_ROLLBACK(WRITING_BACK);
+  assert_true(volume_stops_users(volume("a")));
+
+  complete_tasks();
+  EXPECT_ROLLBACK(DONE);
+  EXPECT_SNAPSHOT("undo", COMPLETE);
+}
+
+static void replicas_start_empty_but_never_all_members(void **state) {
+  (void)state;
+  put_members();
+  take_snapshot("pg@2", "db");
+  put_service(w, "shop", "db", 1, 1);
+  expect_refusal("member 2");
+
+  put_service(w, "shop", "db", 1, 2);
+  roll_back_until_stopped();
+  assert_int_equal(volume("pg@1")->operation->fill, MODEL__VOLUME_FILL__FILL_EMPTY);
+  commit_rollback();
+  assert_string_equal(volume_copy(volume("pg@1"), 1)->snapshot->database, "db");
+}
+
+static void a_new_member_or_a_moved_volume_prevents_a_rollback(void **state) {
+  (void)state;
+  put_members();
+  take_snapshot("pg@1", NULL);
+  expect_refusal("shop/pg@2 is not in the snapshot");
+
+  delete_record(API_VOLUMES, "shop/pg@2");
+  api_set_text(&volume_edit_record(begin(), volume("a"))->copies[0]->node, "n2");
+  commit();
+  expect_refusal("orcactl volume move shop/a n1");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, world_teardown)
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      TEST(a_snapshot_holds_its_volumes_and_a_failed_one_leaves_nothing),
+      TEST(a_snapshot_is_unusable_without_one_of_its_volumes),
+      TEST(a_restored_cluster_never_activates_a_snapshot),
+      TEST(the_primarys_copy_is_handed_over_to_member_1),
+      TEST(a_rollback_waits_for_a_restarted_agent_and_switches_all_volumes),
+      TEST(a_failure_on_one_node_leaves_all_volumes_unchanged),
+      TEST(a_committed_write_back_cannot_be_aborted),
+      TEST(replicas_start_empty_but_never_all_members),
+      TEST(a_new_member_or_a_moved_volume_prevents_a_rollback),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
