@@ -121,6 +121,13 @@ void checkpoint_find_uncovered(const struct workloads *all, const struct workloa
   for (size_t i = 0; i < workload->outside.count; i++)
     api_smap_slot(ret, workload->outside.list[i].key);
 
+  for (size_t i = 0; workload->running && i < workload->running->spec->n_depends_on; i++) {
+    const char *name = workload->running->spec->depends_on[i];
+    AUTO_FREE char *text = xasprintf("the deleted dependency %s", name);
+    if (!strchr(name, '/') && !workloads_find(all, name))
+      api_smap_slot(ret, text);
+  }
+
   if (postgres_runs_patroni(workload->wanted->spec) && workload_holds(workload, checkpoint)) /* its other volume is the archive */
     return;
 

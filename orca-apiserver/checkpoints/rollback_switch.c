@@ -84,7 +84,8 @@ static void switch_service(const struct secret_edit *edit, const struct rollback
                          item->revision);
   }
 
-  deploy_add_service(deploy, cache, "rollback", &service, NULL);
+  if (item->starts)
+    deploy_add_service(deploy, cache, "rollback", &service, NULL);
   api_put_service(edit->txn, item->workload->mod, &service);
 }
 

@@ -44,7 +44,7 @@ int cmd_checkpoint_list(struct ctl *ctl) {
   }
 
   AUTO_BUF struct buf path = BUF_INIT(TEXT_MAX);
-  buf_add_str(&path, checkpoints.path);
+  buf_printf(&path, "%s?", checkpoints.path);
   if ((project && api_add_query(&path, "project", project) < 0) || (service && api_add_query(&path, "service", service) < 0))
     return ctl_usage(ctl, "expected a service as NAME or PROJECT/NAME");
   return view_list(ctl, buf_str(&path), "checkpoints", &form,

@@ -94,7 +94,7 @@ class Shop:
 
 
 @pytest.mark.parametrize("engine, form", [
-    pytest.param(engine, form, marks=pytest.mark.main if (engine, form) == ("postgres", "toml") else pytest.mark.long)
+    pytest.param(engine, form, marks=pytest.mark.main("services/checkpoints") if (engine, form) == ("postgres", "toml") else pytest.mark.long)
     for engine in CLIENTS for form in ("toml", "compose")])
 def test_rollback_restores_a_dropped_column_and_rewritten_files(cluster, engine, form):
     shop = Shop(cluster, engine, form)
@@ -114,7 +114,6 @@ def test_rollback_restores_a_dropped_column_and_rewritten_files(cluster, engine,
     shop.take_observations()
     output = shop.roll_back()
     assert shop.run(STATE) == OLD
-    print(deployed, output, cluster.ctl("checkpoint", "list").stdout)
     assert checkpoint["id"] in cluster.ctl("checkpoint", "list", "shop/web").stdout
 
     shop.undo(output)
