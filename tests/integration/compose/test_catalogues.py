@@ -122,6 +122,7 @@ def test_a_template_of_dokploy(run, tmp_path):
 def test_a_template_of_coolify(run, tmp_path):
     assert "Fix these errors" not in run("template", "add", "coolify/notes", "--domain", "notes.example.com", "-p", "mine")
     (web, db), secrets = written(tmp_path, "mine")
+    assert web["deploy"]["checkpoint"] and db["deploy"]["checkpoint"]
     assert (web["domain"], web["port"], web["env"]["SERVICE_URL_WEB"]) == ("notes.example.com", 3000, "https://notes.example.com")
     assert web["env"]["DATABASE"] == "postgres://app:${secrets.SERVICE_PASSWORD_DB}@db/notes" and db["volumes"] == ["data:/var/lib/postgresql/data"]
     assert len(secrets["SERVICE_PASSWORD_DB"]) == 32 and "already exists" in run("template", "add", "coolify/notes", "-p", "mine", code=1)

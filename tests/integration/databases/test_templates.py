@@ -34,7 +34,7 @@ def test_an_open_setup_is_announced(tmp_path, template):
 
 
 def test_two_versions_of_keycloak_never_run_together(tmp_path):
-    assert add(tmp_path, "keycloak")[0]["deploy"] == {"max_surge": 0, "max_unavailable": 1}
+    assert add(tmp_path, "keycloak")[0]["deploy"] == {"max_surge": 0, "max_unavailable": 1, "checkpoint": True}
 
 
 @pytest.mark.main("start/templates")

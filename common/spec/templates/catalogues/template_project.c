@@ -153,6 +153,20 @@ static void note_readable_secrets(struct template_project *made, const struct te
 
 /* ---- the project ---- */
 
+/* A service without volumes can migrate the database of another, so all services of a stateful application take checkpoints. */
+static void enable_checkpoints(json_t *services) {
+  bool is_stateful = false;
+  json_each(service, services) is_stateful |= json_array_size(json_object_get(service, "volumes")) > 0;
+  if (!is_stateful)
+    return;
+
+  json_each(service, services) {
+    if (!json_object_get(service, "deploy"))
+      json_object_set_new(service, "deploy", json_object());
+    json_object_update_missing_new(json_object_get(service, "deploy"), json_pack("{s:b}", "checkpoint", true));
+  }
+}
+
 static int write_folder(struct template_project *made, const struct template_use *use, const json_t *layer, struct err *err) {
   const char *temporary = getenv("TMPDIR"), *path;
   char *folder = xasprintf("%s/orca-template-XXXXXX", temporary && *temporary ? temporary : "/tmp"), *domains = allocated(json_dumps(layer, 0));
@@ -183,6 +197,7 @@ int template_project_make(struct template_project *ret, const struct template_us
     json_each(service, ret->project.services) hide_in_container(ret, use, service);
     json_each(job, ret->project.jobs) hide_in_container(ret, use, job);
     note_readable_secrets(ret, use);
+    enable_checkpoints(ret->project.services);
   }
   json_decref(layer);
   json_decref(notes);
