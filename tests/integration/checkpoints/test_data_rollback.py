@@ -1,12 +1,13 @@
 """A deploy drops a column and rewrites uploaded files, and `orcactl rollback --with-data` restores both."""
 import concurrent.futures
 import json
+import pathlib
 import re
 
 import pytest
 
 from databases.engines import DIALECTS, PASSWORD, Database
-from orca import docker, wait_for
+from orca import busybox_image, docker, wait_for
 
 CLIENTS = {
     "postgres": 'PGPASSWORD=$PASSWORD psql -h db -U postgres -XqAt -F " " -v ON_ERROR_STOP=1',
@@ -153,8 +154,8 @@ def test_the_migration_runs_again_in_the_next_deploy(cluster):
 @pytest.mark.long
 def test_workers_jobs_and_a_rotated_password_go_back_too(cluster):
     shop = Shop(cluster, "postgres")
-    worker = '[[service]]\nname = "NAME"\ninherit = "web"\ncommand = ["sleep 1000"]\nstop_signal = "SIGKILL"\ndeploy = { min_ready = "0s" }\n'
-    children = worker.replace("NAME", "worker") + '[[job]]\nname = "report"\ninherit = "web"\ncommand = ["echo v$VERSION"]\nschedule = "0 0 1 6 *"\n'
+    worker = '[[service]]\nname = "NAME"\ninherit = "web"\ncommand = ["sleep", "1000"]\nstop_signal = "SIGKILL"\ndeploy = { min_ready = "0s" }\n'
+    children = worker.replace("NAME", "worker") + '[[job]]\nname = "report"\ninherit = "web"\ncommand = ["sh", "-c", "echo v$VERSION"]\nschedule = "0 0 1 6 *"\n'
     shop.deploy(1, more=children)
     shop.deploy(2, more=children + worker.replace("NAME", "added"))
     shop.run("sql \"alter user postgres password 'rotated-word';\"")
@@ -169,6 +170,33 @@ def test_workers_jobs_and_a_rotated_password_go_back_too(cluster):
 
     shop.undo(output)
     assert shop.run(STATE) == NEW and versions() == ["v2", "v2"] and cluster.running("shop/added")
+
+
+@pytest.mark.long
+def test_builds_and_a_synced_directory_wait_in_an_atomic_deploy(cluster, tmp_path):
+    busybox_image("orca-test/checkpoint-base:1", "sh", "cat", "sleep")
+    keys = {"volumes": ["data:/data", "./site:/site"], "stop_signal": "SIGKILL"}
+    web = {"build": "web", "x-orca": {"deploy": {"checkpoint": True, "min_ready": "0s"}}, "depends_on": {"migrate": {"condition": "service_completed_successfully"}}}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"name": "shop", "services": {"migrate": keys | {"build": "migrate"}, "web": keys | web}, "volumes": {"data": {}}}))
+
+    for version in "12":
+        base = f"FROM orca-test/checkpoint-base:1\nENV VERSION={version}\n"
+        files = {"site/page": version, "web/Dockerfile": base + "CMD sleep 1000", "migrate/Dockerfile": base + "CMD echo $VERSION >>/data/runs"}
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).write_text(text + "\n")
+        output = cluster.ctl("deploy", "--atomic", "-f", str(tmp_path / "compose.yaml"), timeout=200).stdout
+
+    def state():
+        return cluster.ctl("exec", "shop/web", "--", "sh", "-c", "echo $VERSION; cat /site/page /data/runs").stdout.split()
+
+    print(output, cluster.ctl("checkpoint", "list").stdout)
+    assert state() == ["2", "2", "1", "2"] and "has the data from before this deploy" in output
+    copies = docker("volume", "ls", "--format", "{{.Mountpoint}}", "--filter", f"label=orca.cluster={cluster.id}").split()
+    assert {page.read_text() for copy in copies for page in pathlib.Path(copy).glob("page")} == {"1\n", "2\n"}
+
+    cluster.ctl("rollback", "shop/web", "--with-data", "--yes", timeout=200)
+    assert state() == ["1", "1", "1"]
 
 
 @pytest.mark.long
