@@ -15,7 +15,7 @@ ROOT = HERE.parents[1]
 sys.path[:0] = [str(HERE), str(HERE / "data"), str(HERE / "proxy"), str(ROOT / "tests/lib")]
 from rounds import print_targets  # noqa: E402
 
-BENCHES = ["deploy", "rollout", "sync", "compose", "handover", "push", "repository", "build", "image_push", "api", "proxy", "tls", "h2", "proxy_counts", "fairness", "ports", "store", "masters", "logs", "log_viewers", "log_history", "forwarding", "exec", "volume_move", "checkpoint", "backup", "upgrade", "network", "service_address", "power_cut", "database", "gossip", "wasm", "web", "scale", "placement", "footprint"]
+BENCHES = ["deploy", "rollout", "sync", "compose", "handover", "push", "repository", "build", "image_push", "api", "proxy", "tls", "h2", "proxy_counts", "fairness", "ports", "store", "masters", "logs", "log_viewers", "log_history", "forwarding", "exec", "volume_move", "checkpoint", "rehearsal", "backup", "upgrade", "network", "service_address", "power_cut", "database", "gossip", "wasm", "web", "scale", "placement", "footprint"]
 
 
 def main():

@@ -195,7 +195,8 @@ struct task_result task_pipe(struct operation_tasks *all, const Model__Operation
 
 static void on_log_chunk(void *arg, const uint8_t *item, size_t len) {
   struct task *task = arg;
-  AUTO_PB Node__LogChunk *chunk = (void *)pb_unpack(&node__log_chunk__descriptor, item, len, NULL);
+  AUTO_PB Node__Item *message = (void *)pb_unpack(&node__item__descriptor, item, len, NULL);
+  const Node__LogChunk *chunk = message && message->body_case == NODE__ITEM__BODY_LOG ? message->log : NULL;
 
   for (size_t i = 0; chunk && i < chunk->n_lines && task->bytes < LOG_MAX; i++) {
     const Node__LogLine *line = chunk->lines[i];

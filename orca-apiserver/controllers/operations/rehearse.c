@@ -211,9 +211,9 @@ static bool complete_report(const struct attempt *a, Model__RehearsedService *re
 
   store_log(a, &report->log, log.log, strlen(log.log));
   PB_SET(report, ready, state == OPERATION(SUCCEEDED));
-  if (run && run->started_ms) {
+  if (run && (run->started_ms || run->has_exit_code)) {
     store_log(a, &report->migration_log, run->last_lines.data, run->last_lines.len);
-    PB_SET(report, migration_ms, run->ended_ms > run->started_ms ? (uint64_t)(run->ended_ms - run->started_ms) : 0);
+    PB_SET(report, migration_ms, run->started_ms && run->ended_ms > run->started_ms ? (uint64_t)(run->ended_ms - run->started_ms) : 0);
   }
 
   const Model__RevisionStatus *resolved = api_cache_revision_status(cache, a->project->name, report->name, SANDBOX_REVISION);

@@ -254,6 +254,6 @@ def test_an_automatic_update_skips_an_image_that_fails(cluster):
         assert c.service("app")["spec"]["image"] == first and read(c, name="app") == "row"
 
         publish("1.2.0", MIGRATES)
-        wait_for(lambda: len(c.api("GET", "/api/v1/events?since=0&kind=deploy.succeeded").json()["events"]) == 2, 120, every=0.5)
+        wait_for(lambda: [one["state"] for one in c.api("GET", "/api/v1/deploys").json()["deploys"]] == ["ended"] * 2, 60, every=0.5)
         assert read(c, name="app") == "row\nmigrated"
         assert [one["rehearsal"]["result"] for one in rehearsals(c)] == ["failed", "passed"]

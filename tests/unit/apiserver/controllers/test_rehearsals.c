@@ -8,13 +8,6 @@
 #define SERVICE(name) "[[service]]\nname = '" name "'\nimage = 'app:1'\n"
 #define WEB(image) "{\"services\":[{\"name\":\"web\",\"project\":\"shop\",\"image\":\"" image "\",\"depends_on\":[\"db\"]}]}"
 
-static int setup(void **state) {
-  *state = backup_world();
-  put_node(*state, "n1", true, NULL);
-  put_token(*state, "admin", "secret", "admin", NULL, 0);
-  return 0;
-}
-
 static void put_services(struct world *w, const char *project, const char *text) {
   AUTO(spec_set_free) struct spec_set set = {0};
   AUTO(spec_faults_free) struct spec_faults faults = {0};
@@ -24,6 +17,14 @@ static void put_services(struct world *w, const char *project, const char *text)
     put_spec(w, 1, set.services[i]);
     put_service(w, project, set.services[i]->name, 1, 1);
   }
+}
+
+static int setup(void **state) {
+  *state = backup_world();
+  put_node(*state, "n1", true, NULL);
+  put_token(*state, "admin", "secret", "admin", NULL, 0);
+  put_services(*state, "shop", SERVICE("db") "volumes = ['data:/data']\n");
+  return 0;
 }
 
 /* Expects the services in their start order, or a part of the error. */
@@ -93,6 +94,7 @@ static int post(struct world *w, const char *path, const char *body, const char 
 static Model__Operation *end_newest(struct world *w, Model__RehearsalResult result) {
   Model__Operation *operation = api_copy_or_new(operation_newest(&w->api.cache, OPERATION_REHEARSAL), &model__operation__descriptor);
   PB_SET(operation->rehearsal, result, result);
+  PB_SET(operation, state, OPERATION(RUNNING));
   operation_end(operation, result == REHEARSAL(PASSED) ? OPERATION(SUCCEEDED) : OPERATION(FAILED), NULL, api_now_ms(&w->api));
 
   struct storec_txn *txn = storec_txn_new();
