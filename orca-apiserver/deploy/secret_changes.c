@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/state/build_records.h"
@@ -182,7 +183,8 @@ static const Model__Secret *value_after_failure(const struct api_cache *cache, c
   if (!rollout || service->revision != entry->revision || service->generation != entry->generation)
     return secret;
 
-  if (!rollout_is_reverted(rollout) && !has_failed_build(cache, entry) && !needs_stable_generation(cache, service, rollout))
+  bool never_started = has_failed_build(cache, entry) || checkpoint_service_error(service);
+  if (!rollout_is_reverted(rollout) && !never_started && !needs_stable_generation(cache, service, rollout))
     return secret;
   return secret_history_at_stable(cache, secret, service, rollout->stable_revision, rollout->stable_generation);
 }

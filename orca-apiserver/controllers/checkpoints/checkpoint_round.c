@@ -43,6 +43,51 @@ static void put_verdict(const struct round *r, const struct workload *workload, 
   api_put_service(r->txn, workload->mod, &service);
 }
 
+static const struct workload *workload_of(const struct round *r, const Model__DeployedService *entry) {
+  const struct workload *workload = strcmp(entry->project, r->all->project) == 0 ? workloads_find(r->all, entry->name) : NULL;
+  bool is_target =
+      workload && workload->service && workload->service->revision == entry->revision && workload->service->generation == entry->generation;
+  return is_target && entry->rolls && !entry->has_result ? workload : NULL;
+}
+
+static bool has_waiting_service(const struct round *r, const Model__Deploy *deploy) {
+  for (size_t i = 0; deploy_is_open(deploy) && i < deploy->n_services; i++) {
+    const struct workload *workload = workload_of(r, deploy->services[i]);
+    if (workload && workload->changes)
+      return true;
+  }
+  return false;
+}
+
+static void cancel_restart(const struct round *r, Model__DeployedService *entry) {
+  const struct workload *workload = workload_of(r, entry);
+  const Model__Rollout *rollout = workload ? api_cache_rollout(r->all->cache, entry->project, entry->name) : NULL;
+  if (!rollout || workload->changes || rollout->revision != entry->revision || rollout->generation == entry->generation)
+    return;
+
+  Model__Service service = *workload->service; /* shares its parts */
+  PB_SET(&service, generation, rollout->generation);
+  api_put_service(r->txn, workload->mod, &service);
+
+  PB_SET(entry, result, MODEL__DEPLOY_RESULT__DEPLOY_FAILED);
+  api_set_text(&entry->status, "failed");
+  api_set_text(&entry->reason, "it was not restarted, because the checkpoint failed");
+}
+
+/* A deploy that changes only a service's secrets restarts it. The scheduler delays that, but no verdict can fail it. */
+static void cancel_restarts(const struct round *r) {
+  struct api_records all = api_records(r->all->cache, API_DEPLOYS);
+  for (const Model__Deploy *stored; (stored = api_next(&all));) {
+    if (!has_waiting_service(r, stored))
+      continue;
+
+    AUTO_PB Model__Deploy *deploy = api_copy_or_new(stored, &model__deploy__descriptor);
+    for (size_t i = 0; i < deploy->n_services; i++)
+      cancel_restart(r, deploy->services[i]);
+    api_put_at(r->txn, all.key, all.mod, &deploy->base);
+  }
+}
+
 static void discard(struct volume_edit *edit, const Model__Checkpoint *checkpoint) {
   volume_snapshot_discard(edit, checkpoint->project, checkpoint->snapshot);
   checkpoint_delete(edit->cache, checkpoint, edit->txn);
@@ -116,6 +161,8 @@ static void start(const struct round *r) {
   for (const struct workload *workload = r->all->list; workload < r->all->list + r->all->count; workload++)
     if (workload->gate == CHECKPOINT_GATE_WAITS)
       put_verdict(r, workload, failed && workload->changes ? err.msg : NULL);
+  if (failed)
+    cancel_restarts(r);
 }
 
 /* ---- finishing ---- */
@@ -187,6 +234,8 @@ static void finish(const struct round *r, const Model__Checkpoint *first) {
 
   for (size_t i = 0; !superseded && i < first->n_waiting; i++)
     put_verdict(r, still_waiting(r, first->waiting[i]), status.error);
+  if (!superseded && status.error)
+    cancel_restarts(r);
 }
 
 /* ---- all projects ---- */

@@ -190,7 +190,6 @@ def test_builds_and_a_synced_directory_wait_in_an_atomic_deploy(cluster, tmp_pat
     def state():
         return cluster.ctl("exec", "shop/web", "--", "sh", "-c", "echo $VERSION; cat /site/page /data/runs").stdout.split()
 
-    print(output, cluster.ctl("checkpoint", "list").stdout)
     assert state() == ["2", "2", "1", "2"] and "has the data from before this deploy" in output
     copies = docker("volume", "ls", "--format", "{{.Mountpoint}}", "--filter", f"label=orca.cluster={cluster.id}").split()
     assert {page.read_text() for copy in copies for page in pathlib.Path(copy).glob("page")} == {"1\n", "2\n"}

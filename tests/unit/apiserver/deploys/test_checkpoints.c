@@ -274,6 +274,38 @@ static void a_full_disk_fails_the_deploy_until_it_is_repeated(void **state) {
   assert_true(may_start(w, "web") && may_start(w, "worker") && chosen(w));
 }
 
+static void a_failed_copy_cancels_the_restart_for_a_new_password(void **state) {
+  struct world *w = *state;
+  char body[] = "{'secrets':{'shop':{'DB':'second'}},'services':[" APP("${secrets.DB}") "," DATABASE "]}";
+  for (char *c = body; (c = strchr(c, '\''));)
+    *c = '"';
+  json_decref(answer_to(w, "POST", "/api/v1/deploy", "secret-admin", body, NULL, NULL, 200));
+  run_rounds(w);
+  assert_int_equal(service(w, "db")->generation, 2);
+
+  put_volume(w, "data", "", "n1"); /* the copies are lost */
+  put_volume(w, "files", "", "n1");
+  run_rounds(w);
+  run_controller(w);
+  end_rollout(w, "web", ROLLED_BACK);
+  expect_result(w, 0, "failed");
+  assert_int_equal(service(w, "db")->generation, 1);
+  assert_true(secret_is(w, "DB", "first"));
+}
+
+static void a_worker_that_is_ready_before_the_build_gets_the_checkpoint(void **state) {
+  struct world *w = *state;
+  deploy(w, "",
+         "{'project':'shop','name':'web','build':{'repo':'https://git.invalid/a.git'},'deploy':{'checkpoint':true},'volumes':['files:/f']}," WORKER(
+             "worker", "2"));
+  take_checkpoints(w);
+  end_rollout(w, "worker", COMPLETE);
+
+  roll_out(w, APP("2"), COMPLETE);
+  assert_int_equal(checkpoint_count(w), 2);
+  assert_int_equal(checkpoint_member(&w->api.cache, chosen(w), "worker")->revision, 1);
+}
+
 static void failed_attempts_and_plain_rollbacks_keep_the_first_checkpoint(void **state) {
   struct world *w = *state;
   roll_out(w, APP("2"), COMPLETE);
@@ -384,6 +416,8 @@ int main(void) {
       SHOP_TEST(routing_changes_and_other_services_take_none),
       SHOP_TEST(redeploys_and_image_updates_wait_too),
       SHOP_TEST(a_full_disk_fails_the_deploy_until_it_is_repeated),
+      SHOP_TEST(a_failed_copy_cancels_the_restart_for_a_new_password),
+      SHOP_TEST(a_worker_that_is_ready_before_the_build_gets_the_checkpoint),
       SHOP_TEST(failed_attempts_and_plain_rollbacks_keep_the_first_checkpoint),
       SHOP_TEST(retention_is_bounded_and_ends_with_the_service),
       SHOP_TEST(the_switch_waits_for_stateless_clients),
