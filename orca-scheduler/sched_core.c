@@ -12,6 +12,7 @@
 #include "common/spec/postgres_version.h"
 #include "common/spec/roles.h"
 #include "common/spec/rollout/image_wait.h"
+#include "common/spec/rollout/stable_history.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/checkpoint_wait.h"
@@ -29,7 +30,6 @@
 #include "orca-scheduler/sched_copy.h"
 #include "orca-scheduler/sched_jobs.h"
 #include "orca-scheduler/sched_run.h"
-#include "orca-scheduler/stable_history.h"
 #include "orca-scheduler/successor.h"
 #include "orca-scheduler/volume_placement.h"
 

@@ -9,8 +9,8 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/node_join.h"
-#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 

@@ -6,7 +6,6 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/spec/rules/spec_inherit.h"
-#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/pushed_images.h"
 #include "orca-apiserver/state/rollback_target.h"
 

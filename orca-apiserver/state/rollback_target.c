@@ -76,3 +76,12 @@ uint64_t api_plan_rollback_target(const struct api_cache *cache, const Model__Se
   uint64_t completed = completed_before(cache, service, rollout, from);
   return completed ? completed : revision_before(cache, service, from);
 }
+
+bool checkpoints_keep_revision(const struct api_cache *cache, const char *project, const char *name, uint64_t number) {
+  struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, project);
+  for (const Model__Checkpoint *checkpoint; (checkpoint = api_next(&all));)
+    for (size_t i = 0; i < checkpoint->n_members; i++)
+      if (checkpoint->members[i]->revision == number && strcmp(checkpoint->members[i]->name, name) == 0)
+        return true;
+  return false;
+}

@@ -14,4 +14,7 @@ bool service_rollout_has_failed(const struct api_cache *cache, const Model__Serv
 /* Such a revision never gets an image, because the build creates another revision. Accepts NULL. */
 bool revision_awaits_build(const Model__Revision *revision);
 
+/* Returns whether a rollback with data can return to this revision of a service or job. */
+bool checkpoints_keep_revision(const struct api_cache *cache, const char *project, const char *name, uint64_t number);
+
 #endif

@@ -138,16 +138,6 @@ bool checkpoint_is_obsolete(const struct api_cache *cache, const Model__Checkpoi
   return checkpoint->complete && !checkpoint_user(cache, checkpoint);
 }
 
-bool checkpoints_keep_revision(const struct api_cache *cache, const char *project, const char *name, uint64_t number) {
-  struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, project);
-  for (const Model__Checkpoint *checkpoint; (checkpoint = api_next(&all));) {
-    const Model__CheckpointMember *member = checkpoint_member(cache, checkpoint, name);
-    if (member && member->revision == number)
-      return true;
-  }
-  return false;
-}
-
 bool checkpoints_keep_secret(const struct api_cache *cache, const char *project, const char *name, uint64_t version) {
   struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, project);
   for (const Model__Checkpoint *checkpoint; (checkpoint = api_next(&all));)

@@ -35,7 +35,6 @@ const Model__Checkpoint *checkpoint_latest(const struct api_cache *cache, const 
 const Model__Operation *checkpoint_user(const struct api_cache *cache, const Model__Checkpoint *checkpoint);
 bool checkpoint_is_obsolete(const struct api_cache *cache, const Model__Checkpoint *checkpoint, int64_t now_ms);
 
-bool checkpoints_keep_revision(const struct api_cache *cache, const char *project, const char *name, uint64_t number);
 bool checkpoints_keep_secret(const struct api_cache *cache, const char *project, const char *name, uint64_t version);
 /* Returns whether the service's last rollback with data has replaced a revision with this image. */
 bool checkpoints_rejected_image(const struct api_cache *cache, const Model__Service *service, const char *image);

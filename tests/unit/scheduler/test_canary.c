@@ -1,7 +1,7 @@
 /* A new revision beside the stable one, as canary or blue-green: how many instances run of each, which get requests, and how it ends. */
 #include "tests/unit/scheduler/core_rig.h"
 
-#include "orca-scheduler/stable_history.h"
+#include "common/spec/rollout/stable_history.h"
 
 #define SERVICE "web"
 

@@ -1,4 +1,4 @@
-#include "orca-scheduler/stable_history.h"
+#include "common/spec/rollout/stable_history.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* The revisions that have been stable, for a rollback without a number. Threads: none. */
-#ifndef ORCA_SCHEDULER_STABLE_HISTORY_H
-#define ORCA_SCHEDULER_STABLE_HISTORY_H
+#ifndef ORCA_COMMON_SPEC_ROLLOUT_STABLE_HISTORY_H
+#define ORCA_COMMON_SPEC_ROLLOUT_STABLE_HISTORY_H
 
-#include "orca-scheduler/sched_state.h"
+#include "proto/model.pb-c.h"
 
 #define STABLE_HISTORY_MAX 16u
 
