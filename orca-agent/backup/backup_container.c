@@ -9,12 +9,12 @@
 #include "orca-agent/snapshots/snapshot.h"
 #include "orca-agent/images/image_backup.h"
 #include "orca-agent/tools/tool_container.h"
+#include "orca-agent/volumes/sqlite_check.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_tasks.h"
 #include "orca-agent/volumes/volume_tool.h"
 
 #define LONGEST "86400"                  /* seconds: a container that its agent has forgotten ends by itself */
-#define SQLITE_MEMORY (INT64_C(2) << 30) /* a project controls the files that the check parses */
 
 void backup_container_name(const struct agent_core *core, char out[AGENT_NAME_MAX]) {
   snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-backup", core->cluster8, core->node);

@@ -11,6 +11,7 @@
 
 #define MAGIC "SQLite format 3"
 #define MESSAGE_MAX 160
+#define STATEMENTS_MAX ((size_t)1 << 20)
 #define FUNCTIONS(X) X(open_v2) X(exec) X(errmsg) X(close) X(collation_needed) X(create_collation)
 
 static struct {
@@ -67,14 +68,22 @@ static int note_unchecked(struct sqlite_report *report, const char *name, const 
   return 0;
 }
 
-static int check_file(const char *path, const char *name, struct sqlite_report *report, struct err *err) {
+/* Returns 1 or 0, or -1 with errno. */
+static int is_database(const char *path) {
   char header[sizeof MAGIC] = "";
   AUTO_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
   if (fd < 0 && errno == ENOENT) /* a journal that SQLite has just applied */
     return 0;
   if (fd < 0 || read(fd, header, sizeof header) < 0)
+    return -1;
+  return memcmp(header, MAGIC, sizeof header) == 0;
+}
+
+static int check_file(const char *path, const char *name, struct sqlite_report *report, struct err *err) {
+  int found = is_database(path);
+  if (found < 0)
     return note_unchecked(report, name, strerror(errno));
-  if (memcmp(header, MAGIC, sizeof header) != 0)
+  if (!found)
     return 0;
   if (!load_library())
     return note_unchecked(report, name, "install libsqlite3-0 on the node");
@@ -118,6 +127,48 @@ int sqlite_check_tree(const char *root, struct sqlite_report *ret, struct err *e
 
   fts_close(walk);
   return rc;
+}
+
+static int add_statement(void *statements, int columns, char **values, char **names) {
+  (void)names;
+  return columns && values[0] && buf_add_str(statements, values[0]) < 0;
+}
+
+/* VACUUM copies index entries in their stored order, so substitutes for the application's collations are never compared with. */
+static int run_vacuum(sqlite3 *db) {
+  static const char cleanups[] = "SELECT printf('INSERT INTO \"%w\"(\"%w\") VALUES(''optimize'');', name, name) FROM sqlite_master "
+                                 "WHERE sql LIKE 'CREATE VIRTUAL TABLE%' AND replace(sql, ' ', '') LIKE '%USINGfts_(%' UNION ALL "
+                                 "SELECT 'DELETE FROM ' || name || ';' FROM sqlite_master WHERE name IN ('sqlite_stat3', 'sqlite_stat4')";
+  AUTO_BUF struct buf statements = BUF_INIT(STATEMENTS_MAX);
+
+  int code = sqlite.collation_needed(db, NULL, substitute_collation);
+  if (code == SQLITE_OK)
+    code = sqlite.exec(db, cleanups, add_statement, &statements, NULL);
+  if (code == SQLITE_OK)
+    code = sqlite.exec(db, buf_str(&statements), NULL, NULL, NULL);
+  if (code == SQLITE_OK)
+    code = sqlite.exec(db, "PRAGMA secure_delete = ON; VACUUM; PRAGMA wal_checkpoint(TRUNCATE)", NULL, NULL, NULL);
+  return code;
+}
+
+int sqlite_vacuum(const char *path, struct err *err) {
+  int found = is_database(path);
+  if (found < 0)
+    return err_errno(err, errno, "reading %s", path);
+  if (!found)
+    return 0;
+  if (!load_library())
+    return err_set(err, ERR_UNPROCESSABLE, "%.150s is an SQLite database: install libsqlite3-0 on the node", path);
+
+  sqlite3 *db = NULL;
+  int code = sqlite.open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
+  if (code == SQLITE_OK)
+    code = run_vacuum(db);
+  if (code != SQLITE_OK)
+    err_set(err, ERR_IO, "cannot vacuum %.150s: %.160s", path, sqlite.errmsg(db));
+
+  sqlite.close(db);
+  return code == SQLITE_OK ? 0 : -1;
 }
 
 static const char *as_one_line(char *text) {

@@ -6,6 +6,7 @@
 #include "common/err.h"
 
 #define SQLITE_CHECK_CORRUPT "corrupt: "
+#define SQLITE_MEMORY (INT64_C(2) << 30) /* limit of the container: a project controls the files that SQLite parses */
 
 struct sqlite_report {
   unsigned passed;
@@ -14,6 +15,9 @@ struct sqlite_report {
 
 /* Returns -1 for the first corrupt database. Follows no symbolic link. */
 int sqlite_check_tree(const char *root, struct sqlite_report *ret, struct err *err);
+
+/* Rewrites a database without free pages, journals and deleted full-text entries. Does nothing to other files. */
+int sqlite_vacuum(const char *path, struct err *err);
 
 /* Prints one line (tools/tool_answer.h): SQLITE_CHECK_CORRUPT and the finding, or "PASSED UNCHECKED". Returns the exit code. */
 int sqlite_check_main(const char *root);

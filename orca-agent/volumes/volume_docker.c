@@ -10,9 +10,12 @@
 #include "common/spec/snapshot_tool_words.h"
 #include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/image_volumes/image_volumes.h"
+#include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/host_directory.h"
 #include "orca-agent/volumes/prune_guard.h"
+#include "orca-agent/volumes/sqlite_check.h"
+#include "orca-agent/volumes/volume_tool.h"
 
 #define QUICK (60 * NS_PER_SEC)
 #define LONGEST (24 * 3600 * NS_PER_SEC)
@@ -172,6 +175,21 @@ static void on_source(void *arg, const struct docker_reply *reply) {
 
 /* ---- tasks ---- */
 
+static void on_scrubbed(void *arg, const char *line) {
+  const char *error = tool_answer_error(line);
+  if (strcmp(line, TOOL_OK) == 0)
+    finish(arg, "");
+  else
+    finish(arg, error && *error ? error : "the scrub did not report a result");
+}
+
+static void start_scrub(struct run *run) {
+  json_t *mounts = json_pack("[o]", tool_container_volume(run->name, VOLUME_TOOL_TOP));
+  json_t *body = allocated(volume_tool_json(run->ctx->agent->core, json_pack("[s]", "scrub"), mounts));
+  json_object_set_new(json_object_get(body, "HostConfig"), "Memory", json_integer(SQLITE_MEMORY));
+  tool_answer_ask(run->ctx->agent, run->container, body, false, on_scrubbed, run);
+}
+
 static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   struct run *run = arg;
   const Node__VolumeTask *task = run->task;
@@ -184,6 +202,8 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
     prune_guard_delete(run->ctx, run->name, LONGEST, NULL, on_last_call, run);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_MIRROR)
     docker_ask(run->ctx->agent->docker, on_source, run, QUICK, NULL, "GET", "/volumes/%s", from);
+  else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_SCRUB)
+    start_scrub(run);
   else if ((body = volume_docker_json(run->ctx->agent->core, task->copy, task->volume, task->definition, &run->err)))
     docker_ask(run->ctx->agent->docker, on_last_call, run, QUICK, body, "POST", "/volumes/create");
   else

@@ -20,6 +20,7 @@
 #include "orca-agent/volumes/seed_volume.h"
 #include "orca-agent/volumes/sqlite_check.h"
 #include "orca-agent/volumes/volume_paths.h"
+#include "orca-agent/volumes/volume_scrub.h"
 
 #define ORDER_MAX ((size_t)16 << 20)
 #define REQUEST_WAIT_MS 2000
@@ -126,6 +127,10 @@ int volume_tool_main(int argc, char **argv) {
     return pause_tool_main(argv[1]);
   if (argc == 2 && strcmp(argv[0], "check-sqlite") == 0)
     return sqlite_check_main(argv[1]);
+  if (argc == 1 && strcmp(argv[0], "scrub") == 0) {
+    answer(volume_scrub(VOLUME_TOOL_TOP, &err) < 0 ? SEED_FAILED : SEED_APPLIED, &err);
+    return 0;
+  }
   if (argc == 1 && strcmp(argv[0], "sync") == 0) {
     answer(answer_sync_request(&err), &err);
     return 0;

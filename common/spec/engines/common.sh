@@ -213,3 +213,32 @@ check_dumps() {
     if [ -r "$file" ] && [ "$modified" -ge "$since" ]; then check_dump "$file"; fi
   done
 }
+
+# ---- previews ----
+
+# Once the server has stopped, the contents of this subdirectory replace all other files in its parent. See orca-agent/volumes/volume_scrub.h.
+rebuilt=.orca-rebuilt
+
+# Like `setting`, for the values that the variables have in the preview.
+new_setting() {
+  for variable; do
+    value=$(setting "ORCA_NEW_$variable" "$variable")
+    if [ -n "$value" ]; then
+      printf '%s\n' "$value"
+      return
+    fi
+  done
+}
+
+# Prints the variables that have another value in the preview.
+changed_variables() {
+  for name in ${ORCA_NEW:-}; do
+    if [ "$(setting "$name")" != "$(new_setting "$name")" ]; then echo "$name"; fi
+  done
+}
+
+# finish_rebuild DATA_DIRECTORY
+finish_rebuild() {
+  if [ "$(id -u)" = 0 ]; then chown -R "$(stat -c %u:%g "$1/")" "$1/$rebuilt.new"; fi
+  mv "$1/$rebuilt.new" "$1/$rebuilt"
+}

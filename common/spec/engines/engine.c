@@ -13,6 +13,7 @@
 #include "common/spec/postgres_version.h"
 
 #define BACKUP_SECTION "# ---- backups ----"
+#define PREVIEW_SECTION "# ---- previews ----"
 #define RUN_ACTION "\"$@\"\n"
 
 EMBED_TEXT(engine_common, "common/spec/engines/common.sh");
@@ -257,11 +258,11 @@ const Model__Volume *engine_data_volume(const struct engine *engine, const Model
 
 /* ---- commands ---- */
 
-/* Copies a file without its comments and indentation, and returns the end of the copy. */
-static char *append_code(char *end, const char *file, bool with_backups) {
+/* Copies a file without its comments and indentation, up to the line `stop`, which may be NULL. Returns the end of the copy. */
+static char *append_code(char *end, const char *file, const char *stop) {
   while (*file) {
     file += strspn(file, " \n");
-    if (!with_backups && strncmp(file, BACKUP_SECTION, strlen(BACKUP_SECTION)) == 0)
+    if (stop && strncmp(file, stop, strlen(stop)) == 0)
       break;
 
     size_t len = strcspn(file, "\n");
@@ -273,17 +274,23 @@ static char *append_code(char *end, const char *file, bool with_backups) {
   return end;
 }
 
+static const char *first_unused_section(enum engine_action action) {
+  if (action == ENGINE_SHELL) /* it is sent in a URL */
+    return BACKUP_SECTION;
+  return action == ENGINE_SANITIZE ? NULL : PREVIEW_SECTION;
+}
+
 static char *script(const struct engine *engine, enum engine_action action) {
   const char *family = engine ? engine->family : "";
   const char *file = engine ? engine->file : "";
   const char *copy = action >= ENGINE_DESCRIBE ? engine_postgres_copy : "";
   char *text = xmalloc(strlen(engine_common) + strlen(family) + strlen(file) + strlen(copy) + sizeof RUN_ACTION);
 
-  bool is_sent_in_url = action == ENGINE_SHELL;
-  char *end = append_code(text, engine_common, !is_sent_in_url);
-  end = append_code(end, family, !is_sent_in_url);
-  end = append_code(end, file, !is_sent_in_url);
-  end = append_code(end, copy, true);
+  const char *stop = first_unused_section(action);
+  char *end = append_code(text, engine_common, stop);
+  end = append_code(end, family, stop);
+  end = append_code(end, file, stop);
+  end = append_code(end, copy, NULL);
   memcpy(end, RUN_ACTION, sizeof RUN_ACTION);
   return text;
 }
@@ -292,6 +299,7 @@ struct engine_command engine_command(const struct engine *engine, enum engine_ac
   static const char *const functions[] = {
       [ENGINE_READY] = "ready",
       [ENGINE_CHECK_RESTORE] = "check_restore",
+      [ENGINE_SANITIZE] = "sanitize",
       [ENGINE_CHECK] = "check",
       [ENGINE_CHECK_DUMPS] = "check_dumps",
       [ENGINE_FLUSH] = "flush",

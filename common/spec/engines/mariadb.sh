@@ -28,3 +28,9 @@ statements_after_load() {
     printf "GRANT USAGE ON *.* TO healthcheck@'%s' IDENTIFIED BY '%s';\n" "$host" "$password"
   done
 }
+
+# ---- previews ----
+
+initialize_directory() {
+  "$(program mariadb-install-db mysql_install_db)" "$@" --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve
+}

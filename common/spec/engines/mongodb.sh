@@ -124,3 +124,27 @@ read_partial_dump() {
     if (name !== "admin" && variable("ORCA_DATABASES").split("\n").includes(name)) checked(db.getSiblingDB(name).dropDatabase())'
   restore_archive "$1"
 }
+
+# ---- previews ----
+
+# sanitize DATA_MOUNT: no command erases the journal and the free blocks, so the documents move to a new data directory.
+sanitize() {
+  prepare_load "$1"
+  javascript 'if (db.isMaster().setName) quit(1)' || fail "the oplog of a replica set keeps unmasked data: list its volume in empty_volumes"
+
+  ORCA_NEXT_PASSWORD=$(new_setting MONGO_INITDB_ROOT_PASSWORD MONGODB_INITDB_ROOT_PASSWORD MONGODB_ROOT_PASSWORD)
+  if [ -n "$ORCA_PASSWORD" ]; then
+    export ORCA_NEXT_PASSWORD
+    javascript 'db.getSiblingDB("admin").changeUserPassword(variable("ORCA_USER"), variable("ORCA_NEXT_PASSWORD"))'
+    ORCA_PASSWORD=$ORCA_NEXT_PASSWORD
+  fi
+  tool mongodump --archive="$directory/.orca.archive"
+
+  port=$((port + 1)) ORCA_PASSWORD=
+  mkdir "$directory/$rebuilt.new"
+  quietly mongod --dbpath "$directory/$rebuilt.new" --port "$port" --bind_ip 127.0.0.1 --nounixsocket --wiredTigerCacheSizeGB 0.25 \
+    --fork --logpath "$directory/.orca.log"
+  restore_archive "$directory/.orca.archive"
+  quietly mongod --dbpath "$directory/$rebuilt.new" --shutdown
+  finish_rebuild "$directory"
+}

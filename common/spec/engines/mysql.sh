@@ -20,3 +20,9 @@ dump_options() {
 statements_after_load() {
   echo 'FLUSH PRIVILEGES;'
 }
+
+# ---- previews ----
+
+initialize_directory() {
+  mysqld "$@" --initialize-insecure
+}

@@ -2,7 +2,7 @@
 # Commands for MySQL and MariaDB.
 
 sql() {
-  "$client" --host=localhost --user="$user" --batch --raw --skip-column-names --default-character-set=utf8mb4 "$@"
+  "$client" --host=localhost ${other_socket:+"--socket=$other_socket"} --user="$user" --batch --raw --skip-column-names --default-character-set=utf8mb4 "$@"
 }
 
 try_login() {
@@ -102,16 +102,20 @@ rounded_column() {
   printf '%s\n' "$columns" | sed -n 1p
 }
 
+# A view whose table or function is gone would abort the dump, and could not be created again. MariaDB lists no columns for it.
+invalid_views() {
+  sql -e "select concat(table_schema, '.', table_name) from information_schema.tables
+    where table_type = 'VIEW' and table_schema not in $system_schemas and (table_comment like '%references invalid%'
+    or (table_schema, table_name) not in (select table_schema, table_name from information_schema.columns))"
+}
+
 write_dump() {
   connect
   require_root
   dumper=$(program mariadb-dump mysqldump)
   options=$(dump_options "$dumper")
 
-  # A view whose table or function is gone would abort the dump, and could not be created again. MariaDB lists no columns for it.
-  views=$(sql -e "select concat(table_schema, '.', table_name) from information_schema.tables
-    where table_type = 'VIEW' and table_schema not in $system_schemas and (table_comment like '%references invalid%'
-    or (table_schema, table_name) not in (select table_schema, table_name from information_schema.columns))")
+  views=$(invalid_views)
   while IFS= read -r view; do
     [ -n "$view" ] || continue
     set -- "$@" "--ignore-table=$view"
@@ -217,4 +221,110 @@ read_partial_dump() {
   LC_ALL=C sed -n "s/^-- Current Database: \`\(.*\)\`\$/\1/p" "$1" | drop_tables
   errors=$(load_as_root "$1" --force 2>&1) || fail "$errors"
   report_skipped_views "$1" 1 "$errors"
+}
+
+# ---- previews ----
+
+literal() {
+  printf "'%s'" "$(printf %s "$1" | sed "s/['\\\\]/&&/g")"
+}
+
+# password_statements USER PASSWORD: prints a statement for each of the user's hosts.
+password_statements() {
+  if [ -z "$1" ] || [ -z "$2" ]; then return 0; fi
+  accounts=$(sql -e "select concat(quote(user), '@', quote(host)) from mysql.user where user = $(literal "$1") and host <> ''") || exit
+  printf '%s\n' "$accounts" | while IFS= read -r account; do
+    if [ -n "$account" ]; then printf "set sql_mode = ''; alter user %s identified by %s;\n" "$account" "$(literal "$2")"; fi
+  done
+}
+
+# An init script may have created further users from other variables.
+set_passwords() {
+  users=$(sql -e "select distinct user from mysql.user where user <> 'root'")
+  statements=$(
+    for name in $(changed_variables); do
+      printf '%s\n' "$users" | while IFS= read -r other; do
+        if (try_login "$other" "$(setting "$name")"); then password_statements "$other" "$(new_setting "$name")"; fi
+      done
+    done
+    password_statements "$application_user" "$application_password"
+    password_statements root "$root_password"
+  )
+  printf '%s\n' "$statements" | sql
+  if [ -n "$root_password" ]; then MYSQL_PWD=$root_password; fi
+}
+
+# Without the root password, the accounts cannot be dumped. Prints statements that create those of a new container.
+new_accounts() {
+  account="$(literal "$application_user")@'%'"
+  printf "set sql_mode = ''; create user %s identified by %s;\n" "$account" "$(literal "$application_password")"
+  printf '%s\n' "$schemas" | while IFS= read -r schema; do
+    if [ -n "$schema" ]; then printf 'grant all on %s.* to %s;\n' "$schema" "$account"; fi
+  done
+  password_statements root "${root_password:-$(head -c 24 /dev/urandom | hex | tr -d ' ')}"
+}
+
+# Histograms and the history of system-versioned tables contain unmasked values, and are left out.
+dump_current_rows() {
+  dumper=$(program mariadb-dump mysqldump)
+  options=$(dump_options "$dumper" | sed /--dump-history/d)
+  views=$(invalid_views)
+  while IFS= read -r view; do
+    if [ -n "$view" ]; then set -- "$@" "--ignore-table=$view"; fi
+  done <<VIEWS
+$views
+VIEWS
+
+  "$dumper" --host=localhost --user="$user" --all-databases --routines --events --triggers --hex-blob --flush-privileges --comments \
+    --default-character-set=utf8mb4 --max-allowed-packet=1G --skip-lock-tables --no-tablespaces ${options:+"$options"} \
+    --ignore-table=mysql.innodb_table_stats --ignore-table=mysql.innodb_index_stats --ignore-table=mysql.column_stats \
+    --ignore-table=mysql.servers --ignore-table=mysql.slave_master_info "$@"
+}
+
+# start_empty_server DIRECTORY: `sql` then connects to the new server.
+start_empty_server() {
+  server=$(program mariadbd mysqld)
+  mkdir "$1"
+  set -- --no-defaults --datadir="$1" --innodb-buffer-pool-size=64M --skip-performance-schema \
+    "--lower-case-table-names=$(sql -e 'select @@lower_case_table_names')" "--innodb-page-size=$(sql -e 'select @@innodb_page_size')"
+  if [ "$(id -u)" = 0 ]; then set -- "$@" --user=root; fi
+  quietly initialize_directory "$@"
+
+  other_socket=$data/.orca.sock
+  "$server" "$@" --socket="$other_socket" --pid-file="$data/.orca.pid" --skip-networking --loose-mysqlx=OFF --skip-log-bin \
+    --innodb-flush-log-at-trx-commit=0 --log-error="$data/.orca.log" >/dev/null 2>&1 &
+  server_pid=$!
+  until try_login root ''; do
+    kill -0 "$server_pid" 2>/dev/null || fail "a temporary server did not start: $(tail -n 5 "$data/.orca.log")"
+    sleep 0.2
+  done
+}
+
+# sanitize DATA_MOUNT: no statement erases InnoDB's redo log, undo log and doublewrite buffer, so the rows move to a new data directory.
+sanitize() {
+  prepare_load "$1"
+  data=${directory%/} dumped_by=$user
+  application_user=$(setting MARIADB_USER MYSQL_USER)
+  application_password=$(new_setting MARIADB_PASSWORD MYSQL_PASSWORD)
+  root_password=$(new_setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD)
+  schemas=$(sql -e "select $(quoted schema_name) from information_schema.schemata where schema_name not in $system_schemas")
+
+  # Only the data directory is replaced.
+  if [ "$dumped_by" = root ] && [ "$(sql -e 'select @@log_bin')" = 1 ]; then
+    sql -e 'reset master' 2>/dev/null || sql -e 'reset binary logs and gtids'
+  fi
+
+  if [ "$dumped_by" = root ]; then set_passwords; fi
+  dump_current_rows --result-file="$data/.orca.sql"
+
+  start_empty_server "$data/$rebuilt.new"
+  for file in .my-healthcheck.cnf mysqld-auto.cnf; do
+    if [ -f "$data/$file" ]; then cp -p "$data/$file" "$data/$rebuilt.new"; fi
+  done
+  if [ "$dumped_by" != root ]; then new_accounts >>"$data/.orca.sql"; fi
+  load_as_root "$data/.orca.sql"
+
+  kill "$server_pid"
+  wait "$server_pid" || fail "the temporary server did not shut down cleanly"
+  finish_rebuild "$data"
 }

@@ -231,3 +231,112 @@ read_partial_dump() {
 
   pg_restore -w -d template1 --create --clean --if-exists --exit-on-error "$1"
 }
+
+# ---- previews ----
+
+# set_password ROLE PASSWORD
+set_password() {
+  printf "set standard_conforming_strings = on; alter role :\"role\" password '%s';\n" "$(printf %s "$2" | sed "s/'/''/g")" | sql -v role="$1"
+}
+
+# The image trusts loopback connections. The database does not matter, because the server checks the password first.
+accepts_password() {
+  reply=$(PGPASSWORD=$2 PGCONNECT_TIMEOUT=10 sql -h "$(cat /etc/hostname)" -U "$1" -c 'select' 2>&1) ||
+    case $reply in *'permission denied for database'*) ;; *) return 1 ;; esac
+}
+
+# An init script may have created further roles from other variables.
+set_passwords() {
+  owner=$(setting POSTGRES_USER POSTGRESQL_USERNAME)
+  roles=$(sql -c 'select rolname from pg_authid where rolcanlogin and rolpassword is not null and rolname <> current_user')
+  for name in $(changed_variables); do
+    printf '%s\n' "$roles" | while IFS= read -r role; do
+      if [ -n "$role" ] && accepts_password "$role" "$(setting "$name")"; then set_password "$role" "$(new_setting "$name")"; fi
+    done
+  done
+
+  password=$(new_setting POSTGRES_PASSWORD POSTGRESQL_PASSWORD)
+  [ -n "$password" ] || return 0
+  set_password "${owner:-postgres}" "$password"
+  if [ "$PGUSER" = "${owner:-postgres}" ]; then PGPASSWORD=$password; fi
+}
+
+# Subscriptions and user mappings connect to production. Slots and prepared transactions keep deleted rows alive.
+# Materialized views and planner statistics contain copies of unmasked values.
+detach_database() {
+  sql >/dev/null <<'SQL'
+select format('rollback prepared %L', gid) from pg_prepared_xacts where database = current_database() \gexec
+select format('alter subscription %I disable', subname), format('alter subscription %I set (slot_name = none)', subname),
+       format('drop subscription %I', subname)
+  from pg_subscription join pg_database on pg_database.oid = subdbid where datname = current_database() \gexec
+select format('drop user mapping for %I server %I', usename, srvname) from pg_user_mappings \gexec
+select pg_drop_replication_slot(slot_name) from pg_replication_slots where coalesce(database, current_database()) = current_database();
+with recursive views(id, depth) as (
+  select oid, 0 from pg_class where relkind = 'm'
+  union
+  select ev_class, depth + 1 from views join pg_depend on refobjid = id and classid = 'pg_rewrite'::regclass
+    join pg_rewrite on pg_rewrite.oid = objid where ev_class <> id and depth < 100)
+select format('refresh materialized view %s', id::regclass)
+  from views join pg_class on pg_class.oid = id where relkind = 'm' and relispopulated group by id order by max(depth) \gexec
+select format('select %s.pg_stat_statements_reset()', extnamespace::regnamespace)
+  from pg_extension where extname = 'pg_stat_statements' and current_setting('shared_preload_libraries') ~ extname \gexec
+select format('delete from %s', oid::regclass) from pg_class
+  where relname in ('pg_statistic', 'pg_statistic_ext_data') and relnamespace = 'pg_catalog'::regnamespace \gexec
+SQL
+}
+
+# VACUUM keeps the deleted rows that an older transaction can still see.
+end_transactions() {
+  while :; do
+    left=$(sql -c "select count(pg_terminate_backend(pid)) from pg_stat_activity
+      where pid <> pg_backend_pid() and (backend_xmin is not null or backend_xid is not null)")
+    [ "$left" != 0 ] || return 0
+    sleep 1
+  done
+}
+
+# Deletes all segments but that of a new checkpoint, including those that were recycled for future use.
+delete_wal() {
+  sql -c 'select txid_current()' -c 'select pg_switch_wal()' -c checkpoint >/dev/null
+  segment=$(sql -c 'select redo_wal_file from pg_control_checkpoint()')
+  find "$1/pg_wal/" -type f ! -name "$segment" ! -name '*.history' -exec rm -f {} +
+  [ "$(sql -c 'select pg_walfile_name(pg_current_wal_insert_lsn())')" = "$segment" ] || fail "a client is still writing to the database"
+}
+
+# delete_other_copies DATA_DIRECTORY DATA_MOUNT: server logs, dumps, and the data directories from before an upgrade.
+delete_other_copies() {
+  logs=$(sql -c 'show log_directory')
+  case $logs in /*) ;; *) logs=$1/$logs ;; esac
+  if [ -d "$logs" ]; then find "$logs/" -maxdepth 1 -type f \( -name '*.log*' -o -name '*.csv*' -o -name '*.json*' \) -exec rm -f {} +; fi
+  find "$2/" -xdev -maxdepth 3 -type f \( -name '*.sql' -o -name '*.sql.*' -o -name '*.dump' -o -name '.psql_history' \) -exec rm -f {} +
+
+  controls=$(find "${2%/}" -xdev -maxdepth 4 -path '*/global/pg_control*')
+  printf '%s\n' "$controls" | while IFS= read -r control; do
+    other=${control%/global/*}
+    case $1 in
+    "$other") ;;
+    "$other"/*) fail "$other has the files of another PostgreSQL server: delete them in the masking command" ;;
+    *) rm -rf "$other" ;;
+    esac
+  done
+}
+
+# sanitize DATA_MOUNT
+sanitize() {
+  prepare_load "$1"
+  data=$directory
+  PGOPTIONS="$PGOPTIONS -c synchronous_commit=local -c lock_timeout=0"
+  closed=$(sql -c "select min(datname::text) from pg_database where (not datallowconn or datconnlimit = -2) and datname <> 'template0'")
+  [ -z "$closed" ] || fail "database $closed accepts no connections, so it was not masked: drop it in the masking command"
+
+  set_passwords
+  databases=$(sql -c 'select datname from pg_database where datallowconn')
+  printf '%s\n' "$databases" | while IFS= read -r PGDATABASE; do detach_database; done
+  end_transactions
+  printf '%s\n' "$databases" | while IFS= read -r PGDATABASE; do sql -c 'vacuum (full, analyze)'; done
+
+  # The first checkpoint may be in a recycled segment, which still has its earlier records. The second one is in a new file.
+  delete_wal "$data"
+  delete_wal "$data"
+  delete_other_copies "$data" "$1"
+}

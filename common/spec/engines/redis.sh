@@ -13,6 +13,8 @@ url_logins='default:REDIS_PASSWORD default:VALKEY_PASSWORD'
 url_user_since='6'
 url_password_option='--requirepass'
 url_password_signs='_PASSWORD_FILE requirepass aclfile .conf'
+# Caches, sessions and job queues are rarely covered by an application's masking command.
+masked_by='itself'
 
 # Some images add the options in these variables.
 ORCA_SERVER_COMMAND="${ORCA_SERVER_COMMAND:-}
@@ -236,4 +238,33 @@ check() {
 
   keys=$(cli info keyspace | awk -F '[=,]' '/^db/ { keys += $2 } END { print keys + 0 }')
   echo "the server loaded $keys keys without errors"
+}
+
+# ---- previews ----
+
+data_directory() {
+  config dir /data
+}
+
+await_rewrite() {
+  while cli info persistence | grep -qE '^(aof_rewrite_in_progress|aof_rewrite_scheduled|rdb_bgsave_in_progress):1'; do sleep 0.1; done
+}
+
+# sanitize DATA_MOUNT: masking has changed only the server's memory. The password is not stored with the data.
+sanitize() {
+  prepare_load "$1"
+  await_rewrite
+
+  aof=$(config appendfilename appendonly.aof)
+  rm -f "$directory/$(config dbfilename dump.rdb)"
+  find "$1/" -xdev -type f \( -name '*.rdb' -o -name '*.aof' -o -name "$aof*" \) -exec rm -f {} +
+
+  reply=$(cli save)
+  [ "$reply" = OK ] || fail "the server refused SAVE: $reply"
+  [ "$(persistence aof_enabled)" = 1 ] || return 0
+
+  reply=$(cli bgrewriteaof)
+  case $reply in 'Background append only file rewriting'*) ;; *) fail "the server refused BGREWRITEAOF: $reply" ;; esac
+  await_rewrite
+  [ "$(persistence aof_last_bgrewrite_status)" = ok ] || fail "the server could not rewrite its append-only file"
 }

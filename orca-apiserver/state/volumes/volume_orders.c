@@ -283,6 +283,8 @@ void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *
       order_removal(&o, record->copies[i]);
   if (record->operation)
     order_operation(&o, record->operation);
+  if (record->scrub_ms && !record->operation && project_is_sandbox(record->project))
+    order(&o, volume_home(record), NODE__VOLUME_TASK_KIND__TASK_SCRUB, volume_current(record), NULL);
   if (record->standby && record->standby->pass)
     permit_transfer(&o, record->standby->pass, volume_spare(record));
 }
