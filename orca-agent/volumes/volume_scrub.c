@@ -9,11 +9,12 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/spec/rules/spec_files.h"
 #include "orca-agent/volumes/sqlite_check.h"
 
 #define REBUILT ".orca-rebuilt"
 #define MOVING ".orca-rebuilt.moving" /* its name once the earlier files are gone */
-#define SEED_HISTORY ".orca-seed.d"
+#define SEED_HISTORY SPEC_SEED_STATE ".d"
 
 typedef int entry_fn(const char *directory, const char *name, struct err *err);
 

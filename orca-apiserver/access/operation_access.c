@@ -43,7 +43,7 @@ bool operation_is_visible(const struct api_cache *cache, const Model__Operation 
 
 enum api_permission operation_permission(const Model__Operation *operation) {
   if (operation_is(operation, OPERATION_DB_UPGRADE) || operation_is(operation, OPERATION_DB_RESTORE) || operation_is(operation, OPERATION_BUILD) ||
-      operation_is(operation, OPERATION_DEPLOY) || operation_is(operation, OPERATION_REHEARSAL))
+      operation_is(operation, OPERATION_DEPLOY) || operation_is(operation, OPERATION_REHEARSAL) || operation_is(operation, OPERATION_PREVIEW_DATA))
     return API_PERM_DEPLOY;
   if (operation_is(operation, OPERATION_DB_IMPORT) || operation_is(operation, OPERATION_BACKUP))
     return API_PERM_OPERATE;

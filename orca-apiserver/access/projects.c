@@ -62,6 +62,12 @@ bool project_gets_global_secret(const struct api_cache *cache, const char *proje
   return !record || names_contain(record->global_secrets, record->n_global_secrets, name) || !secrets_cluster_uses(api_settings(cache), name);
 }
 
+Model__PreviewDataAccess project_preview_data(const struct api_cache *cache, const char *project) {
+  const Model__Project *record = project_get(cache, project, NULL);
+  bool is_known = record && record->preview_data <= MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_PUBLIC;
+  return is_known ? record->preview_data : MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_OFF;
+}
+
 bool project_gets_repository(const struct api_cache *cache, const char *project, const char *repo) {
   const Model__Project *record = project_get(cache, api_project_origin(cache, project), NULL);
   return !record || names_contain(record->repositories, record->n_repositories, repo);
@@ -157,6 +163,12 @@ void project_edit_copy_secrets(struct project_edit *edit, const char *project) {
   Model__Project *record = edited(edit, project);
   if (record)
     PB_SET(record, no_production_secrets, false);
+}
+
+void project_edit_set_preview_data(struct project_edit *edit, const char *project, Model__PreviewDataAccess access) {
+  Model__Project *record = edited(edit, project);
+  if (record)
+    PB_SET(record, preview_data, access);
 }
 
 void project_edit_set_status_host(struct project_edit *edit, const char *project, const char *host, const char *url) {

@@ -16,6 +16,8 @@ bool project_name_is_taken(const struct api_cache *cache, const char *name);
 bool project_gets_global_secret(const struct api_cache *cache, const char *project, const char *name);
 /* Whether the cluster's git key may read the repository for its builds. */
 bool project_gets_repository(const struct api_cache *cache, const char *project, const char *repo);
+/* A value of a later release counts as off. */
+Model__PreviewDataAccess project_preview_data(const struct api_cache *cache, const char *project);
 
 /* Collects changes of several projects' records for one transaction. */
 struct project_edit {
@@ -32,6 +34,7 @@ void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *
 void project_edit_isolate_new(struct project_edit *edit, const struct spec_set *set);
 /* Clears the stored copy_secrets = false. */
 void project_edit_copy_secrets(struct project_edit *edit, const char *project);
+void project_edit_set_preview_data(struct project_edit *edit, const char *project, Model__PreviewDataAccess access);
 /* Sets where its commit statuses go. NULL for both removes the setting. */
 void project_edit_set_status_host(struct project_edit *edit, const char *project, const char *host, const char *url);
 /* Notes what an earlier version's project uses, before a change of its secrets can alter that. */

@@ -212,7 +212,8 @@ void plan_check_scope(const struct scope *scope, const struct api_plan_options *
     const Model__Preview *preview = api_record(scope->cache, API_PREVIEWS, spec->project, NULL);
     char place[48];
     int len = snprintf(place, sizeof place, "services[%zu].", i);
-    if (!preview == !o->by_preview) {
+    bool lacks_data = preview && preview->data && !preview->data->ready;
+    if (!preview == !o->by_preview && !lacks_data) {
       scope_check(scope, spec, place, faults);
       continue;
     }

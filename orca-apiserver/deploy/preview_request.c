@@ -81,7 +81,7 @@ int preview_request(struct record_writer *writer, const struct preview_wish *wis
     return err_set(err, ERR_INVALID, "invalid preview name: %s", why);
   if (old && old->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING)
     return err_set(err, ERR_BUSY, "preview %s is being removed: try again in a moment", wish->name);
-  if (old && (!wish->number || old->number != wish->number || strcmp(PB_STR(old->from), wish->from) != 0))
+  if (old && (old->data || !wish->number || old->number != wish->number || strcmp(PB_STR(old->from), wish->from) != 0))
     return err_set(err, ERR_CONFLICT, "preview %s already exists: remove it with `orcactl preview rm %s`", wish->name, wish->name);
   if (!has_services(writer->cache, wish, &repo))
     return err_set(err, ERR_NOT_FOUND, "project not found: %.63s", wish->from);
@@ -106,6 +106,7 @@ int preview_request(struct record_writer *writer, const struct preview_wish *wis
   preview.repo = text(wish->repo ? repo : NULL);
   preview.commit = text(wish->commit);
   preview.error = NULL;
+  preview.data = wish->data;
   PB_SET(&preview, number, wish->number);
   PB_SET(&preview, fork, wish->fork);
   if (!old)

@@ -12,6 +12,7 @@ struct preview_wish { /* borrowed texts; NULL: none */
   uint64_t number; /* of the pull request */
   bool fork;
   int64_t ttl_ms; /* 0: it stays until it is removed */
+  Model__PreviewData *data; /* set by masking_begin() */
 };
 /* Adds the preview to txn, or the newer commit of one that exists for the same pull request. -1: err. */
 int preview_request(struct record_writer *writer, const struct preview_wish *wish, struct storec_txn *txn, struct err *err);

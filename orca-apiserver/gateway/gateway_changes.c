@@ -46,7 +46,7 @@ static void mark_services(struct gateway *g) {
     mark_service(g, PB_STR(API_MSG(&all[i], Model__Service)->project), PB_STR(API_MSG(&all[i], Model__Service)->name));
 }
 
-/* Their routes depend on the project's [service.preview] auth. */
+/* Their routes depend on the project's [service.preview] auth, and on Project.preview_data. */
 static void mark_previews(struct gateway *g, const char *project) {
   struct api_records previews = api_records(&g->api->cache, API_PREVIEWS);
   for (const Model__Preview *preview; (preview = api_next(&previews));) {
@@ -274,6 +274,9 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
     if (old && !now)
       instance_left_node(g, (const void *)old);
     break;
+  case API_PROJECTS:
+    mark_previews(g, PB_STR(((const Model__Project *)(const void *)any)->name));
+    break;
   case API_INSTANCE_STATUS: {
     const Model__InstanceStatus *s = (const Model__InstanceStatus *)(const void *)any;
     if (now)
@@ -390,7 +393,6 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_OPERATIONS:
   case API_COMMANDS:
   case API_CHECKPOINTS:
-  case API_PROJECTS:
   case API_PREVIEWS:
   case API_REPOSITORIES:
   case API_ALERTS:

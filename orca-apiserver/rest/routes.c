@@ -214,6 +214,8 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/environments", API_PERM_VIEW, api_get_environments, "", NULL, "Environments", "List branch and pull request previews")
   ROUTE("POST", "/api/v1/environments", API_PERM_DEPLOY, api_post_environment, "", "NewEnvironment", "Environment", "Create a preview of a project")
   ROUTE("DELETE", "/api/v1/environments/{name}", API_PERM_DEPLOY, api_delete_environment, "", NULL, "Removed", "Remove a preview with its secrets and volumes")
+  ROUTE("GET", "/api/v1/projects/{name}/preview-data", API_PERM_VIEW, api_get_preview_data, "", NULL, "PreviewDataAccess", "Get whether a project allows previews with data")
+  ROUTE("PUT", "/api/v1/projects/{name}/preview-data", API_PERM_ADMIN, api_put_preview_data, "", "PreviewDataAccess", "PreviewDataAccess", "Allow or forbid previews with a project's masked data")
   ROUTE("GET", "/api/v1/volumes", API_PERM_VIEW, api_get_volumes, ONE " size:boolean", NULL, "Volumes", "List named volume copies with their nodes, services and latest backups")
   ROUTE("GET", "/api/v1/volumes/{name}", API_PERM_VIEW, api_get_volume, ONE " size:boolean", NULL, "Volume", "Get a volume's state, copies and operations")
   ROUTE("DELETE", "/api/v1/volumes/{name}", API_PERM_ADMIN, api_delete_volume, ONE " copy:integer", NULL, "Removed", "Delete an unused volume, or one of its old copies")

@@ -1846,6 +1846,25 @@ schemas:
       created_by: {type: string}
       created: *time
       expires: *time
+      data:
+        type: object
+        description: Present for a preview with data.
+        required: [operation, ready, time, volumes, warnings, empty_volumes]
+        properties:
+          operation: {type: string}
+          ready: {type: boolean}
+          time: *time
+          volumes: *strings
+          warnings: *strings
+          empty_volumes:
+            type: array
+            items:
+              type: object
+              required: [name, reason]
+              properties:
+                name: {type: string}
+                reason: {type: string}
+      masking_output: {type: string, description: "The output of the step that failed. It is omitted for viewers, because it may contain unmasked data."}
 
   Environments:
     type: object
@@ -1860,6 +1879,14 @@ schemas:
       from: {type: string}
       branch: {type: string}
       ttl: {type: string}
+      with_data: {type: boolean, description: "Start from a masked copy of the project's latest backups."}
+
+  PreviewDataAccess:
+    type: object
+    additionalProperties: false
+    required: [access]
+    properties:
+      access: {type: string, enum: ["off", team, public], description: "With team, previews with data require the team login."}
 
   SeedReport:
     type: object

@@ -5,11 +5,14 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/access/projects.h"
 #include "orca-apiserver/state/route_claims.h"
 
 bool team_protects_preview(const struct api_cache *cache, const Model__Preview *preview, const char *name) {
   if (!preview)
     return false;
+  if (preview->data && project_preview_data(cache, PB_STR(preview->from)) != MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_PUBLIC)
+    return true;
 
   struct api_records services = api_records_of_project(cache, API_SERVICES, PB_STR(preview->from));
   for (const Model__Service *service; (service = api_next(&services));) {

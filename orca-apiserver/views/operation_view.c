@@ -223,6 +223,8 @@ void operations_health_summary(struct health_summary *summary, const struct api_
       continue;
     if (summary->project && !names_contain(operation->projects, operation->n_projects, summary->project))
       continue;
+    if (operation->masking && operation->ended_ms) /* the preview reports it */
+      continue;
     if (operation->rehearsal && !operation->rehearsal->update && operation->ended_ms) /* the client or the push has reported it */
       continue;
 

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/repository_view.h"
@@ -45,16 +46,32 @@ static void follow_branch(const Model__RepositoryLink *link, struct preview_stat
   text_format_elided(ret->text, sizeof ret->text, "%s", is_busy ? "deploying the branch" : repository_problem(link));
 }
 
+static const char *masking_progress(const struct api_cache *cache, const Model__PreviewData *data) {
+  const Model__Operation *operation = api_record(cache, API_OPERATIONS, PB_STR(data->operation), NULL);
+  if (!operation || operation->failing || operation->cancel_requested || operation->ended_ms)
+    return "deleting the copy of the data";
+
+  for (size_t i = 0; i < operation->n_steps; i++)
+    if (operation->steps[i]->state == OPERATION(RUNNING) && *PB_STR(operation->steps[i]->detail))
+      return operation->steps[i]->detail;
+  return "creating the preview";
+}
+
+static const char *why_not_deployed(const struct api_cache *cache, const Model__Preview *preview) {
+  if (preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING)
+    return "removing the preview";
+  if (*PB_STR(preview->error))
+    return preview->error;
+  return preview->data && !preview->data->ready ? masking_progress(cache, preview->data) : "creating the preview";
+}
+
 void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
                    struct preview_state *ret) {
   struct api_records all = api_records(cache, API_SERVICES);
   *ret = (struct preview_state){.word = "success", .text = "the preview is running"};
   if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
     ret->word = preview->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED ? "failure" : "pending";
-    text_format_elided(ret->text, sizeof ret->text, "%s",
-                       preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING ? "removing the preview"
-                       : *PB_STR(preview->error)                                ? preview->error
-                                                                                : "creating the preview");
+    text_format_elided(ret->text, sizeof ret->text, "%s", why_not_deployed(cache, preview));
     return;
   }
 
@@ -84,6 +101,25 @@ void preview_state(const struct api_cache *cache, const struct api_stats *stats,
   }
 }
 
+static void data_json(const Model__PreviewData *data, struct api_json *json) {
+  api_json_object(json, "data");
+  api_json_str(json, "operation", PB_STR(data->operation));
+  api_json_bool(json, "ready", data->ready);
+  api_json_time(json, "time", data->data_ms);
+  api_json_strings(json, "volumes", data->volumes, data->n_volumes);
+  api_json_strings(json, "warnings", data->warnings, data->n_warnings);
+
+  api_json_array(json, "empty_volumes");
+  for (size_t i = 0; i < data->n_empty_volumes; i++) {
+    api_json_object(json, NULL);
+    api_json_str(json, "name", PB_STR(data->empty_volumes[i]->key));
+    api_json_str(json, "reason", PB_STR(data->empty_volumes[i]->value));
+    api_json_object_end(json);
+  }
+  api_json_array_end(json);
+  api_json_object_end(json);
+}
+
 void preview_json(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
                   struct api_json *json) {
   struct preview_state state;
@@ -100,4 +136,6 @@ void preview_json(const struct api_cache *cache, const struct api_stats *stats, 
   api_json_str(json, "created_by", PB_STR(preview->by));
   api_json_time(json, "created", preview->created_ms);
   api_json_time(json, "expires", PB_GET(preview, expires_ms, 0));
+  if (preview->data)
+    data_json(preview->data, json);
 }

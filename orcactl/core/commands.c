@@ -311,7 +311,12 @@ const struct ctl_command ctl_commands[] = {
    "The preview's domains are the project's domains prefixed with NAME, such as NAME.shop.example.com.",
    "orcactl preview create pr-7 --from shop --branch new-checkout --ttl 3d",
    {{"from", 0, "PROJECT", "project to copy (default: the current directory's project, or the only project)"}, {"branch", 0, "BRANCH", "branch to build for services that have `[service.build]`"},
-    {"ttl", 0, "DURATION", "delete the preview after this duration, such as 12h or 3d"}, {"no-wait", 0, NULL, "do not wait for the preview to start"}}},
+    {"ttl", 0, "DURATION", "delete the preview after this duration, such as 12h or 3d"},
+    {"with-data", 0, NULL, "start from the project's latest backups, after its masking commands have run"}, {"no-wait", 0, NULL, "do not wait for the preview to start"}}},
+  {"preview data", "[off|team|public]", 0, 1, cmd_env_data, "show or set whether a project allows previews with data",
+   "With `team`, previews with data require the team login. With `public`, they are protected only like the project's other previews. "
+   "Changing the setting requires the admin role.",
+   "orcactl preview data team -p shop", {{"project", 'p', "PROJECT", "project (default: the current directory's project)"}}},
   {"preview list", "", 0, 0, cmd_env_list, "list previews and their URLs", NULL, "orcactl preview list", {{0}}},
   {"preview rm", "NAME", 1, 1, cmd_env_rm, "delete a preview and its data", NULL, "orcactl preview rm pr-7", {{0}}},
   {"cleanup", "", 0, 0, cmd_cleanup, "remove unused images, containers, build cache and volumes from the nodes",

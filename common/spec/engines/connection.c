@@ -165,14 +165,14 @@ static void add_url(struct buf *url, const struct engine *engine, const Model__S
 }
 
 /* Managed PostgreSQL runs a built image, and has its own backup commands instead of an engine. */
-static const struct engine *find_engine(const Model__ServiceSpec *spec) {
+const struct engine *connection_engine(const Model__ServiceSpec *spec) {
   if (spec->job)
     return NULL;
   return *spec_env(spec, "POSTGRES_MEMBERS") ? engine_by_name("postgres") : engine_of_service(spec);
 }
 
 int connection_of_service(const Model__ServiceSpec *spec, struct connection *ret, struct err *err) {
-  const struct engine *engine = find_engine(spec);
+  const struct engine *engine = connection_engine(spec);
   if (!engine)
     return err_set(err, ERR_UNPROCESSABLE, "%s/%s is not a recognized database: see `orcactl db list`, or set `engine` in its [service.backup]",
                    spec->project, spec->name);

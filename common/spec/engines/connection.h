@@ -19,4 +19,7 @@ bool connection_value_is_url_safe(const void *value, size_t len);
 /* Returns NULL, or what is wrong with the name of a variable. */
 const char *connection_check_variable(const char *name);
 
+/* Like engine_of_service(), but also recognizes managed PostgreSQL, and no job. */
+const struct engine *connection_engine(const Model__ServiceSpec *spec);
+
 #endif

@@ -298,6 +298,7 @@ static char *script(const struct engine *engine, enum engine_action action) {
 struct engine_command engine_command(const struct engine *engine, enum engine_action action, const char *const *arguments, size_t count) {
   static const char *const functions[] = {
       [ENGINE_READY] = "ready",
+      [ENGINE_AWAIT] = "await_server",
       [ENGINE_CHECK_RESTORE] = "check_restore",
       [ENGINE_SANITIZE] = "sanitize",
       [ENGINE_CHECK] = "check",

@@ -19,6 +19,7 @@ struct engine;
 /* The last output line of a command is the reason for its result. */
 enum engine_action {
   ENGINE_READY,               /* exits with 0 if the final server, not that of the first start, accepts connections; does not wait */
+  ENGINE_AWAIT,               /* waits up to 10 minutes for that */
   ENGINE_CHECK,               /* [snapshot]: reads all data, and fails if it is corrupt. It may write, so it must run only in a sandbox */
   ENGINE_CHECK_DUMPS,         /* [--since=UNIX_TIME] DIRECTORY...: fails for a truncated dump. The engine may be NULL */
   ENGINE_FLUSH,               /* writes all acknowledged data to the volume */

@@ -32,5 +32,5 @@ statements_after_load() {
 # ---- previews ----
 
 initialize_directory() {
-  "$(program mariadb-install-db mysql_install_db)" "$@" --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve
+  "$(program mariadb-install-db mysql_install_db)" "$@" --force --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve
 }

@@ -312,6 +312,7 @@ delete_other_copies() {
 
   controls=$(find "${2%/}" -xdev -maxdepth 4 -path '*/global/pg_control*')
   printf '%s\n' "$controls" | while IFS= read -r control; do
+    [ -n "$control" ] || continue
     other=${control%/global/*}
     case $1 in
     "$other") ;;

@@ -28,7 +28,7 @@ struct operation_kind {
   void (*cancel)(const struct operation_round *round); /* also after operation_fail(). NULL: there is nothing to clean up */
 };
 
-extern const struct operation_kind restore_cluster_kind, restore_backups_kind, rehearsal_kind, data_rollback_kind;
+extern const struct operation_kind restore_cluster_kind, restore_backups_kind, rehearsal_kind, data_rollback_kind, preview_data_kind;
 extern const struct operation_kind db_upgrade_kind, db_import_kind, db_restore_kind;
 extern const struct operation_kind drill_node_kind, drill_address_kind, drill_backup_kind;
 

@@ -21,6 +21,7 @@
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
@@ -138,6 +139,30 @@ static void deploy(struct previews *p, const Model__Preview *preview) {
   p->request = p->ctx->requests->start(p->ctx->host, &request, &err);
   if (!p->request)
     store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, err.msg);
+}
+
+/* Returns the operation that masks the preview's data, or NULL. */
+static const Model__Operation *data_operation(const struct previews *p, const Model__Preview *preview) {
+  return preview->data ? api_record(p->ctx->cache, API_OPERATIONS, PB_STR(preview->data->operation), NULL) : NULL;
+}
+
+static bool is_running(const Model__Operation *operation) {
+  return operation && operation->state == OPERATION(RUNNING);
+}
+
+/* true: something is under way. */
+static bool create_step(struct previews *p, const Model__Preview *preview) {
+  const Model__Operation *operation = data_operation(p, preview);
+
+  if (!PB_GET(preview, has_secrets, false))
+    add_secrets(p, preview);
+  else if (!preview->data || preview->data->ready)
+    deploy(p, preview);
+  else if (is_running(operation))
+    return false;
+  else
+    store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, operation && *PB_STR(operation->error) ? operation->error : "masking was cancelled");
+  return true;
 }
 
 /* ---- removing one ---- */
@@ -324,18 +349,12 @@ static bool step(struct previews *p, const Model__Preview *preview) {
   }
   switch (preview->state) {
   case MODEL__PREVIEW_STATE__PREVIEW_WANTED:
-    if (is_expired(p, preview))
-      return end_expired(p, preview);
-    if (PB_GET(preview, has_secrets, false))
-      deploy(p, preview);
-    else
-      add_secrets(p, preview);
-    return true;
+    return is_expired(p, preview) ? end_expired(p, preview) : create_step(p, preview);
   case MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED:
   case MODEL__PREVIEW_STATE__PREVIEW_FAILED:
     return is_expired(p, preview) ? end_expired(p, preview) : report(p, preview);
   case MODEL__PREVIEW_STATE__PREVIEW_REMOVING:
-    return remove_step(p, preview);
+    return !is_running(data_operation(p, preview)) && remove_step(p, preview); /* the operation deletes its sandbox first */
   case _MODEL__PREVIEW_STATE_IS_INT_SIZE:
     break;
   }

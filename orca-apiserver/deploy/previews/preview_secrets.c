@@ -199,7 +199,7 @@ static char *referenced_secret(const char *value) {
 }
 
 /* Follows the rules of provide(), for a secret of this service. */
-static const Model__Secret *preview_value_of(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *name) {
+const Model__Secret *preview_value_of(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *name) {
   AUTO_FREE char *preview_name = xasprintf("%s" PREVIEW_SUFFIX, name);
   AUTO_FREE char *prefix = xasprintf("%s.", spec->name);
   const Model__Secret *secret = secrets_find(cache, spec->project, preview_name);

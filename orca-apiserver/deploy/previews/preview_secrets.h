@@ -22,4 +22,7 @@ int preview_add_missing_secrets(const struct record_writer *writer, const struct
 int preview_secrets_follow_rename(const struct api_cache *cache, const struct keyring *keyring, const Model__ServiceSpec *spec, json_t *new_secrets,
                                   struct err *err);
 
+/* Returns the NAME.preview that replaces a secret of this production service, or NULL. */
+const Model__Secret *preview_value_of(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *name);
+
 #endif

@@ -47,6 +47,21 @@ int operation_check_keys(const json_t *body, const char *const *keys, struct err
   return err_set(err, ERR_INVALID, "body: expected an object with no other keys than %s", buf_str(&names));
 }
 
+int operation_store_new(struct api_request *r, Model__Operation *operation, struct storec_txn *txn, struct err *err) {
+  const struct api_cache *cache = &r->api->cache;
+  if (cluster_is_held(cache))
+    return err_set(err, ERR_CONFLICT, "the cluster is on hold after a restore: run `orcactl backup restore --all` to continue the recovery");
+  if (operations_check_supported(cache, err) < 0 || operation_check_capacity(cache, operation, err) < 0)
+    return -1;
+
+  /* Two requests must not both find that nothing is running. */
+  api_serialize_spec_change(r->api, txn);
+  operation_set_caller(operation, &r->who);
+  api_put(txn, API_OPERATIONS, operation->id, 0, &operation->base);
+  api_service_event(r->api, txn, r, "operation.started", operation_project(operation), "", "operation %s started", operation->id);
+  return 0;
+}
+
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   struct start *start = w->ctx;
   struct api_request *r = w->request;
@@ -64,17 +79,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return 1;
 
   api_audit_target(r, operation_project(operation), "operation %s %s", operation->id, PB_STR(operation->subject));
-  if (cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "the cluster is on hold after a restore: run `orcactl backup restore --all` to continue the recovery");
-  if (operations_check_supported(cache, err) < 0 || operation_check_capacity(cache, operation, err) < 0)
-    return -1;
-
-  /* Two requests must not both find that nothing is running. */
-  api_serialize_spec_change(w->api, txn);
-  operation_set_caller(operation, &r->who);
-  api_put(txn, API_OPERATIONS, operation->id, 0, &operation->base);
-  api_service_event(w->api, txn, r, "operation.started", operation_project(operation), "", "operation %s started", operation->id);
-  return 0;
+  return operation_store_new(r, operation, txn, err);
 }
 
 void operation_reply_started(struct api_request *r, const char *id) {

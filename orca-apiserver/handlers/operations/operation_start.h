@@ -13,6 +13,8 @@ typedef int operation_plan_fn(struct api_request *request, const json_t *body, M
 /* Stores the operation, and responds with it (202). */
 void operation_start(struct api_request *request, const char *kind, operation_plan_fn *plan);
 void operation_reply_started(struct api_request *request, const char *id); /* only that response */
+/* Adds an operation to the transaction of a request that has another response. */
+int operation_store_new(struct api_request *request, Model__Operation *operation, struct storec_txn *txn, struct err *err);
 /* Fails if a master of an earlier release would not continue the operation. */
 int operations_check_supported(const struct api_cache *cache, struct err *err);
 /* Fails with a message that names the running operation, if the request may see it. */

@@ -4,12 +4,25 @@
 #include <string.h>
 
 #include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/preview_request.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
+#include "orca-apiserver/handlers/operations/operation_start.h"
+#include "orca-apiserver/masking/masking.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/views/preview_view.h"
+
+/* The output may quote unmasked data, so it requires the permission to run commands in production's containers. */
+static void add_masking_output(const struct api_request *r, const Model__Preview *preview, struct api_json *json) {
+  if (!preview->data || !api_auth_allows(&r->who, API_PERM_OPERATE))
+    return;
+
+  const Model__Operation *operation = api_record(&r->api->cache, API_OPERATIONS, PB_STR(preview->data->operation), NULL);
+  if (operation && operation->masking && *PB_STR(operation->masking->output))
+    api_json_str(json, "masking_output", operation->masking->output);
+}
 
 void api_get_environments(struct api_request *r) {
   struct api_records all = api_records(&r->api->cache, API_PREVIEWS);
@@ -20,6 +33,7 @@ void api_get_environments(struct api_request *r) {
       continue;
     api_json_object(&json, NULL);
     preview_json(&r->api->cache, &r->api->stats, r->api->config, preview, &json);
+    add_masking_output(r, preview, &json);
     api_json_object_end(&json);
   }
   api_json_array_end(&json);
@@ -31,6 +45,7 @@ void api_get_environments(struct api_request *r) {
 struct making {
   char name[64], from[64], branch[256];
   int64_t ttl_ms;
+  bool with_data;
 };
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -39,7 +54,13 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
       .name = m->name, .from = m->from, .by = w->request->who.name, .branch = m->branch[0] ? m->branch : NULL, .ttl_ms = m->ttl_ms};
   if (!api_auth_sees(&w->api->cache, &w->request->who, m->from))
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", m->from);
-  return preview_request(&w->api->writer, &wish, txn, err);
+  if (!m->with_data)
+    return preview_request(&w->api->writer, &wish, txn, err);
+
+  AUTO_PB Model__Operation *operation = operation_new(&w->api->cache, OPERATION_PREVIEW_DATA, wish.by, api_now_ms(w->api));
+  if (masking_begin(&w->api->writer, &w->api->keyring, &wish, operation, txn, err) < 0)
+    return -1;
+  return operation_store_new(w->request, operation, txn, err);
 }
 
 static void answer(struct api_write *w) {
@@ -71,6 +92,12 @@ static int read_body(const struct api_request *r, struct making *m, struct err *
     const char *text = json_string_value(value);
     uint64_t ms;
     struct err unused;
+    if (strcmp(key, "with_data") == 0) {
+      if (!json_is_boolean(value))
+        return err_set(err, ERR_INVALID, "with_data: must be true or false");
+      m->with_data = json_is_true(value);
+      continue;
+    }
     if (!text)
       return err_set(err, ERR_INVALID, "%.60s: must be a string", key);
     if (strcmp(key, "name") == 0 && strlen(text) < sizeof m->name)
@@ -82,7 +109,7 @@ static int read_body(const struct api_request *r, struct making *m, struct err *
     else if (strcmp(key, "ttl") == 0 && spec_parse_duration(text, &ms, &unused) == 0 && ms >= 60000)
       m->ttl_ms = (int64_t)ms;
     else
-      return err_set(err, ERR_INVALID, "%.60s: expected name, from, branch or ttl (a duration such as 3d)", key);
+      return err_set(err, ERR_INVALID, "%.60s: expected name, from, branch, with_data or ttl (a duration such as 3d)", key);
   }
   return m->name[0] ? 0 : err_set(err, ERR_INVALID, "name: is missing");
 }
@@ -95,7 +122,7 @@ void api_post_environment(struct api_request *r) {
     free(m);
     return;
   }
-  api_audit_target(r, m->from, "preview %s", m->name);
+  api_audit_target(r, m->from, "preview %s%s", m->name, m->with_data ? " with data" : "");
   api_write_start(r, build, answer, m, free);
 }
 

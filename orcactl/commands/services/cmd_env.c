@@ -1,10 +1,13 @@
-/* orcactl env create | list | rm. */
+/* orcactl env create | data | list | rm. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
+#include "common/alloc.h"
+#include "common/cleanup.h"
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/spec/spec.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/current_project.h"
 #include "orcactl/views/view.h"
@@ -21,7 +24,10 @@ static void row(struct table *t, const json_t *e) {
   table_cell(t, TABLE_PLAIN, json_text(e, "address"));
   table_cell(t, TABLE_PLAIN, json_text(e, "branch"));
   table_cell(t, TABLE_PLAIN, WHEN(json_text(e, "expires")));
-  table_cell(t, TABLE_PLAIN, runs ? "" : json_text(e, "message"));
+
+  const json_t *data = json_object_get(e, "data");
+  AUTO_FREE char *age = data ? xasprintf("masked data from %s", WHEN(json_text(data, "time"))) : xstrdup("");
+  table_cell(t, TABLE_PLAIN, runs ? age : json_text(e, "message"));
 }
 
 int cmd_env_list(struct ctl *ctl) {
@@ -41,6 +47,28 @@ static json_t *find(struct ctl *ctl, const char *name, bool *ret_failed, struct 
   json_each(e, json_object_get(reply, "environments")) if (strcmp(json_text(e, "name"), name) == 0) found = json_incref(e);
   json_decref(reply);
   return found;
+}
+
+static void print_data(const json_t *preview) {
+  AUTO_FREE char *output = xstrdup(json_text(preview, "masking_output"));
+  for (char *rest = output, *line; (line = strsep(&rest, "\n"));)
+    if (*line)
+      view_say(stderr, "  %s", line);
+
+  const json_t *data = json_object_get(preview, "data");
+  if (!json_flag(data, "ready"))
+    return;
+
+  view_say(stdout, "The data is from %s (%s).", json_text(data, "time"), WHEN(json_text(data, "time")));
+  json_each(volume, json_object_get(data, "volumes")) {
+    view_say(stdout, "  %s: copied", json_as_text(volume));
+  }
+  json_each(volume, json_object_get(data, "empty_volumes")) {
+    view_say(stdout, "  %s: not copied (%s)", json_text(volume, "name"), json_text(volume, "reason"));
+  }
+  json_each(warning, json_object_get(data, "warnings")) {
+    view_say(stderr, "warning: %s", json_as_text(warning));
+  }
 }
 
 /* Waits until it runs, has failed, or has gone. */
@@ -69,6 +97,8 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
       snprintf(said, sizeof said, "%.390s", message);
       view_say(stdout, "%s", message);
     }
+    if (over && !gone && ctl->output != CTL_JSON)
+      print_data(e);
     json_decref(e);
     if (over)
       return gone || runs ? CTL_OK : CTL_FAILED;
@@ -86,6 +116,9 @@ int cmd_env_create(struct ctl *ctl) {
   for (size_t i = 0; i < sizeof options / sizeof *options; i++)
     if (ctl_value(ctl, options[i]))
       json_object_set_new(body, options[i], json_string(ctl_value(ctl, options[i])));
+  if (ctl_flag(ctl, "with-data"))
+    json_object_set_new(body, "with_data", json_true());
+
   int rc = api_call(ctl, "POST", "/api/v1/environments", body, &reply, &err);
   json_decref(body);
   if (rc < 0)
@@ -93,6 +126,35 @@ int cmd_env_create(struct ctl *ctl) {
   json_decref(reply);
   ctl_set_interrupt_note("the preview is still being created: run `orcactl preview list` to check its status");
   return ctl_flag(ctl, "no-wait") ? CTL_OK : wait_for(ctl, ctl->argv[0], false);
+}
+
+static const char *describe_access(const char *access) {
+  if (strcmp(access, "team") == 0)
+    return "enabled, and require the team login";
+  return strcmp(access, "public") == 0 ? "enabled, and may be public" : "disabled";
+}
+
+int cmd_env_data(struct ctl *ctl) {
+  const char *project = ctl_value(ctl, "project") ? ctl_value(ctl, "project") : current_project_if_deployed(ctl);
+  if (!project || !spec_name_valid(project))
+    return ctl_usage(ctl, "specify a project with --project");
+
+  const char *access = ctl->argc ? ctl->argv[0] : NULL;
+  if (access && strcmp(access, "off") != 0 && strcmp(access, "team") != 0 && strcmp(access, "public") != 0)
+    return ctl_usage(ctl, "%s: expected off, team or public", access);
+
+  AUTO_FREE char *path = xasprintf("/api/v1/projects/%s/preview-data", project);
+  AUTO_JSON json_t *body = access ? allocated(json_pack("{s:s}", "access", access)) : NULL;
+  AUTO_JSON json_t *reply = NULL;
+  struct err err;
+  if (api_call(ctl, body ? "PUT" : "GET", path, body, &reply, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  if (ctl->output == CTL_JSON)
+    ctl_print_json(ctl, reply);
+  else
+    view_say(stdout, "%s: previews with data are %s", project, describe_access(json_text(reply, "access")));
+  return CTL_OK;
 }
 
 int cmd_env_rm(struct ctl *ctl) {

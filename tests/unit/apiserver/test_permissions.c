@@ -156,6 +156,8 @@ static const struct {
     {"GET /api/v1/projects/{name}/commit-statuses", 'v', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
     {"PUT /api/v1/projects/{name}/commit-statuses", 'a', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
     {"DELETE /api/v1/projects/{name}/commit-statuses", 'a', NAMED, "/api/v1/projects/shop/commit-statuses", NULL, NULL},
+    {"GET /api/v1/projects/{name}/preview-data", 'v', NAMED, "/api/v1/projects/shop/preview-data", NULL, NULL},
+    {"PUT /api/v1/projects/{name}/preview-data", 'a', NAMED, "/api/v1/projects/shop/preview-data", NULL, NULL},
     {"POST /api/v1/git/outline", 'd', MAKES, "/api/v1/git/outline", NULL,
      "{\"project\":\"shop\",\"build\":{\"repo\":\"https://git.invalid/a.git\"}}"},
     {"POST /api/v1/catalogs/list", 'd', SAME, "/api/v1/catalogs/list", NULL, "{}"},
