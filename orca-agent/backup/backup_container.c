@@ -14,7 +14,7 @@
 #include "orca-agent/volumes/volume_tasks.h"
 #include "orca-agent/volumes/volume_tool.h"
 
-#define LONGEST "86400"                  /* seconds: a container that its agent has forgotten ends by itself */
+#define LONGEST "86400" /* seconds: a container that its agent has forgotten ends by itself */
 
 void backup_container_name(const struct agent_core *core, char out[AGENT_NAME_MAX]) {
   snprintf(out, AGENT_NAME_MAX, "orca-%s-%s-backup", core->cluster8, core->node);

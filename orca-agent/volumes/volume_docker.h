@@ -24,7 +24,8 @@ int volume_docker_check_host_path(const struct volume_context *ctx, const Node__
 void volume_docker_list(struct volume_context *ctx, docker_done_fn *done, void *arg); /* GET /volumes, at least of this cluster */
 
 typedef void volume_docker_fn(void *arg, const char *error); /* "": it has succeeded */
-/* Carries out a TASK_CREATE, TASK_MIRROR, TASK_SCRUB or TASK_REMOVE. The task is borrowed until the callback, which is never called before this returns. */
+/* Carries out a TASK_CREATE, TASK_MIRROR, TASK_SCRUB or TASK_REMOVE. The task is borrowed until the callback, which is never called before this
+ * returns. */
 void volume_docker_run(struct volume_context *ctx, const Node__VolumeTask *task, volume_docker_fn *done, void *arg);
 
 #endif

@@ -11,7 +11,7 @@ struct preview_wish { /* borrowed texts; NULL: none */
   const char *commit;
   uint64_t number; /* of the pull request */
   bool fork;
-  int64_t ttl_ms; /* 0: it stays until it is removed */
+  int64_t ttl_ms;           /* 0: it stays until it is removed */
   Model__PreviewData *data; /* set by masking_begin() */
 };
 /* Adds the preview to txn, or the newer commit of one that exists for the same pull request. -1: err. */

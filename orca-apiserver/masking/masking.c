@@ -44,7 +44,8 @@ static int check_nodes(const struct api_cache *cache, const struct masking_plan 
   for (const struct sandbox_entry *entry = plan->sandbox.entries; entry < plan->sandbox.entries + plan->sandbox.count; entry++) {
     const Model__Node *node = api_cache_node(cache, entry->node, NULL);
     if (node && has_copied_volume(plan, entry->revision->spec) && !node_takes_project(node, preview))
-      return err_set(err, ERR_UNPROCESSABLE, "the data of %s is on node %s, which is reserved for certain projects and runs no previews: move the volume",
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "the data of %s is on node %s, which is reserved for certain projects and runs no previews: move the volume",
                      entry->revision->name, node->name);
   }
   return 0;

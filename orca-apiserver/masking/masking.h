@@ -14,12 +14,7 @@
 
 #include "orca-apiserver/access/keyring.h"
 #include "orca-apiserver/deploy/preview_request.h"
-
-/* Each is also the kind of its steps. */
-#define MASKING_RESTORE "restore"
-#define MASKING_MASK "mask"
-#define MASKING_SANITIZE "sanitize"
-#define MASKING_SCRUB "scrub"
+#include "orca-apiserver/state/operations/masking_phases.h"
 
 /* Adds the preview and the sandbox to the transaction, and fills in the new operation, which the caller stores. */
 int masking_begin(struct record_writer *writer, const struct keyring *ring, const struct preview_wish *wish, Model__Operation *operation,

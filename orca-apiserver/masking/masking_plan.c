@@ -2,7 +2,6 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/spec/backup_method.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/engines/connection.h"
 #include "common/spec/pairs.h"
@@ -10,6 +9,7 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
+#include "orca-apiserver/state/backups/backup_parts.h"
 
 #define MASK_TIMEOUT_MS (UINT64_C(3600) * 1000)
 
@@ -68,7 +68,8 @@ static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, 
 
   for (size_t i = 0; i < rules->n_empty_volumes; i++)
     if (!api_spec_volume(spec, rules->empty_volumes[i]))
-      return err_set(err, ERR_UNPROCESSABLE, "%s has no volume %s: correct `empty_volumes` in [service.preview]", spec->name, rules->empty_volumes[i]);
+      return err_set(err, ERR_UNPROCESSABLE, "%s has no volume %s: correct `empty_volumes` in [service.preview]", spec->name,
+                     rules->empty_volumes[i]);
 
   bool can_run = !spec->job && spec->runtime != MODEL__RUNTIME__RUNTIME_WASM && dependency_scope_get(&p->scope, spec->name);
   if (rules->n_mask && !can_run)

@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/operations/masking_phases.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/addresses.h"
@@ -51,10 +52,13 @@ static const char *masking_progress(const struct api_cache *cache, const Model__
   if (!operation || operation->failing || operation->cancel_requested || operation->ended_ms)
     return "deleting the copy of the data";
 
-  for (size_t i = 0; i < operation->n_steps; i++)
-    if (operation->steps[i]->state == OPERATION(RUNNING) && *PB_STR(operation->steps[i]->detail))
-      return operation->steps[i]->detail;
-  return "creating the preview";
+  if (strcmp(PB_STR(operation->phase), MASKING_MASK) == 0)
+    return "masking the data";
+  if (strcmp(PB_STR(operation->phase), MASKING_RESTORE) != 0)
+    return "erasing the original values from logs and free space";
+
+  const Model__OperationStep *step = operation_find_step(operation, MASKING_RESTORE, operation_project(operation));
+  return step && *PB_STR(step->detail) ? step->detail : "creating the preview";
 }
 
 static const char *why_not_deployed(const struct api_cache *cache, const Model__Preview *preview) {

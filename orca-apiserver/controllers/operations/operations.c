@@ -14,7 +14,7 @@
 
 static const struct operation_kind *const kinds[] = {&restore_cluster_kind, &restore_backups_kind, &db_upgrade_kind,    &db_import_kind,
                                                      &db_restore_kind,      &drill_node_kind,      &drill_address_kind, &drill_backup_kind,
-                                                     &rehearsal_kind,       &data_rollback_kind, &preview_data_kind};
+                                                     &rehearsal_kind,       &data_rollback_kind,   &preview_data_kind};
 
 struct operations {
   struct controller controller;

@@ -226,7 +226,8 @@ static void mask(const struct masking *m) {
       continue;
 
     AUTO_FREE char *what = xasprintf("the masking command of %s", service->name);
-    run_command(m, step, &(struct instance_command){.argv = service->mask, .argc = service->n_mask, .timeout_ms = (int64_t)service->timeout_ms}, what);
+    run_command(m, step, &(struct instance_command){.argv = service->mask, .argc = service->n_mask, .timeout_ms = (int64_t)service->timeout_ms},
+                what);
     return;
   }
   enter(m, MASKING_SANITIZE);

@@ -161,7 +161,8 @@ static bool create_step(struct previews *p, const Model__Preview *preview) {
   else if (is_running(operation))
     return false;
   else
-    store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED, operation && *PB_STR(operation->error) ? operation->error : "masking was cancelled");
+    store_state(p, preview, MODEL__PREVIEW_STATE__PREVIEW_FAILED,
+                operation && *PB_STR(operation->error) ? operation->error : "masking was cancelled");
   return true;
 }
 

@@ -59,7 +59,7 @@ static void print_data(const json_t *preview) {
   if (!json_flag(data, "ready"))
     return;
 
-  view_say(stdout, "The data is from %s (%s).", json_text(data, "time"), WHEN(json_text(data, "time")));
+  view_say(stdout, "The data is from %.19sZ (%s).", json_text(data, "time"), WHEN(json_text(data, "time")));
   json_each(volume, json_object_get(data, "volumes")) {
     view_say(stdout, "  %s: copied", json_as_text(volume));
   }
