@@ -12,6 +12,7 @@ import { isSamePlan, makePlan, type Planned, type Way } from "./plan.js";
 import { Files, PlanView } from "./plan_view.js";
 import { buildAgain, carryOut, NO_ROLLOUT, rebuildable, type Result, type Rollout, type Run } from "./rollout.js";
 import { isSuccess, RolloutView } from "./rollout_view.js";
+import { useRehearsal } from "./use_rehearsal.js";
 
 export interface Outcome {
   readonly ok: boolean;
@@ -68,6 +69,13 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     return () => { isCurrent = false; };
   }, [draft, onlyNew, attempt]);
 
+  const { planned, error, hasMoved } = answer?.of === draft ? answer : {};
+  const showFailure = (cause: unknown): void => {
+    setFailure(cause);
+    if (isConflict(cause)) latest.current.onConflict?.(cause.message);
+  };
+  const rehearsal = useRehearsal(planned, showFailure);
+
   /** `work` has no result if it finds that it must not begin. */
   const perform = async (shown: Planned, from: Rollout, work: (run: Run) => Promise<Result | undefined>): Promise<void> => {
     let now = from;
@@ -80,10 +88,9 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     try {
       result = await work({ planned: shown, signal: end.signal, update });
       update(() => ({ result }));
-    } catch (error) {
+    } catch (cause) {
       if (end.signal.aborted) return;
-      setFailure(error);
-      if (isConflict(error)) latest.current.onConflict?.(error.message);
+      showFailure(cause);
     }
     if (!result && !now.isStored && !Object.keys(now.builds).length) {
       hasBegun.current = false;
@@ -97,9 +104,9 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
   const start = (shown: Planned, way: Way): void => {
     if (hasBegun.current) return;
     void perform(shown, NO_ROLLOUT, async (run) => {
-      const planned = await makePlan(shown.draft, shown.onlyNew);
-      if (isSamePlan(planned, shown)) return carryOut(run, way);
-      setAnswer({ of: shown.draft, planned, hasMoved: true });
+      const current = await makePlan(shown.draft, shown.onlyNew);
+      if (isSamePlan(current, shown)) return carryOut({ ...run, rehearsal: rehearsal.passed }, way);
+      setAnswer({ of: shown.draft, planned: current, hasMoved: true });
       return undefined;
     });
   };
@@ -113,8 +120,8 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
     ));
     return <RolloutView rollout={rollout} error={failure} actions={actions} />;
   }
-  const { planned, error, hasMoved } = answer?.of === draft ? answer : {};
-  const mayStart = planned && planned.way !== "none" && planned.plan.changes.length > 0 && may("deployer");
+  const hasChanges = planned !== undefined && planned.plan.changes.length > 0;
+  const mayStart = hasChanges && planned.way !== "none" && may("deployer") && !rehearsal.isRunning;
   const showsFiles = !hideFiles && !planned?.hasNoFile;
   return (
     <div class="stack review">
@@ -126,11 +133,13 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
           {planned?.reason && planned.plan.changes.length > 0 && <Notice tone={planned.way === "none" ? "warning" : "neutral"}><Words text={planned.reason} /></Notice>}
         </div>
       </div>
+      {rehearsal.report}
       {failure !== undefined && <Faults error={failure} draft={draft} />}
       <div class="row form-buttons">
         {onCancel && <button type="button" onClick={onCancel}>{cancelTitle}</button>}
+        {hasChanges && rehearsal.button}
         {mayStart && planned.way === "add" && <button type="button" onClick={() => { start(planned, "deploy"); }}>Deploy without a commit</button>}
-        {mayStart && <button type="button" class="primary" onClick={() => { start(planned, planned.way); }}>{planned.way === "deploy" ? "Deploy" : "Commit and deploy"}</button>}
+        {mayStart && <button type="button" class={rehearsal.isRejected ? "danger" : "primary"} onClick={() => { start(planned, planned.way); }}>{planned.way === "deploy" ? "Deploy" : "Commit and deploy"}{rehearsal.isRejected && " anyway"}</button>}
       </div>
     </div>
   );

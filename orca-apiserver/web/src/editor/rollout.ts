@@ -56,6 +56,8 @@ export const NO_ROLLOUT: Rollout = { step: "Checking the plan", progress: {}, bu
 
 export interface Run {
   readonly planned: Planned;
+  /** The rehearsal that has passed. The API then deploys its images, and refuses any other change. */
+  readonly rehearsal?: string;
   readonly signal: AbortSignal;
   readonly update: (change: (old: Rollout) => Partial<Rollout>) => void;
 }
@@ -124,7 +126,7 @@ async function withBuiltImage(run: Run, spec: ServiceSpec): Promise<ServiceSpec>
 async function deploy(run: Run): Promise<string | undefined> {
   const { body, draft, onlyNew } = run.planned;
   const built: DeployBody = body.services ? { ...body, services: await Promise.all(body.services.map((spec) => withBuiltImage(run, spec))) } : body;
-  const { deploy: id } = await send("POST", "/deploy", { edit: true, only_new: onlyNew || undefined }, built, draft.etag);
+  const { deploy: id } = await send("POST", "/deploy", { edit: true, only_new: onlyNew || undefined, rehearsal: run.rehearsal }, built, draft.etag);
   run.update(() => ({ isStored: true }));
   return id;
 }

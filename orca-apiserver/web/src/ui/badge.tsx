@@ -7,7 +7,7 @@ const STATES: Readonly<Record<Exclude<Tone, "neutral">, readonly string[]>> = {
   good: ["running", "ready", "complete", "completed", "succeeded", "valid", "deployed", "accepted", "ok", "well"],
   bad: ["failed", "build_failed", "crashing", "backoff", "degraded", "unreachable", "error", "timed_out", "expired", "wrong", "lost", "missing", "rolled_back", "rolling_back"],
   warning: ["warning", "pending", "blocked", "draining", "incomplete", "held", "returned", "returning"],
-  busy: ["deploying", "building", "starting", "stopping", "canary", "ordered", "pulling", "creating"],
+  busy: ["deploying", "building", "starting", "stopping", "canary", "ordered", "pulling", "creating", "copying"],
 };
 
 export function toneOf(state: string): Tone {

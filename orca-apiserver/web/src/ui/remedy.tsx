@@ -25,6 +25,7 @@ const ADVICE: readonly (readonly [RegExp, (groups: readonly (string | undefined)
   [/[:;] run `orcactl backup key`(?: to create one and take the first backup)?/, () => may("admin") && hasAllProjects() && button("Go to backups", address("backups"))],
   [/; see `orcactl build ([\w-]+\/[\w-]+) --logs`(?<=\(build (\d+)[,)].*)/s, ([service, build]) => button("View build log", withQuery(address("builds"), { service, build }))],
   [/; to retry, run `orcactl build ([\w-]+\/[\w-]+)`/, ([id = ""]) => button("View deployments", serviceAddress(id, "deployments"))],
+  [/ with `orcactl preview data team -p ([\w-]+)`/, ([project = ""]) => button("Go to the project", address("project", project))],
   [/: see `orcactl logs ([\w-]+\/[\w-]+)`/, ([id = ""]) => button("View logs", address("logs", ...id.split("/")))],
   [/: run `orcactl restart ([\w-]+\/[\w-]+)` to apply the new value/, ([id = ""]) => may("deployer") && button("Go to variables", serviceAddress(id, "variables"))],
 ];

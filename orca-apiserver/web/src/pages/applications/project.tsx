@@ -7,6 +7,7 @@ import { ActionButton } from "../../ui/action.js";
 import { address, navigate, type PageProps } from "../../ui/address.js";
 import { Card, Empty, PageHeader } from "../../ui/layout.js";
 import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
+import { PreviewDataCard } from "../cluster/preview_data.js";
 import { RepositoryCard } from "../create/repository_card.js";
 import { JobTable } from "./jobs.js";
 import { ProjectMap } from "./project_map.js";
@@ -49,7 +50,10 @@ export function Project({ parts: [project = ""] }: PageProps): VNode {
             <Loaded of={volumes}>{(list) => <ProjectMap status={data} volumes={list.volumes} />}</Loaded>
             {data.services.length > 0 && <Card title="Services" flush><ServiceTable services={data.services} empty="" /></Card>}
             {data.jobs.length > 0 && <Card title="Jobs" flush><JobTable jobs={data.jobs} empty="" /></Card>}
-            <div class="columns"><RecentChanges project={project} />{may("deployer") && <Removal name={project} status={data} />}</div>
+            <div class="columns">
+              <RecentChanges project={project} />
+              <div class="stack"><PreviewDataCard project={project} />{may("deployer") && <Removal name={project} status={data} />}</div>
+            </div>
           </>
         ) : <Empty icon="folder" title={`${project} has no services`} action={<NewApplication project={project} />}>Deploy a service or job to create this project.</Empty>)}
       </Loaded>

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { send } from "../../api/client.js";
 import type { Schema } from "../../api/types.js";
+import { RehearsalReport } from "../../editor/rehearsal_report.js";
 import { ActionButton } from "../../ui/action.js";
 import { address, navigate, type PageProps } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
@@ -11,12 +12,13 @@ import { Words } from "../../ui/links.js";
 import { Notice } from "../../ui/notice.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { DataRollbackResult } from "../data/data_rollback.js";
 
 type Operation = Schema<"Operation">;
 type Step = Operation["steps"][number];
 
 const FOLLOW_MS = 1000;
-const DEPLOYER_KINDS = ["build", "backup", "db-upgrade", "db-import", "db-restore"];
+const DEPLOYER_KINDS = ["build", "backup", "db-upgrade", "db-import", "db-restore", "rehearsal", "preview-data"];
 
 /** Opens the page of an operation that a request has started. */
 export function showOperation({ id }: { readonly id: string }): void {
@@ -59,7 +61,7 @@ function OperationList(): VNode {
   const empty = <Empty icon="clock" title="No recent operations">They continue in the cluster when you close this page.</Empty>;
   return (
     <>
-      <PageHeader title="Operations" description="Running deploys, builds, backups, restores, volume moves, database upgrades and drills." />
+      <PageHeader title="Operations" description="Running deploys, rehearsals, builds, backups, restores, volume moves, database upgrades and drills." />
       <Loaded of={live}>{({ operations }) => <Table label="Operations" columns={columns} rows={[...operations].sort(newestFirst)} rowKey={(one) => one.id} empty={empty} />}</Loaded>
     </>
   );
@@ -78,7 +80,9 @@ function OperationDetail({ id }: { readonly id: string }): VNode {
       <PageHeader title={id} badge={live.data && <State state={live.data.state} />}>{live.data && <Cancel operation={live.data} />}</PageHeader>
       <Loaded of={live}>{(operation) => (
         <>
-          {operation.error && <Notice tone="bad"><Words text={operation.error} /></Notice>}
+          {operation.rehearsal && <RehearsalReport operation={operation} rehearsal={operation.rehearsal} />}
+          {operation.error && !operation.rehearsal && <Notice tone="bad"><Words text={operation.error} /></Notice>}
+          <DataRollbackResult operation={operation} />
           <Card>
             <Facts of={{ Kind: operation.kind, Subject: operation.subject, Progress: progressOf(operation), By: operation.by, Started: <Time of={operation.created} />, Ended: operation.ended && <Time of={operation.ended} /> }} />
           </Card>

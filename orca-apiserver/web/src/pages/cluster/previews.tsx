@@ -8,7 +8,7 @@ import { ActionButton, notify } from "../../ui/action.js";
 import { address, withQuery } from "../../ui/address.js";
 import { Badge } from "../../ui/badge.js";
 import { Dialog } from "../../ui/dialog.js";
-import { Form, SelectField, TextField } from "../../ui/form.js";
+import { CheckField, Form, SelectField, TextField } from "../../ui/form.js";
 import { Time } from "../../ui/format.js";
 import { Icon } from "../../ui/icon.js";
 import { Empty, PageHeader } from "../../ui/layout.js";
@@ -16,6 +16,7 @@ import { SiteLink } from "../../ui/links.js";
 import { NameField } from "../../ui/name_field.js";
 import { Table, type Column } from "../../ui/table.js";
 import { Loaded, useLive } from "../../ui/use_live.js";
+import { PreviewData } from "./preview_data.js";
 
 type Preview = Schema<"Environment">;
 
@@ -23,6 +24,7 @@ const COLUMNS: readonly Column<Preview>[] = [
   { title: "Preview", cell: (p) => <div><strong>{p.name}</strong> {p.fork && <span class="tag">fork</span>}<div class="remark dim">{[`from ${p.from}`, p.pull_request > 0 && `pull request ${p.pull_request}`, p.branch, p.commit.slice(0, 7)].filter(Boolean).join(" · ")}</div></div> },
   { title: "State", cell: (p) => <div><Badge state={p.state} />{p.state !== "running" && <div class={p.state === "failed" ? "remark bad-text" : "remark dim"}>{p.message}</div>}</div> },
   { title: "URL", cell: (p) => (p.address ? <SiteLink url={p.address} /> : "–") },
+  { title: "Data", cell: (p) => <PreviewData preview={p} /> },
   { title: "Created", minor: true, cell: (p) => <span><Time of={p.created} /> by {p.created_by}</span> },
   { title: "Expires", cell: (p) => <Time of={p.expires} /> },
   { title: "", cell: ({ name, from }) => (
@@ -36,8 +38,9 @@ function NewPreview({ onClose }: { readonly onClose: () => void }): VNode {
   const [name, setName] = useState("");
   const [branch, setBranch] = useState("");
   const [ttl, setTtl] = useState("72h");
+  const [withData, setWithData] = useState(false);
   const create = async (): Promise<void> => {
-    await send("POST", "/environments", {}, { name, from, branch: branch || undefined, ttl: ttl || undefined });
+    await send("POST", "/environments", {}, { name, from, branch: branch || undefined, ttl: ttl || undefined, with_data: withData || undefined });
     notify(`Creating ${name}.`);
     onClose();
   };
@@ -48,6 +51,7 @@ function NewPreview({ onClose }: { readonly onClose: () => void }): VNode {
         <TextField label="Name" name="name" required placeholder="new-checkout" value={name} onChange={setName} hint="Used as a prefix for the project's domains." />
         <TextField label="Branch" name="branch" value={branch} onChange={setBranch} hint="Leave empty to use the project's current images." />
         <SelectField label="Expires" value={ttl} onChange={setTtl} options={[["24h", "after a day"], ["72h", "after 3 days"], ["168h", "after a week"], ["", "never"]]} />
+        <CheckField label="Start with masked data" name="with_data" value={withData} onChange={setWithData} hint="Restores the latest backups, and runs the project's masking commands before the preview starts." />
       </Form>
     </Dialog>
   );

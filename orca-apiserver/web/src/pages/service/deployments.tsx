@@ -10,6 +10,7 @@ import { Words } from "../../ui/links.js";
 import { ErrorNotice, Notice } from "../../ui/notice.js";
 import { Loaded, ON_EVENTS, useLive } from "../../ui/use_live.js";
 import { Commit, shortImage } from "../../ui/version.js";
+import { Checkpoints } from "../data/checkpoints.js";
 import { BuildOutput } from "./build_output.js";
 import { commitOf, deploymentsOf, stateOf, titleOf, type Deployment } from "./deployment_list.js";
 import { RollBack } from "./roll_back.js";
@@ -62,6 +63,7 @@ function DeploymentDetails(props: RowProps): VNode {
         Duration: deploy ? between(deploy.started, deploy.ended) : build && between(build.started, build.ended),
         "Requests during rollout": (part ?? revision?.rollout) && (requests ? `${requests.toLocaleString("en")}, of which ${failed.toLocaleString("en")} failed` : "none"),
         Deploy: deploy && <code>{deploy.id}</code>,
+        Checkpoint: part?.checkpoint && <code>{part.checkpoint}</code>,
       }} />
     </div>
   );
@@ -112,5 +114,10 @@ export function DeploymentsTab(props: TabProps): VNode {
       ))}
     </ul>
   );
-  return <Card flush><Loaded of={deploys}>{(one) => <Loaded of={builds}>{(other) => rows(deploymentsOf(id, one.deploys, detail.revisions, other.builds))}</Loaded>}</Loaded></Card>;
+  return (
+    <>
+      <Checkpoints {...props} />
+      <Card flush><Loaded of={deploys}>{(one) => <Loaded of={builds}>{(other) => rows(deploymentsOf(id, one.deploys, detail.revisions, other.builds))}</Loaded>}</Loaded></Card>
+    </>
+  );
 }

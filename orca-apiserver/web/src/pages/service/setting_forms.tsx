@@ -24,7 +24,7 @@ interface Edit {
 }
 
 /* Also returns whether the field was edited. Fields that were not must keep other people's changes. */
-function useField(initial: string | number = ""): readonly [Edit, boolean] {
+export function useField(initial: string | number = ""): readonly [Edit, boolean] {
   const [original] = useState(String(initial));
   const [value, onChange] = useState(original);
   return [{ value, onChange }, value.trim() !== original];

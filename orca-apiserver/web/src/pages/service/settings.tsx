@@ -9,6 +9,7 @@ import { Icon } from "../../ui/icon.js";
 import { Card } from "../../ui/layout.js";
 import { ON_EVENTS, useLive } from "../../ui/use_live.js";
 import { commandText } from "./command_line.js";
+import { EditMask, EditSafety, safetyText } from "./data_forms.js";
 import { accessText, AddVolume, EditAccess, EditBranch, EditCommand, EditReplicas, EditResources, EditSchedule, mountOf, RemoveVolume, type SettingProps } from "./setting_forms.js";
 
 interface SettingsProps {
@@ -51,6 +52,12 @@ export function Settings({ at, spec, replicas }: SettingsProps): VNode {
             : <Setting title="Replicas" action={button("Edit replicas", "Edit", (props) => <EditReplicas {...props} current={replicas} />)}>{replicas}</Setting>)}
           {isContainer && <Setting title="Resource limits" action={button("Edit resource limits", "Edit", EditResources)}>Memory: {memory ?? "no limit"}, CPU: {cpu ?? "no limit"}</Setting>}
           {Boolean(spec.domains?.length) && <Setting title="Access" action={button("Edit access", "Edit", EditAccess)}>{accessText(spec)}</Setting>}
+          {isContainer && !at.isJob && (
+            <>
+              <Setting title="Deploy safety" action={button("Edit deploy safety", "Edit", EditSafety)}>{safetyText(spec)}</Setting>
+              <Setting title="Preview masking" action={button("Edit preview masking", "Edit", EditMask)}>{spec.preview?.mask ? <code>{commandText({ command: spec.preview.mask })}</code> : "No masking command"}</Setting>
+            </>
+          )}
           {spec.build?.repo && <Setting title="Branch" action={button("Edit branch", "Edit", EditBranch)}><code>{spec.build.branch ?? "main"}</code> of {spec.build.repo}</Setting>}
           {owner && <Setting title="Branch"><code>{owner.branch}</code>, set for the whole project. Edit it on the <a href={address("project", at.project)}>project's page</a>.</Setting>}
         </ul>
