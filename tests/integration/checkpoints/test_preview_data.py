@@ -23,8 +23,8 @@ IDLE = 'command = ["sleep", "86400"]\nstop_signal = "SIGKILL"\n'
 PROBE = 'readiness = { exec = ["sh", "-c", ":"], interval = "1s" }\n'
 
 
-def rules(script, more=""):
-    return f'[service.preview]\ncopy_secrets = false\nmask = ["sh", "-ec", {json.dumps(script.replace("${", "$${"))}]\n{more}\n'
+def rules(script):
+    return f'[service.preview]\ncopy_secrets = false\nmask = ["sh", "-ec", {json.dumps(script.replace("${", "$${"))}]\n'
 
 
 def through_client(db, statements):
@@ -92,7 +92,6 @@ def test_the_application_masks_its_database_and_the_preview_migrates_it(cluster)
     production, verifier = volumes(c), db.query("select rolpassword from pg_authid where rolname = 'postgres';")[0]
 
     output = create(c).stdout
-    print(output)
 
     assert "The data is from 20" in output and "db-data: copied" in output
     copy = in_preview(db, "$POSTGRES_PASSWORD")
@@ -105,9 +104,9 @@ def test_the_application_masks_its_database_and_the_preview_migrates_it(cluster)
     assert volumes(c) == production
 
 
-def deploy_sqlite(c, script, more=""):
+def deploy_sqlite(c, script):
     db = Database(c, "sqlite", "db")
-    deploy(c, WEB + db.service() + PROBE + rules(script, more))
+    deploy(c, WEB + db.service() + PROBE + rules(script))
     db.query(FILL)
     db.back_up()
     return db
@@ -167,8 +166,10 @@ def test_an_interrupted_mask_is_no_success(cluster):
 
 KEYS = (f"set email {PRIVATE}", "set email masked", "get email")
 MARIADB_USER = 'MARIADB_DATABASE = "app", MARIADB_USER = "shop", MARIADB_PASSWORD = "${secrets.PASSWORD}"'
+FULL_TEXT = """create virtual table search using fts5(email, tokenize = "ascii tokenchars '@.'"); insert into search select email from people;"""
 SERVERS = {  # engine, settings, whether it has a dump volume, and the statements that fill, mask and read
-    "postgres-dump": ("postgres", 'secret_files = ["PASSWORD"]\nenv = { POSTGRES_PASSWORD_FILE = "/run/secrets/PASSWORD" }', True, (FILL, MASK, READ)),
+    "postgres-dump": ("postgres", 'secret_files = ["PASSWORD"]\nsecret_files_mode = "0444"\nenv = { POSTGRES_PASSWORD_FILE = "/run/secrets/PASSWORD" }', True,
+                      (FILL, MASK, READ)),
     "mariadb": ("mariadb", f'command = ["--log-bin"]\nenv = {{ MARIADB_ROOT_PASSWORD = "${{secrets.PASSWORD}}", {MARIADB_USER} }}', False,
                 (FILL + "alter table people add system versioning; analyze table people persistent for all;", MASK, READ)),
     "mariadb-dump": ("mariadb", None, True, (FILL, MASK, READ)),
@@ -178,7 +179,8 @@ SERVERS = {  # engine, settings, whether it has a dump volume, and the statement
                                          "print(db.people.findOne().email)")),
     "redis": ("redis", 'command = ["--requirepass", "${secrets.PASSWORD}", "--save", ""]', False, KEYS),
     "redis-aof": ("redis", 'command = ["--requirepass", "${secrets.PASSWORD}", "--appendonly", "yes"]', False, KEYS),
-    "sqlite": ("sqlite", None, False, ("pragma journal_mode = wal;" + FILL, "pragma secure_delete = off;" + MASK, READ)),
+    "sqlite": ("sqlite", None, False, ("pragma journal_mode = wal;" + FILL + FULL_TEXT,
+                                       "pragma secure_delete = off; update search set email = 'masked';" + MASK, READ)),
 }
 
 
