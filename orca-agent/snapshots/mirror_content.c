@@ -1,6 +1,7 @@
 #include "orca-agent/snapshots/mirror_content.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 struct job {
   int source, copy;
   off_t size, copy_size;
+  bool write_behind;
   _Atomic off_t next;
   atomic_bool failed;
   struct err *err; /* written by the thread that sets `failed` */
@@ -91,6 +93,10 @@ static int mirror_segment(const struct job *job, uint8_t *buffer, off_t start, s
   for (off_t at = start; at < end; at += (off_t)CHUNK)
     if (mirror_chunk(job, buffer, at, err) < 0)
       return -1;
+
+  bool flush = job->write_behind && job->size >= SEGMENT;
+  if (flush && sync_file_range(job->copy, start, end - start, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) < 0)
+    return err_errno(err, errno, "flushing");
   return 0;
 }
 
@@ -109,8 +115,8 @@ static void *work(void *arg) {
   return NULL;
 }
 
-int mirror_content(int source, off_t size, int copy, off_t copy_size, struct err *err) {
-  struct job job = {.source = source, .copy = copy, .size = size, .copy_size = copy_size, .err = err};
+int mirror_content(int source, off_t size, int copy, off_t copy_size, bool write_behind, struct err *err) {
+  struct job job = {.source = source, .copy = copy, .size = size, .copy_size = copy_size, .write_behind = write_behind, .err = err};
   if (size != copy_size && ftruncate(copy, size) < 0)
     return err_errno(err, errno, "setting the size");
 

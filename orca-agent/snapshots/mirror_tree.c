@@ -165,7 +165,7 @@ static int copy_content(struct walk *w, const struct pair *e, int source, int co
     w->pass->deferred_bytes += e->source.st_size;
     return 0;
   }
-  return mirror_content(source, e->source.st_size, copy, e->copy.st_size, w->err);
+  return mirror_content(source, e->source.st_size, copy, e->copy.st_size, w->pass->write_behind, w->err);
 }
 
 static int copy_file(struct walk *w, struct pair *e) {

@@ -14,6 +14,7 @@
 
 struct mirror_pass {
   bool paused;            /* the writers are waiting, so nothing is flushed */
+  bool write_behind;      /* large files go to disk piece by piece, since one big flush would stall the applications' fsync calls */
   uint64_t missing_bytes; /* by which the copy is expected to grow */
 
   /* Results. A live pass without compared or unsettled entries, or an undisturbed pass in a pause, leaves a consistent copy. */

@@ -63,9 +63,9 @@ static int measure(const char *from, const char *to, struct change_scan *source,
   return 0;
 }
 
-static int copy_live(const char *from, const char *to, struct err *err) {
+static int copy_live(const char *from, const char *to, bool write_behind, struct err *err) {
   struct change_scan source = {0};
-  struct mirror_pass pass = {0};
+  struct mirror_pass pass = {.write_behind = write_behind};
   if (measure(from, to, &source, &pass, err) < 0)
     return -1;
 
@@ -85,8 +85,16 @@ static int copy_live(const char *from, const char *to, struct err *err) {
     }
 
     previous_ms = duration_ms;
-    pass = (struct mirror_pass){0};
+    pass = (struct mirror_pass){.write_behind = write_behind};
   }
+}
+
+static int copy_to_cache(const char *from, const char *to, struct err *err) {
+  return copy_live(from, to, false, err);
+}
+
+static int copy_to_disk(const char *from, const char *to, struct err *err) {
+  return copy_live(from, to, true, err);
 }
 
 static int copy_paused(const char *from, const char *to, struct err *err) {
@@ -127,7 +135,7 @@ static int seal_for_rollback(const char *from, const char *to, struct err *err) 
 
 static int restore(const char *from, const char *to, struct err *err) {
   struct change_scan source = {0};
-  struct mirror_pass pass = {.paused = true};
+  struct mirror_pass pass = {.paused = true, .write_behind = true};
   if (measure(from, to, &source, &pass, err) < 0)
     return -1;
   if (mirror_tree(from, to, &pass, err) < 0)
@@ -166,8 +174,14 @@ int snapshot_tool_main(const char *work, const char *from, const char *argument)
   static const struct {
     const char *name;
     int (*run)(const char *from, const char *argument, struct err *err);
-  } commands[] = {{"copy", copy_live},  {"finish", copy_paused},       {"seal", seal}, {"seal-for-rollback", seal_for_rollback}, {"restore", restore},
-                  {"abandon", abandon}, {"unchanged", check_unchanged}};
+  } commands[] = {{"copy", copy_to_cache},
+                  {"copy-to-disk", copy_to_disk},
+                  {"finish", copy_paused},
+                  {"seal", seal},
+                  {"seal-for-rollback", seal_for_rollback},
+                  {"restore", restore},
+                  {"abandon", abandon},
+                  {"unchanged", check_unchanged}};
   struct err err;
 
   int code = err_set(&err, ERR_INVALID, "unknown command: snapshot %.40s", work);

@@ -2,6 +2,7 @@
  *
  *   copy FROM TO          copies while the writers run; prints the size in bytes, the estimated duration of a pass in ms,
  *                         and 1 if a file system does not track changes, else 0
+ *   copy-to-disk FROM TO  the same, for a copy that will be sealed
  *   finish FROM TO        copies the last changes while the writers are paused
  *   seal FROM TO          prepares the copies of databases (snapshot_postgres.h), and flushes TO
  *   seal-for-rollback …   also checks that the databases could be rolled back

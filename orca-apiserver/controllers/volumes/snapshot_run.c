@@ -70,7 +70,7 @@ static int start_on_node(const struct snapshot_run *run, struct volume_end *end,
   if (run->step == STEP_PAUSE || run->step == STEP_RESUME)
     return volume_end_pause(end, run->step == STEP_RESUME, err);
 
-  const char *work = run->step == STEP_COPY ? "copy" : "finish";
+  const char *work = run->step == STEP_COPY ? "copy-to-disk" : "finish";
   if (run->step == STEP_SEAL)
     work = run->for_rollback ? "seal-for-rollback" : "seal";
   return volume_end_run(end, (const char *const[]){"/orca-agent", "snapshot", work, SNAPSHOT_SOURCES, SNAPSHOT_COPIES, NULL}, false, err);

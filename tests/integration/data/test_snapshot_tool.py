@@ -13,7 +13,7 @@ import pytest
 from file_trees import change_in_place, described, small_disk
 
 MIB = 1 << 20
-OK, CHANGED, NO_SPACE = 0, 10, 11
+OK, CHANGED, NO_SPACE, UNSUPPORTED = 0, 10, 11, 12
 
 
 class Trees:
@@ -168,3 +168,19 @@ def test_changes_that_the_live_pass_defers_are_not_lost(trees):
     change_in_place(database, 5000, b"last changes")
     trees.settle()
     trees.check()
+
+
+def test_a_database_is_sealed_only_as_a_primary_and_rolled_back_only_with_a_new_image(tmp_path):
+    def run(work):
+        return subprocess.run([orca.BIN / "orca-agent", "snapshot", work, "-", tmp_path], capture_output=True, text=True, timeout=120, check=False)
+
+    volume = tmp_path / "data@2+postgres"
+    for name in ("data/global/pg_control", "data/standby.signal", "etcd/db-2/state.json"):
+        (volume / name).parent.mkdir(parents=True, exist_ok=True)
+        (volume / name).touch()
+    assert "not the primary" in run("seal").stderr
+
+    (volume / "data/standby.signal").unlink()
+    refused = run("seal-for-rollback")
+    assert refused.returncode == UNSUPPORTED and "Update the member image" in refused.stderr
+    assert run("seal").returncode == OK and os.listdir(volume) == ["data"]
