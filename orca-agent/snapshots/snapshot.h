@@ -9,7 +9,7 @@
 #ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_H
 #define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_H
 
-#include "common/spec/snapshot_tool_words.h"
+#include "common/spec/volume_tool_words.h"
 #include "orca-agent/snapshots/snapshot_store.h"
 
 struct snapshot_context {

@@ -14,7 +14,7 @@
 #ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_TOOL_H
 #define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_TOOL_H
 
-#include "common/spec/snapshot_tool_words.h"
+#include "common/spec/volume_tool_words.h"
 
 /* Returns the exit code. */
 int snapshot_tool_main(const char *work, const char *from, const char *argument);

@@ -7,7 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/json.h"
-#include "common/spec/snapshot_tool_words.h"
+#include "common/spec/volume_tool_words.h"
 #include "orca-agent/docker/docker_mount.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_answer.h"

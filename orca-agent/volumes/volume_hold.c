@@ -10,7 +10,6 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/spec/snapshot_tool_words.h"
 #include "common/cleanup.h"
 #include "orca-agent/volumes/host_directory.h"
 #include "common/spec/volume_record.h"

@@ -6,7 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/spec/snapshot_tool_words.h"
+#include "common/spec/volume_tool_words.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/volumes/volume_end.h"
 

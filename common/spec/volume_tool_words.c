@@ -1,4 +1,4 @@
-#include "common/spec/snapshot_tool_words.h"
+#include "common/spec/volume_tool_words.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
