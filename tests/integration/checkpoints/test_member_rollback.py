@@ -188,3 +188,31 @@ def test_rollbacks_and_their_undo_keep_the_archive_usable(members):
     m.command("backup")
     m.command("prove")
     assert [m.restored_rows(moment) for moment in (abandoned, rolled_back, "latest")] == ["a b", "a d", "a f"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_rollback_waits_for_the_archive_and_survives_a_crash(members):
+    def start(volume):
+        m.volumes = [volume]
+        m.names = [m.run(volume, "db-1", ["--network", "none", "--add-host", "db-1:127.0.0.1"], "POSTGRES_MEMBERS=1", "PGBACKREST_STANZA=db")]
+
+    m, copy = members, members.empty()
+    start(m.empty())
+    m.wait(m.names[0], lambda status: status["archive"]["backups"], "the first backup exists")
+    m.sql("create table rows as select 'a' as name")
+    tool("restore", m.snapshot(), copy)
+    m.insert("b")
+    m.command("backup")
+    docker("rm", "-f", m.names[0])
+
+    (m.archive / "backup").rename(m.archive / "away")
+    start(copy)
+    m.wait(m.names[0], lambda status: "archive can't be read" in status["members"][0]["problem"], "the member reports the archive")
+    (m.archive / "away").rename(m.archive / "backup")
+    wait_for((copy / VOLUME / "data/pg_wal/00000002.history").exists, 90, message="the new timeline has started")
+    docker("rm", "-f", m.names[0])
+
+    start(copy)
+    m.wait_until_well()
+    assert m.sql(ROWS) == m.restored_rows("latest") == "a"
