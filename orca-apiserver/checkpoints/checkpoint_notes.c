@@ -51,7 +51,7 @@ static void note_missing(const struct api_cache *cache, Model__DeployedService *
     return;
 
   if (spec_takes_checkpoints(api_service_spec(cache, service)))
-    deploy_add_note(entry, "no checkpoint was taken: the service and its dependencies in the project had no named volume in use");
+    deploy_add_note(entry, "no checkpoint was taken, so `orcactl rollback --with-data` cannot return to the data from just before this deploy");
 }
 
 void checkpoint_notes_add(const struct api_cache *cache, Model__Deploy *deploy) {

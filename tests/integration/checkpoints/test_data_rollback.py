@@ -7,6 +7,7 @@ import re
 import pytest
 
 from databases.engines import DIALECTS, PASSWORD, Database
+from docker_images.postgres_majors import REPOSITORY, SERVICE, plain_images
 from orca import busybox_image, docker, wait_for
 
 CLIENTS = {
@@ -234,3 +235,17 @@ def test_killing_a_daemon_in_any_phase_never_mixes_code_and_data(cluster, daemon
             wait_for(lambda: cluster.service("web")["status"] == "running", 90, every=0.2)
         assert shop.run(STATE) == state
         assert shop.take_observations() <= {OLD, NEW}
+
+
+@pytest.mark.long
+def test_a_major_upgrade_takes_no_checkpoint_and_cannot_be_crossed(cluster):
+    text = (SERVICE % f"{REPOSITORY}:15").replace("min_ready", "checkpoint = true, min_ready") + 'readiness = { exec = ["pg_isready", "-h", "127.0.0.1"] }\n'
+    with plain_images():
+        cluster.deploy("shop", text)
+        cluster.deploy("shop", text + 'env.TZ = "UTC"\n')
+        cluster.ctl("-C", str(cluster.infra), "db", "upgrade", "shop/db", "--to", "17", "--yes", timeout=200)
+        assert len(cluster.api("GET", "/api/v1/checkpoints").json()["checkpoints"]) == 1
+
+        refused = cluster.ctl("rollback", "shop/db", "--with-data", "--yes", check=False)
+        assert refused.returncode == 1 and "since the upgrade" in refused.stderr
+        cluster.close()
