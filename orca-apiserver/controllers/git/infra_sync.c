@@ -13,7 +13,7 @@
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/controllers/rehearsals/push_rehearsal.h"
+#include "orca-apiserver/git/push_rehearsal.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"

@@ -10,7 +10,7 @@
 #include "common/spec/application/app_files.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/builds.h"
-#include "orca-apiserver/controllers/rehearsals/push_rehearsal.h"
+#include "orca-apiserver/git/push_rehearsal.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/link_status.h"
 #include "orca-apiserver/deploy/build_request.h"

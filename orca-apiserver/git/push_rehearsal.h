@@ -1,6 +1,6 @@
 /* Rehearses the deploy of a Git push, and waits for the result. Threads: the loop's. */
-#ifndef ORCA_APISERVER_CONTROLLERS_REHEARSALS_PUSH_REHEARSAL_H
-#define ORCA_APISERVER_CONTROLLERS_REHEARSALS_PUSH_REHEARSAL_H
+#ifndef ORCA_APISERVER_GIT_PUSH_REHEARSAL_H
+#define ORCA_APISERVER_GIT_PUSH_REHEARSAL_H
 
 #include "orca-apiserver/controllers/controller.h"
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/rehearsals/push_rehearsal.h"
+#include "orca-apiserver/git/push_rehearsal.h"
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
