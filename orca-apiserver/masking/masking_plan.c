@@ -215,6 +215,21 @@ static int check_hook(const struct planner *p, const Model__ServiceSpec *spec, c
                  spec->name, volume);
 }
 
+/* Without its engine, a database in a custom image would keep the original rows in its logs. */
+static int check_engine_is_known(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
+  static const char *const names[] = {"postgres", "mysql"}; /* the other engines' directories are too common */
+  if (connection_engine(spec) || (spec->backup && spec->backup->engine))
+    return 0;
+
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    const Model__Volume *data = engine_data_volume(engine_by_name(names[i]), spec);
+    if (data && names_contain(p->plan->data->volumes, p->plan->data->n_volumes, data->source))
+      return err_set(err, ERR_UNPROCESSABLE, "%s may have a database in volume %s, but its image is not recognized: set `engine` in [service.backup]",
+                     spec->name, data->source);
+  }
+  return 0;
+}
+
 static void warn_of_older_backup(const struct planner *p, const Model__Backup *backup) {
   const struct sandbox_plan *sandbox = &p->plan->sandbox;
   Model__PreviewData *data = p->plan->data;
@@ -260,6 +275,8 @@ int masking_plan_make(const struct api_cache *cache, const struct keyring *ring,
   plan->work->services = xcalloc(plan->sandbox.count, sizeof *plan->work->services);
   for (const struct sandbox_entry *entry = plan->sandbox.entries; entry < plan->sandbox.entries + plan->sandbox.count; entry++) {
     if (check_hook(&p, entry->revision->spec, entry->backup, err) < 0)
+      return -1;
+    if (check_engine_is_known(&p, entry->revision->spec, err) < 0)
       return -1;
 
     list_service(&p, entry->revision->name);

@@ -128,6 +128,7 @@ read_partial_dump() {
 # ---- previews ----
 
 # sanitize DATA_MOUNT: no command erases the journal and the free blocks, so the documents move to a new data directory.
+# shellcheck disable=SC2154 # common.sh sets directory and rebuilt
 sanitize() {
   prepare_load "$1"
   javascript 'if (db.isMaster().setName) quit(1)' || fail "the oplog of a replica set keeps unmasked data: list its volume in empty_volumes"

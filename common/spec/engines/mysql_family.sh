@@ -301,6 +301,7 @@ start_empty_server() {
 }
 
 # sanitize DATA_MOUNT: no statement erases InnoDB's redo log, undo log and doublewrite buffer, so the rows move to a new data directory.
+# shellcheck disable=SC2154 # common.sh sets directory and rebuilt
 sanitize() {
   prepare_load "$1"
   data=${directory%/} dumped_by=$user

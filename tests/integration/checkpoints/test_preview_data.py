@@ -73,7 +73,7 @@ def assert_no_trace(c, production):
 
 
 def sandbox_containers(c):
-    return [one for one in c.containers() if one["Config"]["Labels"].get("orca.project", "shop") != "shop"]
+    return [one for one in c.containers() if one["Config"]["Labels"].get("orca.project", "shop") not in ("shop", "other")]
 
 
 def token_of(c, role):

@@ -145,7 +145,7 @@ def test_an_admin_enables_previews_with_data(b, c, tmp_path):
     b.errors.clear()
 
     b.click("Go to the project")
-    b.click("Edit previews with data")
+    b.click("Configure previews with data")
     b.sees("Forks never get data")
     b.run("(e => { e.value = 'team'; e.dispatchEvent(new Event('change')) })(document.querySelector('dialog [name=access]'))")
     b.click("Save")

@@ -133,7 +133,7 @@ async function deploy(run: Run): Promise<string | undefined> {
 
 /** The deploy of the commit, or of a later one that has overtaken it; null if it has changed nothing. */
 function deployOfCommit(run: Run, project: string, commit: string, known: ReadonlySet<string>): Promise<string | null> {
-  const end = Date.now() + COMMIT_WAIT_MS;
+  let end = Date.now() + COMMIT_WAIT_MS;
   return persist(run, async () => {
     const git = await get("/git/projects/{name}", { name: project }, run.signal);
     const { deploys } = await get("/deploys", { project }, run.signal);
@@ -142,6 +142,12 @@ function deployOfCommit(run: Run, project: string, commit: string, known: Readon
     if (own) return own.id;
     if (git.commit === commit && git.result === "deployed") return null;
     if (git.commit === commit && git.result !== "deploying") throw new Error(`The commit was not deployed: ${git.message || "for details, run `orcactl git status` with a token for all projects."}`);
+
+    const { operations } = await get("/operations", { project }, run.signal);
+    if (operations.some(({ rehearsal }) => rehearsal?.result === "running")) {
+      run.update(() => ({ step: "Waiting for a rehearsal" }));
+      end = Date.now() + COMMIT_WAIT_MS;
+    }
     if (Date.now() > end) throw new Error("The commit was pushed, but its deploy has not started. Check `orcactl git status`.");
     return undefined;
   });

@@ -105,6 +105,7 @@ static void unsafe_requests_are_refused(void **state) {
   expect_refusal(w, FILES MASK "empty_volumes = ['data']\n", WISH "}", 422, "reach no backed-up volume");
   expect_refusal(w, FILES "mounts = ['/srv/uploads:/uploads']\n" MASK, WISH "}", 422, "would read unmasked");
   expect_refusal(w, FILES "backup = { pre_hook = ['dump'] }\n" MASK, WISH "}", 422, "unmasked dump");
+  expect_refusal(w, SERVICE("db", "custom:1") "volumes = ['data:/var/lib/mysql']\n" MASK, WISH "}", 422, "set `engine`");
 
   report_node(w, FEATURE_LEVEL_TEAMS, "first", NULL);
   expect_refusal(w, FILES MASK, WISH "}", 409, "earlier release");

@@ -38,7 +38,7 @@ export function PreviewDataCard({ project }: { readonly project: string }): VNod
   const access = useLive("/projects/{name}/preview-data", isOrdinary ? { name: project } : null, SLOWLY).data?.access;
   if (!access) return null;
 
-  const edit = may("admin") && <button type="button" class="small" aria-label="Edit previews with data" onClick={() => { setEditing(true); }}>Edit</button>;
+  const edit = may("admin") && <button type="button" class="small" aria-label="Configure previews with data" onClick={() => { setEditing(true); }}>Configure</button>;
   return (
     <Card title="Previews with data" description="Deployers can start a preview from a masked copy of the latest backups." actions={edit}>
       {TITLES[access]}
