@@ -218,6 +218,8 @@ check_dumps() {
 
 # Once the server has stopped, the contents of this subdirectory replace all other files in its parent. See orca-agent/volumes/volume_scrub.h.
 rebuilt=.orca-rebuilt
+# Its name until it is complete. MySQL does not look for its tablespaces in hidden directories.
+rebuilding=orca-rebuilding
 
 # Like `setting`, for the values that the variables have in the preview.
 new_setting() {
@@ -239,6 +241,6 @@ changed_variables() {
 
 # finish_rebuild DATA_DIRECTORY
 finish_rebuild() {
-  if [ "$(id -u)" = 0 ]; then chown -R "$(stat -c %u:%g "$1/")" "$1/$rebuilt.new"; fi
-  mv "$1/$rebuilt.new" "$1/$rebuilt"
+  if [ "$(id -u)" = 0 ]; then chown -R "$(stat -c %u:%g "$1/")" "$1/$rebuilding"; fi
+  mv "$1/$rebuilding" "$1/$rebuilt"
 }

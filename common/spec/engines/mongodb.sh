@@ -128,7 +128,7 @@ read_partial_dump() {
 # ---- previews ----
 
 # sanitize DATA_MOUNT: no command erases the journal and the free blocks, so the documents move to a new data directory.
-# shellcheck disable=SC2154 # common.sh sets directory and rebuilt
+# shellcheck disable=SC2154 # common.sh sets directory and rebuilding
 sanitize() {
   prepare_load "$1"
   javascript 'if (db.isMaster().setName) quit(1)' || fail "the oplog of a replica set keeps unmasked data: list its volume in empty_volumes"
@@ -142,10 +142,10 @@ sanitize() {
   tool mongodump --archive="$directory/.orca.archive"
 
   port=$((port + 1)) ORCA_PASSWORD=
-  mkdir "$directory/$rebuilt.new"
-  quietly mongod --dbpath "$directory/$rebuilt.new" --port "$port" --bind_ip 127.0.0.1 --nounixsocket --wiredTigerCacheSizeGB 0.25 \
+  mkdir "$directory/$rebuilding"
+  quietly mongod --dbpath "$directory/$rebuilding" --port "$port" --bind_ip 127.0.0.1 --nounixsocket --wiredTigerCacheSizeGB 0.25 \
     --fork --logpath "$directory/.orca.log"
   restore_archive "$directory/.orca.archive"
-  quietly mongod --dbpath "$directory/$rebuilt.new" --shutdown
+  quietly mongod --dbpath "$directory/$rebuilding" --shutdown
   finish_rebuild "$directory"
 }

@@ -301,7 +301,7 @@ start_empty_server() {
 }
 
 # sanitize DATA_MOUNT: no statement erases InnoDB's redo log, undo log and doublewrite buffer, so the rows move to a new data directory.
-# shellcheck disable=SC2154 # common.sh sets directory and rebuilt
+# shellcheck disable=SC2154 # common.sh sets directory and rebuilding
 sanitize() {
   prepare_load "$1"
   data=${directory%/} dumped_by=$user
@@ -318,9 +318,9 @@ sanitize() {
   if [ "$dumped_by" = root ]; then set_passwords; fi
   dump_current_rows --result-file="$data/.orca.sql"
 
-  start_empty_server "$data/$rebuilt.new"
+  start_empty_server "$data/$rebuilding"
   for file in .my-healthcheck.cnf mysqld-auto.cnf; do
-    if [ -f "$data/$file" ]; then cp -p "$data/$file" "$data/$rebuilt.new"; fi
+    if [ -f "$data/$file" ]; then cp -p "$data/$file" "$data/$rebuilding"; fi
   done
   if [ "$dumped_by" != root ]; then new_accounts >>"$data/.orca.sql"; fi
   load_as_root "$data/.orca.sql"

@@ -28,7 +28,7 @@ def rules(script):
 
 
 def through_client(db, statements):
-    return f"""{db.dialect.client}{' --eval "$(cat)"' if db.engine == "mongodb" else ""} <<'END'\n{statements}\nEND"""
+    return f"""({db.dialect.client}{' --eval "$(cat)"' if db.engine == "mongodb" else ""}) <<'END'\n{statements}\nEND"""
 
 
 def deploy(c, services):
