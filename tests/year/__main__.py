@@ -14,7 +14,7 @@ import traceback
 from cleanup.interrupts import take_sigterm
 from orca import ROOT
 from systemd_node import Network
-from year import accidents, daily, founding  # noqa: F401  (importing registers the steps)
+from year import accidents, daily, data_changes, founding  # noqa: F401  (importing registers the steps)
 from year.audit import audit
 from year.checks import Violation, clock
 from year.clients import Clients

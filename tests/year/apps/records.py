@@ -66,3 +66,9 @@ def application(request: dict[str, Any], start_response: Callable[..., object]) 
     body = json.dumps(respond(request)).encode()
     start_response("200 OK", [("Content-Length", str(len(body)))])
     return [body]
+
+
+if os.environ.get("THEME", "").startswith("damaging"):
+    mariadb("update posts set content = 'damaged'")
+    for uploaded in UPLOADS.iterdir():
+        uploaded.write_text("damaged")

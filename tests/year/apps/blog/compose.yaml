@@ -12,6 +12,7 @@ services:
     x-orca:
       domain: blog.test
       health: /
+      deploy: { checkpoint: true }
   db:
     image: mariadb:10.11
     environment:

@@ -55,6 +55,16 @@ def migrate() -> None:
     sql("create table if not exists activity (process text primary key, release text, key text, at double precision)")
     record_activity("migrate")
 
+    if IDENTITY["release"].startswith(("damaging", "strict")):
+        sql("update orders set content = 'damaged'")
+    if IDENTITY["release"].startswith("strict"):
+        sql("alter table orders add column customer text not null")
+
+
+def mask() -> None:
+    sql("update orders set content = 'masked'")
+    sql("delete from activity")
+
 
 def worker() -> None:
     while True:
@@ -76,6 +86,6 @@ urlpatterns = [path("", home), path("activity", activity), path("orders", orders
 application = get_wsgi_application()
 
 if __name__ == "__main__":
-    {"migrate": migrate, "worker": worker, "report": report}[sys.argv[1]]()
+    {"migrate": migrate, "mask": mask, "worker": worker, "report": report}[sys.argv[1]]()
 elif IDENTITY["release"].startswith("broken"):
     raise RuntimeError("this release cannot serve")
