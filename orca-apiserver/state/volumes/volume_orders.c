@@ -133,19 +133,33 @@ static bool is_defined(const Model__VolumeRecord *record, const Model__VolumeCop
          (copy->role == MODEL__COPY_ROLE__COPY_CURRENT || (record->operation && copy->number == record->operation->into));
 }
 
-/* A committed rollback must complete, although the revisions that it has restored may not mount the path. */
-static const char *host_path_of(const struct orders *o) {
-  const char *path = volume_host_path(o->cache, o->record->project, o->record->name);
-  if (path || !o->record->operation->undo)
-    return path;
+/* Returns how the newest revision with this volume mounts it. A snapshot precedes a deploy that may remove the mount, and a committed rollback may
+ * have restored revisions without it. Other operations get an empty result. */
+static struct volume_use former_use(const struct orders *o) {
+  const Model__VolumeOperation *op = o->record->operation;
+  struct volume_use use, newest = {0};
+  if (!op->undo && op->work != MODEL__VOLUME_WORK__VOLUME_WORK_SNAPSHOT)
+    return newest;
 
-  struct volume_use use;
+  int64_t newest_ms = 0;
   struct api_records revisions = api_records_of_project(o->cache, API_REVISIONS, o->record->project);
   for (const Model__Revision *revision; (revision = api_next(&revisions));)
     for (size_t at = 0; revision->spec && spec_next_volume(revision->spec, &at, &use);)
-      if (strcmp(use.name, o->record->name) == 0)
-        return use.path;
-  return NULL;
+      if (strcmp(use.name, o->record->name) == 0 && revision->created_ms >= newest_ms) {
+        newest = use;
+        newest_ms = revision->created_ms;
+      }
+  return newest;
+}
+
+static const char *host_path_of(const struct orders *o) {
+  const char *path = volume_host_path(o->cache, o->record->project, o->record->name);
+  return path ? path : former_use(o).path;
+}
+
+static const Model__Volume *definition_of(const struct orders *o) {
+  const Model__Volume *definition = volume_definition(o->cache, o->record->project, o->record->name);
+  return definition ? definition : former_use(o).volume;
 }
 
 /* The task reads or writes the host path itself, which its definition has as `device`. Without one, the agent refuses the task. */
@@ -192,7 +206,7 @@ static void order(const struct orders *o, const char *node, Node__VolumeTaskKind
   PB_SET(&task, from_defined, from && is_defined(o->record, from));
   bool defined = operation && (task.from_defined || is_defined(o->record, copy));
   if (defined)
-    task.definition = PB_BORROW(volume_definition(o->cache, o->record->project, o->record->name));
+    task.definition = PB_BORROW(definition_of(o));
   if (defined && o->record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     order_on_host_path(o, PB_STR(node), task);
   else

@@ -247,6 +247,20 @@ static void a_restored_cluster_never_activates_a_snapshot(void **state) {
   EXPECT_SNAPSHOT("s", COMPLETE);
 }
 
+static void a_snapshot_reads_a_host_path_that_the_deploy_unmounts(void **state) {
+  (void)state;
+  put_user("web", 1, "mounts = [{ source = '/srv', target = '/srv', read_only = false }]");
+  put_volume(":srv", "", "n2", MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH);
+  Model__ServiceSpec next = *api_spec(CACHE, "shop", "web", 1);
+  next.n_mounts = 0;
+  put_spec(w, 2, &next);
+  put_service(w, "shop", "web", 2, 1);
+  assert_int_equal(begin_snapshot("s", ":srv", NULL), 0);
+
+  AUTO_PB Node__VolumeTasks *tasks = volume_tasks_of_node(CACHE, "n2");
+  assert_string_equal(tasks->tasks[0]->definition->options[0]->value, "/srv");
+}
+
 static void put_members(void) {
   put_user("db", 2, "identity = true\nvolumes = ['pg:/var/lib/postgresql']\nenv = { POSTGRES_MEMBERS = '2' }");
   put_volume("pg", "1", "n1", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
@@ -353,6 +367,7 @@ int main(void) {
       TEST(a_snapshot_holds_its_volumes_and_a_failed_one_leaves_nothing),
       TEST(a_snapshot_is_unusable_without_one_of_its_volumes),
       TEST(a_restored_cluster_never_activates_a_snapshot),
+      TEST(a_snapshot_reads_a_host_path_that_the_deploy_unmounts),
       TEST(the_primarys_copy_is_handed_over_to_member_1),
       TEST(a_rollback_waits_for_a_restarted_agent_and_switches_all_volumes),
       TEST(a_failure_on_one_node_leaves_all_volumes_unchanged),
