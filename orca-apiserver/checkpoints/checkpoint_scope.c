@@ -1,5 +1,6 @@
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "common/alloc.h"
@@ -66,6 +67,27 @@ bool checkpoint_is_due(const struct workloads *all, const struct workload *workl
   return false;
 }
 
+static bool keeps_database_version(const struct workload *workload) {
+  if (!workload_is_database(workload) || !workload->running || workload->wanted->spec->release)
+    return false;
+
+  const Model__ServiceSpec *old = workload->running->spec, *next = workload->wanted->spec;
+  if (postgres_has_members(old) && postgres_has_members(next))
+    return !postgres_majors_differ(old, next);
+
+  /* A tag such as `latest` can resolve to another major version. */
+  const char *tag = strrchr(PB_STR(next->image), ':');
+  bool is_versioned = tag && !strchr(tag, '/') && (isdigit((unsigned char)tag[1]) || strchr(next->image, '@'));
+  return is_versioned && strcmp(PB_STR(old->image), next->image) == 0;
+}
+
+bool checkpoint_is_optional(const struct workloads *all) {
+  for (size_t i = 0; i < all->count; i++)
+    if (all->list[i].changes && !keeps_database_version(&all->list[i]))
+      return false;
+  return true;
+}
+
 /* ---- volumes ---- */
 
 static void append_once(char ***list, size_t *count, const char *text) {
@@ -85,11 +107,28 @@ static bool shares_volume_with_running(const struct workloads *all, const Model_
   return false;
 }
 
+/* An import or restore leaves a stopped database behind, whose name may still occur in settings. Without a primary, it cannot be copied. */
+static bool is_retired_database(const struct workload *database, const struct workload *client) {
+  const Model__Service *service = database->service;
+  const Model__ServiceSpec *spec = client->wanted->spec;
+  if (!service || !service->stopped || service->paused || service->replicas == 1 || !postgres_runs_patroni(database->wanted->spec))
+    return false;
+
+  char id[SERVICE_ID_MAX];
+  service_id(id, service->project, service->name);
+  for (size_t i = 0; spec_dependency(spec, i); i++)
+    if (strcmp(spec_dependency(spec, i), service->name) == 0 || strcmp(spec_dependency(spec, i), id) == 0)
+      return false;
+  return true;
+}
+
 /* A workload that has never run has no state to return to, and must not block the deploy that repairs it. */
 static int add_data(const struct workloads *all, const struct workload *root, Model__Checkpoint *checkpoint, struct volume_snapshot_sources *sources,
                     struct err *err) {
   for (size_t i = 0; i < root->needs.count; i++) {
     const struct workload *needed = root->needs.list[i].value;
+    if (is_retired_database(needed, root))
+      continue;
     if (!needed->running && !shares_volume_with_running(all, needed->wanted->spec))
       continue;
     if (needed->running && volume_snapshot_add_sources(all->cache, needed->running->spec, sources, err) < 0)
@@ -239,6 +278,17 @@ static bool is_member(const struct workload *workload, const struct workload *ow
   return workload->changes && (api_smap_has(&owner->needs, workload->name) || !has_known_data(workload));
 }
 
+/* The clients of such a database name it only in files or code, so the owner may be one of them. */
+static bool is_database_without_clients(const struct workloads *all, const struct workload *database) {
+  if (!workload_is_database(database) || workload_is_stopped(database))
+    return false;
+
+  for (const struct workload *client = all->list; client < all->list + all->count; client++)
+    if (client != database && client->service && api_smap_has(&client->needs, database->name))
+      return false;
+  return true;
+}
+
 int checkpoint_scope(const struct workloads *all, const struct workload *owner, Model__Checkpoint *checkpoint,
                      struct volume_snapshot_sources *sources, struct err *err) {
   if (add_data(all, owner, checkpoint, sources, err) < 0)
@@ -252,7 +302,9 @@ int checkpoint_scope(const struct workloads *all, const struct workload *owner, 
   for (const struct workload *workload = all->list; workload < all->list + all->count; workload++) {
     if (workload->changes)
       workload_record(all, workload, &checkpoint->waiting, &checkpoint->n_waiting);
-    if (is_member(workload, owner, checkpoint) || api_smap_has(&owner->needs, workload->name))
+
+    bool may_be_needed = api_smap_has(&owner->needs, workload->name) || (!workload_is_database(owner) && is_database_without_clients(all, workload));
+    if (may_be_needed || is_member(workload, owner, checkpoint))
       checkpoint_find_uncovered(all, workload, checkpoint, &uncovered);
     if (!is_member(workload, owner, checkpoint))
       continue;

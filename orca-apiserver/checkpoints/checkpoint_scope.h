@@ -8,6 +8,8 @@
 
 /* Returns whether the workload takes checkpoints, and a waiting revision belongs to its deploy. */
 bool checkpoint_is_due(const struct workloads *all, const struct workload *workload);
+/* Returns whether the deploy only changes settings of databases. It migrates no data and may be a repair, so a failed checkpoint does not stop it. */
+bool checkpoint_is_optional(const struct workloads *all);
 
 /* Fills in a new checkpoint for the owner. It has no members if there is no data to protect. ERR_BUSY: a retry may succeed. */
 int checkpoint_scope(const struct workloads *all, const struct workload *owner, Model__Checkpoint *checkpoint,

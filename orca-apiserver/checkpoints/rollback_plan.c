@@ -7,13 +7,17 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/rules/spec_inherit.h"
+#include "common/spec/spec_table.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/team/team_policy.h"
+
+#define REQUEST_MS 60000 /* a removal has the time at which its request began, which is before that of the new revisions */
 
 const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cache, const Model__Service *service, const char *id, struct err *err) {
   const char *project = service->project, *name = service->name;
@@ -85,6 +89,46 @@ static void add_note(struct rollback_plan *plan, char *text) {
   free(text);
 }
 
+static void note_deleted(struct rollback_plan *plan, const char *name) {
+  add_note(plan, xasprintf("%s has been deleted, and is not restored: if the restored code needs it, deploy its earlier version", name));
+}
+
+/* A deploy removes services before its checkpoint is taken, so they are not members. */
+static void note_removed_services(struct rollback_plan *plan) {
+  int64_t deployed_ms = plan->checkpoint->created_ms;
+  for (size_t i = 0; i < plan->checkpoint->n_members; i++) {
+    const Model__CheckpointMember *member = plan->checkpoint->members[i];
+    const Model__Revision *target = api_cache_revision(plan->all.cache, plan->all.project, member->name, member->target);
+    const Model__Revision *before = target ? api_cache_revision(plan->all.cache, plan->all.project, member->name, member->target - 1) : NULL;
+    if (before && before->spec && spec_awaits_build(before->spec))
+      target = before;
+    if (target && target->created_ms < deployed_ms)
+      deployed_ms = target->created_ms;
+  }
+
+  struct api_records all = api_records_of_project(plan->all.cache, API_REMOVED, plan->all.project);
+  for (const Model__Removed *removed; (removed = api_next(&all));)
+    if (removed->service && removed->removed_ms >= deployed_ms - REQUEST_MS && !workloads_find(&plan->all, removed->service->name))
+      note_deleted(plan, removed->service->name);
+}
+
+static bool is_affected(const struct rollback_plan *plan, const struct workload *workload) {
+  return workload && (checkpoint_member(plan->all.cache, plan->checkpoint, workload->name) || workload_is_client(workload, plan->checkpoint));
+}
+
+/* A client that names its database only in a file or in code cannot be detected. */
+static void note_possible_clients(struct rollback_plan *plan) {
+  bool has_database = false;
+  for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++)
+    has_database |= workload_is_database(item->workload) && workload_holds(item->workload, plan->checkpoint);
+
+  for (const struct workload *other = plan->all.list; has_database && other < plan->all.list + plan->all.count; other++) {
+    bool runs = !workload_is_stopped(other) && (other->service || *PB_STR(other->wanted->spec->job->schedule));
+    if (runs && !workload_is_database(other) && !is_affected(plan, other))
+      add_note(plan, xasprintf("%s keeps running and is not rolled back: stop it first if it uses this data", other->name));
+  }
+}
+
 static int check_deleted_members(struct rollback_plan *plan, struct err *err) {
   const Model__Checkpoint *checkpoint = plan->checkpoint;
   for (size_t i = 0; i < checkpoint->n_members; i++) {
@@ -96,7 +140,7 @@ static int check_deleted_members(struct rollback_plan *plan, struct err *err) {
                      "%s/%s was recreated after checkpoint %s, so the revision that matches its data is gone: restore a backup instead",
                      checkpoint->project, member->name, checkpoint->id);
 
-    add_note(plan, xasprintf("%s was deleted after the checkpoint, and is not restored: deploy its earlier version afterwards", member->name));
+    note_deleted(plan, member->name);
   }
   return 0;
 }
@@ -162,11 +206,49 @@ static int check_clients_elsewhere(const struct rollback_plan *plan, const struc
   return 0;
 }
 
+static bool writes_to_path(const Model__ServiceSpec *spec, const char *path) {
+  struct volume_use use;
+  for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);)
+    if (use.path && (spec_path_below(use.path, path) || spec_path_below(path, use.path)))
+      return true;
+  return false;
+}
+
+/* A host path is overwritten in place, including the files of services that the rollback does not stop. */
+static int check_host_path(const struct rollback_plan *plan, const Model__VolumeRecord *record, struct caller *caller, struct err *err) {
+  const struct api_cache *cache = plan->all.cache;
+  const char *path = volume_host_path(cache, record->project, record->name);
+  if (!path || !names_contain(plan->checkpoint->volumes, plan->checkpoint->n_volumes, record->name))
+    return 0;
+
+  struct api_records instances = api_records(cache, API_INSTANCES);
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    if (strcmp(PB_STR(instance->node), volume_home(record)) != 0 || !writes_to_path(instance_spec(cache, instance), path))
+      continue;
+    if (strcmp(instance->project, record->project) == 0 && is_affected(plan, workloads_find(&plan->all, instance->service)))
+      continue;
+
+    if (!caller_sees(caller, instance->project))
+      return err_set(err, ERR_CONFLICT, "another project also writes to %s, and would lose its changes: ask a cluster admin", path);
+    return err_set(err, ERR_CONFLICT, "%s/%s also writes to %s, and would lose its changes: to accept that, stop it first", instance->project,
+                   instance->service, path);
+  }
+  return 0;
+}
+
 int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,
                         struct err *err) {
   struct caller caller = {writer->cache, who};
   if (check_deleted_members(plan, err) < 0)
     return -1;
+
+  note_removed_services(plan);
+  note_possible_clients(plan);
+
+  struct api_records volumes = volumes_of_project(writer->cache, plan->all.project);
+  for (const Model__VolumeRecord *record; (record = api_next(&volumes));)
+    if (check_host_path(plan, record, &caller, err) < 0)
+      return -1;
 
   for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
     struct err cause;

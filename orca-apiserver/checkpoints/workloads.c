@@ -5,8 +5,11 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/engine.h"
+#include "common/spec/postgres_version.h"
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/volume_record.h"
+#include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/dependencies/service_dependencies.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -115,6 +118,26 @@ static void add_dependency(void *arg, const struct dependency *dependency) {
     api_smap_slot(&link->workload->outside, dependency->text);
 }
 
+/* Returns NULL unless exactly one database uses the secret. */
+static struct workload *database_with_secret(const struct workloads *all, const char *name) {
+  struct workload *found = NULL;
+  for (struct workload *workload = all->list; workload < all->list + all->count; workload++) {
+    if (!workload_is_database(workload) || !secrets_uses(workload->wanted->spec, name))
+      continue;
+    if (found)
+      return NULL;
+    found = workload;
+  }
+  return found;
+}
+
+/* The contents of mounted files are not cached, but a file with a database's password identifies a client. */
+static void link_templates(const struct workloads *all, struct workload *workload, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < spec->n_mounts; i++)
+    for (size_t k = 0; k < spec->mounts[i]->n_template_secrets; k++)
+      add_need(workload, database_with_secret(all, spec->mounts[i]->template_secrets[k]));
+}
+
 static void link_revision(const struct workloads *all, const struct dependency_scope *scope, struct workload *workload,
                           const Model__Revision *revision) {
   AUTO_PB Model__ServiceSpec *spec = image_volumes_add_to_spec(all->cache, revision->spec);
@@ -123,6 +146,7 @@ static void link_revision(const struct workloads *all, const struct dependency_s
     api_smap_slot(&workload->volumes, use.name);
 
   service_dependencies(scope, spec, add_dependency, &(struct link){all, workload});
+  link_templates(all, workload, spec);
 
   /* A process group has one image, so its members go back together. */
   struct workload *parent = spec_inherits(revision->spec) ? workloads_find(all, revision->spec->inherit) : NULL;
@@ -156,6 +180,10 @@ void workloads_link(struct workloads *all, const struct keyring *ring) {
 
 bool workload_is_task(const struct workload *workload) {
   return workload->job && workload->job->task;
+}
+
+bool workload_is_database(const struct workload *workload) {
+  return workload->service && (engine_of_service(workload->wanted->spec) || postgres_runs_patroni(workload->wanted->spec));
 }
 
 bool workload_is_stopped(const struct workload *workload) {

@@ -37,6 +37,7 @@ void workloads_fini(struct workloads *all);
 struct workload *workloads_find(const struct workloads *all, const char *name); /* NULL: none */
 
 bool workload_is_task(const struct workload *workload);
+bool workload_is_database(const struct workload *workload);
 bool workload_is_stopped(const struct workload *workload);
 bool workload_takes_checkpoints(const struct workload *workload);
 /* Returns whether it mounts one of the checkpoint's volumes. */

@@ -1,6 +1,7 @@
 #include "orca-apiserver/state/feature_levels.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/spec/spec_reach.h"
@@ -39,7 +40,17 @@ bool masters_have_feature_level(const struct api_cache *cache, enum feature_leve
   return true;
 }
 
+static bool all_masters_have_feature_level(const struct api_cache *cache, enum feature_level level) {
+  struct api_records masters = api_records(cache, API_MASTERS);
+
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (!node_has_feature_level(cache, master->name, level))
+      return false;
+  return true;
+}
+
 struct newest_key {
+  const struct api_cache *cache;
   enum feature_level level;
   char path[160];
 };
@@ -47,6 +58,10 @@ struct newest_key {
 static void find_newest_key(void *arg, const struct spec_value *value) {
   struct newest_key *newest = arg;
   if (value->level <= newest->level)
+    return;
+
+  /* Templates set this key. Only masters read it, and a snapshot checks the nodes that it needs. */
+  if (strcmp(value->path, "deploy.checkpoint") == 0 && all_masters_have_feature_level(newest->cache, value->level))
     return;
 
   newest->level = value->level;
@@ -65,7 +80,7 @@ void feature_levels_check_deploy(const struct api_cache *cache, const struct spe
     else
       snprintf(path, sizeof path, "services[%zu]", services++);
 
-    struct newest_key newest = {0};
+    struct newest_key newest = {.cache = cache};
     spec_walk(set->services[i], find_newest_key, &newest);
 
     const char *node = first_below(cache, newest.level, false);

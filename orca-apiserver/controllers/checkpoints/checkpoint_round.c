@@ -11,6 +11,7 @@
 
 #define ACTOR "orca"
 #define BUSY_TIMEOUT_MS UINT64_C(300000) /* unless deploy.timeout is shorter */
+#define OPTIONAL_BUSY_TIMEOUT_MS UINT64_C(30000)
 #define COPY_TIMEOUT_HOURS 6
 
 struct round {
@@ -88,6 +89,17 @@ static void cancel_restarts(const struct round *r) {
   }
 }
 
+/* Returns the cause if the failed checkpoint fails the deploy, or NULL if the deploy continues without it. */
+static const char *handle_failure(const struct round *r, const char *cause) {
+  if (checkpoint_is_optional(r->all)) {
+    writer_service_event(r->writer, r->txn, NULL, "checkpoint.skipped", r->all->project, "", "%s", cause);
+    return NULL;
+  }
+
+  cancel_restarts(r);
+  return cause;
+}
+
 static void discard(struct volume_edit *edit, const Model__Checkpoint *checkpoint) {
   volume_snapshot_discard(edit, checkpoint->project, checkpoint->snapshot);
   checkpoint_delete(edit->cache, checkpoint, edit->txn);
@@ -138,8 +150,9 @@ static bool may_wait_longer(const struct round *r, const struct workload *owner)
       deployed_ms = updated_ms;
   }
 
-  uint64_t timeout_ms = PB_GET(owner->wanted->spec->deploy, timeout_ms, BUSY_TIMEOUT_MS);
-  return writer_now_ms(r->writer) - deployed_ms < (int64_t)(timeout_ms < BUSY_TIMEOUT_MS ? timeout_ms : BUSY_TIMEOUT_MS);
+  uint64_t limit_ms = checkpoint_is_optional(r->all) ? OPTIONAL_BUSY_TIMEOUT_MS : BUSY_TIMEOUT_MS;
+  uint64_t timeout_ms = PB_GET(owner->wanted->spec->deploy, timeout_ms, limit_ms);
+  return writer_now_ms(r->writer) - deployed_ms < (int64_t)(timeout_ms < limit_ms ? timeout_ms : limit_ms);
 }
 
 static void start(const struct round *r) {
@@ -158,11 +171,10 @@ static void start(const struct round *r) {
     return;
   }
 
+  const char *cause = failed ? handle_failure(r, err.msg) : NULL;
   for (const struct workload *workload = r->all->list; workload < r->all->list + r->all->count; workload++)
     if (workload->gate == CHECKPOINT_GATE_WAITS)
-      put_verdict(r, workload, failed && workload->changes ? err.msg : NULL);
-  if (failed)
-    cancel_restarts(r);
+      put_verdict(r, workload, workload->changes ? cause : NULL);
 }
 
 /* ---- finishing ---- */
@@ -231,11 +243,12 @@ static void finish(const struct round *r, const Model__Checkpoint *first) {
       complete(r, checkpoint);
   }
   volume_edit_end(&edit);
+  if (superseded)
+    return;
 
-  for (size_t i = 0; !superseded && i < first->n_waiting; i++)
-    put_verdict(r, still_waiting(r, first->waiting[i]), status.error);
-  if (!superseded && status.error)
-    cancel_restarts(r);
+  const char *cause = status.error ? handle_failure(r, status.error) : NULL;
+  for (size_t i = 0; i < first->n_waiting; i++)
+    put_verdict(r, still_waiting(r, first->waiting[i]), cause);
 }
 
 /* ---- all projects ---- */

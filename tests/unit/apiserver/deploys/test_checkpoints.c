@@ -257,11 +257,102 @@ static void redeploys_and_image_updates_wait_too(void **state) {
   assert_false(checkpoints_rejected_image(&w->api.cache, service(w, "web"), "x:3"));
 }
 
-static void a_full_disk_fails_the_deploy_until_it_is_repeated(void **state) {
-  struct world *w = *state;
+static void fill_disk(struct world *w) {
   Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n1");
   PB_SET(&status, disk_percent, 99);
   put(w, KEY_NODE_STATUS "n1", &status.base);
+}
+
+#define CACHE(tag, version)                                                                                                                          \
+  "{'project':'shop','name':'cache','image':'redis:" tag "','deploy':{'checkpoint':true},'volumes':['keys:/data'],'env':{'V':'" version "'}}"
+
+static void add_cache(struct world *w) {
+  deploy(w, "", CACHE("7", "1"));
+  run_rounds(w);
+  end_rollout(w, "cache", COMPLETE);
+  put_volume(w, "keys", "", "n1");
+}
+
+static void a_database_stays_repairable_but_is_not_upgraded_without_a_checkpoint(void **state) {
+  struct world *w = *state;
+  add_cache(w);
+  deploy(w, "", CACHE("7", "2"));
+  run_rounds(w);
+  assert_false(may_start(w, "cache"));
+  put_volume(w, "keys", "", "n1"); /* the copy is lost */
+  run_rounds(w);
+  assert_true(may_start(w, "cache"));
+
+  fill_disk(w);
+  deploy(w, "", CACHE("7", "3"));
+  run_rounds(w);
+  assert_true(may_start(w, "cache"));
+
+  deploy(w, "", CACHE("8", "3"));
+  run_rounds(w);
+  assert_non_null(checkpoint_service_error(service(w, "cache")));
+
+  deploy(w, "", CACHE("7", "4") "," WORKER("worker", "2"));
+  run_rounds(w);
+  assert_non_null(checkpoint_service_error(service(w, "worker")));
+}
+
+static void a_stopped_database_blocks_only_its_declared_clients(void **state) {
+  struct world *w = *state;
+  put_node(w, "n2", true, NULL);
+  put_node(w, "n3", true, NULL);
+  deploy(w, "", SERVICE("old", "'identity':true,'replicas':3,'volumes':['pg:/var/lib/postgresql'],'env':{'POSTGRES_MEMBERS':'3'}"));
+  end_rollout(w, "old", COMPLETE);
+  put_volume(w, "pg", "1", "n1");
+  Model__VolumeRecord volume = *volume_get(&w->api.cache, "shop", "pg", "1", NULL);
+  PB_SET(&volume, member, 1);
+  put(w, KEY_VOLUMES "shop/pg@1", &volume.base);
+  call(w, "POST", "/api/v1/services/old/stop", 200);
+
+  roll_out(w, APP("postgres://db/old"), COMPLETE);
+  assert_true(names_contain(chosen(w)->uncovered, chosen(w)->n_uncovered, "volume pg"));
+
+  deploy(w, "", APP_WITH("3", "'depends_on':['old'],"));
+  run_rounds(w);
+  assert_non_null(checkpoint_service_error(service(w, "web")));
+}
+
+static void an_outdated_worker_does_not_refuse_the_key(void **state) {
+  struct world *w = *state;
+  put_node(w, "n2", true, NULL);
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n2");
+  status.version = TEXT("0.8.0");
+  PB_SET(&status, feature_level, FEATURE_LEVEL_TEAMS);
+  put(w, KEY_NODE_STATUS "n2", &status.base);
+  assert_int_equal(deploy(w, "", CACHE("7", "1")), 1);
+
+  Model__Master master = MODEL__MASTER__INIT;
+  master.name = TEXT("n2");
+  put(w, KEY_MASTERS "n2", &master.base);
+  const char *body = "{\"services\":[{\"project\":\"shop\",\"name\":\"a\",\"image\":\"x:1\",\"deploy\":{\"checkpoint\":true}}]}";
+  struct api_request *r = ask(w, "POST", "/api/v1/deploy", "secret-admin", body, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), "does not support `deploy.checkpoint`"));
+  api_request_unref(r);
+}
+
+static void a_password_in_a_mounted_file_identifies_a_client(void **state) {
+  struct world *w = *state;
+  Model__Mount mount = MODEL__MOUNT__INIT, *mounts[] = {&mount};
+  mount.source = TEXT("wiki.conf");
+  mount.template_secrets = (char *[]){TEXT("DB")};
+  mount.n_template_secrets = 1;
+  Model__ServiceSpec spec = *api_spec(&w->api.cache, "shop", "wiki", 1);
+  spec.mounts = mounts;
+  spec.n_mounts = 1;
+  put_spec(w, 1, &spec);
+
+  roll_out(w, APP("2"), COMPLETE);
+  assert_non_null(checkpoint_member(&w->api.cache, chosen(w), "wiki"));
+}
+
+static void a_full_disk_fails_the_deploy_until_it_is_repeated(void **state) {
+  struct world *w = *state;
+  fill_disk(w);
   deploy(w, "", APP("2") "," WORKER("worker", "2"));
   take_checkpoints(w);
   run_controller(w);
@@ -394,6 +485,48 @@ static void clients_that_cannot_be_stopped_prevent_it(void **state) {
   expect_refusal(w, "unreachable node n2");
 }
 
+static void the_plan_names_what_it_leaves_alone(void **state) {
+  struct world *w = *state;
+  add_cache(w);
+  deploy(w, "", APP("2"));
+  call(w, "DELETE", "/api/v1/services/worker?purge", 200);
+  take_checkpoints(w);
+
+  struct api_request *r = ask(w, "POST", ROLLBACK "?dry_run", "secret-admin", NULL, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), "worker has been deleted"));
+  assert_non_null(strstr(buf_str(&r->out), "wiki keeps running"));
+  assert_non_null(strstr(buf_str(&r->out), "volume keys"));
+  api_request_unref(r);
+}
+
+static void put_path_user(struct world *w, const char *project, const char *name, const char *path) {
+  struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  AUTO_FREE char *text = xasprintf("[[service]]\nname = '%s'\nimage = 'x:1'\nmounts = [{ source = '%s', target = '/d', read_only = false }]\n"
+                                   "backup.host_paths = ['%s']\n",
+                                   name, path, path);
+  assert_int_equal(spec_parse_services("test", text, strlen(text), project, &set, &faults), 0);
+
+  put_spec(w, 1, set.services[0]);
+  put_instance(w, project, name, 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  spec_faults_free(&faults);
+  spec_set_free(&set);
+}
+
+static void another_writer_of_a_host_path_prevents_it(void **state) {
+  struct world *w = *state;
+  const char *body = "{\"cluster\":{\"cluster\":{\"name\":\"test\"},\"policy\":{\"allow_host_paths\":[\"/srv\"]}},\"services\":[]}";
+  json_decref(answer_to(w, "POST", "/api/v1/deploy", "secret-admin", body, NULL, NULL, 200));
+  put_path_user(w, "shop", "wiki", "/srv");
+  put_volume(w, ":srv", "", "n1");
+  roll_out(w, APP_WITH("2", "'depends_on':['wiki'],"), COMPLETE);
+
+  put_path_user(w, "blog", "files", "/srv2");
+  call(w, "POST", ROLLBACK "?dry_run", 200);
+  put_path_user(w, "blog", "files", "/srv/blog");
+  expect_refusal(w, "blog/files also writes to /srv");
+}
+
 static void of_rotated_secrets_only_database_passwords_return(void **state) {
   struct world *w = *state;
   roll_out(w, APP("2"), COMPLETE);
@@ -424,6 +557,12 @@ int main(void) {
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
       SHOP_TEST(of_rotated_secrets_only_database_passwords_return),
+      SHOP_TEST(a_database_stays_repairable_but_is_not_upgraded_without_a_checkpoint),
+      SHOP_TEST(a_stopped_database_blocks_only_its_declared_clients),
+      SHOP_TEST(an_outdated_worker_does_not_refuse_the_key),
+      SHOP_TEST(a_password_in_a_mounted_file_identifies_a_client),
+      SHOP_TEST(the_plan_names_what_it_leaves_alone),
+      SHOP_TEST(another_writer_of_a_host_path_prevents_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
