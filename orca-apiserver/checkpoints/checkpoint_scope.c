@@ -98,12 +98,26 @@ static void append_once(char ***list, size_t *count, const char *text) {
   (*list)[(*count)++] = xstrdup(text);
 }
 
-static bool shares_volume_with_running(const struct workloads *all, const Model__ServiceSpec *spec) {
+static bool shares_volume(const Model__ServiceSpec *spec, const Model__Revision *other) {
   struct volume_use use;
-  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
-    for (size_t i = 0; i < all->count; i++)
-      if (all->list[i].running && spec_uses_volume(all->list[i].running->spec, use.name))
-        return true;
+  for (size_t at = 0; other && other->spec && spec_next_volume(spec, &at, &use);)
+    if (spec_uses_volume(other->spec, use.name))
+      return true;
+  return false;
+}
+
+/* A renamed service takes over the data of one that the same deploy has removed. */
+static bool uses_existing_data(const struct workloads *all, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < all->count; i++)
+    if (shares_volume(spec, all->list[i].running))
+      return true;
+  if (postgres_runs_patroni(spec)) /* it has no primary before it has run */
+    return false;
+
+  struct api_records records = api_records_of_project(all->cache, API_REMOVED, all->project);
+  for (const Model__Removed *removed; (removed = api_next(&records));)
+    if (shares_volume(spec, removed->revision))
+      return true;
   return false;
 }
 
@@ -129,7 +143,7 @@ static int add_data(const struct workloads *all, const struct workload *root, Mo
     const struct workload *needed = root->needs.list[i].value;
     if (is_retired_database(needed, root))
       continue;
-    if (!needed->running && !shares_volume_with_running(all, needed->wanted->spec))
+    if (!needed->running && !uses_existing_data(all, needed->wanted->spec))
       continue;
     if (needed->running && volume_snapshot_add_sources(all->cache, needed->running->spec, sources, err) < 0)
       return -1;

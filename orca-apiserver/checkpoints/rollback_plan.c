@@ -23,9 +23,10 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
   const char *project = service->project, *name = service->name;
   const Model__Checkpoint *latest = checkpoint_latest(cache, project, name);
   if (!id && !latest) {
-    err_set(err, ERR_NOT_FOUND,
-            "%s/%s has no checkpoint: set `checkpoint = true` in [service.deploy] to take one before each deploy, or restore a backup", project,
-            name);
+    const char *remedy = spec_takes_checkpoints(api_service_spec(cache, service))
+                             ? "see `orcactl checkpoint list`"
+                             : "set `checkpoint = true` in [service.deploy] to take one before each deploy";
+    err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint: %s, or restore a backup", project, name, remedy);
     return NULL;
   }
 
@@ -35,6 +36,8 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
 
   const Model__CheckpointMember *member = chosen && chosen->complete ? checkpoint_member(cache, chosen, name) : NULL;
   if (member && (id || member->revision))
+    return chosen;
+  if (id && chosen && chosen->complete && checkpoint_passes_to(cache, chosen, service))
     return chosen;
 
   if (id)

@@ -54,7 +54,14 @@ static bool is_selected(struct api_request *r, const Model__Checkpoint *checkpoi
   const char *project = api_request_query(r, "project"), *service = api_request_query(r, "service");
   if (!api_request_sees(r, checkpoint->project) || (project && strcmp(project, checkpoint->project) != 0))
     return false;
-  return !service || checkpoint_member(&r->api->cache, checkpoint, service);
+  if (!service || checkpoint_member(&r->api->cache, checkpoint, service))
+    return true;
+
+  struct api_records all = api_records_of_project(&r->api->cache, API_SERVICES, checkpoint->project);
+  for (const Model__Service *other; (other = api_next(&all));)
+    if (strcmp(other->name, service) == 0)
+      return checkpoint_passes_to(&r->api->cache, checkpoint, other);
+  return false;
 }
 
 static int by_project_and_age(const void *a, const void *b) {

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/rollout/checkpoint_gate.h"
+#include "common/spec/volume_record.h"
 
 #define ID_BYTES 4
 
@@ -86,6 +87,21 @@ const Model__CheckpointMember *checkpoint_member(const struct api_cache *cache, 
   return NULL;
 }
 
+bool checkpoint_passes_to(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const Model__Service *service) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, service);
+  if (!spec)
+    return false;
+
+  for (size_t i = 0; i < checkpoint->n_members; i++)
+    if (strcmp(checkpoint->members[i]->name, service->name) == 0)
+      return false;
+
+  for (size_t i = 0; i < checkpoint->n_volumes; i++)
+    if (spec_uses_volume(spec, checkpoint->volumes[i]))
+      return true;
+  return false;
+}
+
 const Model__Checkpoint *checkpoint_latest(const struct api_cache *cache, const char *project, const char *name) {
   const Model__Checkpoint *own = NULL, *shared = NULL;
   struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, project);
@@ -129,10 +145,20 @@ static bool is_kept_for(const struct api_cache *cache, const Model__Checkpoint *
   return newer < (kind == CHECKPOINT_DEPLOY ? CHECKPOINTS_KEPT : 1);
 }
 
+static bool has_successor(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+  struct api_records all = api_records_of_project(cache, API_SERVICES, checkpoint->project);
+  for (const Model__Service *service; (service = api_next(&all));)
+    if (checkpoint_passes_to(cache, checkpoint, service))
+      return true;
+  return false;
+}
+
 bool checkpoint_is_obsolete(const struct api_cache *cache, const Model__Checkpoint *checkpoint, int64_t now_ms) {
   for (size_t i = 0; now_ms < checkpoint_expires_ms(checkpoint) && i < checkpoint->n_members; i++) {
     const Model__CheckpointMember *member = checkpoint->members[i];
-    if (member->owner && still_exists(cache, checkpoint->project, member) && is_kept_for(cache, checkpoint, member->name))
+    if (!member->owner)
+      continue;
+    if (still_exists(cache, checkpoint->project, member) ? is_kept_for(cache, checkpoint, member->name) : has_successor(cache, checkpoint))
       return false;
   }
   return checkpoint->complete && !checkpoint_user(cache, checkpoint);

@@ -29,6 +29,8 @@ int64_t checkpoint_expires_ms(const Model__Checkpoint *checkpoint);
 
 /* Returns the member with this name, unless it has been deleted since. A recreated service is not a member. */
 const Model__CheckpointMember *checkpoint_member(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name);
+/* Returns whether the service mounts one of the volumes under a name that the checkpoint does not know, as after a rename. */
+bool checkpoint_passes_to(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const Model__Service *service);
 /* Returns the complete checkpoint of the service's last deploy, or else the last one with its data, but no undo checkpoint. NULL: none. */
 const Model__Checkpoint *checkpoint_latest(const struct api_cache *cache, const char *project, const char *name);
 /* Returns the running rollback to the checkpoint, or NULL. */

@@ -249,3 +249,21 @@ def test_a_major_upgrade_takes_no_checkpoint_and_cannot_be_crossed(cluster):
         refused = cluster.ctl("rollback", "shop/db", "--with-data", "--yes", check=False)
         assert refused.returncode == 1 and "since the upgrade" in refused.stderr
         cluster.close()
+
+
+@pytest.mark.long
+def test_a_deploy_that_renames_the_service_can_be_rolled_back(cluster):
+    def deploy(name, migration):
+        keys = {"name": name, "image": busybox_image(), "command": ["sleep", "9999"], "stop_signal": "SIGKILL", "volumes": ["data:/data"],
+                "release": {"command": ["sh", "-c", migration]}, "deploy": {"checkpoint": True, "min_ready": "0s"}}
+        cluster.deploy("shop", "[[service]]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in keys.items()), "--prune", "--yes", timeout=200)
+
+    deploy("web", "echo original >/data/file")
+    deploy("site", "echo rewritten >/data/file")
+
+    [checkpoint] = cluster.api("GET", "/api/v1/checkpoints").json()["checkpoints"]
+    output = cluster.ctl("rollback", "shop/site", "--with-data", "--checkpoint", checkpoint["id"], "--yes", timeout=200).stdout
+    assert "web has been deleted" in output and "shop/site: stays stopped" in output, output
+
+    deploy("site", "true")
+    assert cluster.ctl("exec", "shop/site", "--", "cat", "/data/file").stdout.strip() == "original"

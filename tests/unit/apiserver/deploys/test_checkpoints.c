@@ -433,6 +433,26 @@ static void retention_is_bounded_and_ends_with_the_service(void **state) {
   expect_refusal(w, "first deploy");
 }
 
+static void a_renamed_service_takes_a_checkpoint_and_keeps_the_earlier_ones(void **state) {
+  struct world *w = *state;
+  roll_out(w, WIKI("2"), COMPLETE);
+  end_rollout(w, "wiki", COMPLETE);
+  AUTO_FREE char *path = xasprintf("/api/v1/services/site/data-rollback?dry_run&checkpoint=%s", checkpoint_latest(&w->api.cache, "shop", "wiki")->id);
+
+  call(w, "DELETE", "/api/v1/services/wiki?purge", 200);
+  deploy(w, "", SERVICE("site", "'deploy':{'checkpoint':true},'volumes':['pages:/p']"));
+  run_rounds(w);
+  assert_false(may_start(w, "site"));
+
+  take_checkpoints(w);
+  assert_int_equal(checkpoint_count(w), 2);
+  call(w, "POST", path, 200);
+
+  call(w, "DELETE", "/api/v1/services/site?purge", 200);
+  run_rounds(w);
+  assert_int_equal(checkpoint_count(w), 0);
+}
+
 /* ---- rollbacks ---- */
 
 static void the_switch_waits_for_stateless_clients(void **state) {
@@ -553,6 +573,7 @@ int main(void) {
       SHOP_TEST(a_worker_that_is_ready_before_the_build_gets_the_checkpoint),
       SHOP_TEST(failed_attempts_and_plain_rollbacks_keep_the_first_checkpoint),
       SHOP_TEST(retention_is_bounded_and_ends_with_the_service),
+      SHOP_TEST(a_renamed_service_takes_a_checkpoint_and_keeps_the_earlier_ones),
       SHOP_TEST(the_switch_waits_for_stateless_clients),
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
