@@ -9,6 +9,7 @@
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_table.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
@@ -172,6 +173,20 @@ static bool caller_sees(void *arg, const char *project) {
   return api_auth_sees(caller->cache, caller->who, project);
 }
 
+static void note_routing(struct rollback_plan *plan, const Model__Service *service, uint64_t number) {
+  AUTO_PB Model__Revision *target = team_rollback_target(plan->all.cache, service, number);
+  if (access_rules_keep(plan->all.cache, service, target->spec))
+    add_note(plan, xasprintf("%s keeps its current access restrictions in [service.proxy]", service->name));
+
+  const Model__ServiceSpec *routed = routed_spec(plan->all.cache, service), *restored = target->spec;
+  for (size_t i = 0; routed && i < routed->n_domains; i++)
+    if (!names_contain(restored->domains, restored->n_domains, routed->domains[i]))
+      add_note(plan, xasprintf("%s stops serving %s, which was added after the checkpoint", service->name, routed->domains[i]));
+  for (size_t i = 0; routed && i < restored->n_domains; i++)
+    if (!names_contain(routed->domains, routed->n_domains, restored->domains[i]))
+      add_note(plan, xasprintf("%s serves %s again", service->name, restored->domains[i]));
+}
+
 static int check_revision(struct rollback_plan *plan, const struct rollback_item *item, struct caller *caller, struct err *err) {
   const struct api_cache *cache = plan->all.cache;
   const Model__Service *service = item->workload->service;
@@ -189,6 +204,7 @@ static int check_revision(struct rollback_plan *plan, const struct rollback_item
   const char *login = team_rollback_note(cache, service, target);
   if (login)
     add_note(plan, xasprintf("%s: %s", service->name, login));
+  note_routing(plan, service, item->revision);
   return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
@@ -58,6 +59,12 @@ static struct restore_marks marks_for(uint64_t last_number, uint64_t revision, u
   return marks;
 }
 
+static void prepare_revision(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct storec_txn *txn) {
+  AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
+  access_rules_keep(cache, service, target->spec);
+  team_put_rollback_target(cache, target, txn);
+}
+
 static void switch_service(const struct secret_edit *edit, const struct rollback_item *item, Model__Deploy *deploy) {
   const struct api_cache *cache = edit->writer->cache;
   const Model__Service *old = item->workload->service;
@@ -79,7 +86,7 @@ static void switch_service(const struct secret_edit *edit, const struct rollback
     if (!service.replicas)
       PB_SET(&service, replicas, item->member->replicas);
     wake_for_rollout(&service);
-    team_prepare_rollback(cache, old, item->revision, edit->txn);
+    prepare_revision(cache, old, item->revision, edit->txn);
     writer_service_event(edit->writer, edit->txn, edit->actor, "service.rollback", old->project, old->name, "to revision %" PRIu64 ", with its data",
                          item->revision);
   }

@@ -82,18 +82,22 @@ Model__Revision *team_rollback_target(const struct api_cache *cache, const Model
   return target;
 }
 
-void team_prepare_rollback(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct storec_txn *txn) {
+void team_put_rollback_target(const struct api_cache *cache, const Model__Revision *target, struct storec_txn *txn) {
   char key[KEY_MAX];
   uint64_t mod;
-  key_numbered(key, KEY_REVISIONS, service->project, service->name, number);
+  key_numbered(key, KEY_REVISIONS, target->project, target->name, target->number);
   const Model__Revision *stored = api_record_at(cache, API_REVISIONS, key, &mod);
 
-  AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
   if (!pb_equal(&stored->base, &target->base))
     api_put_at(txn, key, mod, &target->base);
 
   /* The current revision serves until the target is ready, and again if the target fails. */
   team_protect_earlier_revisions(cache, target, txn);
+}
+
+void team_prepare_rollback(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct storec_txn *txn) {
+  AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
+  team_put_rollback_target(cache, target, txn);
 }
 
 const char *team_rollback_note(const struct api_cache *cache, const Model__Service *service, const Model__Revision *target) {

@@ -18,6 +18,8 @@ void team_inherit_login(Model__Revision *revision, const Model__ServiceSpec *fro
 Model__Revision *team_rollback_target(const struct api_cache *cache, const Model__Service *service, uint64_t number);
 /* Stores that copy, and adds its login to the other revisions. `service` is the record before the rollback. */
 void team_prepare_rollback(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct storec_txn *txn);
+/* The same for a result of team_rollback_target() that the caller has modified. */
+void team_put_rollback_target(const struct api_cache *cache, const Model__Revision *target, struct storec_txn *txn);
 /* Returns a note if only one of the service and the target was deployed with the login; otherwise NULL. */
 const char *team_rollback_note(const struct api_cache *cache, const Model__Service *service, const Model__Revision *target);
 

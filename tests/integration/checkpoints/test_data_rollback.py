@@ -253,8 +253,11 @@ def test_a_major_upgrade_takes_no_checkpoint_and_cannot_be_crossed(cluster):
 
 @pytest.mark.long
 def test_a_deploy_that_renames_the_service_can_be_rolled_back(cluster):
+    image = "orca-test/checkpoint-rename:1"
+    busybox_image(image, "sh", "cat", "sleep")
+
     def deploy(name, migration):
-        keys = {"name": name, "image": busybox_image(), "command": ["sleep", "9999"], "stop_signal": "SIGKILL", "volumes": ["data:/data"],
+        keys = {"name": name, "image": image, "command": ["sleep", "9999"], "stop_signal": "SIGKILL", "volumes": ["data:/data"],
                 "release": {"command": ["sh", "-c", migration]}, "deploy": {"checkpoint": True, "min_ready": "0s"}}
         cluster.deploy("shop", "[[service]]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in keys.items()), "--prune", "--yes", timeout=200)
 

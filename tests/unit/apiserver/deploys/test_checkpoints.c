@@ -547,6 +547,18 @@ static void another_writer_of_a_host_path_prevents_it(void **state) {
   expect_refusal(w, "blog/files also writes to /srv");
 }
 
+static void access_restrictions_stay_and_lost_domains_are_listed(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP_WITH("2", "'domains':['a.test'],"), COMPLETE);
+  deploy(w, "", APP_WITH("2", "'domains':['a.test'],'proxy':{'allow':['10.0.0.0/8']},"));
+
+  start_rollback(w);
+  end_instance(w, "worker");
+  const Model__DataRollbackWork *work = advance(w)->data_rollback;
+  assert_true(names_contain(work->notes, work->n_notes, "web stops serving a.test, which was added after the checkpoint"));
+  assert_string_equal(api_spec(&w->api.cache, "shop", "web", 1)->proxy->allow[0], "10.0.0.0/8");
+}
+
 static void of_rotated_secrets_only_database_passwords_return(void **state) {
   struct world *w = *state;
   roll_out(w, APP("2"), COMPLETE);
@@ -577,6 +589,7 @@ int main(void) {
       SHOP_TEST(the_switch_waits_for_stateless_clients),
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
+      SHOP_TEST(access_restrictions_stay_and_lost_domains_are_listed),
       SHOP_TEST(of_rotated_secrets_only_database_passwords_return),
       SHOP_TEST(a_database_stays_repairable_but_is_not_upgraded_without_a_checkpoint),
       SHOP_TEST(a_stopped_database_blocks_only_its_declared_clients),
