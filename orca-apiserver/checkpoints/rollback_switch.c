@@ -138,7 +138,7 @@ int rollback_switch(const struct secret_edit *edit, struct rollback_plan *plan, 
   writer_serialize_spec_change(edit->writer, edit->txn);
 
   api_set_text(&work->undo, undo->id);
-  api_set_text(&work->deploy, deploy->id);
+  api_set_text(&work->deploy, deploy->n_services ? deploy->id : NULL); /* an empty one is not stored */
   work->notes = xreallocarray(work->notes, work->n_notes + plan->notes.count + 1, sizeof(char *));
   for (size_t i = 0; i < plan->notes.count; i++)
     work->notes[work->n_notes++] = xstrdup(plan->notes.list[i].key);

@@ -192,7 +192,9 @@ static int prepare(const struct operation_round *round, struct err *err) {
 /* ---- after the switch ---- */
 
 /* Returns why the deploy has not started all services, or NULL. The caller frees it. */
-static char *start_failure(const Model__Deploy *deploy) {
+static char *start_failure(const Model__DataRollbackWork *work, const Model__Deploy *deploy) {
+  if (!work->deploy) /* all services stay stopped */
+    return NULL;
   if (!deploy)
     return xstrdup("the record of their rollout is gone");
 
@@ -204,12 +206,12 @@ static char *start_failure(const Model__Deploy *deploy) {
 
 static void await_start(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
-  const Model__Deploy *deploy = api_record(round->cache, API_DEPLOYS, operation->data_rollback->deploy, NULL);
+  const Model__Deploy *deploy = api_record(round->cache, API_DEPLOYS, PB_STR(operation->data_rollback->deploy), NULL);
   if (deploy && deploy_is_open(deploy))
     return;
 
   const struct volume_rollback_status volumes = volumes_status(round);
-  AUTO_FREE char *failure = volumes.error ? xstrdup(volumes.error) : start_failure(deploy);
+  AUTO_FREE char *failure = volumes.error ? xstrdup(volumes.error) : start_failure(operation->data_rollback, deploy);
   if (!failure && volumes.state == VOLUME_ROLLBACK_WRITING_BACK)
     return;
 
