@@ -10,6 +10,7 @@
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/state/backups/backup_parts.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 
 #define MASK_TIMEOUT_MS (UINT64_C(3600) * 1000)
 
@@ -64,6 +65,12 @@ static int check_bind_mounts(const Model__ServiceSpec *spec, struct err *err) {
 }
 
 static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
+  if (checkpoints_reverted_masking(p->scope.cache, spec->project, spec->name))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "a data rollback has restored earlier [service.preview] rules of %s, which may mask less: deploy the current rules, or accept the "
+                   "restored ones with `orcactl redeploy %s/%s`",
+                   spec->name, spec->project, spec->name);
+
   const Model__PreviewRules *rules = rules_of(p, spec->name);
 
   for (size_t i = 0; i < rules->n_empty_volumes; i++)

@@ -182,3 +182,14 @@ bool checkpoints_rejected_image(const struct api_cache *cache, const Model__Serv
       return true;
   return false;
 }
+
+bool checkpoints_reverted_masking(const struct api_cache *cache, const char *project, const char *name) {
+  const Model__Service *service = api_cache_service(cache, project, name, NULL);
+  if (!service || !service->restored || service->revision != service->restored->revision)
+    return false;
+
+  const Model__ServiceSpec *restored = api_service_spec(cache, service), *newest = api_spec(cache, project, name, service->last_revision);
+  if (!restored || !newest || !newest->preview || (!newest->preview->n_mask && !newest->preview->n_empty_volumes))
+    return false;
+  return !restored->preview || !pb_equal(&restored->preview->base, &newest->preview->base);
+}

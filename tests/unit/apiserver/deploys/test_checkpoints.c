@@ -559,6 +559,19 @@ static void access_restrictions_stay_and_lost_domains_are_listed(void **state) {
   assert_string_equal(api_spec(&w->api.cache, "shop", "web", 1)->proxy->allow[0], "10.0.0.0/8");
 }
 
+static void reverted_masking_rules_are_distrusted_until_the_next_deploy(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP_WITH("2", "'preview':{'mask':['mask']},"), COMPLETE);
+  start_rollback(w);
+  end_instance(w, "worker");
+  advance(w);
+  assert_true(checkpoints_reverted_masking(&w->api.cache, "shop", "web"));
+  assert_false(checkpoints_reverted_masking(&w->api.cache, "shop", "db"));
+
+  deploy(w, "", APP_WITH("1", "'preview':{'mask':['mask']},"));
+  assert_false(checkpoints_reverted_masking(&w->api.cache, "shop", "web"));
+}
+
 static void of_rotated_secrets_only_database_passwords_return(void **state) {
   struct world *w = *state;
   roll_out(w, APP("2"), COMPLETE);
@@ -590,6 +603,7 @@ int main(void) {
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
       SHOP_TEST(access_restrictions_stay_and_lost_domains_are_listed),
+      SHOP_TEST(reverted_masking_rules_are_distrusted_until_the_next_deploy),
       SHOP_TEST(of_rotated_secrets_only_database_passwords_return),
       SHOP_TEST(a_database_stays_repairable_but_is_not_upgraded_without_a_checkpoint),
       SHOP_TEST(a_stopped_database_blocks_only_its_declared_clients),
