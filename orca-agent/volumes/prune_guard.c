@@ -11,7 +11,6 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
-#include "common/spec/sandbox_name.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
@@ -267,9 +266,9 @@ static bool is_prunable(const json_t *volume) {
   return strcmp(json_text(volume, "Driver"), "local") == 0 && !json_object_size(json_object_get(volume, "Options"));
 }
 
+/* This includes the volumes of sandboxes, which keep their labels when a preview takes them over. */
 static bool is_data_copy(const struct volume_context *ctx, const json_t *labels) {
-  return strcmp(json_text(labels, AGENT_LABEL_CLUSTER), ctx->agent->core->cluster_id) == 0 && *json_text(labels, AGENT_LABEL_VOLUME) &&
-         !project_is_sandbox(json_text(labels, AGENT_LABEL_PROJECT));
+  return strcmp(json_text(labels, AGENT_LABEL_CLUSTER), ctx->agent->core->cluster_id) == 0 && *json_text(labels, AGENT_LABEL_VOLUME);
 }
 
 /* Returns a new object: name of a volume to protect → whether this node created it. */

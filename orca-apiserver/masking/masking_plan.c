@@ -51,16 +51,33 @@ static void append(char ***list, size_t *count, char *taken) {
 
 /* ---- services ---- */
 
+static bool writes_data(const Model__Mount *mount) {
+  return !mount->read_only && (mount->shared || spec_mounts_node_data(mount));
+}
+
+/* Returns the service or job that keeps data in, above or below the host path, or NULL. */
+static const char *writer_of(const struct planner *p, const char *path) {
+  for (const Model__ServiceSpec **spec = p->specs; *spec; spec++) {
+    const Model__Mount *mount;
+    for (size_t i = 0; (mount = spec_mount(*spec, i)); i++)
+      if (writes_data(mount) && (postgres_path_is_within(path, mount->source) || postgres_path_is_within(mount->source, path)))
+        return (*spec)->name;
+  }
+  return NULL;
+}
+
 /* A preview mounts production's host paths read-only, so it would read their live contents. */
-static int check_bind_mounts(const Model__ServiceSpec *spec, struct err *err) {
+static int check_bind_mounts(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
   AUTO_PB Model__ServiceSpec *detached = sandbox_detached_spec(spec);
   const Model__Mount *mount;
 
-  for (size_t i = 0; (mount = spec_mount(detached, i)); i++)
-    if (!mount->read_only && (mount->shared || spec_mounts_node_data(mount)))
+  for (size_t i = 0; (mount = spec_mount(detached, i)); i++) {
+    const char *writer = *PB_STR(mount->source) == '/' ? writer_of(p, mount->source) : NULL;
+    if (writer)
       return err_set(err, ERR_UNPROCESSABLE,
-                     "%s writes to the bind mount %s, which a preview would read unmasked: use a named volume, or mount it read-only", spec->name,
+                     "%s writes to the bind mount %s, which a preview would read unmasked: use a named volume, or mount it read-only", writer,
                      mount->source);
+  }
   return 0;
 }
 
@@ -81,7 +98,7 @@ static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, 
   bool can_run = !spec->job && spec->runtime != MODEL__RUNTIME__RUNTIME_WASM && dependency_scope_get(&p->scope, spec->name);
   if (rules->n_mask && !can_run)
     return err_set(err, ERR_UNPROCESSABLE, "%s cannot run a masking command: move `mask` to a service that runs a container", spec->name);
-  return spec->job ? 0 : check_bind_mounts(spec, err);
+  return check_bind_mounts(p, spec, err);
 }
 
 static void note_database(void *arg, const struct dependency *dependency) {
@@ -207,17 +224,46 @@ static const char *first_copied_volume(const struct planner *p, const Model__Ser
   return NULL;
 }
 
+static bool has_path(char *const *argv, size_t argc, const char *path) {
+  static const char delimiters[] = " \t\n'\"=<>;&|()";
+
+  for (size_t i = 0; i < argc; i++) {
+    AUTO_FREE char *text = xstrdup(argv[i]);
+    for (char *rest = text, *word; (word = strsep(&rest, delimiters));)
+      if (postgres_path_is_within(word, path))
+        return true;
+  }
+  return false;
+}
+
+static bool dumps_to_empty_volume(const struct planner *p, const Model__ServiceSpec *spec, const Model__ServiceBackup *backup) {
+  const Model__PreviewRules *rules = rules_of(p, spec->name);
+
+  for (size_t i = 0; i < rules->n_empty_volumes; i++) {
+    const Model__Volume *volume = api_spec_volume(spec, rules->empty_volumes[i]);
+    if (!volume || volume->read_only)
+      continue;
+    if (has_path(backup->pre_hook, backup->n_pre_hook, volume->target) || has_path(backup->command, backup->n_command, volume->target))
+      return true;
+  }
+  return false;
+}
+
 /* Only its author knows where a hook writes. */
 static int check_hook(const struct planner *p, const Model__ServiceSpec *spec, const Model__Backup *backup, struct err *err) {
   const struct backup_rules rules = backup_rules_of(spec);
   bool has_hook = rules.method == MODEL__BACKUP_METHOD__METHOD_HOOKS || (backup_is_by_command(spec) && !postgres_runs_patroni(spec));
   bool had_hook = backup && backup->method == MODEL__BACKUP_METHOD__METHOD_HOOKS;
   const char *volume = first_copied_volume(p, spec);
-  if (!volume || (!has_hook && !had_hook) || rules_of(p, spec->name)->n_empty_volumes)
+  if (!volume || (!has_hook && !had_hook) || dumps_to_empty_volume(p, spec, rules.written))
     return 0;
+  if (!has_hook)
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "the backup of %s may contain an unmasked dump from an earlier hook: delete it, and run `orcactl backup create %s/%s`", spec->name,
+                   spec->project, spec->name);
 
   return err_set(err, ERR_UNPROCESSABLE,
-                 "the backup hook of %s may have written an unmasked dump to volume %s: write dumps to a separate volume, and list it in "
+                 "the backup hook of %s may have written an unmasked dump to volume %s: give the hook a path in a separate volume, and list that in "
                  "`empty_volumes` of [service.preview]",
                  spec->name, volume);
 }
@@ -237,7 +283,22 @@ static int check_engine_is_known(const struct planner *p, const Model__ServiceSp
   return 0;
 }
 
-static void warn_of_older_backup(const struct planner *p, const Model__Backup *backup) {
+/* Whether the service had the same image and migration at that time, and no other masking command. */
+static bool had_same_code(const struct planner *p, const Model__ServiceSpec *spec, int64_t time_ms) {
+  struct api_records all = api_records_of(p->scope.cache, API_REVISIONS, spec->project, spec->name);
+  const Model__ServiceSpec *earlier = NULL;
+  for (const Model__Revision *revision; (revision = api_next(&all));)
+    if (revision->created_ms <= time_ms)
+      earlier = revision->spec;
+
+  if (!earlier || strcmp(PB_STR(earlier->image), PB_STR(spec->image)) != 0)
+    return false;
+  if (spec->release && (!earlier->release || !pb_equal(&earlier->release->base, &spec->release->base)))
+    return false;
+  return !earlier->preview || !earlier->preview->n_mask || pb_equal(&earlier->preview->base, &rules_of(p, spec->name)->base);
+}
+
+static int check_backup_age(const struct planner *p, const Model__Backup *backup, struct err *err) {
   const struct sandbox_plan *sandbox = &p->plan->sandbox;
   Model__PreviewData *data = p->plan->data;
 
@@ -245,11 +306,14 @@ static void warn_of_older_backup(const struct planner *p, const Model__Backup *b
     if (!rules_of(p, entry->revision->name)->n_mask || entry->revision->created_ms <= backup->requested_ms)
       continue;
 
-    append(&data->warnings, &data->n_warnings,
-           xasprintf("the backup of %s predates the last deploy of %s, so it may have columns that the masking command no longer covers",
-                     backup->service, entry->revision->name));
-    return;
+    AUTO_FREE char *risk =
+        xasprintf("the backup of %s predates the last deploy of %s, so it may have columns that the masking command no longer covers",
+                  backup->service, entry->revision->name);
+    if (!had_same_code(p, entry->revision->spec, backup->requested_ms))
+      return err_set(err, ERR_UNPROCESSABLE, "%s: run `orcactl backup create %s/%s`", risk, backup->project, backup->service);
+    append(&data->warnings, &data->n_warnings, TAKE(risk));
   }
+  return 0;
 }
 
 static int plan_volumes(const struct planner *p, struct err *err) {
@@ -280,15 +344,18 @@ int masking_plan_make(const struct api_cache *cache, const struct keyring *ring,
     return -1;
 
   plan->work->services = xcalloc(plan->sandbox.count, sizeof *plan->work->services);
-  for (const struct sandbox_entry *entry = plan->sandbox.entries; entry < plan->sandbox.entries + plan->sandbox.count; entry++) {
+  for (struct sandbox_entry *entry = plan->sandbox.entries; entry < plan->sandbox.entries + plan->sandbox.count; entry++) {
     if (check_hook(&p, entry->revision->spec, entry->backup, err) < 0)
       return -1;
     if (check_engine_is_known(&p, entry->revision->spec, err) < 0)
       return -1;
 
+    bool is_copied = first_copied_volume(&p, entry->revision->spec) != NULL;
+    if (entry->backup && is_copied && check_backup_age(&p, entry->backup, err) < 0)
+      return -1;
+
+    entry->is_rewritten = is_copied && masking_database_volume(entry->revision->spec);
     list_service(&p, entry->revision->name);
-    if (entry->backup && first_copied_volume(&p, entry->revision->spec))
-      warn_of_older_backup(&p, entry->backup);
   }
   return 0;
 }

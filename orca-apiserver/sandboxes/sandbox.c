@@ -16,7 +16,8 @@
 #define LIFETIME_MS (INT64_C(24) * 3600 * 1000)
 #define DISK_PERCENT_MAX 95u
 #define DISK_PERCENT_PLANNED 90u
-#define DUMP_GROWTH 3u /* the dump, the loaded tables with their indexes, and the write-ahead log */
+#define DUMP_GROWTH 3u    /* the dump, the loaded tables with their indexes, and the write-ahead log */
+#define REWRITE_GROWTH 2u /* a second copy of the tables, and a dump or log of them */
 #define ID_LEN 10
 
 const Model__Project *sandbox_get(const struct api_cache *cache, const char *name) {
@@ -91,6 +92,7 @@ static int check_disk_space(const Model__NodeStatus *node, const struct sandbox_
 
     bool is_dump = restore_rules_of(entry->revision->spec, entry->backup).load != RESTORE_FILES;
     needed += entry->backup->size * (is_dump ? DUMP_GROWTH : 1);
+    needed += entry->is_rewritten ? entry->backup->size * REWRITE_GROWTH : 0;
   }
 
   if (node->docker_disk_size && node->disk_percent + needed * 100 / node->docker_disk_size >= DISK_PERCENT_PLANNED)

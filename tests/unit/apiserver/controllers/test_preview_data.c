@@ -16,6 +16,10 @@
 #define SERVICE(name, image) "[[service]]\nname = '" name "'\nimage = '" image "'\n"
 #define FILES SERVICE("db", "app:1") "volumes = ['data:/data']\n"
 #define MASK "[service.preview]\nmask = ['mask']\n"
+#define HOOK(path)                                                                                                                                   \
+  SERVICE("db", "app:1")                                                                                                                             \
+  "volumes = ['data:/data', 'dumps:/dumps']\nbackup.pre_hook = ['dump', '--to=" path "']\n" MASK "empty_volumes = "                                  \
+  "['dumps']\n"
 #define WISH "{\"name\": \"try\", \"from\": \"shop\", \"with_data\": true"
 
 static void set_access(struct world *w, const char *token, const char *access, int status) {
@@ -105,6 +109,7 @@ static void unsafe_requests_are_refused(void **state) {
   expect_refusal(w, FILES MASK "empty_volumes = ['data']\n", WISH "}", 422, "reach no backed-up volume");
   expect_refusal(w, FILES "mounts = ['/srv/uploads:/uploads']\n" MASK, WISH "}", 422, "would read unmasked");
   expect_refusal(w, FILES "backup = { pre_hook = ['dump'] }\n" MASK, WISH "}", 422, "unmasked dump");
+  expect_refusal(w, HOOK("/data/dumps/all"), WISH "}", 422, "unmasked dump");
   expect_refusal(w, SERVICE("db", "custom:1") "volumes = ['data:/var/lib/mysql']\n" MASK, WISH "}", 422, "set `engine`");
 
   report_node(w, FEATURE_LEVEL_TEAMS, "first", NULL);
@@ -113,6 +118,59 @@ static void unsafe_requests_are_refused(void **state) {
   set_access(w, "secret-root", "off", 200);
   set_access(w, "secret-dev", "team", 403);
   expect_refusal(w, FILES MASK, WISH "}", 403, "an admin can enable");
+}
+
+static void a_hook_may_dump_to_an_empty_volume(void **state) {
+  create(*state, HOOK("/dumps/all"));
+  assert_int_equal(preview(*state)->data->n_volumes, 1);
+}
+
+static void a_bind_mount_that_a_job_fills_is_refused(void **state) {
+  struct world *w = *state;
+  Model__Mount mount = MODEL__MOUNT__INIT, *mounts[] = {&mount};
+  mount.source = mount.target = TEXT("/srv/files/exports");
+  put_job(w, "shop", "export", 1, "app:1");
+
+  Model__ServiceSpec job = *api_spec(&w->api.cache, "shop", "export", 1);
+  job.mounts = mounts;
+  job.n_mounts = 1;
+  put_spec(w, 1, &job);
+  expect_refusal(w, FILES "mounts = ['/srv/files:/files:ro']\n" MASK, WISH "}", 422, "export writes to");
+}
+
+static void deploy_after_backup(struct world *w, const char *image) {
+  char key[KEY_MAX];
+  AUTO_PB Model__Revision *revision = api_copy_or_new(api_cache_revision(&w->api.cache, "shop", "db", 1), &model__revision__descriptor);
+  api_set_text(&revision->spec->image, image);
+  PB_SET(revision, number, 2);
+  PB_SET(revision, created_ms, T0 + 1);
+
+  key_numbered(key, KEY_REVISIONS, "shop", "db", 2);
+  put(w, key, &revision->base);
+  put_service(w, "shop", "db", 2, 1);
+}
+
+static void a_backup_of_other_code_is_refused(void **state) {
+  deploy(*state, FILES MASK);
+  deploy_after_backup(*state, "app:2");
+  expect_refusal(*state, SERVICE("other", "app:1"), WISH "}", 422, "predates the last deploy");
+
+  deploy_after_backup(*state, "app:1");
+  create(*state, SERVICE("other", "app:1"));
+  assert_int_equal(preview(*state)->data->n_warnings, 1);
+}
+
+static void the_cleanup_of_a_database_needs_disk_space(void **state) {
+  struct world *w = *state;
+  deploy(w, SERVICE("db", "postgres:17") "volumes = ['data:/var/lib/postgresql/data']\n" MASK);
+  Model__Backup *backup = new_backup(1, T0, "aaaaaaaa");
+  PB_SET(backup, size, 400);
+  put_backup(w, backup);
+
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n1");
+  PB_SET(&status, docker_disk_size, 1000);
+  put(w, KEY_NODE_STATUS "n1", &status.base);
+  expect_refusal(w, SERVICE("other", "app:1"), WISH "}", 507, "of the disk");
 }
 
 static void only_volumes_that_a_mask_reaches_are_copied(void **state) {
@@ -288,6 +346,10 @@ static void an_expired_preview_gets_nothing(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(a_hook_may_dump_to_an_empty_volume, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_bind_mount_that_a_job_fills_is_refused, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_backup_of_other_code_is_refused, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(the_cleanup_of_a_database_needs_disk_space, setup, world_teardown),
       cmocka_unit_test_setup_teardown(unsafe_requests_are_refused, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_volumes_that_a_mask_reaches_are_copied, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_an_admin_opens_the_preview_to_others, setup, world_teardown),
