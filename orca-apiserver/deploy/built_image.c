@@ -17,7 +17,7 @@ char *built_image_current(const struct api_cache *cache, const Model__ServiceSpe
     return current->spec->image;
 
   const Model__Build *built = api_build_last_good(cache, spec->project, spec->name);
-  return built ? built->image : NULL;
+  return built && !build_is_withheld(cache, built) ? built->image : NULL;
 }
 
 /* `orcactl deploy --build` sets such an image deliberately. */

@@ -77,9 +77,21 @@ static const Model__Revision *replaced_revision(const struct api_cache *cache, c
 
 /* ---- requests ---- */
 
+/* Whether no service that predates the revision has ever run in its project. */
+static bool is_first_deploy(const struct api_cache *cache, const Model__Revision *revision) {
+  struct api_records all = api_records_of_project(cache, API_SERVICES, revision->project);
+
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+    if (service->created_ms < revision->created_ms && rollout && rollout->stable_revision)
+      return false;
+  }
+  return true;
+}
+
 bool image_rehearsal_start(struct record_writer *writer, const struct keyring *ring, const struct image_rehearsal *request, struct storec_txn *txn) {
   const Model__Revision *current = wanted_revision(writer->cache, request->project, request->name);
-  if (!current || spec_awaits_build(current->spec)) /* a deploy is waiting for its first image */
+  if (!current || (spec_awaits_build(current->spec) && is_first_deploy(writer->cache, current)))
     return false;
 
   AUTO(image_change_fini) struct image_change c = image_change_of(writer->cache, ring, current, request->image);

@@ -1,9 +1,12 @@
 #include "orca-apiserver/sandboxes/sandbox_data.h"
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/sandboxes/sandbox_spec.h"
+#include "orca-apiserver/state/dependencies/service_dependencies.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
 
 /* sandbox_spec() replaces only the mounts of the main container with volumes. */
@@ -36,8 +39,35 @@ int sandbox_check_backup(const Model__Backup *backup, const Model__ServiceSpec *
   return 0;
 }
 
+static bool has_record(const struct api_cache *cache, const char *project, const char *volume) {
+  return volume_exists(volume_get(cache, project, volume, "", NULL)) || volume_slots(cache, project, volume).count;
+}
+
+static bool has_data_at(const struct api_cache *cache, const Model__ServiceSpec *spec, const char *target) {
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    if (strcmp(PB_STR(spec->volumes[i]->target), target) == 0 && has_record(cache, spec->project, spec->volumes[i]->source))
+      return true;
+  return false;
+}
+
+/* Almost anything starts on an empty directory, so a mistyped volume name would pass. */
+static int check_dropped_volumes(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
+  const Model__Service *service = api_cache_service(cache, spec->project, spec->name, NULL);
+  const Model__Revision *running = service ? service_running_revision(cache, service) : NULL;
+  AUTO_PB Model__ServiceSpec *before = running ? sandbox_detached_spec(running->spec) : NULL;
+
+  for (size_t i = 0; before && i < before->n_volumes; i++) {
+    const Model__Volume *volume = before->volumes[i];
+    bool is_dropped = !spec_uses_volume(spec, volume->source) && !has_data_at(cache, spec, PB_STR(volume->target));
+    if (is_dropped && has_record(cache, spec->project, volume->source))
+      return err_set(err, ERR_UNPROCESSABLE, "%s would start without its data in volume %s: mount it at %s again, or deploy without a rehearsal",
+                     spec->name, volume->source, PB_STR(volume->target));
+  }
+  return 0;
+}
+
 static int check_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Volume *volume, struct err *err) {
-  bool exists = volume_exists(volume_get(cache, spec->project, volume->source, "", NULL)) || volume_slots(cache, spec->project, volume->source).count;
+  bool exists = has_record(cache, spec->project, volume->source);
   bool has_own_source = volume->copy_from || spec_volume_storage(volume) != MODEL__VOLUME_STORAGE__STORAGE_DOCKER || spec_seed_is_streamed(volume);
   if (!exists && has_own_source)
     return err_set(err, ERR_UNPROCESSABLE, "the new volume %s gets its data only during a deploy: deploy the volume first", volume->source);
@@ -85,6 +115,8 @@ int sandbox_check_snapshot(const struct api_cache *cache, const Model__ServiceSp
   for (size_t i = 0; i < spec->n_volumes; i++)
     if (check_volume(cache, spec, spec->volumes[i], err) < 0)
       return -1;
+  if (check_dropped_volumes(cache, spec, err) < 0)
+    return -1;
   return check_unmounted_data(cache, spec, err);
 }
 

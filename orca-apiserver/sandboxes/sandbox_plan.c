@@ -5,6 +5,7 @@
 
 #include "common/cleanup.h"
 #include "common/spec/backup_method.h"
+#include "common/spec/engines/connection.h"
 #include "common/spec/pairs.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/sandboxes/sandbox_data.h"
@@ -76,6 +77,31 @@ static void add_edge(void *arg, const struct dependency *dependency) {
     g->vertices[g->current].declared |= bit;
 }
 
+/* The search for dependencies reads no mounted files, volumes or images. */
+static bool may_have_unknown_database(const struct vertex *vertex) {
+  const Model__ServiceSpec *spec = vertex->revision->spec;
+  if (!vertex->changed || connection_engine(spec))
+    return false;
+
+  for (size_t i = 0; i < spec->n_mounts; i++)
+    if (*PB_STR(spec->mounts[i]->source) != '/')
+      return true;
+  return !vertex->used && (spec->n_volumes || spec->release || spec->job);
+}
+
+static void add_edges(struct graph *g) {
+  service_dependencies(g->scope, g->vertices[g->current].revision->spec, add_edge, g);
+  if (!may_have_unknown_database(&g->vertices[g->current]))
+    return;
+
+  for (size_t i = 0; i < g->scope->revisions.count; i++) {
+    const Model__Revision *other = g->scope->revisions.list[i].value;
+    const Model__Service *service = api_cache_service(g->scope->cache, g->scope->project, other->name, NULL);
+    if (service && !service->stopped && connection_engine(other->spec))
+      add_edge(g, &(struct dependency){.kind = DEPENDENCY_STATEFUL, .revision = other});
+  }
+}
+
 /* Dependencies start first, and declared ones decide in a cycle. Migrations run as early as they can, because a worker rarely declares that it needs
  * them. */
 static unsigned start_priority(const struct vertex *vertex, uint64_t started) {
@@ -98,7 +124,7 @@ static size_t next_to_start(const struct graph *g, uint64_t started) {
 /* Unchanged jobs are left out: their work is already in the data. */
 static void add_entries(struct graph *g) {
   for (g->current = 0; g->current < g->count; g->current++)
-    service_dependencies(g->scope, g->vertices[g->current].revision->spec, add_edge, g);
+    add_edges(g);
   if (g->for_verification) /* the backup's service starts last */
     g->vertices[0].used = g->vertices[0].declared = UINT64_MAX;
   for (size_t i = 1; g->for_verification && i < g->count; i++) {

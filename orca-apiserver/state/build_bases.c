@@ -11,14 +11,18 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
 
-/* For a repository this is its latest build, so that a rollback of the base does not rebuild other services. */
+/* For a repository this is its latest deployed build, so that a rollback of the base does not rebuild other services. */
 static const char *current_id(const struct api_cache *cache, const char *project, const char *name) {
   const Model__ServiceSpec *spec = api_deployed_spec(cache, project, name);
   if (!spec)
     return NULL;
 
-  const Model__Build *latest = spec->build && spec->build->repo ? api_build_last_good(cache, project, name) : NULL;
-  return built_image_id(latest ? PB_STR(latest->image) : PB_STR(spec->image));
+  const char *image = PB_STR(spec->image);
+  struct api_records builds = api_records_of(cache, API_BUILDS, project, name);
+  for (const Model__Build *build; spec->build && spec->build->repo && (build = api_next(&builds));)
+    if (build_first_revision(cache, build))
+      image = build->image;
+  return built_image_id(image);
 }
 
 static const char *pending_id(const struct api_cache *cache, const char *project, const char *image) {
@@ -58,6 +62,14 @@ void build_bases_digest(const Model__Build *record, char sources[65]) {
   }
 }
 
+/* A rehearsal delays the image's first revision. 0: it has none. */
+static int64_t available_ms(const struct api_cache *cache, const Model__Build *build) {
+  const Model__Revision *revision = build_first_revision(cache, build);
+  if (!revision)
+    return 0;
+  return revision->created_ms > build->ended_ms ? revision->created_ms : build->ended_ms;
+}
+
 bool build_bases_changed(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Build *build) {
   for (size_t i = 0; i < spec->build->n_images; i++) {
     const Model__Pair *base = spec->build->images[i];
@@ -68,7 +80,7 @@ bool build_bases_changed(const struct api_cache *cache, const Model__ServiceSpec
 
     /* The build failed before it resolved this base. */
     const Model__Build *latest = api_build_last_good(cache, spec->project, base->value);
-    if (current && !used && latest && latest->ended_ms > build->ended_ms)
+    if (current && !used && latest && available_ms(cache, latest) > build->ended_ms)
       return true;
   }
   return false;

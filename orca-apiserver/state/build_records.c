@@ -61,13 +61,41 @@ const Model__Build *api_build_last_good(const struct api_cache *cache, const cha
   return NULL;
 }
 
+const Model__Revision *build_first_revision(const struct api_cache *cache, const Model__Build *build) {
+  struct api_records all = api_records_of(cache, API_REVISIONS, build->project, build->service);
+
+  for (const Model__Revision *revision; *PB_STR(build->image) && (revision = api_next(&all));)
+    if (revision->spec && strcmp(PB_STR(revision->spec->image), build->image) == 0)
+      return revision;
+  return NULL;
+}
+
+/* Returns the rehearsal of the build's image if it is running or has not passed, or else NULL. */
+static const Model__Operation *blocking_rehearsal(const struct api_cache *cache, const Model__Build *build) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+
+  for (const Model__Operation *operation; *PB_STR(build->image) && (operation = api_next(&all));) {
+    const Model__RehearsalWork *work = operation->rehearsal;
+    if (work && work->update && work->result != MODEL__REHEARSAL_RESULT__REHEARSAL_PASSED && strcmp(PB_STR(work->update->image), build->image) == 0)
+      return operation;
+  }
+  return NULL;
+}
+
+bool build_is_withheld(const struct api_cache *cache, const Model__Build *build) {
+  return (*PB_STR(build->sources) || blocking_rehearsal(cache, build)) && !build_first_revision(cache, build);
+}
+
 const char *api_builder_name(const Model__ServiceSpec *spec) {
   return spec_inherits(spec) ? spec->inherit : spec->name;
 }
 
 bool api_build_is_stuck(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   const Model__Build *build = api_build_get(cache, spec->project, api_builder_name(spec), 0, NULL);
-  if (build)
+  const Model__Operation *rehearsal = build ? blocking_rehearsal(cache, build) : NULL;
+  if (rehearsal)
+    return rehearsal->ended_ms != 0;
+  if (build && !(build->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED && build_is_withheld(cache, build)))
     return build->state == MODEL__BUILD_STATE__BUILD_FAILED;
 
   const Model__ServiceSpec *builder = spec_inherits(spec) ? build_spec(cache, spec->project, spec->inherit) : spec;
@@ -83,7 +111,12 @@ static void explain_failure(const struct api_cache *cache, const char *project, 
 
 void api_build_explain(const struct api_cache *cache, const char *project, const char *name, char out[400]) {
   const Model__Build *build = api_build_get(cache, project, name, 0, NULL);
-  if (!build)
+  const Model__Operation *rehearsal = build ? blocking_rehearsal(cache, build) : NULL;
+
+  if (rehearsal)
+    text_format_elided(out, 400, "build %" PRIu64 " %s: see `orcactl operations follow %s`", build->number,
+                       rehearsal->ended_ms ? "did not pass its rehearsal" : "is being rehearsed", rehearsal->id);
+  else if (!build)
     snprintf(out, 400, "waiting for the first build (from git, or from `orcactl deploy --build DIR`)");
   else if (build->state == MODEL__BUILD_STATE__BUILD_FAILED)
     explain_failure(cache, project, name, build, out);
@@ -127,7 +160,7 @@ bool build_first_is_under_way(const struct api_cache *cache, const Model__Servic
     return false;
 
   const Model__Build *build = api_build_get(cache, built->project, built->name, 0, NULL);
-  return build ? !api_build_is_over(build) : !api_build_is_stuck(cache, built);
+  return build && !blocking_rehearsal(cache, build) ? !api_build_is_over(build) : !api_build_is_stuck(cache, built);
 }
 
 static bool runs_image(const struct api_cache *cache, const char *project, const char *name, uint64_t revision, const char *image) {

@@ -12,6 +12,10 @@ bool api_build_is_over(const Model__Build *build);
 const Model__Build *api_build_get(const struct api_cache *cache, const char *project, const char *name, uint64_t number, uint64_t *mod);
 /* The newest build that has succeeded; NULL: there is none. */
 const Model__Build *api_build_last_good(const struct api_cache *cache, const char *project, const char *name);
+/* Returns the oldest stored revision of its service that has the build's image, or NULL. */
+const Model__Revision *build_first_revision(const struct api_cache *cache, const Model__Build *build);
+/* Whether only a deploy that names the image may use it: it was built for a deploy that did not follow, or has not passed its rehearsal. */
+bool build_is_withheld(const struct api_cache *cache, const Model__Build *build);
 /* The service or job whose builds give the spec its image: itself, or its parent. */
 const char *api_builder_name(const Model__ServiceSpec *spec);
 /* Whether the first image of the spec needs a push, or somebody who asks for it. */

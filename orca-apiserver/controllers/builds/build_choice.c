@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/spec/architecture.h"
+#include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/git/builder_choice.h"
 #include "orca-apiserver/state/build_bases.h"
@@ -39,9 +40,11 @@ bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec)
     return true;
 
   build_settings(spec->build, settings);
-  for (const Model__Build *build; (build = api_next(&list));)
-    if (build->settings.len == sizeof settings && memcmp(build->settings.data, settings, sizeof settings) == 0)
+  for (const Model__Build *build; (build = api_next(&list));) {
+    bool is_unused_upload = spec_awaits_build(spec) && *PB_STR(build->sources) && *PB_STR(build->image) && !build_first_revision(cache, build);
+    if (!is_unused_upload && build->settings.len == sizeof settings && memcmp(build->settings.data, settings, sizeof settings) == 0)
       return false;
+  }
   return true;
 }
 

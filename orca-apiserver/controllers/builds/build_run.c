@@ -208,7 +208,9 @@ static void add_revision(struct build_run *run, struct storec_txn *txn) {
 
   const struct image_rehearsal rehearsal = {run->project,           run->name, run->record->image, run->record->commit, run->record->subject,
                                             PB_STR(run->record->by)};
-  bool replaces_lost_image = strcmp(rehearsal.actor, BUILD_BY_RECOVERY) == 0;
+  /* A recovery builds the head of the branch, which may have moved. */
+  bool replaces_lost_image =
+      strcmp(rehearsal.actor, BUILD_BY_RECOVERY) == 0 && newest && strcmp(PB_STR(newest->commit), PB_STR(run->record->commit)) == 0;
   if (!replaces_lost_image && image_rehearsal_start(ctx->writer, ctx->keyring, &rehearsal, txn))
     return;
 

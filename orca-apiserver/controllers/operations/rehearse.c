@@ -123,6 +123,12 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
   }
 
   const Model__InstanceStatus *status = startup.instance ? api_cache_instance_status(cache, startup.instance) : NULL;
+  if (status && status->ended_ms && report->changed) { /* its second start may have skipped a half-finished migration */
+    AUTO_FREE char *message = xasprintf("%s exited and was restarted (%s)", report->name, PB_STR(status->ended_by));
+    AUTO_FREE char *error = with_quoted_output(cache, a->round->keyring, report->project, message, status->last_lines);
+    reject(a, step_of(a, REHEARSAL_STEP_START, report), !status->oom_killed, error);
+    return false;
+  }
   if (status && status->ended_ms)
     rehearsal_add_note(a->operation, "%s/%s was restarted in the sandbox (%s)", report->project, report->name, PB_STR(status->ended_by));
 

@@ -13,6 +13,7 @@ from servers.registry import Registry
 
 IMAGE = f"orca-test/rehearsal-{os.getpid()}:1"
 FAILS_ON_ROWS = 'if grep row /data/words; then echo damaged >/data/words; echo "cannot migrate with $KEY"; exit 3; fi'
+DOCKERFILE = 'FROM scratch\nCOPY busybox /bin/\nRUN ["/bin/busybox", "--install", "/bin"]\nCOPY migrate /\n'
 MIGRATES = "echo migrated >>/data/words"
 
 
@@ -219,8 +220,7 @@ def test_a_push_to_an_application_is_built_and_then_rehearsed(cluster, tmp_path,
         shutil.copy("/bin/busybox", pathlib.Path(tmp_path, "shop"))
         text = app("sh /migrate", "rehearse = true", source='build.context = "."' if linked else f'build.repo = "{url}"')
         text += '[[service]]\nname = "worker"\ninherit = "app"\ncommand = ["sleep", "9999"]\nstop_signal = "SIGKILL"\ndeploy.min_ready = "0s"\n'
-        checkout.push({"Dockerfile": 'FROM scratch\nCOPY busybox /bin/\nRUN ["/bin/busybox", "--install", "/bin"]\nCOPY migrate /\n',
-                       "migrate": "echo row >/data/words", "service.toml": text})
+        checkout.push({"Dockerfile": DOCKERFILE, "migrate": "echo row >/data/words", "service.toml": text})
         if linked:
             c.ctl("repo", "connect", url, timeout=200)
         else:
@@ -233,6 +233,33 @@ def test_a_push_to_an_application_is_built_and_then_rehearsed(cluster, tmp_path,
         passed = push(MIGRATES)
         assert passed.returncode == 0 and read(c, name="app") == "row\nmigrated", passed
         assert [one["service"] for one in rehearsals(c)[1]["rehearsal"]["services"]] == ["shop/app", "shop/worker"]
+
+
+@pytest.mark.long
+def test_the_first_build_of_a_service_with_data_is_rehearsed(cluster, tmp_path):
+    c = cluster
+    in_production(c, app())
+    with GitHost() as host:
+        text = app("sh /migrate", "rehearse = true", source=f'build.repo = "{host.create("acme/shop")}"')
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy("/bin/busybox", tmp_path / "shop")
+        checkout.push({"Dockerfile": DOCKERFILE, "migrate": FAILS_ON_ROWS})
+
+        for _ in range(2):
+            failed = c.deploy("shop", text, check=False, timeout=120)
+            assert failed.returncode == 1 and "did not pass its rehearsal" in failed.stdout + failed.stderr, failed
+            assert read(c, name="app") == "row"
+
+        checkout.push({"migrate": MIGRATES})
+        c.ctl("build", "shop/app", "--wait", timeout=120)
+        assert read(c, name="app") == "row\nmigrated"
+
+
+@pytest.mark.long
+def test_a_single_crash_fails_it(cluster):
+    in_production(cluster, app())
+    operation = plan(cluster, app(start="test -e /data/tried || { echo >/data/tried; exit 4; }"))
+    assert operation["rehearsal"]["result"] == "failed" and "app exited and was restarted" in operation["error"], operation
 
 
 @pytest.mark.long

@@ -3,6 +3,7 @@
 
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/deploy/built_image.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
 
 #define SERVICE(name) "[[service]]\nname = '" name "'\nimage = 'app:1'\n"
@@ -122,6 +123,15 @@ static void a_deploy_must_match_its_rehearsal(void **state) {
   assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), passed->id), 409);
 }
 
+static void a_mistyped_volume_cannot_pass(void **state) {
+  struct world *w = *state;
+  const char *body = "{\"services\":[{\"name\":\"db\",\"project\":\"shop\",\"image\":\"app:1\",\"volumes\":[\"dat:/data\"]}]}";
+  put_volume(w, "data", "", "n1");
+
+  assert_int_equal(post(w, "/api/v1/rehearsals", body, NULL), 202);
+  assert_non_null(strstr(PB_STR(operation_newest(&w->api.cache, OPERATION_REHEARSAL)->error), "without its data in volume data"));
+}
+
 static bool starts_for(struct world *w, const char *name) {
   struct storec_txn *txn = storec_txn_new();
   bool started = image_rehearsal_start(&w->api.writer, &w->api.keyring,
@@ -146,6 +156,46 @@ static void the_key_covers_dependencies_and_a_failed_image_is_not_repeated(void 
   assert_false(image_rehearsal_blocks(&w->api.cache, db, "app:3", tomorrow));
 }
 
+static void a_service_that_may_name_its_database_in_a_file_gets_it(void **state) {
+  const char *const web[] = {"web", NULL};
+  put_services(*state, "shop", "[[service]]\nname = 'sql'\nimage = 'postgres:17'\nvolumes = ['sql:/var/lib/postgresql/data']\n");
+  expect_rehearsal(*state, SERVICE("web"), web, "starts web");
+  expect_rehearsal(*state, SERVICE("web") "volumes = ['config:/config']\n", web, "starts sql web");
+}
+
+static void put_web_build(struct world *w, const char *sources) {
+  char key[KEY_MAX];
+  AUTO_PB Model__Build *build = build_record_new(&w->api.cache, build_spec(&w->api.cache, "shop", "web"), "test", T0);
+  PB_SET(build, state, MODEL__BUILD_STATE__BUILD_SUCCEEDED);
+  api_set_text(&build->image, "app:2");
+  api_set_text(&build->sources, sources);
+
+  key_numbered(key, KEY_BUILDS, "shop", "web", build->number);
+  put(w, key, &build->base);
+}
+
+static void a_first_build_must_pass_in_a_running_project(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  put_services(w, "shop", "[[service]]\nname = 'web'\nbuild.repo = 'https://git.test/web.git'\ndeploy.rehearse = true\n");
+  Model__Revision *web = PB_BORROW(api_cache_revision(cache, "shop", "web", 1));
+  PB_SET(web, created_ms, T0 + 1);
+
+  put_web_build(w, "uploaded");
+  assert_null(built_image_current(cache, web->spec, web));
+  put_web_build(w, NULL);
+  assert_non_null(built_image_current(cache, web->spec, web));
+  assert_false(starts_for(w, "web"));
+
+  put_rollout(w, "shop", "db", MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, 1, 1);
+  assert_true(starts_for(w, "web"));
+  assert_false(api_build_is_stuck(cache, web->spec));
+
+  pb_free(end_newest(w, REHEARSAL(FAILED)));
+  assert_true(api_build_is_stuck(cache, web->spec));
+  assert_null(built_image_current(cache, web->spec, web));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(only_data_in_the_project_can_be_rehearsed, setup, world_teardown),
@@ -153,6 +203,9 @@ int main(void) {
       cmocka_unit_test_setup_teardown(declared_dependencies_decide_in_a_cycle, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_deploy_must_match_its_rehearsal, setup, world_teardown),
       cmocka_unit_test_setup_teardown(the_key_covers_dependencies_and_a_failed_image_is_not_repeated, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_service_that_may_name_its_database_in_a_file_gets_it, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_first_build_must_pass_in_a_running_project, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_mistyped_volume_cannot_pass, setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
