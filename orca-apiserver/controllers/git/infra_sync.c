@@ -46,6 +46,7 @@ struct infra_sync {
   struct push_rehearsal *rehearsal;
   char rehearsed[80];    /* its parameter for the deploy; "": it has not passed */
   unsigned rehearsals;   /* of the current commit */
+  int64_t started_ms;    /* when its deploy began */
   infra_drift_fn *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
   void *drift_arg;
   json_t *body, *names; /* of the deploy that is being started */
@@ -300,6 +301,13 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   struct infra_sync *s = arg;
   (void)status;
   push_rehearsal_free(TAKE(s->rehearsal));
+
+  /* During a long rehearsal, another master may have taken over and deployed a newer commit. */
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  if (state && state->ms > s->started_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0) {
+    finish(s);
+    return;
+  }
   if (error) {
     s->stays = false;
     store_result(s, "failed", NULL, error);
@@ -440,6 +448,7 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->checked = false;
     s->rehearsed[0] = 0;
     s->rehearsals = 0;
+    s->started_ms = state->ms;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was force-pushed and no longer contains commit %.*s", SHORT, old ? PB_STR(old->commit) : "");
     const char *differs = json_text_or_null(answer, "differs");
