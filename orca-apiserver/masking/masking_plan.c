@@ -283,36 +283,36 @@ static int check_engine_is_known(const struct planner *p, const Model__ServiceSp
   return 0;
 }
 
-/* Whether the service had the same image and migration at that time, and no other masking command. */
-static bool had_same_code(const struct planner *p, const Model__ServiceSpec *spec, int64_t time_ms) {
-  struct api_records all = api_records_of(p->scope.cache, API_REVISIONS, spec->project, spec->name);
-  const Model__ServiceSpec *earlier = NULL;
-  for (const Model__Revision *revision; (revision = api_next(&all));)
-    if (revision->created_ms <= time_ms)
-      earlier = revision->spec;
+/* A change of the masking rules creates no revision, and autoscaling also sets `updated_ms`, so the deploy records decide if they go back far enough.
+ */
+static bool was_deployed_since(const struct api_cache *cache, const Model__Revision *revision, int64_t time_ms) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+  bool has_history = false;
 
-  if (!earlier || strcmp(PB_STR(earlier->image), PB_STR(spec->image)) != 0)
-    return false;
-  if (spec->release && (!earlier->release || !pb_equal(&earlier->release->base, &spec->release->base)))
-    return false;
-  return !earlier->preview || !earlier->preview->n_mask || pb_equal(&earlier->preview->base, &rules_of(p, spec->name)->base);
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
+    for (size_t i = 0; i < deploy->n_services; i++) {
+      const Model__DeployedService *entry = deploy->services[i];
+      if (strcmp(PB_STR(entry->project), revision->project) != 0 || strcmp(PB_STR(entry->name), revision->name) != 0)
+        continue;
+      if (deploy->started_ms > time_ms || deploy->ended_ms > time_ms || (!deploy->ended_ms && !entry->has_result))
+        return true;
+      has_history = true;
+    }
+  }
+
+  const Model__Service *service = api_cache_service(cache, revision->project, revision->name, NULL);
+  return revision->created_ms > time_ms || (!has_history && service && service->updated_ms > time_ms);
 }
 
 static int check_backup_age(const struct planner *p, const Model__Backup *backup, struct err *err) {
   const struct sandbox_plan *sandbox = &p->plan->sandbox;
-  Model__PreviewData *data = p->plan->data;
 
-  for (const struct sandbox_entry *entry = sandbox->entries; entry < sandbox->entries + sandbox->count; entry++) {
-    if (!rules_of(p, entry->revision->name)->n_mask || entry->revision->created_ms <= backup->requested_ms)
-      continue;
-
-    AUTO_FREE char *risk =
-        xasprintf("the backup of %s predates the last deploy of %s, so it may have columns that the masking command no longer covers",
-                  backup->service, entry->revision->name);
-    if (!had_same_code(p, entry->revision->spec, backup->requested_ms))
-      return err_set(err, ERR_UNPROCESSABLE, "%s: run `orcactl backup create %s/%s`", risk, backup->project, backup->service);
-    append(&data->warnings, &data->n_warnings, TAKE(risk));
-  }
+  for (const struct sandbox_entry *entry = sandbox->entries; entry < sandbox->entries + sandbox->count; entry++)
+    if (rules_of(p, entry->revision->name)->n_mask && was_deployed_since(p->scope.cache, entry->revision, backup->requested_ms))
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "the backup of %s predates the last deploy of %s, so it may have data that `mask` no longer covers: "
+                     "run `orcactl backup create %s/%s` after the deploy",
+                     backup->service, entry->revision->name, backup->project, backup->service);
   return 0;
 }
 

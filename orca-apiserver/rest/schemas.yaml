@@ -1849,13 +1849,12 @@ schemas:
       data:
         type: object
         description: Present for a preview with data.
-        required: [operation, ready, time, volumes, warnings, empty_volumes]
+        required: [operation, ready, time, volumes, empty_volumes]
         properties:
           operation: {type: string}
           ready: {type: boolean}
           time: *time
           volumes: *strings
-          warnings: *strings
           empty_volumes:
             type: array
             items:

@@ -111,7 +111,6 @@ static void data_json(const Model__PreviewData *data, struct api_json *json) {
   api_json_bool(json, "ready", data->ready);
   api_json_time(json, "time", data->data_ms);
   api_json_strings(json, "volumes", data->volumes, data->n_volumes);
-  api_json_strings(json, "warnings", data->warnings, data->n_warnings);
 
   api_json_array(json, "empty_volumes");
   for (size_t i = 0; i < data->n_empty_volumes; i++) {

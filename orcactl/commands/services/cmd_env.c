@@ -66,9 +66,6 @@ static void print_data(const json_t *preview) {
   json_each(volume, json_object_get(data, "empty_volumes")) {
     view_say(stdout, "  %s: not copied (%s)", json_text(volume, "name"), json_text(volume, "reason"));
   }
-  json_each(warning, json_object_get(data, "warnings")) {
-    view_say(stderr, "warning: %s", json_as_text(warning));
-  }
 }
 
 /* Waits until it runs, has failed, or has gone. */

@@ -137,6 +137,17 @@ def test_a_failed_mask_deletes_the_copy_and_starts_nothing(cluster):
 
 
 @pytest.mark.long
+def test_a_new_mask_does_not_run_on_an_older_backup(cluster):
+    db = deploy_sqlite(cluster, f'sqlite3 /data/app.db "{MASK}"')
+    db.query("drop table people;")
+    deploy(cluster, WEB + db.service() + PROBE + rules("true"))
+    assert "predates the last deploy" in create(cluster, check=False).stderr
+
+    db.back_up()
+    create(cluster)
+
+
+@pytest.mark.long
 def test_an_interrupted_mask_is_no_success(cluster):
     def is_masking():
         return any("sleep 600" in docker("top", one["Id"], check=False) for one in sandbox_containers(c))

@@ -127,6 +127,7 @@ def test_an_admin_enables_previews_with_data(b, c, tmp_path):
         b.click("Edit preview masking")
         b.fill("[name=mask]", f"""sqlite3 /data/app.db "update {table} set name = 'masked'" """)
         deploy_form(b)
+        c.ctl("backup", "create", "crm/app", timeout=200)
 
     def create(name):
         go(b, "previews")
@@ -137,7 +138,6 @@ def test_an_admin_enables_previews_with_data(b, c, tmp_path):
         b.click("Create preview")
 
     start(c, "crm")
-    c.ctl("backup", "create", "crm/app", timeout=200)
     log_in(b, c.token())
     create("early")
     b.sees("previews with data are disabled for crm")

@@ -138,26 +138,32 @@ static void a_bind_mount_that_a_job_fills_is_refused(void **state) {
   expect_refusal(w, FILES "mounts = ['/srv/files:/files:ro']\n" MASK, WISH "}", 422, "export writes to");
 }
 
-static void deploy_after_backup(struct world *w, const char *image) {
-  char key[KEY_MAX];
-  AUTO_PB Model__Revision *revision = api_copy_or_new(api_cache_revision(&w->api.cache, "shop", "db", 1), &model__revision__descriptor);
-  api_set_text(&revision->spec->image, image);
-  PB_SET(revision, number, 2);
-  PB_SET(revision, created_ms, T0 + 1);
+static void record_deploy(struct world *w, int64_t ended_ms) {
+  Model__DeployedService entry = MODEL__DEPLOYED_SERVICE__INIT, *entries[] = {&entry};
+  entry.project = TEXT("shop");
+  entry.name = TEXT("db");
 
-  key_numbered(key, KEY_REVISIONS, "shop", "db", 2);
-  put(w, key, &revision->base);
-  put_service(w, "shop", "db", 2, 1);
+  Model__Deploy record = MODEL__DEPLOY__INIT;
+  record.id = TEXT("last");
+  record.services = entries;
+  record.n_services = 1;
+  PB_SET(&record, ended_ms, ended_ms);
+  put(w, KEY_DEPLOYS "last", &record.base);
 }
 
-static void a_backup_of_other_code_is_refused(void **state) {
-  deploy(*state, FILES MASK);
-  deploy_after_backup(*state, "app:2");
-  expect_refusal(*state, SERVICE("other", "app:1"), WISH "}", 422, "predates the last deploy");
+static void a_backup_from_before_a_deploy_is_refused(void **state) {
+  struct world *w = *state;
+  deploy(w, FILES MASK);
+  Model__Service updated = *api_cache_service(&w->api.cache, "shop", "db", NULL);
+  PB_SET(&updated, updated_ms, T0 + 1);
+  put(w, KEY_SERVICES "shop/db", &updated.base);
+  expect_refusal(w, SERVICE("other", "app:1"), WISH "}", 422, "predates the last deploy");
 
-  deploy_after_backup(*state, "app:1");
-  create(*state, SERVICE("other", "app:1"));
-  assert_int_equal(preview(*state)->data->n_warnings, 1);
+  record_deploy(w, T0 + 1);
+  expect_refusal(w, SERVICE("other", "app:1"), WISH "}", 422, "predates the last deploy");
+
+  record_deploy(w, T0 - 1); /* it was only scaled since */
+  create(w, SERVICE("other", "app:1"));
 }
 
 static void the_cleanup_of_a_database_needs_disk_space(void **state) {
@@ -348,7 +354,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(a_hook_may_dump_to_an_empty_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_bind_mount_that_a_job_fills_is_refused, setup, world_teardown),
-      cmocka_unit_test_setup_teardown(a_backup_of_other_code_is_refused, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_backup_from_before_a_deploy_is_refused, setup, world_teardown),
       cmocka_unit_test_setup_teardown(the_cleanup_of_a_database_needs_disk_space, setup, world_teardown),
       cmocka_unit_test_setup_teardown(unsafe_requests_are_refused, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_volumes_that_a_mask_reaches_are_copied, setup, world_teardown),

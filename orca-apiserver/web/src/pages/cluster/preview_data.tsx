@@ -54,12 +54,11 @@ export function PreviewData({ preview: { name, state, message, data, masking_out
   return (
     <div>
       {data.ready && <div>Masked, from <Time of={data.time} /></div>}
-      <button type="button" class="small" aria-label={`Details of the data of ${name}`} onClick={() => { setOpen(true); }}>Details{data.warnings.length > 0 && " and warnings"}</button>
+      <button type="button" class="small" aria-label={`Details of the data of ${name}`} onClick={() => { setOpen(true); }}>Details</button>
       {isOpen && (
         <Dialog title={`Data of ${name}`} wide onClose={() => { setOpen(false); }}>
           {!data.ready && <Notice tone={state === "failed" ? "bad" : "busy"} title="The preview has not started">{message}</Notice>}
           {output && <CodeBlock title="Output" text={plain(output)} />}
-          {data.warnings.map((text) => <Notice key={text} tone="warning">{text}</Notice>)}
           <Facts of={{
             "Data from": data.time && new Date(data.time).toLocaleString(),
             "Copied volumes": data.ready && data.volumes.join(", "),
