@@ -102,6 +102,50 @@ static void add_edges(struct graph *g) {
   }
 }
 
+static bool shares_volume(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
+  for (size_t i = 0; i < a->n_volumes; i++)
+    if (spec_uses_volume(b, a->volumes[i]->source))
+      return true;
+  return false;
+}
+
+/* Adds the dependencies of all vertices from `first` on. */
+static void expand(struct graph *g, size_t first) {
+  for (g->current = first; g->current < g->count; g->current++)
+    add_edges(g);
+}
+
+/* Whether a vertex from `first` on uses an earlier one, or one of its volumes. */
+static bool uses_earlier_vertex(const struct graph *g, size_t first) {
+  for (size_t i = first; i < g->count; i++)
+    for (size_t j = 0; j < first; j++)
+      if ((g->vertices[i].used & BIT(j)) || shares_volume(g->vertices[i].revision->spec, g->vertices[j].revision->spec))
+        return true;
+  return false;
+}
+
+/* A migration can break an unchanged service. If that has a smoke test, it starts after the changes. */
+static void add_tested_client(struct graph *g, const Model__Revision *revision) {
+  const Model__Service *service = api_cache_service(g->scope->cache, g->scope->project, revision->name, NULL);
+  const Model__ServiceSpec *spec = revision->spec;
+  if (!service || service->stopped || !has_image(spec) || !spec->deploy || !spec->deploy->n_smoke_test)
+    return;
+
+  const struct graph before = *g;
+  const struct sandbox_plan plan_before = *g->plan;
+  add_vertex(g, revision, false);
+  expand(g, before.count);
+  if (g->overflows)
+    return;
+  if (uses_earlier_vertex(g, before.count)) {
+    g->vertices[before.count].declared |= BIT(before.count) - 1;
+    return;
+  }
+
+  *g = before;
+  *g->plan = plan_before;
+}
+
 /* Dependencies start first, and declared ones decide in a cycle. Migrations run as early as they can, because a worker rarely declares that it needs
  * them. */
 static unsigned start_priority(const struct vertex *vertex, uint64_t started) {
@@ -123,8 +167,10 @@ static size_t next_to_start(const struct graph *g, uint64_t started) {
 
 /* Unchanged jobs are left out: their work is already in the data. */
 static void add_entries(struct graph *g) {
-  for (g->current = 0; g->current < g->count; g->current++)
-    add_edges(g);
+  expand(g, 0);
+  for (size_t i = 0; g->vertices[0].changed && i < g->scope->revisions.count; i++)
+    add_tested_client(g, g->scope->revisions.list[i].value);
+
   if (g->for_verification) /* the backup's service starts last */
     g->vertices[0].used = g->vertices[0].declared = UINT64_MAX;
   for (size_t i = 1; g->for_verification && i < g->count; i++) {
@@ -183,13 +229,6 @@ int sandbox_plan_for_backup(const struct api_cache *cache, const struct keyring 
 }
 
 /* ---- several services ---- */
-
-static bool shares_volume(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
-  for (size_t i = 0; i < a->n_volumes; i++)
-    if (spec_uses_volume(b, a->volumes[i]->source))
-      return true;
-  return false;
-}
 
 static int choose_data(const struct sandbox_request *request, struct sandbox_entry *entry, struct err *err) {
   const struct api_cache *cache = request->scope->cache;

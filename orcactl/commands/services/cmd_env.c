@@ -93,6 +93,7 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
     } else if (!gone && strcmp(said, message) != 0 && ctl->output != CTL_JSON) {
       snprintf(said, sizeof said, "%.390s", message);
       view_say(stdout, "%s", message);
+      fflush(stdout);
     }
     if (over && !gone && ctl->output != CTL_JSON)
       print_data(e);

@@ -152,6 +152,9 @@ def test_a_compose_job_gets_new_files_and_secrets_only_in_the_sandbox(cluster, t
     assert passed.returncode == 0 and "the job took" in passed.stdout, passed
     assert read(c, name="app") == "row\nmigrated"
 
+    only_job = deploy("echo damaged >/data/words", "second-password", "--rehearse")
+    assert "the smoke test of app failed" in only_job.stderr and read(c, name="app") == "row\nmigrated", only_job
+
 
 @pytest.mark.long
 def test_it_survives_killed_daemons_and_a_cancellation_cleans_up(cluster):

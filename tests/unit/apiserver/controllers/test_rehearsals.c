@@ -80,6 +80,15 @@ static void migrations_run_before_other_clients(void **state) {
                    (const char *const[]){"worker", "web", NULL}, "starts db pool web worker");
 }
 
+static void unchanged_clients_with_a_smoke_test_start_last(void **state) {
+  expect_rehearsal(*state,
+                   SERVICE("migrate") "depends_on = ['db']\n"                                              //
+                   SERVICE("idle") "depends_on = ['db']\n"                                                 //
+                   SERVICE("unrelated") "env.DB_HOST = 'sql.example.com'\ndeploy.smoke_test = ['check']\n" //
+                   SERVICE("web") "env.DB_HOST = 'db'\ndeploy.smoke_test = ['check']\n",
+                   (const char *const[]){"migrate", NULL}, "starts db migrate web");
+}
+
 static void declared_dependencies_decide_in_a_cycle(void **state) {
   expect_rehearsal(*state, SERVICE("api") "env.URL = 'http://front'\n" SERVICE("front") "depends_on = ['api']\n",
                    (const char *const[]){"front", NULL}, "starts api front");
@@ -206,6 +215,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_service_that_may_name_its_database_in_a_file_gets_it, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_first_build_must_pass_in_a_running_project, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_mistyped_volume_cannot_pass, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(unchanged_clients_with_a_smoke_test_start_last, setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
