@@ -8,7 +8,9 @@
 #include "orca-apiserver/deploy/process_change.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/images/update_actor.h"
+#include "orca-apiserver/state/build_records.h"
 
+#define BUILD_WAIT_MS (INT64_C(30) * 60 * 1000)
 #define RETRY_MS (INT64_C(3600) * 1000) /* after "could not rehearse" */
 
 /* ---- the change ---- */
@@ -166,6 +168,19 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
   const Model__ServiceSpec *before = api_spec(cache, current->project, current->name, update->revision);
   bool is_still_wanted = before && current->number > update->revision && strcmp(PB_STR(before->image), PB_STR(current->spec->image)) == 0;
   return is_still_wanted && strcmp(operation->by, IMAGE_UPDATE_ACTOR) != 0 ? NULL : "the service was deployed or rolled back meanwhile";
+}
+
+bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms) {
+  if (strcmp(PB_STR(operation->phase), REHEARSAL_PHASE_PLAN) != 0 || now_ms - operation->created_ms > BUILD_WAIT_MS)
+    return false;
+
+  const Model__Revision *current = replaced_revision(cache, operation);
+  for (size_t i = 0; current && spec_dependency(current->spec, i); i++) {
+    const Model__ServiceSpec *needed = api_deployed_spec(cache, current->project, spec_dependency(current->spec, i));
+    if (needed && strcmp(api_builder_name(needed), current->name) != 0 && build_first_is_under_way(cache, needed))
+      return true;
+  }
+  return false;
 }
 
 int image_rehearsal_plan(struct record_writer *writer, const struct keyring *ring, Model__Operation *operation, struct storec_txn *txn,

@@ -26,5 +26,7 @@ int image_rehearsal_plan(struct record_writer *writer, const struct keyring *rin
 /* Whether production is still as it was rehearsed. */
 bool image_rehearsal_is_current(const struct api_cache *cache, const struct keyring *ring, const Model__Operation *operation);
 int image_rehearsal_deploy(struct record_writer *writer, const Model__Operation *operation, struct storec_txn *txn, struct err *err);
+/* Returns whether planning must wait for the first image of a declared dependency. */
+bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms);
 
 #endif

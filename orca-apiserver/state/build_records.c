@@ -70,16 +70,18 @@ const Model__Revision *build_first_revision(const struct api_cache *cache, const
   return NULL;
 }
 
-/* Returns the rehearsal of the build's image if it is running or has not passed, or else NULL. */
+/* Returns the latest rehearsal of the build's image if it is running or has not passed, or else NULL. */
 static const Model__Operation *blocking_rehearsal(const struct api_cache *cache, const Model__Build *build) {
   struct api_records all = api_records(cache, API_OPERATIONS);
+  const Model__Operation *newest = NULL;
 
   for (const Model__Operation *operation; *PB_STR(build->image) && (operation = api_next(&all));) {
     const Model__RehearsalWork *work = operation->rehearsal;
-    if (work && work->update && work->result != MODEL__REHEARSAL_RESULT__REHEARSAL_PASSED && strcmp(PB_STR(work->update->image), build->image) == 0)
-      return operation;
+    bool has_image = work && work->update && strcmp(PB_STR(work->update->image), build->image) == 0;
+    if (has_image && (!newest || operation->created_revision > newest->created_revision))
+      newest = operation;
   }
-  return NULL;
+  return newest && newest->rehearsal->result != MODEL__REHEARSAL_RESULT__REHEARSAL_PASSED ? newest : NULL;
 }
 
 bool build_is_withheld(const struct api_cache *cache, const Model__Build *build) {

@@ -314,10 +314,15 @@ static void finish(const struct operation_round *round) {
 
 /* The deploy of an earlier rehearsal would outdate this one. */
 static void plan(const struct operation_round *round) {
+  if (image_rehearsal_awaits_build(round->cache, round->operation, round->now_ms))
+    return;
+
   struct api_records all = api_records(round->cache, API_OPERATIONS);
   for (const Model__Operation *other; (other = api_next(&all));) {
     bool is_earlier = other->rehearsal && other->state == OPERATION(RUNNING) && other->created_revision < round->operation->created_revision;
-    if (is_earlier && names_contain(other->projects, other->n_projects, operation_project(round->operation)))
+    if (!is_earlier || image_rehearsal_awaits_build(round->cache, other, round->now_ms))
+      continue;
+    if (names_contain(other->projects, other->n_projects, operation_project(round->operation)))
       return;
   }
 

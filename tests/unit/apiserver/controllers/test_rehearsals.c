@@ -203,6 +203,15 @@ static void a_first_build_must_pass_in_a_running_project(void **state) {
   pb_free(end_newest(w, REHEARSAL(FAILED)));
   assert_true(api_build_is_stuck(cache, web->spec));
   assert_null(built_image_current(cache, web->spec, web));
+
+  assert_true(starts_for(w, "web")); /* a repeated build can produce the same image */
+  assert_false(api_build_is_stuck(cache, web->spec));
+
+  put_services(w, "shop", SERVICE("front") "depends_on = ['web']\ndeploy.rehearse = true\n");
+  assert_true(starts_for(w, "front"));
+  const Model__Operation *front = operation_newest(cache, OPERATION_REHEARSAL);
+  assert_true(image_rehearsal_awaits_build(cache, front, front->created_ms));
+  assert_false(image_rehearsal_awaits_build(cache, front, front->created_ms + 3600000));
 }
 
 int main(void) {
