@@ -11,6 +11,7 @@
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/checkpoints/deleted_services.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -98,27 +99,26 @@ static void append_once(char ***list, size_t *count, const char *text) {
   (*list)[(*count)++] = xstrdup(text);
 }
 
-static bool shares_volume(const Model__ServiceSpec *spec, const Model__Revision *other) {
-  struct volume_use use;
-  for (size_t at = 0; other && other->spec && spec_next_volume(spec, &at, &use);)
-    if (spec_uses_volume(other->spec, use.name))
-      return true;
-  return false;
-}
-
 /* A renamed service takes over the data of one that the same deploy has removed. */
 static bool uses_existing_data(const struct workloads *all, const Model__ServiceSpec *spec) {
   for (size_t i = 0; i < all->count; i++)
-    if (shares_volume(spec, all->list[i].running))
+    if (all->list[i].running && specs_share_volume(spec, all->list[i].running->spec))
       return true;
-  if (postgres_runs_patroni(spec)) /* it has no primary before it has run */
-    return false;
+  return !postgres_runs_patroni(spec) && deleted_volume_user(all->cache, spec);
+}
 
-  struct api_records records = api_records_of_project(all->cache, API_REMOVED, all->project);
-  for (const Model__Removed *removed; (removed = api_next(&records));)
-    if (shares_volume(spec, removed->revision))
-      return true;
-  return false;
+/* Managed PostgreSQL has no primary to copy before it has run. An undeleted database must start anyway, and is listed as not covered. */
+static int check_not_renamed(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
+  char id[SERVICE_ID_MAX];
+  const Model__ServiceSpec *former = postgres_runs_patroni(spec) ? deleted_volume_user(cache, spec) : NULL;
+  if (!former || api_record(cache, API_REMOVED, service_id(id, spec->project, spec->name), NULL))
+    return 0;
+
+  struct volume_snapshot_sources data = {0};
+  if (volume_snapshot_add_sources(cache, spec, &data, err) == 0 && !data.count)
+    return 0;
+  return err_set(err, ERR_UNPROCESSABLE, "database %s has the data of %s, which cannot be copied during a rename: restore the former name",
+                 spec->name, former->name);
 }
 
 /* An import or restore leaves a stopped database behind, whose name may still occur in settings. Without a primary, it cannot be copied. */
@@ -143,6 +143,8 @@ static int add_data(const struct workloads *all, const struct workload *root, Mo
     const struct workload *needed = root->needs.list[i].value;
     if (is_retired_database(needed, root))
       continue;
+    if (!needed->running && check_not_renamed(all->cache, needed->wanted->spec, err) < 0)
+      return -1;
     if (!needed->running && !uses_existing_data(all, needed->wanted->spec))
       continue;
     if (needed->running && volume_snapshot_add_sources(all->cache, needed->running->spec, sources, err) < 0)
@@ -174,18 +176,12 @@ void checkpoint_find_uncovered(const struct workloads *all, const struct workloa
   for (size_t i = 0; i < workload->outside.count; i++)
     api_smap_slot(ret, workload->outside.list[i].key);
 
-  for (size_t i = 0; workload->running && i < workload->running->spec->n_depends_on; i++) {
-    const char *name = workload->running->spec->depends_on[i];
-    AUTO_FREE char *text = xasprintf("the deleted dependency %s", name);
-    if (!strchr(name, '/') && !workloads_find(all, name))
-      api_smap_slot(ret, text);
-  }
-
   if (postgres_runs_patroni(workload->wanted->spec) && workload_holds(workload, checkpoint)) /* its other volume is the archive */
     return;
 
+  const Model__ServiceSpec *before = workload->running ? workload->running->spec : deleted_volume_user(all->cache, workload->wanted->spec);
   struct volume_use use;
-  for (size_t at = 0; workload->running && spec_next_volume(workload->running->spec, &at, &use);) {
+  for (size_t at = 0; before && spec_next_volume(before, &at, &use);) {
     AUTO_FREE char *text = use.path ? xasprintf("bind mount %s", use.path) : xasprintf("volume %s", use.name);
     if (!names_contain(checkpoint->volumes, checkpoint->n_volumes, use.name))
       api_smap_slot(ret, text);

@@ -8,6 +8,7 @@
 #include "common/spec/engines/engine.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/access/former_secrets.h"
+#include "orca-apiserver/checkpoints/deleted_services.h"
 #include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
@@ -80,10 +81,17 @@ static int record_secret(void *arg, const char *name, bool file) {
   return 0;
 }
 
+static const Model__ServiceSpec *deleted_database(const struct api_cache *cache, const char *project, const char *successor) {
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, project, successor);
+  return spec && engine_of_service(spec) ? deleted_volume_user(cache, spec) : NULL;
+}
+
 void checkpoint_secrets_record(const struct api_cache *cache, Model__Checkpoint *checkpoint) {
   for (size_t i = 0; i < checkpoint->n_members; i++) {
     const Model__CheckpointMember *member = checkpoint->members[i];
     const Model__ServiceSpec *spec = api_spec(cache, checkpoint->project, member->name, member->revision);
+    if (!spec && member->holds_data) /* a renamed database keeps its password */
+      spec = deleted_database(cache, checkpoint->project, member->name);
     if (spec)
       spec_secret_names(spec, record_secret, &(struct recording){cache, checkpoint, member});
   }
@@ -103,10 +111,23 @@ static bool uses_as_password(const Model__ServiceSpec *spec, const char *name) {
   return names_password(name) && secrets_uses(spec, name);
 }
 
+/* Returns the spec with which the service would mount restored data, or NULL. */
+static const Model__ServiceSpec *holder_spec(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
+  const Model__CheckpointMember *member = checkpoint_member(cache, checkpoint, name);
+  if (member && member->revision)
+    return member->holds_data ? api_spec(cache, checkpoint->project, name, member->revision) : NULL;
+
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, checkpoint->project, name);
+  for (size_t i = 0; spec && i < checkpoint->n_volumes; i++)
+    if (spec_uses_volume(spec, checkpoint->volumes[i]))
+      return spec;
+  return NULL;
+}
+
 static bool is_database_password(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
-  for (size_t i = 0; i < checkpoint->n_members; i++) {
-    const Model__CheckpointMember *member = checkpoint->members[i];
-    const Model__ServiceSpec *spec = member->holds_data ? api_spec(cache, checkpoint->project, member->name, member->revision) : NULL;
+  struct spec_walk walk = specs_of_project(cache, checkpoint->project);
+  while (next_spec(&walk)) {
+    const Model__ServiceSpec *spec = holder_spec(cache, checkpoint, walk.name);
     if (spec && (engine_of_service(spec) || postgres_has_members(spec)) && uses_as_password(spec, name))
       return true;
   }
@@ -117,6 +138,18 @@ static bool is_database_password(const struct api_cache *cache, const Model__Che
 static const Model__Secret *former_value(const struct api_cache *cache, const char *project, const Model__SecretVersion *recorded) {
   const Model__Secret *secret = recorded->global ? NULL : secrets_get(cache, project, recorded->name, NULL);
   return secret && secret->version != recorded->version ? former_secret_with_version(cache, secret, recorded->version) : NULL;
+}
+
+json_t *checkpoint_secrets_former(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint) {
+  json_t *values = json_object();
+  for (size_t i = 0; i < checkpoint->n_secrets; i++) {
+    const Model__Secret *former = former_value(cache, checkpoint->project, checkpoint->secrets[i]);
+    AUTO(buf_wipe) struct buf value = BUF_INIT(SECRETS_VALUE_MAX + 1);
+    struct err unreadable; /* checkpoint_secrets_restore() reports it */
+    if (former && secrets_open(ring, former, &value, &unreadable) == 0)
+      json_object_set_new(values, checkpoint->secrets[i]->name, json_string(buf_str(&value)));
+  }
+  return values;
 }
 
 /* An unreadable password fails the rollback when it is restored itself. */

@@ -12,6 +12,7 @@
 #include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/checkpoints/rollback_dependencies.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -25,7 +26,7 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
   const Model__Checkpoint *latest = checkpoint_latest(cache, project, name);
   if (!id && !latest) {
     const char *remedy = spec_takes_checkpoints(api_service_spec(cache, service))
-                             ? "see `orcactl checkpoint list`"
+                             ? "the next deploy takes one. See `orcactl checkpoint list`"
                              : "set `checkpoint = true` in [service.deploy] to take one before each deploy";
     err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint: %s, or restore a backup", project, name, remedy);
     return NULL;
@@ -68,6 +69,8 @@ struct rollback_plan rollback_plan_new(const struct api_cache *cache, const stru
     item.starts = item.revision && !item.member->stopped && !(workload->service && workload->service->paused);
     plan.items[plan.count++] = item;
   }
+
+  rollback_resolve_dependencies(&plan, ring);
   return plan;
 }
 
@@ -133,11 +136,18 @@ static void note_possible_clients(struct rollback_plan *plan) {
   }
 }
 
+static bool replaces_member(const struct rollback_plan *plan, const Model__CheckpointMember *member) {
+  for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++)
+    if (item->is_recreated && strcmp(item->workload->name, member->name) == 0)
+      return !member->holds_data || workload_is_database(item->workload);
+  return false;
+}
+
 static int check_deleted_members(struct rollback_plan *plan, struct err *err) {
   const Model__Checkpoint *checkpoint = plan->checkpoint;
   for (size_t i = 0; i < checkpoint->n_members; i++) {
     const Model__CheckpointMember *member = checkpoint->members[i];
-    if (!member->revision || checkpoint_member(plan->all.cache, checkpoint, member->name))
+    if (!member->revision || checkpoint_member(plan->all.cache, checkpoint, member->name) || replaces_member(plan, member))
       continue;
     if (member->holds_data && !member->job && workloads_find(&plan->all, member->name))
       return err_set(err, ERR_CONFLICT,
@@ -260,6 +270,8 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
   struct caller caller = {writer->cache, who};
   if (check_deleted_members(plan, err) < 0)
     return -1;
+  if (rollback_check_dependencies(plan, err) < 0)
+    return -1;
 
   note_removed_services(plan);
   note_possible_clients(plan);
@@ -279,6 +291,8 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
       return err_set(err, cause.code, "%s/%s cannot return to revision %" PRIu64 ": %s", plan->all.project, item->workload->name, item->revision,
                      cause.msg);
 
+    if (item->is_recreated)
+      add_note(plan, xasprintf("%s was recreated, so it runs its current revision on the restored data", item->workload->name));
     checkpoint_find_uncovered(&plan->all, item->workload, plan->checkpoint, &plan->uncovered);
   }
   for (size_t i = 0; i < plan->checkpoint->n_uncovered; i++)

@@ -10,7 +10,9 @@ struct rollback_item {
   const struct workload *workload;
   const Model__CheckpointMember *member; /* NULL: it became a client after the checkpoint */
   uint64_t revision;                     /* that it returns to; 0: none matches the data */
+  const Model__ServiceSpec *missing;     /* a deleted service that this revision needs, or NULL */
   bool starts;
+  bool is_recreated; /* it replaces a deleted dependency, and keeps its current revision */
 };
 
 struct rollback_plan {

@@ -83,7 +83,7 @@ static void switch_service(const struct secret_edit *edit, const struct rollback
   if (item->revision) {
     PB_SET(&service, revision, item->revision);
     service.has_leaving = service.leaving = false;
-    if (!service.replicas)
+    if (!service.replicas && item->member)
       PB_SET(&service, replicas, item->member->replicas);
     wake_for_rollout(&service);
     prepare_revision(cache, old, item->revision, edit->txn);

@@ -10,6 +10,7 @@
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/checkpoints/deleted_services.h"
 #include "orca-apiserver/state/dependencies/service_dependencies.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -110,12 +111,35 @@ struct link {
   struct workload *workload;
 };
 
+/* The data of a renamed service is with the services that mount its volumes now. */
+static void add_deleted_dependency(const struct link *link, const Model__ServiceSpec *deleted) {
+  bool has_successor = false;
+  for (struct workload *other = link->all->list; other < link->all->list + link->all->count; other++) {
+    if (!other->service || !specs_share_volume(deleted, other->wanted->spec))
+      continue;
+
+    add_need(link->workload, other);
+    has_successor = true;
+  }
+
+  struct volume_use use;
+  AUTO_FREE char *text = xasprintf("the deleted dependency %s", deleted->name);
+  if (!has_successor && (spec_next_volume(deleted, &(size_t){0}, &use) || engine_of_service(deleted)))
+    api_smap_slot(&link->workload->outside, text);
+}
+
 static void add_dependency(void *arg, const struct dependency *dependency) {
   const struct link *link = arg;
-  if (dependency->revision)
-    add_need(link->workload, workloads_find(link->all, dependency->revision->name));
-  else if (dependency->kind == DEPENDENCY_OUTSIDE)
+  if (dependency->kind == DEPENDENCY_OUTSIDE)
     api_smap_slot(&link->workload->outside, dependency->text);
+  if (!dependency->revision)
+    return;
+
+  struct workload *needed = workloads_find(link->all, dependency->revision->name);
+  if (needed)
+    add_need(link->workload, needed);
+  else if (!dependency->is_guess)
+    add_deleted_dependency(link, dependency->revision->spec);
 }
 
 /* Returns NULL unless exactly one database uses the secret. */
@@ -160,6 +184,7 @@ static void link_revision(const struct workloads *all, const struct dependency_s
 void workloads_link(struct workloads *all, const struct keyring *ring) {
   AUTO(dependency_scope_fini) struct dependency_scope scope = dependency_scope_of(all->cache, ring, all->project);
   scope.includes_stopped = true;
+  deleted_add_to_scope(&scope);
 
   struct workload *end = all->list + all->count;
   for (struct workload *workload = all->list; workload < end; workload++) {

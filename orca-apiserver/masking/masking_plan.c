@@ -9,8 +9,8 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
+#include "orca-apiserver/deploy/previews/reverted_masking.h"
 #include "orca-apiserver/state/backups/backup_parts.h"
-#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 
 #define MASK_TIMEOUT_MS (UINT64_C(3600) * 1000)
 
@@ -82,11 +82,9 @@ static int check_bind_mounts(const struct planner *p, const Model__ServiceSpec *
 }
 
 static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
-  if (checkpoints_reverted_masking(p->scope.cache, spec->project, spec->name))
-    return err_set(err, ERR_UNPROCESSABLE,
-                   "a data rollback has restored earlier [service.preview] rules of %s, which may mask less: deploy the current rules, or accept the "
-                   "restored ones with `orcactl redeploy %s/%s`",
-                   spec->name, spec->project, spec->name);
+  const Model__Service *service = api_cache_service(p->scope.cache, spec->project, spec->name, NULL);
+  if (service && reverted_masking_check(p->scope.cache, service, err) < 0)
+    return -1;
 
   const Model__PreviewRules *rules = rules_of(p, spec->name);
 
@@ -283,8 +281,7 @@ static int check_engine_is_known(const struct planner *p, const Model__ServiceSp
   return 0;
 }
 
-/* A change of the masking rules creates no revision, and autoscaling also sets `updated_ms`, so the deploy records decide if they go back far enough.
- */
+/* New masking rules create no revision, and autoscaling also sets `updated_ms`, so the deploy records decide if they go back far enough. */
 static bool was_deployed_since(const struct api_cache *cache, const Model__Revision *revision, int64_t time_ms) {
   struct api_records all = api_records(cache, API_DEPLOYS);
   bool has_history = false;

@@ -67,6 +67,9 @@ def blog_data_rollback(company: Company, chance: random.Random) -> None:
 
 @step()
 def preview_with_data(company: Company, chance: random.Random) -> None:
+    company.state.release = company.commit()  # an earlier step may have rolled back the masking script
+    company.run("orcactl build shop/web --wait")
+
     name, server = company.state.next_name("masked-"), chance.choice(company.state.servers)
     orders = fetch(server, "shop.test", "/orders")
     company.run("orcactl preview data public -p shop")

@@ -7,6 +7,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/volume_record.h"
+#include "orca-apiserver/state/route_claims.h"
 
 #define ID_BYTES 4
 
@@ -131,6 +132,17 @@ const Model__Operation *checkpoint_user(const struct api_cache *cache, const Mod
 
 /* ---- retention ---- */
 
+/* A rollback can require such a deploy first, which must not displace the checkpoint to restore. */
+static bool recreates_service(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+  char id[SERVICE_ID_MAX];
+  for (size_t i = 0; i < checkpoint->n_members; i++) {
+    const Model__CheckpointMember *member = checkpoint->members[i];
+    if (!member->revision && member->target && api_record(cache, API_REMOVED, service_id(id, checkpoint->project, member->name), NULL))
+      return true;
+  }
+  return false;
+}
+
 static bool is_kept_for(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *owner) {
   enum checkpoint_kind kind = checkpoint_kind(checkpoint);
   if (kind == CHECKPOINT_UNDO)
@@ -140,7 +152,8 @@ static bool is_kept_for(const struct api_cache *cache, const Model__Checkpoint *
   struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, checkpoint->project);
   for (const Model__Checkpoint *other; (other = api_next(&all));) {
     const Model__CheckpointMember *member = checkpoint_member(cache, other, owner);
-    newer += member && member->owner && other->complete && other->order > checkpoint->order && checkpoint_kind(other) == kind;
+    newer += member && member->owner && other->complete && other->order > checkpoint->order && checkpoint_kind(other) == kind &&
+             !recreates_service(cache, other);
   }
   return newer < (kind == CHECKPOINT_DEPLOY ? CHECKPOINTS_KEPT : 1);
 }
@@ -181,15 +194,4 @@ bool checkpoints_rejected_image(const struct api_cache *cache, const Model__Serv
     if (data_restore_discarded(service->restored, revision->number) && revision->spec && strcmp(PB_STR(revision->spec->image), image) == 0)
       return true;
   return false;
-}
-
-bool checkpoints_reverted_masking(const struct api_cache *cache, const char *project, const char *name) {
-  const Model__Service *service = api_cache_service(cache, project, name, NULL);
-  if (!service || !service->restored || service->revision != service->restored->revision)
-    return false;
-
-  const Model__ServiceSpec *restored = api_service_spec(cache, service), *newest = api_spec(cache, project, name, service->last_revision);
-  if (!restored || !newest || !newest->preview || (!newest->preview->n_mask && !newest->preview->n_empty_volumes))
-    return false;
-  return !restored->preview || !pb_equal(&restored->preview->base, &newest->preview->base);
 }

@@ -40,7 +40,5 @@ bool checkpoint_is_obsolete(const struct api_cache *cache, const Model__Checkpoi
 bool checkpoints_keep_secret(const struct api_cache *cache, const char *project, const char *name, uint64_t version);
 /* Returns whether the service's last rollback with data has replaced a revision with this image. */
 bool checkpoints_rejected_image(const struct api_cache *cache, const Model__Service *service, const char *image);
-/* Returns whether the service's revision was restored with its data, and masks previews differently from its newest revision. */
-bool checkpoints_reverted_masking(const struct api_cache *cache, const char *project, const char *name);
 
 #endif

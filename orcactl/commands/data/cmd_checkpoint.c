@@ -48,7 +48,7 @@ int cmd_checkpoint_list(struct ctl *ctl) {
   if ((project && api_add_query(&path, "project", project) < 0) || (service && api_add_query(&path, "service", service) < 0))
     return ctl_usage(ctl, "expected a service as NAME or PROJECT/NAME");
   return view_list(ctl, buf_str(&path), "checkpoints", &form,
-                   "No checkpoints. To take one before each deploy, set `checkpoint = true` in [service.deploy].\n");
+                   "No checkpoints. A service with `checkpoint = true` in [service.deploy] takes one before each deploy after its first.\n");
 }
 
 int cmd_checkpoint_rm(struct ctl *ctl) {

@@ -270,3 +270,30 @@ def test_a_deploy_that_renames_the_service_can_be_rolled_back(cluster):
 
     deploy("site", "true")
     assert cluster.ctl("exec", "shop/site", "--", "cat", "/data/file").stdout.strip() == "original"
+
+
+@pytest.mark.long
+def test_a_renamed_dependency_must_return_before_the_rollback(cluster):
+    image = "orca-test/checkpoint-dependency:1"
+    busybox_image(image, "sh", "cat", "sleep")
+
+    def deploy(name):
+        common = {"image": image, "command": ["sleep", "9999"], "stop_signal": "SIGKILL"}
+        services = [{"name": name, "volumes": ["data:/data"], "deploy": {"min_ready": "0s"}},
+                    {"name": "web", "env": {"DATABASE_URL": f"postgres://{name}/app"}, "deploy": {"checkpoint": True, "min_ready": "0s"}}]
+        text = "".join("[[service]]\n" + "".join(f"{key} = {toml(value)}\n" for key, value in (keys | common).items()) for keys in services)
+        cluster.deploy("shop", text, "--prune", "--yes", timeout=200)
+
+    deploy("db")
+    cluster.ctl("exec", "shop/db", "--", "sh", "-c", "echo original >/data/file")
+    deploy("pg")
+    cluster.ctl("exec", "shop/pg", "--", "sh", "-c", "echo rewritten >/data/file")
+
+    [checkpoint] = cluster.api("GET", "/api/v1/checkpoints").json()["checkpoints"]
+    assert checkpoint["volumes"] == ["data"] and not checkpoint["uncovered"]
+    refused = cluster.ctl("rollback", "shop/web", "--with-data", "--yes", check=False)
+    assert refused.returncode == 1 and "web needs db" in refused.stderr and checkpoint["id"] in refused.stderr
+
+    deploy("db")
+    cluster.ctl("rollback", "shop/web", "--with-data", "--checkpoint", checkpoint["id"], "--yes", timeout=200)
+    assert cluster.ctl("exec", "shop/db", "--", "cat", "/data/file").stdout.strip() == "original"

@@ -9,6 +9,7 @@
 #include "orca-apiserver/controllers/checkpoints/checkpoint_round.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/previews/reverted_masking.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_snapshot.h"
 #include "tests/lib/folder.h"
@@ -18,8 +19,10 @@
 #define APP_WITH(version, more)                                                                                                                      \
   SERVICE("web", more "'deploy':{'checkpoint':true},'volumes':['files:/f'],'env':{'V':'" version "','URL':'${secrets.URL}','KEY':'${secrets.KEY}'}")
 #define APP(version) APP_WITH(version, "")
-#define DATABASE                                                                                                                                     \
-  "{'project':'shop','name':'db','image':'postgres:16','volumes':['data:/var/lib/postgresql/data'],'env':{'POSTGRES_PASSWORD':'${secrets.DB}'}}"
+#define DATABASE DATABASE_NAMED("db")
+#define DATABASE_NAMED(name)                                                                                                                         \
+  "{'project':'shop','name':'" name "','image':'postgres:16','volumes':['data:/var/lib/postgresql/"                                                  \
+  "data'],'env':{'POSTGRES_PASSWORD':'${secrets.DB}'}}"
 #define WORKER(name, version) SERVICE(name, "'depends_on':['db'],'env':{'V':'" version "'}")
 #define WIKI(version) SERVICE("wiki", "'deploy':{'checkpoint':true},'volumes':['pages:/p'],'env':{'V':'" version "'}")
 #define ROLLBACK "/api/v1/services/web/data-rollback"
@@ -297,16 +300,22 @@ static void a_database_stays_repairable_but_is_not_upgraded_without_a_checkpoint
   assert_non_null(checkpoint_service_error(service(w, "worker")));
 }
 
-static void a_stopped_database_blocks_only_its_declared_clients(void **state) {
-  struct world *w = *state;
+#define MANAGED(name) SERVICE(name, "'identity':true,'replicas':3,'volumes':['pg:/var/lib/postgresql'],'env':{'POSTGRES_MEMBERS':'3'}")
+
+static void add_managed_database(struct world *w) {
   put_node(w, "n2", true, NULL);
   put_node(w, "n3", true, NULL);
-  deploy(w, "", SERVICE("old", "'identity':true,'replicas':3,'volumes':['pg:/var/lib/postgresql'],'env':{'POSTGRES_MEMBERS':'3'}"));
+  deploy(w, "", MANAGED("old"));
   end_rollout(w, "old", COMPLETE);
   put_volume(w, "pg", "1", "n1");
   Model__VolumeRecord volume = *volume_get(&w->api.cache, "shop", "pg", "1", NULL);
   PB_SET(&volume, member, 1);
   put(w, KEY_VOLUMES "shop/pg@1", &volume.base);
+}
+
+static void a_stopped_database_blocks_only_its_declared_clients(void **state) {
+  struct world *w = *state;
+  add_managed_database(w);
   call(w, "POST", "/api/v1/services/old/stop", 200);
 
   roll_out(w, APP("postgres://db/old"), COMPLETE);
@@ -559,17 +568,79 @@ static void access_restrictions_stay_and_lost_domains_are_listed(void **state) {
   assert_string_equal(api_spec(&w->api.cache, "shop", "web", 1)->proxy->allow[0], "10.0.0.0/8");
 }
 
+static void a_renamed_database_is_covered_and_must_return_first(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  AUTO_FREE char *earlier = xasprintf(ROLLBACK "?dry_run&checkpoint=%s", chosen(w)->id);
+  roll_out(w, APP("postgres://db/app"), COMPLETE);
+
+  call(w, "DELETE", "/api/v1/services/worker?purge", 200);
+  call(w, "DELETE", "/api/v1/services/db?purge", 200);
+  call(w, "POST", earlier, 409);
+  roll_out(w, APP("postgres://pg/app") "," DATABASE_NAMED("pg"), COMPLETE);
+  end_rollout(w, "pg", COMPLETE);
+  assert_true(names_contain(chosen(w)->volumes, chosen(w)->n_volumes, "data"));
+  assert_int_equal(chosen(w)->n_uncovered, 0);
+  expect_refusal(w, "web needs db");
+
+  AUTO_FREE char *id = xstrdup(chosen(w)->id);
+  call(w, "DELETE", "/api/v1/services/pg?purge", 200);
+  roll_out(w, APP("postgres://db/app") "," DATABASE, ROLLED_BACK);
+  AUTO(rollback_plan_fini) struct rollback_plan plan = rollback_plan_new(&w->api.cache, &w->api.keyring, checkpoint_get(&w->api.cache, "shop", id));
+  assert_true(plan.count == 2 && plan.items[0].starts && plan.items[1].starts);
+
+  call(w, "POST", earlier, 200); /* the oldest of four, with the deleted database as a member */
+}
+
+static void renaming_managed_postgres_fails_the_checkpoint(void **state) {
+  struct world *w = *state;
+  add_managed_database(w);
+  call(w, "DELETE", "/api/v1/services/old?purge", 200);
+  deploy(w, "", APP("postgres://new/app") "," MANAGED("new"));
+  run_rounds(w);
+  assert_non_null(strstr(PB_STR(checkpoint_service_error(service(w, "web"))), "during a rename"));
+}
+
+static bool masking_is_refused(struct world *w, const char *name) {
+  struct err err;
+  return reverted_masking_check(&w->api.cache, service(w, name), &err) < 0;
+}
+
+static void rollbacks_without_data_do_not_weaken_masking(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP_WITH("2", "'preview':{'mask':['mask']},"), COMPLETE);
+  call(w, "POST", "/api/v1/services/web/rollback", 200);
+  assert_true(masking_is_refused(w, "web"));
+
+  uint64_t mod;
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  const Model__Service *web = api_cache_service(&w->api.cache, "shop", "web", &mod);
+  assert_int_equal(api_deploy_image(&w->api.writer, web, mod, "x:2", (struct commit){"", ""}, "test", txn, &err), 0);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  assert_int_equal(api_deployed_spec(&w->api.cache, "shop", "web")->preview->n_mask, 1);
+  assert_false(masking_is_refused(w, "web"));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_true(masking_is_refused(w, "web"));
+
+  deploy(w, "?atomic", APP("4") "," SERVICE("worker", "'depends_on':['db'],'env':{'V':'1'},'preview':{'mask':['mask']}"));
+  take_checkpoints(w);
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_true(masking_is_refused(w, "worker"));
+}
+
 static void reverted_masking_rules_are_distrusted_until_the_next_deploy(void **state) {
   struct world *w = *state;
   roll_out(w, APP_WITH("2", "'preview':{'mask':['mask']},"), COMPLETE);
   start_rollback(w);
   end_instance(w, "worker");
   advance(w);
-  assert_true(checkpoints_reverted_masking(&w->api.cache, "shop", "web"));
-  assert_false(checkpoints_reverted_masking(&w->api.cache, "shop", "db"));
+  assert_true(masking_is_refused(w, "web"));
+  assert_false(masking_is_refused(w, "db"));
 
   deploy(w, "", APP_WITH("1", "'preview':{'mask':['mask']},"));
-  assert_false(checkpoints_reverted_masking(&w->api.cache, "shop", "web"));
+  assert_false(masking_is_refused(w, "web"));
 }
 
 static void of_rotated_secrets_only_database_passwords_return(void **state) {
@@ -604,6 +675,9 @@ int main(void) {
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
       SHOP_TEST(access_restrictions_stay_and_lost_domains_are_listed),
       SHOP_TEST(reverted_masking_rules_are_distrusted_until_the_next_deploy),
+      SHOP_TEST(a_renamed_database_is_covered_and_must_return_first),
+      SHOP_TEST(renaming_managed_postgres_fails_the_checkpoint),
+      SHOP_TEST(rollbacks_without_data_do_not_weaken_masking),
       SHOP_TEST(of_rotated_secrets_only_database_passwords_return),
       SHOP_TEST(a_database_stays_repairable_but_is_not_upgraded_without_a_checkpoint),
       SHOP_TEST(a_stopped_database_blocks_only_its_declared_clients),
