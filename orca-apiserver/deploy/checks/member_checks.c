@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/postgres_version.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/rules/spec_options.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -129,6 +131,32 @@ static uint32_t members_at(const struct deploy *d, size_t at) {
   return at >= d->set->service_count && old ? old->replicas : wanted_replicas(d->cache, spec, old);
 }
 
+static bool is_pruned(const struct deploy *d, const Model__Service *service) {
+  for (size_t at = 0; at < d->count; at++)
+    if (strcmp(spec_at(d, at)->project, service->project) == 0 && strcmp(spec_at(d, at)->name, service->name) == 0)
+      return false;
+  return true;
+}
+
+/* The old name is removed at once, so the checkpoint would fail without a primary, and leave the database down. */
+static int check_rename(const struct deploy *d, const Model__ServiceSpec *spec, struct err *err) {
+  if (!postgres_runs_patroni(spec) || !spec->n_volumes || api_cache_service(d->cache, spec->project, spec->name, NULL))
+    return 0;
+
+  bool takes_checkpoint = false;
+  for (size_t at = 0; at < d->count; at++)
+    takes_checkpoint |= strcmp(spec_at(d, at)->project, spec->project) == 0 && spec_takes_checkpoints(spec_at(d, at));
+
+  struct api_records all = api_records_of_project(d->cache, API_SERVICES, spec->project);
+  for (const Model__Service *former; takes_checkpoint && (former = api_next(&all));)
+    if (spec_uses_volume(api_service_spec(d->cache, former), spec->volumes[0]->source) && is_pruned(d, former))
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "%s would take over the data of %s, which no checkpoint can copy during a rename: keep the name, or set checkpoint = false in "
+                     "the whole project",
+                     spec->name, former->name);
+  return 0;
+}
+
 static void add_fault(const struct deploy *d, size_t at, const char *key, const struct err *err, struct spec_faults *faults) {
   char path[64];
   size_t place = 0;
@@ -165,6 +193,8 @@ void api_members_check_deploy(const struct api_cache *cache, const struct spec_s
     const Model__ServiceSpec *spec = set->services[at];
     if (check_release(cache, spec, &err) < 0)
       add_fault(&d, at, "", &err, faults);
+    if (check_rename(&d, spec, &err) < 0)
+      add_fault(&d, at, ".name", &err, faults);
     if (spec->identity && check_count(cache, api_cache_service(cache, spec->project, spec->name, NULL), members_at(&d, at), &err) < 0)
       add_fault(&d, at, ".replicas", &err, faults);
     for (size_t i = 0; go_together && i < spec->n_volumes; i++)

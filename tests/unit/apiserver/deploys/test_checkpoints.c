@@ -595,6 +595,12 @@ static void a_renamed_database_is_covered_and_must_return_first(void **state) {
 static void renaming_managed_postgres_fails_the_checkpoint(void **state) {
   struct world *w = *state;
   add_managed_database(w);
+  char body[] = "{'services':[" APP("postgres://new/app") "," MANAGED("new") "]}";
+  for (char *quote = body; (quote = strchr(quote, '\''));)
+    *quote = '"';
+  json_decref(answer_to(w, "POST", "/api/v1/deploy?prune", "secret-admin", body, NULL, NULL, 422));
+  assert_non_null(service(w, "old"));
+
   call(w, "DELETE", "/api/v1/services/old?purge", 200);
   deploy(w, "", APP("postgres://new/app") "," MANAGED("new"));
   run_rounds(w);
