@@ -12,6 +12,7 @@
 #include "orca-apiserver/sandboxes/sandbox.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define SERVICES_MAX 128u /* of all projects; their logs must fit in the record */
 #define NOTES_MAX 30u
@@ -162,10 +163,28 @@ static void digest_service(struct digest *digest, const Model__Revision *revisio
   spec_secret_names(revision->spec, digest_secret, digest);
 }
 
+/* A service or job that is not in the sandbox may migrate the same database. */
+static void digest_migrations(struct digest *digest) {
+  struct spec_walk walk = specs_of_project(digest->scope->cache, digest->scope->project);
+
+  for (const Model__ServiceSpec *spec; (spec = next_spec(&walk));) {
+    const Model__Job *job = spec->job ? api_cache_job(digest->scope->cache, spec->project, spec->name, NULL) : NULL;
+    AUTO_FREE char *text = NULL;
+    if (walk.service && spec->release)
+      text = xasprintf("%s %" PRIu64 " %" PRIu64, spec->name, walk.service->revision, walk.service->generation);
+    else if (job && !job->task && !*PB_STR(spec->job->schedule))
+      text = xasprintf("%s %" PRIu64, spec->name, job->requested);
+
+    if (text)
+      digest_text(digest, text);
+  }
+}
+
 void rehearsal_fingerprint(const Model__RehearsalWork *work, const struct dependency_scope *scope, char fingerprint[REHEARSAL_FINGERPRINT_MAX]) {
   struct digest digest = {.scope = scope};
   crypto_sha256_start(&digest.hash);
   digest_text(&digest, fingerprint);
+  digest_migrations(&digest);
 
   for (size_t i = 0; i < work->n_services; i++) {
     const Model__Revision *revision = dependency_scope_get(scope, work->services[i]->name);

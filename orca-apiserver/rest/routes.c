@@ -32,7 +32,7 @@ const struct api_route api_routes[] = {
   ROUTE("GET", "/api/v1/openapi.json", API_PERM_OPEN, api_get_openapi, "", NULL, "Document", "Get the OpenAPI document")
   ROUTE("POST", "/api/v1/deploy", API_PERM_DEPLOY, api_post_deploy, "dry_run:boolean wait:boolean prune:boolean allow_empty:boolean atomic:boolean apply_secrets:boolean only_new:boolean undelete:boolean edit:boolean overwrite:boolean synced:boolean rehearsal:string", "Deploy", "PlanOrProgress",
         "Deploy an infra directory; with wait, stream progress events; with atomic, roll back all services if one fails; with apply_secrets, replace instances that use outdated secrets; with only_new, reject changes to existing services and their secrets; with undelete, restore the logs and metrics of deleted services; with rehearsal, require that this rehearsal has passed for the same changes, and use its images")
-  ROUTE("POST", "/api/v1/rehearsals", API_PERM_DEPLOY, api_post_rehearsal, "prune:boolean allow_empty:boolean apply_secrets:boolean only_new:boolean edit:boolean overwrite:boolean synced:boolean", "Rehearse", "RehearsalAccepted",
+  ROUTE("POST", "/api/v1/rehearsals", API_PERM_DEPLOY, api_post_rehearsal, "prune:boolean allow_empty:boolean apply_secrets:boolean only_new:boolean edit:boolean overwrite:boolean synced:boolean", "Deploy", "RehearsalAccepted",
         "Rehearse a deploy in a sandbox, on a copy of production's data (202)")
   ROUTE("GET", "/api/v1/templates", API_PERM_VIEW, api_get_templates, "", NULL, "Templates", "List the built-in application and database templates")
   ROUTE("POST", "/api/v1/templates/{name}", API_PERM_DEPLOY, api_post_template, "", "TemplateUse", "TemplateFiles", "Render a template for a project and generate its missing secrets; nothing is stored")

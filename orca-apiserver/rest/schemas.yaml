@@ -263,13 +263,6 @@ schemas:
           securitySchemes: {type: object, additionalProperties: true}
           schemas: {type: object, additionalProperties: true}
 
-  Rehearse:
-    allOf:
-      - {$ref: "#/components/schemas/Deploy"}
-      - type: object
-        properties:
-          encrypted_secrets: {type: object, additionalProperties: {type: string}}
-
   Deploy:
     type: object
     properties:
@@ -277,6 +270,7 @@ schemas:
       jobs: {type: array, items: {$ref: "#/components/schemas/JobSpec"}}
       cluster: {$ref: "#/components/schemas/ClusterSpec"}
       files_ahead: {type: boolean}
+      encrypted_secrets: {type: object, additionalProperties: {type: string}, description: Only for rehearsals}
       commands:
         type: array
         items:

@@ -49,8 +49,10 @@ static void store_log(const struct attempt *a, char **field, const void *text, s
 static void reject(const struct attempt *a, Model__OperationStep *step, bool blames_change, const char *error) {
   const char *limitation = blames_change ? a->sandbox->limitation : NULL;
   AUTO_FREE char *reason = limitation ? xasprintf("in the sandbox, %s, and %s", limitation, error) : xstrdup(error);
+  AUTO_FREE char *located = xasprintf("project %s: %s", a->sandbox->origin, reason);
 
-  rehearsal_reject(a->operation, blames_change && !limitation ? REHEARSAL(FAILED) : REHEARSAL(INCONCLUSIVE), reason);
+  rehearsal_reject(a->operation, blames_change && !limitation ? REHEARSAL(FAILED) : REHEARSAL(INCONCLUSIVE),
+                   a->operation->n_projects > 1 ? located : reason);
   operation_set_step(step, OPERATION(FAILED), "failed");
   enter(a->round, REHEARSAL_PHASE_LOGS);
 }

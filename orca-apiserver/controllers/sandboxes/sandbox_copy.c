@@ -3,7 +3,11 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/rollout/checkpoint_gate.h"
+#include "common/spec/rollout/current.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/controllers/sandboxes/sandbox_step.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/volumes/volume_snapshot.h"
 
 #define QUEUE_TIMEOUT_MS (INT64_C(3600) * 1000)
@@ -104,6 +108,40 @@ static int check_nodes(const struct step *s, const Model__Sandbox *sandbox, stru
   return 0;
 }
 
+/* ---- deploys in production ---- */
+
+/* A held rollout may be waiting for the image that this sandbox rehearses. */
+static bool is_rolling_out(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  const Model__ServiceSpec *spec = api_service_spec(cache, service);
+  if (service->stopped || !spec || spec_awaits_build(spec))
+    return false;
+  if (!rollout_is_current(rollout, service))
+    return true;
+  if (rollout->state != MODEL__ROLLOUT_STATE__ROLLOUT_PROGRESSING || rollout->canary_ready)
+    return false;
+  return strcmp(PB_STR(rollout->phase), CHECKPOINT_WAIT_PHASE) == 0 || (!rollout->held && !rollout->awaits_dependency);
+}
+
+/* A snapshot from before the end of a migration has a schema that the rehearsed deploy will not find. */
+static int check_no_migration(const struct step *s, struct err *err) {
+  const struct api_cache *cache = s->ctx->cache;
+  struct api_records services = api_records_of_project(cache, API_SERVICES, s->sandbox->origin);
+  for (const Model__Service *service; (service = api_next(&services));)
+    if (is_rolling_out(cache, service))
+      return err_set(err, ERR_BUSY, "%s/%s is being deployed", service->project, service->name);
+
+  struct api_records runs = api_records_of_project(cache, API_JOB_RUNS, s->sandbox->origin);
+  for (const Model__JobRun *run; (run = api_next(&runs));) {
+    const Model__Job *job = api_cache_job(cache, run->project, run->name, NULL);
+    const Model__ServiceSpec *spec = api_spec(cache, run->project, run->name, run->revision);
+    bool may_migrate = spec && !(job && job->task) && !(spec->job && *PB_STR(spec->job->schedule));
+    if (may_migrate && run->instance && !api_run_is_over(run))
+      return err_set(err, ERR_BUSY, "a run of %s/%s may be changing the data", run->project, run->name);
+  }
+  return 0;
+}
+
 /* ---- the phases ---- */
 
 /* A rehearsal uses its sandboxes in turn, so a later one must not occupy a node first. */
@@ -118,7 +156,7 @@ static int leave_queue(const struct step *s, Model__Sandbox *changed, struct err
   for (size_t i = 0; i < changed->n_services; i++)
     if (changed->services[i]->from_snapshot && add_volumes(s, changed->services[i], &sources, err) < 0)
       return -1;
-  if (check_nodes(s, changed, err) < 0)
+  if (check_nodes(s, changed, err) < 0 || (sources.count && check_no_migration(s, err) < 0))
     return -1;
 
   const struct volume_snapshot_request request = {

@@ -193,7 +193,8 @@ static int check_current(const struct deploy_request *d, const struct api_plan *
     rehearsal_fingerprint(operation->rehearsal, &c.change.scope, fingerprint);
   }
   if (strcmp(fingerprint, PB_STR(operation->rehearsal->fingerprint)) != 0)
-    return err_set(err, ERR_CONFLICT, "a service, dependency or secret has changed since %s began: rehearse the deploy again", operation->id);
+    return err_set(err, ERR_CONFLICT, "the request, a secret or a service in production has changed since %s began: rehearse the deploy again",
+                   operation->id);
   return 0;
 }
 

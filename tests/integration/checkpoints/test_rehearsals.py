@@ -110,6 +110,14 @@ def test_crashes_and_smoke_tests_fail_it(cluster):
 
 
 @pytest.mark.long
+def test_the_snapshot_waits_for_a_migration_in_production(cluster):
+    in_production(cluster, app())
+    cluster.deploy("shop", app(f"sleep 8; {MIGRATES}"), "--no-wait")
+
+    assert plan(cluster, app("! grep migrated /data/words"))["rehearsal"]["result"] == "failed"
+
+
+@pytest.mark.long
 def test_the_deploy_runs_the_rehearsed_image_and_nothing_else(cluster):
     c = cluster
     in_production(c, app())
